@@ -328,9 +328,12 @@ static void tell_equal(struct quo_server *server, const struct quo_comparison *c
 
 static void finish(struct quo_server *server, struct quo_comparison *c)
 {
-    if (server->background->exchanges->keys_of == c)
+    struct quo_exchanges *x = server->background->exchanges;
+    if (x->keys_of == c)
         quo_keys_stop(server);
     c->active = c->wants_keys = false;
+    while (x->active_end > 0 && !x->comparisons[x->active_end - 1].active)
+        x->active_end--;
     quo_ask_end(server, &c->question);
 }
 
@@ -488,7 +491,7 @@ void quo_exchanges_on_down(struct quo_server *server, uint32_t peer)
     struct quo_exchanges *x = server->background->exchanges;
     x->peers[peer].up = false;
     quo_absence_on_down(server, x->peers[peer].replica);
-    for (size_t i = 0; i < QUO_EXCHANGES_MAX; i++)
+    for (size_t i = 0; i < x->active_end; i++)
         if (x->comparisons[i].active && x->comparisons[i].peer == peer)
             quo_exchanges_give_up(server, &x->comparisons[i]);
 }
@@ -505,7 +508,7 @@ static void go_on(struct quo_server *server, struct quo_comparison *c, uint64_t 
 
 static bool is_under_way(const struct quo_exchanges *x, const struct quo_recheck *pair)
 {
-    for (size_t i = 0; i < QUO_EXCHANGES_MAX; i++)
+    for (size_t i = 0; i < x->active_end; i++)
         if (x->comparisons[i].active && x->comparisons[i].partition == pair->partition &&
             x->comparisons[i].peer == pair->peer)
             return true;
@@ -523,8 +526,10 @@ static void start_what_is_due(struct quo_server *server, uint64_t now_us)
             !(take_recheck(server, &pair) || take_due(server, now_us, &pair) ||
               take_turn(server, now_us, &pair)))
             return;
-        if (!is_under_way(x, &pair))
-            start(server, &x->comparisons[i], &pair);
+        if (is_under_way(x, &pair))
+            continue;
+        x->active_end = QUO_MAX(x->active_end, i + 1);
+        start(server, &x->comparisons[i], &pair);
     }
 }
 
@@ -532,7 +537,7 @@ static void start_what_is_due(struct quo_server *server, uint64_t now_us)
 static void grant_keys(struct quo_server *server)
 {
     struct quo_exchanges *x = server->background->exchanges;
-    for (size_t i = 0; i < QUO_EXCHANGES_MAX; i++) {
+    for (size_t i = 0; i < x->active_end; i++) {
         struct quo_comparison *c = &x->comparisons[i];
         if (!c->wants_keys || x->keys_of != NULL || x->keys.ranging)
             continue;
@@ -549,7 +554,7 @@ static void end_turn(struct quo_server *server)
         return;
     uint64_t now_us = quo_mono_us(server->env);
     const bool resting = quo_tasks_rest(server);
-    for (size_t i = 0; i < QUO_EXCHANGES_MAX; i++) {
+    for (size_t i = 0; i < x->active_end; i++) {
         struct quo_comparison *c = &x->comparisons[i];
         if (c->active && resting)
             quo_exchanges_give_up(server, c);
@@ -586,8 +591,8 @@ static uint64_t next_deadline(const struct quo_server *server)
     if (x == NULL || quo_tasks_rest(server))
         return UINT64_MAX;
     uint64_t deadline = QUO_MIN(quo_copy_deadline(&x->keys), quo_sums_deadline(server));
-    bool free_slot = false;
-    for (size_t i = 0; i < QUO_EXCHANGES_MAX; i++) {
+    bool free_slot = x->active_end < QUO_EXCHANGES_MAX;
+    for (size_t i = 0; i < x->active_end; i++) {
         const struct quo_comparison *c = &x->comparisons[i];
         free_slot = free_slot || !c->active;
         if (!c->active)

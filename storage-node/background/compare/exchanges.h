@@ -81,6 +81,7 @@ struct quo_exchanges {
     uint64_t budget_us;
 
     struct quo_comparison comparisons[QUO_EXCHANGES_MAX];
+    size_t active_end;              /* none from here on is active, so turns need not look there */
     struct quo_copy keys;           /* of the leaves that differ */
     struct quo_comparison *keys_of; /* that goes through them; NULL: none */
 };
