@@ -26,7 +26,8 @@
 #include "samples.h"
 
 #define HEADERS_MAX 16
-#define WINDOW (1 << 30) /* bytes that may come before we say that we have taken them */
+#define UNSENT_MAX (32 * 1024) /* as the write buffer of gRPC for Go, which etcd's client uses */
+#define WINDOW (1 << 30)       /* bytes that may come before we say that we have taken them */
 
 static struct {
     unsigned port, connections, streams, seconds;
@@ -45,6 +46,8 @@ struct connection {
     int fd;
     nghttp2_session *session;
     bool blocked;
+    uint8_t unsent[UNSENT_MAX];
+    size_t unsent_size;
 };
 
 struct stream {
@@ -209,16 +212,34 @@ static int on_stream_close(nghttp2_session *session, int32_t id, uint32_t error,
     return 0;
 }
 
-static ssize_t send_bytes(nghttp2_session *session, const uint8_t *bytes, size_t size, int flags,
-                          void *context)
+/* The library hands over one frame at a time. Clients of gRPC send all that are ready with one
+ * call; a call for each would take a fifth of the machine from the system that is measured. */
+static ssize_t gather_bytes(nghttp2_session *session, const uint8_t *bytes, size_t size, int flags,
+                            void *context)
 {
-    const struct connection *connection = context;
-    ssize_t done = send(connection->fd, bytes, size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    struct connection *connection = context;
+    const size_t room = UNSENT_MAX - connection->unsent_size;
+    const size_t taken = size < room ? size : room;
     (void)session, (void)flags;
-    if (done >= 0) {
-        return done;
+    if (taken == 0) {
+        return NGHTTP2_ERR_WOULDBLOCK;
     }
-    return errno == EAGAIN ? NGHTTP2_ERR_WOULDBLOCK : NGHTTP2_ERR_CALLBACK_FAILURE;
+    memcpy(connection->unsent + connection->unsent_size, bytes, taken);
+    connection->unsent_size += taken;
+    return (ssize_t)taken;
+}
+
+static void send_gathered(struct connection *connection)
+{
+    ssize_t done = send(connection->fd, connection->unsent, connection->unsent_size,
+                        MSG_NOSIGNAL | MSG_DONTWAIT);
+    if (done < 0 && errno != EAGAIN) {
+        err(1, "a connection broke");
+    }
+    if (done > 0) {
+        connection->unsent_size -= (size_t)done;
+        memmove(connection->unsent, connection->unsent + done, connection->unsent_size);
+    }
 }
 
 static void watch_connection(struct connection *connection, int how)
@@ -236,7 +257,11 @@ static void send_waiting(struct connection *connection)
     if (status != 0) {
         errx(1, "a connection broke: %s", nghttp2_strerror(status));
     }
-    bool blocked = nghttp2_session_want_write(connection->session) != 0;
+    if (connection->unsent_size > 0) {
+        send_gathered(connection);
+    }
+    bool blocked =
+        connection->unsent_size > 0 || nghttp2_session_want_write(connection->session) != 0;
     if (blocked != connection->blocked) {
         connection->blocked = blocked;
         watch_connection(connection, EPOLL_CTL_MOD);
@@ -292,7 +317,7 @@ static void open_all(void)
         nghttp2_session_callbacks_new(&callbacks) != 0) {
         err(2, "start");
     }
-    nghttp2_session_callbacks_set_send_callback(callbacks, send_bytes);
+    nghttp2_session_callbacks_set_send_callback(callbacks, gather_bytes);
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_stream_close);
     for (unsigned i = 0; i < options.connections; i++) {
