@@ -105,6 +105,7 @@ static void init_rmw(struct quo_service *service, struct quo_op *op, const struc
         .want = op->want,
         .now_us = op->started_us,
         .round_trip_us = quo_hedge_typical_us(&service->phases),
+        .patience_us = quo_settle_patience_us(service),
         .seed = quo_random(service->env),
         .seen = quo_op_above(op),
         .dated = quo_opid_is_keyed(&op->write.opid),

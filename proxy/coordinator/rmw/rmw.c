@@ -106,7 +106,9 @@ static void on_newer_epoch(struct quo_rmw *rmw, const struct quo_event *event,
 static void on_reply(struct quo_rmw *rmw, const struct quo_event *event,
                      struct quo_effects *effects)
 {
-    if (event->reply->status == QUO_WRONG_EPOCH && event->newer != NULL)
+    if (rmw->phase == QUO_RMW_HELD)
+        quo_rmw_on_looked(rmw, event, effects);
+    else if (event->reply->status == QUO_WRONG_EPOCH && event->newer != NULL)
         on_newer_epoch(rmw, event, effects);
     else if (rmw->phase == QUO_RMW_PREP)
         quo_rmw_on_promise(rmw, event, effects);
@@ -154,6 +156,8 @@ static void on_timer(struct quo_rmw *rmw, const struct quo_event *event,
         rmw->over = true;
     } else if (rmw->phase == QUO_RMW_BACKOFF && event->now_us >= rmw->wake_us) {
         quo_rmw_begin(rmw, effects);
+    } else if (rmw->phase == QUO_RMW_HELD && event->now_us >= rmw->wake_us) {
+        quo_rmw_look_at_held(rmw, event->now_us, effects);
     } else if (rmw->phase == QUO_RMW_PREP) {
         quo_fetch_timer(&rmw->fetch, event->now_us);
         quo_rmw_judge_promises(rmw, event->now_us, effects);
@@ -312,7 +316,7 @@ uint64_t quo_rmw_deadline(const struct quo_rmw *rmw)
         return UINT64_MAX;
     if (rmw->answered)
         return rmw->deadline_us;
-    if (rmw->phase == QUO_RMW_BACKOFF)
+    if (rmw->phase == QUO_RMW_BACKOFF || rmw->phase == QUO_RMW_HELD)
         return QUO_MIN(rmw->deadline_us, rmw->wake_us);
     if (rmw->phase == QUO_RMW_PREP)
         return QUO_MIN(rmw->deadline_us, quo_fetch_deadline(&rmw->fetch));

@@ -18,8 +18,8 @@
  * applied at once and goes to ACC. A record that Ws replicas accept is all that it can answer with;
  * everything else starts at TAG then, as if there had been no promise [T13].
  *
- * If a write of several keys holds the key, it waits, as if that were another proposer, and begins
- * again.
+ * If a write of several keys holds the key, HELD reads it now and then, and begins again when the
+ * record has changed.
  *
  * An ACC that is lost after two of three replicas refused it may be on the third. By the time its
  * refusal is there too, nothing was sent after all. If the history that the next promises show is
@@ -54,6 +54,7 @@ struct quo_rmw_options {
     struct quo_consistency want;
     uint64_t now_us;
     uint64_t round_trip_us; /* typical: the unit of the backoff */
+    uint64_t patience_us;   /* with a key that stays held; then it begins again all the same */
     uint64_t seed;          /* of its chance */
     uint16_t first_round;   /* of a read that became this: its rounds so far */
     uint8_t round_trips;    /* likewise, for the receipt, as the next two */
@@ -86,6 +87,7 @@ enum quo_rmw_phase {
     QUO_RMW_BACKOFF,
     QUO_RMW_FORWARD,
     QUO_RMW_DOUBT,
+    QUO_RMW_HELD,
 };
 
 struct quo_rmw {
@@ -108,8 +110,9 @@ struct quo_rmw {
     bool warm;        /* this attempt started warm */
     bool forwarded;   /* it was handed on once */
     uint32_t preempted;
-    uint32_t held;    /* times that the key was found held by a write of several keys */
-    uint64_t wake_us; /* BACKOFF */
+    uint32_t held;          /* looks at the key while a write of several keys held it */
+    uint64_t held_since_us; /* HELD */
+    uint64_t wake_us;       /* BACKOFF, HELD */
 
     struct quo_query promises; /* of this ballot */
     struct quo_fetch fetch;

@@ -101,22 +101,6 @@ void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     rmw->wake_us = now_us + backoff_us(rmw);
 }
 
-/* It is released after a few round trips, or by whoever has waited too long. So it is looked at
- * often at first, and then so rarely that QUO_HELD_TIMES_MAX looks last for the longest deadline.
- */
-void quo_rmw_on_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
-{
-    const uint64_t unit_us = QUO_MAX(rmw->options.round_trip_us, QUO_HELD_UNIT_US);
-
-    QUO_PROBE(INTENT_MET);
-    if (++rmw->held > QUO_HELD_TIMES_MAX) {
-        quo_rmw_time_out(rmw, effects);
-        return;
-    }
-    rmw->phase = QUO_RMW_BACKOFF;
-    rmw->wake_us = now_us + quo_backoff_us(&rmw->chance, 2, unit_us) + rmw->held * unit_us / 8;
-}
-
 /* If somebody wrote the key since, this is no contention yet. */
 static void on_warm_lost(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {

@@ -73,8 +73,6 @@ bool quo_rmw_may_try_again(struct quo_rmw *rmw, struct quo_effects *effects);
 void quo_rmw_forward(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Another proposer got in between: waits, or hands the operation on. May answer. */
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
-/* A write of several keys holds the key: waits. May answer. */
-void quo_rmw_on_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* The quorum of this phase is lost: to another proposer, to clocks, or for good. May answer. */
 void quo_rmw_on_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
                      struct quo_effects *effects);
@@ -91,6 +89,16 @@ void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_eff
 /* The change is to be applied: to what the promises showed, or of a warm start to what the driver
  * has. */
 void quo_rmw_apply(struct quo_rmw *rmw, struct quo_effects *effects);
+
+/* rmw_held.c */
+
+/* A write of several keys holds the key: waits. May answer. */
+void quo_rmw_on_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+/* It is time to look whether the key is still held. May answer. */
+void quo_rmw_look_at_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+/* A replica's answer to such a look. Unless it shows that nothing has changed, begins again. */
+void quo_rmw_on_looked(struct quo_rmw *rmw, const struct quo_event *event,
+                       struct quo_effects *effects);
 
 /* rmw.c */
 

@@ -188,7 +188,7 @@ void quo_settle_met(struct quo_service *service, struct quo_op *op, const struct
     if (!quo_version_equal(op->held, intent.next.version)) {
         op->held = intent.next.version;
         op->held_us = now_us;
-    } else if (now_us - op->held_us >= quo_settle_patience_us(service)) {
+    } else if (now_us - op->held_us >= op->coordinator.rmw.options.patience_us) {
         want_settled(service, op->ns, op->part[QUO_OP_KEY], record, 0);
     }
 }

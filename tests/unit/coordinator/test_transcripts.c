@@ -8,16 +8,19 @@
  *   get level=L [n= rs= ws= r= kind= set=abc joint=abc:abd up=ab slow=c timeout=MS hedge=US
  *       spread=US]
  *       [settle] [look] [seed=N] [least=N low-firm=N low-weak=N] [else=L within=MS]
- *   put level=L [... w= dw= above=N else=]        starts a coordinator; replicas are named by
- * letters rmw level=L [... w= read settle first=N sent warm=N piggyback dated may-forward
- * forward-first] [unit=US] reply R [STATUS] [v=N] [changed=N] [value] [tomb] [rmw] [corrupt]
- * [durable] [promised=N] [floor=N] [next] [now=MS] [set= joint= epoch=] [round=N] failed R
- * [round=N]       its connection broke unsent RS                the requests to these did not leave
+ *   put level=L [... w= dw= above=N else=]
+ *   rmw level=L [... w= read settle first=N sent warm=N piggyback dated may-forward forward-first]
+ *       [unit=US] [patience=US]
+ *                 each of these starts a coordinator; replicas are named by letters
+ *   reply R [STATUS] [v=N] [changed=N] [value] [tomb] [rmw] [corrupt] [durable] [promised=N]
+ *       [floor=N] [next] [now=MS] [set= joint= epoch=] [round=N]
+ *   failed R [round=N]       its connection broke
+ *   unsent RS                the requests to these did not leave
  *   time US       the clock moves on and the coordinator is told
  *   hedge         the budget allows it
  *   repair [kept]            it may be; the record is still there
  *   tagged N [next=M]
- *   applied write|keep|found|unprovable
+ *   applied write|keep|found|unprovable|held
  *   forwarded [sent]         the other proposer is out of reach
  *   forwarded VERDICT EFFECT v=N
  *   state         who is awaited, and until when
@@ -301,6 +304,7 @@ static void start_rmw(struct script *s, const struct words *w, const struct quo_
         .want = *want,
         .now_us = s->now_us,
         .round_trip_us = number(w, "unit", 1),
+        .patience_us = number(w, "patience", 0),
         .seed = 1,
         .first = version(number(w, "first", 0)),
         .sent = flag(w, "sent"),
@@ -465,8 +469,10 @@ static void run_applied(struct script *s, const struct words *w)
     static const char *const decisions[] = {"", "write", "keep", "found", "unprovable"};
 
     assert_true(w->count > 1);
-    step(s, &(struct quo_event){.type = QUO_EVENT_APPLIED,
-                                .decision = (enum quo_decision)index_of(w->at[1], decisions, 5)});
+    const enum quo_decision decision = strcmp(w->at[1], "held") == 0
+                                           ? QUO_DECISION_HELD
+                                           : (enum quo_decision)index_of(w->at[1], decisions, 5);
+    step(s, &(struct quo_event){.type = QUO_EVENT_APPLIED, .decision = decision});
 }
 
 static void run_forwarded(struct script *s, const struct words *w)
@@ -638,10 +644,10 @@ int main(void)
         SCRIPT("put_eventual"),  SCRIPT("put_failures"),  SCRIPT("put_skew"),
         SCRIPT("put_epochs"),    SCRIPT("get_rmw"),       SCRIPT("rmw_cold"),
         SCRIPT("rmw_warm"),      SCRIPT("rmw_preempted"), SCRIPT("rmw_doubt"),
-        SCRIPT("rmw_keep"),      SCRIPT("rmw_fetch"),     SCRIPT("rmw_epochs"),
-        SCRIPT("rmw_forward"),   SCRIPT("rmw_failures"),  SCRIPT("rmw_skew"),
-        SCRIPT("put_slot"),      SCRIPT("slow"),          SCRIPT("get_fall_back"),
-        SCRIPT("put_fall_back"),
+        SCRIPT("rmw_held"),      SCRIPT("rmw_keep"),      SCRIPT("rmw_fetch"),
+        SCRIPT("rmw_epochs"),    SCRIPT("rmw_forward"),   SCRIPT("rmw_failures"),
+        SCRIPT("rmw_skew"),      SCRIPT("put_slot"),      SCRIPT("slow"),
+        SCRIPT("get_fall_back"), SCRIPT("put_fall_back"),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }
