@@ -27,6 +27,12 @@
 #define INPUT_BUFFERS_KEPT 16u
 #define RANDOM_BUFFERED 32u
 
+/* How the library's loop goes on behind its public part. */
+struct epoll_loop {
+    h2o_evloop_t super;
+    int ep;
+};
+
 struct quo_loop {
     struct quo_env env;
     struct quo_mailbox mailbox;
@@ -35,6 +41,7 @@ struct quo_loop {
 
     h2o_socket_t *wakeup;
     int wakeup_fd;
+    bool wakes_by_edge;
     _Atomic(struct quo_task *) posted; /* newest first */
     atomic_bool stop;
 
@@ -119,7 +126,7 @@ static void wake(const struct quo_loop *loop)
     do {
         written = write(loop->wakeup_fd, &one, sizeof one);
     } while (written < 0 && errno == EINTR);
-    /* Otherwise it can only be full, and then the loop has been woken already. */
+    /* It fails in no other way: the counter has room for 2^64 of these. */
 }
 
 static void mailbox_post(struct quo_mailbox *mailbox, struct quo_task *task)
@@ -154,14 +161,24 @@ static void run_posted(struct quo_loop *loop)
     }
 }
 
+/* The library asks whether the counter is above zero, so each wake-up would cost a read that resets
+ * it. From here on the kernel reports each write once, and the counter just grows. This has to wait
+ * for the first wake-up, because the library registers the descriptor only within a turn. */
+static void wake_by_edge(struct quo_loop *loop)
+{
+    struct epoll_event event = {.events = EPOLLIN | EPOLLET, .data.ptr = loop->wakeup};
+    int failed =
+        epoll_ctl(((struct epoll_loop *)loop->native)->ep, EPOLL_CTL_MOD, loop->wakeup_fd, &event);
+    QUO_INVARIANT(!failed);
+    loop->wakes_by_edge = true;
+}
+
 static void on_wakeup(h2o_socket_t *socket, const char *err)
 {
     struct quo_loop *loop = socket->data;
     QUO_INVARIANT(err == NULL);
-    uint64_t count;
-    /* Emptied before the tasks are taken: a post that comes in between wakes the next turn. */
-    ssize_t got = read(loop->wakeup_fd, &count, sizeof count);
-    QUO_INVARIANT(got == (ssize_t)sizeof count || errno == EAGAIN || errno == EINTR);
+    if (!loop->wakes_by_edge)
+        wake_by_edge(loop);
     run_posted(loop);
 }
 
@@ -439,13 +456,7 @@ fail:
     return NULL;
 }
 
-/* The library frees its loop but leaves the descriptor of its poll open. This is how its loop goes
- * on behind the public part. */
-struct epoll_loop {
-    h2o_evloop_t super;
-    int ep;
-};
-
+/* The library frees its loop but leaves the descriptor of its poll open. */
 static void destroy_native(h2o_loop_t *native)
 {
     int ep = ((struct epoll_loop *)native)->ep;

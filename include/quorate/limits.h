@@ -68,6 +68,11 @@
 #define QUO_NODE_MEMORY_MAX (256u * 1024 * 1024) /* bytes of writes gathered, not yet on disk */
 #define QUO_SKEW_MAX_MS 5000u /* a version this far ahead of a replica is refused */
 
+/* While so many bytes are free beyond the reserve, a node looks at the disk's room only once for so
+ * many that it writes. That much may go into the reserve if something else fills the disk. */
+#define QUO_DISK_PLENTY_BYTES (1024u * 1024 * 1024)
+#define QUO_DISK_UNSEEN_BYTES (1024u * 1024)
+
 /* Promises that a node keeps in memory, below its horizon */
 #define QUO_PROMISES_MAX 65536u   /* further ones are written at once */
 #define QUO_PROMISE_KEPT_MS 1000u /* before one that no record followed is written */

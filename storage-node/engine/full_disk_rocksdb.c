@@ -5,6 +5,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+#include "quorate/limits.h"
 #include "storage-node/engine/damage_rocksdb.h"
 
 #define NO_QUOTA "Disk quota exceeded"
@@ -53,11 +54,26 @@ bool quo_full_disk_measure(int directory, uint64_t *ret_free, uint64_t *ret_size
     return true;
 }
 
-bool quo_full_disk_has_room(int directory, uint64_t bytes)
+/* Returns 0 if that cannot be told. */
+static uint64_t measure_free(int directory)
 {
     uint64_t disk_free, disk_size;
 
-    return quo_full_disk_measure(directory, &disk_free, &disk_size) && disk_free >= bytes;
+    return quo_full_disk_measure(directory, &disk_free, &disk_size) ? disk_free : 0;
+}
+
+bool quo_full_disk_take_room(int directory, uint64_t reserve, uint64_t bytes, uint64_t *allowance)
+{
+    if (reserve == 0)
+        return true;
+    if (bytes < *allowance) {
+        *allowance -= bytes;
+        return true;
+    }
+    const uint64_t disk_free = measure_free(directory), needed = reserve + bytes;
+
+    *allowance = disk_free >= needed + QUO_DISK_PLENTY_BYTES ? QUO_DISK_UNSEEN_BYTES : 0;
+    return disk_free >= needed;
 }
 
 /* Whether a file of this size can be made: a quota shows in no other way. */
@@ -80,5 +96,5 @@ bool quo_full_disk_may_reopen(const struct quo_database *database, int directory
     const uint64_t bytes =
         REOPEN_SLACK_BYTES + quo_database_sum(database, "rocksdb.cur-size-all-mem-tables");
 
-    return quo_full_disk_has_room(directory, reserve + bytes) && can_allocate(directory, bytes);
+    return measure_free(directory) >= reserve + bytes && can_allocate(directory, bytes);
 }

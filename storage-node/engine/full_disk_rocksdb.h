@@ -27,8 +27,10 @@ bool quo_full_disk_said(const char *message);
 /* Bytes of the file system of the directory. Returns false if they cannot be told. */
 bool quo_full_disk_measure(int directory, uint64_t *ret_free, uint64_t *ret_size);
 
-/* Whether the file system of the directory has so many bytes that are free. */
-bool quo_full_disk_has_room(int directory, uint64_t bytes);
+/* Whether `bytes` can be written to the file system of the directory and leave `reserve` free; with
+ * no reserve they always can. `allowance` is the caller's, 0 at first: bytes that may be written
+ * without asking the file system again. There are any only while the disk is far from full. */
+bool quo_full_disk_take_room(int directory, uint64_t reserve, uint64_t bytes, uint64_t *allowance);
 
 /* Whether there is room for what opening the database anew writes, and for `reserve`. */
 bool quo_full_disk_may_reopen(const struct quo_database *database, int directory, uint64_t reserve);

@@ -1,5 +1,6 @@
 #include <inttypes.h>
 #include <pthread.h>
+#include <semaphore.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
@@ -61,19 +62,20 @@ struct rocks_store {
     struct quo_promised promised;
     atomic_bool promises_sought; /* one of the readers looks for those of former lives */
 
-    pthread_mutex_t mutex; /* guards stopping, to_write, survey, loads, done */
+    pthread_mutex_t mutex; /* guards stopping, survey, loads, done */
     bool stopping;
 
     /* The writer. */
     pthread_t writer;
     bool writer_runs;
-    pthread_cond_t commit_came;
-    struct quo_commit *to_write;
+    sem_t commit_came;  /* a condition and its mutex would cost two more system calls a commit */
+    uint64_t allowance; /* bytes that it may write before it looks at the disk again */
     enum quo_attempt attempt; /* the writer's result, handed over with the task */
     char attempt_message[MESSAGE_MAX];
     struct quo_task commit_task;
-    struct quo_commit *commit; /* under way; the loop's own, like what follows */
-    bool log_broken;           /* an append failed: this log takes no more */
+    struct quo_commit
+        *commit;     /* under way, and read by the writer; the loop's own, like what follows */
+    bool log_broken; /* an append failed: this log takes no more */
     struct quo_damage damage;
     struct quo_hole_watcher *watcher; /* or NULL */
     bool wants_mending;               /* the database is to be opened anew for that */
@@ -191,8 +193,9 @@ static void hand_to_readers(struct rocks_store *s, struct quo_load *load)
     s->loads_under_way++;
     pthread_mutex_lock(&s->mutex);
     append(&s->loads_end, load);
-    pthread_cond_signal(&s->load_came);
     pthread_mutex_unlock(&s->mutex);
+    /* Outside the lock, or the reader would wake only to wait for it. */
+    pthread_cond_signal(&s->load_came);
 }
 
 static void rocks_load(struct quo_store *store, struct quo_load *load)
@@ -599,7 +602,7 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
 
     rocksdb_writebatch_data(commit->batch->native, &bytes);
     if (commit->batch->incomplete ||
-        (s->reserve > 0 && !quo_full_disk_has_room(s->directory, s->reserve + bytes))) {
+        !quo_full_disk_take_room(s->directory, s->reserve, bytes, &s->allowance)) {
         snprintf(s->attempt_message, MESSAGE_MAX,
                  QUO_NO_SPACE ": fewer than %" PRIu64 " bytes are free, which are kept in reserve",
                  s->reserve + bytes);
@@ -617,19 +620,15 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
 static void *run_writer(void *store)
 {
     struct rocks_store *s = store;
-    struct quo_commit *commit;
 
     count_nothing();
     for (;;) {
-        pthread_mutex_lock(&s->mutex);
-        while (s->to_write == NULL && !s->stopping)
-            pthread_cond_wait(&s->commit_came, &s->mutex);
-        commit = s->to_write;
-        s->to_write = NULL;
-        pthread_mutex_unlock(&s->mutex);
-        if (commit == NULL)
+        while (sem_wait(&s->commit_came) != 0)
+            continue; /* a signal came */
+        /* Only stop_threads() wakes it without a commit. */
+        if (s->commit == NULL)
             return NULL;
-        s->attempt = write_batch(s, commit);
+        s->attempt = write_batch(s, s->commit);
         s->mailbox->ops->post(s->mailbox, &s->commit_task);
     }
 }
@@ -651,10 +650,7 @@ static void rocks_commit(struct quo_store *store, struct quo_commit *commit)
         s->mailbox->ops->post(s->mailbox, &s->commit_task);
         return;
     }
-    pthread_mutex_lock(&s->mutex);
-    s->to_write = commit;
-    pthread_cond_signal(&s->commit_came);
-    pthread_mutex_unlock(&s->mutex);
+    sem_post(&s->commit_came);
 }
 
 static enum quo_status attempt_status(enum quo_attempt attempt)
@@ -711,9 +707,9 @@ static void stop_threads(struct rocks_store *s)
 {
     pthread_mutex_lock(&s->mutex);
     s->stopping = true;
-    pthread_cond_broadcast(&s->commit_came);
     pthread_cond_broadcast(&s->load_came);
     pthread_mutex_unlock(&s->mutex);
+    sem_post(&s->commit_came);
     if (s->writer_runs)
         pthread_join(s->writer, NULL);
     for (uint32_t i = 0; i < s->reader_count; i++)
@@ -741,7 +737,7 @@ static void free_store(struct rocks_store *s)
     free(s->path);
     pthread_rwlock_destroy(&s->gate);
     pthread_mutex_destroy(&s->mutex);
-    pthread_cond_destroy(&s->commit_came);
+    sem_destroy(&s->commit_came);
     pthread_cond_destroy(&s->load_came);
     free(s);
 }
@@ -819,7 +815,7 @@ static struct rocks_store *make_store(const struct quo_engine_options *options)
     s->directory = -1;
     pthread_rwlock_init(&s->gate, NULL);
     pthread_mutex_init(&s->mutex, NULL);
-    pthread_cond_init(&s->commit_came, NULL);
+    sem_init(&s->commit_came, 0, 0);
     pthread_cond_init(&s->load_came, NULL);
     s->commit_task.run = finish_commit;
     s->done_task.run = finish_loads;

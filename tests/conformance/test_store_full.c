@@ -10,9 +10,12 @@
 #include <sys/statvfs.h>
 #include <sys/wait.h>
 
+#include "quorate/limits.h"
+
 #define DISK "size=40m"
 #define LARGER_DISK "size=80m"
 #define RESERVE (16u << 20)
+#define RESERVE_DISK "size=16m"
 #define WRITE_BUFFER (4u << 20)
 #define VALUE 65536u
 #define KEYS_MAX 4096u
@@ -269,10 +272,8 @@ static void survives_a_kill_while_full(void **state)
     }
 }
 
-/* With a reserve the disk never gets so full that RocksDB itself meets it. */
-static void leaves_a_reserve_free(void **state)
+static void open_with_reserve(struct world *w)
 {
-    struct world *w = *state;
     struct quo_engine_options options = {
         .path = w->scratch.store,
         .mailbox = &w->pump.mailbox,
@@ -281,20 +282,62 @@ static void leaves_a_reserve_free(void **state)
         .disk_reserve_bytes = RESERVE,
         .reader_threads = 1,
     };
-    struct statvfs disk;
     char why[512];
+
+    w->store->ops->close(w->store);
+    assert_int_equal(quo_store_rocksdb_open(&options, &w->store, why, sizeof(why)), QUO_OK);
+}
+
+static void resize_disk(struct world *w, const char *size)
+{
+    assert_int_equal(mount("tmpfs", w->scratch.root, "tmpfs", MS_REMOUNT, size), 0);
+}
+
+/* With a reserve the disk never gets so full that RocksDB itself meets it. */
+static void leaves_a_reserve_free(void **state)
+{
+    struct world *w = *state;
+    struct statvfs disk;
 
     if (!can_mount)
         skip();
-    w->store->ops->close(w->store);
-    assert_int_equal(quo_store_rocksdb_open(&options, &w->store, why, sizeof(why)), QUO_OK);
+    open_with_reserve(w);
     write_until_full(w);
     assert_int_equal(statvfs(w->scratch.root, &disk), 0);
     /* What one flush or compaction takes meanwhile is what it is for. */
     assert_true(disk.f_bavail * disk.f_frsize > RESERVE - 2 * WRITE_BUFFER);
     expect_what_was_acknowledged(w, w->store);
-    assert_int_equal(mount("tmpfs", w->scratch.root, "tmpfs", MS_REMOUNT, LARGER_DISK), 0);
+    resize_disk(w, LARGER_DISK);
     assert_int_equal(write_next(w), QUO_OK);
+    expect_what_was_acknowledged(w, w->store);
+}
+
+/* Returns how many bytes of values are still taken after a disk of this size has shrunk to the
+ * reserve, as if something else had filled it. */
+static uint32_t taken_after_shrinking(struct world *w, const char *size)
+{
+    uint32_t taken = 0;
+    enum quo_status status;
+
+    resize_disk(w, size);
+    assert_int_equal(write_next(w), QUO_OK);
+    resize_disk(w, RESERVE_DISK);
+    while ((status = write_next(w)) == QUO_OK)
+        taken += VALUE;
+    assert_int_equal(status, QUO_DISK_FULL);
+    return taken;
+}
+
+static void looks_at_the_room_seldom_only_while_there_is_plenty(void **state)
+{
+    struct world *w = *state;
+
+    if (!can_mount)
+        skip();
+    open_with_reserve(w);
+    assert_int_equal(taken_after_shrinking(w, LARGER_DISK), 0);
+    assert_in_range(taken_after_shrinking(w, "size=2g"), VALUE, QUO_DISK_UNSEEN_BYTES);
+    assert_int_equal(write_next(w), QUO_DISK_FULL);
     expect_what_was_acknowledged(w, w->store);
 }
 
@@ -307,6 +350,7 @@ int main(int count, char **arguments)
         CASE(comes_back_when_full_from_the_start),
         CASE(survives_a_kill_while_full),
         CASE(leaves_a_reserve_free),
+        CASE(looks_at_the_room_seldom_only_while_there_is_plenty),
     };
     if (strcmp(arguments[0], "child") == 0)
         return count == 3 ? child(arguments + 1) : 5;
