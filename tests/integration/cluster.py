@@ -164,6 +164,7 @@ class Process:
         return self.process.pid
 
     def start(self, wait=True):
+        self.cluster.is_disturbed = True
         with open(self.log_path, "ab") as log:
             self.log_begin = log.tell()
             self.process = subprocess.Popen(
@@ -215,7 +216,11 @@ class Process:
         wait_until(lambda: self.state() in "Tt", 5, f"{self.name} stopped")
 
     def resume(self):
+        self.cluster.is_disturbed = True
         os.kill(self.pid, signal.SIGCONT)
+
+    def is_running(self):
+        return self.process is not None and self.process.poll() is None
 
     def state(self):
         stat = pathlib.Path(f"/proc/{self.pid}/stat").read_text()
@@ -259,6 +264,7 @@ class Cluster:
             {"id": number, "name": name, "kind": kind, "timeout_ms": int(timeout_ms)}
             for number, (name, kind) in enumerate(NAMESPACES.items(), 1)]
         self.clients, self.nodes, self.proxies = [], [], []
+        self.is_disturbed = False  # a process was started or resumed since wait_for_links()
         try:
             for number in range(1, nodes + 1):
                 self.nodes.append(self.make_node(number, node_settings))
@@ -324,11 +330,15 @@ class Cluster:
             process.start(wait=False)
         for process in self.processes():
             process.wait_ready()
-        # These proxies have quorums; a test may want everybody.
+        self.wait_for_links()
+        return self
+
+    def wait_for_links(self):
+        """A proxy that is ready has quorums; a test may want everybody."""
         for number in range(len(self.proxies)):
             wait_until(lambda n=number: self.reaches_all(n), READY_SECONDS / PATIENCE,
                        f"proxy-{number + 1} reaches all nodes")
-        return self
+        self.is_disturbed = False
 
     def reaches_all(self, proxy=0):
         """Whether all replicas of a spread of keys answer this proxy."""
@@ -387,7 +397,7 @@ class Cluster:
     def _stop_cleanly(self):
         problems = []
         for process in reversed(self.processes()):
-            if process.process and process.process.poll() is None:
+            if process.is_running():
                 if process.state() == "T":
                     process.resume()
                 status = process.terminate()
@@ -399,7 +409,7 @@ class Cluster:
 
     def _end(self):
         for process in self.processes():
-            if process.process and process.process.poll() is None:
+            if process.is_running():
                 process.kill()
         self.ports.release()
         if os.environ.get("QUORATE_KEEP") != "1":
@@ -435,6 +445,9 @@ class ClusterTest(unittest.TestCase):
         cls.cluster.__exit__(None, None, None)
 
     def setUp(self):
+        # Links that the test before this one has broken come back a moment after it has ended.
+        if self.cluster.is_disturbed and all(map(Process.is_running, self.cluster.processes())):
+            self.cluster.wait_for_links()
         self.client = self.cluster.client(namespace=self.namespace)
         self.addCleanup(self.client.close)
         # Tests of one class share the cluster, not their keys.

@@ -51,10 +51,10 @@ class Library(ClusterTest):
         return quorate.Quorate(urls, **options)
 
     def setUp(self):
-        super().setUp()
         for process in self.cluster.processes():
-            if process.process.poll() is not None:
+            if not process.is_running():
                 process.start()
+        super().setUp()
 
     def connect(self, *proxies, **options):
         """A client object for these proxies, by number; else for all."""
@@ -371,7 +371,8 @@ class Library(ClusterTest):
             text = re.sub("session_key.*\n", "", proxy.config.read_text())
             proxy.config.write_text(f'{text}session_key = "{self.cluster.cluster_id * 2}";\n')
             proxy.start()
-        self.assertEqual(client.get("cache", self.prefix).value, b"x")
+        # A single replica may have it, so only a read of all is sure to find it.
+        self.assertEqual(client.get("cache", self.prefix, level="all").value, b"x")
         with self.assertRaises(quorate.NotApplied) as caught:
             client.get("cache", self.prefix, level="session")
         self.assertEqual(caught.exception.slug, "bad-session-token")

@@ -97,12 +97,8 @@ class Values(ClusterTest):
     def test_an_eventual_write_arrives_everywhere(self):
         put = self.client.put(self.prefix, b"soon", "level=eventual")
         self.assertEqual(put.status, 204)
-        # A strong read decides what every later read of it sees; it may find the write or not, but
-        # one acknowledged copy exists, and the same proxy sent it to all.
-        for _ in range(100):
-            got = self.client.get(self.prefix, "level=all")
-            if got.status == 200:
-                break
+        # One replica at least has it on disk, so a read of all finds it.
+        got = self.client.get(self.prefix, "level=all")
         self.assertEqual((got.status, got.body), (200, b"soon"))
 
 
