@@ -12,6 +12,7 @@ import typing
 
 BEAT_SECONDS = 0.025
 LAST_BEAT_SECONDS = 0.15  # for which time may go on after the last beat
+POLLS_MAX = 2000
 # None where the clock is not loaded, as when a test is started by hand.
 _beat: typing.Any = getattr(ctypes.CDLL(None), "quo_clock_beat", None)
 _may_beat = threading.Event()
@@ -37,6 +38,15 @@ def start() -> None:
 def sleep_meanwhile(seconds: float) -> None:
     """By the clock of the machine, which goes on while that of the test stands."""
     select.select([], [], [], seconds)
+
+
+def wait_meanwhile(condition: typing.Callable[[], bool], what: str) -> None:
+    """Polls while time stands, where no deadline would ever come."""
+    for _ in range(POLLS_MAX):
+        if condition():
+            return
+        sleep_meanwhile(BEAT_SECONDS)
+    raise AssertionError(f"it does not happen: {what}")
 
 
 @contextlib.contextmanager

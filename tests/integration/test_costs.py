@@ -2,18 +2,17 @@
 # labels: integration
 """What an operation of a quiet key costs: round trips as its receipt says, requests and syncs as
 the nodes' counters say."""
-import contextlib
 import re
 import time
 import unittest
 
+import beat
 from cluster import PATIENCE, Cluster, wait_until
 
 NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 5000},
               {"id": 2, "name": "default", "kind": "mixed", "timeout_ms": 5000},
               {"id": 3, "name": "cache", "kind": "lww", "timeout_ms": 5000}]
 COUNTED = ("queries", "stores", "prepares", "accepts", "syncs")
-TRIES = 10
 KEPT = ("committed",)  # counted when they are on disk
 
 
@@ -32,11 +31,12 @@ def counters(cluster):
 class Costs(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        # A read that waits on a busy machine would ask one replica more.
         cls.cluster = Cluster(namespaces=NAMESPACES, proxy_settings="loops = 1; hedge_percent = 0;")
         cls.cluster.start()
         cls.addClassCleanup(cls.cluster.__exit__, None, None, None)
         cls.wait_until_quiet()
+        # Nodes do nothing by themselves from here on, and their horizons do not run out.
+        cls.enterClassContext(beat.standing())
 
     @classmethod
     def wait_until_quiet(cls):
@@ -64,13 +64,12 @@ class Costs(unittest.TestCase):
             return now["committed"] >= before["committed"] + 3
 
         self.client.request("PUT", "/v1/kv/default/before", body=b"")
-        wait_until(is_stored, 5, "all nodes are done")
+        beat.wait_meanwhile(is_stored, "all nodes are done")
         return now
 
     def cost(self, status, method, path, body=None, headers=None):
-        """(round trips, {name: count}) of one request, once every node is done with it, or has done
-        something else besides. A replica that is behind may sync two phases at once: such a sync is
-        counted as two. A batch has no receipt, and so no round trips, as a whole."""
+        """(round trips, {name: count}) of one request, once every node is done with it. A batch
+        has no receipt, and so no round trips, as a whole."""
         before = self.bring_horizon()
         answer = self.client.request(method, path, body=body, headers=headers or {})
         self.assertEqual(answer.status, status, answer)
@@ -85,23 +84,14 @@ class Costs(unittest.TestCase):
             return (all(spent[name] % 3 == 0 for name in ("stores", "prepares", "accepts")) and
                     spent["committed"] == spent["stores"] + spent["accepts"])
 
-        with contextlib.suppress(AssertionError):
-            wait_until(settled, 5, "all nodes are done")
-        if spent["accepts"] > 3 and spent["syncs"] == spent["accepts"] - 1:
-            spent["syncs"] = spent["accepts"]
+        beat.wait_meanwhile(settled, "all nodes are done")
         return trips, {name: spent[name] for name in COUNTED if spent[name]}
 
     def assert_costs(self, namespace, *steps):
-        """Each step is the arguments of cost() but for the key, and what it costs. A busy machine
-        and what nodes do now and then add to that and never take away, so all steps are tried with
-        another key if it was something else."""
-        expected = [cost for *_, cost in steps]
-        for number in range(TRIES):
-            key = f"/v1/kv/{namespace}/key-{number}"
-            found = [self.cost(status, method, key, *more) for status, method, *more, _ in steps]
-            if found == expected:
-                return
-        self.assertEqual(found, expected)
+        """Each step is the arguments of cost() but for the key, and what it costs."""
+        key = f"/v1/kv/{namespace}/key"
+        found = [self.cost(status, method, key, *more) for status, method, *more, _ in steps]
+        self.assertEqual(found, [cost for *_, cost in steps])
 
     def test_consensus(self):
         only_new, name = {"If-None-Match": "*"}, {"Idempotency-Key": '"k"'}
@@ -125,16 +115,13 @@ class Costs(unittest.TestCase):
     def test_two_keys_all_or_none(self):
         """Five phases, one after the other: two for the intent on the first key, two for the
         decision on the last one, and one to carry out the intent."""
-        headers = {"Content-Type": "application/x-ndjson"}
-        expected = {"prepares": 6, "accepts": 9, "syncs": 9}
-        for number in range(TRIES):
-            lines = "".join(f'{{"op":"add","ns":"bank","key":"{name}-{number}","by":{by}}}\n'
-                            for name, by in (("payer", -1), ("payee", 1))).encode()
-            headers["Idempotency-Key"] = f'"transfer-{number}"'
-            _, found = self.cost(200, "POST", "/v1/batch?atomic=1", lines, headers)
-            if found == expected:
-                return
-        self.assertEqual(found, expected)
+        headers = {"Content-Type": "application/x-ndjson", "Idempotency-Key": '"transfer"'}
+        lines = "".join(f'{{"op":"add","ns":"bank","key":"{name}","by":{by}}}\n'
+                        for name, by in (("payer", -1), ("payee", 1))).encode()
+        _, found = self.cost(200, "POST", "/v1/batch?atomic=1", lines, headers)
+        # The replica that no quorum has waited for may sync several phases at once.
+        self.assertIn(found.pop("syncs"), (7, 8, 9))
+        self.assertEqual(found, {"prepares": 6, "accepts": 9})
 
     def test_last_writer_wins(self):
         self.assert_costs("cache", (204, "PUT", b"1", (2, {"queries": 2, "stores": 3, "syncs": 3})),
