@@ -50,14 +50,21 @@ class Replicas(unittest.TestCase):
         proxy.kill()
         proxy.start(wait=False)
 
+    def begin_and_cancel(self):
+        """A node hangs meanwhile, or the plan might be done before it can be stopped."""
+        command = self.begin("replicas", "5", "--yes", "--no-wait")
+        wait_until(lambda: "plan" in self.map(), 60, "the plan has begun")
+        with self.cluster.paused(self.cluster.nodes[-1:]):
+            number = self.expect("is under way", command).split("quorate cancel ")[1].split()[0]
+            self.expect("was stopped", self.begin("cancel", number))
+        self.cluster.wait_for_links()
+
     def test_three_become_five(self):
         self.expect("7 replicas need 7 nodes, and there are 5.", self.begin("replicas", "7"), 1)
         self.load = Threads(self.write, WRITERS)
         with self.load:
             wait_until(lambda: all(self.written), 30, "writes")
-            plan = self.expect("is under way", self.begin("replicas", "5", "--yes", "--no-wait"))
-            number = plan.split("quorate cancel ")[1].split()[0]
-            self.expect("was stopped", self.begin("cancel", number))
+            self.begin_and_cancel()
             self.assertIn(self.map()["replicas"], (3, 5))
             command = self.begin("replicas", "5", "--yes")
             self.kill_the_mover()

@@ -80,6 +80,15 @@ class Sessions(ClusterTest):
             self.assertEqual((got.status, got.body), (200, b"%d" % number), got)
             self.assertEqual((got.receipt["level"], got.receipt["r"]), ("session", 1))
 
+    def test_a_read_asks_more_replicas_where_one_proves_nothing(self):
+        """The token has no room for so many keys, and has forgotten the version of the first."""
+        session = self.session()
+        for number in range(100):
+            self.assertEqual(session.put(f"{self.prefix}{number}", f"{number}").status, 204)
+        got = session.get(f"{self.prefix}0")
+        self.assertEqual((got.status, got.body), (200, b"0"), got)
+        self.assertGreater(got.receipt["replies"], 1)
+
     def test_a_session_begins_without_a_token(self):
         answer = self.client.get(self.prefix, "level=session")
         self.assertEqual(answer.status, 404, answer)
@@ -241,7 +250,6 @@ class Faults(unittest.TestCase):
         else:
             answer = session.get(key)
             self.assertIn(answer.status, (200, 404, 503, 504), answer)
-        return answer
 
     def disturb(self, cluster, at):
         """Each node is away for a while: the first killed, the second paused, the third killed."""
@@ -264,24 +272,16 @@ class Faults(unittest.TestCase):
         return path
 
     def test_guarantees_hold_through_failures(self):
-        """Until a read has asked a replica that lacked something: mostly some do, seldom none."""
-        self.assertTrue(any(self.reads_that_asked_more() > 0 for _ in range(5)))
-
-    def reads_that_asked_more(self):
-        """How many reads needed a second replica, in a history that keeps all guarantees."""
         history = []
         with Cluster(proxies=PROXIES) as cluster:
             clients = [cluster.client(p) for p in range(PROXIES)]
             sessions = [Session(clients, number, history, HASTY_MS)
                         for number in range(1, self.SESSIONS + 1)]
-            answers = []
             for at in range(self.OPERATIONS):
                 self.disturb(cluster, at)
-                answers.append(self.step(CHANCE.choice(sessions)))
+                self.step(CHANCE.choice(sessions))
             self.check(cluster, history)
             self.check_that_it_would_notice(cluster, history)
-            return sum(1 for a in answers if a.receipt and a.status == 200
-                       and a.receipt["replies"] > 1)
 
     def check_that_it_would_notice(self, cluster, history):
         """The same history, but one read is told to have seen nothing."""
