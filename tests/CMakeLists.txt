@@ -113,13 +113,11 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUO_SANITIZE)
     # What needs valgrind takes minutes.
     foreach(part ${parts})
         set(labels integration)
-        set(clock ${CMAKE_CURRENT_SOURCE_DIR}/support/with_clock)
         if(part MATCHES "instructions|growth")
             set(labels night)
-            set(clock)
         endif()
-        add_test(NAME bench.${part} COMMAND ${clock} ${Python3_EXECUTABLE}
-            ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke --${part})
+        add_test(NAME bench.${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/with_clock
+            ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke --${part})
         set_tests_properties(bench.${part} PROPERTIES LABELS ${labels} TIMEOUT 1800
             ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
     endforeach()

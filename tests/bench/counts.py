@@ -84,10 +84,6 @@ def operations(value=VALUE):
 LISTING = Operation("GET", "/v1/kv/default?prefix=key-&limit=4&level=quorum")
 
 
-class Refused(AssertionError):
-    """An answer of another status than a lane accepts."""
-
-
 class Lane:
     """A connection with a key of its own, which insists on an `accepted` status. `tag`: of the last
     answer, if it had one; `replicas`: whose replies that answer came from."""
@@ -111,7 +107,7 @@ class Lane:
         while not (head := self.HEAD.match(data)):
             self._more(data)
         if int(head.group(1)) not in self.accepted:
-            raise Refused(bytes(data))
+            raise AssertionError(f"refused: {bytes(data)!r}")
         length = self.LENGTH.search(head.group(2))
         while len(data) < head.end() + int(length.group(1) if length else 0):
             self._more(data)

@@ -1,5 +1,6 @@
 """Instructions that a program needs, counted by valgrind."""
 import collections
+import os
 import pathlib
 import re
 import subprocess
@@ -8,6 +9,7 @@ import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "integration"))
 
+import beat  # noqa: E402
 import cluster as quorate_cluster  # noqa: E402
 
 TRIES = 4  # the first is charged for what came before
@@ -15,7 +17,9 @@ TRIES = 4  # the first is charged for what came before
 
 class Instructions:
     """Those of one process, which runs in valgrind: several times as slow, fifty times once it has
-    begun. `within`: only those of this function and what it calls; `without`: all but those."""
+    begun. `within`: only those of this function and what it calls; `without`: all but those.
+
+    The test's clock stands while the process is that slow, or its peers would take it for dead."""
 
     def __init__(self, process, within=None, without=None):
         self.process, self.without = process, without
@@ -37,8 +41,11 @@ class Instructions:
         self._control("--instr=off")
 
     def _control(self, command):
-        run = subprocess.run(["callgrind_control", command, str(self.process.pid)],
-                             capture_output=True, text=True, check=False)
+        # This command sleeps, so it has to go by the machine's clock.
+        with beat.standing():
+            run = subprocess.run(["callgrind_control", command, str(self.process.pid)],
+                                 capture_output=True, text=True, check=False,
+                                 env={**os.environ, "LD_PRELOAD": ""})
         if run.returncode != 0 or "OK" not in run.stdout:
             raise AssertionError(f"callgrind_control {command}: {run.stdout}{run.stderr}")
 
@@ -59,7 +66,7 @@ class Instructions:
         return {part: min(costs[part] for costs in tries) for part in tries[0]}
 
     def _cost(self, run, *arguments):
-        count, seconds, found = self._count(run, *arguments)
+        count, seconds, found = self._count(beat.standing()(run), *arguments)
         found["all"] -= self.idle * seconds
         return {part: number / count for part, number in found.items()}
 

@@ -490,7 +490,8 @@ def idle(context):
 
 def growth(_):
     """The most that instructions grew by: of a proxy with the nodes, of a node with the keys."""
-    output = generators.run_tool([sys.executable, HERE / "smoke", "--growth", "--print"])
+    output = generators.run_tool([ROOT / "tests" / "support" / "with_clock", sys.executable,
+                                  HERE / "smoke", "--growth", "--print"])
     grown = re.findall(r"^\S.*(?:alone|64) +([\d.]+) +([\d.]+)$", output, re.M)
     proxy, node = (max(map(float, column)) for column in zip(*grown))
     return {"proxy_growth": proxy, "node_growth": node, "refused": 0, "broken": 0}

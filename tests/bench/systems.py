@@ -460,7 +460,7 @@ def prepare():
     with open(log, "wb") as output:
         for command in (["cmake", "--preset", "release", "-S", ROOT, "-B", BIN],
                         ["cmake", "--build", BIN, "--target", "quorate-node", "quorate-proxy",
-                         *(f"quorate-bench-{name}" for name in tools())]):
+                         "test-clock", *(f"quorate-bench-{name}" for name in tools())]):
             if subprocess.run(command, cwd=ROOT, stdout=output, stderr=output).returncode != 0:
                 raise SystemExit(f"the build failed, see {log}")
 
