@@ -6,7 +6,9 @@ on, between a pause and a resume for example.
 """
 import contextlib
 import ctypes
+import pathlib
 import select
+import subprocess
 import threading
 import typing
 
@@ -17,14 +19,32 @@ POLLS_MAX = 2000
 _beat: typing.Any = getattr(ctypes.CDLL(None), "quo_clock_beat", None)
 _may_beat = threading.Event()
 _one_beat = threading.Lock()
+_awaited: list["subprocess.Popen[bytes]"] = []
+
+
+def wait_for(process: "subprocess.Popen[bytes]") -> None:
+    """From here on, time stands while this program works or waits for a processor or the disk. This
+    is for programs that do not use the C library, and so cannot tell the clock themselves."""
+    _awaited.append(process)
+
+
+def _is_busy(process: "subprocess.Popen[bytes]") -> bool:
+    if process.returncode is not None:
+        return False
+    try:
+        return any(stat.read_bytes().rsplit(b") ", 1)[1][:1] in b"RD"
+                   for stat in pathlib.Path(f"/proc/{process.pid}/task").glob("*/stat"))
+    except OSError:
+        return False  # it has just ended
 
 
 def _beat_on() -> None:
     while True:
         _may_beat.wait()
+        is_held_up = any(map(_is_busy, _awaited))
         # On a busy machine this thread may get here long after it was woken: time stands again.
         with _one_beat:
-            if _may_beat.is_set():
+            if _may_beat.is_set() and not is_held_up:
                 _beat()
         sleep_meanwhile(BEAT_SECONDS)
 

@@ -9,6 +9,7 @@ import subprocess
 import unittest
 from typing import Any, Dict, List, Optional, Tuple
 
+import beat
 from cluster import PATIENCE, ROOT, Ports, Process, die_with_parent, wait_until
 
 PASSWORD = "not in any log"
@@ -66,9 +67,10 @@ class Etcd:
             path.write_text(json.dumps(settings))
             arguments = ["--config-file", str(path)]
         with open(self.folder / f"{settings['name']}.log", "ab") as log:
-            self.processes[number] = subprocess.Popen(
+            self.processes[number] = process = subprocess.Popen(
                 ["etcd", *arguments, *self.options], stdin=subprocess.DEVNULL, stdout=log,
                 stderr=log, preexec_fn=die_with_parent)
+        beat.wait_for(process)
 
     def kill(self, number: int = 0) -> None:
         process = self.processes[number]

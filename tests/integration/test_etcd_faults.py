@@ -21,7 +21,7 @@ class Faults(unittest.TestCase):
         cluster = Cluster(nodes=1)
         cls.proxy = cluster.proxies[0]
         cls.etcd = Etcd(cluster.folder, cluster.ports, options=(
-            f"--quota-backend-bytes={QUOTA}", "--auth-token-ttl=2"))
+            f"--quota-backend-bytes={QUOTA}", "--auth-token-ttl=2", "--bcrypt-cost=4"))
         cls.addClassCleanup(cls.etcd.kill)
         cls.etcd.start()
         cls.etcd.guard()
