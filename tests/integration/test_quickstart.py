@@ -71,6 +71,15 @@ class EveryTime(unittest.TestCase):
             self.assertIn("All 100 orders are there.", output)
             self.assertIn(f"proxy-1  http://127.0.0.1:{self.quickstart.port}\n", output)
 
+    def test_the_show_kills_a_node_that_has_its_key(self):
+        """It kills the second node if it can. That one has next to nothing here."""
+        start = self.quickstart
+        self.assert_succeeds(start.begin("start", QUORATE_NODES="4", QUORATE_PROXIES="1"))
+        weighed, = self.shell(
+            [f"deploy/quorate --url http://127.0.0.1:{start.port} weights node-2=1 --yes"])
+        self.assertIn("Done", weighed)
+        self.assert_succeeds(start.run())
+
     def test_the_commands_that_it_prints_work(self):
         elsewhere = self.quickstart.folder / "other data"
         commands = commands_of(self.assert_succeeds(self.quickstart.begin(
