@@ -6,6 +6,7 @@ many connections; the proxy stands still while the requests of a round are sent,
 them at once, however slow the machine is.
 """
 import collections
+import contextlib
 import hashlib
 import json
 import mmap
@@ -343,6 +344,7 @@ class CountedCluster(BenchCluster):
         super().__init__()
         self.counted = [("proxy", Counted(self.proxy))]
         self.counted += [("nodes", Counted(node)) for node in self.cluster.nodes]
+        self.frames_at_rest = 0
 
     def _now(self):
         counts = collections.Counter()
@@ -355,6 +357,11 @@ class CountedCluster(BenchCluster):
         return {f"proxy.frames_{name}": int(re.search(rf"^{metric} (\d+)$", text, re.M).group(1))
                 for name, metric in FRAMES.items()}
 
+    def _frames_ahead(self):
+        """How many more the proxy has sent than received."""
+        frames = self._frames()
+        return frames["proxy.frames_sent"] - frames["proxy.frames_received"]
+
     def _settled(self):
         """The counts, once the replicas that nobody waits for are done. Something stirs always."""
         before, now = None, self._now()
@@ -365,21 +372,27 @@ class CountedCluster(BenchCluster):
             before, now = now, self._now()
         return now
 
-    def cost(self, run, *arguments):
-        """Counts of each operation; those of the nodes are of all together. run(*arguments) does
-        some and returns how many. Time stands meanwhile, so nothing is counted that programs do
-        now and then by themselves."""
+    @contextlib.contextmanager
+    def standing(self):
+        """Time stands in this block, so nothing is counted that programs do now and then by
+        themselves. And no node seems slow: the proxy would go round it at first and come back to it
+        later, which gives each counter a second slot."""
         with beat.standing():
-            return self._cost(run, *arguments)
+            self.load.prepare(Operation("GET", "/v1/kv/default/{key}?level=all"))
+            self.frames_at_rest = self._frames_ahead()
+            yield
 
     def usual_cost(self, run, operation, rounds):
-        """Likewise, the median of so many rounds. On a busy machine a process now and then has more
-        to do at once than ever before, and needs more memory for that, once."""
-        with beat.standing():
-            costs = [self._cost(run, operation, 1) for _ in range(rounds)]
+        """As cost(), the median of so many rounds. On a busy machine a process now and then has
+        more to do at once than ever before, and needs more memory for that, once."""
+        costs = [self.cost(run, operation, 1) for _ in range(rounds)]
         return {name: statistics.median(cost[name] for cost in costs) for name in costs[0]}
 
-    def _cost(self, run, *arguments):
+    def cost(self, run, *arguments):
+        """Counts of each operation; those of the nodes are of all together. run(*arguments) does
+        some and returns how many. To be called in a block of standing()."""
+        beat.wait_meanwhile(lambda: self._frames_ahead() <= self.frames_at_rest,
+                            "all nodes have answered what was sent before")
         frames, before = self._frames(), self._settled()
         count = run(*arguments)
         after = self._settled()
