@@ -176,6 +176,7 @@ class ProxyWithAnotherMap(unittest.TestCase):
         self.addCleanup(cluster.__exit__, None, None, None)
         for node in cluster.nodes:
             node.wait_ready()
+        wait_until(lambda: proxy.get("/livez")[0] == 200, 30, "the proxy serves")
         return cluster, proxy
 
     def test_one_of_the_same_epoch_is_refused(self):
