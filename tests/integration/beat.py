@@ -19,16 +19,16 @@ POLLS_MAX = 2000
 _beat: typing.Any = getattr(ctypes.CDLL(None), "quo_clock_beat", None)
 _may_beat = threading.Event()
 _one_beat = threading.Lock()
-_awaited: list["subprocess.Popen[bytes]"] = []
+_awaited: list["subprocess.Popen[typing.Any]"] = []
 
 
-def wait_for(process: "subprocess.Popen[bytes]") -> None:
+def wait_for(process: "subprocess.Popen[typing.Any]") -> None:
     """From here on, time stands while this program works or waits for a processor or the disk. This
-    is for programs that do not use the C library, and so cannot tell the clock themselves."""
+    is for programs that do not wait with epoll_wait(), by which the clock follows all others."""
     _awaited.append(process)
 
 
-def _is_busy(process: "subprocess.Popen[bytes]") -> bool:
+def _is_busy(process: "subprocess.Popen[typing.Any]") -> bool:
     if process.returncode is not None:
         return False
     try:

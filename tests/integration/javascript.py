@@ -17,6 +17,8 @@ import subprocess
 import threading
 import typing
 
+import beat
+
 quorate: typing.Any = importlib.import_module("quorate")
 
 NODE = shutil.which("node")
@@ -35,6 +37,7 @@ class Program:
         self.process = subprocess.Popen([NODE, FOLDER / "serve_javascript.mjs"], text=True,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         env={**os.environ, **environment})
+        beat.wait_for(self.process)
         self.replies: typing.Dict[int, "queue.SimpleQueue[Reply]"] = {}
         self.numbers, self.lock = itertools.count(), threading.Lock()
         threading.Thread(target=self._read, daemon=True).start()

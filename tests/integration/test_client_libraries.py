@@ -28,7 +28,9 @@ class OtherServer(http.server.BaseHTTPRequestHandler):
 
     def answer(self):
         self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        self.server.requests += 1
         self.send_response(int(self.path[1:4]))
+        self.send_header("Retry-After", "1")
         self.send_header("Location", "/200")
         self.send_header("Content-Type", "text/html")
         self.send_header("Content-Length", "0" if self.command == "HEAD" else "4")
@@ -108,11 +110,24 @@ class Library(ClusterTest):
                 client.put("bank", wrong, b"x")
         self.assertEqual(list(client.keys("bank", self.prefix)), [])
 
-    def test_answers_of_other_servers_are_no_success(self):
+    def start_other_server(self):
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), OtherServer)
+        server.requests = 0
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)
         threading.Thread(target=server.serve_forever).start()
+        return server
+
+    def test_no_attempt_begins_when_the_time_is_nearly_over(self):
+        """It would run out of time, and then nobody knew any more that nothing has happened."""
+        server = self.start_other_server()
+        client = self.make(f"http://127.0.0.1:{server.server_port}/503", timeout=1.1)
+        with self.assertRaises(quorate.QuorateError):
+            client.get("bank", "k", level="strong")
+        self.assertEqual(server.requests, 1)
+
+    def test_answers_of_other_servers_are_no_success(self):
+        server = self.start_other_server()
         for status, outcome in ((200, "unknown"), (301, "not-applied"), (404, "not-applied")):
             client = self.make(f"http://127.0.0.1:{server.server_port}/{status}", timeout=LONG)
             for call, expected in ((lambda: client.get("bank", "k"), "not-applied"),

@@ -14,6 +14,9 @@
 
 const TIMEOUT = 10000; // for one call, with all attempts
 const ATTEMPT = 30000; // for one attempt at most; else half of the time that is left
+// No further attempt begins with less time than this, or than a tenth of all. It would run out of
+// time, and turn a call that is known to have done nothing into one of which nobody knows.
+const ATTEMPT_MIN = 100;
 const WAIT_SECONDS = 50; // shorter than the patience of load balancers
 const PAUSE_MIN = 50, PAUSE_MAX = 1000; // between attempts, where no Retry-After says more
 const CALLS_MAX = 64; // under way at once; further ones wait for their turn
@@ -448,6 +451,7 @@ export class Quorate {
     async #run(request, end) {
         let doubt = null; // of an attempt that may have taken effect
         let isSessionOver = false;
+        const lastBegin = end - Math.min(ATTEMPT_MIN, (end - now()) / 10);
         for (let failures = 1, pause = PAUSE_MIN; ; failures++) {
             if (request.isPatient)
                 end = this.#end() + 1000 * (request.wait ?? 0);
@@ -479,7 +483,7 @@ export class Quorate {
             const delay = this.#delay(error, failures, pause);
             if ((!PASSING.has(error.status) && error.slug !== 'contention') ||
                 (error.slug === 'not-trusted' && failures >= this.#urls.length) ||
-                (now() + delay >= end && !request.isPatient))
+                (now() + delay >= lastBegin && !request.isPatient))
                 throw request.idempotencyKey && DECISIONS.has(error.slug) ? error : doubt ?? error;
             if (delay > 0) {
                 await sleep(delay);

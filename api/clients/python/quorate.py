@@ -36,6 +36,9 @@ __all__ = ["ConditionFailed", "LevelNotReached", "NotApplied", "NotFound", "Outc
 TIMEOUT = 10.0  # seconds for one call, with all attempts
 CONNECT_SECONDS = 2.0  # after which another proxy is tried
 ATTEMPT_SECONDS = 30.0  # for one attempt at most; else half of the time that is left
+# No further attempt begins with less time than this, or than a tenth of all. It would run out of
+# time, and turn a call that is known to have done nothing into one of which nobody knows.
+ATTEMPT_MIN_SECONDS = 0.1
 WAIT_SECONDS = 50  # shorter than the patience of load balancers
 PAUSE_MIN, PAUSE_MAX = 0.05, 1.0  # seconds between attempts, where no Retry-After says more
 IDLE_SECONDS = 50.0  # proxies close connections that were idle for a minute
@@ -636,6 +639,7 @@ class Quorate:
         may have been sent before, by somebody else."""
         doubt: Optional[QuorateError] = None  # of an attempt that may have taken effect
         failures, pause, is_session_over = 0, PAUSE_MIN, False
+        last_begin = end - min(ATTEMPT_MIN_SECONDS, (end - time.monotonic()) / 10)
         while True:
             if request.is_patient:
                 end = self._end(None) + request.wait
@@ -666,7 +670,7 @@ class Quorate:
             delay = self._delay(error, failures, pause)
             if error.status not in PASSING and error.slug != "contention" or \
                     error.slug == "not-trusted" and failures >= len(self._proxies) or \
-                    time.monotonic() + delay >= end and not request.is_patient:
+                    time.monotonic() + delay >= last_begin and not request.is_patient:
                 is_decided = request.idempotency_key and error.slug in DECISIONS
                 raise doubt if doubt and not is_decided else error
             if delay:
