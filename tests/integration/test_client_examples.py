@@ -47,7 +47,8 @@ class Examples(ClusterTest):
 
     def call(self, *command, **environment):
         run = subprocess.run(command, cwd=self.folder, env={**os.environ, **environment}, text=True,
-                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, check=False)
+                             stdout=subprocess.PIPE, stderr=subprocess.PIPE, check=False,
+                             timeout=300)
         self.assertEqual(run.returncode, 0, run.stderr)
         return run.stdout
 

@@ -412,7 +412,10 @@ int epoll_wait(int fd, struct epoll_event *events, int events_max, int timeout_m
     find_real();
     end_turn();
     int happened = wait_for_events(fd, events, events_max, timeout_ms);
+    /* A caller that was interrupted must see EINTR, not what begin_turn() has met in /proc. */
+    const int error = errno;
     begin_turn();
+    errno = error;
     return happened;
 }
 
