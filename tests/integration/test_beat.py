@@ -19,7 +19,7 @@ class LateEvent(threading.Event):
 
 
 class Beat(unittest.TestCase):
-    beats = []
+    beats: list[float] = []
 
     @classmethod
     def setUpClass(cls):
