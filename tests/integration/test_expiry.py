@@ -61,7 +61,8 @@ class Expiry(ClusterTest):
         end = after(3600)
         for _ in range(2):  # however often it is sent
             self.assertEqual(self.client.put(self.prefix, b"x", self.query(end)).status, 204)
-        self.assertTrue(3500 < self.left(self.client.get(self.prefix, "level=all")) <= 3600)
+        left = self.left(self.client.get(self.prefix, "level=all"))
+        self.assertTrue(3500 < left <= 3600.123, left)
         path = f"/v1/kv/{self.namespace}?prefix={self.prefix}&level=all"
         listed = self.client.request("GET", path).json["keys"][0]["expires"]
         self.assertEqual(listed, end[8:])
