@@ -73,9 +73,9 @@ struct rocks_store {
     enum quo_attempt attempt; /* the writer's result, handed over with the task */
     char attempt_message[MESSAGE_MAX];
     struct quo_task commit_task;
-    struct quo_commit
-        *commit;     /* under way, and read by the writer; the loop's own, like what follows */
-    bool log_broken; /* an append failed: this log takes no more */
+    /* The loop's own from here on; the writer only reads `commit`, after commit_came. */
+    struct quo_commit *commit; /* under way */
+    bool log_broken;           /* an append failed: this log takes no more */
     struct quo_damage damage;
     struct quo_hole_watcher *watcher; /* or NULL */
     bool wants_mending;               /* the database is to be opened anew for that */
