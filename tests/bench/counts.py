@@ -245,6 +245,15 @@ class BenchCluster:
         self.load.close()
         self.cluster.__exit__(*error)
 
+    @contextlib.contextmanager
+    def standing(self):
+        """Time stands in this block, so nothing is counted that programs do now and then by
+        themselves. And all nodes answer at once by this clock, so that none seems slow: the proxy
+        would go round such a node, and send it extra requests to see whether it still is."""
+        with beat.standing():
+            self.load.prepare(Operation("GET", "/v1/kv/default/{key}?level=all"))
+            yield
+
     def rest(self):
         """Waits until the nodes have done what writes leave behind: for some seconds they compare
         the partitions written to and collect what is outdated, and commit the results."""
@@ -331,7 +340,7 @@ class ZonedCluster(BenchCluster):
     def left(self, run, *arguments):
         """Requests to other zones, for each operation. run(*arguments) does some and returns how
         many."""
-        with beat.standing():
+        with self.standing():
             before = self._asked()
             count = run(*arguments)
             return (self._asked() - before) / count
@@ -374,11 +383,7 @@ class CountedCluster(BenchCluster):
 
     @contextlib.contextmanager
     def standing(self):
-        """Time stands in this block, so nothing is counted that programs do now and then by
-        themselves. And no node seems slow: the proxy would go round it at first and come back to it
-        later, which gives each counter a second slot."""
-        with beat.standing():
-            self.load.prepare(Operation("GET", "/v1/kv/default/{key}?level=all"))
+        with super().standing():
             self.frames_at_rest = self._frames_ahead()
             yield
 
