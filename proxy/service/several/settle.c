@@ -7,6 +7,10 @@
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
+/* After a pause of the machine the patience can be minutes. Whatever is put off by it must be over
+ * when the nodes ask again, or the key would stay held all that time. */
+#define PUT_OFF_MAX_US (QUO_INTENT_ASK_MS * UINT64_C(1000) / 2)
+
 struct quo_settle {
     struct quo_sleeper sleeper;
     struct quo_settle *next, *previous; /* of all */
@@ -145,7 +149,7 @@ static void want_settled(struct quo_service *service, uint32_t ns, struct quo_sl
     struct quo_settle *settle = make_settle(service, ns, key, record);
     if (settle == NULL)
         return;
-    *until_us = now_us + quo_settle_patience_us(service);
+    *until_us = now_us + QUO_MIN(quo_settle_patience_us(service), PUT_OFF_MAX_US);
     settle->next = settles->first;
     if (settles->first != NULL)
         settles->first->previous = settle;
@@ -166,8 +170,7 @@ void quo_settle_want(struct quo_service *service, const struct quo_namespace *ns
 void quo_settle_want_later(struct quo_service *service, const struct quo_namespace *ns,
                            struct quo_slice key, const struct quo_record *record)
 {
-    const uint64_t longest_us =
-        QUO_MIN(2 * quo_settle_patience_us(service), QUO_INTENT_ASK_MS * UINT64_C(1000) / 2);
+    const uint64_t longest_us = QUO_MIN(2 * quo_settle_patience_us(service), PUT_OFF_MAX_US);
 
     want_settled(service, ns->id, key, record, 1 + quo_random(service->env) % longest_us);
 }

@@ -97,6 +97,38 @@ static void a_write_that_gives_up_holds_up_nobody(void **state)
     assert_int_equal(answers[1].response.verdict, QUO_VERDICT_WRITTEN);
 }
 
+/* Writes whose answers take long, as they seem to when the machine stands still. */
+static void teach_slow_phases(void)
+{
+    const struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "other", "one");
+
+    for (int i = 0; i < 10; i++) {
+        world_submit(&w, 0, &put, &answers[i]);
+        world_skip(&w, QUO_TIMEOUT_DEFAULT_MS - 100);
+        world_run(&w);
+        assert_int_equal(answers[i].response.verdict, QUO_VERDICT_WRITTEN);
+    }
+}
+
+/* However patient a slow time has made the proxy. */
+static void a_release_that_failed_is_tried_again_when_nodes_ask_again(void **state)
+{
+    (void)state;
+    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    teach_slow_phases();
+    world_send_mend(&w, w.map.namespaces[0].id, quo_slice_of("k"));
+    world_run(&w);
+    for (int i = 0; i < WORLD_REPLICAS; i++)
+        w.replicas[i].is_down = true;
+    world_pass(&w, QUO_INTENT_ASK_MS);
+    assert_int_equal(WORLD_COUNTED(&w, 0, settled), 0);
+    for (int i = 0; i < WORLD_REPLICAS; i++)
+        w.replicas[i].is_down = false;
+    world_send_mend(&w, w.map.namespaces[0].id, quo_slice_of("k"));
+    world_pass(&w, QUO_INTENT_ASK_MS);
+    assert_int_equal(WORLD_COUNTED(&w, 0, settled), 1);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -104,6 +136,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(writes_look_for_themselves_if_nobody_releases_it, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(a_write_that_gives_up_holds_up_nobody, setup, teardown),
+        cmocka_unit_test_setup_teardown(a_release_that_failed_is_tried_again_when_nodes_ask_again,
+                                        setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

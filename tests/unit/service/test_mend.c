@@ -20,18 +20,6 @@ static int stop(void **state)
     return 0;
 }
 
-static void send_mend(uint32_t ns, struct quo_slice key)
-{
-    uint8_t body[64];
-    struct quo_msg_mend mend = {.ns = ns, .key = key};
-    struct quo_frame frame = {.type = QUO_MESSAGE_MEND,
-                              .body = quo_slice(body, quo_msg_mend_size(&mend))};
-    struct quo_transport *t = &w.services[0].transport;
-
-    quo_msg_mend_encode(&mend, body);
-    t->events->on_frame(t->receiver, 0, &frame);
-}
-
 static uint32_t put(void)
 {
     struct quo_request request = world_request(&w, 0, QUO_REQUEST_PUT, "key", "one");
@@ -50,7 +38,7 @@ static void gets_past_a_promise(void **state)
     const struct replica_key *other = world_key(&w, 0, 0, "key");
 
     replica_promise_above(behind, other->held.version);
-    send_mend(ns, KEY);
+    world_send_mend(&w, ns, KEY);
     world_run(&w);
     for (int i = 1; i < WORLD_REPLICAS; i++)
         assert_true(
@@ -59,11 +47,11 @@ static void gets_past_a_promise(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, mends), 1);
     /* Asked again at once, it does nothing; a while later it looks, and finds nothing to do. */
     int queries = w.sent[QUO_MESSAGE_QUERY], preps = w.sent[QUO_MESSAGE_PREP];
-    send_mend(ns, KEY);
+    world_send_mend(&w, ns, KEY);
     world_run(&w);
     assert_int_equal(w.sent[QUO_MESSAGE_QUERY], queries);
     world_pass(&w, QUO_MEND_EVERY_MS + 1);
-    send_mend(ns, KEY);
+    world_send_mend(&w, ns, KEY);
     world_run(&w);
     assert_int_equal(w.sent[QUO_MESSAGE_QUERY], queries + WORLD_REPLICAS);
     assert_int_equal(w.sent[QUO_MESSAGE_PREP], preps);
@@ -81,7 +69,7 @@ static void waits_for_nobody_who_is_away(void **state)
     replica_promise_above(behind, behind->held.version);
     w.replicas[0].is_down = true;
     t->events->on_down(t->receiver, 0);
-    send_mend(ns, KEY);
+    world_send_mend(&w, ns, KEY);
     world_run(&w);
     assert_int_equal(WORLD_COUNTED(&w, 0, mends), 1);
     assert_true(quo_version_compare(behind->held.version, answer.response.record.version) > 0);
@@ -103,7 +91,7 @@ static void waits_for_nobody_who_cannot_vote(void **state)
         const struct quo_version before = other->held.version;
         replica_promise_above(behind, before);
         w.replicas[0].refusal = refusals[i];
-        send_mend(ns, KEY);
+        world_send_mend(&w, ns, KEY);
         world_run(&w);
         assert_int_equal(WORLD_COUNTED(&w, 0, mends), i + 1);
         assert_true(quo_version_compare(behind->held.version, before) > 0);
@@ -112,7 +100,7 @@ static void waits_for_nobody_who_cannot_vote(void **state)
     }
     /* What it has promised nobody can see: the others agree, and are written anew all the same. */
     const struct quo_version before = other->held.version;
-    send_mend(ns, KEY);
+    world_send_mend(&w, ns, KEY);
     world_run(&w);
     assert_int_equal(WORLD_COUNTED(&w, 0, mends), 3);
     assert_true(quo_version_compare(other->held.version, before) > 0);
@@ -129,7 +117,7 @@ static void waits_for_the_silent_half_of_the_time(void **state)
     const int preps = w.sent[QUO_MESSAGE_PREP];
     replica_promise_above(behind, before);
     w.replicas[0].is_down = true;
-    send_mend(ns, KEY);
+    world_send_mend(&w, ns, KEY);
     world_run(&w);
     assert_int_equal(w.sent[QUO_MESSAGE_PREP], preps);
     world_pass(&w, QUO_TIMEOUT_DEFAULT_MS / 2 + 1);
@@ -146,7 +134,7 @@ static void only_so_many_at_once(void **state)
 
     for (unsigned i = 0; i < 4 * QUO_MENDS_MAX; i++) {
         snprintf(name, sizeof name, "key-%u", i);
-        send_mend(ns, quo_slice_of(name));
+        world_send_mend(&w, ns, quo_slice_of(name));
     }
     assert_int_equal(quo_service_in_flight(w.services[0].service), QUO_MENDS_MAX);
     world_run(&w);
@@ -162,8 +150,8 @@ static void what_makes_no_sense_is_ignored(void **state)
     struct quo_frame cut = {.type = QUO_MESSAGE_MEND, .body = quo_slice_of("x")};
     struct quo_transport *t = &w.services[0].transport;
 
-    send_mend(99, KEY);
-    send_mend(ns, quo_slice(NULL, 0));
+    world_send_mend(&w, 99, KEY);
+    world_send_mend(&w, ns, quo_slice(NULL, 0));
     t->events->on_frame(t->receiver, 0, &cut);
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
 }

@@ -225,6 +225,19 @@ static inline void world_arrive(struct world *w, const struct world_frame *frame
     free(frame->body);
 }
 
+/* The first replica asks the first service to mend the key. */
+static inline void world_send_mend(struct world *w, uint32_t ns, struct quo_slice key)
+{
+    uint8_t body[64];
+    struct quo_msg_mend mend = {.ns = ns, .key = key};
+    struct quo_frame frame = {.type = QUO_MESSAGE_MEND,
+                              .body = quo_slice(body, quo_msg_mend_size(&mend))};
+    struct quo_transport *t = &w->services[0].transport;
+
+    quo_msg_mend_encode(&mend, body);
+    t->events->on_frame(t->receiver, 0, &frame);
+}
+
 /* Takes it off the wire, to arrive later. */
 static inline struct world_frame world_take(struct world *w, int at)
 {
