@@ -12,6 +12,10 @@ import unittest
 from cluster import PATIENCE, Cluster, wait_until
 
 NAMESPACES = [{"id": 1, "name": "default", "kind": "cas", "timeout_ms": int(5000 * PATIENCE)}]
+# A record remembers its last 128 writes; the outcome of one that more have overtaken is unknown.
+# The machine may keep one proxy waiting for that long. So each thread waits for all others when it
+# has written every key this many times.
+WRITES_AHEAD = 4
 
 
 class SeatedCluster(Cluster):
@@ -61,6 +65,7 @@ class Load:
         self.written, self.wrong = 0, []
         self.threads = [threading.Thread(target=self._write, args=(proxy, number))
                         for proxy in proxies for number in range(threads)]
+        self.all_threads = threading.Barrier(len(self.threads))
 
     def _write(self, proxy, number):
         client = self.cluster.client(proxy, contract=None)
@@ -74,8 +79,10 @@ class Load:
                 elif not (self.may_be_unknown and answer.status == 504 and
                           answer.problem["outcome"] == "unknown"):
                     self.wrong.append(answer)
-        except (OSError, http.client.HTTPException):
-            pass  # its proxy has stopped
+                if not self.may_be_unknown and turn % (WRITES_AHEAD * len(self.keys)) == 0:
+                    self.all_threads.wait()
+        except (OSError, http.client.HTTPException, threading.BrokenBarrierError):
+            self.all_threads.abort()  # its proxy has stopped, or the load has
 
     def __enter__(self):
         for thread in self.threads:
@@ -84,6 +91,7 @@ class Load:
 
     def __exit__(self, *_):
         self.stopping.set()
+        self.all_threads.abort()
         for thread in self.threads:
             thread.join()
 
