@@ -121,12 +121,14 @@ class Machine:
 
     def run(self, script):
         """What root types there: (exit status, output)."""
+        # Without our environment: it preloads the test's clock from a folder that the machine lacks
+        # if it is in /tmp or on another file system, and the loader would say so in the output.
         run = subprocess.run(
             ["nsenter", "-t", self._first_process(), "-a", "-r", "-w", "env", "-i",
              "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME=/root",
              "DEBIAN_FRONTEND=noninteractive", "bash", "-ec", f"cd /root\n{script}"],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
-            timeout=120 * PATIENCE, check=False)
+            timeout=120 * PATIENCE, check=False, env={"PATH": os.environ["PATH"]})
         return run.returncode, run.stdout
 
     def switch_off(self):
