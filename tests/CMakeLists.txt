@@ -84,13 +84,16 @@ endif()
 quo_heap_tests(unit.server.memory unit.server.memory_scan)
 quo_tests(conformance quo_engine)
 
-# The modules of the operator's command that need no cluster.
+# What is written in Python and needs no cluster: modules of the operator's command, and scripts of
+# the tests.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/operator/test_*.py)
+file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/unit/*/test_*.py)
 foreach(source ${sources})
     get_filename_component(name ${source} NAME_WE)
     string(REGEX REPLACE "^test_" "" short ${name})
-    add_test(NAME unit.operator.${short} COMMAND ${Python3_EXECUTABLE} -B ${source})
+    get_filename_component(folder ${source} DIRECTORY)
+    get_filename_component(part ${folder} NAME)
+    add_test(NAME unit.${part}.${short} COMMAND ${Python3_EXECUTABLE} -B ${source})
 endforeach()
 
 # What a node's engine reaches alone, to compare nodes with.
