@@ -358,10 +358,12 @@ class Load:
         return None
 
     def take_refusal(self, record, wish, answer):
-        """What was there instead of what a condition wanted. A replay shows what is there now."""
+        """What was there instead of what a condition wanted. A replay does not tell."""
+        if answer.header(b"idempotent-replayed") is not None:
+            return
         if wish.op == "add":
             record["seen"] = answer.problem()["value"]
-        elif answer.header(b"idempotent-replayed") is None:
+        else:
             record["seen"] = None if answer.problem() else value_of(answer.body)
             if answer.problem() and answer.etag():
                 self.problems.append(f"a 412 of {wish.key.name} without the value: {answer.body!r}")
