@@ -358,13 +358,17 @@ uint32_t sim_account_partition(const struct sim *sim, uint32_t account)
     return quo_map_partition(sim->all, NAMESPACE, quo_slice_of(names[account]));
 }
 
-/* Whether its newest record has an intent. */
+/* Whether the newest record of its replicas has an intent. A node that has left keeps its records
+ * for a while, but nobody reads or writes them. */
 static bool is_held(const struct sim *sim, uint32_t account)
 {
     const uint32_t partition = sim_account_partition(sim, account);
+    const struct quo_entry *entry = sim_map_entry(sim, partition);
     struct quo_version version, newest = QUO_VERSION_NONE;
     bool ret = false;
     for (uint32_t n = 0; n < sim->swarm.nodes; n++) {
+        if (!quo_entry_has(entry, sim->all->nodes[n].replica))
+            continue;
         const struct quo_slice record =
             sim_disk_record(&sim->disks[n], partition, NAMESPACE, quo_slice_of(names[account]));
         uint8_t flags;
