@@ -1,5 +1,6 @@
 """Instructions that a program needs, counted by valgrind."""
 import collections
+import contextlib
 import os
 import pathlib
 import re
@@ -13,6 +14,21 @@ import beat  # noqa: E402
 import cluster as quorate_cluster  # noqa: E402
 
 TRIES = 4  # the first is charged for what came before
+
+
+@contextlib.contextmanager
+def one_after_another():
+    """Programs that are started in this block share one processor, and none interrupts another
+    when it wakes. So a proxy finds the replies of all replicas in one turn of its loop. Otherwise
+    chance decides how many turns that takes, and each adds a fifteenth to a lone write."""
+    processors, policy = os.sched_getaffinity(0), os.sched_getscheduler(0)
+    os.sched_setaffinity(0, {min(processors)})
+    os.sched_setscheduler(0, os.SCHED_BATCH, os.sched_param(0))
+    try:
+        yield
+    finally:
+        os.sched_setscheduler(0, policy, os.sched_param(0))
+        os.sched_setaffinity(0, processors)
 
 
 class Instructions:
