@@ -206,6 +206,40 @@ static void empty_who_leaves(const struct quo_balance *b, uint32_t partition)
     }
 }
 
+/* Hands the places of a partition that nobody had yet to emptier nodes. Returns whether it did. */
+static bool find_emptier_newcomers(const struct quo_balance *b, uint32_t partition)
+{
+    bool has_changed = false;
+
+    for (uint8_t place = b->entries[partition].n; place < b->spread.replicas; place++) {
+        const struct quo_load *from = load_of(b, b->holders[partition][place]);
+        const uint32_t number = find_emptiest(b, partition, place);
+        struct quo_load with_it = *load_of(b, number);
+        with_it.held++;
+        if (is_fuller(from, &with_it) && fits_list(b, partition, place, number)) {
+            replace(b, partition, place, number);
+            has_changed = true;
+        }
+    }
+    return has_changed;
+}
+
+/* Zones leave some partitions no choice. A node that was the emptiest when it got a place may be
+ * the fullest after those, so the choices are made again. That moves no data. */
+static void even_out_newcomers(const struct quo_balance *b)
+{
+    uint32_t staying = 0;
+
+    for (uint32_t i = 0; i < b->node_count; i++)
+        staying += b->nodes[i].weight != 0;
+    bool goes_on = b->entries != NULL && quo_balance_has_zones(b) && staying > b->spread.replicas;
+    while (goes_on) {
+        goes_on = false;
+        for (uint32_t i = 0; i < b->partition_count; i++)
+            goes_on |= find_emptier_newcomers(b, shuffled(b, i));
+    }
+}
+
 /* ---- what is not spread ---- */
 
 /* Returns the emptiest node that makes the list better in this place; 0: there is none. */
@@ -478,8 +512,10 @@ void quo_balance(struct quo_balance *balance, bool evenly)
     quo_balance_set_shares(balance);
     for (uint32_t i = 0; i < balance->partition_count; i++)
         empty_who_leaves(balance, shuffled(balance, i));
-    if (!evenly)
+    if (!evenly) {
+        even_out_newcomers(balance);
         return;
+    }
     mend_all(balance);
     while (count_next(balance))
         continue;

@@ -42,8 +42,26 @@ static void expect_first_replicas(uint8_t n)
     }
 }
 
-/* Within a tenth, since nothing that was there moves for it. */
-static void expect_even_shares(void)
+/* Whether one of the new replicas of a node could be on the other without crowding a zone. */
+static bool could_hand_over(uint32_t from, uint32_t to, uint8_t few)
+{
+    for (uint32_t i = 0; i < map.partition_count; i++) {
+        for (uint8_t place = few; place < map.replicas; place++) {
+            struct quo_entry entry = map.entries[i];
+            if (entry.replicas[place] != map.nodes[from].replica ||
+                quo_entry_has(&entry, map.nodes[to].replica))
+                continue;
+            entry.replicas[place] = map.nodes[to].replica;
+            if (!is_crowded(&entry, map.replicas))
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Within a tenth, since nothing that was there moves for it. Zones can force more: a partition that
+ * is in all large zones already must get its next replica in a small one. */
+static void expect_even_shares(uint8_t few)
 {
     uint32_t held[QUO_NODES_MAX] = {0};
     double shares[QUO_NODES_MAX] = {0};
@@ -54,9 +72,14 @@ static void expect_even_shares(void)
     expect_shares(shares);
     for (uint32_t i = 0; i < map.node_count; i++) {
         const double slack = QUO_MAX(shares[i] / 10, 3) + 1e-6;
-        if (held[i] > shares[i] + slack || held[i] < shares[i] - slack)
-            fail_msg("node %u of %u has %u partitions, its share are %.1f", i, map.node_count,
-                     held[i], shares[i]);
+        const bool has_too_many = held[i] > shares[i] + slack;
+        const bool has_too_few = held[i] < shares[i] - slack;
+        for (uint32_t other = 0; other < map.node_count; other++) {
+            if ((has_too_many && held[other] < shares[other] && could_hand_over(i, other, few)) ||
+                (has_too_few && held[other] > shares[other] && could_hand_over(other, i, few)))
+                fail_msg("node %u of %u has %u partitions, its share are %.1f; node %u has %u", i,
+                         map.node_count, held[i], shares[i], other, held[other]);
+        }
     }
 }
 
@@ -89,7 +112,7 @@ static void more_replicas_come_behind_the_others(void **state)
         carry_out_plan(false);
         expect_first_replicas(few);
         assert_int_equal(count_crowded(many), 0);
-        expect_even_shares();
+        expect_even_shares(few);
         map.replicas = few;
         carry_out_plan(false);
         expect_first_replicas(few);
