@@ -14,8 +14,9 @@ from cluster import PATIENCE, Cluster, wait_until
 NAMESPACES = [{"id": 1, "name": "default", "kind": "cas", "timeout_ms": int(5000 * PATIENCE)}]
 # A record remembers its last 128 writes; the outcome of one that more have overtaken is unknown.
 # The machine may keep one proxy waiting for that long. So each thread waits for all others when it
-# has written every key this many times.
-WRITES_AHEAD = 4
+# has written every key this many times: as many as keeps the 8 threads of the other proxy below 128
+# in two rounds, since a write may start with a promise from the round before.
+WRITES_AHEAD = 7
 
 
 class SeatedCluster(Cluster):
