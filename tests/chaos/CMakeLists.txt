@@ -6,7 +6,7 @@ add_executable(chaos-witness witness.c)
 target_link_libraries(chaos-witness PRIVATE quo_map_io)
 
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
-foreach(judge merged_counters transfers)
+foreach(judge load merged_counters transfers)
     add_test(NAME chaos.${judge}
         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_${judge}.py)
 endforeach()
