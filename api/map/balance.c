@@ -207,7 +207,7 @@ static void empty_who_leaves(const struct quo_balance *b, uint32_t partition)
 }
 
 /* Hands the places of a partition that nobody had yet to emptier nodes. Returns whether it did. */
-static bool find_emptier_newcomers(const struct quo_balance *b, uint32_t partition)
+static bool choose_newcomers_again(const struct quo_balance *b, uint32_t partition)
 {
     bool has_changed = false;
 
@@ -232,11 +232,14 @@ static void even_out_newcomers(const struct quo_balance *b)
 
     for (uint32_t i = 0; i < b->node_count; i++)
         staying += b->nodes[i].weight != 0;
-    bool goes_on = b->entries != NULL && quo_balance_has_zones(b) && staying > b->spread.replicas;
-    while (goes_on) {
-        goes_on = false;
+    /* If every node has every partition, there is nobody else to choose. */
+    if (b->entries == NULL || !quo_balance_has_zones(b) || staying <= b->spread.replicas)
+        return;
+    /* This ends, since each change makes the nodes more even. */
+    for (bool has_changed = true; has_changed;) {
+        has_changed = false;
         for (uint32_t i = 0; i < b->partition_count; i++)
-            goes_on |= find_emptier_newcomers(b, shuffled(b, i));
+            has_changed |= choose_newcomers_again(b, shuffled(b, i));
     }
 }
 
