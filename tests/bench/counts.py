@@ -43,6 +43,7 @@ ACCESS = f"""identities = (
      write = [ "social", "default/key-" ]; }} );
 """
 WARM = 34  # over QUO_RING_UNKEYED_MAX
+WARM_ROUNDS = 16
 FOUND = (200, 201, 204)
 SYSCALLS = ("socket_reads", "socket_writes", "file_reads", "file_writes", "other_reads",
             "other_writes", "epoll_waits", "epoll_ctls", "syncs", "range_syncs", "randoms")
@@ -389,7 +390,9 @@ class CountedCluster(BenchCluster):
 
     def usual_cost(self, run, operation, rounds):
         """As cost(), the median of so many rounds. On a busy machine a process now and then has
-        more to do at once than ever before, and needs more memory for that, once."""
+        more to do at once than ever before, and needs more memory for that, once. That
+        happens in many of the first ten rounds, so those are not counted."""
+        run(operation, WARM_ROUNDS)
         costs = [self.cost(run, operation, 1) for _ in range(rounds)]
         return {name: statistics.median(cost[name] for cost in costs) for name in costs[0]}
 
