@@ -249,7 +249,10 @@ static void log_end(struct peer *peer, const struct quo_link_end *end, bool was_
     const char *event = was_up ? "peer.down" : "peer.unreachable";
     const bool is_away = end->fate == QUO_LINK_LOST || end->fate == QUO_LINK_SILENT;
     const enum quo_log_level level = is_away ? grade_absence(peer) : QUO_LOG_WARN;
-    if ((!was_up && !is_new_reason(peer, end->text)) || is_told(peer, event, end->text))
+    /* Of one peer that ends, one loop reads the end of the stream and another gets an error. */
+    const struct quo_slice reason =
+        was_up && is_away ? quo_slice_of(quo_link_fate_name(end->fate)) : end->text;
+    if ((!was_up && !is_new_reason(peer, reason)) || is_told(peer, event, reason))
         return;
     quo_log(level, event, "%s=%s host=%s port=%u fate=%s status=%s why=%s do=\"%s\"",
             peer->peers->role, peer->target.name, peer->target.host, (unsigned)peer->target.port,

@@ -4,6 +4,7 @@
 import re
 import unittest
 
+import beat
 from cluster import Cluster, wait_until
 
 
@@ -25,6 +26,21 @@ class FirstStart(unittest.TestCase):
                                proxy.log())
             self.assertEqual(len(lines), 1, lines)
             self.assertIn(' do="', lines[0])
+
+    def test_a_node_that_dies_is_one_warning_however_each_loop_learns_of_it(self):
+        with Cluster(proxy_settings="loops = 4;") as cluster:
+            proxy, node = cluster.proxies[0], cluster.nodes[1]
+            wait_until(lambda: proxy.log().count(f"event=peer.up node={node.name} ") == 4, 30,
+                       "every loop has reached it")
+            # The link with a write that the node has not read is reset; the others are closed.
+            with beat.standing():
+                node.pause()
+                self.assertEqual(cluster.client().put("key", b"one", "level=quorum").status, 204)
+                node.kill()
+            node.start()
+            wait_until(lambda: proxy.log().count(f"event=peer.up node={node.name} ") == 8, 30,
+                       "every loop has missed it and found it again")
+            self.assertEqual(proxy.log().count(f"event=peer.down node={node.name} "), 1)
 
 
 if __name__ == "__main__":
