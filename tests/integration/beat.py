@@ -8,6 +8,7 @@ import contextlib
 import ctypes
 import pathlib
 import select
+import signal
 import subprocess
 import threading
 import typing
@@ -15,11 +16,14 @@ import typing
 BEAT_SECONDS = 0.025
 LAST_BEAT_SECONDS = 0.15  # for which time may go on after the last beat
 POLLS_MAX = 2000
+STANDING_SECONDS_MAX = 300  # by the clock of the machine; the longest block takes a tenth of it
 # None where the clock is not loaded, as when a test is started by hand.
 _beat: typing.Any = getattr(ctypes.CDLL(None), "quo_clock_beat", None)
 _may_beat = threading.Event()
+_is_standing = threading.Event()
 _one_beat = threading.Lock()
 _awaited: list["subprocess.Popen[typing.Any]"] = []
+_Found = typing.TypeVar("_Found")
 
 
 def wait_for(process: "subprocess.Popen[typing.Any]") -> None:
@@ -60,22 +64,36 @@ def sleep_meanwhile(seconds: float) -> None:
     select.select([], [], [], seconds)
 
 
-def wait_meanwhile(condition: typing.Callable[[], bool], what: str) -> None:
+def is_standing() -> bool:
+    return _is_standing.is_set()
+
+
+def wait_meanwhile(condition: typing.Callable[[], _Found], what: str) -> _Found:
     """Polls while time stands, where no deadline would ever come."""
     for _ in range(POLLS_MAX):
-        if condition():
-            return
+        if found := condition():
+            return found
         sleep_meanwhile(BEAT_SECONDS)
     raise AssertionError(f"it does not happen: {what}")
 
 
+def _fail_standing(*_: object) -> None:
+    raise AssertionError("this waits for time to pass, in a block of beat.standing()")
+
+
 @contextlib.contextmanager
 def standing() -> typing.Iterator[None]:
-    """Time stands in this block: what programs begin by themselves, by their timers, waits."""
+    """Time stands in this block: what programs begin by themselves, by their timers, waits. A sleep
+    or a timeout would never end in it, so a block that lasts too long fails where it waits."""
     with _one_beat:
         _may_beat.clear()
     sleep_meanwhile(LAST_BEAT_SECONDS)
+    signal.signal(signal.SIGALRM, _fail_standing)
+    signal.alarm(STANDING_SECONDS_MAX)
+    _is_standing.set()
     try:
         yield
     finally:
+        _is_standing.clear()
+        signal.alarm(0)
         _may_beat.set()

@@ -53,6 +53,8 @@ beat.start()
 def wait_until(condition, seconds, what):
     """Polls until condition() is true and returns it; fails when it does not come. `seconds` is
     what it takes at most on a machine that is free; a busy disk may need many times that."""
+    if beat.is_standing():
+        return beat.wait_meanwhile(condition, what)
     deadline = time.monotonic() + seconds * PATIENCE * BUSY_DISK
     while True:
         value = condition()
