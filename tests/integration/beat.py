@@ -89,11 +89,12 @@ def standing() -> typing.Iterator[None]:
         _may_beat.clear()
     sleep_meanwhile(LAST_BEAT_SECONDS)
     signal.signal(signal.SIGALRM, _fail_standing)
-    signal.alarm(STANDING_SECONDS_MAX)
+    # Again every second: a signal that another thread gets does not wake this one.
+    signal.setitimer(signal.ITIMER_REAL, STANDING_SECONDS_MAX, 1)
     _is_standing.set()
     try:
         yield
     finally:
+        signal.setitimer(signal.ITIMER_REAL, 0)
         _is_standing.clear()
-        signal.alarm(0)
         _may_beat.set()

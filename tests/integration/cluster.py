@@ -200,6 +200,15 @@ class Process:
                                  f"{self.log_tail()}")
         return self.get("/readyz?quorum=1")[0] == 200
 
+    def are_all_loops_linked(self):
+        """Of a proxy. Each loop has links of its own, and a request tries only those of one."""
+        setting = re.search(r"\bloops = (\d+);", self.config.read_text())
+        if setting is None or setting[1] == "1":
+            return True
+        linked = re.findall(r"^quo_node_connections\S* (\d+)$", self.get("/metrics")[2].decode(),
+                            re.MULTILINE)
+        return set(linked) == {setting[1]}
+
     def wait_ready(self):
         try:
             wait_until(self.is_ready, READY_SECONDS / PATIENCE, f"{self.name} ready")
@@ -343,7 +352,9 @@ class Cluster:
         self.is_disturbed = False
 
     def reaches_all(self, proxy=0):
-        """Whether all replicas of a spread of keys answer this proxy."""
+        """Whether all replicas of a spread of keys answer this proxy, in each of its loops."""
+        if not self.proxies[proxy].are_all_loops_linked():
+            return False
         client = Client(self.proxies[proxy].http_port, timeout=30 * PATIENCE, contract=None)
         try:
             return all(client.get(f"probe-{i}", "level=all", namespace=self.namespaces[0]["name"])

@@ -30,8 +30,6 @@ class FirstStart(unittest.TestCase):
     def test_a_node_that_dies_is_one_warning_however_each_loop_learns_of_it(self):
         with Cluster(proxy_settings="loops = 4;") as cluster:
             proxy, node = cluster.proxies[0], cluster.nodes[1]
-            wait_until(lambda: proxy.log().count(f"event=peer.up node={node.name} ") == 4, 30,
-                       "every loop has reached it")
             # The link with a write that the node has not read is reset; the others are closed.
             with beat.standing():
                 node.pause()
