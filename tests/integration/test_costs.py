@@ -14,6 +14,7 @@ NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 5000},
               {"id": 3, "name": "cache", "kind": "lww", "timeout_ms": 5000}]
 COUNTED = ("queries", "stores", "prepares", "accepts", "syncs")
 KEPT = ("committed",)  # counted when they are on disk
+SLOW_US = 1000  # QUO_SLOW_MIN_US
 
 
 def counters(cluster):
@@ -37,6 +38,7 @@ class Costs(unittest.TestCase):
         cls.wait_until_quiet()
         # Nodes do nothing by themselves from here on, and their horizons do not run out.
         cls.enterClassContext(beat.standing())
+        cls.wait_until_none_is_slow()
 
     @classmethod
     def wait_until_quiet(cls):
@@ -49,6 +51,19 @@ class Costs(unittest.TestCase):
             return seen[-1] == seen[-2]
 
         wait_until(is_quiet, 30, "the nodes are quiet")
+
+    @classmethod
+    def wait_until_none_is_slow(cls):
+        """A node that once answered late gets an extra query, to see whether it is still slow.
+        While time stands, each answer takes no time and lowers the proxy's estimate."""
+        client = cls.cluster.client()
+
+        def are_all_fast():
+            assert cls.cluster.reaches_all()
+            nodes = client.request("GET", "/v1/cluster").json["nodes"]
+            return all(node["latency_us"] < SLOW_US for node in nodes)
+
+        wait_until(are_all_fast, 30, "no node seems slow")
 
     def setUp(self):
         self.client = self.cluster.client()
