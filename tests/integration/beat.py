@@ -16,7 +16,7 @@ import typing
 BEAT_SECONDS = 0.025
 LAST_BEAT_SECONDS = 0.15  # for which time may go on after the last beat
 POLLS_MAX = 2000
-STANDING_SECONDS_MAX = 300  # by the clock of the machine; the longest block takes a tenth of it
+STANDING_SECONDS_MAX = 300  # by the clock of the machine
 # None where the clock is not loaded, as when a test is started by hand.
 _beat: typing.Any = getattr(ctypes.CDLL(None), "quo_clock_beat", None)
 _may_beat = threading.Event()
