@@ -16,9 +16,7 @@
     53u /* u8 checksum type, handles of metaindex and index, le32 version, le64 magic              \
          */
 #define FOOTER_HANDLES 40u
-#define FORMAT_VERSION 5u
 #define MAGIC UINT64_C(0x88e241b785f4cff7)
-#define CHECKSUM_XXH3 4u
 #define NOT_COMPRESSED 0u
 #define INTERNAL_KEY_TAIL 8u /* u8 type, le56 sequence number */
 #define DELETION 0u
@@ -71,8 +69,8 @@ static uint64_t index_offset(int fd)
     if (fstat(fd, &file) != 0 || file.st_size < (off_t)FOOTER ||
         pread(fd, footer, FOOTER, file.st_size - (off_t)FOOTER) != (ssize_t)FOOTER)
         return 0;
-    if (footer[0] != CHECKSUM_XXH3 ||
-        quo_get_u32(footer + 1 + FOOTER_HANDLES) != __builtin_bswap32(FORMAT_VERSION) ||
+    if (footer[0] != QUO_TABLE_CHECKSUM_XXH3 ||
+        quo_get_u32(footer + 1 + FOOTER_HANDLES) != __builtin_bswap32(QUO_TABLE_FORMAT_VERSION) ||
         quo_get_u64(footer + FOOTER - 8) != __builtin_bswap64(MAGIC))
         return 0;
     for (size_t i = 0; i < QUO_COUNT(handle); i++)

@@ -16,6 +16,10 @@
 #include "quorate/base.h"
 #include "quorate/status.h"
 
+/* The kind of tables that the store writes, in RocksDB's numbers. */
+#define QUO_TABLE_FORMAT_VERSION 5u
+#define QUO_TABLE_CHECKSUM_XXH3 4u
+
 /* A block as RocksDB names it in its messages. */
 struct quo_table_block {
     char file[32]; /* in the store's directory */
