@@ -33,10 +33,9 @@ quo_install_tool(quorate make-certificate)
 quo_install_tool(quorate compare-replicas)
 install(FILES alerts.yaml DESTINATION share/quorate COMPONENT quorate)
 # All pages, in their folders, so that links between them lead somewhere.
-file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} *.md container/*)
-foreach(page README.md LICENSE ${pages} proxy/README.md storage-node/README.md api/README.md
-        api/WHEN-TO-USE-IT.md api/clients/README.md api/clients/OTHER-LANGUAGES.md
-        api/PROTOCOLS.md api/http/README.md api/http/openapi.yaml)
+file(GLOB pages CONFIGURE_DEPENDS RELATIVE ${CMAKE_SOURCE_DIR} docs/* container/* ../api/docs/*
+    ../api/protocol/*)
+foreach(page README.md LICENSE api/http/openapi.yaml ${pages})
     get_filename_component(folder ${page} DIRECTORY)
     install(FILES ../${page} DESTINATION share/doc/quorate/${folder} COMPONENT quorate)
 endforeach()

@@ -43,7 +43,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has a damaged table that it cannot repair"
-          description: "Empty its store as deploy/TROUBLE.md says."
+          description: "Empty its store as deploy/docs/trouble.md says."
       - alert: QuorateReplicasDiffer
         expr: quorate_node_unequal_seconds > 3600
         for: 5m
@@ -56,7 +56,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} has given an answer that shows less than its level promises"
-          description: "audit.violation in its log names the key. See deploy/TROUBLE.md, unless data was given up on purpose."
+          description: "audit.violation in its log names the key. See deploy/docs/trouble.md, unless data was given up on purpose."
       - alert: QuorateClocksDiffer
         expr: abs(quo_node_clock_offset_seconds) > 1
         for: 5m
@@ -72,7 +72,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "A certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
-          description: "deploy/THREE-MACHINES.md says how to renew certificates."
+          description: "deploy/docs/install.md says how to renew certificates."
       - alert: QuorateRefusesMap
         expr: quo_partitions_refusing_map > 0
         for: 5m

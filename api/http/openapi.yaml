@@ -3505,7 +3505,7 @@ components:
                 type: integer
               require_idempotency_key: {type: boolean, description: 'Whether writes without one are refused.'}
     ClusterMap:
-      description: A map file; deploy/README.md describes its members.
+      description: A map file; deploy/docs/cluster-map.md describes its members.
       type: object
       required: [cluster, epoch, replicas, nodes, namespaces]
       properties:

@@ -1,5 +1,5 @@
 # An example: three storage nodes and two proxies, of the images that the Containerfile beside it
-# makes. README.md in this folder says what to change before `kubectl apply -f kubernetes.yaml`.
+# makes. deploy/docs/containers.md says what to change before you apply this file.
 apiVersion: v1
 kind: ConfigMap
 metadata:

@@ -45,7 +45,7 @@ enum quo_tree_level {
     QUO_TREE_LEAF_HASHES = 2, /* of one branch */
 };
 
-/* Of a collection of deletes, in order (PROTOCOLS, Collecting deletes). */
+/* Of a collection of deletes, in order (api/protocol/deletes.md). */
 enum quo_floor_stage {
     QUO_FLOOR_READY = 1,   /* is it fit for one? changes nothing */
     QUO_FLOOR_GATE = 2,    /* nothing new at or below the floor, from now on */

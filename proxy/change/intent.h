@@ -1,5 +1,5 @@
-/* Intents: how a write of several keys takes effect on all of them or on none (api/PROTOCOLS.md,
- * "Several keys").
+/* Intents: how a write of several keys takes effect on all of them or on none
+ * (api/protocol/atomic.md).
  *
  * Each key but the last gets an intent, a part of its record beside the value: what the key is to
  * become if the operation is decided so. The last key decides: what its ring says of the operation

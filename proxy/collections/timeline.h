@@ -6,7 +6,7 @@
  * An entry is named by the version of its record, so no two are ever the same and none is ever
  * written twice. One that was appended with an Idempotency-Key carries the operation as well: every
  * attempt may leave an entry, and the one whose version the operation's claim has is there, the
- * others are not (api/PROTOCOLS.md, "Timelines").
+ * others are not (api/protocol/collections.md, "Timelines").
  *
  * Pure.
  */

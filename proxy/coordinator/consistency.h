@@ -39,7 +39,7 @@ struct quo_consistency {
     uint32_t within_ms;
 };
 
-/* At level session: what a read must be as new as (api/PROTOCOLS.md, "Sessions"). All zero:
+/* At level session: what a read must be as new as (api/protocol/tokens.md). All zero:
  * nothing. */
 struct quo_freshness {
     struct quo_version least; /* the version seen; none: only the watermarks are known */
@@ -48,7 +48,7 @@ struct quo_freshness {
     uint64_t low_firm, low_weak;
 };
 
-/* The arithmetic of levels and numbers, see api/PROTOCOLS.md "Levels".
+/* The arithmetic of levels and numbers, see api/protocol/records.md "Levels".
  * Requires a namespace that passes quo_namespace_check and a level of enum quo_level.
  * Returns QUO_OK, or QUO_INVALID with a sentence that shows the numbers in `why` (cut to fit); *ret
  * is set only on success. */

@@ -1,4 +1,4 @@
-/* A read of any level (api/PROTOCOLS.md, "Strong read", "Sessions", "Bounded reads").
+/* A read of any level (api/protocol/coordinator.md; for sessions, api/protocol/tokens.md).
  *
  *          reply quorum              disagree            all asked or waited
  *   QUERY ─────────────▶ (decide) ───────────▶ SPREAD ─────────────────────▶ WRITE_BACK ──▶ answer

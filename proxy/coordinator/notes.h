@@ -1,5 +1,5 @@
 /* What a proposer knows of the notes of its key: operations with an Idempotency-Key that have left
- * the record's ring (note.h; api/PROTOCOLS.md, "Notes"). Of one ballot, and void with it.
+ * the record's ring (note.h; api/protocol/consensus.md, "Notes"). Of one ballot, and void with it.
  */
 #ifndef QUORATE_COORDINATOR_NOTES_H
 #define QUORATE_COORDINATOR_NOTES_H

@@ -1,4 +1,4 @@
-/* A blind write or delete (api/PROTOCOLS.md, "Strong write" and "Eventual write").
+/* A blind write or delete (api/protocol/coordinator.md, "Strong write" and "Eventual write").
  *
  *   strong:            QUERY ──▶ TAG ──▶ STORE ──▶ answer
  *   eventual, new key:           TAG ──▶ STORE ──▶ answer

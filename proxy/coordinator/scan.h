@@ -1,5 +1,5 @@
 /* One page of a scan: as many replicas as the level needs show what they hold of a run of keys, and
- * their pages are merged, the newest version of each key (api/PROTOCOLS.md, "Scans").
+ * their pages are merged, the newest version of each key (api/protocol/scans.md).
  *
  * Of a reply that stops before the end nothing is known past its last key. So the merge ends at the
  * smallest of those, whatever other replies show beyond.

@@ -1,4 +1,4 @@
-/* A write of several keys, all or nothing (api/PROTOCOLS.md, "Several keys"): which step on which
+/* A write of several keys, all or nothing (api/protocol/atomic.md): which step on which
  * key comes next. Each step is a consensus write of one key, and the last key decides.
  *
  *   HOLD each key ─▶ DECIDE at the last one ─▶ CARRY all others ─▶ answer

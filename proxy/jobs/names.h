@@ -1,4 +1,4 @@
-/* Listing the names of timelines, sets and counters (api/PROTOCOLS.md, "Scans").
+/* Listing the names of timelines, sets and counters (api/protocol/scans.md).
  */
 #ifndef QUORATE_PROXY_SERVICE_NAMES_H
 #define QUORATE_PROXY_SERVICE_NAMES_H

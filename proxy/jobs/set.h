@@ -1,5 +1,5 @@
-/* Sets: adding elements to them, removing elements, and listing them (api/PROTOCOLS.md, "Sets").
- */
+/* Sets: adding elements to them, removing elements, and listing them
+ * (api/protocol/collections.md, "Sets"). */
 #ifndef QUORATE_PROXY_SERVICE_SET_H
 #define QUORATE_PROXY_SERVICE_SET_H
 

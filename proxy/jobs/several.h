@@ -1,4 +1,4 @@
-/* Requests of several keys at once, of kind cas (api/PROTOCOLS.md, "Several keys"): writes that all
+/* Requests of several keys at once, of kind cas (api/protocol/atomic.md): writes that all
  * take effect or none, and reads that show all keys as of one moment.
  */
 #ifndef QUORATE_PROXY_SEVERAL_JOB_H

@@ -1,5 +1,5 @@
-/* Reading a counter of kind crdt: the sum of its slots (api/PROTOCOLS.md, "Counters that merge").
- */
+/* Reading a counter of kind crdt: the sum of its slots
+ * (api/protocol/collections.md, "Counters that merge"). */
 #ifndef QUORATE_PROXY_SERVICE_SUM_H
 #define QUORATE_PROXY_SERVICE_SUM_H
 

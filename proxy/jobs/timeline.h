@@ -1,5 +1,5 @@
 /* Timelines: appending to them, reading them page by page, and single entries of them
- * (api/PROTOCOLS.md, "Timelines").
+ * (api/protocol/collections.md, "Timelines").
  */
 #ifndef QUORATE_PROXY_SERVICE_TIMELINE_H
 #define QUORATE_PROXY_SERVICE_TIMELINE_H

@@ -6,7 +6,7 @@
  * The mover only publishes maps, each in the place of the one before, and asks nodes how far they
  * are; nodes act by themselves on the entries that a map gives them. So a mover keeps nothing that
  * another one could miss, and two at once do no harm. The rules and their reasons are in
- * api/PROTOCOLS.md, "Moving a replica".
+ * api/protocol/moves.md.
  *
  * Pure: a map and reports in, the next map out.
  */

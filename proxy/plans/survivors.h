@@ -1,6 +1,6 @@
 /* The newest map as the nodes themselves keep it, for when the state of the cluster has lost its
  * quorum for good. One node decides which of two changes at once takes effect: the first in the map
- * that stays. The rules are in api/PROTOCOLS.md, "After the loss of a majority".
+ * that stays. The rules are in api/protocol/moves.md, "After the loss of a majority".
  *
  * Threads: the service's.
  */

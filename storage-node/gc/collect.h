@@ -1,5 +1,5 @@
 /* One collection of the deletes of a partition, as its controller runs it: the first replica of the
- * entry. Every stage needs all replicas, for the reasons given in api/PROTOCOLS.md:
+ * entry. Every stage needs all replicas, for the reasons given in api/protocol/deletes.md:
  *
  *   READY ──▶ GATE(F) ──▶ CONFIRM(F), again and again ──▶ SEAL(F) ──▶ DROP(F)
  *

@@ -1,5 +1,5 @@
 /* Lives of a node, and what they tell: whether its disk may have forgotten what the node has
- * acknowledged, and from when on it may vote again (PROTOCOLS, "Lives").
+ * acknowledged, and from when on it may vote again (api/protocol/catching-up.md, "Lives").
  *
  * Each start is a life, with a number and a random part. The store keeps all lives that it has
  * seen. A mark beside the store keeps the last one, and peers keep the newest that they have met.

@@ -121,10 +121,10 @@ struct quo_replica_verdict {
 struct quo_replica_verdict quo_replica_query(const struct quo_replica_view *view,
                                              uint32_t value_max);
 
-/* What binds a replica that does not vote (PROTOCOLS, "Lives"): only other nodes write to it,
- * copies of what some replica holds, and no promise counts any more when it votes again. So
- * promises are no reason to refuse one, nor is a gate, and a record that others have dropped can
- * go. */
+/* What binds a replica that does not vote (api/protocol/catching-up.md, "Lives"): only other nodes
+ * write to it, copies of what some replica holds, and no promise counts any more when it votes
+ * again. So promises are no reason to refuse one, nor is a gate, and a record that others have
+ * dropped can go. */
 struct quo_replica_view quo_replica_unbound(const struct quo_replica_view *view);
 
 /* Whether a STORE may bring this record: made by a blind write, with no past of its own. What a
@@ -171,7 +171,7 @@ struct quo_replica_verdict quo_replica_acc(const struct quo_replica_view *view,
                                            const struct quo_replica_incoming *incoming,
                                            struct quo_version next);
 
-/* Dropping a delete (drop.c; api/PROTOCOLS.md, "Collecting deletes"), which no message asks for:
+/* Dropping a delete (drop.c; api/protocol/deletes.md), which no message asks for:
  * `gone`, the version of a record that deletes its key, or had expired, at the moment of `cleared`.
  * Status: QUO_OK (drop it); QUO_SUPERSEDED (something else is held); QUO_NACK (it has to stay). */
 struct quo_replica_verdict quo_replica_drop(const struct quo_replica_view *view,

@@ -1,6 +1,7 @@
-/* The horizon: up to where ballots are promised without a write for each of them (PROTOCOLS,
- * "Promises in memory"). It stands in the store, above all promises that are in memory alone. After
- * a crash everything up to it counts as promised, so that none of them is taken back.
+/* The horizon: up to where ballots are promised without a write for each of them
+ * (api/protocol/replica.md, "Promises in memory"). It stands in the store, above all promises that
+ * are in memory alone. After a crash everything up to it counts as promised, so that none of them
+ * is taken back.
  */
 #ifndef QUORATE_NODE_SERVER_HORIZON_H
 #define QUORATE_NODE_SERVER_HORIZON_H

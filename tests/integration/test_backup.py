@@ -147,7 +147,9 @@ class Backup(BackupTest):
                              {"value": -7})
 
         with self.subTest("the commands of the page"):
-            page = (ROOT / "deploy" / "BACKUP.md").read_text()
+            # Copies of a data directory are made on the machine of a node.
+            page = (ROOT / "deploy/docs/backup.md").read_text().split("\n## Copies of a data")[0]
+            page += (ROOT / "deploy/docs/import.md").read_text()
             (self.folder / "deploy").symlink_to(ROOT / "deploy")
             (self.folder / "monday").rename(self.folder / "sunday")
             client.delete("other")

@@ -12,8 +12,8 @@ import unittest
 from cluster import ROOT, ClusterTest
 
 CLIENTS = ROOT / "api" / "clients"
-README = CLIENTS / "README.md"
-OTHER_LANGUAGES = CLIENTS / "OTHER-LANGUAGES.md"
+README = ROOT / "api" / "docs" / "clients.md"
+OTHER_LANGUAGES = ROOT / "api" / "docs" / "other-languages.md"
 
 
 def need(program, package):

@@ -11,7 +11,7 @@ from client import ROOT
 from cluster import ClusterTest, die_with_parent, wait_until
 
 WAIT = "wait=50s"
-REFERENCE = (ROOT / "api" / "http" / "README.md").read_text(encoding="utf-8")
+REFERENCE = (ROOT / "api" / "docs" / "waiting.md").read_text(encoding="utf-8")
 SHOWN = "http://127.0.0.1:8080/v1/kv/default/colour"
 PRINT = """
 for value in follow(sys.argv[1]):

@@ -207,7 +207,7 @@ class Emptied(LivesTest):
 
 class LostDisk(LivesTest):
     def test_a_new_disk_takes_its_place(self):
-        """As deploy/TROUBLE.md says."""
+        """As deploy/docs/trouble.md says."""
         node = self.cluster.nodes[1]
         self.write("old")
         identity = (node.data / "IDENTITY").read_bytes()

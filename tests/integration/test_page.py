@@ -85,7 +85,7 @@ class Page(ClusterTest):
         self.cluster.nodes[0].start()
 
     def test_the_page_explains_each_member_of_a_receipt(self):
-        reference = (ROOT / "api" / "http" / "README.md").read_text()
+        reference = (ROOT / "api" / "docs" / "levels.md").read_text()
         table = reference.split("\n## Receipts\n")[1].split("\n## ")[0]
         members = {name for row in re.findall(r"(?m)^\| (`.*?) \|", table)
                    for name in re.findall("`([a-z]+)`", row)}

@@ -19,7 +19,9 @@ from cluster import BIN, PATIENCE, ROOT
 from printed import Example, differences, examples_of
 from quickstart import Quickstart
 
-DOCUMENTS = ("README.md", "api/README.md", "api/http/README.md")
+# Their examples build on each other, in this order.
+DOCUMENTS = ("README.md", *(f"api/docs/{name}.md" for name in (
+    "tutorial", "levels", "keys", "collections", "listings", "batches", "errors")))
 END = "--end-of-command--"
 
 
@@ -60,6 +62,11 @@ class Shell:
 
 
 class Documents(unittest.TestCase):
+    def test_no_page_with_examples_is_left_out(self):
+        pages = {page.relative_to(ROOT).as_posix() for page in (ROOT / "api" / "docs").glob("*.md")
+                 if examples_of(page.read_text(encoding="utf-8"))}
+        self.assertEqual(pages | {"README.md"}, set(DOCUMENTS))
+
     def test_every_command_prints_what_the_document_shows(self):
         quickstart = Quickstart(self)
         status, output = quickstart.begin()
@@ -69,7 +76,7 @@ class Documents(unittest.TestCase):
         for name in DOCUMENTS:
             text = (ROOT / name).read_text(encoding="utf-8")
             examples = examples_of(text)
-            self.assertGreater(len(examples), 4, name)
+            self.assertTrue(examples, name)
             answers = [shell.run(example.command) for example in examples]
             if os.environ.get("QUO_REWRITE"):
                 rewrite(ROOT / name, text, zip(examples, answers))
@@ -96,11 +103,11 @@ class Settings(unittest.TestCase):
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp())
         self.addCleanup(shutil.rmtree, self.folder)
-        self.map = self.write("map.json", "deploy/README.md", "json")
+        self.map = self.write("map.json", "deploy/docs/cluster-map.md", "json", "The cluster map")
 
-    def write(self, name, document, fence):
-        """The first block of this kind in the document, as a file."""
-        text = (ROOT / document).read_text(encoding="utf-8")
+    def write(self, name, document, fence, heading):
+        """The first block of this kind below that heading of the document, as a file."""
+        text = (ROOT / document).read_text(encoding="utf-8").split(f"# {heading}\n")[1]
         path = self.folder / name
         path.write_text(re.search(rf"(?ms)^```{fence}\n(.*?)^```", text)[1], encoding="utf-8")
         return path
@@ -112,7 +119,7 @@ class Settings(unittest.TestCase):
         return run.stdout
 
     def test_of_a_proxy(self):
-        settings = self.write("proxy.conf", "proxy/README.md", "conf")
+        settings = self.write("proxy.conf", "deploy/docs/settings.md", "conf", "Running a proxy")
         self.run_program("quorate-proxy", "--check", "--config", settings, "--map", self.map)
 
     def test_of_a_node(self):
@@ -121,7 +128,8 @@ class Settings(unittest.TestCase):
         replica = self.run_program("quorate-node", "--init", "--data", data, "--cluster",
                                    re.search(r'"cluster": "(\w+)"', text)[1]).strip()
         self.map.write_text(re.sub(r'"replica": "\w+"', f'"replica": "{replica}"', text, count=1))
-        settings = self.write("node.conf", "storage-node/README.md", "conf")
+        settings = self.write("node.conf", "deploy/docs/settings.md", "conf",
+                              "Running a storage node")
         self.run_program("quorate-node", "--check", "--config", settings, "--map", self.map,
                          "--data", data)
 

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 # labels: integration slow
-"""A cluster of the first release is upgraded as deploy/README.md says, one process after another,
+"""A cluster of the first release is upgraded as deploy/docs/upgrade.md says, process by process,
 while clients write and read. They notice nothing but the proxy that restarts, and find everything
 that they have written."""
 import http.client
@@ -168,7 +168,7 @@ class Upgrade(unittest.TestCase):
             60, "everybody goes on")
 
     def exchange(self, process):
-        """As deploy/README.md says."""
+        """As deploy/docs/upgrade.md says."""
         begin = time.monotonic()
         self.assertEqual(process.terminate(), 0)
         process.programs = BIN

@@ -1,15 +1,19 @@
-"""What comments and documents cite is there: rules and sections of api/PROTOCOLS.md, and, in
-documents, files by their path and functions (`name()`)."""
+"""What comments and documents cite is there: pages, their sections, rules of api/protocol/, and,
+in documents, files by their path and functions (`name()`)."""
 import re
 
 from links import HEADING
+from scripts import all_scripts
 from tree import line_of
 
-PROTOCOLS = "api/PROTOCOLS.md"
+PROTOCOL = "api/protocol/"
 CITED_RULE = re.compile(r"(?<![\w)\]])\[([A-Z][0-9]{1,2})\](?!\()")
-CITED_SECTIONS = re.compile(r"PROTOCOLS(?:\.md)?,?((?:[\s*]*(?:and )?\"[^\"\n]+\",?)+)")
+# With the sections, if they follow in quotes.
+CITED_PAGE = re.compile(r"(?<![\w.])((?:api|proxy|storage-node|deploy|tests)/[\w/-]+\.md)"
+                        r"(?:,((?:[\s*]*(?:and )?\"[^\"\n]+\",?)+))?")
 RULE = re.compile(r"^(?:- |\| )\*\*([A-Z][0-9]{1,2})\*\*", re.MULTILINE)
 CODE = {".c", ".h", ".def", ".py", ".md"}
+SHIPPED = {".yaml", ".conf", ".service", ".postinst", ".html", ".js", ".mjs", ".txt"}
 CITED_FILE = re.compile(
     r"`((?:include|api|proxy|storage-node|deploy|tests)/[\w./-]+\.(?:c|h|def|py))`")
 # With the file, if that is named right before.
@@ -17,7 +21,7 @@ CITED_FUNCTION = re.compile("(?:" + CITED_FILE.pattern + r"[ |]*)?`(\w+)\(\)`")
 
 
 def check(tree):
-    return _check_protocols(tree) + _check_code(tree)
+    return _check_rules(tree) + _check_pages(tree) + _check_code(tree)
 
 
 def _check_code(tree):
@@ -42,29 +46,41 @@ def _defines(tree, path, function):
         rf"^(?=\S).*\b{function}\((?![^;{{]*;)", tree.code(path), re.MULTILINE) is not None
 
 
-def _check_protocols(tree):
-    if not (tree.root / PROTOCOLS).exists():
-        return []
-    protocols = tree.text(PROTOCOLS)
-    rules = RULE.findall(protocols)
-    headings = HEADING.findall(protocols)
-    findings = [f"{PROTOCOLS}:1: two rules have the name {rule}"
-                for rule in sorted(set(rules)) if rules.count(rule) > 1]
-    for path in tree.files(CODE):
-        if path.startswith("tests/lint/"):
-            continue
+def _check_rules(tree):
+    findings = []
+    rules = set()
+    for path in tree.files({".md"}, (PROTOCOL,)):
+        for match in RULE.finditer(tree.text(path)):
+            if match.group(1) in rules:
+                findings.append(f"{path}:{line_of(tree.text(path), match.start())}: two rules have "
+                                f"the name {match.group(1)}")
+            rules.add(match.group(1))
+    for path in _citing(tree, CODE):
         text = tree.text(path)
-        comments = _comments(tree, path, text)
-        for match in CITED_RULE.finditer(comments):
-            if match.group(1) not in rules:
-                findings.append(f"{path}:{line_of(text, match.start())}: {PROTOCOLS} has no rule "
-                                f"{match.group(1)}")
-        for match in CITED_SECTIONS.finditer(comments):
-            for section in re.findall(r'"([^"]+)"', match.group(1)):
-                if section not in headings:
-                    findings.append(f"{path}:{line_of(text, match.start())}: {PROTOCOLS} has no "
-                                    f"section \"{section}\"")
+        findings += [f"{path}:{line_of(text, match.start())}: {PROTOCOL} has no rule {match[1]}"
+                     for match in CITED_RULE.finditer(_comments(tree, path, text))
+                     if match[1] not in rules]
     return findings
+
+
+def _check_pages(tree):
+    """Messages, settings and services name pages too, so this reads more than comments."""
+    findings = []
+    for path in sorted(set(_citing(tree, CODE | SHIPPED) + all_scripts(tree))):
+        text = tree.text(path)
+        for match in CITED_PAGE.finditer(text):
+            place = f"{path}:{line_of(text, match.start())}"
+            if not (tree.root / match[1]).exists():
+                findings.append(f"{place}: there is no page {match[1]}; README.md lists the pages")
+            elif path.endswith((".c", ".h", ".def")):
+                findings += [f'{place}: {match[1]} has no section "{section}"'
+                             for section in re.findall(r'"([^"]+)"', match[2] or "")
+                             if section not in HEADING.findall(tree.text(match[1]))]
+    return findings
+
+
+def _citing(tree, suffixes):
+    return [path for path in tree.files(suffixes) if not path.startswith("tests/lint/")]
 
 
 def _comments(tree, path, text):

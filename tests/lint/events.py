@@ -1,9 +1,9 @@
-"""deploy/LOG.md lists every event that the programs log, with its levels, and no other."""
+"""deploy/docs/log.md lists every event that the programs log, with its levels, and no other."""
 import re
 
 from tree import line_of
 
-LIST = "deploy/LOG.md"
+LIST = "deploy/docs/log.md"
 NAME = r"[a-z]+\.[a-z_]+"
 ROW = re.compile(rf"^\| `({NAME})` \| ([a-z, ]+) \|", re.MULTILINE)
 TEXT = re.compile(rf'"({NAME})"')

@@ -387,18 +387,19 @@ class LinksTest(Planted):
 class CitationsTest(Planted):
     def setUp(self):
         super().setUp()
-        self.plant("api/PROTOCOLS.md", "# P\n## When and why\n- **S1** first\n| **T4** | trap |\n")
+        self.plant("api/protocol/p.md", "# P\n## When and why\n- **S1** first\n| **T4** | trap |\n")
 
     def test_clean(self):
-        self.plant("api/cite.c", '/* [S1], [T4]; api/PROTOCOLS.md, "When and why" */\n'
+        self.plant("api/cite.c", '/* [S1], [T4]; api/protocol/p.md, "When and why" */\n'
                                  "int a = b[Z9];\n")
         self.assert_clean(citations)
 
     def test_found(self):
         self.assert_found(citations, "api/cite.c", "/* as it must be [S2] */\n", "no rule S2")
-        self.assert_found(citations, "api/cite.c", '/* (PROTOCOLS, "When",\n * "Why") */\n',
+        self.assert_found(citations, "api/cite.c", '/* api/protocol/p.md, "P",\n * "Why" */\n',
                           'no section "Why"')
-        self.assert_found(citations, "api/PROTOCOLS.md", "- **S1** a\n- **S1** b\n", "two rules")
+        self.assert_found(citations, "deploy/a.conf", "# see deploy/gone.md\n", "no page")
+        self.assert_found(citations, "api/protocol/q.md", "- **S1** again\n", "two rules")
 
     def test_code(self):
         self.plant("README.md", "`api/twice.c` | `quo_twice()` | calls `quo_plan()`\n")
@@ -416,7 +417,7 @@ class EventsTest(Planted):
         self.plant("api/log.c", 'void quo_f(void)\n{\n    /* "old.name" */\n'
                    '    quo_log(ok ? QUO_LOG_INFO : QUO_LOG_WARN,\n            "map.taken", "");\n'
                    '    complain("peer.down", "tls.key");\n}\n')
-        self.plant("deploy/LOG.md", "| `map.taken` | info, warn | a | b |\n"
+        self.plant("deploy/docs/log.md", "| `map.taken` | info, warn | a | b |\n"
                                     "| `peer.down` | error | a | b |\n")
 
     def test_clean(self):
@@ -424,14 +425,14 @@ class EventsTest(Planted):
 
     def test_found(self):
         for rows, part in (
-                ("| `peer.down` | warn | |\n", "api/log.c:5: deploy/LOG.md does not list the event "
-                                               "map.taken"),
+                ("| `peer.down` | warn | |\n", "api/log.c:5: deploy/docs/log.md does not list the "
+                                               "event map.taken"),
                 ("| `map.taken` | info, warn | |\n", "does not list the event peer.down"),
                 ("| `map.taken` | info | |\n| `peer.down` | warn | |\n", "level info, warn"),
                 ("| `map.taken` | info | |\n| `old.name` | warn | |\n", "no program logs old.name"),
                 ("| `peer.down` | warn | |\n| `map.taken` | info, warn | |\n", "order")):
             with self.subTest(part):
-                self.assert_found(events, "deploy/LOG.md", rows, part)
+                self.assert_found(events, "deploy/docs/log.md", rows, part)
 
 
 class NewFilesTest(Planted):

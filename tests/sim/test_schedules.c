@@ -1,5 +1,5 @@
 /* Schedules that random seeds meet rarely, played message by message: once with the rules as they
- * are, once with the one that they are about switched off. Names as in api/PROTOCOLS.md. */
+ * are, once with the one that they are about switched off. Names as in api/protocol/. */
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stddef.h>

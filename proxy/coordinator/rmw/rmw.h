@@ -1,5 +1,5 @@
 /* A read-modify-write: consensus on one key, CASPaxos (Rystsov 2018) with the corrections of
- * api/PROTOCOLS.md, "Consensus on a key".
+ * api/protocol/consensus.md.
  *
  *              promises of Rs            change applied           accepted by Ws
  *   TAG ──▶ PREP ─────────────▶ (FETCH) ─────────────▶ ACC ─────────────────────▶ answer

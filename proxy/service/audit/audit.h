@@ -1,5 +1,5 @@
 /* Whether this loop keeps the promises of the levels, checked on the answers that it gives
- * (api/PROTOCOLS.md, "Checks on live traffic").
+ * (api/protocol/coordinator.md, "Checks on live traffic").
  *
  * Of some keys the newest version is remembered that a completed operation has shown, if that is on
  * a write quorum. A strong operation that begins later must show this version or a newer one. Each

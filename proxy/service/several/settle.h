@@ -1,5 +1,5 @@
 /* Settling intents that others have left: of a write of several keys whose proxy has died, or takes
- * too long (api/PROTOCOLS.md, "Several keys").
+ * too long (api/protocol/atomic.md).
  *
  * The deciding key is asked what was decided, and if nothing was, that is the decision: the
  * operation fails. Then the intent is carried out or removed. A proxy that needs a key which is

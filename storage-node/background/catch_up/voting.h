@@ -1,4 +1,5 @@
-/* Whether a server votes: answers proxies so that they count it (PROTOCOLS, "Lives").
+/* Whether a server votes: answers proxies so that they count it (api/protocol/catching-up.md,
+ * "Lives").
  *
  * Its lives are numbered, and told to the other nodes, which remember the last one (voting.c,
  * lives.c). A partition whose store may have forgotten something takes part in exchanges only,

@@ -1,6 +1,6 @@
 /* What a server does about its floors: it keeps them and does what FLOOR asks for (floors.c), runs
  * the collections of partitions that it is the first replica of (collector.c), and drops what is
- * cleared (sweep.c). api/PROTOCOLS.md, "Collecting deletes", says why that is safe.
+ * cleared (sweep.c). api/protocol/deletes.md, says why that is safe.
  */
 #ifndef QUORATE_NODE_BACKGROUND_FLOORS_H
 #define QUORATE_NODE_BACKGROUND_FLOORS_H

@@ -1,5 +1,5 @@
 /* What a server does about partitions that move to it or away from it, by itself, once their entry
- * is on disk (api/PROTOCOLS.md, "What nodes do in a move"):
+ * is on disk (api/protocol/moves.md, "What nodes do in a move"):
  *
  *   emptying.c  who comes deletes what it has of the partition from earlier, before it serves
  *               anything of it; who has left deletes it some time later

@@ -20,7 +20,7 @@ static struct expected invalid(void)
     return (struct expected){.valid = false};
 }
 
-/* The table of api/PROTOCOLS.md, written as a list of cases. */
+/* The table of api/protocol/records.md, written as a list of cases. */
 static struct expected twin_read(const struct quo_namespace *ns, int level, int r, int stale)
 {
     struct expected e = {.valid = true, .level = level};
