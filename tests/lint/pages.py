@@ -1,0 +1,33 @@
+"""Pages are short, begin with a title and a sentence that says what they are for, and are listed in
+an index."""
+import posixpath
+import re
+
+from links import LINK
+
+WORDS_MAX = 3000
+# Its tables of results are looked up, not read.
+BENCHMARK = "tests/bench/README.md"
+INDEXES = {"api/docs": "README.md", "deploy/docs": "README.md",
+           "api/protocol": "api/protocol/README.md"}
+
+
+def check(tree):
+    findings = []
+    for path in tree.files({".md"}):
+        text = tree.text(path)
+        words = len((re.sub(r"(?m)^\|.*", "", text) if path == BENCHMARK else text).split())
+        if words > WORDS_MAX:
+            findings.append(f"{path}:1: has {words} words, more than {WORDS_MAX}: shorten it, or "
+                            "give one of its topics a page of its own")
+        if not re.match(r"# .+\n\n[\w`*\[]", text):
+            findings.append(f"{path}:1: begin with a title, and a sentence on what the page is for")
+        index = INDEXES.get(posixpath.dirname(path), path)
+        if index != path and path not in _linked_from(tree, index):
+            findings.append(f"{path}:1: {index} has no link to this page")
+    return findings
+
+
+def _linked_from(tree, index):
+    return {posixpath.join(posixpath.dirname(index), target.partition("#")[0])
+            for target in LINK.findall(tree.text(index))}
