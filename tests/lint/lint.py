@@ -23,6 +23,7 @@ import libraries
 import links
 import plain
 import python_style
+import reference
 import remedies
 import scripts
 import shape
@@ -46,6 +47,7 @@ CHECKS = {
     "links": links.check,
     "events": events.check,
     "citations": citations.check,
+    "reference": reference.check,
     "plain": plain.check,
     "python": python_style.check,
     "tidy": tidy.check,
