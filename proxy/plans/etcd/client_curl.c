@@ -1,4 +1,6 @@
 #include <curl/curl.h>
+#include <dlfcn.h>
+#include <pthread.h>
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -26,6 +28,43 @@ struct quo_etcd_client {
     bool was_answered;            /* `why` is what etcd has said */
 };
 
+/* The library is loaded when it is first needed: most clusters have no etcd, and their machines
+ * then need neither curl nor the two dozen libraries that it brings. */
+
+#define LIBRARY "libcurl.so.4"
+/* clang-format off */
+#define FUNCTIONS(X) \
+    X(easy_cleanup) X(easy_getinfo) X(easy_init) X(easy_perform) X(easy_reset) X(easy_setopt) \
+    X(easy_strerror) X(free) X(global_init) X(slist_append) X(slist_free_all) X(url) \
+    X(url_cleanup) X(url_get) X(url_set)
+/* clang-format on */
+
+static struct {
+#define X(name) __typeof__(curl_##name) *(name);
+    FUNCTIONS(X)
+#undef X
+} libcurl;
+
+static char why_not_loaded[QUO_ETCD_ERROR_MAX];
+
+static void *find_function(void *library, const char *name)
+{
+    void *function = library != NULL ? dlsym(library, name) : NULL;
+
+    if (function == NULL && why_not_loaded[0] == '\0')
+        snprintf(why_not_loaded, sizeof why_not_loaded, "%s", dlerror());
+    return function;
+}
+
+static void load_library(void)
+{
+    void *library = dlopen(LIBRARY, RTLD_NOW);
+
+#define X(name) *(void **)&libcurl.name = find_function(library, "curl_" #name);
+    FUNCTIONS(X)
+#undef X
+}
+
 /* One request */
 
 static size_t take_bytes(char *bytes, size_t size, size_t count, void *context)
@@ -46,45 +85,45 @@ static void set_options(struct quo_etcd_client *client, const char *url,
 {
     CURL *curl = client->curl;
 
-    curl_easy_reset(curl);
-    curl_easy_setopt(curl, CURLOPT_URL, url);
-    curl_easy_setopt(curl, CURLOPT_POSTFIELDS, question->data);
-    curl_easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)question->size);
-    curl_easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
-    curl_easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
-    curl_easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_bytes);
-    curl_easy_setopt(curl, CURLOPT_WRITEDATA, answer);
-    curl_easy_setopt(curl, CURLOPT_ERRORBUFFER, client->why);
-    curl_easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
-    curl_easy_setopt(curl, CURLOPT_TIMEOUT_MS, ATTEMPT_MS);
-    curl_easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(curl, CURLOPT_FRESH_CONNECT, 1L);
-    curl_easy_setopt(curl, CURLOPT_FORBID_REUSE, 1L);
-    curl_easy_setopt(curl, CURLOPT_PROXY, ""); /* whatever the environment says */
+    libcurl.easy_reset(curl);
+    libcurl.easy_setopt(curl, CURLOPT_URL, url);
+    libcurl.easy_setopt(curl, CURLOPT_POSTFIELDS, question->data);
+    libcurl.easy_setopt(curl, CURLOPT_POSTFIELDSIZE_LARGE, (curl_off_t)question->size);
+    libcurl.easy_setopt(curl, CURLOPT_HTTPHEADER, headers);
+    libcurl.easy_setopt(curl, CURLOPT_HTTP_VERSION, (long)CURL_HTTP_VERSION_1_1);
+    libcurl.easy_setopt(curl, CURLOPT_WRITEFUNCTION, take_bytes);
+    libcurl.easy_setopt(curl, CURLOPT_WRITEDATA, answer);
+    libcurl.easy_setopt(curl, CURLOPT_ERRORBUFFER, client->why);
+    libcurl.easy_setopt(curl, CURLOPT_CONNECTTIMEOUT_MS, CONNECT_MS);
+    libcurl.easy_setopt(curl, CURLOPT_TIMEOUT_MS, ATTEMPT_MS);
+    libcurl.easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
+    libcurl.easy_setopt(curl, CURLOPT_FRESH_CONNECT, 1L);
+    libcurl.easy_setopt(curl, CURLOPT_FORBID_REUSE, 1L);
+    libcurl.easy_setopt(curl, CURLOPT_PROXY, ""); /* whatever the environment says */
     if (client->options.authority[0] != '\0') {
-        curl_easy_setopt(curl, CURLOPT_CAINFO, client->options.authority);
-        curl_easy_setopt(curl, CURLOPT_CAPATH, NULL); /* where the system has its own */
+        libcurl.easy_setopt(curl, CURLOPT_CAINFO, client->options.authority);
+        libcurl.easy_setopt(curl, CURLOPT_CAPATH, NULL); /* where the system has its own */
     }
     if (client->options.certificate[0] != '\0') {
-        curl_easy_setopt(curl, CURLOPT_SSLCERT, client->options.certificate);
-        curl_easy_setopt(curl, CURLOPT_SSLKEY, client->options.key);
+        libcurl.easy_setopt(curl, CURLOPT_SSLCERT, client->options.certificate);
+        libcurl.easy_setopt(curl, CURLOPT_SSLKEY, client->options.key);
     }
 }
 
 static struct curl_slist *make_headers(const struct quo_etcd_client *client)
 {
     char authorization[QUO_ETCD_TOKEN_MAX + 32];
-    struct curl_slist *list = curl_slist_append(NULL, "Content-Type: application/json");
+    struct curl_slist *list = libcurl.slist_append(NULL, "Content-Type: application/json");
 
-    if (list != NULL && curl_slist_append(list, "Expect:") == NULL)
+    if (list != NULL && libcurl.slist_append(list, "Expect:") == NULL)
         goto no_memory;
     if (list == NULL || client->token[0] == '\0')
         return list;
     snprintf(authorization, sizeof authorization, "Authorization: %s", client->token);
-    if (curl_slist_append(list, authorization) != NULL)
+    if (libcurl.slist_append(list, authorization) != NULL)
         return list;
 no_memory:
-    curl_slist_free_all(list);
+    libcurl.slist_free_all(list);
     return NULL;
 }
 
@@ -110,11 +149,11 @@ static enum quo_etcd_reply judge(struct quo_etcd_client *client, CURLcode code,
 {
     long sent = 0, status = 0;
 
-    curl_easy_getinfo(client->curl, CURLINFO_REQUEST_SIZE, &sent);
-    curl_easy_getinfo(client->curl, CURLINFO_RESPONSE_CODE, &status);
+    libcurl.easy_getinfo(client->curl, CURLINFO_REQUEST_SIZE, &sent);
+    libcurl.easy_getinfo(client->curl, CURLINFO_RESPONSE_CODE, &status);
     if (code != CURLE_OK) {
         if (client->why[0] == '\0')
-            snprintf(client->why, sizeof client->why, "%s", curl_easy_strerror(code));
+            snprintf(client->why, sizeof client->why, "%s", libcurl.easy_strerror(code));
         return sent == 0 ? QUO_ETCD_NONE : QUO_ETCD_LOST;
     }
     client->was_answered = true;
@@ -149,9 +188,9 @@ static enum quo_etcd_reply post(struct quo_etcd_client *client, const char *path
     } else {
         snprintf(url, sizeof url, "%s/v3/%s", client->endpoints[client->endpoint], path);
         set_options(client, url, question, headers, answer);
-        reply = judge(client, curl_easy_perform(client->curl), answer);
+        reply = judge(client, libcurl.easy_perform(client->curl), answer);
     }
-    curl_slist_free_all(headers);
+    libcurl.slist_free_all(headers);
     return reply;
 }
 
@@ -223,9 +262,9 @@ enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const ch
 static bool has(CURLU *url, CURLUPart part)
 {
     char *text = NULL;
-    const bool is_there = curl_url_get(url, part, &text, 0) == CURLUE_OK;
+    const bool is_there = libcurl.url_get(url, part, &text, 0) == CURLUE_OK;
 
-    curl_free(text);
+    libcurl.free(text);
     return is_there;
 }
 
@@ -233,16 +272,16 @@ static bool is(CURLU *url, CURLUPart part, const char *wanted)
 {
     char *text = NULL;
     const bool is_same =
-        curl_url_get(url, part, &text, 0) == CURLUE_OK && strcmp(text, wanted) == 0;
+        libcurl.url_get(url, part, &text, 0) == CURLUE_OK && strcmp(text, wanted) == 0;
 
-    curl_free(text);
+    libcurl.free(text);
     return is_same;
 }
 
 /* Returns what is wrong, or NULL. */
 static const char *judge_endpoint(CURLU *url, const char *text)
 {
-    if (curl_url_set(url, CURLUPART_URL, text, 0) != CURLUE_OK ||
+    if (libcurl.url_set(url, CURLUPART_URL, text, 0) != CURLUE_OK ||
         !(is(url, CURLUPART_SCHEME, "http") || is(url, CURLUPART_SCHEME, "https")))
         return "is not of the form http://HOST:PORT or https://HOST:PORT";
     if (has(url, CURLUPART_USER) || has(url, CURLUPART_PASSWORD))
@@ -283,7 +322,7 @@ static bool add_endpoint(struct quo_etcd_client *client, CURLU *url, struct quo_
 static enum quo_status read_endpoints(struct quo_etcd_client *client, char *why, size_t why_size)
 {
     const char *at = client->options.endpoints;
-    CURLU *url = curl_url();
+    CURLU *url = libcurl.url();
     bool is_good = url != NULL;
 
     snprintf(why, why_size, "cannot be read: out of memory");
@@ -299,24 +338,32 @@ static enum quo_status read_endpoints(struct quo_etcd_client *client, char *why,
         snprintf(why, why_size, "names no endpoint");
         is_good = false;
     }
-    curl_url_cleanup(url);
+    libcurl.url_cleanup(url);
     return is_good ? QUO_OK : QUO_INVALID;
 }
 
 enum quo_status quo_etcd_client_new(const struct quo_etcd_options *options,
                                     struct quo_etcd_client **ret, char *why, size_t why_size)
 {
-    struct quo_etcd_client *client = calloc(1, sizeof *client);
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    struct quo_etcd_client *client;
     enum quo_status status;
 
+    pthread_once(&once, load_library);
+    if (why_not_loaded[0] != '\0') {
+        snprintf(why, why_size, "needs curl's library; install libcurl4 or libcurl (%.150s)",
+                 why_not_loaded);
+        return QUO_INVALID;
+    }
+    client = calloc(1, sizeof *client);
     snprintf(why, why_size, "cannot be used: out of memory");
-    if (client == NULL || curl_global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
+    if (client == NULL || libcurl.global_init(CURL_GLOBAL_DEFAULT) != CURLE_OK) {
         free(client);
         return QUO_NO_MEMORY;
     }
     client->options = *options;
     status = read_endpoints(client, why, why_size);
-    if (status == QUO_OK && (client->curl = curl_easy_init()) == NULL) {
+    if (status == QUO_OK && (client->curl = libcurl.easy_init()) == NULL) {
         snprintf(why, why_size, "cannot be used: out of memory");
         status = QUO_NO_MEMORY;
     }
@@ -331,7 +378,7 @@ void quo_etcd_client_free(struct quo_etcd_client *client)
 {
     if (client == NULL)
         return;
-    curl_easy_cleanup(client->curl);
+    libcurl.easy_cleanup(client->curl);
     free(client);
 }
 
