@@ -1,15 +1,16 @@
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.1.0 LANGUAGES C)
+project(quorate VERSION 0.2.0 LANGUAGES C)
 
 # Other files that say of which release they are.
 function(quo_require_version file line)
-    file(STRINGS ${file} described REGEX "^  \"?version\"?: ")
+    file(STRINGS ${file} described REGEX "^(  \"?version\"?:|version =) ")
     if(NOT described STREQUAL line)
         message(FATAL_ERROR "${file} should have this line:\n${line}")
     endif()
 endfunction()
 quo_require_version(api/http/openapi.yaml "  version: ${PROJECT_VERSION}")
 quo_require_version(api/clients/javascript/package.json "  \"version\": \"${PROJECT_VERSION}\",")
+quo_require_version(api/clients/python/pyproject.toml "version = \"${PROJECT_VERSION}\"")
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_EXTENSIONS ON)
@@ -32,23 +33,25 @@ pkg_check_modules(LIBCONFIG REQUIRED IMPORTED_TARGET libconfig)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 pkg_check_modules(ISAL REQUIRED IMPORTED_TARGET libisal)
 pkg_check_modules(CURL REQUIRED IMPORTED_TARGET libcurl)
+# Only its headers: the library is loaded when a proxy is told of etcd.
+set_target_properties(PkgConfig::CURL PROPERTIES INTERFACE_LINK_LIBRARIES "${CMAKE_DL_LIBS}")
 
 # Some files rely on the insides of these two, which any release may change without a word.
 set(QUO_OTHER_LIBRARIES "$ENV{QUO_OTHER_LIBRARIES}" CACHE BOOL
     "Build with releases of RocksDB and h2o that nobody has tried")
-function(quo_require_release name found wanted files what)
-    if(found VERSION_EQUAL wanted OR QUO_OTHER_LIBRARIES)
+function(quo_require_release name found least beyond files what)
+    if(QUO_OTHER_LIBRARIES OR (found VERSION_GREATER_EQUAL least AND found VERSION_LESS beyond))
         return()
     endif()
-    message(FATAL_ERROR "This is ${name} ${found}, and these files rely on ${what} of ${wanted}:\n"
-        "  ${files}\n"
-        "Install ${name} ${wanted}, as Debian 12 has it. Or compare the files with the sources of "
-        "${found}, set QUO_OTHER_LIBRARIES=ON in the environment or by -D, and run tests/run --all.")
+    message(FATAL_ERROR "This is ${name} ${found}, and these files rely on ${what} of the releases "
+        "from ${least} to before ${beyond}:\n  ${files}\n"
+        "Install one of those. Or compare the files with the sources of ${found}, set "
+        "QUO_OTHER_LIBRARIES=ON in the environment or by -D, and run tests/run --all.")
 endfunction()
-quo_require_release(RocksDB "${ROCKSDB_VERSION}" 7.8.3
+quo_require_release(RocksDB "${ROCKSDB_VERSION}" 7.8.3 12
     "storage-node/engine: table_block.c wal_check.c damage_rocksdb.c full_disk_rocksdb.c"
     "the format of tables and logs and the words of errors")
-quo_require_release(libh2o-evloop "${H2O_VERSION}" 0.13.5
+quo_require_release(libh2o-evloop "${H2O_VERSION}" 0.13.5 0.13.6
     "proxy/http: http2_h2o.c streams_h2o.c header_table_h2o.c connection_h2o.c secure_h2o.c; api/runtime: loop_h2o.c"
     "the inner structures")
 
@@ -58,8 +61,9 @@ target_compile_definitions(PkgConfig::H2O INTERFACE H2O_USE_LIBUV=0)
 add_library(quo_options INTERFACE)
 target_include_directories(quo_options INTERFACE include)
 target_compile_definitions(quo_options INTERFACE _GNU_SOURCE QUO_RELEASE="${PROJECT_VERSION}")
+# A new warning of a compiler that we have not tried stops no user's build.
 target_compile_options(quo_options INTERFACE
-    -Wall -Wextra -Wpedantic -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-align
+    -Wall -Wextra -Wpedantic $<$<BOOL:${QUO_TESTS}>:-Werror> -Wshadow -Wstrict-prototypes -Wmissing-prototypes -Wcast-align
     -Wformat=2 -Wundef -Wvla -Wimplicit-fallthrough -Wpointer-arith -Wwrite-strings
     -Wdouble-promotion -Wold-style-definition -Wredundant-decls -Wnested-externs
     -fno-strict-aliasing -fno-common -fstack-protector-strong -fno-omit-frame-pointer)
@@ -115,6 +119,10 @@ function(quo_program name main)
     target_include_directories(${name} PRIVATE ${CMAKE_BINARY_DIR})
     add_dependencies(${name} quo_build_name)
     target_link_libraries(${name} PRIVATE ${ARGN})
+    # Where deploy/package puts the libraries that systems lack. Only a path of the old kind, RPATH,
+    # also counts for what those libraries need.
+    set_target_properties(${name} PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/${name}")
+    target_link_options(${name} PRIVATE LINKER:--disable-new-dtags)
     if(QUO_WHOLE)
         target_compile_options(${name} PRIVATE -flto=auto)
         target_link_options(${name} PRIVATE -flto=auto)
