@@ -1,0 +1,149 @@
+"""The actions of quorate try."""
+import fcntl
+import os
+import subprocess
+import sys
+from typing import IO
+
+from client import Failure
+from local import nodes, ports, prepare, wishes
+from local.folder import HOME, Folder, quoted
+from local.processes import Processes
+from local.show import Show
+
+
+def perform(action: str, name: str, command: str) -> int:
+    """Returns the exit status. `command`: what the user has typed to call this program."""
+    wishes.check_variables()
+    folder = Folder(command)
+    processes = Processes(folder)
+    if action in ("start", "show"):
+        wishes.read(folder)  # wrong ones leave no folder behind
+        try:
+            folder.path.mkdir(parents=True, exist_ok=True)
+        except OSError as error:
+            raise Failure(f"{folder.path} cannot be made: {error.strerror}; set QUORATE_DATA to "
+                          "a directory that you may write to") from None
+    elif not folder.names():
+        if action != "stop":
+            raise Failure(f"there is no cluster in {folder.path}: {folder.command} start")
+        print(f"there is no cluster in {folder.path}")
+        return 0
+    with open(folder.path / "lock", "wb") as lock:
+        if _take_turn(lock, waits=action != "status") and action != "stop":
+            processes.follow_map()
+        return _perform(processes, action, name)
+
+
+def _take_turn(lock: IO[bytes], waits: bool) -> bool:
+    """One call at a time changes a cluster. Returns whether this is the one."""
+    try:
+        fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        if not waits:
+            return False
+        print("waiting for another call, which changes this cluster", file=sys.stderr)
+        fcntl.flock(lock, fcntl.LOCK_EX)
+    return True
+
+
+def _perform(processes: Processes, action: str, name: str) -> int:
+    if action == "add":
+        return nodes.add(processes)
+    if action == "replace":
+        return nodes.replace(processes, name)
+    if action == "remove":
+        return nodes.remove(processes, name)
+    if action == "status":
+        _status(processes)
+    elif action == "restart":
+        _restart(processes, name)
+    elif action == "stop":
+        _stop(processes)
+    else:
+        _start(processes)
+        if action == "show":
+            Show(processes).run()
+        _say_how_to_go_on(processes.folder)
+    return 0
+
+
+def _provide_programs(folder: Folder) -> None:
+    if folder.builds_programs and \
+            subprocess.call([HOME / "build-programs", folder.path / "build.log"]) != 0:
+        raise Failure("nothing was started")
+    for program in map(folder.program, ("node", "proxy")):
+        if not os.access(program, os.X_OK):
+            raise Failure(f"there is no program {program.name} in {folder.programs}: install it, "
+                          "or set QUORATE_BIN to the directory that has it")
+
+
+def _start(processes: Processes) -> None:
+    folder = processes.folder
+    wanted = wishes.read(folder)
+    ports.check_proxies(processes, wanted)
+    _provide_programs(folder)
+    prepare.write_all(processes, wanted)
+    for name in folder.names():
+        processes.start(name)
+    processes.await_ready(folder.names())
+    processes.await_links()
+    processes.follow_map()
+
+
+def _stop(processes: Processes) -> None:
+    try:
+        processes.follow_map()
+    except Failure:
+        pass  # a map that cannot be read must not keep a cluster running
+    # Proxies first: they refuse nobody for want of nodes.
+    for name in reversed(processes.folder.names()):
+        processes.stop(name)
+    print("stopped")
+
+
+def _status(processes: Processes) -> None:
+    for name in processes.folder.names():
+        pid = processes.pid(name)
+        state = "ready" if pid and processes.is_ready(name) else \
+            "running, not ready" if pid else "stopped"
+        print(f"{name:9} {state:20} pid {pid or '-':<8} {processes.folder.url(name)}")
+
+
+def _restart(processes: Processes, name: str) -> None:
+    if name not in processes.folder.names():
+        raise Failure(f"there is no {name} in {processes.folder.path}")
+    processes.stop(name)
+    processes.start(name)
+    # The others do without one that catches up, and it may wait for one that is stopped.
+    lack = processes.await_start(name)
+    if not lack:
+        processes.await_links()
+    print(f"{name} runs, and {lack}" if lack else f"{name} is ready")
+
+
+def _is_diverted() -> bool:
+    """Whether a plain curl would ask a proxy for the web for an address of this machine."""
+    spared = (os.environ.get("no_proxy") or os.environ.get("NO_PROXY") or "").split(",")
+    return any(map(os.environ.get, ("http_proxy", "all_proxy", "ALL_PROXY"))) and \
+        spared != ["*"] and "127.0.0.1" not in spared
+
+
+def _say_how_to_go_on(folder: Folder) -> None:
+    key, command = f"{folder.url('proxy-1')}/v1/kv/default/my-key", folder.command
+    print("\nThe cluster is running:")
+    for name in folder.names("proxy"):
+        print(f"  {name}  {folder.url(name)}")
+    print(f"Logs and data: {folder.path}\nGo on:")
+    if _is_diverted():
+        print('  export no_proxy="127.0.0.1,localhost,$no_proxy"')
+    print(f"  {folder.curl('app')} -i -X PUT -d 'my value' '{key}?level=strong'")
+    print(f"  {folder.curl('admin')} -i '{key}?level=eventual'")
+    if folder.port("proxy-1", "tls") and not folder.is_guarded():
+        print(f"  curl -i --cacert {quoted(folder.path / 'tls/authority.pem')} "
+              f"https://localhost:{folder.port('proxy-1', 'tls')}/v1/kv/default/my-key")
+    for name in folder.names("node")[:1]:
+        print(f"  kill -9 $(cat {quoted(folder.path / f'{name}.pid')}); {command} restart {name}")
+    print(f"  {command} status\n  {command} stop")
+    if not folder.is_guarded():
+        print(f"For a cluster that asks who you are: QUORATE_GUARD=1 {command} start")

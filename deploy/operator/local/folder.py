@@ -1,0 +1,118 @@
+"""The folder of a local cluster, and the programs for it. The files in the folder are all that is
+known of the cluster: map.json, and NAME.conf, NAME.pid and NAME.log of each process."""
+import json
+import os
+import pathlib
+import re
+import shlex
+from typing import Any, Dict, List, Optional
+
+from client import Failure
+
+# deploy/ in the sources, and PREFIX/lib/quorate where it is installed or unpacked.
+HOME = pathlib.Path(__file__).resolve().parents[2]
+IN_SOURCES = (HOME / "build-programs").exists()
+PROGRAMS = HOME.parent / "build/programs" if IN_SOURCES else HOME.parents[1] / "bin"
+MAKE_CERTIFICATE = HOME / "make-certificate" if IN_SOURCES else \
+    PROGRAMS / "quorate-make-certificate"
+
+
+def default_path() -> pathlib.Path:
+    if IN_SOURCES:
+        return (HOME.parent / "build/quickstart").resolve()
+    state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
+    return pathlib.Path(state, "quorate/try").resolve()
+
+
+def quoted(word: object) -> str:
+    """As a shell reads it back."""
+    return shlex.quote(str(word))
+
+
+def number_of(name: str) -> int:
+    return int(name.rpartition("-")[2])
+
+
+class Folder:
+    def __init__(self, command: str) -> None:
+        """`command`: what the user has typed to call this program."""
+        data, programs = os.environ.get("QUORATE_DATA"), os.environ.get("QUORATE_BIN")
+        self.path = pathlib.Path(data).resolve() if data else default_path()
+        self.programs = pathlib.Path(programs).resolve() if programs else PROGRAMS
+        self.builds_programs = IN_SOURCES and not programs
+        # What reaches the same cluster again.
+        self.command = command
+        if programs:
+            self.command = f"QUORATE_BIN={quoted(self.programs)} {self.command}"
+        if self.path != default_path():
+            self.command = f"QUORATE_DATA={quoted(self.path)} {self.command}"
+
+    def has(self, file: str) -> bool:
+        return (self.path / file).exists()
+
+    def read(self, file: str) -> str:
+        """Returns "" for a file that is not there."""
+        try:
+            return os.fsdecode((self.path / file).read_bytes())
+        except FileNotFoundError:
+            return ""
+
+    def write(self, file: str, text: str, mode: int = 0o666) -> None:
+        """All of it or nothing."""
+        new = self.path / f"{file}.new"
+        new.unlink(missing_ok=True)
+        with open(os.open(new, os.O_WRONLY | os.O_CREAT, mode), "wb") as stream:
+            stream.write(os.fsencode(text))
+        new.replace(self.path / file)
+
+    def remove(self, *files: str) -> None:
+        for file in files:
+            (self.path / file).unlink(missing_ok=True)
+
+    def names(self, kind: str = "node|proxy") -> List[str]:
+        """Of the processes, running or not: nodes first, by their numbers."""
+        found = [file.stem for file in self.path.glob("*.conf")
+                 if re.fullmatch(rf"({kind})-[0-9]+", file.stem)]
+        return sorted(found, key=lambda name: (name.startswith("proxy"), number_of(name)))
+
+    def program(self, name: str) -> pathlib.Path:
+        return self.programs / f"quorate-{name.partition('-')[0]}"
+
+    def map(self) -> Dict[str, Any]:
+        try:
+            return json.loads(self.read("map.json"))
+        except ValueError as error:
+            raise Failure(f"{self.path}/map.json is missing or no JSON: {error}") from None
+
+    def zones(self) -> List[str]:
+        """The zone of each node that has one."""
+        return [node["zone"] for node in self.map()["nodes"] if node.get("zone")]
+
+    def replica_of(self, name: str) -> str:
+        """By the map if the node's directory is lost."""
+        found = re.findall(r"(?m)^replica (\w+)", self.read(f"{name}/IDENTITY"))
+        found += [node["replica"] for node in self.map()["nodes"] if node["name"] == name]
+        return found[0] if found else ""
+
+    def port(self, name: str, setting: str) -> Optional[int]:
+        found = re.search(rf"(?m)^{setting} .*port = ([0-9]+);", self.read(f"{name}.conf"))
+        return int(found[1]) if found else None
+
+    def is_guarded(self, proxy: str = "proxy-1") -> bool:
+        return bool(re.search(r"(?m)^access = ", self.read(f"{proxy}.conf")))
+
+    def served_port(self, name: str) -> Optional[int]:
+        """A node's port for administration, a proxy's for clients."""
+        if name.startswith("node"):
+            return self.port(name, "admin")
+        return self.port(name, "tls" if self.is_guarded(name) else "listen")
+
+    def url(self, name: str) -> str:
+        return f"http{'s' if self.is_guarded() else ''}://127.0.0.1:{self.served_port(name)}"
+
+    def curl(self, identity: str) -> str:
+        """How a command begins that asks as app or admin."""
+        if not self.is_guarded():
+            return "curl"
+        return (f"curl --cacert {quoted(self.path / 'certificates/authority.pem')} "
+                f"-H {quoted(f'@{self.path}/{identity}.header')}")

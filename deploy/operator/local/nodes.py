@@ -1,0 +1,84 @@
+"""Adds, replaces and removes nodes of a local cluster, with the operator's commands for that."""
+import re
+import shutil
+import signal
+import subprocess
+import sys
+from typing import Callable, List
+
+from client import Failure
+from local import ports, prepare
+from local.folder import HOME, number_of
+from local.processes import READY_SECONDS, Processes, wait_until
+
+
+def add(processes: Processes) -> int:
+    zones = sorted(processes.folder.zones())
+    zone = f",zone={min(zones, key=zones.count)}" if zones else ""
+    return _with_new_node(processes, lambda new: ["add", "--yes", new + zone])
+
+
+def replace(processes: Processes, name: str) -> int:
+    if name not in processes.folder.names("node"):
+        raise Failure(f"there is no node {name} in {processes.folder.path}")
+    return _with_new_node(processes, lambda new: ["replace", "--yes", name, new])
+
+
+def remove(processes: Processes, name: str) -> int:
+    return _operate(processes, _find_proxy(processes), ["remove", "--yes", "--", name])
+
+
+def _find_proxy(processes: Processes) -> str:
+    """One that is ready if possible. One that lacks nodes knows which, and says it."""
+    running = processes.running("proxy")
+    if not running:
+        raise Failure(f"no proxy is ready: {processes.folder.command} start")
+    return next(filter(processes.is_ready, running), running[-1])
+
+
+def _with_new_node(processes: Processes, arguments: Callable[[str], List[str]]) -> int:
+    """`arguments` gets NAME=ADDRESS of a node that runs, and waits to be added."""
+    folder, proxy, free = processes.folder, _find_proxy(processes), ports.free(processes)
+    number = max(map(number_of, folder.names("node")), default=0) + 1
+    while folder.has(f"node-{number}"):
+        number += 1
+    name, port, status = f"node-{number}", next(free), 1
+    try:
+        prepare.create_node(folder, name, port, next(free))
+        processes.start(name)
+        if not wait_until(lambda: processes.waits_to_be_added(name) or not processes.pid(name),
+                          READY_SECONDS) or not processes.pid(name):
+            failure = processes.failure(name, "does not start")
+            processes.forget(name)
+            raise failure
+        status = _operate(processes, proxy, arguments(f"{name}=127.0.0.1:{port}"))
+        return status
+    finally:
+        # A plan that has begun goes on, and may have given the node the only copy of something.
+        if status != 0 and folder.has(f"{name}.conf"):
+            print(f"{name} stays: its plan may go on without this command", file=sys.stderr)
+        elif status != 0:
+            shutil.rmtree(folder.path / name, ignore_errors=True)
+
+
+def _operate(processes: Processes, proxy: str, arguments: List[str]) -> int:
+    """Runs the command of a plan, and follows the map if it is certain what became of the plan."""
+    folder, printed = processes.folder, ""
+    command = [sys.executable, str(HOME / "quorate"), "--url", folder.url(proxy)]
+    if folder.is_guarded():
+        command += ["--cacert", f"{folder.path}/certificates/authority.pem",
+                    "--header", f"@{folder.path}/admin.header"]
+    # Ctrl-C is for that command alone, whose last words matter.
+    handler = signal.signal(signal.SIGINT, lambda *_: None)
+    with subprocess.Popen(command + arguments, stdout=subprocess.PIPE, errors="replace") as run:
+        for line in run.stdout or ():
+            print(line, end="")
+            printed += line
+    signal.signal(signal.SIGINT, handler)
+    # It says first what would move, and then, once the plan has begun, its number: that is the
+    # epoch of its first map, which a proxy gets to know a moment later.
+    begun = re.search(r"(?m)^Plan ([0-9]+) is under way", printed)
+    epoch = int(begun[1]) if begun else 0
+    if begun or run.returncode == 0 or not printed:
+        wait_until(lambda: processes.follow_map(epoch), READY_SECONDS if begun else 0)
+    return run.returncode if run.returncode >= 0 else 128 - run.returncode

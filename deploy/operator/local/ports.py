@@ -1,0 +1,48 @@
+"""Which ports a local cluster can have."""
+import re
+import socket
+from typing import Dict, Iterator, Optional
+
+from client import Failure
+from local.processes import Processes
+from local.wishes import Wishes, variable
+
+
+def _is_taken(port: int) -> bool:
+    """By a listener, or by a connection that goes out from it: the kernel picks such ports."""
+    with socket.socket() as probe:
+        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            probe.bind(("127.0.0.1", port))
+        except PermissionError:
+            raise Failure(f"only root may listen on port {port}; choose one above 1023") from None
+        except OSError:
+            return True
+    return False
+
+
+def _of_proxies(wishes: Wishes) -> Dict[int, str]:
+    """With the variable that sets each."""
+    firsts = {"QUORATE_PORT": wishes.port, "QUORATE_TLS_PORT": wishes.tls_port}
+    return {first + number: name for name, first in firsts.items() if first
+            for number in range(wishes.proxies)}
+
+
+def check_proxies(processes: Processes, wishes: Wishes) -> None:
+    # A proxy that runs is stopped before its port is used for another.
+    ours = {processes.folder.port(name, setting) for name in processes.running("proxy")
+            for setting in ("listen", "tls")}
+    for port, name in _of_proxies(wishes).items():
+        if port not in ours and _is_taken(port):
+            raise Failure(f"port {port} is taken by another program; set {name} to a free one")
+
+
+def free(processes: Processes, wishes: Optional[Wishes] = None) -> Iterator[int]:
+    """For nodes. A port of a process that does not run now is not free."""
+    folder, first = processes.folder, variable("NODE_PORT", 7101)
+    text = "".join(map(folder.read, ["map.json", *(f"{name}.conf" for name in folder.names())]))
+    promised = {int(port) for port in re.findall(r'port"?(?: =|:) *([0-9]+)', text)}
+    promised.update(_of_proxies(wishes) if wishes else ())
+    yield from (port for port in range(first, 65536)
+                if port not in promised and not _is_taken(port))
+    raise Failure(f"no free port above {first}; set QUORATE_NODE_PORT to a lower one")

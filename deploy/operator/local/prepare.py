@@ -1,0 +1,202 @@
+"""Writes what a local cluster needs to start: map, settings, certificates and tokens."""
+import hashlib
+import json
+import secrets
+import shutil
+import string
+import subprocess
+from typing import Iterator, List, Optional
+
+from client import Failure
+from local import ports
+from local.folder import MAKE_CERTIFICATE, Folder, number_of
+from local.processes import Processes
+from local.wishes import Wishes
+
+NAMESPACES = {"default": "mixed", "bank": "cas", "social": "crdt"}
+TIMEOUT_MS = 5000  # a busy machine, or one with a slow disk, is no reason for a try to fail
+CERTIFICATE_SECONDS_LEFT = 86400
+RIGHTS = {"admin": 'write = "*"; watch = true; operate = true;',
+          "app": f"write = {json.dumps(list(NAMESPACES))};"}
+
+
+def write_all(processes: Processes, wishes: Wishes) -> None:
+    """Writes what is missing or not as wished, and stops the processes that this concerns."""
+    folder = processes.folder
+    if not folder.has("map.json"):
+        _create_cluster(folder, wishes, ports.free(processes, wishes))
+    if wishes.tls_port:
+        _make_https_certificate(processes)
+    if wishes.guard:
+        _make_member_certificates(folder)
+        _make_tokens(folder)
+    _update_nodes(processes, wishes.guard)
+    _update_proxies(processes, wishes)
+
+
+def _call(what: str, *command: object) -> str:
+    """What it prints; it tells its errors itself."""
+    run = subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, check=False)
+    if run.returncode != 0:
+        raise Failure(f"{what} could not be made")
+    return run.stdout.decode(errors="replace").strip()
+
+
+def _path(folder: Folder, file: str) -> str:
+    """As a file of settings has it."""
+    return '"' + str(folder.path / file).replace("\\", "\\\\").replace('"', '\\"') + '"'
+
+
+def _membership(folder: Folder, member: str) -> str:
+    """How a process of a guarded cluster proves to the others who it is."""
+    certificate, key, authority = (_path(folder, f"certificates/{file}") for file in (
+        f"{member}.pem", f"{member}.key", "authority.pem"))
+    return (f'cluster : {{ tls = "only"; certificate = {certificate}; key = {key}; '
+            f"authority = {authority}; }};")
+
+
+def _node_lines(folder: Folder, name: str, guard: bool, admin: Optional[int],
+                port: Optional[int] = None) -> List[str]:
+    """`port`: where it waits until the map names it."""
+    lines = [f"data = {_path(folder, name)};", f"map = {_path(folder, 'map.json')};",
+             f'admin : {{ host = "127.0.0.1"; port = {admin}; }};']
+    if port:
+        lines.append(f'listen : {{ host = "127.0.0.1"; port = {port}; }};')
+    return lines + ([_membership(folder, folder.replica_of(name))] if guard else [])
+
+
+def _proxy_lines(folder: Folder, name: str, wishes: Wishes) -> List[str]:
+    """A guarded proxy serves HTTPS alone, on the port that is HTTP's otherwise."""
+    lines, offset = [f"map = {_path(folder, 'map.json')};"], number_of(name) - 1
+    if wishes.guard:
+        lines += ['listen : { host = "127.0.0.1"; plain = false; };',
+                  f"access = {_path(folder, 'access.conf')};", _membership(folder, "proxy")]
+    else:
+        lines.append(f'listen : {{ host = "127.0.0.1"; port = {wishes.port + offset}; }};')
+    port, keys = (wishes.port, "certificates") if wishes.guard else (wishes.tls_port, "tls")
+    if port:
+        lines.append(f"tls : {{ port = {port + offset}; certificate = "
+                     f"{_path(folder, f'{keys}/proxy.pem')}; "
+                     f"key = {_path(folder, f'{keys}/proxy.key')}; }};")
+    return lines
+
+
+def _write_settings(folder: Folder, name: str, lines: List[str]) -> None:
+    folder.write(f"{name}.conf", "".join(f"{line}\n" for line in lines))
+
+
+def _init_node(folder: Folder, name: str, cluster: str) -> str:
+    """Returns its replica id."""
+    return _call(f"the data directory of {name}", folder.program(name), "--init", "--data",
+                 folder.path / name, "--cluster", cluster)
+
+
+def _create_cluster(folder: Folder, wishes: Wishes, free: Iterator[int]) -> None:
+    """The map comes last, so its presence says that the cluster is complete."""
+    if any(folder.path.glob("node-[0-9]*.log")):
+        raise Failure(f"{folder.path} has nodes that have run, but no map.json: put it back, or "
+                      "stop the cluster and remove the directory to begin anew")
+    names = [f"node-{number + 1}" for number in range(wishes.nodes)]
+    for name in {*folder.names("node"), *names}:  # what an interrupted first start has left
+        shutil.rmtree(folder.path / name, ignore_errors=True)
+        folder.remove(f"{name}.conf")
+    cluster, nodes = "a" + secrets.token_hex(8)[1:], []  # never 0
+    for number, name in enumerate(names):
+        zone = {"zone": string.ascii_lowercase[number % wishes.zones]} if wishes.zones else {}
+        nodes.append({"name": name, "replica": _init_node(folder, name, cluster),
+                      "host": "127.0.0.1", "port": next(free), **zone})
+        _write_settings(folder, name, _node_lines(folder, name, False, next(free)))
+    namespaces = [{"id": number, "name": name, "kind": kind, "timeout_ms": TIMEOUT_MS}
+                  for number, (name, kind) in enumerate(NAMESPACES.items(), 1)]
+    node_lines, namespace_lines = (",\n".join(f"    {json.dumps(row)}" for row in rows)
+                                   for rows in (nodes, namespaces))
+    folder.write("map.json",
+                 f'{{"cluster": "{cluster}", "epoch": 1, "replicas": {min(wishes.nodes, 3)},\n'
+                 f' "nodes": [\n{node_lines}\n ],\n "namespaces": [\n{namespace_lines}\n ]}}\n')
+
+
+def create_node(folder: Folder, name: str, port: int, admin: int) -> None:
+    """One that the map does not have yet."""
+    guard = folder.is_guarded()
+    if guard and not folder.has("certificates/authority.key"):
+        raise Failure(f"{folder.path}/certificates has no authority.key to sign other nodes with: "
+                      "stop the cluster, remove that folder, and the next start makes it anew")
+    replica = _init_node(folder, name, folder.map()["cluster"])
+    if guard:
+        _make_certificate("--member", replica, folder.path / "certificates")
+    _write_settings(folder, name, _node_lines(folder, name, guard, admin, port))
+
+
+def _update_nodes(processes: Processes, guard: bool) -> None:
+    """Their files name the folder, which may have been moved, and say whether links are guarded."""
+    folder = processes.folder
+    for name in folder.names("node"):
+        has = folder.read(f"{name}.conf")
+        lines = _node_lines(folder, name, guard, folder.port(name, "admin"),
+                            folder.port(name, "listen"))
+        needed = {line for line in lines if line.startswith(("data ", "cluster "))}
+        if not needed <= set(has.split("\n")) or \
+                (not guard and _path(folder, "certificates/authority.pem") in has):
+            processes.stop(name)
+            _write_settings(folder, name, lines)
+
+
+def _update_proxies(processes: Processes, wishes: Wishes) -> None:
+    """Lines that a user has added stay as long as the others are right."""
+    folder = processes.folder
+    for name in (f"proxy-{number + 1}" for number in range(wishes.proxies)):
+        lines = _proxy_lines(folder, name, wishes)
+        if not set(lines) <= set(folder.read(f"{name}.conf").split("\n")) or \
+                (folder.port(name, "tls") and not wishes.guard and not wishes.tls_port):
+            processes.stop(name)
+            # One loop each: proxies, nodes and clients share the cores of this machine.
+            _write_settings(folder, name, [lines[0], "loops = 1;", *lines[1:]])
+    for name in folder.names("proxy"):
+        if number_of(name) > wishes.proxies:
+            processes.stop(name)
+            folder.remove(f"{name}.conf")
+
+
+def _make_certificate(*arguments: object) -> str:
+    return _call("a certificate", MAKE_CERTIFICATE, *arguments)
+
+
+def _make_https_certificate(processes: Processes) -> None:
+    place = processes.folder.path / "tls"
+    if (place / "proxy.pem").exists():
+        if subprocess.run(["openssl", "x509", "-in", place / "proxy.pem", "-noout", "-checkend",
+                           str(CERTIFICATE_SECONDS_LEFT)], stdout=subprocess.DEVNULL,
+                          check=False).returncode == 0:
+            return
+        shutil.rmtree(place)
+        for name in processes.running("proxy"):
+            processes.stop(name)
+    print(_make_certificate(place))
+
+
+def _make_member_certificates(folder: Folder) -> None:
+    """That of the proxies comes last, so its presence says that all are there. The authority's
+    key stays, for nodes that come later; only the user can read it."""
+    place = folder.path / "certificates"
+    if (place / "proxy.pem").exists():
+        return
+    shutil.rmtree(place, ignore_errors=True)
+    _make_certificate("--authority", place)
+    for member in [*map(folder.replica_of, folder.names("node")), "proxy"]:
+        _make_certificate("--member", member, place)
+
+
+def _make_tokens(folder: Folder) -> None:
+    """A token goes into NAME.header, and nowhere else. The access file comes last."""
+    if not folder.has("access.conf"):
+        entries = []
+        for name, rights in RIGHTS.items():
+            token = secrets.token_hex(32)
+            folder.write(f"{name}.header", f"Authorization: Bearer {token}\n", 0o600)
+            digest = hashlib.sha256(token.encode()).hexdigest()
+            entries.append(f'  {{ name = "{name}"; tokens = [ "{digest}" ]; {rights} }}')
+        folder.write("access.conf", "identities = (\n" + ",\n".join(entries) + " );\n", 0o600)
+    for name in RIGHTS:
+        if not folder.has(f"{name}.header"):
+            raise Failure(f"{folder.path}/{name}.header is gone; remove {folder.path}/access.conf "
+                          "to have new tokens")

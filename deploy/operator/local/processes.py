@@ -1,0 +1,206 @@
+"""Starts and stops the processes of a local cluster, asks them, and waits for them."""
+import contextlib
+import functools
+import http.client
+import json
+import os
+import pathlib
+import signal
+import ssl
+import subprocess
+import sys
+import time
+from typing import Callable, Dict, List, NamedTuple, Optional
+
+from client import Failure
+from local.folder import Folder
+
+READY_SECONDS = 30
+CATCH_UP_SECONDS = 150  # of nodes whose data went back in time
+STOP_SECONDS = 20
+MOMENT_SECONDS = 5
+
+
+class Answer(NamedTuple):
+    """Of status 0 if none came; the body says why then."""
+
+    status: int
+    reason: str
+    headers: Dict[str, str]
+    body: str
+
+
+def wait_until(condition: Callable[[], object], seconds: float) -> bool:
+    """Whether it came true in time."""
+    end = time.monotonic() + seconds
+    while not condition():
+        if time.monotonic() >= end:
+            return False
+        time.sleep(0.05)
+    return True
+
+
+def _arguments_of(pid: int) -> List[str]:
+    try:
+        return os.fsdecode(pathlib.Path(f"/proc/{pid}/cmdline").read_bytes()).split("\0")[:-1]
+    except OSError:
+        return []
+
+
+def _is_ending(pid: int) -> bool:
+    """A process loses its arguments before its last thread gives up ports and locks."""
+    try:
+        state = pathlib.Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0]
+        threads = len(os.listdir(f"/proc/{pid}/task"))
+    except (OSError, IndexError):
+        return False
+    return not _arguments_of(pid) and (state != b"Z" or threads > 1)
+
+
+class Processes:
+    def __init__(self, folder: Folder) -> None:
+        self.folder = folder
+        self._children: Dict[str, subprocess.Popen] = {}
+
+    def _noted_pid(self, name: str) -> int:
+        text = self.folder.read(f"{name}.pid").strip()
+        return int(text) if text.isascii() and text.isdigit() else 0
+
+    def pid(self, name: str) -> Optional[int]:
+        """Of one that runs. A pid file outlives its process, and the number may belong to somebody
+        else by now: the command line decides."""
+        child = self._children.get(name)
+        if child and child.poll() is None:
+            return child.pid  # its command line cannot be read while it loads a program
+        pid = self._noted_pid(name)
+        return pid if f"{self.folder.path}/{name}.conf" in _arguments_of(pid) else None
+
+    def running(self, kind: str) -> List[str]:
+        return [name for name in self.folder.names(kind) if self.pid(name)]
+
+    def start(self, name: str) -> None:
+        """Leaves it alone if it runs, unless a build has replaced its program since."""
+        program, pid = self.folder.program(name), self.pid(name)
+        with contextlib.suppress(OSError):
+            if pid and program.samefile(f"/proc/{pid}/exe"):
+                return
+        self.stop(name)
+        # Nodes would take it for a misspelt setting.
+        environment = {key: text for key, text in os.environ.items() if key != "QUORATE_NODE_PORT"}
+        with open(self.folder.path / f"{name}.log", "ab") as log:
+            self._children[name] = subprocess.Popen(
+                [program, "--config", self.folder.path / f"{name}.conf"], env=environment,
+                stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        self.folder.write(f"{name}.pid", f"{self._children[name].pid}\n")
+
+    def send(self, name: str, number: int) -> None:
+        pid = self.pid(name)
+        if pid:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+    def await_end(self, name: str, seconds: float) -> bool:
+        if not wait_until(lambda: not self.pid(name), seconds):
+            return False
+        wait_until(lambda: not _is_ending(self._noted_pid(name)), MOMENT_SECONDS)
+        return True
+
+    def stop(self, name: str) -> None:
+        self.send(name, signal.SIGTERM)
+        if not self.await_end(name, STOP_SECONDS):
+            print(f"{name} does not stop, killing it", file=sys.stderr)
+            self.send(name, signal.SIGKILL)
+            if not self.await_end(name, MOMENT_SECONDS):
+                raise Failure(f"{name} (pid {self.pid(name)}) cannot be killed")
+        self.folder.remove(f"{name}.pid")
+
+    def forget(self, name: str) -> None:
+        self.stop(name)
+        self.folder.remove(f"{name}.conf", f"{name}.log")
+
+    def ask(self, name: str, path: str, method: str = "GET", body: Optional[str] = None,
+            headers: Optional[Dict[str, str]] = None, timeout: float = 10) -> Answer:
+        """As the identity admin, whose token goes to the API alone."""
+        headers, port = dict(headers or {}), self.folder.served_port(name)
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout)
+        try:
+            if self.folder.is_guarded():
+                connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=timeout,
+                                                         context=self._trust)
+                identity = self.folder.read("admin.header").partition(":")[2].strip()
+                if identity and path.startswith("/v1/"):
+                    headers["Authorization"] = identity
+            connection.request(method, path, body, headers)
+            answer = connection.getresponse()
+            return Answer(answer.status, answer.reason,
+                          {key.lower(): text for key, text in answer.getheaders()},
+                          answer.read().decode(errors="replace"))
+        except (OSError, http.client.HTTPException) as error:
+            return Answer(0, "", {}, str(error))
+        finally:
+            connection.close()
+
+    @functools.cached_property
+    def _trust(self) -> ssl.SSLContext:
+        return ssl.create_default_context(cafile=self.folder.path / "certificates/authority.pem")
+
+    def is_ready(self, name: str) -> bool:
+        # Without the parameter a proxy is ready with fewer nodes than strong requests need.
+        return self.ask(name, "/readyz?quorum=1", timeout=2).status == 200
+
+    def waits_to_be_added(self, name: str) -> bool:
+        return "waits to be added" in self.ask(name, "/readyz", timeout=2).body
+
+    def await_start(self, name: str) -> str:
+        """Returns "" when it is ready or waits to be added, and the words of a node that has to
+        get something back from the others first."""
+        def has_begun() -> bool:
+            return self.is_ready(name) or self.waits_to_be_added(name)
+
+        def lack() -> str:
+            words = self.ask(name, "/readyz", timeout=2).body.strip().removeprefix("not ready: ")
+            return words if words.startswith("does not vote in ") else ""
+
+        wait_until(lambda: has_begun() or lack() or not self.pid(name), READY_SECONDS)
+        words = lack()
+        if not words and not (self.pid(name) and has_begun()):
+            raise self.failure(name, "is not ready")
+        return words
+
+    def await_ready(self, names: List[str]) -> None:
+        for name in names:
+            lack = self.await_start(name)
+            if lack:
+                print(f"{name} {lack.partition(';')[0]}; it catches up, which takes more than a "
+                      "minute", file=sys.stderr)
+                if not wait_until(lambda: self.is_ready(name) or not self.pid(name),
+                                  CATCH_UP_SECONDS) or not self.pid(name):
+                    raise self.failure(name, "is not ready")
+
+    def await_links(self) -> None:
+        """Proxies reach a node again a moment after it is back. With too few nodes they never do,
+        so this is no failure."""
+        level = "all" if self.running("node") == self.folder.names("node") else "strong"
+        paths = [f"/v1/kv/default/quickstart-{number}?level={level}" for number in range(1, 9)]
+        wait_until(lambda: all(self.ask(proxy, path, timeout=2).status // 100 in (2, 4)
+                               for proxy in self.running("proxy") for path in paths),
+                   MOMENT_SECONDS)
+
+    def failure(self, name: str, what: str) -> Failure:
+        log = "\n".join(self.folder.read(f"{name}.log").splitlines()[-20:])
+        return Failure(f"{name} {what}\n--- the end of {self.folder.path}/{name}.log:\n{log}")
+
+    def follow_map(self, epoch: int = 0) -> bool:
+        """Keeps the map that is in force, and forgets the nodes that it does not have: some were
+        not added, others were removed while nobody waited. A proxy that is slow or has just started
+        may have an old map, which lacks nodes that run: one counts only if it is as new as the kept
+        map and as `epoch`. Returns whether a proxy had such a map."""
+        for proxy in self.running("proxy") if self.folder.has("map.json") else []:
+            answer = self.ask(proxy, "/v1/cluster/map", timeout=5)
+            found = json.loads(answer.body) if answer.status == 200 else None
+            if found and found["epoch"] >= max(epoch, self.folder.map()["epoch"]):
+                self.folder.write("map.json", answer.body)
+                for name in set(self.folder.names("node")) - {n["name"] for n in found["nodes"]}:
+                    self.forget(name)
+                return True
+        return False

@@ -1,0 +1,65 @@
+"""What the cluster shall be like: as the environment says, else as it was, else the default."""
+import os
+import re
+from typing import NamedTuple
+
+from client import Failure
+from local.folder import HOME, Folder
+
+RANGES = {"GUARD": (0, 1), "NODES": (1, 32), "ZONES": (0, 26), "PROXIES": (1, 16),
+          "PORT": (1, 65000), "TLS_PORT": (0, 65000), "NODE_PORT": (1, 65000)}
+
+
+class Wishes(NamedTuple):
+    guard: bool
+    nodes: int
+    zones: int
+    proxies: int
+    port: int
+    tls_port: int  # 0: none
+
+
+def variable(name: str, otherwise: int) -> int:
+    """A blank variable says nothing."""
+    text = os.environ.get(f"QUORATE_{name}")
+    if not text:
+        return otherwise
+    least, most = RANGES[name]
+    if not re.fullmatch(r"0|[1-9][0-9]{0,4}", text) or not least <= int(text) <= most:
+        raise Failure(f"QUORATE_{name} is {text!r}, it should be {least} to {most}")
+    return int(text)
+
+
+def check_variables() -> None:
+    for name in RANGES:
+        variable(name, 0)
+
+
+def read(folder: Folder) -> Wishes:
+    """Raises Failure for wishes that contradict each other or the data."""
+    guard = bool(variable("GUARD", folder.is_guarded()))
+    if guard and variable("TLS_PORT", 0):
+        raise Failure("a guarded cluster serves HTTPS on QUORATE_PORT; leave out QUORATE_TLS_PORT")
+    had_tls_port = None if guard or folder.is_guarded() else folder.port("proxy-1", "tls")
+    has_data = folder.has("map.json")
+    nodes = len(folder.map()["nodes"]) if has_data else 3
+    zones = len(set(folder.zones())) if has_data else 0
+    wishes = Wishes(guard, variable("NODES", nodes), variable("ZONES", zones),
+                    variable("PROXIES", len(folder.names("proxy")) or 2),
+                    variable("PORT", folder.served_port("proxy-1") or 8080),
+                    variable("TLS_PORT", had_tls_port or 0))
+    if has_data and wishes.zones != zones:
+        raise Failure(f"the data in {folder.path} is of {zones} zones, QUORATE_ZONES is "
+                      f"{wishes.zones}; set it to {zones}, or say which nodes are in which zone: "
+                      f"{HOME}/quorate zones --help")
+    if has_data and wishes.nodes != nodes:
+        raise Failure(f"the data in {folder.path} is of {nodes} nodes, QUORATE_NODES is "
+                      f"{wishes.nodes}; set it to {nodes}, or stop the cluster and remove the "
+                      "directory to begin anew")
+    if wishes.zones > wishes.nodes:
+        raise Failure(f"{wishes.nodes} nodes cannot be in {wishes.zones} zones: set QUORATE_NODES")
+    if wishes.tls_port and abs(wishes.tls_port - wishes.port) < wishes.proxies:
+        raise Failure(f"{wishes.proxies} proxies need as many ports from QUORATE_PORT "
+                      f"({wishes.port}) on, and from QUORATE_TLS_PORT ({wishes.tls_port}) on: set "
+                      "these further apart")
+    return wishes

@@ -1,0 +1,58 @@
+"""quorate try: runs a whole cluster on this machine, on loopback only. The work is in local/."""
+import argparse
+import shlex
+import sys
+
+VARIABLES = """\
+Environment variables, with their defaults for a new cluster. A cluster keeps the first six: a
+later start without them changes nothing.
+  QUORATE_GUARD      1 for a cluster with access control: only TLS, also between proxies and nodes,
+                     and a token for each of two identities, in app.header and admin.header for
+                     curl; 0 for an open cluster (0)
+  QUORATE_PORT       port of the first proxy; the others use the following ports (8080)
+  QUORATE_PROXIES    number of proxies (2)
+  QUORATE_TLS_PORT   port of the first proxy for HTTPS, likewise; 0 for no HTTPS (0)
+  QUORATE_NODES      number of storage nodes (3); fixed once there is data
+  QUORATE_ZONES      number of zones that they are in: a, b, c and so on. No two replicas of a key
+                     are in one zone, if there are three or more; 0 for none (0); fixed likewise
+  QUORATE_NODE_PORT  where to begin looking for free ports for the nodes (7101)
+  QUORATE_DATA       directory for data, settings, logs and pid files (~/.local/state/quorate/try;
+                     in the sources build/quickstart)
+  QUORATE_BIN        directory of quorate-node and quorate-proxy (that of quorate; in the sources
+                     they are built first)
+"""
+# What each does, and what its argument is if it has one.
+ACTIONS = {
+    "start": ("start a cluster, or what is stopped of it, and leave it running", ""),
+    "show": ("the same, with a demonstration of the levels and of a failure", ""),
+    "status": ("list the processes", ""),
+    "restart": ("restart one process, running or not", "such as node-2 or proxy-1"),
+    "replace": ("replace a node, which may be dead, with a new one", "such as node-2"),
+    "add": ("add a node", ""),
+    "remove": ("move a node's data to the others, and remove the node", "such as node-2"),
+    "stop": ("stop everything; the data stays", ""),
+}
+
+
+def register(subparsers) -> None:
+    parser = subparsers.add_parser(
+        "try", help="run a whole cluster on this machine", epilog=VARIABLES,
+        description="Runs three nodes and two proxies on this machine, on loopback only. Without "
+                    "an action,\nquorate try does start, and deploy/quickstart does show.",
+        formatter_class=argparse.RawDescriptionHelpFormatter)
+    # For deploy/quickstart, whose users go on with that name.
+    parser.add_argument("--called-as", help=argparse.SUPPRESS)
+    actions = parser.add_subparsers(dest="action", metavar="ACTION")
+    for name, (text, argument) in ACTIONS.items():
+        action = actions.add_parser(name, help=text, description=f"{text[0].upper()}{text[1:]}.")
+        if argument:
+            action.add_argument("name", metavar="NAME", help=argument)
+    parser.set_defaults(run=run, is_local=True)
+
+
+def run(_: None, args: argparse.Namespace) -> int:
+    from local import actions  # not at the top: other commands would start more slowly
+    # The programs that it calls write between its lines.
+    getattr(sys.stdout, "reconfigure")(line_buffering=True, errors="surrogateescape")
+    command = shlex.quote(args.called_as) if args.called_as else f"{shlex.quote(sys.argv[0])} try"
+    return actions.perform(args.action or "start", getattr(args, "name", ""), command)
