@@ -2,7 +2,7 @@
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 foreach(check layers libraries symbols banned shape text headers format deflists remedies scripts
-        links citations events reference plain python tidy)
+        links citations events pages reference plain python tidy)
     add_test(NAME lint.${check}
         COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/lint.py ${check}
             --root ${CMAKE_SOURCE_DIR} --build ${CMAKE_BINARY_DIR})

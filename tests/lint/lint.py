@@ -21,6 +21,7 @@ import headers
 import layers
 import libraries
 import links
+import pages
 import plain
 import python_style
 import reference
@@ -47,6 +48,7 @@ CHECKS = {
     "links": links.check,
     "events": events.check,
     "citations": citations.check,
+    "pages": pages.check,
     "reference": reference.check,
     "plain": plain.check,
     "python": python_style.check,

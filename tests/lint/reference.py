@@ -29,6 +29,11 @@ def check(tree):
             for page, text in _pages(tree).items() if text != tree.text(page)]
 
 
+def write(tree):
+    for page, text in _pages(tree).items():
+        (tree.root / page).write_text(text, encoding="utf-8")
+
+
 def _pages(tree):
     pages = {}
     for page, make in ((SETTINGS, _settings), (COMMANDS, _commands)):
@@ -102,7 +107,7 @@ def _names(text):
 
 def _options(text):
     """Later releases of Python name the value of an option only after its last form."""
-    return [(re.sub(r" [A-Z]+,", ",", name), meaning)
+    return [(re.sub(r" [A-Z_]+,", ",", name), meaning)
             for indent, name, meaning in OPTION.findall(text) if meaning and not indent]
 
 
@@ -116,6 +121,4 @@ def _plain(text):
 
 
 if __name__ == "__main__":
-    source = Tree(pathlib.Path(__file__).resolve().parents[2])
-    for path, content in _pages(source).items():
-        (source.root / path).write_text(content, encoding="utf-8")
+    write(Tree(pathlib.Path(__file__).resolve().parents[2]))

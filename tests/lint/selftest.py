@@ -20,8 +20,10 @@ import layers
 import libraries
 import links
 import new_files
+import pages
 import plain
 import python_style
+import reference
 import remedies
 import scripts
 import shape
@@ -408,6 +410,60 @@ class CitationsTest(Planted):
         self.assert_found(citations, "README.md", "`quo_gone()`\n", "not defined in the programs")
         self.assert_found(citations, "README.md", "`api/twice.c` `quo_plan()`\n",
                           "not defined in api/twice.c")
+
+
+class PagesTest(Planted):
+    def setUp(self):
+        super().setUp()
+        self.plant("README.md", "# Q\n\nSee [keys](api/docs/keys.md#kinds).\n")
+        self.plant("api/docs/keys.md", "# Keys\n\n" + "word " * 2998)
+
+    def test_clean(self):
+        self.plant("tests/bench/README.md", "# B\n\nResults:\n" + "| 1 |\n" * 3000)
+        self.assert_clean(pages)
+
+    def test_found(self):
+        self.assert_found(pages, "api/docs/sets.md", "# Sets\n\nText.\n", "README.md has no link")
+        self.assert_found(pages, "tests/README.md", "# T\n\n## Sections\n", "begin with a title")
+        self.assert_found(pages, "tests/README.md", "# T\n\nText.\n" + "| 1 |\n" * 1000,
+                          "has 3003 words")
+
+
+class ReferenceTest(Planted):
+    COMMAND = """import argparse
+parser = argparse.ArgumentParser(prog="quorate")
+add = parser.add_subparsers(metavar="COMMAND").add_parser("add", help="a", description="Adds.")
+add.add_argument("--weight", "-w", metavar="SHARE_OF_THE_PARTITIONS", help="its share")
+add.add_argument("NODE")
+parser.parse_args()
+"""
+
+    def setUp(self):
+        super().setUp()
+        self.plant("deploy/quorate", self.COMMAND)
+        self.plant("proxy/config.def", 'QUO_CHOICE(a, "a.b", "x", "x, y", "A",\n "Is (*) "\n'
+                                       ' "\\"so\\".")\n')
+        self.plant("storage-node/config.def", 'QUO_NUMBER(c, "c", "4", 1, MAX, "C", "Count.")\n')
+        for page in (reference.SETTINGS, reference.COMMANDS):
+            self.plant(page, f"Before\n{reference.BEGIN}old\n{reference.END}After\n")
+        reference.write(Tree(self.root))
+
+    def test_written(self):
+        self.assert_clean(reference)
+        settings = (self.root / reference.SETTINGS).read_text()
+        self.assertIn('| `a.b` | `x` | Is (\\*) "so". One of x, y. |\n', settings)
+        self.assertRegex(settings, r"(?s)^Before\n.*\| `c` \| `4` \| Count\. \|\n.*After\n$")
+        self.assertIn("**`quorate add NODE`**: Adds.\n\n"
+                      "- `--weight, -w SHARE_OF_THE_PARTITIONS`: its share\n",
+                      (self.root / reference.COMMANDS).read_text())
+
+    def test_a_changed_setting_is_found(self):
+        self.plant("proxy/config.def", "")
+        self.assertRegex("".join(reference.check(Tree(self.root))), "settings.md:1: is out of date")
+
+    def test_a_changed_command_is_found(self):
+        self.plant("deploy/quorate", self.COMMAND.replace("its share", "its weight"))
+        self.assertRegex("".join(reference.check(Tree(self.root))), "command.md:1: is out of date")
 
 
 class EventsTest(Planted):
