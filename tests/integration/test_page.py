@@ -84,6 +84,36 @@ class Page(ClusterTest):
         self.assertFalse(look("silent"))
         self.cluster.nodes[0].start()
 
+    @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
+    def test_on_a_phone_while_a_node_is_down(self):
+        """Comparing levels leaves the key in the form alone, and nothing for good."""
+        tab = browser.Browser(width=390)
+        self.addCleanup(tab.close)
+
+        def text(name):
+            return tab.run(f"document.getElementById('{name}')?.textContent || ''")
+
+        etag = self.client.put(self.prefix, b"1000", "level=all").headers["ETag"]
+        tab.call("Page.navigate", url=f"http://127.0.0.1:{self.cluster.proxies[0].http_port}/")
+        wait_until(lambda: "cas" in text("namespaces"), 60, "it shows the namespaces")
+        tab.run(f"$('key').value = '{self.prefix}'; $('compare').click()")
+        wait_until(lambda: "returned an old value" in text("staleness"), 60, "it has compared")
+        self.assertNotIn("refused", text("costs"))
+        account, own = self.client.request(
+            "GET", f"/v1/kv/default?level=all&order=key&prefix={self.prefix}").json["keys"]
+        self.assertEqual((account["etag"], "expires" in account, "expires" in own),
+                         (etag, False, True))
+        self.assertEqual(tab.run("[...document.querySelectorAll('#comparison .scroll')]"
+                                 ".map(one => one.scrollWidth - one.clientWidth)"), [0])
+
+        self.cluster.nodes[0].kill()
+        self.addCleanup(self.cluster.nodes[0].start)
+        wait_until(lambda: "Every key still has its quorum." in text("summary"), 30, "it says so")
+        tab.run("$('ask-replicas').click()")
+        wait_until(lambda: "silent" in text("replicas"), 30, "it asks the replicas")
+        self.assertEqual((text("replicas").count("no answer"), text("replicas").count(" ms")),
+                         (1, 2))
+
     def test_the_page_explains_each_member_of_a_receipt(self):
         reference = (ROOT / "api" / "docs" / "levels.md").read_text()
         table = reference.split("\n## Receipts\n")[1].split("\n## ")[0]

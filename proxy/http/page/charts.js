@@ -126,10 +126,10 @@ function showCharts(sample) {
   const halves = series((a, b) => quantile(a, b, 0.5));
   const half = quantile(sumOf(samples[0]), sumOf(sample), 0.5) || 0;
   const charts = [
-    chart('Requests a second', requests, rate, rate(sum(requests))),
-    chart('Half are answered within', halves, milliseconds, milliseconds(half),
+    chart('Requests per second', requests, rate, rate(sum(requests))),
+    chart('Median response time', halves, milliseconds, milliseconds(half),
       level => `${whole(level, 0.5)}, 99 % within ${whole(level, 0.99)}`),
-    chart('Errors a second', errors, rate, rate(sum(errors)))].filter(Boolean);
+    chart('Errors per second', errors, rate, rate(sum(errors)))].filter(Boolean);
   $('traffic').hidden = charts.length === 0;
   $('charts').replaceChildren(...charts);
 }

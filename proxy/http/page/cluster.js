@@ -27,7 +27,7 @@ function nodeRow(node) {
   return row(make('div', {}, node.name, ...zone),
     make('td', {}, make('span', {class: `state ${node.state}`}, signs[node.state] + silence)),
     diskCell(node), node.remarks.join(', ') || '–',
-    wide(node.latency_us === null ? '?' : milliseconds(node.latency_us / 1000)),
+    wide(node.latency_us === null || silence ? '–' : milliseconds(node.latency_us / 1000)),
     wide(node.partitions.toLocaleString('en')));
 }
 
@@ -72,7 +72,7 @@ async function look() {
   $('watching').hidden = Boolean(refused);
   if (refused) {
     const problem = await refused.json();
-    showSummary(refused.status === 403 ? 'This token has no right to watch the cluster.' :
+    showSummary(refused.status === 403 ? 'This token is not allowed to watch the cluster.' :
       refused.status === 401 ? 'This page needs a token.' : problem.title, false);
     return;
   }

@@ -4,10 +4,10 @@
 // The two that explain the others come first.
 const PROMISES = {
   eventual: 'The first node answers. Fastest, but for a moment you may read an old value.',
-  strong: 'A majority agrees. All read the newest value, as if there were one copy.',
-  session: 'You read what you wrote yourself, and never go back.',
+  strong: 'A majority agrees. Every read sees the newest value, as with a single copy.',
+  session: 'You see your own writes, and never an older value than before.',
   bounded: 'For reads: the value is at most one second old.',
-  quorum: 'A majority answers. You read every finished strong write.',
+  quorum: 'A majority answers. You see every completed strong write.',
   all: 'Every node takes part. Fails if one of them is down.',
 };
 
@@ -41,9 +41,9 @@ $('ns').addEventListener('change', showLevels);
 // What each member of a receipt means; `of` is its value.
 const nodes = of => plural(of, 'node');
 const MEANINGS = {
-  level: () => 'The level that was reached: never less than was asked for.',
+  level: () => 'The level that was reached: never weaker than the request allowed.',
   asked: () => 'The level that was asked for.',
-  n: of => `${nodes(of)} keep a copy of this key.`,
+  n: of => `This key is stored on ${nodes(of)}.`,
   r: of => `${nodes(of)} had to reply.`,
   w: of => `${nodes(of)} had to acknowledge the write.`,
   dw: of => `${of} of them had to have it on disk.`,
@@ -52,28 +52,29 @@ const MEANINGS = {
   disk: of => `${of} of them had it on disk, where it survives a power failure.`,
   rtt: of => of === '1' ? 'The proxy waited for the nodes once.' :
     `The proxy waited for the nodes ${of} times, one after the other.`,
-  hedges: of => `${of} more than needed were asked, because a node was slow.`,
+  hedges: of => `The proxy asked ${plural(of, 'extra node')}, because one was slow.`,
   version: () => 'The name of this version of the value. It is also its ETag.',
   stable: of => of === 'yes' ? 'A majority has this version, so no single failure loses it.' :
-    'It was not certain yet that a majority has this version.',
+    'It is not certain yet that a majority has this version.',
   repaired: of => of === 'yes' ? 'Nodes that lacked the newest value were given it first.' :
-    'No node had to be given the newest value first.',
+    'No node had to be repaired first.',
   superseded: () => 'A node already had something newer, so this write may never be seen.',
   bound: of => `The value is out of date by ${of} ms at most.`,
   sloppy: of => of === 'yes' ? 'Other nodes had to stand in for some that keep this key.' :
     'No other node had to stand in.',
-  hints: of => `${nodes(of)} stand in, and hand the write over later.`,
+  hints: of => `${nodes(of)} stood in, and will hand the write over later.`,
   epoch: () => 'The number of the cluster map, which says where each key is kept.',
   replicas: () => 'The nodes that replied.',
   zones: of => of.includes(' ') ? 'The nodes that replied are in these zones.' :
     'All nodes that replied are in this zone.',
 };
 
-function target(name) {
-  const key = encodeURIComponent($('key').value).replace(/[!'()*]/g,
+// The key in the form. `ttl`: of what is written there; none if it is empty.
+const formKey = () => ({ns: chosen(), key: $('key').value, ttl: ''});
+
+function pathOf({ns, key}) {
+  return `/v1/kv/${ns.name}/` + encodeURIComponent(key).replace(/[!'()*]/g,
     sign => `%${sign.charCodeAt(0).toString(16).toUpperCase()}`);
-  const bound = name === 'bounded' ? '&max-stale=1s' : '';
-  return `/v1/kv/${$('ns').value}/${key}?level=${name}${bound}`;
 }
 
 const random = () => Array.from(crypto.getRandomValues(new Uint8Array(16)),
@@ -87,15 +88,17 @@ function readReceipt(text) {
   return receipt;
 }
 
-async function send(method, name, value) {
+async function send(place, method, name, value) {
   const options = {method, headers: {}};
+  let query = `level=${name}${name === 'bounded' ? '&max-stale=1s' : ''}`;
   if (method === 'PUT') {
+    if (place.ttl) query += `&ttl=${place.ttl}`;
     options.body = value;
     options.headers['Content-Type'] = 'text/plain; charset=utf-8';
-    if (chosen().require_idempotency_key) options.headers['Idempotency-Key'] = `"${random()}"`;
+    if (place.ns.require_idempotency_key) options.headers['Idempotency-Key'] = `"${random()}"`;
   }
   const began = performance.now();
-  const answer = await ask(target(name), options);
+  const answer = await ask(`${pathOf(place)}?${query}`, options);
   const text = await answer.text();
   const spent = performance.now() - began;
   const timing = /total;dur=([\d.]+)/.exec(answer.headers.get('Server-Timing') || '');
@@ -152,16 +155,16 @@ function showAnswer(method, name, answer) {
 $('try').addEventListener('submit', async event => {
   event.preventDefault();
   const method = event.submitter ? event.submitter.value : 'GET', name = level();
-  showAnswer(method, name, await send(method, name, $('value').value));
+  showAnswer(method, name, await send(formKey(), method, name, $('value').value));
 });
 
 // What each node has of the key
 $('ask-replicas').addEventListener('click', async () => {
-  const answer = await ask(target('').replace(/\?.*/, '/replicas'));
+  const answer = await ask(`${pathOf(formKey())}/replicas`);
   const found = await answer.json();
-  const head = ['Node', 'It has', 'ETag', 'Changed', 'Answered in'];
+  const head = ['Node', 'State', 'ETag', 'Changed', 'Answered in'];
   const line = one => row(one.node, one.state, make('td', {class: 'wide'}, one.etag || '–'),
-    one.changed || '–', milliseconds(one.ms));
+    one.changed || '–', one.state === 'silent' ? 'no answer' : milliseconds(one.ms));
   const table = () => make('table', {}, make('thead', {}, make('tr', {}, ...head.map(name =>
     make('th', {scope: 'col', ...(name === 'ETag' && {class: 'wide'})}, name)))),
   make('tbody', {}, ...found.replicas.map(line)));
