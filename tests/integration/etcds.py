@@ -29,6 +29,11 @@ def change(proxy: Process, *arguments: str) -> Tuple[int, str]:
     return run.returncode, run.stdout
 
 
+def error_of(answer: Dict[str, Any]) -> str:
+    """Why a member has refused. Not all releases repeat it in "error"."""
+    return str(answer.get("message", ""))
+
+
 def encode(text: str) -> str:
     return base64.b64encode(text.encode()).decode()
 
@@ -108,7 +113,7 @@ class Etcd:
             if status == 401:  # tokens expire
                 self.log_in()
             answers.append(answer)
-            return status == 200 or answer.get("error", "").endswith(DONE)
+            return status == 200 or error_of(answer).endswith(DONE)
         wait_until(is_done, 30, f"etcd does {path}")
         return answers[-1]
 

@@ -8,7 +8,7 @@ import shutil
 import unittest
 
 from cluster import Cluster, wait_until
-from etcds import PASSWORD, Etcd, change, encode, needs_etcd
+from etcds import PASSWORD, Etcd, change, encode, error_of, needs_etcd
 
 QUOTA = 1000000
 GAUGE = "quo_cluster_state_unavailable_seconds"
@@ -63,7 +63,7 @@ class Faults(unittest.TestCase):
             status, answer = self.etcd.send("kv/put", {"key": encode("filler"), "value": filler})
             if status == 401:  # tokens expire
                 self.etcd.log_in()
-            return "database space exceeded" in answer.get("error", "")
+            return "database space exceeded" in error_of(answer)
         wait_until(is_full, 30, "etcd is full")
 
     def make_room(self):
@@ -85,7 +85,7 @@ class Faults(unittest.TestCase):
             self.assertIn("etcd, which keeps the state of the cluster, takes no changes of it, and "
                           "nothing was changed: etcdserver: mvcc: database space exceeded", output)
         overview = self.overview()
-        self.assertIn("etcd has taken no changes of the cluster for", overview["summary"])
+        self.assertIn("etcd has refused changes to the cluster for", overview["summary"])
         self.assertIn("database space exceeded", overview["state_trouble"])
         self.assertGreater(overview["state_read_only_seconds"], 0)
         self.assertGreater(self.gauge(), 0)

@@ -102,7 +102,7 @@ static void put_remarks(yajl_gen gen, const struct quo_node_view *node, uint64_t
     if (hints > 0)
         put_item(gen, "%" PRIu64 " write%s behind", hints, quo_plural_ending(hints));
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
-        put_item(gen, "catches up in %" PRIu64 " partition%s", not_voting,
+        put_item(gen, "catching up in %" PRIu64 " partition%s", not_voting,
                  quo_plural_ending(not_voting));
     if (ahead_ms >= AHEAD_TOLD_MS)
         put_item(gen, "clock %lld.%lld s %s", ahead_ms / 1000, ahead_ms % 1000 / 100,
@@ -166,20 +166,28 @@ static void put_proxies(yajl_gen gen, const struct quo_map *map)
 static void put_summary(yajl_gen gen, const struct quo_overview *overview,
                         char (*troubles)[QUO_TROUBLE_MAX], size_t count)
 {
-    char line[QUO_TROUBLE_MAX + 64];
+    char line[QUO_TROUBLE_MAX + 96];
     const char *slow = NULL;
     uint32_t nodes = 0;
+    bool has_silent = false;
 
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
-        nodes += quo_overview_has(overview, i);
-        if (quo_overview_has(overview, i) && overview->nodes[i].state == QUO_NODE_SLOW)
+        if (!quo_overview_has(overview, i))
+            continue;
+        nodes++;
+        has_silent |= overview->nodes[i].state == QUO_NODE_SILENT;
+        if (overview->nodes[i].state == QUO_NODE_SLOW)
             slow = overview->map->nodes[i].name;
     }
+    const bool is_served = has_silent && overview->shortage.partitions == 0 &&
+                           overview->refusing == 0 && !overview->is_alone;
+    const char *comfort = is_served ? " Every key still has its quorum." : "";
     if (count > 1)
-        snprintf(line, sizeof line, "%.*s And %zu more.", (int)QUO_TROUBLE_MAX, troubles[0],
-                 count - 1);
+        snprintf(line, sizeof line, "%.*s There %s %zu more problem%s.%s", (int)QUO_TROUBLE_MAX,
+                 troubles[0], count == 2 ? "is" : "are", count - 1, quo_plural_ending(count - 1),
+                 comfort);
     else if (count == 1)
-        snprintf(line, sizeof line, "%.*s", (int)QUO_TROUBLE_MAX, troubles[0]);
+        snprintf(line, sizeof line, "%.*s%s", (int)QUO_TROUBLE_MAX, troubles[0], comfort);
     else if (slow != NULL) /* no request fails for that, and a node far away is always so */
         snprintf(line, sizeof line,
                  "%" PRIu32 " nodes are up, and every key has its quorum, but %s answers slowly. "

@@ -42,7 +42,7 @@ static bool is_nearly_full(const struct quo_node_view *node)
 static void add_disk(struct troubles *troubles, const struct quo_node_view *node, const char *name)
 {
     if (node->gauges[QUO_GAUGE_TAKES_WRITES] == 0)
-        add(troubles, "%s takes no writes: its disk is full or broken. Its log says which.", name);
+        add(troubles, "%s refuses writes: its disk is full or broken. Its log says which.", name);
     else if (is_nearly_full(node))
         add(troubles, "The disk of %s is nearly full: less than %u %% is free.", name,
             FREE_PERCENT_MIN);
@@ -59,11 +59,11 @@ static void add_node(struct troubles *troubles, const struct quo_node_view *node
     }
     add_disk(troubles, node, name);
     if (node->knows_clock && llabs(node->ahead_ms) > QUO_SKEW_MAX_MS)
-        add(troubles, "The clock of %s is %s %s this proxy's. Set the one that is wrong.", name,
+        add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.", name,
             quo_duration_text((uint64_t)llabs(node->ahead_ms) / 1000, text),
             node->ahead_ms > 0 ? "ahead of" : "behind");
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
-        add(troubles, "%s catches up with the others: it does not vote in %" PRIu64 " partitions.",
+        add(troubles, "%s is catching up, and does not vote yet in %" PRIu64 " partitions.",
             name, not_voting);
 }
 
@@ -104,7 +104,7 @@ static void describe_next_loss(const struct quo_overview *overview, char out[NEX
     out[0] = '\0';
     if (overview->shortage.partitions == 0 && next.without_quorum > 0)
         snprintf(out, NEXT_MAX,
-                 " Without zone %s, too, strong requests fail in %u of %u partitions.", next.zone,
+                 " If zone %s is lost too, strong requests will fail in %u of %u partitions.", next.zone,
                  next.without_quorum, overview->map->partition_count);
 }
 
@@ -175,7 +175,7 @@ static void add_crowded(struct troubles *troubles, const struct quo_map *map)
     if (crowded > 0)
         add(troubles,
             "%u of %u partitions have several replicas in one zone, though another zone could have "
-            "one of them. Name the zones once more with quorate zones.",
+            "one of them. Run quorate zones again to spread them.",
             crowded, map->partition_count);
 }
 
@@ -203,7 +203,7 @@ size_t quo_overview_troubles(const struct quo_overview *overview, char (*ret)[QU
     add_nodes(&troubles, overview);
     if (trouble->us > 0)
         add(&troubles, "%s %s for %s: %s. %s", overview->state_service,
-            trouble->answers ? "has taken no changes of the cluster" : "has not served this proxy",
+            trouble->answers ? "has refused changes to the cluster" : "has been unavailable",
             quo_duration_text(quo_trouble_seconds(trouble), text), trouble->why,
             "Reads and writes do not need it.");
     if (overview->is_elsewhere)
@@ -238,7 +238,7 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
                      "equal. ",
                      differing, quo_plural_ending(differing));
     if (!all_answer)
-        quo_text_add(text, "Nobody knows what nodes lack that do not answer. ");
+        quo_text_add(text, "Silent nodes may be missing writes; how many will be known when they are back. ");
     else if (text->size > 0 && seconds != NULL && *seconds > 0)
         quo_text_add(text, "All will be equal in about %s. ", quo_duration_text(*seconds, amount));
 }

@@ -34,12 +34,12 @@ static size_t tell_checks(const struct quo_promises *promises, char out[QUO_PROM
     group_digits(promises->checked, checked);
     if (promises->violations == 0)
         return (size_t)snprintf(out, QUO_PROMISES_TEXT_MAX,
-                                "%s answer%s of live traffic %s checked, and none went back. ",
+                                "%s live answer%s %s checked, with no consistency violation. ",
                                 checked, quo_plural_ending(promises->checked),
                                 is_one ? "was" : "were");
     return (size_t)snprintf(out, QUO_PROMISES_TEXT_MAX,
-                            "%s of %s answers of live traffic that were checked showed less than "
-                            "their level promises: audit.violation in the log has each. ",
+                            "%s of %s live answers that were checked violated their consistency "
+                            "level: see audit.violation in the log. ",
                             group_digits(promises->violations, wrong), checked);
 }
 
@@ -53,11 +53,10 @@ static size_t tell_reads(const struct quo_promises *promises, char *out, size_t 
         return 0;
     if (promises->behind == 0)
         return (size_t)snprintf(out, size,
-                                "Of eventual reads, all that were checked were current. ");
+                                "All eventual reads that were checked were up to date. ");
     return (size_t)snprintf(out, size,
-                            "Of eventual reads, %" PRIu64 ".%02" PRIu64
-                            " %% were current, and the others %" PRIu64
-                            " ms behind at the median. ",
+                            "%" PRIu64 ".%02" PRIu64 " %% of eventual reads were up to date; "
+                            "the others were a median of %" PRIu64 " ms behind. ",
                             share / 100, share % 100, (promises->behind_us + 999) / 1000);
 }
 

@@ -15,8 +15,8 @@ struct quo_promises {
     uint64_t behind_us; /* of these: how old that was, at the median */
 };
 
-/* "2,104,331 strong answers of live traffic were checked, and none went back. Of eventual reads,
- * 99.97 % were current, and the others 4 ms behind at the median." Empty while nothing was checked.
+/* "2,104,331 live answers were checked, with no consistency violation. 99.97 % of eventual reads
+ * were up to date; the others were a median of 4 ms behind." Empty while nothing was checked.
  * Returns `out`. */
 #define QUO_PROMISES_TEXT_MAX 320u
 const char *quo_promises_text(const struct quo_promises *promises, char out[QUO_PROMISES_TEXT_MAX]);

@@ -100,7 +100,9 @@ static void a_zone_is_lost_as_a_whole(void **state)
         "\"partitions_not_spread\":0,\"zone_loss\":{\"zone\":\"",
         "\"weight\":100,\"zone\":\"b\",",
     };
-    static const char *const one_of_two[] = {"\"troubles\":[\"node-3 has been silent for 50 s.\"]"};
+    static const char *const one_of_two[] = {
+        "\"summary\":\"node-3 has been silent for 50 s. Every key still has its quorum.\"",
+        "\"troubles\":[\"node-3 has been silent for 50 s.\"]"};
 
     (void)state;
     for (uint32_t i = 0; i < NODES; i++)
@@ -120,7 +122,7 @@ static void a_zone_is_lost_as_a_whole(void **state)
 static void the_next_zone_is_weighed(void **state)
 {
     static const char *const parts[] = {
-        " Without zone a, too, strong requests fail in 8 of 8 partitions. Start its nodes;",
+        " If zone a is lost too, strong requests will fail in 8 of 8 partitions. Start its nodes;",
         "\"zone_loss\":{\"zone\":\"a\",\"partitions_without_quorum\":8,"};
 
     (void)state;
@@ -151,11 +153,11 @@ static void a_proxy_that_reaches_nobody_may_have_an_old_map(void **state)
 static void who_keeps_the_state_may_be_away(void **state)
 {
     static const char *const parts[] = {
-        "{\"well\":false,\"summary\":\"etcd has not served this proxy for 7 s: no route. ",
+        "{\"well\":false,\"summary\":\"etcd has been unavailable for 7 s: no route. ",
         "\"state\":\"etcd\",\"state_silent_seconds\":7,\"state_trouble\":\"no route\",\"plan\"",
     };
     static const char *const without_changes[] = {
-        "\"summary\":\"etcd has taken no changes of the cluster for 7 s: no route. ",
+        "\"summary\":\"etcd has refused changes to the cluster for 7 s: no route. ",
         "\"state_read_only_seconds\":7,\"state_trouble\":\"no route\"",
     };
 
@@ -189,15 +191,15 @@ static void troubles_are_told_worst_first(void **state)
         "2 of 8 partitions lack a quorum: strong requests fail there.",
         "node-1 has been silent for 2 hours.",
         "The disk of node-2 is nearly full: less than 5 % is free.",
-        "The clock of node-2 is 6 s behind this proxy's. Set the one that is wrong.",
-        "node-3 takes no writes: its disk is full or broken. Its log says which.",
-        "node-3 catches up with the others: it does not vote in 4 partitions.",
+        "The clock of node-2 is 6 s behind this proxy's. Correct the wrong one.",
+        "node-3 refuses writes: its disk is full or broken. Its log says which.",
+        "node-3 is catching up, and does not vote yet in 4 partitions.",
     };
     static const char *const parts[] = {
         "{\"well\":false,\"summary\":\"Nodes refuse this proxy's cluster map in 1 of 8 partitions.",
-        " Give it the nodes' map and restart it. And 6 more.\",\"troubles\":[\"Nodes refuse",
+        " and restart it. There are 6 more problems.\",\"troubles\":[\"Nodes refuse",
         "\"state\":\"silent\",\"silent_seconds\":7300,", "\"remarks\":[\"clock 6.1 s behind\"]}",
-        "\"remarks\":[\"catches up in 4 partitions\"]}"};
+        "\"remarks\":[\"catching up in 4 partitions\"]}"};
     char troubles[8][QUO_TROUBLE_MAX];
 
     (void)state;
@@ -269,7 +271,7 @@ static void repair_is_described(void **state)
                                             "yet whether they are equal. All will be "
                                             "equal in about 61 s.\","};
     static const char *const silent[] = {
-        "\"repair\":\"Nobody knows what nodes lack that do not answer.\","};
+        "\"repair\":\"Silent nodes may be missing writes; how many will be known when they are back.\","};
     struct quo_node_debt debts[2] = {
         {.is_known = true, .says = {.differing = 3, .round_ms = 60000}}, {.is_known = true}};
 

@@ -15,23 +15,22 @@ static void sentences_say_what_was_found(void **state)
         const char *text;
     } rows[] = {
         {{0}, ""},
-        {{.checked = 1}, "1 answer of live traffic was checked, and none went back."},
+        {{.checked = 1}, "1 live answer was checked, with no consistency violation."},
         {{.checked = 2104331, .current = 9997, .behind = 3, .behind_us = 4000},
-         "2,104,331 answers of live traffic were checked, and none went back. Of eventual reads, "
-         "99.97 % were current, and the others 4 ms behind at the median."},
-        {{.current = 10}, "Of eventual reads, all that were checked were current."},
+         "2,104,331 live answers were checked, with no consistency violation. 99.97 % of eventual "
+         "reads were up to date; the others were a median of 4 ms behind."},
+        {{.current = 10}, "All eventual reads that were checked were up to date."},
         {{.checked = 1000, .violations = 2},
-         "2 of 1,000 answers of live traffic that were checked showed less than their level "
-         "promises: audit.violation in the log has each."},
+         "2 of 1,000 live answers that were checked violated their consistency level: see "
+         "audit.violation in the log."},
         {{.checked = UINT64_MAX,
           .violations = UINT64_MAX,
           .current = 1,
           .behind = 1000000,
           .behind_us = UINT64_MAX - 1000},
-         "18,446,744,073,709,551,615 of 18,446,744,073,709,551,615 answers of live traffic that "
-         "were checked showed less than their level promises: audit.violation in the log has each. "
-         "Of eventual reads, 0.00 % were current, and the others 18446744073709551 ms behind at "
-         "the median."},
+         "18,446,744,073,709,551,615 of 18,446,744,073,709,551,615 live answers that were checked "
+         "violated their consistency level: see audit.violation in the log. 0.00 % of eventual "
+         "reads were up to date; the others were a median of 18446744073709551 ms behind."},
     };
     char text[QUO_PROMISES_TEXT_MAX];
 
