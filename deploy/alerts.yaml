@@ -1,8 +1,26 @@
 # Alerts for Prometheus, over the metrics of proxies and storage nodes. In its settings:
 #     rule_files: [/usr/share/quorate/alerts.yaml]
+# The jobs that scrape them may have any name.
 groups:
   - name: quorate
     rules:
+      # All other rules need metrics, and a process that is down has none.
+      - alert: QuorateAllProxiesDown
+        expr: absent(quo_open)
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus reaches no proxy of Quorate"
+          description: "Clients probably reach none either. See `systemctl status quorate-proxy` on their machines."
+      - alert: QuorateProcessDown
+        expr: >-
+          up == 0 and on (job, instance)
+          (last_over_time(quo_open[7d]) or last_over_time(quorate_node_open[7d]))
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }}, a proxy or node of Quorate, does not answer Prometheus"
+          description: "See `systemctl status 'quorate-*'` on its machine. If it is gone for good, remove the target."
       - alert: QuorateLacksQuorum
         expr: quo_namespace_partitions_lacking_quorum > 0
         for: 1m

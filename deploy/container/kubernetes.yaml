@@ -115,7 +115,7 @@ spec:
         resources:
           requests: {storage: 20Gi}
 ---
-# Whoever empties machines may take one node at a time.
+# When machines are drained, only one node may be stopped at a time.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -151,6 +151,13 @@ spec:
       securityContext:
         runAsNonRoot: true
         seccompProfile: {type: RuntimeDefault}
+      # The nodes need three machines anyway, so a rolling update finds one for its third proxy.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: quorate-proxy}
       containers:
         - name: proxy
           image: quorate-proxy
@@ -176,3 +183,13 @@ spec:
       volumes:
         - name: map
           configMap: {name: quorate-map}
+---
+# And only one proxy.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: quorate-proxy
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: quorate-proxy}

@@ -91,6 +91,15 @@ class Kubernetes(unittest.TestCase):
         # Without this, variables of services are taken for settings.
         self.assertIs(self.node["enableServiceLinks"], False)
 
+    def test_one_machine_takes_one_node_and_one_proxy_at_most(self) -> None:
+        for kind, name in (("StatefulSet", "quorate-node"), ("Deployment", "quorate-proxy")):
+            spec = self.objects[kind, name]["spec"]
+            apart = spec["template"]["spec"]["affinity"]["podAntiAffinity"]
+            self.assertEqual(apart["requiredDuringSchedulingIgnoredDuringExecution"], [
+                {"topologyKey": "kubernetes.io/hostname", "labelSelector": spec["selector"]}])
+            self.assertEqual(self.objects["PodDisruptionBudget", name]["spec"],
+                             {"maxUnavailable": 1, "selector": spec["selector"]})
+
     def test_the_map_names_the_pods(self) -> None:
         count = self.objects["StatefulSet", "quorate-node"]["spec"]["replicas"]
         ports = {one["name"]: one["containerPort"] for one in self.node["containers"][0]["ports"]}

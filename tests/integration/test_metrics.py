@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 # labels: integration full
 """What /metrics says: in Prometheus' own eyes, and to people."""
+import json
 import re
 import shutil
 import subprocess
+import tempfile
 import unittest
 
 from cluster import ROOT, ClusterTest, wait_until
@@ -30,6 +32,31 @@ class Alerts(unittest.TestCase):
     def test_promtool_finds_no_fault(self):
         run = subprocess.run(["promtool", "check", "rules", ALERTS], capture_output=True, text=True,
                              timeout=60, check=False)
+        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
+
+    @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed (package prometheus)")
+    def test_they_fire_when_processes_are_down(self):
+        """Those stop after five minutes. Other programs that Prometheus watches concern nobody."""
+        metrics = {"proxy": "quo_open", "node": "quorate_node_open", "other": "other_open"}
+
+        def case(down, *firing):
+            series = [{"series": f'{metric}{{job="any",instance="{name}"}}',
+                       "values": values[name in down]}
+                      for name in metrics for metric, values in (
+                          ("up", ("1x30", "1x4 0x25")), (metrics[name], ("0x30", "0x4 stale")))]
+            return {"interval": "1m", "input_series": series, "promql_expr_test": [{
+                "expr": 'count by (alertname, instance) (ALERTS{alertstate="firing"})',
+                "eval_time": "20m",
+                "exp_samples": [{"labels": f"{{{labels}}}", "value": 1} for labels in firing]}]}
+        node, proxy = (f'alertname="QuorateProcessDown",instance="{name}"'
+                       for name in ("node", "proxy"))
+        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
+            json.dump({"rule_files": [str(ALERTS)], "tests": [
+                case(["other"]), case(["node"], node),
+                case(metrics, node, proxy, 'alertname="QuorateAllProxiesDown"')]}, file)
+            file.flush()
+            run = subprocess.run(["promtool", "test", "rules", file.name], capture_output=True,
+                                 text=True, timeout=60, check=False)
         self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
 
 
