@@ -22,10 +22,10 @@ SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "backup", help="copy all that the cluster holds into a directory",
+        "backup", help="back up the cluster into a directory",
         description="Copies all namespaces while the cluster serves. Needs the right to read them "
-                    "all. Exit status: 0 if the backup is whole, 1 if there is none.")
-    parser.add_argument("directory", metavar="DIRECTORY", help="empty, or not there yet")
+                    "all. Exit status: 0 if the backup is complete, else 1.")
+    parser.add_argument("directory", metavar="DIRECTORY", help="a new or empty directory")
     add_choice(parser)
     parser.set_defaults(run=run_backup)
     parser = subparsers.add_parser(
@@ -38,7 +38,7 @@ def register(subparsers) -> None:
 
 def add_choice(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--namespace", action="append", metavar="NAME",
-                        help="only this one; may be given several times")
+                        help="only this namespace; may be repeated")
 
 
 def connect(client: Client, args: argparse.Namespace) -> Connections:

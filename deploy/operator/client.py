@@ -33,6 +33,20 @@ class Misuse(Failure):
     exit_status = 2
 
 
+class NoProxy(Failure):
+    """Some other server answers at the URL, so asking again does not help."""
+
+
+class Document(Dict[str, Any]):
+    """A JSON object that a proxy is expected to have sent from `where`."""
+
+    where = ""
+
+    def __missing__(self, name: str) -> Any:
+        raise NoProxy(f'{self.where} answered without "{name}"; is a proxy of Quorate there, '
+                      "and of a release that knows this command?")
+
+
 class Refused(Failure):
     """An answer of class 4xx or 5xx. `problem`: its RFC 9457 document, or {} if it has none;
     `text`: what it says otherwise."""
@@ -61,20 +75,20 @@ def printable(text: str) -> str:
 
 def add_options(parser: argparse.ArgumentParser, default: Optional[str] = None) -> None:
     """Those that all commands have."""
-    group = parser.add_argument_group("the proxy, and who asks it")
+    group = parser.add_argument_group("connection")
     group.add_argument("--url", action="append", default=default,
-                       help="where a proxy serves its API; give several, and another one is used "
-                            f"when a proxy is gone (QUORATE_URL, else {URL})")
+                       help="the address of a proxy; with several, the next one is used when one "
+                            f"is down (QUORATE_URL; default: {URL})")
     group.add_argument("--header", "-H", action="append", default=default, metavar="LINE",
-                       help="a header to send, or @FILE with one a line, as for curl; for tokens "
+                       help="a header to send, or @FILE with one per line, as in curl; for tokens "
                             "(QUORATE_HEADER)")
     group.add_argument("--cacert", default=default, metavar="FILE",
                        help="authorities to trust instead of the system's (QUORATE_CACERT)")
     group.add_argument("--cert", default=default, metavar="FILE",
-                       help="a certificate that says who asks (QUORATE_CERT)")
-    group.add_argument("--key", default=default, metavar="FILE", help="its key (QUORATE_KEY)")
+                       help="a client certificate (QUORATE_CERT)")
+    group.add_argument("--key", default=default, metavar="FILE", help="its private key (QUORATE_KEY)")
     group.add_argument("--timeout", default=default, metavar="SECONDS",
-                       help=f"how long the proxy may be silent ({TIMEOUT:g})")
+                       help=f"how long to wait for the proxy (default: {TIMEOUT:g})")
 
 
 def urls_of(args: argparse.Namespace) -> List[str]:
@@ -162,7 +176,7 @@ class Client:
         lines = args.header or [line for line in [os.environ.get("QUORATE_HEADER")] if line]
         tls = None
         urls = urls_of(args)
-        if any(url.startswith("https:") for url in urls):
+        if any(url.lower().startswith("https:") for url in urls):
             try:
                 tls = ssl.create_default_context(cafile=value("cacert"))
                 if value("cert"):
@@ -215,6 +229,14 @@ class Client:
             raise self._unreachable(error) from None
         if answer.status >= 400:
             raise self._refusal(path, answer)
+        if answer.status >= 300 and answer.status != 304:
+            # It is not followed: the token would go to wherever the server says.
+            self._connection.close()
+            place = answer.headers.get("Location")
+            raise NoProxy(f"{self.url}{path} answered with a redirect ({answer.status})"
+                          + (f" to {printable(place)}" if place else "")
+                          + "\n  What to do: give the address of the proxy itself with --url or "
+                          "QUORATE_URL.")
         return answer
 
     def get(self, path: str) -> Any:
@@ -222,7 +244,7 @@ class Client:
         return self._read(path, self.open("GET", path))
 
     def send(self, method: str, path: str, document: Any = None) -> Any:
-        """Sends a JSON document, or nothing, and returns the one that answers it; None: none."""
+        """Sends a JSON document, or nothing, and returns the one that answers it."""
         if document is None:
             return self._read(path, self.open(method, path, b""))
         return self._read(path, self.open(method, path, json.dumps(document).encode(),
@@ -239,10 +261,14 @@ class Client:
     def _read(self, path: str, answer: http.client.HTTPResponse) -> Any:
         text = answer.read()
         try:
-            return json.loads(text) if text else None
+            members = json.loads(text or "{}")
         except ValueError:
-            raise Failure(f"{self.url}{path} answered no JSON; is a proxy of Quorate there?") \
-                from None
+            members = None
+        if not isinstance(members, dict):
+            raise NoProxy(f"{self.url}{path} answered no JSON object; is a proxy of Quorate there?")
+        document = Document(members)
+        document.where = self.url + path
+        return document
 
     def _refusal(self, path: str, answer: http.client.HTTPResponse) -> Refused:
         kind, text, problem = answer.headers.get_content_type(), "", None

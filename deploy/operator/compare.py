@@ -10,7 +10,7 @@ TIMEOUT = "400"  # seconds; nodes read whole partitions, up to three times
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "compare", help="whether replicas hold the same bytes",
+        "compare", help="check that replicas hold the same bytes",
         description="Has the replicas of every partition, or of those named, read all that they "
                     "hold. Prints what is not equal, and one line at the end. Exit status: 0 if "
                     "all are equal, 1 if some differ, 2 if that could not be told: a node or the "

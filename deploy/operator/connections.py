@@ -10,7 +10,7 @@ import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Callable, List, Optional, TypeVar
 
-from client import Client, Failure, Misuse, Refused
+from client import Client, Failure, Misuse, NoProxy, Refused
 
 PATIENCE = 60.0
 # What may be answered otherwise a moment later.
@@ -52,7 +52,7 @@ class Connections:
         while True:
             try:
                 return step(self._client())
-            except Misuse:
+            except (Misuse, NoProxy):
                 raise
             except Refused as refused:
                 if refused.status not in PASSING or time.monotonic() > end:

@@ -9,8 +9,9 @@ from typing import IO, Any, BinaryIO, Callable, Dict, Iterable, List
 
 from backup import choose, connect
 from client import Client, Failure, Misuse, printable
-from lines import Item, check_lines, read_lines
+from lines import Item, read_lines
 from progress import Progress, amount
+from rules import Demands, check_file
 from sending import Sender
 from table import Table, Wishes
 
@@ -33,7 +34,7 @@ def register(subparsers) -> None:
                     "whole.")
     parser.add_argument("namespace", metavar="NAMESPACE")
     parser.add_argument("file", metavar="FILE", nargs="?", default="-",
-                        help="what to read; standard input unless it is named")
+                        help="the file to read; default: standard input")
     parser.add_argument("--check", action="store_true",
                         help="say what would be written, and write nothing; needs no proxy")
     group = parser.add_argument_group("tables")
@@ -45,12 +46,12 @@ def register(subparsers) -> None:
                        help="a column with numbers, all others are text; may be given several "
                             "times")
     group.add_argument("--decimal", choices=[".", ","], metavar="SIGN",
-                       help="the sign before their decimals: a point or a comma")
+                       help="their decimal separator: a point or a comma")
     group.add_argument("--separator", metavar="CHARACTER", type=read_separator,
-                       help="what is between two cells; 'tab' for that")
+                       help="the character between cells, or 'tab'")
     group.add_argument("--names-line", metavar="LINE", type=int,
                        help="the number of the line that has the names of the columns")
-    group.add_argument("--encoding", metavar="NAME", help="of the text, such as windows-1252")
+    group.add_argument("--encoding", metavar="NAME", help="the file's encoding, such as windows-1252")
     group.add_argument("--add", metavar="NAME",
                        help="a column with whole numbers, which are added to the values of the "
                             "keys; no documents are made")
@@ -58,7 +59,7 @@ def register(subparsers) -> None:
                        help="a column such as the number of a booking: rows that have the same "
                             "there are written all or none")
     group.add_argument("--all-rows", action="store_true",
-                       help="take those, too, that look like headings, notes or sums")
+                       help="also import rows that look like headings, notes or sums")
     parser.set_defaults(run=run_import)
 
 
@@ -124,13 +125,14 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
     if wishes != Wishes():
         raise Misuse(f"{where} has lines of JSON, or nothing, and an option was given that is for "
                      "tables\n  What to do: leave it out.")
+    items = read_lines(file if can_seek else chain(begin, file), where)
     if args.check:
-        count = sum(1 for _ in read_lines(file if can_seek else chain(begin, file), where))
-        print(f"{where}: {count:,} lines of JSON, all of them writes. Nothing was written.")
+        print(f"{where}: {Demands(items, where).lines:,} lines of JSON, all of them writes. "
+              "Nothing was written.")
         return 0
-    check_lines(file, where)
-    return write(client, args, read_lines(file if can_seek else chain(begin, file), where), where,
-                 "lines")
+    if not can_seek:  # a pipe can be read only once
+        return write(client, args, items, where, "lines")
+    return write(client, args, items, where, "lines", check_file(file, where).check)
 
 
 def describe_write(item: Item) -> str:
@@ -161,6 +163,8 @@ def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], wher
                           "written together only where the kind is cas\n  What to do: import them "
                           "into such a namespace, or add one: quorate namespace add NAME --kind "
                           "cas\n  Nothing was written.")
+        if wishes.add:
+            Demands([content.first], where).check(namespace)
         size = len(content.largest.get("value", "").encode())
         if size > namespace["value_max"]:
             raise Failure(f"{where}, line {content.largest.line}: the row makes a document of "

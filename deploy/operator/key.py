@@ -10,11 +10,11 @@ from status import size, table
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "key", help="what each replica has of a key",
+        "key", help="show each replica's version of a key",
         description="Asks every replica what it has of a key, and changes nothing. It answers the "
                     "question why a read has returned an old value. Exit status: 0 if all replicas "
                     "agree, 1 if not.")
-    parser.add_argument("key", metavar="NAMESPACE/KEY",
+    parser.add_argument("name", metavar="NAMESPACE/KEY",
                         help="the key as it is, not percent-encoded; default/colour, for example")
     parser.set_defaults(run=run)
 
@@ -29,11 +29,11 @@ def path_of(name: str) -> str:
 
 
 def run(client: Client, args: argparse.Namespace) -> int:
-    found = client.get(path_of(args.key) + "/replicas")
+    found = client.get(path_of(args.name) + "/replicas")
     print("\n".join(describe(found)))
     if "held" in found:
         print(f"\nAn atomic batch has held it since {found['held']['since']}: writes wait. If that "
-              f"lasts: quorate release {printable(args.key)}")
+              f"lasts: quorate release {printable(args.name)}")
     return 0 if found["agree"] == found["n"] else 1
 
 

@@ -3,7 +3,7 @@ import binascii
 import json
 import re
 from base64 import b64decode
-from typing import Any, BinaryIO, Dict, Iterable, Iterator
+from typing import Any, Dict, Iterable, Iterator
 
 from client import Failure
 
@@ -55,7 +55,7 @@ def _read_line(line: bytes) -> Item:
         why = error.msg if isinstance(error, json.JSONDecodeError) else "it is not UTF-8"
         raise ValueError(f"it is no JSON ({why}), and a write was expected such as\n  "
                          + EXAMPLE) from None
-    if not isinstance(document, dict) or document.get("op") not in WRITES:
+    if not isinstance(document, dict) or str(document.get("op")) not in WRITES:
         raise ValueError("a write was expected as POST /v1/batch takes it, such as\n  " + EXAMPLE)
     for name in TEXTS:
         if not isinstance(document.get(name, ""), str):
@@ -86,16 +86,3 @@ def read_lines(lines: Iterable[bytes], where: str) -> Iterator[Item]:
             raise Failure(f"{where}, line {number}: {error}") from None
         item.line, item.size = number, len(line)
         yield item
-
-
-def check_lines(file: BinaryIO, where: str) -> None:
-    """Raises Failure if a line is no write. A pipe, which can be read only once, is left alone."""
-    if not file.seekable():
-        return
-    start = file.tell()
-    try:
-        for _ in read_lines(file, where):
-            pass
-    except Failure as failure:
-        raise Failure(f"{failure}\n  Nothing was written.") from None
-    file.seek(start)

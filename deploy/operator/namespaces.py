@@ -16,14 +16,14 @@ KNOWN_SECONDS = 2.0
 PATIENCE_SECONDS = 30.0
 # Members as a map file has them, with what the help says.
 NUMBERS = {
-    "n": "replicas of each key; all replicas of the cluster unless said; never changes",
-    "rs": "replicas that a strong read needs; a majority unless said; never changes",
-    "ws": "replicas that a strong write needs; likewise",
-    "timeout_ms": "the timeout of requests that name none",
-    "read_within_ms": "how long reads that name no level try for theirs, before read_else will do",
-    "write_within_ms": "likewise of writes",
-    "max_stale_ms": "how stale reads at level bounded may be that do not say it",
-    "value_max": "bytes of the largest value",
+    "n": "replicas of each key; default: the cluster's number; fixed once set",
+    "rs": "replicas that a strong read needs; default: a majority; fixed once set",
+    "ws": "replicas that a strong write needs; default: a majority; fixed once set",
+    "timeout_ms": "the default timeout",
+    "read_within_ms": "how long reads try the default level before falling back to --read-else",
+    "write_within_ms": "the same for writes and --write-else",
+    "max_stale_ms": "the default max-stale of reads at level bounded",
+    "value_max": "the maximum size of a value, in bytes",
     "idempotency_retention": "seconds for which an Idempotency-Key is remembered",
 }
 
@@ -33,13 +33,13 @@ def register(subparsers) -> None:
         "namespace", help="list the namespaces, add one, or change one",
         description="Lists the namespaces of the cluster, adds one, or changes one, while the "
                     "cluster serves requests.",
-        epilog="quorate namespace COMMAND --help says more of each.")
+        epilog="quorate namespace COMMAND --help explains each command.")
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
-    every = commands.add_parser("list", help="what there is", description="Lists the namespaces.")
+    every = commands.add_parser("list", help="list the namespaces", description="Lists the namespaces.")
     every.set_defaults(run=run_list)
     add = commands.add_parser(
-        "add", help="one namespace more",
-        description="Adds a namespace. Nothing is moved for that. Its kind, replicas and quorums "
+        "add", help="add a namespace",
+        description="Adds a namespace. No data moves. Its kind, replicas and quorums "
                     "can never change. Exit status: 0 if it is there, 1 if it was refused.")
     add.add_argument("name", metavar="NAME")
     add.add_argument("--kind", required=True, metavar="KIND",
@@ -48,8 +48,8 @@ def register(subparsers) -> None:
     add.set_defaults(run=run_add)
     change = commands.add_parser(
         "set", help="change a namespace",
-        description="Changes what a namespace does with requests that do not say it, and its "
-                    "limits. Exit status: 0 if that holds, 1 if it was refused.")
+        description="Changes the defaults and limits of a namespace. Exit status: 0 if they are in "
+                    "force, 1 if the change was refused.")
     change.add_argument("name", metavar="NAME")
     change.add_argument("--kind", metavar="KIND", help=argparse.SUPPRESS)  # the refusal says why
     change.set_defaults(run=run_set)
@@ -64,15 +64,15 @@ def _add_members(parser: argparse.ArgumentParser) -> None:
         parser.add_argument(_option(member), type=int, metavar="NUMBER", help=text)
     for member, what in (("read", "reads"), ("write", "writes")):
         parser.add_argument(_option(member), metavar="LEVEL", choices=LEVELS,
-                            help=f"the level of {what} that name none: {', '.join(LEVELS)}")
+                            help=f"the default level of {what}: {', '.join(LEVELS)}")
     for member, what in (("read_else", "reads"), ("write_else", "writes")):
         parser.add_argument(_option(member), metavar="LEVEL", choices=LEVELS,
-                            help=f"the weakest level that will do for {what} that name none, if "
-                                 "theirs takes too long; that level itself: no weaker one")
+                            help=f"the level that {what} fall back to when the default level takes "
+                                 "too long; name the default level to turn this off")
     parser.add_argument("--require-idempotency-key", choices=tuple(SWITCH),
                         help="refuse writes without an Idempotency-Key")
     parser.add_argument("--yes", "-y", action="store_true",
-                        help="as for other changes; here nothing is asked")
+                        help="accepted as for other changes; nothing is asked here")
 
 
 def _option(member: str) -> str:
@@ -97,9 +97,15 @@ def run_list(client: Client, _: argparse.Namespace) -> int:
 
 
 def _namespaces(client: Client) -> Any:
-    """Without the cluster's own ones, whose names begin so."""
-    return [one for one in client.get("/v1/cluster/map")["namespaces"]
-            if not one["name"].startswith("_")]
+    """Without the cluster's own ones, whose names begin so. They are taken from the map, which
+    shows an operator all of them, but may leave out what is as usual."""
+    cluster = client.get("/v1/cluster/map")
+
+    def filled_in(one: Dict[str, Any]) -> Dict[str, Any]:
+        n = one.get("n", cluster["replicas"])
+        return {"n": n, "rs": n // 2 + 1, "ws": n // 2 + 1, "read": "strong", "write": "strong",
+                **one}
+    return [filled_in(one) for one in cluster["namespaces"] if not one["name"].startswith("_")]
 
 
 def run_add(client: Client, args: argparse.Namespace) -> int:

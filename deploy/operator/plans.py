@@ -18,38 +18,38 @@ PLANS = "/v1/cluster/plans"
 
 
 def register(subparsers) -> None:
-    replace = _parser(subparsers, "replace", run_replace, "another node takes the place of one",
-                      "The new node runs and waits, with an empty data directory. What the old one "
-                      "held is copied from the others; it may be dead.")
-    replace.add_argument("old", metavar="OLD", help="the node that goes")
+    replace = _parser(subparsers, "replace", run_replace, "replace a node with a new one",
+                      "Start the new node first, with an empty data directory. The data is copied "
+                      "from the other replicas, so the old node may be dead.")
+    replace.add_argument("old", metavar="OLD", help="the node to replace")
     replace.add_argument("new", metavar="NEW=HOST:PORT",
                          help="the node that takes its place, in the same zone unless ,zone=ZONE "
                          "follows")
-    add = _parser(subparsers, "add", run_add, "one node more, or several",
+    add = _parser(subparsers, "add", run_add, "add nodes",
                   "Each gets its share of the partitions.")
     add.add_argument("new", metavar="NAME=HOST:PORT[,zone=ZONE]", nargs="+")
-    remove = _parser(subparsers, "remove", run_remove, "a node gives away what it has, and goes",
-                     "Switch it off when the command has ended.")
+    remove = _parser(subparsers, "remove", run_remove, "move the data off nodes, and remove them",
+                     "Switch them off when the command has finished.")
     remove.add_argument("old", metavar="NAME", nargs="*")
     remove.add_argument("--zone", help="all nodes of this zone")
     weights = _parser(subparsers, "weights", run_weights,
-                      "nodes get other shares of the partitions",
-                      "A node of weight 200 holds twice as many as one of 100, which is usual.")
+                      "change the nodes' shares of the partitions",
+                      "A node of weight 200 holds twice as many as one of 100, the default.")
     weights.add_argument("weights", metavar="NAME=WEIGHT", nargs="+")
     zones = _parser(subparsers, "zones", run_zones, "say which nodes can fail together",
-                    "No two replicas of a key are in one zone, such as a room or a region, as long "
-                    "as another one could have one.")
+                    "The replicas of each key are spread over as many zones, such as rooms or "
+                    "regions, as possible.")
     zones.add_argument("zones", metavar="ZONE=NODE,NODE", nargs="+")
     replicas = _parser(subparsers, "replicas", run_replicas,
-                       "how many replicas the keys of a namespace can have",
-                       "Namespaces keep the number that they have, and nothing is copied for them.")
-    replicas.add_argument("number", metavar="NUMBER", help="up to 7, and no more than nodes")
+                       "set how many replicas a namespace may have",
+                       "Existing namespaces keep their number, and nothing is copied for them.")
+    replicas.add_argument("number", metavar="NUMBER", help="up to 7, and at most one per node")
     recover = _parser(subparsers, "recover", run_recover,
-                      "go on after a majority was lost for good",
+                      "recover after a majority of nodes was lost for good",
                       "New nodes take the place of those that do not answer. It says what is safe, "
                       "and what may be gone, and goes no further without --accept-loss.")
     recover.add_argument("new", metavar="NAME=HOST:PORT", nargs="*",
-                         help="new nodes, which wait to be added; as many as were lost")
+                         help="running nodes with empty data directories, as many as were lost")
     cancel = subparsers.add_parser(
         "cancel", help="stop the plan that is under way",
         description="What has moved stays where it is; partitions under way go back.")
@@ -60,13 +60,13 @@ def register(subparsers) -> None:
 def _parser(subparsers, name: str, run, text: str, more: str) -> argparse.ArgumentParser:
     parser = subparsers.add_parser(
         name, help=text, description=f"{text[0].upper()}{text[1:]}. {more} Exit status: 0 when "
-        "that is done, 1 if it was refused or stopped.")
+        "it is done, 1 if it was refused or stopped.")
     parser.add_argument("--yes", "-y", action="store_true", help="begin without asking")
-    parser.add_argument("--no-wait", action="store_true", help="do not wait for the end")
+    parser.add_argument("--no-wait", action="store_true", help="do not wait until it has finished")
     parser.add_argument("--destroyed", action="store_true",
-                        help="nodes that go and do not answer will never run again")
+                        help="promise that the silent nodes being removed will never run again")
     parser.add_argument("--accept-loss", action="store_true",
-                        help="go on from fewer replicas than surely hold every completed write")
+                        help="continue even if completed writes may be lost")
     parser.set_defaults(run=run)
     return parser
 
@@ -282,7 +282,7 @@ def _describe(plan: Dict[str, Any]) -> str:
                   else "strong requests for them are refused." if not lacking
                   else f"strong requests are refused in {lacking} partitions."))
     if lacking:
-        lines.append("There, what only the nodes had that do not answer is lost.")
+        lines.append("In those partitions, data that only the silent nodes had is lost.")
     lines += _describe_zones(plan)
     return "\n".join(lines)
 

@@ -18,14 +18,14 @@ def register(subparsers) -> None:
                     "have it completed or undone after some seconds. Only if the key could not be "
                     "reached for more than a day, nobody may know any more whether the batch took "
                     "effect; then you have to say it. Exit status: 0 if nothing holds the key.")
-    parser.add_argument("key", metavar="NAMESPACE/KEY", help="as it is, not percent-encoded")
+    parser.add_argument("name", metavar="NAMESPACE/KEY", help="as it is, not percent-encoded")
     parser.add_argument("--as", dest="outcome", choices=["applied", "not-applied"],
                         help="whether the batch took effect, for the case that nobody knows")
     parser.set_defaults(run=run)
 
 
 def run(client: Client, args: argparse.Namespace) -> int:
-    key = printable(args.key)
+    key = printable(args.name)
     held = await_end(client, args, 0)
     if held:
         held = await_end(client, args, YOUNG - age_of(held))
@@ -41,7 +41,7 @@ def run(client: Client, args: argparse.Namespace) -> int:
             "there, or in your books, whether it did. Then run the command again with --as applied "
             "or --as not-applied.")
     # If the key itself is asked, the proxy settles it at once.
-    client.send("POST", path_of(args.key) + "/operations/" + path.split("/operations/")[1])
+    client.send("POST", path_of(args.name) + "/operations/" + path.split("/operations/")[1])
     if await_end(client, args, PATIENCE):
         raise Failure(f"{key} is still held\n  What to do: see with quorate status whether its "
                       "replicas can be reached, and run the command again.")
@@ -65,7 +65,7 @@ def await_end(client: Client, args: argparse.Namespace, seconds: float) -> Dict[
     """What holds the key all that time; {}: nothing does."""
     end = time.monotonic() + seconds
     while True:
-        held: Dict[str, Any] = client.get(path_of(args.key) + "/replicas").get("held", {})
+        held: Dict[str, Any] = client.get(path_of(args.name) + "/replicas").get("held", {})
         if not held or time.monotonic() > end:
             return held
         time.sleep(0.2)

@@ -22,13 +22,13 @@ Place = Tuple[int, bytes]
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "restore", help="bring back what quorate backup has copied",
+        "restore", help="restore a backup",
         description="Writes a backup into a cluster of any size, whose map has its namespaces. Run "
-                    "it again if it was cut. Exit status: 0 if all is there, 1 if not.")
-    parser.add_argument("directory", metavar="DIRECTORY", help="what quorate backup has made")
+                    "it again if it was interrupted. Exit status: 0 if all is restored, 1 if not.")
+    parser.add_argument("directory", metavar="DIRECTORY", help="a directory made by quorate backup")
     parser.add_argument("--merge", action="store_true",
-                        help="into namespaces that hold something else, too: what the backup has "
-                             "wins, everything else stays")
+                        help="restore over other data: the backup's keys are overwritten, all "
+                             "others stay")
     add_choice(parser)
     parser.set_defaults(run=run_restore)
 

@@ -19,6 +19,7 @@ from connections import PASSING, Connections
 from lines import Item, body_of, is_over, key_of
 from progress import Progress
 from records import ANY_TYPE, dump, moment, now, short_hash
+from rules import KEY_MAX
 
 PARCEL_BYTES, PARCEL_LINES = 1 << 20, 1000
 LINE_MAX = (2 << 20) - 1024  # of a batch, with what is added here; a longer one goes by itself
@@ -27,6 +28,7 @@ ASK = "level=quorum&timeout=20s"
 HEADERS = ("content-type", "if-match", "if-none-match", "prefer", "idempotency-key")
 # All others are parameters of the query.
 MEMBERS = {"op", "ns", "key", "key-base64", "value", "base64", "session-token", *HEADERS}
+NO_ETAG = f'"{1:016x}{1:016x}"'  # of a write in 1970
 ENTRY_ID = re.compile("[0-9a-f]{32}([0-9a-f]{32})?")
 
 
@@ -130,8 +132,9 @@ class Sender:
             at = f"{self.where}, line {parcel.items[0].line}"
             if parcel.group and refused.kind == "idempotency-key-reused":
                 raise Failure(f"{at}: {printable(parcel.group)} was written before, with other "
-                              "rows\n  What to do: leave it out, and give what it lacks another "
-                              "name") from None
+                              "rows, or an import has tried to\n  What to do: see what it has "
+                              "changed. Leave it out, and give what is missing another name."
+                              ) from None
             raise Failure(f"{at}: {refused}") from None
 
     def _submit(self, parcel: Parcel, step: Callable[[Client], Any]) -> None:
@@ -180,14 +183,19 @@ class Sender:
             item["idempotency-key"] = f"{self._run}-{next(self._numbers)}"
         return dump(item).encode()
 
+    def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
+        """The answer to each line, and whether all have succeeded."""
+        answer = client.open("POST", "/v1/batch", b"\n".join(map(self._prepared, items)),
+                             {"Content-Type": "application/x-ndjson"}, is_safe=True)
+        *answers, last = answer.read().rstrip().split(b"\n")
+        if len(answers) != len(items) or not last.startswith(b'{"summary"'):
+            raise ConnectionError("the answer to a batch was cut")
+        return answers, json.loads(last)["summary"]["succeeded"] == len(items)
+
     def _send_batch(self, client: Client, parcel: Parcel) -> None:
         """Takes out of the parcel what is done, so that the next attempt sends only the rest."""
-        answer = client.open("POST", "/v1/batch", b"\n".join(map(self._prepared, parcel.items)),
-                             {"Content-Type": "application/x-ndjson"}, is_safe=True)
-        *answers, last = answer.read().splitlines()
-        if "summary" not in json.loads(last) or len(answers) != len(parcel.items):
-            raise ConnectionError("the answer to a batch was cut")
-        if json.loads(last)["summary"]["failed"] == 0:
+        answers, is_done = self._post_batch(client, parcel.items)
+        if is_done:
             return
         failed = [(item, answer) for item, answer in zip(parcel.items, map(json.loads, answers))
                   if answer["status"] >= 400]
@@ -209,13 +217,39 @@ class Sender:
             else:
                 lines[key] = Item({**item, "ns": self.name})
         name = short_hash("together", parcel.group)
+        self._try_other_form(client, name, [item["key"] for item in lines.values()])
         if len(lines) == 1:
             single = Parcel()
             single.items = [Item({**item, "idempotency-key": name}) for item in lines.values()]
             self._send_batch(client, single)
+        else:
+            self._send_atomic(client, name, lines.values())
+
+    def _try_other_form(self, client: Client, name: str, keys: List[str]) -> None:
+        """Raises Refused if the group was written with one key and has several now, or the other
+        way round: an Idempotency-Key means one operation in an atomic batch, and another outside.
+        So it is first tried in the form that the group does not have, with deletes whose condition
+        is never true. That finds what earlier releases have imported, too."""
+        def never(key: str) -> Item:
+            return Item({"op": "delete", "ns": self.name, "key": key, "if-match": NO_ETAG})
+        if len(keys) > 1:
+            lines = [Item({**never(key), "idempotency-key": name}) for key in keys]
+            for answer in map(json.loads, self._post_batch(client, lines)[0]):
+                if answer["status"] != 412:
+                    raise Refused("delete", answer["status"], answer["problem"])
             return
+        # A batch needs two keys. No table has this one, and a right to the first covers it.
+        beside = keys[0] + "\0" if len(keys[0].encode()) < KEY_MAX else "\0"
+        try:
+            self._send_atomic(client, name, [never(keys[0]), never(beside)])
+        except Refused as refused:
+            if refused.status != 412 and refused.kind not in ("forbidden", "release-too-old"):
+                raise
+
+    @staticmethod
+    def _send_atomic(client: Client, name: str, lines: Iterable[Item]) -> None:
         client.open("POST", "/v1/batch?atomic=1&timeout=20s",
-                    b"\n".join(dump(item).encode() for item in lines.values()),
+                    b"\n".join(dump(item).encode() for item in lines),
                     {"Content-Type": "application/x-ndjson", "Idempotency-Key": f'"{name}"'},
                     is_safe=True).read()
 

@@ -8,10 +8,10 @@ from client import Client, printable
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "status", help="whether the cluster is well, and each of its nodes",
-        description="Says in one line whether the cluster is well, then what is wrong and how each "
-                    "node is. Exit status: 0 if it is well, 1 if not.")
-    parser.add_argument("--json", action="store_true", help="print what the proxy answers")
+        "status", help="show the health of the cluster and its nodes",
+        description="Says in one line whether the cluster is healthy, then lists problems and "
+                    "nodes. Exit status: 0 if it is healthy, 1 if not.")
+    parser.add_argument("--json", action="store_true", help="print the proxy's answer")
     parser.set_defaults(run=run)
 
 

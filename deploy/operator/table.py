@@ -14,12 +14,11 @@ from charset import find_encoding
 from client import Failure, Misuse, printable
 from lines import Item
 from records import dump
+from rules import AMOUNT_MAX, KEY_MAX
 
 TOGETHER_MAX = 16  # keys that are written all or none
-AMOUNT_MAX = (1 << 63) - 1
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
 SAMPLE_LINES = 1000  # that tell the separator
-KEY_MAX = 4096  # bytes
 # Cells are as long as values may be, not as Python thinks that they are.
 csv.field_size_limit(1 << 30)
 
@@ -34,8 +33,13 @@ THOUSANDS = re.compile(r"-?[1-9][0-9]{0,2}\.[0-9]{3}")
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]")
 # What a cell shows in place of a long number, or of a result.
 LOST = re.compile(r"[0-9]([.,][0-9]+)?E\+[0-9]+|#N/A|#[A-Z0-9/]+[!?]|##+")
-TOTAL = re.compile(r"(grand |sub)?totals?|sum|summe|gesamt(summe)?|total g[eé]n[eé]ral|totale|suma|"
-                   "somme|totaal|итого|всего|合[计計]|総計", re.I)
+SUM = ("totals?|sum|summe|gesamt(summe|ergebnis)?|ergebnis|total g[eé]n[eé]ral|totale|suma|somme|"
+       "totaal|итого|всего|合[计計]|総計|总计")
+PART_SUM = "(grand|sub|sous)[- ]?tota(ls?|le|al)|zwischensumme|小[计計]"
+TOTAL = re.compile(f"(({SUM})( (of|for) .+)?|({PART_SUM})([ :].*)?) ?:?", re.I)
+# As spreadsheets and reports name the sum of the rows with one key: "alice Total", "Total alice".
+TOTAL_OF = re.compile(f"(?P<before>.+) ({SUM}|{PART_SUM}):?|({SUM}):? (?P<after>.+)", re.I)
+RULE = re.compile("[-=_:+*~ \u2013\u2014\u2500]*")  # the dashes under a header, or above a sum
 Row = Tuple[int, List[str]]  # with the number of its first line
 
 
@@ -299,6 +303,7 @@ class Table:
         """The writes, in the order of the rows."""
         rows = self._from_header(self.separator)
         next(rows)
+        above = ""
         for line, cells in rows:
             if filled(cells) == 0:
                 continue
@@ -307,6 +312,9 @@ class Table:
                 continue  # as on each page of a report
             self._check_row(line, texts)
             texts += [""] * (len(self.names) - len(texts))
+            if not self.wishes.all_rows:
+                self._doubt_row(line, texts, above)
+            above = texts[self.key_place]
             item = self._write(line, texts)
             if self.together_place is not None:
                 item.group = texts[self.together_place]
@@ -352,6 +360,16 @@ class Table:
             raise self._wrong(line, f"it has nothing but {quoted(text)}, like a heading "
                               "or a note", "take it away, or say --all-rows if it belongs there")
 
+    def _doubt_row(self, line: int, texts: List[str], above: str) -> None:
+        """`above`: the key of the row before."""
+        key = texts[self.key_place]
+        of = TOTAL_OF.fullmatch(key)
+        remedy = "take it away, or say --all-rows if it belongs there"
+        if TOTAL.fullmatch(key) or (of and (of["before"] or of["after"]) == above):
+            raise self._wrong(line, f"{printable(key)} looks like the sum of other rows", remedy)
+        if RULE.fullmatch(key) and all(map(RULE.fullmatch, texts)):
+            raise self._wrong(line, "it looks like a line that is drawn between rows", remedy)
+
     def _key(self, line: int, text: str) -> str:
         column = f"the column {printable(self.names[self.key_place])}"
         if not text:
@@ -383,7 +401,7 @@ class Table:
             number = text.replace(".", "?").replace(",", ".")
         if not NUMBER.fullmatch(number):
             raise self._wrong(line, f"{where} is not written as a number",
-                              "say --decimal , if its decimals are behind a comma"
+                              "say --decimal , if it has a decimal comma"
                               if "," in text and sign is None else
                               "write only digits and the decimal sign, or leave out --number for "
                               "this column")
@@ -406,7 +424,7 @@ class Table:
         """Reads all rows."""
         lines: Dict[str, int] = {}
         groups = Groups(self.wishes.together or "")
-        first = last = largest = None
+        first = largest = None
         rows = 0
         for item in self.items():
             key, rows = item["key"], rows + 1
@@ -418,14 +436,10 @@ class Table:
                                   "already", "take one of the rows away, or name a column with "
                                   "--key-column in which no two are the same")
             lines[key] = item.line
-            first, last = first or item, item
+            first = first or item
             if largest is None or item.size > largest.size:
                 largest = item
-        if not first or not last or not largest:
+        if not first or not largest:
             raise self._wrong(self.names_line, "no rows follow on the names of the columns",
                               "add a line with the names above, if these are values")
-        if TOTAL.fullmatch(last["key"][len(self.wishes.prefix):].rstrip(":")) and \
-                not self.wishes.all_rows:
-            raise self._wrong(last.line, f"{last['key']} looks like the sum of the rows above",
-                              "take it away, or say --all-rows if it belongs there")
         return Content(rows, first, largest)

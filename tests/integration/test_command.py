@@ -5,6 +5,7 @@ import http.server
 import json
 import os
 import pathlib
+import re
 import shutil
 import socket
 import ssl
@@ -13,8 +14,10 @@ import sys
 import tempfile
 import threading
 import unittest
+import urllib.request
 
 from client import ROOT
+from quickstart import Quickstart
 
 COMMAND = ROOT / "deploy" / "quorate"
 PROBLEM = {"type": "/problems/forbidden", "title": "No right", "status": 403,
@@ -44,7 +47,7 @@ class Played(http.server.BaseHTTPRequestHandler):
             return
         status, kind, body = answer
         self.send_response(status)
-        self.send_header("Content-Type", kind)
+        self.send_header("Location" if status // 100 == 3 else "Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -91,6 +94,42 @@ class Command(unittest.TestCase):
             run = self.run_it("status")
             self.assertEqual((run.returncode, run.stdout), (1, ""), answer)
             self.assertIn(f"answered {answer[0]}", run.stderr)
+
+    def test_every_command_on_a_new_cluster_and_at_other_servers(self):
+        (self.folder / "lines").write_text('{"op":"put","key":"a","value":"b"}\n')
+        commands = [line.format(self.folder, port=self.server.server_port).split() for line in (
+            "status", "namespace list", "namespace add more --kind cas", "compare 0",
+            "namespace set cache --timeout-ms 900", "import default {}/lines", "key default/a",
+            "release bank/a", "export default", "backup {}/backup", "restore {}/backup",
+            "add node-9=127.0.0.1:{port}", "remove node-9", "replace node-9 new=127.0.0.1:{port}",
+            "weights node-1=50", "zones a=node-1", "replicas 3", "recover", "cancel 7")]
+        listed = re.findall(r"(?m)^    ([a-z]+)  ", self.run_it("--help").stdout)
+        self.assertEqual(set(listed) - {"try"}, {words[0] for words in commands})
+        quickstart = Quickstart(self)
+        self.assertEqual(quickstart.begin("start")[0], 0)
+        url = f"http://127.0.0.1:{quickstart.port}"
+        with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(
+                f"{url}/v1/namespaces") as answer:
+            rows = [[str(one[name]) for name in ("name", "kind", "n", "rs", "ws", "read", "write")]
+                    for one in json.load(answer)["namespaces"]]
+        shown = self.run_it("namespace", "list", QUORATE_URL=url).stdout.splitlines()
+        self.assertEqual([line.split() for line in shown[1:]], rows)
+        for words in commands:
+            if words[0] not in ("add", "replace"):  # which need another node
+                run = self.run_it(*words, stdin=subprocess.DEVNULL, QUORATE_URL=url)
+                self.assertNotIn("is a proxy of Quorate there", run.stderr)
+        others = [((200, "application/json", b"{}"), "is a proxy of Quorate there"),
+                  ((200, "text/html", b"<p>"), "is a proxy of Quorate there"),
+                  ((301, "https://elsewhere/", b""), "(301) to https://elsewhere/")]
+        for words in commands:
+            words = ["backup", str(self.folder / "other")] if words[0] == "backup" else words
+            # All read answers with the same code, but each needs other members.
+            for answer, said in others if words[0] in ("status", "export") else others[:1]:
+                with self.subTest(words=words, answer=answer):
+                    self.server.answers = 10 * [answer]
+                    run = self.run_it(*words, stdin=subprocess.DEVNULL)
+                    self.assertNotEqual(run.returncode, 0)
+                    self.assertIn(said, run.stderr)
 
     def test_another_proxy_is_asked_if_the_first_is_gone(self):
         self.server.answers = [(200, "application/json", b'{"well": true}')]
@@ -232,6 +271,11 @@ class Command(unittest.TestCase):
             run = self.run_it("status", "--cacert", certificate,
                               QUORATE_URL=f"https://{host}:{self.server.server_port}")
             self.assertIn(said, run.stderr)
+        # The key that a command is about is not that of a certificate.
+        for command in "key", "release":
+            run = self.run_it(command, "default/a", "--cert", certificate, "--key", key,
+                              QUORATE_URL=f"https://localhost:{self.server.server_port}")
+            self.assertIn("is not trusted", run.stderr)
 
     def test_headers_come_from_a_file(self):
         text = "Authorization: Bearer secret\r\nX-Other: 1\r\n"

@@ -2,6 +2,7 @@
 # labels: integration plain
 """quorate import: files as people have them, and lines whose order matters."""
 import gzip
+import hashlib
 import json
 import os
 import re
@@ -24,6 +25,18 @@ for data in ast.literal_eval(sys.stdin.read()):
     try:
         list(read_lines(io.BytesIO(data), "file"))
         print("nothing")
+    except Failure as failure:
+        print(repr(str(failure)))
+"""
+JUDGE = """
+import json, sys
+from client import Failure
+from lines import read_lines
+from rules import Demands
+for line, namespace in json.load(sys.stdin):
+    try:
+        Demands(read_lines([json.dumps(line).encode()], "file"), "file").check(namespace)
+        print("valid")
     except Failure as failure:
         print(repr(str(failure)))
 """
@@ -113,6 +126,76 @@ class Import(unittest.TestCase):
             self.assertIn("What to do", told)
         self.assertEqual(balances(), [b"-6", b"7"])
 
+    def test_a_booking_with_other_rows_counts_once(self):
+        """With more keys or fewer, and also if an earlier release has imported it: that sent the
+        rows and nothing else."""
+        options = ["--key-column", "account", "--add", "amount", "--together", "booking"]
+
+        def book(name, accounts, status=0):
+            rows = "".join(f"{name},{name}-{account},5\n" for account in accounts)
+            return self.take(f"booking,account,amount\n{rows}".encode(), "bank", status,
+                             options=options)
+
+        def book_as_before(name, accounts):
+            key = hashlib.sha256(f'["together","{name}"]'.encode()).hexdigest()[:32]
+            once = {"idempotency-key": key}
+            rows = [line("add", f"{name}-{account}", ns="bank", by=5,
+                         **(once if len(accounts) == 1 else {})) for account in accounts]
+            query, headers = ("", {}) if len(accounts) == 1 else ("?atomic=1", once)
+            self.client.request("POST", f"/v1/batch{query}", body=b"\n".join(rows),
+                                headers={"Content-Type": "application/x-ndjson", **headers})
+
+        cases = [(first, *pair) for first in (book, book_as_before)
+                 for pair in (("a", "ab"), ("ab", "a"), ("ab", "b"), ("ab", "abc"))]
+        for number, (first, before, after) in enumerate(cases):
+            with self.subTest(first=first.__name__, before=before, after=after):
+                first(f"x{number}", before)
+                self.assertIn("was written before", book(f"x{number}", after, status=1))
+                listed = self.client.request("GET", f"/v1/kv/bank?values=1&prefix=x{number}-").json
+                self.assertEqual({item["key"][-1]: item["value"] for item in listed["keys"]},
+                                 dict.fromkeys(before, 5))
+        for accounts in "a", "ab":
+            book_as_before(f"same-{accounts}", accounts)
+            book(f"same-{accounts}", accounts)
+            self.assertEqual(self.client.get(f"same-{accounts}-a", namespace="bank").body, b"5")
+        self.assertNotIn(b"\\u0000", self.export("bank"))
+
+    def test_the_check_and_the_cluster_agree(self):
+        """On each member with many values, right and wrong, in each operation and kind."""
+        tag = '"' + 32 * "1" + '"'
+        values = {
+            "by": [-1 << 63, 1 << 63, "5", "n/a", 1.5, True, None], "min": [-9, "x"], "max": [9],
+            "elements": [["a"], [], [""], "a", [1], 257 * ["a"], [1025 * "a"]],
+            "ttl": ["30s", "3653d", "3654d", "0s", 30, "1w"], "value": ["{}"], "base64": ["e30="],
+            "expires": ["2031-02-28T10:00:00+01:00", "2031-02-30T10:00:00Z", "2999-01-01T00:00:00Z",
+                        "tomorrow"],
+            "level": ["all", "bounded", "most"], "else": ["strong"], "w": [1, 0, "x"],
+            "timeout": [9000, "9s", "61s", "1m"], "sloppy": [False, 2], "numbers": ["text", 1],
+            "content-type": ["a\nb"], "if-match": [tag, "*", f"W/{tag}, {tag}", tag[1:-1], ""],
+            "if-none-match": ["*", tag], "idempotency-key": ['a "b"', "", 256 * "a", "\u00fc"],
+            "key": [1025 * "k", 4097 * "k"], "key-base64": ["YQ=="], "colour": ["red"]}
+        bases = {"put": {"value": "1"}, "delete": {}, "add": {"by": 1}, "append": {"value": "1"},
+                 "patch": {"value": "{}", "content-type": "application/merge-patch+json"},
+                 "add-elements": {"elements": ["a"]}}
+        lines = [{"op": op, "key": op, **base, name: value} for op, base in bases.items()
+                 for name in values for value in values[name]] + [{"op": "add", "key": "add"}]
+        namespaces = self.client.request("GET", "/v1/namespaces").json["namespaces"]
+        cases = [({**one, "ns": namespace["name"]}, namespace)
+                 for namespace in namespaces for one in lines]
+        with Cluster(nodes=1, replicas=1, namespaces=self.cluster.namespaces) as cluster:
+            answers = cluster.client().request(
+                "POST", "/v1/batch", headers={"Content-Type": "application/x-ndjson"},
+                body="\n".join(json.dumps(one) for one, _ in cases).encode()).body.splitlines()
+        run = subprocess.run([sys.executable, "-B", "-c", JUDGE], cwd=ROOT / "deploy" / "operator",
+                             input=json.dumps(cases), text=True, check=True, stdout=subprocess.PIPE)
+        differing = []
+        for (one, _), answer, said in zip(cases, answers[:-1], run.stdout.splitlines(), strict=True):
+            problem = json.loads(answer).get("problem", {})
+            is_valid = not re.search("/(bad-|kind-|key-too|patch-type)", problem.get("type", ""))
+            if is_valid != (said == "valid"):
+                differing.append((str(one)[:150], problem.get("detail"), said))
+        self.assertFalse(differing, "\n".join(map(str, differing)))
+
     def test_what_the_page_prints(self):
         """Its examples in one shell. Those that begin with `cat` show the files of the others."""
         page = (ROOT / "deploy" / "docs" / "import.md").read_text(encoding="utf-8")
@@ -154,8 +237,12 @@ class Import(unittest.TestCase):
             self.assertIn(said, told)
 
     def test_a_file_with_a_bad_line_is_refused_whole(self):
-        said = self.take(line("put", "before", value="x") + b"\n{", status=1)
-        self.assertIn("Nothing was written.", said)
+        first = line("put", "before", value="x") + b"\n"
+        for bad in (b"{", line("add", "n", by="n/a"), line("append", "n", value="x"),
+                    line("put", "n", value="x" * ((1 << 20) + 1))):
+            self.assertRegex(self.take(first + bad, status=1), "(?s)line 2: .*Nothing was written.")
+        self.assertIn('line 2: "by" is "n/a", and should be a whole number', self.take(
+            first + line("add", "n", by="n/a"), status=1, options=["--check"]))
         self.assertEqual(self.client.get("before").status, 404)
 
     def test_a_refusal_names_the_line_and_what_is_written(self):
