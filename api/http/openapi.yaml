@@ -486,8 +486,9 @@ paths:
       operationId: listKeys
       summary: List the keys of a namespace, page by page
       description: |
-        With `order=key`, `values` or `after` the keys are sorted by their bytes, otherwise they come in an
-        internal order that is always the same. A key that exists from the first page to the last is listed
+        With `order=key` or `after`, or with `values` but without `partitions`, the keys are sorted by their
+        bytes. Otherwise they come in an internal order that is always the same.
+        A key that exists from the first page to the last is listed
         once; one that is created or deleted meanwhile may be listed or not. Continue with the `cursor`, or
         with the Link of relation `next`, until there is none. A page may be short, or even empty, without
         being the last one, because the work of one request is limited.
@@ -503,6 +504,7 @@ paths:
         - $ref: '#/components/parameters/After'
         - $ref: '#/components/parameters/Order'
         - $ref: '#/components/parameters/Values'
+        - $ref: '#/components/parameters/Partitions'
         - $ref: '#/components/parameters/Wait'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Limit'
@@ -529,6 +531,13 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyPage'}
+            application/x-ndjson:
+              schema:
+                description: |
+                  With `values=lines`: for each key the line of a batch that writes it again. A key whose
+                  value is over 64 KiB has a line like an item of a `KeyPage` instead. The last line has the
+                  members `cursor` and `largest`, the size of the page's largest value.
+                type: string
         '304': {$ref: '#/components/responses/NotModified'}
         '400': {$ref: '#/components/responses/BadRequest'}
         '401': {$ref: '#/components/responses/Unauthenticated'}
@@ -552,6 +561,7 @@ paths:
         - $ref: '#/components/parameters/After'
         - $ref: '#/components/parameters/Order'
         - $ref: '#/components/parameters/Values'
+        - $ref: '#/components/parameters/Partitions'
         - $ref: '#/components/parameters/Wait'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Limit'
@@ -2853,9 +2863,19 @@ components:
       in: query
       required: false
       description: |
-        1: with the values, except those over 64 KiB, and sorted by key. `bytes`: the same, but JSON values
-        are text, which keeps each of their bytes.
-      schema: {type: string, enum: ['0', '1', bytes]}
+        1: with the values, except those over 64 KiB, and sorted by key unless `partitions` is given.
+        `bytes`: the same, but JSON values are text, which keeps each of their bytes. `lines`: the same, as
+        lines of a batch.
+      schema: {type: string, enum: ['0', '1', bytes, lines]}
+    Partitions:
+      name: partitions
+      in: query
+      required: false
+      description: |
+        Only the keys of these partitions, such as `0-255` or `7`, in the internal order. This is the cheapest
+        way to read values, and several ranges can be read at once. `/v1/namespaces` says how many partitions
+        there are. Not with `order`, `after` or `wait`.
+      schema: {type: string, pattern: '^[0-9]+(-[0-9]+)?$'}
     EntryValues:
       name: values
       in: query
@@ -3488,6 +3508,7 @@ components:
             properties:
               name: {type: string}
               kind: {type: string, enum: [lww, cas, mixed, crdt]}
+              partitions: {type: integer, description: 'How many its keys are spread over; for `partitions` of a listing.'}
               n: {type: integer, description: Replicas of a key.}
               rs: {type: integer, description: 'The read quorum of strong reads.'}
               ws: {type: integer, description: 'The write quorum of strong writes.'}

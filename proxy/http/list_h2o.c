@@ -27,6 +27,7 @@ static struct quo_list_request request_of(const struct quo_operation *operation)
     return (struct quo_list_request){
         .ns = operation->ns,
         .prefix = operation->key,
+        .end = operation->partitions.end,
         .limit = operation->limit,
         .consistency = operation->consistency,
     };
@@ -50,8 +51,13 @@ static void on_sorted(void *context, const struct quo_list_answer *list)
     request.consistency.timeout_ms -= (uint32_t)elapsed_ms;
     struct quo_job *job = NULL;
     const enum quo_status status =
-        quo_service_list(exchange->http->options.service, &request, on_answer, exchange, &job);
+        quo_service_list(exchange->http->options.service, &request, 0, on_answer, exchange, &job);
     quo_http_exchange_begun(exchange, status, job, 0);
+}
+
+static uint32_t value_max_of(const struct quo_wish *wish)
+{
+    return wish->wants_values ? QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX : 0;
 }
 
 static bool is_news(void *context, const struct quo_list_answer *list)
@@ -68,8 +74,7 @@ static void begin_sorted(struct quo_http_exchange *exchange, const struct quo_li
 {
     struct quo_http *http = exchange->http;
     struct quo_service *service = http->options.service;
-    const uint32_t value_max =
-        wish->wants_values ? QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX : 0;
+    const uint32_t value_max = value_max_of(wish);
     struct quo_job *job = NULL;
     quo_ticket ticket = 0;
     enum quo_status status;
@@ -118,7 +123,7 @@ void quo_list_begin(struct quo_http_exchange *exchange, const struct quo_http_re
         begin_sorted(exchange, &request, wish);
         return;
     }
-    const enum quo_status status =
-        quo_service_list(exchange->http->options.service, &request, on_answer, exchange, &job);
+    const enum quo_status status = quo_service_list(exchange->http->options.service, &request,
+                                                    value_max_of(wish), on_answer, exchange, &job);
     quo_http_exchange_begun(exchange, status, job, 0);
 }

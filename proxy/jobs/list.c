@@ -34,14 +34,16 @@ struct list {
     void *context;
     const struct quo_namespace *ns;
     struct quo_consistency want;
-    uint32_t limit, count;
+    uint32_t limit, count, value_max;
+    size_t bytes; /* of the keys and records that were taken */
     enum quo_verdict verdict;
     enum quo_status refusal;
     struct quo_receipt receipt;
     struct quo_version newest;
     bool has_begun; /* something of the namespace is behind it */
 
-    uint32_t partition; /* where the next window begins */
+    uint32_t first, end; /* the partitions to list: `end` is not among them */
+    uint32_t partition;  /* where the next window begins */
     uint32_t window, pending;
     bool is_asking;
     struct part *parts; /* [QUO_LIST_WINDOW] */
@@ -75,7 +77,6 @@ static void release(struct quo_job *job)
 
 static void finish(struct list *l)
 {
-    const uint32_t partitions = l->job.service->map->partition_count;
     const struct quo_list_answer answer = {
         .verdict = l->verdict,
         .refusal = l->refusal,
@@ -84,7 +85,7 @@ static void finish(struct list *l)
         .keys = l->keys,
         .count = l->count,
         .newest = l->newest,
-        .more = l->partition < partitions,
+        .more = l->partition < l->end,
         .partition = (uint16_t)l->partition,
         .after = quo_slice(l->after, l->after_len),
     };
@@ -157,11 +158,28 @@ static void on_scan(void *context, const struct quo_scan_answer *page)
 
 /* The window */
 
+static bool is_full(const struct list *l)
+{
+    return l->count == l->limit || l->bytes >= QUO_SCAN_PAGE_MAX;
+}
+
+/* Values are too dear to read in vain: how many more partitions the page is likely to hold. */
+static uint32_t count_fitting(const struct list *l)
+{
+    const uint64_t done = l->partition - l->first;
+
+    if (l->value_max == 0 || l->count == 0)
+        return QUO_LIST_WINDOW;
+    const uint64_t by_count = done * (l->limit - l->count) / l->count;
+    const uint64_t by_bytes = done * (QUO_SCAN_PAGE_MAX - l->bytes) / l->bytes;
+    return (uint32_t)QUO_MAX(QUO_MIN(by_count, by_bytes), UINT64_C(1));
+}
+
 /* Listings share the room that a loop has for scans: each leaves most of it to others, so that
  * there is a window for all of them, if a small one. */
 static uint32_t next_window(const struct list *l)
 {
-    const uint32_t left = l->job.service->map->partition_count - l->partition;
+    const uint32_t left = QUO_MIN(l->end - l->partition, count_fitting(l));
     const uint32_t room = QUO_SCANS_MAX - l->job.service->scans.count;
 
     return QUO_MIN(QUO_MIN(l->window, left), QUO_MAX(room / QUO_LIST_WINDOW, 1u));
@@ -175,6 +193,7 @@ static void ask(struct list *l)
         .prefix = quo_slice(l->prefix, l->prefix_len),
         .after = quo_slice(l->after, l->after_len),
         .limit = l->limit - l->count,
+        .value_max = l->value_max,
         .consistency = l->want,
     };
 
@@ -218,14 +237,15 @@ static bool take_keys(struct list *l, struct part *part)
     part->block = NULL;
     block->next = l->blocks;
     l->blocks = block;
-    while (l->count < l->limit &&
-           quo_scan_item_next(quo_slice(block->bytes, block->len), &at, &item)) {
+    while (!is_full(l) && quo_scan_item_next(quo_slice(block->bytes, block->len), &at, &item)) {
         l->keys[l->count++] = (struct quo_listed_key){
             .key = item.key,
             .changed = item.changed,
             .value_len = item.value_len,
             .expires_ms = item.expires_ms,
+            .record = item.record,
         };
+        l->bytes += item.key.len + item.record.len;
         l->newest = quo_version_max(l->newest, item.version);
         stand_after(l, item.key);
     }
@@ -271,8 +291,7 @@ static bool take_parts(struct list *l)
 /* Whoever waits may go on by himself; half the time is left for the window to end in. */
 static bool has_done_enough(const struct list *l)
 {
-    return !l->job.is_wanted || l->count == l->limit ||
-           l->partition == l->job.service->map->partition_count ||
+    return !l->job.is_wanted || is_full(l) || l->partition == l->end ||
            quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(500);
 }
 
@@ -297,8 +316,8 @@ static void go_on(struct list *l)
 }
 
 enum quo_status quo_service_list(struct quo_service *service,
-                                 const struct quo_list_request *request, quo_list_fn *answer,
-                                 void *context, struct quo_job **ret_job)
+                                 const struct quo_list_request *request, uint32_t value_max,
+                                 quo_list_fn *answer, void *context, struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
     enum quo_status status =
@@ -314,7 +333,9 @@ enum quo_status quo_service_list(struct quo_service *service,
     l->want = request->consistency;
     l->limit = request->limit;
     l->verdict = QUO_VERDICT_FOUND;
-    l->partition = request->partition;
+    l->value_max = value_max;
+    l->partition = l->first = request->partition;
+    l->end = request->end != 0 ? request->end : service->map->partition_count;
     l->window = 1;
     l->prefix_len = request->prefix.len;
     if (request->prefix.len > 0)

@@ -12,6 +12,7 @@ struct quo_list_request {
     enum quo_collection collection;
     struct quo_slice prefix; /* of the keys; at most QUO_KEY_MAX bytes; copied */
     uint16_t partition;      /* the first one */
+    uint32_t end;            /* the partition before which it stops; 0: after the last one */
     struct quo_slice after;  /* in it, keys after this one; empty: from the first; copied;
                                 else it begins with the prefix */
     uint32_t limit;          /* 1 to QUO_SCAN_COUNT_MAX */
@@ -46,13 +47,13 @@ struct quo_list_answer {
 };
 typedef void quo_list_fn(void *context, const struct quo_list_answer *answer);
 
-/* As quo_service_submit, of a job. */
+/* As quo_service_submit, of a job. Records of up to `value_max` bytes are shown. */
 enum quo_status quo_service_list(struct quo_service *service,
-                                 const struct quo_list_request *request, quo_list_fn *answer,
-                                 void *context, struct quo_job **ret_job);
+                                 const struct quo_list_request *request, uint32_t value_max,
+                                 quo_list_fn *answer, void *context, struct quo_job **ret_job);
 
-/* Lists in the order of the keys' bytes; `partition` means nothing. Records of up to `value_max`
- * bytes are shown. Each node is asked once for all that it holds. Nodes of earlier releases do not
+/* Lists in the order of the keys' bytes; `partition` and `end` mean nothing.
+ * Each node is asked once for all that it holds. Nodes of earlier releases do not
  * understand that: then it is UNAVAILABLE.
  */
 enum quo_status quo_service_list_sorted(struct quo_service *service,

@@ -75,6 +75,8 @@ struct quo_operation quo_operation_of(const struct quo_wish *wish)
         .ask = wish->ask,
         .wants_values = wish->wants_values,
         .wants_bytes = wish->wants_bytes,
+        .wants_lines = wish->wants_lines,
+        .partitions = wish->partitions,
     };
 }
 

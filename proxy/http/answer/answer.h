@@ -46,13 +46,15 @@ struct quo_operation {
     enum quo_condition_type condition; /* of a write */
     bool has_weak_tag;                 /* in its If-Match */
     bool prefers_representation;
-    bool numbers_are_text;      /* of a counter */
-    struct quo_operation_id id; /* OPERATION, RESOLVE */
-    uint32_t limit;             /* listings, whose `key` is the prefix */
-    enum quo_collection listed; /* likewise: whose names; NONE: keys */
-    struct quo_ask ask;         /* likewise, and of CLUSTER, as it was said */
-    bool wants_values;          /* likewise */
-    bool wants_bytes;           /* likewise; of TIMELINE, too */
+    bool numbers_are_text;                 /* of a counter */
+    struct quo_operation_id id;            /* OPERATION, RESOLVE */
+    uint32_t limit;                        /* listings, whose `key` is the prefix */
+    enum quo_collection listed;            /* likewise: whose names; NONE: keys */
+    struct quo_ask ask;                    /* likewise, and of CLUSTER, as it was said */
+    bool wants_values;                     /* likewise */
+    bool wants_bytes;                      /* likewise; of TIMELINE, too */
+    bool wants_lines;                      /* of LIST */
+    struct quo_list_partitions partitions; /* of LIST */
 };
 
 /* Takes over what the answer will need; `if_match`, `if_none_match` and `key` stay empty. */

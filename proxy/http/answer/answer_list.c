@@ -3,6 +3,7 @@
 #include <yajl/yajl_gen.h>
 
 #include "proxy/http/answer/answer_parts.h"
+#include "proxy/http/answer/batch_answer.h"
 #include "proxy/http/answer/page_tag.h"
 #include "proxy/http/answer/value_json.h"
 #include "proxy/http/request/ask.h"
@@ -41,7 +42,7 @@ static struct quo_version tag_of(const struct quo_operation *operation,
 {
     const uint8_t about[] = {
         list->more,
-        (uint8_t)(operation->wants_values + operation->wants_bytes),
+        (uint8_t)(operation->wants_values + operation->wants_bytes + operation->wants_lines),
         list->is_sorted,
     };
     struct quo_page_tag tag;
@@ -89,12 +90,16 @@ static void add_link(struct quo_text *text, const struct page *page)
     size_t len = quo_percent_encode(operation->key, prefix);
 
     quo_ask_format(&operation->ask, ask);
-    const char *values = operation->wants_bytes    ? "values=bytes&"
+    const char *values = operation->wants_lines    ? "values=lines&"
+                         : operation->wants_bytes  ? "values=bytes&"
                          : operation->wants_values ? "values=1&"
                                                    : "";
-    quo_text_add(text, "</v1/%s/%s?prefix=%.*s&limit=%u&%s%scursor=%.*s" RELATION,
-                 listed_name(operation), operation->ns->name, (int)len, prefix, operation->limit,
-                 values, ask, (int)page->cursor_len, page->cursor);
+    quo_text_add(text, "</v1/%s/%s?prefix=%.*s&limit=%u&%s%s", listed_name(operation),
+                 operation->ns->name, (int)len, prefix, operation->limit, values, ask);
+    if (operation->partitions.end != 0)
+        quo_text_add(text, "partitions=%u-%u&", operation->partitions.first,
+                     operation->partitions.end - 1);
+    quo_text_add(text, "cursor=%.*s" RELATION, (int)page->cursor_len, page->cursor);
 }
 
 /* The document */
@@ -145,6 +150,53 @@ static void generate_name(yajl_gen gen, struct quo_slice bytes)
     yajl_gen_map_close(gen);
 }
 
+static void generate_cursor(yajl_gen gen, const struct page *page)
+{
+    name(gen, "cursor");
+    if (page->cursor_len > 0)
+        yajl_gen_string(gen, (const unsigned char *)page->cursor, page->cursor_len);
+    else
+        yajl_gen_null(gen);
+}
+
+/* The line that writes the key again; if its value is not shown, what any page says of it. Returns
+ * false when out of memory. */
+static bool generate_line(yajl_gen gen, const struct page *page, const struct quo_listed_key *key)
+{
+    struct quo_record record;
+
+    if (!quo_value_is_shown(key->value_len, key->record) ||
+        quo_record_decode(key->record, &record) != QUO_OK)
+        return generate_key(gen, key, true);
+    yajl_gen_map_open(gen);
+    name(gen, "op");
+    name(gen, "put");
+    name(gen, "ns");
+    name(gen, page->operation->ns->name);
+    const bool done = quo_value_put_write(gen, key->key, &record, key->expires_ms);
+    yajl_gen_map_close(gen);
+    return done;
+}
+
+/* The last line has all that a backup needs to know, so that it need not parse the others. */
+static bool generate_lines(yajl_gen gen, const struct page *page)
+{
+    uint32_t largest = 0;
+
+    for (uint32_t i = 0; i < page->list->count; i++) {
+        if (!generate_line(gen, page, &page->list->keys[i]))
+            return false;
+        yajl_gen_reset(gen, "\n");
+        largest = QUO_MAX(largest, page->list->keys[i].value_len);
+    }
+    yajl_gen_map_open(gen);
+    generate_cursor(gen, page);
+    name(gen, "largest");
+    yajl_gen_integer(gen, largest);
+    yajl_gen_map_close(gen);
+    return true;
+}
+
 static bool generate(yajl_gen gen, const struct page *page)
 {
     const bool is_of_keys = page->operation->route == QUO_ROUTE_LIST;
@@ -160,11 +212,7 @@ static bool generate(yajl_gen gen, const struct page *page)
             generate_name(gen, page->list->keys[i].key);
     }
     yajl_gen_array_close(gen);
-    name(gen, "cursor");
-    if (page->cursor_len > 0)
-        yajl_gen_string(gen, (const unsigned char *)page->cursor, page->cursor_len);
-    else
-        yajl_gen_null(gen);
+    generate_cursor(gen, page);
     yajl_gen_map_close(gen);
     return done;
 }
@@ -177,7 +225,8 @@ static bool add_document(struct quo_text *text, const struct page *page)
     if (gen == NULL)
         return false;
     yajl_gen_config(gen, yajl_gen_print_callback, print, text);
-    const bool done = generate(gen, page);
+    const bool done =
+        page->operation->wants_lines ? generate_lines(gen, page) : generate(gen, page);
     yajl_gen_free(gen);
     quo_text_add(text, "\n");
     return done && !text->failed;
@@ -202,7 +251,9 @@ static void answer_page(const struct quo_answer_case *of, const struct page *pag
     const char *etag = quo_answer_add_etag(ret, tag_of(page->operation, page->list));
     if (!quo_answer_meets(of, etag, ret))
         return;
-    quo_answer_add(ret, "content-type", quo_slice_of("application/json"));
+    quo_answer_add(
+        ret, "content-type",
+        quo_slice_of(page->operation->wants_lines ? QUO_HTTP_BATCH_TYPE : "application/json"));
     if (link_len > 0)
         quo_answer_add_passing(ret, "link", quo_slice(text->data, link_len));
     ret->body = quo_slice(text->data + link_len, text->size - link_len);

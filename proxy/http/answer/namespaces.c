@@ -26,7 +26,7 @@ static void put_number(yajl_gen gen, const char *name, uint32_t number)
     yajl_gen_integer(gen, number);
 }
 
-static void put_namespace(yajl_gen gen, const struct quo_namespace *ns)
+static void put_namespace(yajl_gen gen, const struct quo_namespace *ns, uint32_t partitions)
 {
     yajl_gen_map_open(gen);
     put_text(gen, "name", ns->name);
@@ -52,6 +52,7 @@ static void put_namespace(yajl_gen gen, const struct quo_namespace *ns)
         put_number(gen, "idempotency_retention", ns->retention_s);
     put_name(gen, "require_idempotency_key");
     yajl_gen_bool(gen, ns->require_idempotency_key);
+    put_number(gen, "partitions", partitions);
     yajl_gen_map_close(gen);
 }
 
@@ -77,7 +78,7 @@ void quo_namespaces_render(const struct quo_map *map, const struct quo_identity 
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (&map->namespaces[i] != quo_map_cluster_namespace(map) &&
             may_see(who, &map->namespaces[i]))
-            put_namespace(gen, &map->namespaces[i]);
+            put_namespace(gen, &map->namespaces[i], map->partition_count);
     }
     yajl_gen_array_close(gen);
     yajl_gen_map_close(gen);

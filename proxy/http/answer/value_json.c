@@ -10,6 +10,8 @@
 #include "proxy/http/syntax/moment.h"
 #include "quorate/collection.h"
 
+#define ANY_TYPE "application/octet-stream"
+
 static void put_text(yajl_gen gen, struct quo_slice text)
 {
     yajl_gen_string(gen, text.data != NULL ? text.data : (const unsigned char *)"", text.len);
@@ -57,13 +59,40 @@ void quo_value_put_end(yajl_gen gen, uint64_t expires_ms)
     put_text(gen, quo_slice_of(text));
 }
 
+/* Writes the member `text`, or `base64` if the bytes are no text. Returns false without memory. */
+static bool put_bytes(yajl_gen gen, const char *text, const char *base64, struct quo_slice bytes)
+{
+    const bool is_text = quo_utf8_is_valid(bytes);
+
+    put_text(gen, quo_slice_of(is_text ? text : base64));
+    if (!is_text)
+        return put_base64(gen, bytes);
+    put_text(gen, bytes);
+    return true;
+}
+
+bool quo_value_put_write(yajl_gen gen, struct quo_slice key, const struct quo_record *record,
+                         uint64_t expires_ms)
+{
+    const struct quo_slice type = record->content_type;
+
+    if (!put_bytes(gen, "key", "key-base64", key))
+        return false;
+    if (type.len > 0 && !quo_slice_equal(type, quo_slice_of(ANY_TYPE))) {
+        put_text(gen, quo_slice_of("content-type"));
+        quo_value_put_any(gen, type);
+    }
+    quo_value_put_end(gen, expires_ms);
+    return put_bytes(gen, "value", "base64", record->value);
+}
+
 bool quo_value_put(yajl_gen gen, const struct quo_record *record, bool as_bytes)
 {
     struct quo_slice value = record->value;
 
     put_text(gen, quo_slice_of("content-type"));
-    quo_value_put_any(gen, record->content_type.len > 0 ? record->content_type
-                                                        : quo_slice_of("application/octet-stream"));
+    quo_value_put_any(gen,
+                      record->content_type.len > 0 ? record->content_type : quo_slice_of(ANY_TYPE));
     put_text(gen, quo_slice_of("encoding"));
 
     if (!as_bytes && is_json(record)) {

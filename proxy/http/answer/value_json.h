@@ -18,6 +18,10 @@ static inline bool quo_value_is_shown(uint32_t len, struct quo_slice record)
 /* Writes the members content-type, encoding and value; the latter never as JSON if `as_bytes`,
  * since of JSON the blanks around it are lost. Returns false when out of memory. */
 bool quo_value_put(yajl_gen gen, const struct quo_record *record, bool as_bytes);
+/* Writes the members of a line of a batch that puts the record, but for op and ns. Returns false
+ * when out of memory. */
+bool quo_value_put_write(yajl_gen gen, struct quo_slice key, const struct quo_record *record,
+                         uint64_t expires_ms);
 /* Writes the member expires, RFC 3339. UINT64_MAX, for never: writes nothing. */
 void quo_value_put_end(yajl_gen gen, uint64_t expires_ms);
 /* Writes a string of what a client sent as a header or as an element, which may be any bytes. */

@@ -20,6 +20,11 @@ struct quo_list_place {
     uint8_t after[QUO_KEY_MAX];
 };
 
+/* Those that a listing is asked for. `end` is not among them; 0: none were named. */
+struct quo_list_partitions {
+    uint32_t first, end;
+};
+
 /* What a cursor is good for. */
 struct quo_list_scope {
     const struct quo_map *map;

@@ -1,3 +1,5 @@
+#include <stdio.h>
+
 #include "proxy/coordinator/scan.h"
 #include "proxy/http/request/ask.h"
 #include "proxy/http/request/collection_request.h"
@@ -10,7 +12,8 @@
 #define PARAMETERS                                                                                 \
     (QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(PREFIX) |                \
      QUO_PARAMETER_BIT(CURSOR) | QUO_PARAMETER_BIT(AFTER) | QUO_PARAMETER_BIT(WAIT))
-#define PARAMETERS_OF_KEYS (QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(VALUES))
+#define PARAMETERS_OF_KEYS                                                                         \
+    (QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(VALUES) | QUO_PARAMETER_BIT(PARTITIONS))
 
 /* Which names are listed. Returns false if the namespace has none such. */
 static bool set_listed(struct quo_wish *ret, struct quo_problem *problem)
@@ -43,6 +46,59 @@ static bool set_wait(const struct quo_query_string *query, struct quo_wish *ret,
     return false;
 }
 
+static bool set_values(const struct quo_query_string *query, struct quo_wish *ret,
+                       struct quo_problem *problem)
+{
+    const struct quo_slice text = query->values[QUO_PARAMETER_VALUES];
+
+    ret->wants_lines =
+        quo_query_has(query, QUO_PARAMETER_VALUES) && quo_slice_equal(text, quo_slice_of("lines"));
+    ret->wants_values = ret->wants_bytes = ret->wants_lines;
+    return ret->wants_lines ||
+           quo_paging_values(query, &ret->wants_values, &ret->wants_bytes, problem) ||
+           quo_query_refuse(QUO_PARAMETER_VALUES, text, "lines, 1, bytes or 0 was expected",
+                            problem);
+}
+
+/* "0-255", or "7". */
+static bool parse_partitions(struct quo_slice text, uint32_t count, struct quo_list_partitions *ret)
+{
+    const uint8_t *dash = text.len > 0 ? memchr(text.data, '-', text.len) : NULL;
+    const size_t len = dash != NULL ? (size_t)(dash - text.data) : text.len;
+    uint64_t first, last;
+
+    if (!quo_query_number(quo_slice(text.data, len), &first) ||
+        !quo_query_number(dash != NULL ? quo_slice(dash + 1, text.len - len - 1) : text, &last) ||
+        first > last || last >= count)
+        return false;
+    *ret = (struct quo_list_partitions){(uint32_t)first, (uint32_t)last + 1};
+    return true;
+}
+
+static bool set_partitions(const struct quo_query_string *query, const struct quo_map *map,
+                           struct quo_wish *ret, struct quo_problem *problem)
+{
+    const unsigned sorting =
+        QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(AFTER) | QUO_PARAMETER_BIT(WAIT);
+    const struct quo_slice text = query->values[QUO_PARAMETER_PARTITIONS];
+    char wanted[96];
+
+    ret->partitions = (struct quo_list_partitions){0, 0};
+    if (!quo_query_has(query, QUO_PARAMETER_PARTITIONS))
+        return true;
+    if ((query->given & sorting) != 0) {
+        quo_problem_set(problem, QUO_PROBLEM_BAD_QUERY,
+                        "With partitions the keys come in the internal order, but order, after and "
+                        "wait need them sorted: leave out one or the other.");
+        return false;
+    }
+    ret->wants_order = false;
+    snprintf(wanted, sizeof wanted, "a number or a range within 0-%u was expected",
+             map->partition_count - 1);
+    return parse_partitions(text, map->partition_count, &ret->partitions) ||
+           quo_query_refuse(QUO_PARAMETER_PARTITIONS, text, wanted, problem);
+}
+
 static bool set_order(const struct quo_query_string *query, struct quo_wish *ret,
                       struct quo_problem *problem)
 {
@@ -50,7 +106,7 @@ static bool set_order(const struct quo_query_string *query, struct quo_wish *ret
 
     if (quo_query_has(query, QUO_PARAMETER_ORDER) && !quo_slice_equal(order, quo_slice_of("key")))
         return quo_query_refuse(QUO_PARAMETER_ORDER, order, "key was expected", problem);
-    if (!quo_paging_values(query, &ret->wants_values, &ret->wants_bytes, problem))
+    if (!set_values(query, ret, problem))
         return false;
     ret->wants_order = ret->route != QUO_ROUTE_LIST || ret->wants_values ||
                        quo_query_has(query, QUO_PARAMETER_ORDER) ||
@@ -98,9 +154,10 @@ static bool find_place(const struct quo_query_string *query, const struct quo_ma
     const struct quo_slice cursor = quo_query_has(query, QUO_PARAMETER_CURSOR)
                                         ? query->values[QUO_PARAMETER_CURSOR]
                                         : quo_slice(NULL, 0);
+    const struct quo_list_partitions range = ret->partitions;
 
-    ret->place.is_sorted = ret->wants_order || ret->key_len > 0;
-    ret->place.partition = 0;
+    ret->place.is_sorted = ret->wants_order || (ret->key_len > 0 && range.end == 0);
+    ret->place.partition = (uint16_t)range.first;
     ret->place.after_len = 0;
     if (cursor.len == 0)
         return set_after(query, ret, problem);
@@ -111,6 +168,9 @@ static bool find_place(const struct quo_query_string *query, const struct quo_ma
         return refuse_cursor("The cursor is damaged, or of another namespace or prefix.", problem);
     if (ret->wants_order && !ret->place.is_sorted)
         return refuse_cursor("The cursor is of a listing without order=key.", problem);
+    if (range.end != 0 && (ret->place.is_sorted || ret->place.partition < range.first ||
+                           ret->place.partition >= range.end))
+        return refuse_cursor("The cursor is of a listing of other partitions.", problem);
     ret->wants_order = ret->place.is_sorted;
     return true;
 }
@@ -142,6 +202,7 @@ bool quo_request_parse_list(const struct quo_http_request *request, const struct
         !set_listed(ret, problem) ||
         !quo_query_parse(target->query, PARAMETERS | of_keys, &query, problem) ||
         !quo_paging_of_query(&query, &paging, problem) || !set_order(&query, ret, problem) ||
+        !set_partitions(&query, map, ret, problem) ||
         !quo_request_parse_ask(request, &query, &ret->ask, problem) ||
         !quo_request_check_ttl(ret, problem))
         return false;

@@ -27,6 +27,7 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_ORDER] = "order",
     [QUO_PARAMETER_VALUES] = "values",
     [QUO_PARAMETER_PARTITION] = "partition",
+    [QUO_PARAMETER_PARTITIONS] = "partitions",
     [QUO_PARAMETER_NUMBERS] = "numbers",
     [QUO_PARAMETER_QUORUM] = "quorum",
     [QUO_PARAMETER_ATOMIC] = "atomic",

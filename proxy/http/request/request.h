@@ -42,6 +42,8 @@ struct quo_wish {
     bool wants_order;                  /* LIST: of the keys, and nothing else will do */
     bool wants_values;                 /* LIST */
     bool wants_bytes;                  /* LIST, TIMELINE: values as text or base64, not as JSON */
+    bool wants_lines;                  /* LIST: keys and values as lines of a batch */
+    struct quo_list_partitions partitions; /* LIST */
 
     /* Routes of timelines and sets, whose names are keys */
     struct quo_entry_id entry; /* ENTRY */

@@ -80,7 +80,7 @@ static struct quo_job *start(const struct quo_list_request *request)
 {
     struct quo_job *job = NULL;
 
-    assert_int_equal(quo_service_list(w.f.service, request, take, NULL, &job), QUO_OK);
+    assert_int_equal(quo_service_list(w.f.service, request, 0, take, NULL, &job), QUO_OK);
     return job;
 }
 

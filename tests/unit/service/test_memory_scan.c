@@ -123,7 +123,7 @@ static enum quo_status begin_list(void)
         .ns = scan.ns, .limit = LIMIT, .consistency = scan.consistency};
     struct quo_job *job;
 
-    return quo_service_list(w.f.service, &request, on_list, NULL, &job);
+    return quo_service_list(w.f.service, &request, 0, on_list, NULL, &job);
 }
 
 static void check_list(void)
