@@ -7,13 +7,13 @@ Until a file is whole its name ends in .part. So a directory without a manifest 
 """
 import gzip
 import hashlib
+import io
 import json
 import os
 import pathlib
-import queue
-import threading
 import zlib
-from typing import Any, Dict, Iterator, List, Optional
+from itertools import chain
+from typing import Any, Dict, Iterable, Iterator, List
 
 from client import Failure, Misuse
 
@@ -45,69 +45,26 @@ def pack(block: bytes) -> bytes:
 
 
 class Part:
-    """A file of lines that is being written; compressing and writing go on beside the caller."""
+    """A file of lines that is being written."""
 
     def __init__(self, path: pathlib.Path) -> None:
         self.path = path
         self.size, self.sha = 0, hashlib.sha256()
-        self._lines: List[bytes] = []
-        self._held = 0
-        self._blocks: "queue.Queue[Optional[bytes]]" = queue.Queue(8)
-        self._problem: Optional[Failure] = None
-        self._file = open(path, "wb")
-        self._thread = threading.Thread(target=self._write, daemon=True)
-        self._thread.start()
 
-    def add(self, line: bytes) -> None:
-        self._lines.append(line)
-        self._held += len(line)
-        if self._held >= BLOCK:
-            self._pass_on()
-
-    def _pass_on(self) -> None:
-        self._blocks.put(b"".join(self._lines))
-        self._lines, self._held = [], 0
-        if self._problem:
-            raise self._problem
-
-    def _write(self) -> None:
-        while True:
-            block = self._blocks.get()
-            if self._problem:
-                if block is None:
-                    return
-                continue
-            try:
-                if block is not None:
-                    self._store(pack(block))
-                else:
-                    self._file.flush()
-                    os.fsync(self._file.fileno())
-                    return
-            except OSError as error:
-                self._problem = Failure(
-                    f"{self.path.parent} cannot take the backup: {error.strerror}; nothing is left "
-                    "of it\n  What to do: name a directory where there is more room.")
-                if block is None:
-                    return
-
-    def _store(self, packed: bytes) -> None:
-        self._file.write(packed)
-        self.sha.update(packed)
-        self.size += len(packed)
-
-    def __enter__(self) -> "Part":
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        """Returns when all is on disk."""
-        self._blocks.put(b"".join(self._lines))
-        self._lines = []
-        self._blocks.put(None)
-        self._thread.join()
-        self._file.close()
-        if self._problem:
-            raise self._problem
+    def write(self, members: Iterable[bytes]) -> None:
+        """Takes what pack() has made. Returns when all is on disk."""
+        try:
+            with open(self.path, "wb") as file:
+                for packed in chain(members, [pack(b"")]):  # an empty file would be no gzip
+                    file.write(packed)
+                    self.sha.update(packed)
+                    self.size += len(packed)
+                file.flush()
+                os.fsync(file.fileno())
+        except OSError as error:
+            raise Failure(f"{self.path.parent} cannot take the backup: {error.strerror}; nothing "
+                          "is left of it\n  What to do: name a directory where there is more room."
+                          ) from None
 
 
 class NewArchive:
@@ -219,4 +176,4 @@ class Archive:
 
     def lines(self, entry: Dict[str, Any]) -> Iterator[bytes]:
         with gzip.open(self.folder / entry["file"], "rb") as file:
-            yield from file
+            yield from io.BufferedReader(file, BLOCK)  # gzip itself splits lines far more slowly

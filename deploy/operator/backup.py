@@ -1,16 +1,20 @@
 """quorate backup and quorate export: what the cluster holds, as files or as lines."""
 import argparse
 import email.utils
+import os
 import secrets
+import stat
 import sys
 import time
-from typing import Any, Dict, List, Optional
+from itertools import chain
+from typing import Any, Dict, Iterable, Iterator, List, Optional
 
-from archive import NewArchive
+from archive import NewArchive, pack
 from client import Client, Failure, Misuse, Refused, urls_of
 from connections import Connections
 from progress import Progress, amount
-from records import Reader, moment, now
+from ranges import Piece
+from records import Reader, in_pieces, moment, now
 
 # What a namespace is to have again, with what holds if a map says nothing of it.
 SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1000,
@@ -33,6 +37,8 @@ def register(subparsers) -> None:
         description="Prints what a namespace holds as lines that POST /v1/batch and quorate import "
                     "take.")
     parser.add_argument("namespace", metavar="NAMESPACE")
+    parser.add_argument("--unsorted", action="store_true",
+                        help="do not sort the keys, which is several times as fast")
     parser.set_defaults(run=run_export)
 
 
@@ -102,33 +108,36 @@ def warn_of_clocks(connections: Connections) -> None:
                   f"{'ahead of' if ahead > 0 else 'behind'} this machine's", file=sys.stderr)
 
 
+def counted(pieces: Iterable[Piece], progress: Progress) -> Iterator[bytes]:
+    for piece in pieces:
+        progress.add(piece.size, piece.lines)
+        yield piece.data
+
+
 def run_backup(client: Client, args: argparse.Namespace) -> int:
-    with connect(client, args) as connections, NewArchive(args.directory) as archive:
+    with connect(client, args) as connections, NewArchive(args.directory) as archive, \
+            Progress() as progress:
         if not args.namespace:
             check_rights(connections)
         warn_of_clocks(connections)
         namespaces = choose(connections.call(lambda one: one.get("/v1/namespaces"))["namespaces"],
                             args.namespace, "the cluster")
-        progress = Progress()
         start = now()
         entries = []
         for namespace in namespaces:
-            progress.what = namespace["name"]
-            reader, lines = Reader(connections, namespace), 0
-            with archive.part(namespace["name"]) as part:
-                for line in reader.lines():
-                    part.add(line)
-                    lines += 1
-                    progress.add(len(line))
+            progress.begin(namespace["name"])
+            reader, before = Reader(connections, namespace), progress.lines
+            pieces = chain(reader.keys(progress.reach, pack), in_pieces(reader.collections(), pack))
+            archive.part(namespace["name"]).write(counted(pieces, progress))
             entries.append({"name": namespace["name"], "kind": namespace["kind"],
                             "settings": {name: namespace[name] for name, usual in SETTINGS.items()
                                          if namespace.get(name, usual) != usual},
-                            "largest_value": reader.largest, "lines": lines, **reader.counts})
+                            "largest_value": reader.largest, "lines": progress.lines - before,
+                            **reader.counts})
         archive.finish({"id": secrets.token_hex(8), "contains_writes_before": moment(start),
                         "ended": moment(now()), "namespaces": entries})
-        seconds = progress.end()
     print(f"{args.directory}: {tell(entries)}: {amount(progress.size)} as lines of JSON, in "
-          f"{seconds:.1f} s")
+          f"{progress.seconds():.1f} s")
     print(f"It has every strong write that was completed before {moment(start)}, by the clock of "
           "this machine.")
     return 0
@@ -145,10 +154,15 @@ def tell(entries: List[Dict[str, Any]]) -> str:
 
 
 def run_export(client: Client, args: argparse.Namespace) -> int:
-    with connect(client, args) as connections:
+    # What reads a pipe may write to the terminal as well.
+    is_shown = sys.stderr.isatty() and stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode)
+    with connect(client, args) as connections, Progress(is_shown) as progress:
         namespaces = connections.call(lambda one: one.get("/v1/namespaces"))["namespaces"]
         namespace, = choose(namespaces, [args.namespace], "the cluster")
-        for line in Reader(connections, namespace).lines():
-            sys.stdout.buffer.write(line)
+        progress.begin(args.namespace)
+        reader = Reader(connections, namespace)
+        keys = reader.keys(progress.reach) if args.unsorted else in_pieces(reader.sorted_keys())
+        for lines in counted(chain(keys, in_pieces(reader.collections())), progress):
+            sys.stdout.buffer.write(lines)
         sys.stdout.buffer.flush()
     return 0

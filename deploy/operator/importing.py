@@ -15,7 +15,7 @@ from rules import Demands, check_file
 from sending import Sender
 from table import Table, Wishes
 
-AGAIN = "To go on import all of it again: they will be as they are."
+AGAIN = "To go on import all of it again: that does them no harm."
 TWICE = ("To go on import only the others: lines without an idempotency-key that add, append or "
          "have a condition mean more when they come twice.")
 SHOWN_MAX = 500  # characters of a document
@@ -132,7 +132,8 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
         return 0
     if not can_seek:  # a pipe can be read only once
         return write(client, args, items, where, "lines")
-    return write(client, args, items, where, "lines", check_file(file, where).check)
+    demands = check_file(file, where)
+    return write(client, args, items, where, "lines", demands.lines, demands.check)
 
 
 def describe_write(item: Item) -> str:
@@ -173,16 +174,17 @@ def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], wher
                           f"quorate namespace set {namespace['name']} --value-max {size}\n"
                           "  Nothing was written.")
     print(table.describe(), flush=True)
-    return write(client, args, table.items(), where, "rows", check_namespace)
+    return write(client, args, table.items(), where, "rows", content.rows, check_namespace)
 
 
 def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where: str, what: str,
-          check: Callable[[Dict[str, Any]], None] = lambda _: None) -> int:
-    """`what` there are, lines or rows; `check`: whether the namespace can take them."""
+          total: int = 0, check: Callable[[Dict[str, Any]], None] = lambda _: None) -> int:
+    """`what` there are, lines or rows; `total`: how many, if that is known; `check`: whether the
+    namespace can take them."""
     progress, sender = Progress(), None
-    progress.what = args.namespace
+    progress.begin(args.namespace, total)
     try:
-        with connect(client, args) as connections:
+        with progress, connect(client, args) as connections:
             namespaces = connections.call(lambda one: one.get("/v1/namespaces"))["namespaces"]
             namespace, = choose(namespaces, [args.namespace], "the cluster")
             check(namespace)
@@ -192,12 +194,11 @@ def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where
         # What was under way has ended by now.
         if sender is None or progress.lines == 0:
             raise
-        progress.end()
         so_far = (f"{progress.lines:,} {what} are written already. "
                   + (TWICE if sender.counts_twice else AGAIN))
         if isinstance(end, Failure):
             raise Failure(f"{end}\n  {so_far}") from None
         print(f"quorate: {so_far}", file=sys.stderr)
         raise
-    print(f"{progress.lines:,} {what}, {amount(progress.size)} in {progress.end():.1f} s")
+    print(f"{progress.lines:,} {what}, {amount(progress.size)} in {progress.seconds():.1f} s")
     return 0

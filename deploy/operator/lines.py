@@ -22,10 +22,12 @@ OTHERS = {b"\x1f\x8b": ("compressed with gzip", UNPACK), b"\xff\xfe": ("UTF-16, 
 
 class Item(Dict[str, Any]):
     """A write. `line`: the number of its line; `size`: how many bytes it has there; `group`: what
-    those have in common that are written all or none, "" for one that stands alone."""
+    those have in common that are written all or none, "" for one that stands alone. `rest`:
+    further members as text, with the closing brace, of a line that is passed on unread."""
 
     line = size = 0
     group = ""
+    rest = b""
 
 
 def key_of(item: Dict[str, Any]) -> bytes:
@@ -73,8 +75,9 @@ def _read_line(line: bytes) -> Item:
     return Item(document)
 
 
-def read_lines(lines: Iterable[bytes], where: str) -> Iterator[Item]:
-    for number, line in enumerate(lines, 1):
+def read_lines(lines: Iterable[bytes], where: str, first: int = 1) -> Iterator[Item]:
+    """`first`: the number of the first one."""
+    for number, line in enumerate(lines, first):
         kind, remedy = OTHERS.get(line[:2], ("", "")) if number == 1 else ("", "")
         if kind:
             raise Failure(f"{where} is {kind}\n  What to do: {remedy}")

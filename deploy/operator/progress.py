@@ -1,8 +1,13 @@
 """How far a long command has come: one line that changes on a terminal, one a minute elsewhere."""
+import math
+import os
 import sys
 import threading
 import time
-from typing import Optional
+
+from status import duration
+
+BAR = 20  # characters
 
 
 def amount(size: float) -> str:
@@ -16,16 +21,44 @@ def amount(size: float) -> str:
 
 
 class Progress:
-    """`total`: the lines that there will be, if that is known."""
+    """Counts lines and their bytes. When its block ends, it clears what it has shown."""
 
-    def __init__(self, total: Optional[int] = None) -> None:
-        self.total, self.what = total, ""
+    def __init__(self, is_shown: bool = True) -> None:
         self.size = self.lines = 0
-        self.start = time.monotonic()
-        self._is_terminal = sys.stderr.isatty()
-        self._pause = 0.5 if self._is_terminal else 60.0
-        self._next = self.start + self._pause
+        self._start = time.monotonic()
+        self._is_terminal = is_shown and sys.stderr.isatty()
+        self._pause = 0.2 if self._is_terminal else 60.0
+        self._next = self._start + self._pause if is_shown else math.inf
         self._lock = threading.Lock()
+        self.begin("")
+
+    def __enter__(self) -> "Progress":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        with self._lock:
+            self._next = math.inf
+            if self._is_terminal:
+                print("\r\x1b[K", end="", file=sys.stderr, flush=True)
+
+    def seconds(self) -> float:
+        return time.monotonic() - self._start
+
+    def begin(self, what: str, total: int = 0) -> None:
+        """The next stage. `total`: the lines that it will have, if that is known."""
+        self._what, self._total, self._share = what, total, 0.0
+        self._before = time.monotonic(), self.size, self.lines
+
+    def reach(self, share: float) -> None:
+        """Says how much of a stage is done whose lines are not known."""
+        self._share = share
+        self.add(0, 0)
+
+    def skip(self, size: int) -> None:
+        """Counts the bytes of a line that took no work, and so says nothing of the pace."""
+        with self._lock:
+            self.size += size
+            self._before = self._before[0], self._before[1] + size, self._before[2]
 
     def add(self, size: int, lines: int = 1) -> None:
         with self._lock:
@@ -35,18 +68,21 @@ class Progress:
             if now < self._next:
                 return
             self._next = now + self._pause
-            share = f" of {self.total:,}" if self.total else ""
-            text = (f"{self.what}: {self.lines:,}{share} lines, {amount(self.size)}, "
-                    f"{amount(self.size / (now - self.start))}/s")
             if self._is_terminal:
-                sys.stderr.write(f"\r\x1b[K{text}")
-                sys.stderr.flush()
+                # A line that wraps could not be written over.
+                columns = os.get_terminal_size(sys.stderr.fileno()).columns or 80
+                print(f"\r\x1b[K{self.describe(now)[:columns - 1]}", end="", file=sys.stderr,
+                      flush=True)
             else:
-                print(text, file=sys.stderr, flush=True)
+                print(self.describe(now), file=sys.stderr, flush=True)
 
-    def end(self) -> float:
-        """Clears the line. Returns the seconds that it took."""
-        if self._is_terminal:
-            sys.stderr.write("\r\x1b[K")
-            sys.stderr.flush()
-        return time.monotonic() - self.start
+    def describe(self, now: float) -> str:
+        since, size, lines = self._before
+        seconds, size, lines = max(now - since, 1e-3), self.size - size, self.lines - lines
+        share = lines / self._total if self._total else self._share
+        facts = [f"{lines:,} lines", f"{amount(size / seconds)}/s"] if lines else []
+        if not 0 < share < 1:
+            return f"{self._what}: {', '.join(facts)}"
+        facts.insert(0, f"{duration(math.ceil(seconds * (1 - share) / share))} left")
+        return (f"{self._what}: [{'#' * int(share * BAR):-<{BAR}}] {int(100 * share)} %, "
+                + ", ".join(facts))

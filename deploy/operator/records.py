@@ -1,8 +1,8 @@
 """What a namespace holds, as lines that POST /v1/batch takes.
 
-Keys come first, in the order of their bytes; in kind crdt then timelines, sets and counters, by
-name. The entries of a timeline come oldest first, each under an Idempotency-Key made of its id, so
-that it is appended once however often the line is sent.
+Keys come first, as ranges.py reads them or in the order of their bytes; in kind crdt then timelines,
+sets and counters, by name. The entries of a timeline come oldest first, each under an
+Idempotency-Key made of its id, so that it is appended once however often the line is sent.
 """
 import base64
 import datetime
@@ -13,10 +13,12 @@ import tempfile
 import urllib.parse
 from collections import deque
 from concurrent.futures import Future
-from typing import Any, Callable, Deque, Dict, Iterator, List, Optional, Tuple, Union
+from functools import partial
+from typing import Any, Callable, Deque, Dict, Iterable, Iterator, List, Optional, Tuple, Union
 
 from client import Client, Failure, Refused
 from connections import Connections
+from ranges import Piece, Source, read_ranges
 
 ASK = "level=quorum&timeout=20s"
 PAGE_BYTES = 4 << 20
@@ -25,7 +27,7 @@ PAGE_VALUE = 64 << 10  # a page shows no longer ones
 # make for many short pages, and are cheaper to read one by one.
 ALONE = 8 << 10
 AHEAD_BYTES, AHEAD_ITEMS, AHEAD_NAMES = 64 << 20, 256, 16
-SPOOL_BYTES = 8 << 20
+SPOOL_BYTES, PIECE_BYTES = 8 << 20, 1 << 20
 ELEMENTS_MAX = 256  # in one line
 ANY_TYPE = "application/octet-stream"
 
@@ -55,6 +57,15 @@ def short_hash(*texts: object) -> str:
     return hashlib.sha256(dump(texts).encode()).hexdigest()[:32]
 
 
+def in_pieces(lines: Iterable[bytes], pack: Callable[[bytes], bytes] = bytes) -> Iterator[Piece]:
+    rest = iter(lines)
+    for line in rest:
+        block = bytearray(line)
+        while len(block) < PIECE_BYTES and (line := next(rest, b"")):
+            block += line
+        yield Piece(pack(bytes(block)), len(block), block.count(b"\n"))
+
+
 class Reader:
     """Reads one namespace. `counts` says of what there was how much, `largest` how many bytes the
     longest value had."""
@@ -62,14 +73,26 @@ class Reader:
     def __init__(self, connections: Connections, namespace: Dict[str, Any]) -> None:
         self.connections, self.name = connections, str(namespace["name"])
         self.is_crdt = namespace["kind"] == "crdt"
+        self.partitions = namespace.get("partitions")  # which earlier releases cannot list by
         self.counts: Dict[str, int] = {"keys": 0}
         self.largest = 0
         self._run = secrets.token_hex(8)
 
-    def lines(self) -> Iterator[bytes]:
-        for line in self._in_order(self._keys()):
-            self.counts["keys"] += 1
-            yield line
+    def sorted_keys(self) -> Iterator[bytes]:
+        return self._in_order(self._keys())
+
+    def keys(self, reach: Callable[[float], None], pack: Callable[[bytes], bytes] = bytes) \
+            -> Iterator[Piece]:
+        """In the cheapest order that the proxy has. `reach` is told what share is done, if that is
+        known."""
+        source = Source(f"/v1/kv/{self.name}?{ASK}", self._long_key, pack)
+        for piece in read_ranges(self.connections, source, self.partitions, reach) \
+                if self.partitions else in_pieces(self.sorted_keys(), pack):
+            self.counts["keys"] += piece.lines
+            self.largest = max(self.largest, piece.largest)
+            yield piece
+
+    def collections(self) -> Iterator[bytes]:
         if self.is_crdt:
             self.counts.update(timelines=0, entries=0, sets=0, elements=0, counters=0)
             for name, pages in self._collections("timelines", "limit={limit}&values=bytes"):
@@ -194,19 +217,23 @@ class Reader:
     def _keys(self) -> Iterator[Tuple[int, Coming]]:
         for page in self._pages(f"/v1/kv/{self.name}", "limit={limit}&{values}", "keys"):
             for item in page["keys"]:
-                key = base64.b64decode(item["key-base64"])
                 self.largest = max(self.largest, item["size"])
                 if "value" in item:
+                    key = base64.b64decode(item["key-base64"])
                     yield item["size"], self._line("put", key, self._value(item))
                 else:
-                    path = f"/v1/kv/{self.name}/{item['key']}"
-                    yield item["size"], self._long(path, item, "put", key, {})
+                    yield item["size"], self.connections.submit(partial(self._long_key, item=item))
 
-    def _long(self, path: str, item: Dict[str, Any], op: str, key: bytes, more: Dict[str, str]) \
+    def _long_key(self, client: Client, item: Dict[str, Any]) -> Optional[bytes]:
+        members = self._long_value(client, f"/v1/kv/{self.name}/{item['key']}", item)
+        key = base64.b64decode(item["key-base64"])
+        return None if members is None else self._line("put", key, members)
+
+    def _long_entry(self, path: str, item: Dict[str, Any], key: bytes, more: Dict[str, str]) \
             -> "Future[Optional[bytes]]":
         def step(client: Client) -> Optional[bytes]:
             members = self._long_value(client, path, item)
-            return None if members is None else self._line(op, key, {**more, **members})
+            return None if members is None else self._line("append", key, {**more, **members})
         return self.connections.submit(step)
 
     # Timelines, sets, counters
@@ -237,7 +264,7 @@ class Reader:
                 line: Coming = self._line("append", key, {**once, **self._value(entry)})
             else:
                 path = f"/v1/timelines/{self.name}/{name}/entries/{entry['id']}"
-                line = self._long(path, entry, "append", key, once)
+                line = self._long_entry(path, entry, key, once)
             yield entry["size"], line
 
     def _set(self, name: str, pages: Iterator[Page]) -> Iterator[bytes]:

@@ -1,23 +1,24 @@
 """quorate restore: what a backup has kept, back into a cluster."""
 import argparse
 import json
-from itertools import groupby
-from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
+import sys
+from itertools import takewhile
+from typing import Any, Dict, Iterator, List
 
 from archive import Archive
 from backup import add_choice, choose, connect, tell
 from client import Client, Failure
 from connections import Connections
-from lines import Item, is_over, key_of, read_lines
+from lines import Item, read_lines
 from namespaces import adding_command
+from present import KINDS, Present, find_other_collection, find_other_keys
 from progress import Progress, amount
-from records import Reader, moment, now
-from sending import Sender
+from records import Reader
+from sending import LINE_MAX, Sender
 
-# The order in which records.py reads them.
-PLACES = {"put": 0, "append": 1, "add-elements": 2, "add": 3}
-KINDS = ("the key", "the timeline", "the set", "the counter")
-Place = Tuple[int, bytes]
+AGAIN = "Restore again%s: it goes on where it has stopped."
+# With --merge, reading more keys than this for each line of the backup costs more than it can save.
+READ_MAX = 2
 
 
 def register(subparsers) -> None:
@@ -62,77 +63,78 @@ def find_namespaces(connections: Connections, entries: List[Dict[str, Any]]) \
     return there
 
 
-# Whether something else is there
+# What is there already
 
-def by_place(items: Iterable[Item]) -> Iterator[Tuple[Place, Iterator[Item]]]:
-    at = moment(now())
-    return groupby((item for item in items if not is_over(item, at)),
-                   lambda item: (PLACES[item["op"]], key_of(item)))
+def find_present(connections: Connections, archive: Archive, entry: Dict[str, Any],
+                 namespace: Dict[str, Any], may_merge: bool) -> Present:
+    """Raises Failure if the namespace has something else, unless `may_merge`."""
+    def kept() -> Iterator[Item]:
+        with Progress() as progress:
+            progress.begin(f"{entry['name']} is not empty; reading the backup", entry["lines"])
+            for item in read_lines(archive.lines(entry), entry["file"]):
+                progress.add(item.size)
+                yield item
 
-
-def content(item: Item) -> int:
-    """Tells values from each other."""
-    return hash((item.get("content-type"), item.get("value"), item.get("base64"), item.get("by")))
-
-
-def is_part(place: Place, there: Iterator[Item], kept: Iterator[Item]) -> bool:
-    """Whether what the cluster has at a place came from the backup, maybe not all of it yet."""
-    if PLACES["add-elements"] == place[0]:
-        return {element for item in there for element in item["elements"]} <= \
-            {element for item in kept for element in item["elements"]}
-    found = [content(item) for item in there]
-    return found == [content(item) for item, _ in zip(kept, found)]
-
-
-def find_other(there: Iterable[Item], kept: Iterable[Item]) -> Optional[Place]:
-    """The first thing in the cluster that is not from the backup. Both come in the same order."""
-    rest = by_place(kept)
-    last: Tuple[Place, Iterator[Item]] = ((-1, b""), iter(()))
-    for place, items in by_place(there):
-        while last[0] < place:
-            following = next(rest, None)
-            if following is None:
-                return place
-            last = following
-        if last[0] != place or not is_part(place, items, last[1]):
-            return place
-    return None
-
-
-def check_empty(connections: Connections, archive: Archive, entry: Dict[str, Any],
-                namespace: Dict[str, Any]) -> None:
-    """What a restore has brought before it was cut is no hindrance."""
-    there = (json.loads(line) for line in Reader(connections, namespace).lines())
-    other = find_other(there, read_lines(archive.lines(entry), entry["file"]))
+    reader, present = Reader(connections, namespace), Present()
+    with Progress() as progress:
+        def reach(share: float) -> None:
+            if reader.counts["keys"] > 0:
+                progress.reach(share)
+        progress.begin(f"{entry['name']}, comparing")
+        there = takewhile(
+            lambda _: not may_merge or reader.counts["keys"] <= READ_MAX * entry["lines"],
+            reader.keys(reach))
+        other = next((key for key in find_other_keys(there, kept, present) if not may_merge), None)
+    if not may_merge and not other:
+        other = find_other_collection(map(json.loads, reader.collections()), kept())
     if other:
         raise Failure(f"the namespace {entry['name']} is not empty: {KINDS[other[0]]} "
                       f"{other[1].decode(errors='backslashreplace')!r} is not as in the backup\n"
                       "  What to do: restore into an empty namespace, or add --merge: then what "
                       "the backup has wins, and everything else stays.")
+    return present
+
+
+# Sending
+
+def read_missing(archive: Archive, entry: Dict[str, Any], present: Present, progress: Progress) \
+        -> Iterator[Item]:
+    """The file is as it was written, so most lines need not be parsed."""
+    head = b'{"op":"put","ns":"%s",' % entry["name"].encode()
+    for number, line in enumerate(archive.lines(entry), 1):
+        if present.count and number in present:
+            progress.skip(len(line))
+        elif line.startswith(head) and len(line) <= LINE_MAX // 2 and b'"expires":' not in line:
+            item = Item(op="put")
+            item.line, item.size, item.rest = number, len(line), line[len(head):].rstrip()
+            yield item
+        else:
+            yield from read_lines([line], entry["file"], number)
 
 
 def run_restore(client: Client, args: argparse.Namespace) -> int:
     archive = Archive(args.directory)
     entries = choose(archive.namespaces, args.namespace, args.directory)
-    with connect(client, args) as connections:
+    with Progress() as progress, connect(client, args) as connections:
         there = find_namespaces(connections, entries)
         archive.check(entries)
-        if not args.merge:
-            for entry in entries:
-                check_empty(connections, archive, entry, there[entry["name"]])
-        progress = Progress(sum(entry["lines"] for entry in entries))
+        found = [find_present(connections, archive, entry, there[entry["name"]], args.merge)
+                 for entry in entries]
         try:
-            for entry in entries:
-                progress.what = entry["name"]
+            for entry, present in zip(entries, found):
+                progress.begin(entry["name"], entry["lines"] - present.count)
                 sender = Sender(connections, there[entry["name"]], progress, entry["file"],
                                 as_sums=True)
-                sender.send(read_lines(archive.lines(entry), entry["file"]))
+                sender.send(read_missing(archive, entry, present, progress))
         except Failure as failure:
-            progress.end()
-            raise Failure(f"{failure}\n  Restore again when that is mended: what has come back "
-                          "already is no hindrance.") from None
-        seconds = progress.end()
-    print(f"restored {tell(entries)}: {amount(progress.size)} as lines of JSON, in {seconds:.1f} s")
+            raise Failure(f"{failure}\n  {AGAIN % ' when that is mended'}") from None
+        except KeyboardInterrupt:
+            print(f"\nquorate: {AGAIN % ''}", file=sys.stderr)
+            raise
+    print(f"restored {tell(entries)}: {amount(progress.size)} as lines of JSON, in "
+          f"{progress.seconds():.1f} s")
     print("They are as they were at or after "
           f"{archive.manifest['contains_writes_before']}.")
+    if any(present.count for present in found):
+        print(f"{sum(present.count for present in found):,} keys were there already.")
     return 0

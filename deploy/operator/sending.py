@@ -91,7 +91,14 @@ class Sender:
         """Returns when all have been taken; raises Failure at the first that is refused."""
         parcel = Parcel()
         for item in items:
-            if is_over(item, moment(now())):
+            if item.rest:  # a put of a backup, which has each key once and before all else
+                if parcel.is_full():
+                    self._send_parcel(parcel)
+                    parcel = Parcel()
+                parcel.items.append(item)
+                parcel.size += item.size
+                continue
+            if "expires" in item and is_over(item, moment(now())):
                 continue
             key = key_of(item)
             timeline = self._timeline_of(item, key)
@@ -119,7 +126,8 @@ class Sender:
         return self._timelines.setdefault(key, Timeline())
 
     def _wait_for_others(self, item: Item, key: bytes) -> None:
-        while any(parcel.must_precede(item, key) for parcel, _ in self._under_way):
+        while any(key in parcel.changes and parcel.must_precede(item, key)
+                  for parcel, _ in self._under_way):
             self._take_first()
 
     def _take_first(self) -> None:
@@ -181,7 +189,8 @@ class Sender:
                 (means_more or (self.needs_key and item["op"] in ("put", "delete", "patch"))):
             self.counts_twice |= means_more
             item["idempotency-key"] = f"{self._run}-{next(self._numbers)}"
-        return dump(item).encode()
+        text = dump(item).encode()
+        return b"%s,%s" % (text[:-1], item.rest) if item.rest else text
 
     def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
         """The answer to each line, and whether all have succeeded."""

@@ -218,7 +218,9 @@ class Rights(AccessTest):
     def test_listings_need_the_prefix(self):
         reader = bearer(TOKENS["reader"])
         for query, status in (("?prefix=shop%2F", 200), ("?prefix=shop%2Fa", 200), ("", 403),
-                              ("?prefix=sho", 403), ("?prefix=shop", 403)):
+                              ("?prefix=sho", 403), ("?prefix=shop", 403),
+                              ("?partitions=0&values=lines", 403),
+                              ("?partitions=0&values=lines&prefix=shop%2F", 200)):
             self.assertEqual(self.client.request("GET", "/v1/kv/default" + query,
                                                  headers=reader).status, status)
 

@@ -3,6 +3,8 @@
 """quorate backup and restore: what a cluster holds comes back in another one, and nothing else."""
 import datetime
 import gzip
+import http.client
+import http.server
 import json
 import os
 import pathlib
@@ -11,6 +13,7 @@ import shlex
 import shutil
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 
@@ -24,6 +27,44 @@ NAMESPACES = [
     {"id": 3, "name": "social", "kind": "crdt"},
     {"id": 4, "name": "cache", "kind": "lww", "value_max": 4 << 20}]
 MOMENT = re.compile(r"completed before (\S+Z)")
+
+
+class Relay(http.server.BaseHTTPRequestHandler):
+    """Passes requests on to a proxy. The server's `is_old`: as an earlier release, which lists no
+    partitions; `batches`: how many it takes before it refuses all. It counts `lines` of batches."""
+
+    protocol_version = "HTTP/1.1"
+
+    def do_GET(self):
+        server = self.server
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        path = self.path.replace("partitions=", "unknown=") if server.is_old else self.path
+        with server.lock:
+            if path == "/v1/batch":
+                server.batches -= 1
+                if server.batches < 0:
+                    path = "/nothing"
+                else:
+                    server.lines += len(body.splitlines())
+        link = http.client.HTTPConnection("127.0.0.1", server.proxy_port)
+        link.request(self.command, path, body or None, dict(self.headers))
+        answer = link.getresponse()
+        body = answer.read()
+        link.close()
+        if server.is_old and path == "/v1/namespaces":
+            body = re.sub(rb',"partitions":[0-9]+', b"", body)
+        self.send_response_only(answer.status)
+        for name, value in answer.getheaders():
+            if name.lower() not in ("content-length", "transfer-encoding"):
+                self.send_header(name, value)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_POST = do_GET
+
+    def log_message(self, *_):
+        pass
 
 
 class BackupTest(unittest.TestCase):
@@ -51,6 +92,17 @@ class BackupTest(unittest.TestCase):
         self.assertEqual(process.returncode, status, errors)
         self.assertNotIn("internal error", errors)
         return errors if status else output
+
+    def relay(self, cluster, is_old=False, batches=1 << 30):
+        """The server; its `option` sends the command there."""
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay)
+        vars(server).update(is_old=is_old, batches=batches, lines=0, lock=threading.Lock(),
+                            proxy_port=cluster.proxies[0].http_port,
+                            option=f"--url=http://127.0.0.1:{server.server_port}")
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return server
 
     def lines(self, backup):
         """What the namespaces of a backup hold, but for what is new after a restore."""
@@ -178,12 +230,58 @@ class Backup(BackupTest):
             self.assertEqual(full.returncode, 1)
             self.assertFalse((self.folder / "full").exists())
 
+    def test_each_key_is_read_once_and_written_once(self):
+        """Also if a restore is interrupted, whatever order the backup has."""
+        count = 5000
+        source = self.cluster(nodes=1, replicas=1)
+        self.put_many(source.client(), count)
+        source.client().put("long", b"\x80" * 70000, "ttl=1h")
+        self.run_it(source, "backup", "monday")
+        scanned = re.search(rb"(?m)^quo_scan_keys_total (\d+)", source.proxies[0].get("/metrics")[2])
+        self.assertTrue(count < int(scanned[1]) < 1.2 * count, scanned[1])
+
+        old = self.relay(source, is_old=True)
+        self.run_it(source, "backup", "sorted", old.option)
+        by_key = self.lines("sorted")["default.ndjson.gz"]
+        self.assertEqual(by_key, sorted(self.lines("monday")["default.ndjson.gz"],
+                                        key=lambda item: item["key"]))
+        self.assertEqual(*(
+            [{**entry, "bytes": 0, "sha256": ""} for entry in
+             json.loads((self.folder / name / "manifest.json").read_text())["namespaces"]]
+            for name in ("monday", "sorted")))
+        exported = self.run_it(source, "export", "default")
+        self.assertEqual(exported, gzip.decompress(
+            (self.folder / "sorted" / "default.ndjson.gz").read_bytes()).decode())
+        with self.subTest("proxies of two releases"):
+            unsorted = self.run_it(source, "export", "default", "--unsorted",
+                                   self.relay(source).option, old.option)
+            self.assertNotEqual(unsorted, exported)
+            self.assertEqual(sorted(unsorted.splitlines()), sorted(exported.splitlines()))
+
+        for backup, options in ("monday", []), ("sorted", ["--merge"]):
+            with self.subTest(backup):
+                # With another id the keys are in other partitions.
+                target = self.cluster(nodes=1, replicas=1,
+                                      namespaces=[{**NAMESPACES[0], "id": 9}, *NAMESPACES[1:]])
+                relay = self.relay(target, batches=2)
+                command = ["restore", backup, *options, relay.option]
+                self.assertIn("Restore again", self.run_it(target, *command, status=1))
+                relay.batches = 100
+                self.assertRegex(self.run_it(target, *command), "(1,999|2,000) keys were there")
+                # No page shows the long value, so it may be sent again.
+                self.assertIn(relay.lines, (count + 1, count + 2))
+                self.assertEqual(self.run_it(target, "export", "default"), exported)
+        self.run_it(target, "restore", "monday", self.relay(target, is_old=True).option)
+
     @staticmethod
-    def fill(client):
+    def put_many(client, count):
         many = "".join(json.dumps({"op": "put", "ns": "default", "key": f"many/{i}",
-                                   "value": "value"}) + "\n" for i in range(1500))
+                                   "value": "value"}) + "\n" for i in range(count))
         client.request("POST", "/v1/batch", body=many.encode(),
                        headers={"Content-Type": "application/x-ndjson"})
+
+    def fill(self, client):
+        self.put_many(client, 1500)
         for key, value, query, kind in (
                 (b"\xff\x00", b"\x00\xfe", "", "image/x"), ("json", b' {"a": 1.0}\n', "",
                                                             "application/json"),

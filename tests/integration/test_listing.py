@@ -100,6 +100,55 @@ class Listing(ClusterTest):
         self.assertEqual(everything, sorted(everything))
         self.assertLess(set(map(str.encode, keys)) - set(everything), {b""})
 
+    def test_ranges_of_partitions_with_values(self):
+        values = {f"{self.prefix}{i}": f"value {i}" for i in range(60)}
+        for key, value in values.items():
+            self.put(key, value)
+        count = self.client.request("GET", "/v1/namespaces").json["namespaces"][0]["partitions"]
+        whole = self.pages(self.prefixed(f"&values=1&limit=1000&partitions=0-{count - 1}"))
+        self.assertEqual({raw(key["key"]).decode(): key["value"] for key in whole}, values)
+        self.assertEqual([key["key"] for key in whole],
+                         [key["key"] for key in self.pages("limit=1000")
+                          if raw(key["key"]).startswith(self.prefix.encode())])
+        ends = [0, 1, *sorted(CHANCE.sample(range(2, count), 3)), count]
+        for limit in 1, 7:
+            self.assertEqual(whole, [key for first, end in zip(ends, ends[1:]) for key in self.pages(
+                self.prefixed(f"&values=1&limit={limit}&partitions={first}-{end - 1}"))])
+        later, is_sorted = (self.page(self.prefixed(f"&limit=1&{more}")).json["cursor"]
+                            for more in (f"partitions={count // 2}-{count - 1}", "order=key"))
+        for cursor in later, is_sorted:
+            self.assertEqual(self.page(self.prefixed(f"&partitions=0&cursor={cursor}")).slug,
+                             "bad-cursor")
+        for wrong in ("", "-", "1-", "-1", "2-1", "a", "1-2-3", f"0-{count}", "0&order=key",
+                      "0&after=a", "0&wait=1s"):
+            self.assertEqual(self.page(f"partitions={wrong}").slug, "bad-query", wrong)
+
+    def test_lines_write_the_keys_again(self):
+        start = self.prefix.encode()
+        self.put(start + b"a", '"\n\u00e9'.encode(), "ttl=1h", headers={"Content-Type": "text/x"})
+        self.put(start + b"b", b"")
+        self.put(start + b"c", bytes(70000))
+        self.put(start + b"\xff", b"\xfe")
+        for more in "", "&partitions=0-1023":
+            *lines, last = self.page(self.prefixed(f"&values=lines{more}")).body.splitlines()
+            self.assertEqual(json.loads(last), {"cursor": None, "largest": 70000})
+            listed = self.pages(self.prefixed(f"&values=bytes{more}"))
+            self.assertEqual([json.loads(line) for line in lines if line.startswith(b'{"key"')],
+                             [key for key in listed if "value" not in key])
+            writes = [line for line in lines if line.startswith(b'{"op":"put"')]
+            answer = self.client.request("POST", "/v1/batch", body=b"\n".join(writes),
+                                         headers={"Content-Type": "application/x-ndjson"})
+            self.assertIn(b'"succeeded":3,', answer.body)
+            again = self.pages(self.prefixed(f"&values=bytes{more}"))
+            self.assertEqual(*([{**key, "etag": ""} for key in page] for page in (listed, again)))
+
+    def test_a_page_of_long_values_is_short(self):
+        for i in range(100):
+            self.put(f"{self.prefix}{i}", b"x" * 60000, namespace="cache")
+        query = self.prefixed("&values=1&limit=1000&partitions=0-1023")
+        self.assertLess(len(self.page(query, "cache").json["keys"]), 72)
+        self.assertEqual(len(self.pages(query, "cache")), 100)
+
     def test_what_is_deleted_or_expired_is_not_listed(self):
         for i in range(10):
             self.put(f"{self.prefix}{i}")

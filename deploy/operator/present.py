@@ -1,0 +1,104 @@
+"""What a namespace already has of a backup, and whether it has anything else.
+
+A restore that was interrupted leaves no notes: the next one reads what has arrived. The cluster and
+the backup may have their keys in any order, so those of the backup are looked up in an index.
+"""
+import contextlib
+import json
+import sqlite3
+from itertools import chain, groupby
+from typing import Callable, Iterable, Iterator, Optional, Tuple
+
+from client import Failure
+from lines import Item, is_over, key_of
+from ranges import Piece
+from records import moment, now, short_hash
+
+# The order in which records.py reads them.
+PLACES = {"put": 0, "append": 1, "add-elements": 2, "add": 3}
+KINDS = ("the key", "the timeline", "the set", "the counter")
+CACHE_KIB = 64 << 10
+Place = Tuple[int, bytes]
+
+
+class Present:
+    """Numbers of the lines of a backup that need not be sent, a bit for each."""
+
+    def __init__(self) -> None:
+        self.count = 0
+        self._bits = bytearray()
+
+    def add(self, line: int) -> None:
+        self._bits.extend(bytes(max(0, line // 8 + 1 - len(self._bits))))
+        self._bits[line // 8] |= 1 << line % 8
+        self.count += 1
+
+    def __contains__(self, line: int) -> bool:
+        return line // 8 < len(self._bits) and self._bits[line // 8] >> line % 8 & 1 == 1
+
+
+def content(item: Item) -> str:
+    """Tells keys and values from each other."""
+    return short_hash(key_of(item).hex(), item.get("content-type"), item.get("value"),
+                      item.get("base64"), item.get("by"))
+
+
+def find_other_keys(there: Iterator[Piece], kept: Callable[[], Iterable[Item]], present: Present) \
+        -> Iterator[Place]:
+    """The keys of the cluster that are not as in the backup. Notes in `present` those that are,
+    unless they may be on too few replicas, as after a write that was cut."""
+    first = next(there, None)
+    if first is None:
+        return
+    at = moment(now())
+    try:
+        # Without a name it is a temporary file, once it has outgrown its cache.
+        with contextlib.closing(sqlite3.connect("")) as index:
+            index.executescript(f"PRAGMA cache_size = -{CACHE_KIB}; PRAGMA journal_mode = OFF;"
+                                "CREATE TABLE kept (content, line, expires)")
+            index.executemany("INSERT INTO kept VALUES (?, ?, ?)",
+                              ((content(item), item.line, item.get("expires")) for item in kept()
+                               if item["op"] == "put" and not is_over(item, at)))
+            index.execute("CREATE INDEX by_content ON kept (content, line, expires)")
+            for piece in chain([first], there):
+                for item in map(json.loads, piece.data.splitlines()):
+                    found = index.execute("SELECT line, expires FROM kept WHERE content = ?",
+                                          (content(item),)).fetchone()
+                    if not found and not is_over(item, at):
+                        yield PLACES["put"], key_of(item)
+                    elif found and piece.is_stable and found[1] == item.get("expires"):
+                        present.add(found[0])
+    except sqlite3.OperationalError as error:
+        raise Failure(f"the backup cannot be compared with the cluster: {error}\n  What to do: set "
+                      "TMPDIR to a directory with room for 150 bytes a key.") from None
+
+
+def by_place(items: Iterable[Item]) -> Iterator[Tuple[Place, Iterator[Item]]]:
+    at = moment(now())
+    return groupby((item for item in items if item["op"] != "put" and not is_over(item, at)),
+                   lambda item: (PLACES[item["op"]], key_of(item)))
+
+
+def is_part(place: Place, there: Iterator[Item], kept: Iterator[Item]) -> bool:
+    """Whether what the cluster has at a place came from the backup, maybe not all of it yet."""
+    if PLACES["add-elements"] == place[0]:
+        return {element for item in there for element in item["elements"]} <= \
+            {element for item in kept for element in item["elements"]}
+    found = [content(item) for item in there]
+    return found == [content(item) for item, _ in zip(kept, found)]
+
+
+def find_other_collection(there: Iterable[Item], kept: Iterable[Item]) -> Optional[Place]:
+    """The first timeline, set or counter in the cluster that is not from the backup. Both have them
+    in the same order."""
+    rest = by_place(kept)
+    last: Tuple[Place, Iterator[Item]] = ((-1, b""), iter(()))
+    for place, items in by_place(there):
+        while last[0] < place:
+            following = next(rest, None)
+            if following is None:
+                return place
+            last = following
+        if last[0] != place or not is_part(place, items, last[1]):
+            return place
+    return None
