@@ -8,7 +8,7 @@ import os
 import re
 import ssl
 import urllib.parse
-from typing import Any, Dict, Iterable, List, Optional, Union
+from typing import Any, Dict, Iterable, List, NoReturn, Optional, Union
 
 URL = "http://127.0.0.1:8080"
 TIMEOUT = 30.0
@@ -42,7 +42,11 @@ class Document(Dict[str, Any]):
 
     where = ""
 
-    def __missing__(self, name: str) -> Any:
+    def require(self, name: str) -> "Document":
+        """For callers that read no member, and would take any answer for success."""
+        return self if name in self else self.__missing__(name)
+
+    def __missing__(self, name: str) -> NoReturn:
         raise NoProxy(f'{self.where} answered without "{name}"; is a proxy of Quorate there, '
                       "and of a release that knows this command?")
 
@@ -86,7 +90,8 @@ def add_options(parser: argparse.ArgumentParser, default: Optional[str] = None) 
                        help="authorities to trust instead of the system's (QUORATE_CACERT)")
     group.add_argument("--cert", default=default, metavar="FILE",
                        help="a client certificate (QUORATE_CERT)")
-    group.add_argument("--key", default=default, metavar="FILE", help="its private key (QUORATE_KEY)")
+    group.add_argument("--key", default=default, metavar="FILE",
+                       help="its private key (QUORATE_KEY)")
     group.add_argument("--timeout", default=default, metavar="SECONDS",
                        help=f"how long to wait for the proxy (default: {TIMEOUT:g})")
 

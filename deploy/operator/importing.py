@@ -51,7 +51,8 @@ def register(subparsers) -> None:
                        help="the character between cells, or 'tab'")
     group.add_argument("--names-line", metavar="LINE", type=int,
                        help="the number of the line that has the names of the columns")
-    group.add_argument("--encoding", metavar="NAME", help="the file's encoding, such as windows-1252")
+    group.add_argument("--encoding", metavar="NAME",
+                       help="the file's encoding, such as windows-1252")
     group.add_argument("--add", metavar="NAME",
                        help="a column with whole numbers, which are added to the values of the "
                             "keys; no documents are made")

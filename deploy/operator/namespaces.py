@@ -35,7 +35,8 @@ def register(subparsers) -> None:
                     "cluster serves requests.",
         epilog="quorate namespace COMMAND --help explains each command.")
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
-    every = commands.add_parser("list", help="list the namespaces", description="Lists the namespaces.")
+    every = commands.add_parser("list", help="list the namespaces",
+                                description="Lists the namespaces.")
     every.set_defaults(run=run_list)
     add = commands.add_parser(
         "add", help="add a namespace",

@@ -448,7 +448,7 @@ def run_cancel(client: Client, args: argparse.Namespace) -> int:
     if not args.id.isdecimal():
         raise Misuse(f"{args.id} is no number of a plan")
     try:
-        client.send("POST", f"{PLANS}/{args.id}:cancel")
+        client.send("POST", f"{PLANS}/{args.id}:cancel").require("state")
     except Refused as refusal:
         if refusal.kind != "plan-not-found" or \
                 client.get(f"{PLANS}/{args.id}")["state"] != "cancelled":

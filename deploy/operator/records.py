@@ -1,7 +1,7 @@
 """What a namespace holds, as lines that POST /v1/batch takes.
 
-Keys come first, as ranges.py reads them or in the order of their bytes; in kind crdt then timelines,
-sets and counters, by name. The entries of a timeline come oldest first, each under an
+Keys come first, as ranges.py reads them or in the order of their bytes; in kind crdt then
+timelines, sets and counters, by name. The entries of a timeline come oldest first, each under an
 Idempotency-Key made of its id, so that it is appended once however often the line is sent.
 """
 import base64

@@ -65,7 +65,8 @@ def await_end(client: Client, args: argparse.Namespace, seconds: float) -> Dict[
     """What holds the key all that time; {}: nothing does."""
     end = time.monotonic() + seconds
     while True:
-        held: Dict[str, Any] = client.get(path_of(args.name) + "/replicas").get("held", {})
+        held: Dict[str, Any] = \
+            client.get(path_of(args.name) + "/replicas").require("replicas").get("held", {})
         if not held or time.monotonic() > end:
             return held
         time.sleep(0.2)

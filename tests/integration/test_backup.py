@@ -237,7 +237,8 @@ class Backup(BackupTest):
         self.put_many(source.client(), count)
         source.client().put("long", b"\x80" * 70000, "ttl=1h")
         self.run_it(source, "backup", "monday")
-        scanned = re.search(rb"(?m)^quo_scan_keys_total (\d+)", source.proxies[0].get("/metrics")[2])
+        metrics = source.proxies[0].get("/metrics")[2]
+        scanned = re.search(rb"(?m)^quo_scan_keys_total (\d+)", metrics)
         self.assertTrue(count < int(scanned[1]) < 1.2 * count, scanned[1])
 
         old = self.relay(source, is_old=True)

@@ -189,7 +189,8 @@ class Import(unittest.TestCase):
         run = subprocess.run([sys.executable, "-B", "-c", JUDGE], cwd=ROOT / "deploy" / "operator",
                              input=json.dumps(cases), text=True, check=True, stdout=subprocess.PIPE)
         differing = []
-        for (one, _), answer, said in zip(cases, answers[:-1], run.stdout.splitlines(), strict=True):
+        verdicts = run.stdout.splitlines()
+        for (one, _), answer, said in zip(cases, answers[:-1], verdicts, strict=True):
             problem = json.loads(answer).get("problem", {})
             is_valid = not re.search("/(bad-|kind-|key-too|patch-type)", problem.get("type", ""))
             if is_valid != (said == "valid"):

@@ -112,8 +112,9 @@ class Listing(ClusterTest):
                           if raw(key["key"]).startswith(self.prefix.encode())])
         ends = [0, 1, *sorted(CHANCE.sample(range(2, count), 3)), count]
         for limit in 1, 7:
-            self.assertEqual(whole, [key for first, end in zip(ends, ends[1:]) for key in self.pages(
-                self.prefixed(f"&values=1&limit={limit}&partitions={first}-{end - 1}"))])
+            queries = [self.prefixed(f"&values=1&limit={limit}&partitions={first}-{end - 1}")
+                       for first, end in zip(ends, ends[1:])]
+            self.assertEqual([key for query in queries for key in self.pages(query)], whole)
         later, is_sorted = (self.page(self.prefixed(f"&limit=1&{more}")).json["cursor"]
                             for more in (f"partitions={count // 2}-{count - 1}", "order=key"))
         for cursor in later, is_sorted:

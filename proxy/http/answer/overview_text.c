@@ -63,8 +63,8 @@ static void add_node(struct troubles *troubles, const struct quo_node_view *node
             quo_duration_text((uint64_t)llabs(node->ahead_ms) / 1000, text),
             node->ahead_ms > 0 ? "ahead of" : "behind");
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
-        add(troubles, "%s is catching up, and does not vote yet in %" PRIu64 " partitions.",
-            name, not_voting);
+        add(troubles, "%s is catching up, and does not vote yet in %" PRIu64 " partitions.", name,
+            not_voting);
 }
 
 static bool is_silent(const struct quo_overview *overview, uint32_t node)
@@ -104,8 +104,8 @@ static void describe_next_loss(const struct quo_overview *overview, char out[NEX
     out[0] = '\0';
     if (overview->shortage.partitions == 0 && next.without_quorum > 0)
         snprintf(out, NEXT_MAX,
-                 " If zone %s is lost too, strong requests will fail in %u of %u partitions.", next.zone,
-                 next.without_quorum, overview->map->partition_count);
+                 " If zone %s is lost too, strong requests will fail in %u of %u partitions.",
+                 next.zone, next.without_quorum, overview->map->partition_count);
 }
 
 /* One sentence for all nodes of the zone, of which `first` is the first. */
@@ -238,7 +238,9 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
                      "equal. ",
                      differing, quo_plural_ending(differing));
     if (!all_answer)
-        quo_text_add(text, "Silent nodes may be missing writes; how many will be known when they are back. ");
+        quo_text_add(
+            text,
+            "Silent nodes may be missing writes; how many will be known when they are back. ");
     else if (text->size > 0 && seconds != NULL && *seconds > 0)
         quo_text_add(text, "All will be equal in about %s. ", quo_duration_text(*seconds, amount));
 }

@@ -63,7 +63,7 @@ const MEANINGS = {
   sloppy: of => of === 'yes' ? 'Other nodes had to stand in for some that keep this key.' :
     'No other node had to stand in.',
   hints: of => `${nodes(of)} stood in, and will hand the write over later.`,
-  epoch: () => 'The number of the cluster map, which says where each key is kept.',
+  epoch: () => 'The version of the list of nodes that store this key.',
   replicas: () => 'The nodes that replied.',
   zones: of => of.includes(' ') ? 'The nodes that replied are in these zones.' :
     'All nodes that replied are in this zone.',

@@ -270,8 +270,8 @@ static void repair_is_described(void **state)
     static const char *const differing[] = {"\"repair\":\"Of 3 pairs of replicas it is not known "
                                             "yet whether they are equal. All will be "
                                             "equal in about 61 s.\","};
-    static const char *const silent[] = {
-        "\"repair\":\"Silent nodes may be missing writes; how many will be known when they are back.\","};
+    static const char *const silent[] = {"\"repair\":\"Silent nodes may be missing writes; how "
+                                         "many will be known when they are back.\","};
     struct quo_node_debt debts[2] = {
         {.is_known = true, .says = {.differing = 3, .round_ms = 60000}}, {.is_known = true}};
 

@@ -52,7 +52,7 @@ class Proxy:
         tail = {"cursor": str(end) if end < len(keys) else None, "largest": 1}
         return types.SimpleNamespace(
             read=lambda: b"".join(lines) + json.dumps(tail).encode() + b"\n",
-            headers={"Consistency-Receipt": "acks=1, stable=?0" if first % 2 else "stable, epoch=1"})
+            headers={"Consistency-Receipt": "n=3, stable=?0" if first % 2 else "stable, epoch=1"})
 
     def read_long(self, _, item):
         self.fail_sometimes()
@@ -72,8 +72,9 @@ class Reading(unittest.TestCase):
             self.assertEqual(sum(piece.lines for piece in pieces), len(lines))
             self.assertEqual((shares, shares[-1]), (sorted(shares), 1))
             if partitions == 16:  # each is a range
-                self.assertEqual({int(json.loads(piece.data.split(b"\n")[0])["key"].split("/")[0]) % 2
-                                  for piece in pieces if piece.is_stable}, {0})
+                stable = b"".join(piece.data for piece in pieces if piece.is_stable)
+                self.assertEqual({int(json.loads(line)["key"].split("/")[0]) % 2
+                                  for line in stable.splitlines()}, {0})
 
     def test_only_what_a_quorum_has_exactly_is_not_sent_again(self):
         later, earlier = "2999-01-01T00:00:00.000Z", "2001-01-01T00:00:00.000Z"
@@ -82,8 +83,8 @@ class Reading(unittest.TestCase):
         there = [(put("same") + put("ends") + put("changed", "w") + put("new") + put("over")
                   + put("gone", expires=earlier), True), (put("unsure"), False)]
         present = Present()
-        others = find_other_keys((ranges.Piece(data, 0, 0, 0, is_stable) for data, is_stable in there),
-                                 lambda: read_lines(kept, ""), present)
+        pieces = (ranges.Piece(data, 0, 0, 0, is_stable) for data, is_stable in there)
+        others = find_other_keys(pieces, lambda: read_lines(kept, ""), present)
         self.assertEqual([key for _, key in others], [b"changed", b"new", b"over"])
         self.assertEqual([line for line in range(100) if line in present], [2])
 
