@@ -1,4 +1,5 @@
 """The programs of former releases, built from the history of this repository."""
+import os
 import pathlib
 import shutil
 import subprocess
@@ -6,7 +7,8 @@ import subprocess
 from cluster import BIN, ROOT
 
 # Commits.
-FIRST, SECOND = "ad14f02", "626bc63"
+FIRST, SECOND, THIRD = "ad14f02", "626bc63", "d9a1bc9"
+PROGRAMS = ("quorate-node", "quorate-proxy")
 
 
 def why_impossible(release: str = FIRST) -> str:
@@ -19,25 +21,34 @@ def why_impossible(release: str = FIRST) -> str:
             "(git fetch --unshallow)")
 
 
-def call(*command: str | pathlib.Path) -> None:
-    run = subprocess.run(command, check=False, text=True,
+def call(*command: str | pathlib.Path, **environment: str) -> str:
+    """What it prints."""
+    run = subprocess.run(command, check=False, text=True, env={**os.environ, **environment},
                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
     if run.returncode != 0:
         raise AssertionError(f"{command}\n{run.stdout[-3000:]}")
+    return run.stdout
+
+
+def compile_in(folder: pathlib.Path, sources: pathlib.Path, options: list[str],
+               targets: tuple[str, ...] = PROGRAMS, **environment: str) -> None:
+    """Quickly: with little optimisation, and none across files."""
+    launcher = ["-DCMAKE_C_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
+    call("cmake", "-G", "Ninja", "-S", sources, "-B", folder, "-DCMAKE_BUILD_TYPE=RelWithDebInfo",
+         "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1", *launcher, *options, **environment)
+    call("ninja", "-C", folder, *targets)
 
 
 def build(release: str = FIRST) -> pathlib.Path:
     """The folder with the two programs, which is made once for each build folder."""
     folder = BIN / ("first-release" if release == FIRST else f"release-{release}")
-    programs = ("quorate-node", "quorate-proxy")
-    if not all((folder / program).exists() for program in programs):
+    if not all((folder / program).exists() for program in PROGRAMS):
         sources = folder / "sources"
         sources.mkdir(parents=True, exist_ok=True)
         archive = folder / "sources.tar"
         call("git", "-C", ROOT, "archive", "--output", archive, release)
         call("tar", "-xf", archive, "-C", sources)
-        launcher = ["-DCMAKE_C_COMPILER_LAUNCHER=ccache"] if shutil.which("ccache") else []
-        call("cmake", "-G", "Ninja", "-S", sources, "-B", folder, "-DQUO_TESTS=OFF",
-             "-DCMAKE_BUILD_TYPE=RelWithDebInfo", "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O1", *launcher)
-        call("ninja", "-C", folder, *programs)
+        # They know neither the warnings of later compilers nor later releases of RocksDB.
+        compile_in(folder, sources,
+                   ["-DQUO_TESTS=OFF", "-DCMAKE_C_FLAGS=-w", "-DQUO_OTHER_LIBRARIES=ON"])
     return folder

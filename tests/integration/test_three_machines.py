@@ -14,6 +14,7 @@ import unittest
 from typing import Callable, Iterator
 
 from cluster import BIN, ROOT, wait_until
+from first_release import call
 from machines import Machines, why_impossible
 from own_network import INSIDE, run_inside
 
@@ -35,11 +36,10 @@ def commands_of(page: str) -> Iterator[tuple[str, list[int], str]]:
             yield heading, [0, 1, 2] if where == "each machine" else [int(where[-1]) - 1], block
 
 
-def call(*command: str | pathlib.Path) -> None:
-    run = subprocess.run(command, check=False, text=True,
-                         stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
-    if run.returncode != 0:
-        raise AssertionError(f"{command}\n{run.stdout}")
+def make_packages(sources: pathlib.Path, build: pathlib.Path, folder: pathlib.Path) -> None:
+    # Debian's python3 begins quicker than another that may come first.
+    call(sources / "deploy" / "package", "--build", build, folder,
+         PATH=f"/usr/bin:{os.environ['PATH']}", DPKG_DEB_COMPRESSOR_TYPE="none")
 
 
 def repack(packages: pathlib.Path, folder: pathlib.Path,
@@ -86,17 +86,18 @@ class Page(unittest.TestCase):
         self.addCleanup(shutil.rmtree, folder, ignore_errors=True)
         release = folder / "release"
         self.first_release, self.next_release = folder / "first", folder / "next"
-        # Debian's python3 begins quicker than another that may come first.
-        call("env", f"PATH=/usr/bin:{os.environ['PATH']}", ROOT / "deploy" / "package",
-             "--build", BIN, release)
-        repack(release, self.first_release, as_first_release)
-        repack(release, self.next_release, as_next_release)
+        make_packages(ROOT, BIN, release)
+        self.make_releases(release)
         place = folder / "machines"
         place.mkdir()
         self.machines = Machines(place, 4)
         self.addCleanup(lambda: subprocess.run(["umount", "-R", place], check=False))
         self.addCleanup(self.machines.switch_off)
         self.machines.boot()
+
+    def make_releases(self, release: pathlib.Path) -> None:
+        repack(release, self.first_release, as_first_release)
+        repack(release, self.next_release, as_next_release)
 
     def type(self, number: int, command: str, fails: bool = False) -> str:
         """What the command prints."""

@@ -1,0 +1,113 @@
+#!/usr/bin/env python3
+# labels: integration full plain
+"""The archive runs wherever it is unpacked, with its own libraries, and has their licences.
+test_debian_13.py runs it on a system that has nothing else."""
+import os
+import pathlib
+import re
+import subprocess
+import tempfile
+import unittest
+
+from client import Client
+from cluster import BIN, ROOT, Ports
+from first_release import call
+
+OF_THE_SYSTEM = {"libc", "libm", "libdl", "libpthread", "librt", "libz", "libssl", "libcrypto"}
+
+
+def make_archive(folder):
+    return pathlib.Path(call(ROOT / "deploy" / "package", "--archive", "--build", BIN, folder)
+                        .splitlines()[-1])
+
+
+class Archive(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.folder = pathlib.Path(cls.enterClassContext(
+            tempfile.TemporaryDirectory(prefix="quorate's archive ")))
+        cls.archive = make_archive(cls.folder)
+        call("tar", "-xf", cls.archive, "-C", cls.folder)
+        cls.top = cls.folder / cls.archive.name.removesuffix(".tar.gz")
+
+    def setUp(self):
+        ports = Ports()
+        self.addCleanup(ports.release)
+        self.port = ports.take(10)
+        self.home = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.environment = {name: value for name, value in os.environ.items()
+                            if not name.startswith(("QUORATE_", "XDG_"))}
+        self.environment.update(HOME=str(self.home), QUORATE_PORT=str(self.port),
+                                QUORATE_NODE_PORT=str(self.port + 2))
+        self.addCleanup(self.quorate, "try", "stop")
+
+    def quorate(self, *arguments, **environment):
+        run = subprocess.run(["bin/quorate", *arguments], cwd=self.top, text=True, check=False,
+                             stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                             env={**self.environment, **environment})
+        return run.returncode, run.stdout
+
+    def test_it_is_named_for_its_release(self):
+        release = self.quorate("--version")[1].split()[-1].partition("+")[0]
+        self.assertRegex(self.archive.name, rf"^quorate-{re.escape(release)}-linux-\w+\.tar\.gz$")
+
+    def test_the_programs_bring_their_libraries_with_licences(self):
+        for program in ("quorate-node", "quorate-proxy"):
+            brought = {file.name for file in (self.top / "lib" / program).iterdir()}
+            for file in [self.top / "bin" / program, *(self.top / "lib" / program).iterdir()]:
+                for name in re.findall(r"NEEDED +(lib\S+)", call("objdump", "-p", file)):
+                    self.assertTrue(name in brought or name.partition(".so")[0] in OF_THE_SYSTEM,
+                                    f"{file.name} needs {name}")
+            loaded = call("ldd", self.top / "bin" / program)
+            for name in brought:
+                self.assertIn(f"{name} => {self.top}/", loaded)
+                licence = self.top / "share/doc" / program / "licences" / name.partition(".so")[0]
+                self.assertRegex(pathlib.Path(f"{licence}.txt").read_text(),
+                                 r"(?is)^\S+ is built from \S+ \S+ of .*copyright")
+            self.assertNotIn("libcurl", loaded)
+
+    def test_a_cluster_starts_and_keeps_its_data_in_the_home_of_its_user(self):
+        before = sorted(self.top.rglob("*"))
+        status, said = self.quorate("try")
+        self.assertEqual(status, 0, said)
+        self.assertIn(f"Logs and data: {self.home}/.local/state/quorate/try\n", said)
+        self.assertIn("\n  bin/quorate try stop\n", said)
+        client = Client(self.port, timeout=30)
+        self.addCleanup(client.close)
+        self.assertEqual(client.put("key", b"value", "level=all").status, 204)
+        self.assertEqual(self.quorate("try", "stop"), (0, "stopped\n"))
+        self.assertEqual(sorted(self.top.rglob("*")), before)
+
+    def test_certificates_are_made_by_the_tool_that_it_has(self):
+        status, said = self.quorate("try", QUORATE_GUARD="1", QUORATE_NODES="1",
+                                    QUORATE_PROXIES="1")
+        self.assertEqual(status, 0, said)
+        self.assertIn(f"proxy-1  https://127.0.0.1:{self.port}\n", said)
+
+    def test_what_is_wrong_is_said_and_changes_nothing(self):
+        for arguments, environment, status, words in (
+                (["try"], {"QUORATE_NODES": "three"}, 1, "QUORATE_NODES is 'three', it should be"),
+                (["try"], {"QUORATE_TLS_PORT": str(self.port + 1)}, 1, "further apart"),
+                (["try"], {"QUORATE_DATA": "/proc/data"}, 1, "set QUORATE_DATA to a directory"),
+                (["try", "status"], {}, 1, "there is no cluster in"),
+                (["try", "restart"], {}, 2, "required: NAME"),
+                (["--url", "http://127.0.0.1:1", "try"], {}, 2, "try takes no --url")):
+            with self.subTest(words=words):
+                found = self.quorate(*arguments, **environment)
+                self.assertEqual(found[0], status, found)
+                self.assertIn(words, found[1])
+                self.assertEqual(list(self.home.iterdir()), [])
+
+    def test_data_whose_map_is_gone_are_not_thrown_away(self):
+        data = self.home / "data"
+        self.environment.update(QUORATE_DATA=str(data), QUORATE_NODES="1", QUORATE_PROXIES="1")
+        self.assertEqual(self.quorate("try")[0], 0)
+        identity = (data / "node-1" / "IDENTITY").read_text()
+        (data / "map.json").unlink()
+        self.assertIn("nodes that have run, but no map.json", self.quorate("try")[1])
+        self.assertEqual(self.quorate("try", "stop"), (0, "stopped\n"))
+        self.assertEqual((data / "node-1" / "IDENTITY").read_text(), identity)
+
+
+if __name__ == "__main__":
+    unittest.main()
