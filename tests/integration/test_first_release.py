@@ -1,28 +1,32 @@
 #!/usr/bin/env python3
 # labels: integration full
-"""What the first release has stored opens whole: the data of three of its nodes, one of them
-killed, and what its proxy answered from them, are in tests/golden/first_release.tar.xz.
+"""What each release has stored opens whole: the data of three of its nodes, one of them killed, and
+what its proxy answered from them, are in tests/golden, as first_release.tar.xz and so on.
 
-To make that file, with the programs of that release (commit ad14f02), whose clocks begin in 2024 so
-that no clock of today is behind them:
+To make such a file, with the programs of that release (first_release.py has the commits), whose
+clocks begin in 2024 so that no clock of today is behind them:
 
-    QUORATE_BIN=BUILD tests/integration/test_first_release.py --make
+    QUORATE_BIN=BUILD tests/integration/test_first_release.py --make third_release.tar.xz
 """
 import json
 import pathlib
 import shutil
 import sys
+import sysconfig
 import tarfile
 import tempfile
+import time
 import unittest
 
 from client import target
-from cluster import TIMEOUT_MS, Cluster, wait_until
+from cluster import BIN, TIMEOUT_MS, Cluster, wait_until
 
-ARCHIVE = pathlib.Path(__file__).resolve().parents[1] / "golden" / "first_release.tar.xz"
+GOLDEN = pathlib.Path(__file__).resolve().parents[1] / "golden"
 NODES = 3
-FAKETIME = {"LD_PRELOAD": "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1",
-            "FAKETIME": "@2024-06-01 12:00:00", "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+LIBRARIES = f"/usr/lib/{sysconfig.get_config_var('MULTIARCH')}"
+FAKETIME = {"LD_PRELOAD": f"{LIBRARIES}/faketime/libfaketimeMT.so.1",
+            "FAKETIME_DONT_FAKE_MONOTONIC": "1"}
+BEGINNING = 1717243200  # 2024-06-01 12:00 UTC
 JSON = {"Content-Type": "application/json"}
 KEYED = {"Idempotency-Key": '"once"'}
 
@@ -98,10 +102,16 @@ def holds(found, stored):
     return found == stored
 
 
-def make():
-    with Cluster(nodes=NODES, environment=FAKETIME) as cluster:
+def make(path, programs=BIN):
+    # The same distance for all processes, whenever they start.
+    environment = {**FAKETIME, "FAKETIME": f"{BEGINNING - int(time.time())}"}
+    with Cluster(nodes=NODES, environment=environment, programs=programs) as cluster:
         client = cluster.client(contract=None)
         write(client)
+        # What a node finds in its log at a start goes into tables.
+        assert cluster.nodes[2].terminate() == 0
+        cluster.nodes[2].start()
+        cluster.wait_for_links()
         answers = read(client)
         cluster.nodes[0].kill()
         # Only two of three have these.
@@ -110,16 +120,18 @@ def make():
         for node in cluster.nodes[1:]:
             assert node.terminate() == 0
         (cluster.folder / "answers.json").write_text(json.dumps(answers, indent=1))
-        with tarfile.open(ARCHIVE, "w:xz") as archive:
+        with tarfile.open(path, "w:xz") as archive:
             for name in ["map.json", "answers.json"] + [node.name for node in cluster.nodes]:
                 archive.add(cluster.folder / name, name)
 
 
 class FirstRelease(unittest.TestCase):
+    archive = GOLDEN / "first_release.tar.xz"
+
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="quorate-first-"))
         self.addCleanup(shutil.rmtree, self.folder)
-        with tarfile.open(ARCHIVE) as archive:
+        with tarfile.open(self.archive) as archive:
             archive.extractall(self.folder)
         self.answers = json.loads((self.folder / "answers.json").read_text())
         self.cluster = Cluster(nodes=NODES)
@@ -169,8 +181,12 @@ class FirstRelease(unittest.TestCase):
                    "all nodes are back")
 
 
+class ThirdRelease(FirstRelease):
+    archive = GOLDEN / "third_release.tar.xz"
+
+
 if __name__ == "__main__":
-    if "--make" in sys.argv:
-        make()
+    if sys.argv[1:2] == ["--make"]:
+        make(GOLDEN / sys.argv[2])
     else:
         unittest.main()
