@@ -3,14 +3,24 @@ import re
 import shutil
 import subprocess
 
-from tree import CannotRun
+from tree import CannotRun, DoesNotApply
 
 AT_ONCE = 50
+# Debian 12's. Each release of clang-format breaks some lines differently, and each of clang-tidy
+# has other checks, so no source satisfies them all.
+LLVM = "14"
+
+
+def require_release(tool):
+    if not shutil.which(tool):
+        raise CannotRun(f"{tool} is missing")
+    said = subprocess.run([tool, "--version"], capture_output=True, text=True, check=False).stdout
+    if f"version {LLVM}." not in said:
+        raise DoesNotApply(f"the sources follow {tool} {LLVM}, and this is another release")
 
 
 def check(tree):
-    if not shutil.which("clang-format"):
-        raise CannotRun("clang-format is missing")
+    require_release("clang-format")
     paths = tree.all_c()
     findings = {}
     for start in range(0, len(paths), AT_ONCE):

@@ -3,8 +3,8 @@
 [--deep].
 
 A check is a module with check(tree) that returns findings, each "path:line: what is wrong".
-Exit status: 0 clean, 1 findings, 2 the check itself could not run, 77 it judges new files only and
-the history that tells which they are is not there.
+Exit status: 0 clean, 1 findings, 2 the check itself could not run, 77 it does not apply here: it
+judges new files and no history tells which they are, or its tool is of another release.
 """
 import argparse
 import pathlib
@@ -31,7 +31,7 @@ import shape
 import symbols
 import text
 import tidy
-from tree import CannotRun, NoHistory, Tree
+from tree import CannotRun, DoesNotApply, Tree
 
 CHECKS = {
     "layers": layers.check,
@@ -74,7 +74,7 @@ def main():
     for name in args.checks or CHECKS:
         try:
             findings = CHECKS[name](tree)
-        except NoHistory as reason:
+        except DoesNotApply as reason:
             print(f"{name}: skipped: {reason}")
             skipped = True
             continue

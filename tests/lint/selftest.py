@@ -30,7 +30,7 @@ import shape
 import symbols
 import text
 import tidy
-from tree import CannotRun, NoHistory, Tree
+from tree import CannotRun, DoesNotApply, NoHistory, Tree
 
 CMAKE = """
 quo_pure_layer(quo_base api)
@@ -89,7 +89,12 @@ class Planted(unittest.TestCase):
         (self.root / path).write_text(content)
 
     def findings(self, module, build=None):
-        return module.check(Tree(self.root, build))
+        try:
+            return module.check(Tree(self.root, build))
+        except NoHistory:
+            raise
+        except DoesNotApply as reason:
+            self.skipTest(str(reason))
 
     def assert_clean(self, module):
         self.assertEqual(self.findings(module), [])

@@ -3,10 +3,10 @@ import concurrent.futures
 import json
 import os
 import re
-import shutil
 import subprocess
 import tempfile
 
+from formatting import require_release
 from new_files import new_files
 from tree import CannotRun
 
@@ -18,8 +18,7 @@ _FINDING = re.compile(r"^(?P<place>[^\s:]+:\d+):\d+: (warning|error): (?P<text>.
 
 
 def check(tree):
-    if not shutil.which("clang-tidy"):
-        raise CannotRun("clang-tidy is missing")
+    require_release("clang-tidy")
     if tree.build is None or not (tree.build / "compile_commands.json").exists():
         raise CannotRun("tidy needs --build, a configured build directory")
     commands = json.loads((tree.build / "compile_commands.json").read_text(encoding="utf-8"))

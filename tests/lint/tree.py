@@ -11,7 +11,11 @@ class CannotRun(Exception):
     """Something the check needs is missing; that must not pass for clean."""
 
 
-class NoHistory(CannotRun):
+class DoesNotApply(CannotRun):
+    """The check has no meaning here, and is skipped."""
+
+
+class NoHistory(DoesNotApply):
     """These sources do not tell which files are new: they are an export, or a shallow clone."""
 
 
