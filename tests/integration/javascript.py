@@ -1,103 +1,224 @@
-"""The client for JavaScript, for tests that are written for the one for Python: calls go to a
-process of Node.js (serve_javascript.mjs), and results and errors come back as the module quorate
-has them.
+"""The client for JavaScript with the methods of the one for Python: calls go to
+serve_javascript.mjs, in Node.js or in a browser, and results and errors come back as the module
+quorate has them.
 """
 from __future__ import annotations
 
 import base64
+import concurrent.futures
+import dataclasses
+import functools
+import http.server
 import importlib
 import itertools
 import json
+import math
 import os
 import pathlib
 import queue
 import re
 import shutil
 import subprocess
+import sys
 import threading
-import typing
+from typing import Any, Callable, Iterator
 
 import beat
+import browser
 
-quorate: typing.Any = importlib.import_module("quorate")
+FOLDER = pathlib.Path(__file__).resolve().parent
+ROOT = FOLDER.parents[1]
+sys.path.insert(0, str(ROOT / "api" / "clients" / "python"))
+quorate: Any = importlib.import_module("quorate")
 
 NODE = shutil.which("node")
-FOLDER = pathlib.Path(__file__).resolve().parent
-GENERATORS = {"keys", "items", "follow", "follow_prefix"}
+GENERATORS = {"keys", "items", "entries", "elements", "follow", "follow_prefix", "follow_timeline"}
 IN_SECONDS = {"timeout", "ttl"}
 FACTS = ("slug", "status", "outcome", "title", "detail", "remedy")
-Reply = typing.Dict[str, typing.Any]
+UNDEFINED = {"$undefined": True}
+Reply = dict[str, Any]
+
+
+class Cancelled(Exception):
+    """The signal of the call was aborted."""
 
 
 class Program:
-    """The process. Each line is a call or its answer."""
+    """Where the client runs. Each line is a call, its answer, or the call of a callback."""
 
+    def __init__(self) -> None:
+        self.replies: dict[int, concurrent.futures.Future[Reply]] = {}
+        self.callbacks: list[Callable[[Any], object]] = []
+        self.numbers, self.lock = itertools.count(), threading.Lock()
+
+    def send(self, line: str) -> None:
+        raise NotImplementedError
+
+    def receive(self, line: str | bytes) -> None:
+        reply = json.loads(line, object_hook=_from_json)
+        if "callback" in reply:
+            self.callbacks[reply["callback"]](reply["value"])
+        else:
+            self.replies.pop(reply["number"]).set_result(reply)
+
+    def call(self, target: int, method: str, *arguments: Any) -> Any:
+        """Calls a method of an object that the program keeps; 0: a constructor."""
+        with self.lock:
+            number = next(self.numbers)
+            waiting = self.replies[number] = concurrent.futures.Future()
+            self.send(json.dumps({"number": number, "target": target, "method": method,
+                                  "arguments": self.to_json(arguments)}))
+        reply = waiting.result()
+        if "crash" in reply:
+            kinds = {"TypeError": TypeError, "AbortError": Cancelled}
+            raise kinds.get(reply["crash"], AssertionError)(reply["text"])
+        if "error" in reply:
+            raise _error(reply["error"])
+        return reply.get("result")
+
+    def to_json(self, value: Any) -> Any:
+        if isinstance(value, dict):
+            return {name: self.to_json(member) for name, member in value.items()}
+        if isinstance(value, (list, tuple)):
+            return [self.to_json(member) for member in value]
+        if isinstance(value, Signal):
+            return {"$signal": value.target}
+        if isinstance(value, Iterator):
+            return {"$iterator": self.to_json(list(value))}
+        if isinstance(value, bytes):
+            return {"$bytes": base64.b64encode(value).decode()}
+        if isinstance(value, int) and abs(value) > 2 ** 53:
+            return {"$bigint": str(value)}
+        if isinstance(value, float) and not math.isfinite(value):
+            return {"$number": json.dumps(value)}
+        if callable(value):
+            self.callbacks.append(value)
+            return {"$callback": len(self.callbacks) - 1}
+        return value
+
+
+class Node(Program):
     def __init__(self, **environment: str) -> None:
+        super().__init__()
         assert NODE
         self.process = subprocess.Popen([NODE, FOLDER / "serve_javascript.mjs"], text=True,
                                         stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                                         env={**os.environ, **environment})
         beat.wait_for(self.process)
-        self.replies: typing.Dict[int, "queue.SimpleQueue[Reply]"] = {}
-        self.numbers, self.lock = itertools.count(), threading.Lock()
         threading.Thread(target=self._read, daemon=True).start()
 
     def _read(self) -> None:
         assert self.process.stdout
-        for line in self.process.stdout:
-            reply = json.loads(line, object_hook=_from_json)
-            self.replies.pop(reply["number"]).put(reply)
+        with self.process.stdout as lines:
+            for line in lines:
+                self.receive(line)
         for waiting in list(self.replies.values()):
-            waiting.put({"crash": "the program has ended"})
+            waiting.set_result({"crash": "", "text": "the program has ended"})
 
-    def call(self, target: int, method: str, *arguments: typing.Any) -> typing.Any:
-        """Calls a method of an object that the program keeps; 0: the constructor."""
-        with self.lock:
-            number = next(self.numbers)
-            waiting = self.replies[number] = queue.SimpleQueue()
-            assert self.process.stdin
-            line = {"number": number, "target": target, "method": method, "arguments": arguments}
-            self.process.stdin.write(json.dumps(line, default=_to_json) + "\n")
-            self.process.stdin.flush()
-        reply = waiting.get()
-        if "crash" in reply:
-            kind = TypeError if reply["crash"].startswith("TypeError") else AssertionError
-            raise kind(reply["crash"])
-        if "error" in reply:
-            raise _error(reply["error"])
-        return reply.get("result")
+    def send(self, line: str) -> None:
+        print(line, file=self.process.stdin, flush=True)
 
     def close(self) -> None:
-        assert self.process.stdin and self.process.stdout
+        assert self.process.stdin
         self.process.stdin.close()
         self.process.wait()
-        self.process.stdout.close()
+
+
+class _Files(http.server.SimpleHTTPRequestHandler):
+    """The project's files, and the lines to and from the page."""
+
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+    server: Any
+
+    def do_GET(self) -> None:
+        if self.path == "/":
+            self.answer("<script type=module src=tests/integration/serve_javascript.mjs></script>")
+        elif self.path == "/next":
+            self.answer(self.server.page.lines.get())
+        else:
+            super().do_GET()
+
+    def do_POST(self) -> None:
+        self.server.page.receive(self.rfile.read(int(self.headers["Content-Length"])))
+        self.answer("")
+
+    def answer(self, text: str) -> None:
+        self.wfile.write(b"HTTP/1.1 200 OK\r\nContent-Type: text/html\r\nContent-Length: %d\r\n\r\n"
+                         b"%s" % (len(text), text.encode()))
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+class Page(Program):
+    """The page of an application, which has an origin of its own."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.lines: queue.SimpleQueue[str] = queue.SimpleQueue()
+        self.server: Any = http.server.ThreadingHTTPServer(
+            ("127.0.0.1", 0), functools.partial(_Files, directory=str(ROOT)))
+        self.server.page = self
+        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+        self.origin = f"http://127.0.0.1:{self.server.server_port}"
+        self.tab = browser.Browser()
+        self.tab.call("Page.navigate", url=self.origin)
+        # Nobody reads what it would report of each failed request, and then it would block.
+        for domain in ("Page", "Runtime", "Log"):
+            self.tab.call(f"{domain}.disable")
+
+    def send(self, line: str) -> None:
+        self.lines.put(line)
+
+    def close(self) -> None:
+        self.tab.close()
+        self.server.shutdown()
+        self.server.server_close()
+
+
+class Signal:
+    def __init__(self, program: Program) -> None:
+        self.program, self.target = program, program.call(0, "AbortController")
+
+    def close(self) -> None:
+        self.program.call(self.target, "abort")
+
+
+class Generator(Signal):
+    """Ends when it is closed, like a Follower."""
+
+    def __init__(self, program: Program, begin: Callable[[Signal], int]) -> None:
+        super().__init__(program)
+        self.generator = begin(self)
+
+    def __iter__(self) -> Generator:
+        return self
+
+    def __next__(self) -> Any:
+        try:
+            step = self.program.call(self.generator, "next")
+        except Cancelled:
+            raise StopIteration from None
+        if step["done"]:
+            raise StopIteration
+        return step["value"]
 
 
 class Client:
     """Has the methods of quorate.Quorate."""
 
-    def __init__(self, program: Program, urls: typing.Any, **options: typing.Any) -> None:
+    def __init__(self, program: Program, urls: Any, **options: Any) -> None:
         self.program = program
         self.target = program.call(0, "Quorate", urls, _options(options))
 
-    def __getattr__(self, name: str) -> typing.Callable[..., typing.Any]:
-        def call(*arguments: typing.Any, **options: typing.Any) -> typing.Any:
-            if name == "add":
-                arguments = (*arguments[:2], _exact(arguments[2] if arguments[2:] else 1))
+    def __getattr__(self, name: str) -> Callable[..., Any]:
+        def call(*arguments: Any, **options: Any) -> Any:
             return self.program.call(self.target, _camel(name), *arguments, _options(options))
 
-        def generate(*arguments: typing.Any, **options: typing.Any) -> typing.Iterator[typing.Any]:
-            generator = call(*arguments, **options)
-            while not (step := self.program.call(generator, "next"))["done"]:
-                yield step["value"]
+        def generate(*arguments: Any, **options: Any) -> Generator:
+            return Generator(self.program,
+                             lambda signal: call(*arguments, signal=signal, **options))
         return generate if name in GENERATORS else call
-
-    def __enter__(self) -> Client:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        pass
 
     def close(self) -> None:
         """There is nothing to close: idle connections end by themselves."""
@@ -107,35 +228,38 @@ def _camel(name: str) -> str:
     return re.sub(r"_(\w)", lambda match: match[1].upper(), name)
 
 
-def _options(options: typing.Dict[str, typing.Any]) -> typing.Dict[str, typing.Any]:
-    return {_camel(name): 1000 * value if name in IN_SECONDS else value
-            for name, value in options.items() if value is not None}
+def _options(options: dict[str, Any]) -> dict[str, Any]:
+    return {_camel(name): 1000.0 * value if name in IN_SECONDS and type(value) in (int, float)
+            else value for name, value in options.items()}
 
 
-def _exact(number: int) -> typing.Any:
-    """JavaScript would round it."""
-    return {"$number": str(number)} if abs(number) > 2 ** 53 else number
+def _seconds(milliseconds: float | None) -> float | None:
+    return None if milliseconds is None else milliseconds / 1000
 
 
-def _to_json(value: bytes) -> typing.Dict[str, str]:
-    return {"$bytes": base64.b64encode(value).decode()}
-
-
-def _from_json(members: typing.Dict[str, typing.Any]) -> typing.Any:
+def _from_json(members: dict[str, Any]) -> Any:
     if "$bytes" in members:
         return base64.b64decode(members["$bytes"])
-    if "$number" in members:
-        return int(members["$number"])
-    if "$value" in members:
-        of = members["$value"]
-        return quorate.Value(of["bytes"], of["etag"], of["contentType"],
-                             None if of["ttl"] is None else of["ttl"] / 1000)
+    if "$bigint" in members:
+        return int(members["$bigint"])
+    if of := members.get("$value"):
+        value = quorate.Value(of["bytes"], of["etag"], of["contentType"], _seconds(of["ttl"]),
+                              of["receipt"])
+        if "id" not in of:
+            return value
+        entry = quorate.Entry(**vars(value), id=of["id"])
+        assert entry.time.isoformat(timespec="milliseconds") == of["time"].replace("Z", "+00:00")
+        return entry
+    if of := members.get("$receipt"):
+        receipt = quorate.Receipt(**{field.name: of[field.name]
+                                     for field in dataclasses.fields(quorate.Receipt)})
+        assert receipt.fell_back == of["fellBack"]
+        return dataclasses.replace(receipt, bound=_seconds(receipt.bound))
     return members
 
 
-def _error(facts: typing.Dict[str, typing.Any]) -> Exception:
-    error = getattr(quorate, facts["name"])(*(facts[name] for name in FACTS))
-    error.etag, error.operation = facts.get("etag"), facts.get("operation")
-    error.line = facts.get("line")
-    error.idempotency_key = facts.get("idempotencyKey")
-    return typing.cast(Exception, error)
+def _error(facts: dict[str, Any]) -> Exception:
+    error: Exception = getattr(quorate, facts["name"])(*(facts[name] for name in FACTS))
+    for name in ("receipt", "etag", "line", "operation", "idempotency_key"):
+        setattr(error, name, facts.get(_camel(name)))
+    return error

@@ -1,47 +1,72 @@
-// Calls the client for JavaScript as javascript.py says: each line of the input is a call.
-import { createInterface } from 'node:readline';
+// Calls the client for JavaScript as javascript.py says, in Node.js or in a page of a browser.
+import { Quorate, QuorateError, Receipt, Value } from '../../api/clients/javascript/quorate.js';
 
-import { Quorate, QuorateError, Value } from '../../api/clients/javascript/quorate.js';
-
-const targets = [{ Quorate: (...given) => new Quorate(...given) }];
-
-function revive(name, value) {
-    if (value?.$number !== undefined)
-        return BigInt(value.$number);
-    if (value?.$bytes !== undefined)
-        return new Uint8Array(Buffer.from(value.$bytes, 'base64'));
-    return value;
-}
+const targets = [{
+    Quorate: (...given) => new Quorate(...given),
+    AbortController: () => new AbortController(),
+}];
+let send;
 
 // What JSON does not have.
+const REVIVERS = {
+    $bigint: BigInt,
+    $number: Number,
+    $bytes: (text) => Uint8Array.from(atob(text), (sign) => sign.charCodeAt(0)),
+    $iterator: (values) => values.values(),
+    $undefined: () => undefined,
+    $signal: (target) => targets[target].signal,
+    $callback: (callback) => (value) => send(JSON.stringify({ callback, value }, pack)),
+};
+
+// A reviver of JSON.parse() could not make a member undefined.
+function revive(value) {
+    if (Array.isArray(value))
+        return value.map(revive);
+    if (typeof value !== 'object' || value === null)
+        return value;
+    const members = Object.entries(value).map(([name, member]) => [name, revive(member)]);
+    const [name, member] = members[0] ?? [];
+    return name in REVIVERS ? REVIVERS[name](member) : Object.fromEntries(members);
+}
+
 function pack(name, value) {
     if (typeof value === 'bigint')
-        return { $number: String(value) };
+        return { $bigint: String(value) };
     if (value instanceof Uint8Array)
-        return { $bytes: Buffer.from(value).toString('base64') };
+        return { $bytes: btoa(Array.from(value, (byte) => String.fromCharCode(byte)).join('')) };
     if (value instanceof Value)
-        return { $value: { ...value } };
+        return { $value: { ...value, receipt: value.receipt } };
+    if (value instanceof Receipt)
+        return { $receipt: { ...value, fellBack: value.fellBack } };
     return value;
 }
 
 // Objects that have methods stay here, and are known by their number.
 function keep(result) {
-    const isKept = result instanceof Quorate || typeof result?.next === 'function';
+    const isKept = result instanceof Quorate || result instanceof AbortController || result?.next;
     return isKept ? targets.push(result) - 1 : result;
 }
 
-async function answer({ number, target, method, arguments: given }) {
+async function answer(line) {
+    const { number, target, method, arguments: given } = revive(JSON.parse(line));
+    let reply;
     try {
-        return { number, result: keep(await targets[target][method](...given)) };
+        reply = { result: keep(await targets[target][method](...given)) };
     } catch (error) {
-        return error instanceof QuorateError ? { number, error: { ...error } } :
-            { number, crash: error.stack };
+        reply = error instanceof QuorateError ? { error: { ...error } } :
+            { crash: error.name, text: error.stack ?? error.message };
     }
+    send(JSON.stringify({ number, ...reply }, pack));
 }
 
-for await (const line of createInterface({ input: process.stdin })) {
-    answer(JSON.parse(line, revive)).then((reply) => {
-        process.stdout.write(`${JSON.stringify(reply, pack)}\n`);
-    });
+if (globalThis.document) {
+    let sent = Promise.resolve(); // one after the other, so that they keep their order
+    send = (body) => { sent = sent.then(() => fetch('/', { method: 'POST', body })); };
+    for (;;)
+        answer(await (await fetch('/next', { cache: 'no-store' })).text());
 }
+const { createInterface } = await import('node:readline');
+send = (line) => process.stdout.write(`${line}\n`);
+for await (const line of createInterface({ input: process.stdin }))
+    answer(line);
 process.exit();

@@ -1,7 +1,8 @@
 /** Text, or bytes that need not be text. */
 export type Key = string | Uint8Array;
 
-/** As in the HTTP reference, also with parameters: "bounded;max-stale=2s", "eventual;w=2;dw=1". */
+/** As in the HTTP reference, with its parameters or only those: "quorum", "w=2;dw=1",
+ * "bounded;max-stale=2s", "strong;else=eventual;within=50ms", "eventual;w=2;sloppy". */
 export type Level = 'eventual' | 'session' | 'bounded' | 'quorum' | 'strong' | 'all' |
     (string & {});
 
@@ -14,8 +15,16 @@ export interface QuorateOptions {
     fetch?: typeof fetch;
 }
 
-export interface CallOptions {
-    /** For how long this call is tried, in milliseconds. */
+export interface FollowOptions {
+    /** Ends the call or the loop, which throws the reason. A write that may have been sent throws
+     * OutcomeUnknown instead, and a batch returns what is known of each line. */
+    signal?: AbortSignal;
+    /** Is given the receipt of the answer; of each, if there are several. */
+    onReceipt?: (receipt: Receipt) => void;
+}
+
+export interface CallOptions extends FollowOptions {
+    /** For how long this call is tried, in milliseconds; Infinity: until it succeeds. */
     timeout?: number;
 }
 
@@ -30,27 +39,67 @@ export interface WriteOptions extends ReadOptions {
     idempotencyKey?: string;
 }
 
-export interface PutOptions extends WriteOptions {
-    contentType?: string;
-    /** After how many milliseconds the value expires, or a text such as "30s". */
-    ttl?: number | string;
+export interface PatchOptions extends WriteOptions {
+    /** After how many milliseconds the value expires, or a text such as "30s". Null is like
+     * leaving it out. */
+    ttl?: number | string | null;
     /** Writes only if there is no value, else throws ConditionFailed. */
     onlyNew?: boolean;
 }
 
-export interface AddOptions extends CallOptions {
+export interface PutOptions extends PatchOptions {
+    contentType?: string | null;
+}
+
+export type AppendOptions = Omit<PutOptions, 'ifMatch' | 'onlyNew'>;
+
+export interface EntriesOptions extends ReadOptions {
+    /** Only entries that are older than the one with this id. */
+    before?: string;
+    /** At most so many. */
+    limit?: number;
+}
+
+export interface AddOptions extends ReadOptions {
     /** Bounds of the sum: an addition that would leave them throws ConditionFailed. */
     min?: number | bigint;
     max?: number | bigint;
     /** A counter of kind crdt remembers some hundred exact additions at a time. For more of them
-     * say false; then a lost answer throws OutcomeUnknown. */
+     * say false; then a lost answer throws OutcomeUnknown, as it does with `else`. A browser sends
+     * such an addition again by itself, so there it may count twice. */
     isExact?: boolean;
     idempotencyKey?: string;
 }
 
-export interface FollowOptions {
-    /** Ends the loop, which throws the reason. */
-    signal?: AbortSignal;
+/** What replicas have confirmed: the members of Consistency-Receipt in the HTTP reference. */
+export class Receipt {
+    protected constructor();
+    /** Of the header, or of the member "consistency-receipt" of a line's answer. */
+    static parse(text: string): Receipt;
+    /** Null if the level was not reached. */
+    readonly level: Level | null;
+    readonly asked: Level | null;
+    /** Whether the answer has a weaker level than was asked for, as `else` allows. */
+    readonly fellBack: boolean;
+    readonly n: number;
+    readonly r: number | null;
+    readonly w: number | null;
+    readonly dw: number | null;
+    readonly replies: number;
+    readonly acks: number;
+    readonly disk: number;
+    readonly rtt: number;
+    readonly hedges: number;
+    readonly hints: number;
+    readonly epoch: number;
+    readonly version: string | null;
+    readonly bound: number | null;
+    readonly stable: boolean;
+    readonly repaired: boolean;
+    readonly superseded: boolean;
+    readonly sloppy: boolean;
+    readonly replicas: readonly string[];
+    readonly zones: readonly string[];
 }
 
 export class Value {
@@ -60,8 +109,17 @@ export class Value {
     readonly contentType: string | null;
     /** For how many more milliseconds the key has the value; null: for good. */
     readonly ttl: number | null;
+    /** Of the read, or of the page that had the value. */
+    readonly receipt?: Receipt;
     text(): string;
     json(): any;
+}
+
+/** A value in a timeline. Later entries have greater ids. */
+export class Entry extends Value {
+    readonly id: string;
+    /** When it was appended, by the clock of the proxy. */
+    readonly time: Date;
 }
 
 /** A line of a batch, as in the HTTP reference. `value` and `key` may also be bytes. */
@@ -83,7 +141,8 @@ export interface LineAnswer {
 export type Outcome = 'applied' | 'not-applied' | 'unknown';
 
 /** A cluster. Calls go to any one of its proxies, and to the next if it fails. Times are in
- * milliseconds. At most 64 calls are sent at a time; further ones wait for their turn. */
+ * milliseconds. At most 64 calls are sent at a time; further ones wait for their turn. An
+ * argument that makes no sense, or an unknown option, throws TypeError before anything is sent. */
 export class Quorate {
     constructor(urls: string | readonly string[], options?: QuorateOptions);
 
@@ -95,24 +154,24 @@ export class Quorate {
     /** Succeeds also if there is no value, unless `ifMatch` is given. */
     delete(namespace: string, key: Key, options?: WriteOptions): Promise<void>;
     /** Changes a JSON value by a merge patch (RFC 7396), and returns the new ETag. */
-    patch(namespace: string, key: Key, document: unknown, options?: WriteOptions): Promise<string>;
+    patch(namespace: string, key: Key, document: unknown, options?: PatchOptions): Promise<string>;
 
     /** The keys that begin with the prefix; those that are no text are bytes. The timeout is for
      * each page. */
-    keys(namespace: string, prefix?: string, options?: ReadOptions): AsyncGenerator<Key, void>;
+    keys(namespace: string, prefix?: Key, options?: ReadOptions): AsyncGenerator<Key, void>;
     /** The same with their values, sorted. */
-    items(namespace: string, prefix?: string, options?: ReadOptions):
+    items(namespace: string, prefix?: Key, options?: ReadOptions):
         AsyncGenerator<[Key, Value], void>;
 
-    /** Yields the value, and then each newer one; null when it was deleted. It never ends, and
-     * goes on when proxies and nodes fail and come back. Of changes that follow each other quickly
-     * only the last one may appear. */
+    /** Yields the value, and then each newer one; null when it was deleted. It goes on until it
+     * is cancelled, also when proxies and nodes fail and come back. Of changes that follow each
+     * other quickly only the last one may appear. */
     follow(namespace: string, key: Key, options?: FollowOptions & { level?: Level }):
         AsyncGenerator<Value | null, void>;
     /** Yields each key that begins with the prefix, with its value, and then each change; null when
      * a key was deleted. For up to 10,000 keys; above 1,000, a change may take some seconds to
-     * appear. */
-    followPrefix(namespace: string, prefix?: string, options?: FollowOptions):
+     * appear. The default level is "quorum". */
+    followPrefix(namespace: string, prefix?: Key, options?: FollowOptions & { level?: Level }):
         AsyncGenerator<[Key, Value | null], void>;
 
     /** Adds to a counter once, and returns the sum; null in namespaces of kind crdt, which do not
@@ -122,8 +181,35 @@ export class Quorate {
     /** The value of a counter; 0 if nothing was added yet. Beyond 2^53 it is a bigint. */
     counter(namespace: string, name: Key, options?: ReadOptions): Promise<number>;
 
+    /** Appends an entry to a timeline once, and returns its id. Timelines and sets need a namespace
+     * of kind crdt. */
+    append(namespace: string, name: Key, value: string | ArrayBuffer | ArrayBufferView,
+        options?: AppendOptions): Promise<string>;
+    /** The entries of a timeline, the newest first. The timeout is for each page. */
+    entries(namespace: string, name: Key, options?: EntriesOptions): AsyncGenerator<Entry, void>;
+    /** Succeeds also if there is no such entry. */
+    deleteEntry(namespace: string, name: Key, id: string, options?: ReadOptions): Promise<void>;
+    /** Yields the entries of a timeline, the oldest first, and then each new one. `after`: only
+     * those newer than the entry with this id. Otherwise like followPrefix(). An entry that arrives
+     * late is still yielded, unless it is over 10 seconds and 50 entries behind. */
+    followTimeline(namespace: string, name: Key,
+        options?: FollowOptions & { level?: Level; after?: string }): AsyncGenerator<Entry, void>;
+
+    /** Adds texts to a set. They are sent 256 at a time, and the timeout is for each request. After
+     * OutcomeUnknown, repeat the call. */
+    addElements(namespace: string, name: Key, elements: Iterable<string> & object,
+        options?: ReadOptions): Promise<void>;
+    /** Removes those of the texts that a read at this level finds in the set. Otherwise like
+     * addElements(). */
+    removeElements(namespace: string, name: Key, elements: Iterable<string> & object,
+        options?: ReadOptions): Promise<void>;
+    /** The elements of a set. The timeout is for each page. */
+    elements(namespace: string, name: Key, options?: ReadOptions): AsyncGenerator<string, void>;
+
     /** Many requests in few. Lines that fail for a moment are sent again, and take effect once.
-     * Throws nothing for a line: its answer has `status`, `outcome` and `problem`. */
+     * Throws nothing for a line: its answer has `status`, `outcome` and `problem`. If the outcome
+     * is unknown, the same line with the answer's `idempotency-key` continues it. Sums beyond 2^53
+     * are bigints. */
     batch(lines: Iterable<Line>, options?: CallOptions): Promise<LineAnswer[]>;
     /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. If a condition or bound
      * does not hold, throws ConditionFailed, and `line` of that says whose. If all are `get`, they
@@ -137,8 +223,8 @@ export class Quorate {
 export class QuorateError extends Error {
     protected constructor();
     /** The kind of problem, such as "quorum-unavailable"; every proxy explains it at
-     * /problems/SLUG. Three are the client's own: "unreachable", "not-trusted" and
-     * "too-many-calls". */
+     * /problems/SLUG. The client's own are "unreachable", "not-trusted", "too-many-calls",
+     * "cancelled", and "http-error" for the answer of another server. */
     readonly slug: string;
     /** The HTTP status, or 0 if no proxy has answered. */
     readonly status: number;
@@ -149,6 +235,8 @@ export class QuorateError extends Error {
     readonly detail: string;
     /** What to do. */
     readonly remedy: string;
+    /** What the replicas have confirmed, if any were asked. */
+    readonly receipt?: Receipt;
     /** Of the current value, if a condition was not met. */
     readonly etag?: string;
     /** Of a transfer that was refused: the number of the line, from 1. */

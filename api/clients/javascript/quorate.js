@@ -7,37 +7,65 @@
  *
  * Each call ends within its timeout, whatever happens to proxies and nodes meanwhile. Until then it
  * is sent again, to another proxy if one is gone, and takes effect once. A call that fails throws
- * NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told.
+ * NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told. An
+ * argument that makes no sense throws TypeError before anything is sent.
  *
  * An object is one session: at level 'session' it reads what it wrote, through any proxy. What each
- * method takes and returns stands in quorate.d.ts. Times are in milliseconds. */
+ * method takes and returns stands in quorate.d.ts. Times are in milliseconds.
+ *
+ * In a project whose package.json does not say "type": "module", name this file quorate.mjs. */
 
 const TIMEOUT = 10000; // for one call, with all attempts
 const ATTEMPT = 30000; // for one attempt at most; else half of the time that is left
 // No further attempt begins with less time than this, or than a tenth of all. It would run out of
 // time, and turn a call that is known to have done nothing into one of which nobody knows.
 const ATTEMPT_MIN = 100;
+const TIMER_MAX = 2 ** 31 - 1; // setTimeout() takes anything longer for 1
 const WAIT_SECONDS = 50; // shorter than the patience of load balancers
 const PAUSE_MIN = 50, PAUSE_MAX = 1000; // between attempts, where no Retry-After says more
 const CALLS_MAX = 64; // under way at once; further ones wait for their turn
 const WAITING_MAX = 100000;
 const TOKENS_MAX = 64; // session tokens in one request; more are merged first
+const ANSWER_MAX = 256 * 1024 * 1024; // bytes
 const NAMESPACES_AGE = 300000; // after which their kinds and default levels are asked for again
-const FOLLOWED_MAX = 10000; // keys with one prefix
+const FOLLOWED_MAX = 10000; // keys with one prefix; new entries of a timeline
+// A follower of a timeline looks for late entries among so many, and so far back.
+const LATE_ENTRIES = 50, LATE_TIME = 10000;
+const PAGE = 1000; // keys, entries or elements
 const BATCH_LINES = 256, BATCH_LENGTH = 2 * 1024 * 1024; // of one request
+const TRANSFER_LINES = 16;
+const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // of one request; of one element
+
+const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all']; // the weakest first
+const UNITS = { ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000 };
+// The longest of each.
+const DURATIONS = { within: 59999, timeout: 60000, 'max-stale': UNITS.d, ttl: 3653 * UNITS.d };
+// What may follow the name of a level.
+const PARAMETERS = new Map(Object.entries({ r: '=[1-9]\\d{0,2}', w: '=[1-9]\\d{0,2}',
+    dw: '=\\d{1,3}', else: `=(${LEVELS.join('|')})`, sloppy: '(=\\??[01])?', within: '=.+',
+    timeout: '=.+', 'max-stale': '=.+' }));
+// Names of options. All calls take signal and onReceipt as well.
+const READ = ['level', 'timeout'];
+const WRITE = [...READ, 'ifMatch', 'onlyNew', 'idempotencyKey'];
 
 // What may be answered otherwise a moment later; 0: no proxy has answered.
 const PASSING = new Set([0, 429, 500, 502, 503, 504]);
 // Answers that decide a write with an Idempotency-Key for good, so earlier attempts did nothing.
 const DECISIONS = new Set(['precondition-failed', 'counter-bound', 'not-a-counter', 'not-json',
-    'value-too-large', 'operation-fenced']);
+    'value-too-large', 'operation-fenced', 'idempotency-key-reused']);
+// Faults of the request itself: the same call was refused before, too.
+const MISTAKES = new Set(['bad-query', 'bad-key', 'bad-consistency', 'bad-header', 'bad-body',
+    'kind-mismatch', 'key-too-long']);
 // Codes of Node.js when there was no connection, so that nothing was sent.
 const NOT_CONNECTED = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH',
     'ENETUNREACH', 'UND_ERR_CONNECT_TIMEOUT']);
 const NOT_TRUSTED = /CERT|UNABLE_TO_VERIFY/;
+const REQUEST_ID = 'quorate-'; // what the ids of this library's requests begin with
+// Browsers send a request again by themselves if its connection breaks, and do not tell.
+const IS_BROWSER = 'document' in globalThis || 'WorkerNavigator' in globalThis;
 
 export class QuorateError extends Error {
-    slug; status; outcome; title; detail; remedy; etag; line; operation; idempotencyKey;
+    slug; status; outcome; title; detail; remedy; receipt; etag; line; operation; idempotencyKey;
 
     constructor(facts) {
         super(`${facts.title} (${facts.status || 'no answer'}, ${facts.slug}). ${facts.detail}\n` +
@@ -54,12 +82,44 @@ export class ConditionFailed extends NotApplied {}
 export class OutcomeUnknown extends QuorateError {}
 export class LevelNotReached extends QuorateError {}
 
+export class Receipt {
+    level = null; asked = null; n = 0; r = null; w = null; dw = null; replies = 0; acks = 0;
+    disk = 0; rtt = 0; hedges = 0; hints = 0; epoch = 0; version = null; bound = null;
+    stable = false; repaired = false; superseded = false; sloppy = false; replicas = []; zones = [];
+
+    get fellBack() {
+        return this.level !== null && LEVELS.indexOf(this.level) < LEVELS.indexOf(this.asked);
+    }
+
+    static parse(text) {
+        const receipt = new Receipt();
+        for (const [, name, value = '?1'] of text.matchAll(/([a-z]+)(?:=(\([^)]*\)|[^,]*))?/g)) {
+            if (!Object.hasOwn(receipt, name))
+                continue;
+            if (value.startsWith('('))
+                receipt[name] = Array.from(value.matchAll(/"([^"]*)"/g), ([, one]) => one);
+            else if (value.startsWith('?'))
+                receipt[name] = value === '?1';
+            else
+                receipt[name] = /^\d+$/.test(value) ? Number(value) : value.replaceAll('"', '');
+        }
+        return receipt;
+    }
+}
+
 export class Value {
-    constructor(bytes, etag, contentType, ttl) {
+    #receipt; // private, so that two reads of one value are equal
+
+    constructor(bytes, etag, contentType, ttl, receipt) {
         this.bytes = bytes;
         this.etag = etag;
         this.contentType = contentType;
         this.ttl = ttl;
+        this.#receipt = receipt;
+    }
+
+    get receipt() {
+        return this.#receipt;
     }
 
     text() {
@@ -71,10 +131,150 @@ export class Value {
     }
 }
 
+export class Entry extends Value {
+    constructor(value, id) {
+        super(value.bytes, value.etag, value.contentType, value.ttl, value.receipt);
+        this.id = id;
+        this.time = new Date(timeOfId(id));
+    }
+}
+
+/* What the requests of one call share. */
+class Call {
+    isPatient = false; // of a follower, which tries for as long as it takes
+    key; // the Idempotency-Key of its write
+    isKeyGiven; // the caller has chosen it, and may have sent the write before
+    isKeyOptional = false; // the write may go on without it
+    isOnce = false; // the write must not be sent again if an attempt may have taken effect
+    doubt = null; // the failure of such an attempt
+
+    /* `names`: of the options that its method takes. Null is as good as undefined for each. */
+    constructor(options, names, timeout) {
+        this.options = optionsOf(options, [...names, 'signal', 'onReceipt']);
+        const { signal, onReceipt, idempotencyKey } = this.options;
+        need('signal', signal, !signal || signal.addEventListener, 'an AbortSignal');
+        need('onReceipt', onReceipt, onReceipt === undefined || typeof onReceipt === 'function',
+            'a function');
+        this.timeout = timeoutOf(this.options.timeout ?? timeout);
+        this.ask = askOf(this.options.level, this.timeout);
+        this.isKeyGiven = idempotencyKey !== undefined;
+        if (this.isKeyGiven) {
+            const isId = Number.isSafeInteger(idempotencyKey) || typeof idempotencyKey === 'bigint';
+            this.key = matching('idempotencyKey', isId ? String(idempotencyKey) : idempotencyKey,
+                /^[ -~]{1,255}$/, '1 to 255 characters of ASCII');
+        }
+        this.restart();
+    }
+
+    restart(wait = 0) {
+        this.end = performance.now() + this.timeout + wait;
+    }
+
+    left() {
+        return this.end - performance.now();
+    }
+
+    hasTimeAfter(pause) {
+        return this.isPatient || this.left() - pause > Math.min(ATTEMPT_MIN, this.timeout / 10);
+    }
+
+    /* Calls `action` when the time is over or the call is cancelled. Returns what undoes that. */
+    watch(time, action) {
+        const timer = setTimeout(action, Math.min(Math.max(time, 0), TIMER_MAX));
+        this.options.signal?.addEventListener('abort', action);
+        return () => {
+            clearTimeout(timer);
+            this.options.signal?.removeEventListener('abort', action);
+        };
+    }
+
+    check() {
+        this.options.signal?.throwIfAborted();
+    }
+
+    async sleep(time) {
+        this.check();
+        let forget;
+        await new Promise((resolve) => { forget = this.watch(time, resolve); });
+        forget();
+        this.check();
+    }
+
+    tell(receipt) {
+        if (receipt)
+            this.options.onReceipt?.(receipt);
+    }
+
+    /* What is true of the whole write, if its last attempt has failed so, or it was cancelled. */
+    verdict(last) {
+        let error = last;
+        if (!(last instanceof QuorateError)) {
+            if (!this.doubt || last !== this.options.signal?.reason)
+                return last;
+            error = cancelled(last);
+        } else if (!(this.key && DECISIONS.has(last.slug))) {
+            error = this.doubt ?? last;
+            if (error.outcome === 'not-applied' && isOpen(error, this.isKeyGiven))
+                error = recast(error, 'unknown', ' This attempt did nothing, but an earlier one ' +
+                    'may have taken effect.');
+        }
+        error.idempotencyKey = this.key;
+        return error;
+    }
+}
+
+/* A line of a batch on its way. */
+class Line {
+    isOnce = false;
+    doubt = null; // the outcome of an attempt that may have taken effect
+    answer = { status: 0 };
+
+    constructor(line) {
+        this.members = packed(line);
+        this.namespace = String(line.ns);
+        this.key = line.key;
+        this.ask = Object.fromEntries(['level', ...PARAMETERS.keys()].map((name) =>
+            [name, line[name]]).filter(([name, value]) =>
+            name === 'sloppy' ? Number(value) : value !== undefined));
+        this.isWrite = line.op !== 'get';
+        this.isKeyGiven = 'idempotency-key' in this.members;
+    }
+
+    /* Keeps the answer, with the outcome of all attempts. Returns whether to send it again. */
+    take(answer, isSentTwice) {
+        const failure = { status: answer.status, slug: slugOf(answer.problem) };
+        this.answer = answer;
+        if (!PASSING.has(answer.status) && answer.status < 400)
+            return false;
+        if (!this.isWrite) {
+            if (answer.outcome === 'unknown')
+                answer.outcome = 'not-applied';
+            return isPassing(failure);
+        }
+        this.doubt ??= isSentTwice ? 'unknown' : null;
+        const hasKey = 'idempotency-key' in this.members;
+        if (failure.slug === 'history-lost' && hasKey && !this.doubt && !this.isKeyGiven) {
+            delete this.members['idempotency-key'];
+            this.isOnce = true;
+            return true;
+        }
+        if ((answer.outcome ?? 'not-applied') !== 'not-applied' && this.doubt !== 'applied')
+            this.doubt = answer.outcome;
+        if (!hasKey || !DECISIONS.has(failure.slug))
+            answer.outcome = this.doubt ??
+                (isOpen(failure, this.isKeyGiven) ? 'unknown' : 'not-applied');
+        if (hasKey && answer.outcome !== 'not-applied')
+            answer['idempotency-key'] = this.members['idempotency-key'];
+        return isPassing(failure) && !(this.isOnce && this.doubt);
+    }
+}
+
 export class Quorate {
     #urls;
     #current;
-    #options;
+    #timeout;
+    #fetch;
+    #headers;
     #tokens = []; // of the session; those of parallel requests stand beside each other
     #lostSession = null;
     #namespaces = new Map();
@@ -82,330 +282,446 @@ export class Quorate {
     #calls = 0;
     #waiting = new Set(); // functions that begin the calls which wait for their turn
 
-    constructor(urls, options = {}) {
-        this.#urls = [urls].flat().map(checkUrl);
+    constructor(urls, options) {
+        const given = optionsOf(options, ['token', 'timeout', 'fetch']);
+        const isOne = typeof urls === 'string' || urls instanceof URL;
+        this.#urls = Array.from(isOne ? [urls] : several('urls', urls), urlOf);
         if (this.#urls.length === 0)
             throw new TypeError('there must be the URL of at least one proxy');
         this.#current = Math.floor(Math.random() * this.#urls.length); // so clients share them
-        this.#options = { timeout: TIMEOUT, fetch: globalThis.fetch.bind(globalThis), ...options };
+        this.#timeout = timeoutOf(given.timeout ?? TIMEOUT);
+        this.#headers = authorizationOf(given.token);
+        const fetch = given.fetch ?? globalThis.fetch;
+        need('fetch', fetch, typeof fetch === 'function', 'a function');
+        this.#fetch = fetch.bind(globalThis);
     }
 
     // Keys
 
-    async get(namespace, key, { level, timeout } = {}) {
-        const request = { method: 'GET', path: pathOf('kv', namespace, key), level };
-        return valueOf(await this.#call(request, this.#end(timeout)));
+    async get(namespace, key, options) {
+        const call = this.#begin(options, READ);
+        return valueOf(await this.#read(about('GET', 'kv', namespace, key, call.ask), call, key));
     }
 
-    async put(namespace, key, value, options = {}) {
-        const { ttl } = options;
-        const type = options.contentType ??
-            (typeof value === 'string' ? 'text/plain; charset=utf-8' : undefined);
-        const query = ttl === undefined ? {} :
-            { ttl: typeof ttl === 'string' ? ttl : `${Math.max(Math.floor(ttl), 1)}ms` };
-        const headers = type === undefined ? {} : { 'Content-Type': type };
-        const request = { headers, query, body: bytesOf(value) };
-        return this.#write('PUT', namespace, key, request, options);
+    async put(namespace, key, value, options) {
+        const call = this.#begin(options, [...WRITE, 'contentType', 'ttl']);
+        const { body, headers } = contentOf(value, call.options.contentType);
+        return this.#change('PUT', namespace, key, body, headers, call);
     }
 
-    async delete(namespace, key, options = {}) {
-        await this.#write('DELETE', namespace, key, { headers: {} }, options);
+    async delete(namespace, key, options) {
+        await this.#change('DELETE', namespace, key, undefined, {}, this.#begin(options, WRITE));
     }
 
-    async patch(namespace, key, document, options = {}) {
-        const headers = { 'Content-Type': 'application/merge-patch+json' };
-        const request = { headers, body: JSON.stringify(document) };
-        return this.#write('PATCH', namespace, key, request, options);
+    async patch(namespace, key, document, options) {
+        const call = this.#begin(options, [...WRITE, 'ttl']);
+        need('the patch', document, document !== undefined && document !== null, 'an object');
+        return this.#change('PATCH', namespace, key, stringify(document),
+            { 'Content-Type': 'application/merge-patch+json' }, call);
     }
 
-    async *keys(namespace, prefix = '', { level, timeout } = {}) {
-        for await (const page of this.#pages(namespace, { prefix }, { level, timeout }))
-            for (const row of page.rows)
-                yield keyOf(row);
+    async #change(method, namespace, key, body, headers, call) {
+        const request = { ...about(method, 'kv', namespace, key, call.ask), body,
+            query: ttlOf(call.options.ttl), headers: { ...headers, ...conditionOf(call.options) } };
+        return (await this.#write(method.toLowerCase(), request, call, key)).headers.get('ETag');
+    }
+
+    async *keys(namespace, prefix = '', options = {}) {
+        const call = this.#begin(options, READ);
+        for await (const { page } of this.#pages(listing(namespace, prefix, call.ask), call))
+            for (const row of page.keys)
+                yield keyOf(row.key);
     }
 
     /** @returns {AsyncGenerator<[any, Value], void>} */
-    async *items(namespace, prefix = '', { level, timeout } = {}) {
-        const query = { prefix, values: 'bytes' };
-        for await (const page of this.#pages(namespace, query, { level, timeout })) {
-            for (const row of page.rows) {
-                const value = valueOfRow(row) ?? await this.#find(namespace, row, { timeout });
+    async *items(namespace, prefix = '', options = {}) {
+        const call = this.#begin(options, READ);
+        const request = listing(namespace, prefix, call.ask, { values: 'bytes' });
+        for await (const { page, answer } of this.#pages(request, call)) {
+            for (const row of page.keys) {
+                const value = await this.#valueOfKey(namespace, row, answer.receipt, call);
                 if (value)
-                    yield [keyOf(row), value];
+                    yield [keyOf(row.key), value];
             }
+        }
+    }
+
+    async #valueOfKey(namespace, row, receipt, call) {
+        const ask = call.options.level ? call.ask : { level: 'strong' };
+        return valueOfRow(row, row.etag, receipt) ??
+            this.#find(about('GET', 'kv', namespace, keyOf(row.key), ask), call);
+    }
+
+    /* A value that is too large for a page. */
+    async #find(request, call) {
+        call.restart();
+        return this.#read(request, call).then(valueOf, unlessNotFound(null));
+    }
+
+    /* `cursor`: the member of a page, and the parameter, that says where the next begins. */
+    async *#pages(first, call, cursor = 'cursor') {
+        for (let request = first; ;) {
+            call.restart();
+            const answer = await this.#read(request, call);
+            const page = jsonOf(answer);
+            yield { request, answer, page };
+            if (page[cursor] === null)
+                return;
+            request = { ...request, query: { ...request.query, [cursor]: page[cursor] } };
         }
     }
 
     // Following
 
-    async *follow(namespace, key, { level, signal } = {}) {
-        const path = pathOf('kv', namespace, key);
-        for (let tag = null; ;) {
-            const headers = tag ? { 'If-None-Match': tag } : {};
-            try {
-                const answer = await this.#run({ method: 'GET', path, headers, level, signal,
-                    wait: WAIT_SECONDS, isPatient: true });
-                if (answer.status === 200) {
-                    const value = valueOf(answer);
-                    tag = value.etag;
-                    yield value;
-                }
-            } catch (error) {
-                if (!(error instanceof NotFound))
-                    throw error;
-                if (tag) {
-                    tag = null;
-                    yield null;
-                }
+    async *follow(namespace, key, options) {
+        const call = this.#beginFollowing(options);
+        const request = { ...about('GET', 'kv', namespace, key, call.ask), wait: WAIT_SECONDS };
+        for (let headers; ;) {
+            const answer = await this.#read({ ...request, headers }, call)
+                .catch(unlessNotFound(null));
+            if (answer?.status === 200) {
+                headers = { 'If-None-Match': answer.headers.get('ETag') };
+                yield valueOf(answer);
+            } else if (!answer && headers) {
+                headers = undefined;
+                yield null;
             }
         }
     }
 
     /** @returns {AsyncGenerator<[any, Value | null], void>} */
-    async *followPrefix(namespace, prefix = '', { signal } = {}) {
-        const query = { prefix, values: 'bytes' };
-        const patient = { level: 'quorum', isPatient: true, signal };
+    async *followPrefix(namespace, prefix = '', options = {}) {
+        const call = this.#beginFollowing(options);
+        const first = listing(namespace, prefix, askOfFollower(call), { values: 'bytes' });
         const known = new Map(); // the ETag of each key, which is percent-encoded
         for (;;) {
-            const pages = [], rows = new Map();
-            for await (const page of this.#pages(namespace, query, patient)) {
-                pages.push({ cursor: page.cursor, tag: page.tag });
-                page.rows.forEach((row) => rows.set(row.key, row));
+            const tags = [], rows = new Map();
+            for await (const { request, answer, page } of this.#pages(first, call)) {
+                tags.push({ request, tag: answer.headers.get('ETag') });
+                page.keys.forEach((row) => rows.set(row.key, { row, receipt: answer.receipt }));
                 if (rows.size > FOLLOWED_MAX)
                     throw new RangeError(`more than ${FOLLOWED_MAX} keys begin with ${prefix}: ` +
                         'follow longer prefixes');
             }
             for (const key of [...known.keys()].filter((one) => !rows.has(one))) {
                 known.delete(key);
-                yield [keyOf({ key }), null];
+                yield [keyOf(key), null];
+                call.check();
             }
             let isComplete = true;
-            for (const row of rows.values()) {
+            for (const { row, receipt } of rows.values()) {
                 if ((known.get(row.key) ?? '') >= row.etag)
                     continue;
-                const value = valueOfRow(row) ?? await this.#find(namespace, row, patient);
+                const value = await this.#valueOfKey(namespace, row, receipt, call);
                 if (value) {
                     known.set(row.key, value.etag);
-                    yield [keyOf(row), value];
+                    yield [keyOf(row.key), value];
+                    call.check();
                 }
                 // A write that is still under way may be listed and not be read yet.
                 isComplete &&= value !== null && value.etag >= row.etag;
             }
-            if (isComplete)
-                await this.#waitForPages(namespace, query, patient, pages);
-            else
-                await sleep(PAUSE_MAX);
+            if (!isComplete)
+                await call.sleep(PAUSE_MAX);
+            for (let turn = 0; isComplete; turn++) {
+                const { request, tag } = tags[turn % tags.length];
+                if (await this.#hasChanged(request, tag, tags.length > 1 ? 1 : WAIT_SECONDS, call))
+                    break;
+            }
         }
+    }
+
+    #beginFollowing(options, ...names) {
+        return Object.assign(this.#begin(options, ['level', ...names]), { isPatient: true });
+    }
+
+    async #hasChanged(page, tag, wait, call) {
+        const request = { ...page, headers: { 'If-None-Match': tag }, wait };
+        return (await this.#run(request, call)).status !== 304;
     }
 
     // Counters
 
     async add(namespace, name, by = 1, options = {}) {
-        const { min, max, isExact = true, idempotencyKey, timeout } = options;
-        const numbers = Object.entries({ by, min, max }).filter(([, value]) => value !== undefined)
-            .map(([member, value]) => [member, String(value)]); // JSON would round above 2^53
-        const key = idempotencyKey ?? (isExact ? newKey() : undefined);
-        const answer = await this.#call({
-            method: 'POST', path: `${pathOf('counters', namespace, name)}:add`,
+        const call = this.#begin(options, [...READ, 'min', 'max', 'isExact', 'idempotencyKey']);
+        const body = { by: amountOf('by', by) };
+        for (const bound of ['min', 'max'].filter((one) => one in call.options))
+            body[bound] = amountOf(bound, call.options[bound]);
+        const answer = await this.#write('add', {
+            ...about('POST', 'counters', namespace, name, call.ask, ':add'),
             query: { numbers: 'text' }, headers: { 'Content-Type': 'application/json' },
-            body: JSON.stringify(Object.fromEntries(numbers)),
-            idempotencyKey: key, isOnce: !key, isKeyGiven: Boolean(idempotencyKey),
-        }, this.#end(timeout));
+            body: JSON.stringify(body),
+        }, call, name, flagOf('isExact', call.options.isExact));
         return answer.status === 204 ? null : numberOf(jsonOf(answer).value);
     }
 
-    async counter(namespace, name, { level, timeout } = {}) {
-        const request = { method: 'GET', path: pathOf('counters', namespace, name), level,
+    async counter(namespace, name, options) {
+        const call = this.#begin(options, READ);
+        const request = { ...about('GET', 'counters', namespace, name, call.ask),
             query: { numbers: 'text' } };
-        try {
-            return numberOf(jsonOf(await this.#call(request, this.#end(timeout))).value);
-        } catch (error) {
-            if (error instanceof NotFound)
-                return 0;
-            throw error;
-        }
+        return this.#read(request, call, name)
+            .then((answer) => numberOf(jsonOf(answer).value), unlessNotFound(0));
     }
 
-    // Batches
+    // Timelines and sets
 
-    async batch(lines, { timeout } = {}) {
-        const end = this.#end(timeout);
-        const tokens = (await this.#session(end, 1)).join(', '); // each line has them
-        const ready = [];
-        for (const line of lines)
-            ready.push(await this.#line(line, tokens, end));
-        const answers = ready.map(() => ({ status: 0 }));
-        let open = ready.map((_, number) => number);
-        for (let pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
-            for (const numbers of portions(open, ready)) {
-                const got = await this.#sendLines(numbers.map((number) => ready[number]), end);
-                got.forEach((answer, place) => {
-                    const before = answers[numbers[place]].outcome;
-                    if (before && before !== 'not-applied' && answer.outcome === 'not-applied' &&
-                        !DECISIONS.has(slugOf(answer.problem)))
-                        answer.outcome = before; // this attempt did nothing, an earlier one may
-                    answers[numbers[place]] = answer;
-                });
-            }
-            open = open.filter((number) => PASSING.has(answers[number].status));
-            if (open.length === 0 || now() + pause >= end)
-                return answers;
-            await sleep(pause);
-        }
+    async append(namespace, name, value, options) {
+        const call = this.#begin(options, [...READ, 'contentType', 'ttl', 'idempotencyKey']);
+        const request = { ...about('POST', 'timelines', namespace, name, call.ask),
+            ...contentOf(value, call.options.contentType), query: ttlOf(call.options.ttl) };
+        return jsonOf(await this.#write('append', request, call, name)).id;
     }
 
-    async transfer(lines, { idempotencyKey, timeout } = {}) {
-        const end = this.#end(timeout);
-        const ready = Array.from(lines, packed);
-        const onlyReads = ready.every((line) => line.op === 'get');
-        for (;;) {
-            const limit = Math.max(Math.floor(0.8 * Math.min((end - now()) / 2, ATTEMPT)), 1);
-            try {
-                const answer = await this.#run({ method: 'POST', path: '/v1/batch', isPlain: true,
-                    query: { atomic: 1, timeout: `${limit}ms` }, onlyReads, isKeyGiven: true,
-                    idempotencyKey: onlyReads ? undefined : idempotencyKey ?? newKey(),
-                    headers: { 'Content-Type': 'application/x-ndjson' },
-                    body: ready.map((line) => `${JSON.stringify(line)}\n`).join('') }, end);
-                return linesOf(answer, ready.length);
-            } catch (error) {
-                // Others that wanted its keys have given it up. They may do so only once for a key.
-                if (error.slug !== 'operation-fenced' || idempotencyKey || now() >= end)
-                    throw error;
-                await sleep(PAUSE_MIN * Math.random());
-            }
-        }
-    }
-
-    async #line(line, tokens, end) {
-        const ready = { ...(tokens && { 'session-token': tokens }), ...packed(line) };
-        const hasCondition = 'if-match' in ready || 'if-none-match' in ready;
-        const isKeyed = ['patch', 'add', 'append'].includes(ready.op) ||
-            (['put', 'delete'].includes(ready.op) &&
-            await this.#remembers(ready.ns, ready.level, hasCondition, end));
-        if (isKeyed)
-            ready['idempotency-key'] ??= newKey();
-        return `${JSON.stringify(ready)}\n`;
-    }
-
-    async #sendLines(lines, end) {
-        try {
-            const answer = await this.#run({ method: 'POST', path: '/v1/batch', isPlain: true,
-                headers: { 'Content-Type': 'application/x-ndjson' }, body: lines.join('') }, end);
-            const answers = linesOf(answer, lines.length);
-            this.#learn([], answers.map((one) => one['session-token']).filter(Boolean));
-            answers.forEach((one) => delete one['session-token']);
-            return answers;
-        } catch (error) {
-            if (!(error instanceof QuorateError))
-                throw error;
-            const problem = { type: `/problems/${error.slug}`, title: error.title,
-                detail: error.detail, do: error.remedy };
-            return lines.map(() => ({ status: error.status, outcome: error.outcome, problem }));
-        }
-    }
-
-    /* How a request is carried out. Its members:
-     *   isOnce     another attempt could do harm if an earlier one took effect
-     *   isKeyGiven it may have been sent before, by somebody else
-     *   isPlain    it takes neither a timeout nor session tokens
-     *   onlyReads  whatever its method is
-     *   isPatient  it is tried for as long as it takes
-     *   wait       for a change, in seconds */
-
-    #end(timeout) {
-        return now() + (timeout ?? this.#options.timeout);
-    }
-
-    async #write(method, namespace, key, request, options) {
-        const { ifMatch, onlyNew, level, idempotencyKey, timeout } = options;
-        const end = this.#end(timeout);
-        const path = pathOf('kv', namespace, key);
-        if (onlyNew)
-            request.headers['If-None-Match'] = '*';
-        else if (ifMatch)
-            request.headers['If-Match'] = ifMatch;
-        const isRemembered = !idempotencyKey && (method === 'PATCH' ||
-            await this.#remembers(namespace, level, Boolean(onlyNew || ifMatch), end));
-        const answer = await this.#call({ ...request, method, path, level,
-            idempotencyKey: idempotencyKey ?? (isRemembered ? newKey() : undefined),
-            isKeyGiven: Boolean(idempotencyKey) }, end);
-        return answer.headers.get('ETag');
-    }
-
-    /* Whether replicas remember the Idempotency-Key of a PUT or DELETE. Elsewhere the last writer
-     * wins, and what is sent again counts from then. */
-    async #remembers(namespace, level, hasCondition, end) {
-        const known = await this.#namespace(namespace, end);
-        if (known.kind !== 'mixed' || hasCondition)
-            return known.kind === 'cas' || known.kind === 'mixed';
-        return !/^(eventual|session)\b/.test(level ?? known.write);
-    }
-
-    /* Its kind and default levels; empty if there is none, or none for this client. */
-    async #namespace(name, end) {
-        if (now() > this.#namespacesEnd || !this.#namespaces.has(name)) {
-            const request = { method: 'GET', path: '/v1/namespaces', isPlain: true };
-            const { namespaces } = jsonOf(await this.#run(request, end));
-            this.#namespaces = new Map(namespaces.map((one) => [one.name, one]));
-            this.#namespacesEnd = now() + NAMESPACES_AGE;
-        }
-        return this.#namespaces.get(name) ?? {};
-    }
-
-    async *#pages(namespace, query, { timeout, ...options }) {
-        for (let cursor = ''; cursor !== null;) {
-            const answer = await this.#run({ method: 'GET', path: pathOf('kv', namespace),
-                query: { ...query, limit: 1000, cursor }, ...options }, this.#end(timeout));
-            const page = jsonOf(answer);
-            yield { cursor, tag: answer.headers.get('ETag'), rows: page.keys };
-            cursor = page.cursor;
-        }
-    }
-
-    async #find(namespace, row, { timeout, ...options }) {
-        const path = pathOf('kv', namespace, keyOf(row));
-        try {
-            return valueOf(await this.#run({ method: 'GET', path, ...options, level: 'strong' },
-                this.#end(timeout)));
-        } catch (error) {
-            if (error instanceof NotFound)
-                return null;
-            throw error;
-        }
-    }
-
-    /* Returns when one of them has changed. */
-    async #waitForPages(namespace, query, options, pages) {
-        const wait = pages.length === 1 ? WAIT_SECONDS : 1;
-        for (;;) {
-            for (const { cursor, tag } of pages) {
-                const answer = await this.#run({ method: 'GET', path: pathOf('kv', namespace),
-                    query: { ...query, limit: 1000, cursor }, headers: { 'If-None-Match': tag },
-                    ...options, wait });
-                if (answer.status !== 304)
+    async *entries(namespace, name, options) {
+        const call = this.#begin(options, [...READ, 'before', 'limit']);
+        const { before, limit } = call.options;
+        let left = limit === undefined ? Infinity : Number(amountOf('limit', limit));
+        need('limit', limit, left > 0, 'at least 1, or left out for all');
+        const request = { ...about('GET', 'timelines', namespace, name, call.ask),
+            query: { limit: Math.min(left, PAGE), values: 'bytes',
+                ...(before !== undefined && { before: entryIdOf('before', before) }) } };
+        for await (const { page, answer } of this.#pages(request, call, 'before')) {
+            for (const row of page.entries) {
+                const entry = await this.#entry(request, row, answer.receipt, call);
+                if (!entry)
+                    continue;
+                yield entry;
+                if (--left === 0)
                     return;
             }
         }
     }
 
-    /* A request about one key, as a part of the session. Only with a token do answers bring the
-     * next one, so the first request is preceded by one that begins the session. */
-    async #call(request, end) {
-        await this.#takeTurn(end);
+    async #entry(timeline, row, receipt, call) {
+        const value = valueOfRow(row, `"${row.id.slice(0, 32)}"`, receipt) ?? await this.#find(
+            { ...timeline, path: `${timeline.path}/entries/${row.id}`, query: {} }, call);
+        return value && new Entry(value, row.id);
+    }
+
+    async deleteEntry(namespace, name, id, options) {
+        const call = this.#begin(options, READ);
+        await this.#write('delete-entry', about('DELETE', 'timelines', namespace, name, call.ask,
+            `/entries/${entryIdOf('id', id)}`), call, name);
+    }
+
+    async *followTimeline(namespace, name, options) {
+        const call = this.#beginFollowing(options, 'after');
+        const timeline = { ...about('GET', 'timelines', namespace, name, askOfFollower(call)),
+            query: { limit: 2 * LATE_ENTRIES, values: 'bytes' } };
+        // No entry at or below it is looked for.
+        let floor = 'after' in call.options ? entryIdOf('after', call.options.after) : '';
+        // The ids above it. Attempts of one append have different ones, with the same end.
+        const seen = new Map();
+        for (;;) {
+            const rows = [];
+            let tag;
+            for await (const { answer, page } of this.#pages(timeline, call, 'before')) {
+                tag ??= answer.headers.get('ETag');
+                const above = page.entries.filter(({ id }) => id.slice(0, 32) > floor.slice(0, 32));
+                for (const row of above.filter(({ id }) => !seen.has(id.slice(-32))))
+                    rows.push({ row, receipt: answer.receipt });
+                if (rows.length > FOLLOWED_MAX)
+                    throw new RangeError(`the timeline has more than ${FOLLOWED_MAX} new ` +
+                        'entries: read them with entries(), and follow it with { after }');
+                if (above.length < page.entries.length)
+                    break;
+            }
+            for (const { row, receipt } of rows.reverse()) {
+                seen.set(row.id.slice(-32), row.id);
+                const entry = await this.#entry(timeline, row, receipt, call);
+                if (entry)
+                    yield entry;
+                call.check();
+            }
+            const ids = [...seen.values()].sort();
+            for (const old of ids.slice(0, -LATE_ENTRIES)) {
+                if (seen.size > FOLLOWED_MAX || timeOfId(ids.at(-1)) - timeOfId(old) > LATE_TIME) {
+                    seen.delete(old.slice(-32));
+                    floor = old;
+                }
+            }
+            await this.#hasChanged(timeline, tag, WAIT_SECONDS, call);
+        }
+    }
+
+    async addElements(namespace, name, elements, options) {
+        await this.#changeSet(':add', namespace, name, elements, this.#begin(options, READ));
+    }
+
+    async removeElements(namespace, name, elements, options) {
+        await this.#changeSet(':remove', namespace, name, elements, this.#begin(options, READ));
+    }
+
+    async #changeSet(verb, namespace, name, elements, call) {
+        const request = { ...about('POST', 'sets', namespace, name, call.ask, verb),
+            headers: { 'Content-Type': 'application/json' } };
+        const texts = Array.from(several('elements', elements), elementOf);
+        for (let done = 0; done < texts.length; done += ELEMENTS_MAX) {
+            const body = JSON.stringify({ elements: texts.slice(done, done + ELEMENTS_MAX) });
+            call.restart();
+            call.doubt = null;
+            await this.#write('elements', { ...request, body }, call, name).catch((error) => {
+                const known = error === call.options.signal?.reason ? cancelled(error) : error;
+                throw done > 0 && known instanceof QuorateError ?
+                    recast(known, 'unknown', ` The first ${done} elements are done.`) : error;
+            });
+        }
+    }
+
+    async *elements(namespace, name, options) {
+        const call = this.#begin(options, READ);
+        const request = about('GET', 'sets', namespace, name, call.ask);
+        for await (const { page } of this.#pages({ ...request, query: { limit: PAGE } }, call))
+            yield* page.elements;
+    }
+
+    // Batches
+
+    async batch(lines, options) {
+        const call = this.#begin(options, ['timeout']);
+        const all = Array.from(several('lines', lines), (line) => new Line(line));
+        call.check();
+        call.isKeyGiven = all.some((line) => line.isKeyGiven);
+        for (const line of all.filter((one) => !one.isKeyGiven)) {
+            const { members } = line;
+            const hasCondition = 'if-match' in members || 'if-none-match' in members;
+            if (await this.#needsKey(members.op, line, hasCondition, call)
+                .catch((error) => Promise.reject(call.verdict(error))))
+                members['idempotency-key'] = newKey();
+            else
+                line.isOnce = members.op === 'add' || members.op === 'append';
+        }
+        for (let open = all, pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
+            const again = [];
+            for (const some of portions(open))
+                again.push(...await this.#sendLines(some, call));
+            open = again;
+            const delay = pause + 1000 * open.reduce((least, { answer }) =>
+                Math.min(least, Number(answer['retry-after']) || 0), Infinity);
+            if (open.length === 0 || !call.hasTimeAfter(delay) ||
+                await call.sleep(delay).catch(() => true))
+                return told(all.map((line) => line.answer), call);
+        }
+    }
+
+    /* Returns those that should be sent again. */
+    async #sendLines(lines, call) {
+        call.isOnce = lines.some((line) => line.isOnce);
+        call.doubt = null;
+        let answers;
         try {
-            const lost = this.#lostSession;
-            if (lost && (await this.#level(request, end)).startsWith('session')) {
-                this.#lostSession = null;
-                throw lost;
+            await this.#joinSession(lines[0].namespace, lines[0].key, lines, call);
+            const [token] = await this.#session(call, 1);
+            const body = lines.map((line) =>
+                `${JSON.stringify({ 'session-token': token, ...line.members })}\n`).join('');
+            answers = linesOf(await this.#run({ method: 'POST', path: '/v1/batch', isWrite: true,
+                headers: { 'Content-Type': 'application/x-ndjson' }, body }, call), lines.length);
+        } catch (thrown) {
+            const error = thrown === call.options.signal?.reason ?
+                recast(cancelled(thrown), 'not-applied') : thrown;
+            if (!(error instanceof QuorateError))
+                throw error;
+            const problem = { type: `/problems/${error.slug}`, title: error.title,
+                detail: error.detail, do: error.remedy };
+            answers = lines.map(() => ({ status: error.status, outcome: error.outcome, problem,
+                ...(error.retryAfter && { 'retry-after': String(error.retryAfter / 1000) }) }));
+        }
+        this.#learn([], answers.map((one) => one['session-token']).filter(Boolean));
+        answers.forEach((one) => delete one['session-token']);
+        const again = lines.filter((line, place) => line.take(answers[place], call.doubt !== null));
+        const lost = lines.filter((line) => !('session-token' in line.members) &&
+            slugOf(line.answer.problem) === 'bad-session-token');
+        if (lost.length > 0)
+            this.#endSession(errorOf(lost[0].answer.problem, 400, 'not-applied'), lost);
+        return again.concat(lost.filter((line) =>
+            !this.#reliesOnSession(line) && !(line.isOnce && line.doubt)));
+    }
+
+    async transfer(lines, options) {
+        const call = this.#begin(options, ['timeout', 'idempotencyKey']);
+        const ready = [];
+        for (const line of several('lines', lines))
+            if (ready.push(packed(line)) > TRANSFER_LINES)
+                break; // with one line too many the proxy refuses all
+        const request = { method: 'POST', path: '/v1/batch', query: { atomic: 1 }, isTimed: true,
+            isWrite: ready.some((line) => line.op !== 'get'),
+            headers: { 'Content-Type': 'application/x-ndjson' },
+            body: ready.map((line) => `${JSON.stringify(line)}\n`).join('') };
+        for (;;) {
+            try {
+                const answer = await (request.isWrite ? this.#write('transfer', request, call) :
+                    this.#read(request, call));
+                return told(linesOf(answer, ready.length), call);
+            } catch (error) {
+                // Others that wanted its keys have given it up. They may do so only once for a key.
+                if (error?.slug !== 'operation-fenced' || call.isKeyGiven ||
+                    !call.hasTimeAfter(PAUSE_MIN))
+                    throw error;
+                call.key = undefined;
+                call.doubt = null;
+                await call.sleep(PAUSE_MIN * Math.random());
             }
-            if (this.#tokens.length === 0) {
-                const path = `/v1/kv/${request.path.split('/').slice(3).join('/').split(':')[0]}`;
-                await this.#run({ method: 'HEAD', path, level: 'session' }, end).catch((error) => {
-                    if (!(error instanceof NotApplied) || PASSING.has(error.status))
-                        throw error;
-                });
-            }
-            return await this.#run(request, end);
+        }
+    }
+
+    /* How a request is carried out. Its members, besides those of HTTP:
+     *   namespace  of a request that takes a level and session tokens
+     *   ask        the level and its parameters, as in a query
+     *   isTimed    it takes a timeout, although it has no namespace
+     *   wait       for a change, in seconds */
+
+    #begin(options, names) {
+        return new Call(options, names, this.#timeout);
+    }
+
+    /* `key`: of a read that is a part of the session. */
+    async #read(request, call, key) {
+        const answer = await this.#inTurn(key, call, async () => {
+            if (key)
+                await this.#joinSession(request.namespace, key, [request], call);
+            return this.#run(request, call);
+        }).catch((error) => {
+            call.tell(error instanceof QuorateError && error.receipt);
+            throw error;
+        });
+        if (answer.status !== 304)
+            call.tell(answer.receipt);
+        return answer;
+    }
+
+    async #write(operation, request, call, key, isExact) {
+        const { headers = {} } = request;
+        const hasCondition = 'If-Match' in headers || 'If-None-Match' in headers;
+        const answer = await this.#inTurn(key, call, async () => {
+            // Without a key, an addition that the browser sends again would count twice.
+            call.isKeyOptional = IS_BROWSER && isExact === false && !call.key && !request.ask.else;
+            if (!call.key && (call.isKeyOptional ||
+                (isExact ?? await this.#needsKey(operation, request, hasCondition, call))))
+                call.key = newKey();
+            call.isOnce = !call.key && (operation === 'add' || operation === 'append');
+            if (key)
+                await this.#joinSession(request.namespace, key, [request], call);
+            return this.#run(request, call);
+        }).catch((last) => {
+            const error = call.verdict(last);
+            call.tell(error instanceof QuorateError && error.receipt);
+            throw error;
+        });
+        call.tell(answer.receipt);
+        return answer;
+    }
+
+    /* Thousands of calls about single keys at once would otherwise open as many connections. */
+    async #inTurn(key, call, work) {
+        if (!key)
+            return work();
+        call.check();
+        if (this.#calls < CALLS_MAX)
+            this.#calls++;
+        else
+            await this.#waitForTurn(call);
+        try {
+            return await work();
         } finally {
             const [next] = this.#waiting;
             if (next)
@@ -415,267 +731,562 @@ export class Quorate {
         }
     }
 
-    /* Thousands of calls at once would otherwise open as many connections. */
-    async #takeTurn(end) {
-        if (this.#calls < CALLS_MAX) {
-            this.#calls++;
-            return;
-        }
-        const isOver = this.#waiting.size >= WAITING_MAX || await new Promise((resolve) => {
-            const begin = () => {
-                clearTimeout(timer);
+    async #waitForTurn(call) {
+        const hasTurn = this.#waiting.size < WAITING_MAX && await new Promise((resolve) => {
+            const begin = (isItsTurn = true) => {
+                forget();
                 this.#waiting.delete(begin);
-                resolve(false);
+                resolve(isItsTurn);
             };
-            const timer = setTimeout(() => {
-                this.#waiting.delete(begin);
-                resolve(true);
-            }, Math.max(end - now(), 0));
+            const forget = call.watch(call.left(), () => begin(false));
             this.#waiting.add(begin);
         });
-        if (isOver)
-            throw new NotApplied({ slug: 'too-many-calls', status: 0, outcome: 'not-applied',
-                title: 'This client has too many calls under way',
-                detail: `${CALLS_MAX} are sent at a time, and the turn of this one did not come.`,
-                remedy: 'Await some calls before you begin others, or send them with batch().' });
+        if (hasTurn)
+            return;
+        call.check();
+        throw errorOf({ type: 'too-many-calls', title: 'This client has too many calls under way',
+            detail: `${CALLS_MAX} are sent at a time, and the turn of this one did not come.`,
+            do: 'Await some calls before you begin others, or send them with batch().',
+        }, 0, 'not-applied');
     }
 
-    async #level(request, end) {
-        if (request.level)
-            return request.level;
-        const known = await this.#namespace(namespaceOf(request), end);
-        return String(known[isWrite(request) ? 'write' : 'read']);
+    /* Whether the write gets an Idempotency-Key. Where the last writer wins none is remembered, and
+     * a write that has one cannot fall back to a weaker level. */
+    async #needsKey(operation, { namespace, ask = {} }, hasCondition, call) {
+        if (ask.else || !['put', 'delete', 'append'].includes(operation))
+            return !ask.else && ['patch', 'add', 'transfer'].includes(operation);
+        const known = await this.#namespace(namespace, call);
+        const disks = ask.dw ?? ask.w;
+        const mayFallBack = 'write_else' in known && !ask.level && disks === undefined;
+        if (operation === 'append')
+            return !mayFallBack;
+        if (known.kind !== 'mixed' || hasCondition || known.require_idempotency_key)
+            return known.kind === 'cas' || known.kind === 'mixed';
+        if (mayFallBack || ask.sloppy)
+            return false;
+        if (!ask.level && disks !== undefined)
+            return Number(disks) >= known.ws;
+        return !['eventual', 'session'].includes(ask.level ?? known.write);
     }
 
-    /* Sends a request until it is answered for good, or the time is over. */
-    async #run(request, end) {
-        let doubt = null; // of an attempt that may have taken effect
-        let isSessionOver = false;
-        const lastBegin = end - Math.min(ATTEMPT_MIN, (end - now()) / 10);
+    /* Its kind and default levels; empty if there is none, or none for this client. */
+    async #namespace(name, call) {
+        if (performance.now() > this.#namespacesEnd || !this.#namespaces.has(name)) {
+            const answer = await this.#run({ method: 'GET', path: '/v1/namespaces' }, call);
+            this.#namespaces = new Map(jsonOf(answer).namespaces.map((one) => [one.name, one]));
+            this.#namespacesEnd = performance.now() + NAMESPACES_AGE;
+        }
+        return this.#namespaces.get(name) ?? {};
+    }
+
+    /* Sends a request until it is answered for good, or the time is over. Throws the failure of the
+     * last attempt. */
+    async #run(request, call) {
         for (let failures = 1, pause = PAUSE_MIN; ; failures++) {
-            if (request.isPatient)
-                end = this.#end() + 1000 * (request.wait ?? 0);
-            const result = await this.#try(request, end);
-            if (!(result instanceof QuorateError))
-                return result;
-            let error = result;
-            if (error.slug === 'bad-session-token' && !isSessionOver) {
-                await this.#endSession(request, error, end);
-                isSessionOver = true;
-                continue;
+            if (call.isPatient)
+                call.restart(1000 * (request.wait ?? 0));
+            let error;
+            try {
+                return await this.#try(request, call);
+            } catch (thrown) {
+                if (!(thrown instanceof QuorateError))
+                    throw thrown;
+                error = thrown;
             }
-            if (error.slug === 'history-lost' && !doubt && !request.isKeyGiven) {
-                // An eventual write has erased what the key remembers, and nothing was sent before.
-                request = { ...request, idempotencyKey: undefined, isOnce: true };
+            if (await this.#adapt(request, error, call))
                 continue;
-            }
-            if (error.outcome !== 'not-applied' && isWrite(request)) {
-                const { state, etag } = await this.#lookUp(request, error, end);
+            if (request.isWrite && error.outcome !== 'not-applied') {
+                const { doubt } = call;
+                call.doubt = doubt?.outcome === 'applied' ? doubt : error;
+                const { state, etag, receipt } = await this.#lookUp(request, error, call);
                 if (state === 'applied')
-                    return { status: 204, headers: new Headers({ ETag: etag ?? '' }) };
+                    return { status: 204, headers: new Headers({ ETag: etag ?? '' }), receipt };
                 if (state === 'not-applied')
-                    error = new NotApplied({ ...error, outcome: 'not-applied' });
-                else if (request.isOnce)
+                    [error, call.doubt] = [recast(error, state), doubt];
+                else if (call.isOnce)
                     throw error;
-                else if (doubt?.outcome !== 'applied')
-                    doubt = error;
             }
-            const delay = this.#delay(error, failures, pause);
-            if ((!PASSING.has(error.status) && error.slug !== 'contention') ||
-                (error.slug === 'not-trusted' && failures >= this.#urls.length) ||
-                (now() + delay >= lastBegin && !request.isPatient))
-                throw request.idempotencyKey && DECISIONS.has(error.slug) ? error : doubt ?? error;
+            // Another proxy is tried at once, unless this client sends too much.
+            const isNext = error.status !== 429 && failures % this.#urls.length !== 0;
+            const delay = isNext ? 0 : error.retryAfter + pause * (0.5 + Math.random() / 2);
+            if (!isPassing(error) || !call.hasTimeAfter(delay) ||
+                (error.slug === 'not-trusted' && failures >= this.#urls.length))
+                throw error;
             if (delay > 0) {
-                await sleep(delay);
+                await call.sleep(delay);
                 pause = Math.min(2 * pause, PAUSE_MAX);
             }
         }
     }
 
-    /* Before the next attempt. Another proxy is tried at once, unless this client sends too much;
-     * all of them are given time. */
-    #delay(error, failures, pause) {
-        if (error.status !== 429 && failures % this.#urls.length !== 0)
-            return 0;
-        return error.retryAfter + pause * (0.5 + Math.random() / 2);
+    /* Gives up a token or an Idempotency-Key that is in the way. Returns whether the request can be
+     * sent again at once. */
+    async #adapt(request, error, call) {
+        if (!request.namespace)
+            return false;
+        if (error.slug === 'bad-session-token' && call.hasTimeAfter(0)) {
+            this.#tokens = [];
+            if (!request.ask?.level)
+                await this.#namespace(request.namespace, call);
+            if (this.#endSession(error, [request]))
+                throw error;
+            return true;
+        }
+        if (!request.isWrite || !call.key || call.isKeyGiven || call.doubt)
+            return false;
+        // An eventual write has erased what the key remembers, or a counter has no room for more.
+        if (error.slug === 'history-lost' ||
+            (call.isKeyOptional && error.slug === 'too-many-idempotency-keys')) {
+            call.key = undefined;
+            call.isOnce = true;
+            return true;
+        }
+        // In kind crdt the key picks the replica that has to count.
+        if (error.slug === 'quorum-unavailable' && request.path.endsWith(':add') &&
+            (!IS_BROWSER || (call.isKeyOptional &&
+                (await this.#namespace(request.namespace, call)).kind === 'crdt')))
+            call.key = newKey();
+        return false;
     }
 
     /* What became of a write without an Idempotency-Key. With one, sending it again tells it. */
-    async #lookUp(request, error, end) {
-        if (request.idempotencyKey || !error.operation || await this.#wantsMore(request, end))
+    async #lookUp({ namespace, ask }, { operation }, call) {
+        if (call.key || !/^\/v1\/kv\/[!-~]+\/operations\/\w+$/.test(operation))
             return {};
-        const isBlind = error.operation.split('/').at(-1).startsWith('v');
-        const question = isBlind ? { method: 'GET', path: error.operation } :
-            { method: 'POST', path: `${error.operation}:resolve` };
-        return this.#run(question, end).then(jsonOf, () => ({}));
+        try {
+            // An operation tells only of the write quorum.
+            const { write, ws = 0 } = await this.#namespace(namespace, call);
+            if ((ask.level ?? write) === 'all' || ask.w > ws || ask.dw > ws)
+                return {};
+            const answer = await this.#run(operation.split('/').at(-1).startsWith('v') ?
+                { method: 'GET', path: operation, namespace } :
+                { method: 'POST', path: `${operation}:resolve`, namespace }, call);
+            return { ...jsonOf(answer), receipt: answer.receipt };
+        } catch {
+            call.check();
+            return {};
+        }
     }
 
-    /* Than the write quorum, which is what an operation tells of. */
-    async #wantsMore(request, end) {
-        const level = await this.#level(request, end);
-        const { ws = 0 } = await this.#namespace(namespaceOf(request), end);
-        return level.startsWith('all') || [...level.matchAll(/w=(\d+)/g)].some(([, w]) => w > ws);
-    }
-
-    /* One attempt, at the current proxy; after a failure another one is the current. Returns an
-     * answer, or an error. */
-    async #try(request, end) {
-        const wait = 1000 * (request.wait ?? 0);
-        const limit = Math.max(Math.min((end - now() - wait) / 2, ATTEMPT), 1);
-        const tokens = request.isPlain ? [] : await this.#session(end);
-        const place = this.#current;
-        const url = this.#urls[place];
-        const [target, options] = this.#prepare(url, request, tokens, 0.9 * limit);
-        const answer = await this.#exchange(target, options, request.signal, limit + wait, end)
-            .catch((cause) => {
-                request.signal?.throwIfAborted();
-                return unreachable(url, request, cause);
-            });
-        const token = answer.headers?.get('Session-Token');
-        this.#learn(tokens, token ? [token] : []);
-        if (isDone(answer))
-            return answer;
-        const error = answer instanceof QuorateError ? answer : failureOf(request, answer);
+    /* One attempt, at the current proxy; after a failure another one is the current. */
+    async #try(request, call) {
+        const tokens = request.namespace ? await this.#session(call) : [];
+        const id = REQUEST_ID + newKey().slice(16);
+        const headers = { ...this.#headers, ...request.headers, 'Request-Id': id };
+        if (tokens.length > 0)
+            headers['Session-Token'] = tokens.join(', ');
+        if (call.key && request.isWrite)
+            headers['Idempotency-Key'] = JSON.stringify(call.key);
+        call.check();
+        const left = call.left() - 1000 * (request.wait ?? 0);
+        if (left <= 0)
+            throw errorOf({ type: 'timeout', title: 'The time of the call is over',
+                detail: 'The request was not sent.', do: 'Give the call a longer timeout.',
+            }, 0, 'not-applied');
+        const place = this.#current, url = this.#urls[place];
+        const { target, patience } = attemptOf(request, left);
+        let error;
+        try {
+            const answer = await this.#exchange(url + target, { method: request.method, headers,
+                body: request.body, cache: 'no-store', redirect: 'manual' }, patience, call);
+            // A server in between may have put an id of its own there.
+            const itsId = answer.headers.get('Request-Id');
+            if (itsId !== id && itsId?.startsWith(REQUEST_ID))
+                throw new Error('the answer belongs to another request');
+            this.#learn(tokens, [answer.headers.get('Session-Token')].filter(Boolean));
+            if (isDone(answer))
+                return answer;
+            error = failureOf(request, answer);
+        } catch (cause) {
+            error = unreachable(url, request, cause);
+            if (call.options.signal?.aborted && error.outcome === 'unknown')
+                call.doubt ??= error;
+            call.check();
+        }
         if (PASSING.has(error.status) && error.status !== 429 && this.#current === place)
             this.#current = (place + 1) % this.#urls.length;
-        return error;
+        throw error;
     }
 
-    /* What fetch() takes. `limit`: after which the proxy should answer. */
-    #prepare(url, request, tokens, limit) {
-        const headers = new Headers(request.headers);
-        const query = new URLSearchParams(request.query);
-        const timeout = Math.max(Math.floor(limit), 1);
-        if (request.wait)
-            query.set('wait', `${request.wait}s`);
-        if (request.level)
-            headers.set('Consistency', `${request.level};timeout=${timeout}`);
-        else if (!request.isPlain)
-            query.set('timeout', `${timeout}ms`);
-        if (this.#options.token)
-            headers.set('Authorization', `Bearer ${this.#options.token}`);
-        if (request.idempotencyKey)
-            headers.set('Idempotency-Key', `"${request.idempotencyKey}"`);
-        if (tokens.length > 0)
-            headers.set('Session-Token', tokens.join(', '));
-        return [`${url}${request.path}?${query}`, { method: request.method, headers,
-            body: request.body, cache: 'no-store', redirect: 'manual' }];
-    }
-
-    /* `limit`: how long the proxy may be silent; `end`: when the whole answer must be there. */
-    async #exchange(target, options, signal, limit, end) {
+    /* `patience`: how long the proxy may be silent. */
+    async #exchange(target, options, patience, call) {
         const controller = new AbortController();
-        const abort = () => controller.abort(new Error('it did not answer in time'));
-        const stop = () => controller.abort(signal.reason);
-        let timer = setTimeout(abort, limit);
-        signal?.addEventListener('abort', stop);
+        let forget = () => {};
+        const waitOn = () => {
+            forget();
+            forget = call.watch(Math.min(patience, call.left()),
+                () => controller.abort(new Error('it did not answer in time')));
+        };
         try {
-            signal?.throwIfAborted();
-            const response = await this.#options.fetch(target,
-                { ...options, signal: controller.signal });
-            clearTimeout(timer);
-            timer = setTimeout(abort, Math.max(end - now(), 1));
-            const body = new Uint8Array(await response.arrayBuffer());
+            waitOn();
+            const response = await this.#fetch(target, { ...options, signal: controller.signal });
+            const body = await bodyOf(response, waitOn);
+            // Without TLS, Chromium takes the end of the connection for the end of the head.
+            if (IS_BROWSER && target.startsWith('http:') && response.ok && body.length === 0 &&
+                response.status !== 204 && !response.headers.has('Content-Length'))
+                throw new Error('the answer ends within its head');
             // Browsers do not tell the status of a redirect.
             const status = response.type === 'opaqueredirect' ? 300 : response.status;
-            return { status, headers: response.headers, body };
+            return { status, headers: response.headers, body,
+                receipt: receiptOf(response.headers.get('Consistency-Receipt')) };
+        } catch (error) {
+            controller.abort();
+            throw error;
         } finally {
-            clearTimeout(timer);
-            signal?.removeEventListener('abort', stop);
+            forget();
         }
     }
 
     // The session
 
     /* The tokens to send: together they stand for everything that the session has seen. */
-    async #session(end, countMax = TOKENS_MAX) {
-        while (this.#tokens.length > countMax) {
-            const tokens = this.#tokens.slice(0, TOKENS_MAX);
-            const answer = await this.#run({ method: 'POST', path: '/v1/sessions:merge',
-                isPlain: true, headers: { 'Content-Type': 'application/json' },
-                body: JSON.stringify({ tokens }) }, end);
-            this.#learn(tokens, [jsonOf(answer).token]);
+    async #session(call, countMax = TOKENS_MAX) {
+        let tokens = this.#tokens;
+        while (tokens.length > countMax) {
+            const some = tokens.slice(0, TOKENS_MAX);
+            const { token } = jsonOf(await this.#run({ method: 'POST', path: '/v1/sessions:merge',
+                headers: { 'Content-Type': 'application/json' },
+                body: JSON.stringify({ tokens: some }) }, call));
+            this.#learn(some, [token]);
+            tokens = [...tokens.slice(TOKENS_MAX), token];
         }
-        return [...this.#tokens];
+        return tokens;
     }
 
     /* An answer's token covers those that were sent. */
     #learn(sent, got) {
         if (got.length > 0)
-            this.#tokens = [...this.#tokens.filter((one) => !sent.includes(one)), ...got];
+            this.#tokens = [...new Set(this.#tokens.filter((one) => !sent.includes(one))
+                .concat(got))];
+    }
+
+    /* Only with a token do answers bring the next one, so the first request is preceded by a read
+     * that begins the session, and brings no value. */
+    async #joinSession(namespace, key, parts, call) {
+        if (this.#lostSession)
+            await this.#namespace(namespace, call);
+        const lost = this.#lostSession;
+        if (lost && parts.some((part) => this.#reliesOnSession(part))) {
+            this.#lostSession = null;
+            throw lost;
+        }
+        if (this.#tokens.length > 0 || !(typeof key === 'string' || key instanceof Uint8Array))
+            return;
+        await this.#run({ method: 'GET', path: `/v1/kv/${encode(namespace)}/${encode(key)}`,
+            headers: { 'If-None-Match': '*' }, namespace, ask: { level: 'session' } }, call)
+            .catch((error) => {
+                if (!(error instanceof NotApplied) || PASSING.has(error.status))
+                    throw error;
+            });
+    }
+
+    #reliesOnSession({ namespace, ask = {}, isWrite }) {
+        const isAsked = ['level', 'r', 'w', 'dw'].some((name) => name in ask);
+        const known = isAsked ? {} : this.#namespaces.get(namespace) ?? {};
+        const way = isWrite ? 'write' : 'read';
+        return [ask.level ?? known[way], ask.else ?? known[`${way}_else`]].includes('session');
     }
 
     /* The proxies do not accept its tokens any more, since they have another session_key than
-     * before. Throws the error if the request relies on the session; else the next one that does
+     * before. Returns whether one of these relies on the session; else the next request that does
      * will fail, once. */
-    async #endSession(request, error, end) {
+    #endSession(error, parts) {
+        const relies = parts.some((part) => this.#reliesOnSession(part));
         this.#tokens = [];
-        if ((await this.#level(request, end)).startsWith('session'))
-            throw error;
-        this.#lostSession = error;
+        this.#lostSession = relies ? null : error;
+        return relies;
     }
 }
 
-function checkUrl(text) {
-    const url = new URL(text);
-    if (!/^https?:$/.test(url.protocol) || url.search || url.hash || url.username)
-        throw new TypeError(`a proxy's URL is ${text}, it should be like http://127.0.0.1:8080`);
-    return url.href.replace(/\/$/, '');
+// Arguments
+
+function need(name, value, isRight, expected) {
+    if (isRight)
+        return;
+    const isObject = Object(value) === value;
+    const text = typeof value === 'string' ? JSON.stringify(value) :
+        isObject ? `of type ${value.constructor?.name ?? 'Object'}` : String(value);
+    const shown = text.length > 60 ? `${text.slice(0, 60)}...` : text;
+    throw new TypeError(`${name} is ${shown}, it should be ${expected}`);
 }
 
-function isWrite(request) {
-    return request.method !== 'GET' && request.method !== 'HEAD' && !request.onlyReads;
+function matching(name, value, pattern, expected) {
+    need(name, value, typeof value === 'string' && pattern.test(value), expected);
+    return value;
 }
 
-function namespaceOf(request) {
-    return decodeURIComponent(request.path.split('/')[3]);
+/* Those that are given. */
+function optionsOf(options, names) {
+    need('the last argument', options, options === undefined || options === null ||
+        (typeof options === 'object' && !(Symbol.iterator in options)), 'an object with options');
+    for (const name of Object.keys(options ?? {}))
+        if (!names.includes(name) && options[name] !== undefined)
+            throw new TypeError(`there is no option ${name} here, only ${names.join(', ')}`);
+    return Object.fromEntries(names.map((name) => [name, options?.[name] ?? null])
+        .filter(([, value]) => value !== null));
 }
 
-function now() {
-    return performance.now();
+function urlOf(given) {
+    const text = given instanceof URL ? given.href : given;
+    if (String(text).includes('@'))
+        throw new TypeError('the URL of a proxy has a user or a password: give { token } instead');
+    const url = new URL(matching('the URL of a proxy', text, /^\s*https?:\/\/[^\s/?#][^?#]*$/i,
+        'like http://127.0.0.1:8080'));
+    need('the URL of a proxy', text, url.port !== '0', 'like http://127.0.0.1:8080');
+    return url.href.replace(/\/+$/, '');
 }
 
-function sleep(time) {
-    return new Promise((resolve) => setTimeout(resolve, time));
+/* Its errors do not show the token. One that was read from a file has a line end. */
+function authorizationOf(token = '') {
+    if (token === '')
+        return {};
+    if (typeof token !== 'string' || !/^[\w.~+/=-]+$/.test(token.trim()))
+        throw new TypeError('the token should be a text of letters, digits and -._~+/=');
+    return { Authorization: `Bearer ${token.trim()}` };
+}
+
+function timeoutOf(time) {
+    need('timeout', time, typeof time === 'number' && time > 0, 'a number of milliseconds above 0');
+    return time;
+}
+
+function flagOf(name, value) {
+    need(name, value, [undefined, false, true, 0, 1].includes(value), 'true or false');
+    return value === undefined ? undefined : Boolean(value);
+}
+
+/* As text, since JSON would round it above 2^53. */
+function amountOf(name, value) {
+    need(name, value, Number.isSafeInteger(value) || typeof value === 'bigint' ||
+        (typeof value === 'string' && /^-?\d{1,19}$/.test(value)),
+    'a whole number, and beyond 2^53 a bigint');
+    need(name, value, BigInt.asIntN(64, BigInt(value)) === BigInt(value), 'a number of 64 bits');
+    return String(BigInt(value));
+}
+
+/* In milliseconds. */
+function durationOf(name, text) {
+    const [, count, unit] = /^(\d{1,18})(ms|s|m|h|d)?$/.exec(text) ?? [];
+    const time = Number(count) * (UNITS[unit] ?? (name === 'ttl' ? 0 : 1));
+    need(name, text, time > 0 && time <= DURATIONS[name],
+        `like 500ms or 30s, from 1ms to ${DURATIONS[name]}ms`);
+    return time;
+}
+
+function ttlOf(ttl) {
+    if (ttl === undefined)
+        return {};
+    const time = typeof ttl === 'string' ? durationOf('ttl', ttl) : ttl;
+    need('ttl', ttl, typeof time === 'number' && time > 0 && time <= DURATIONS.ttl,
+        'a number of milliseconds above 0 and up to ten years, or null for a value that stays');
+    return { ttl: `${milliseconds(time)}ms` };
+}
+
+/* Whether the level suits the namespace and the request is for the proxy to judge. */
+function askOf(level, timeout) {
+    if (level === undefined)
+        return {};
+    const parts = matching('level', level, /^/, 'a text').split(';').map((part) => part.trim());
+    const ask = LEVELS.includes(parts[0]) ? { level: parts.shift() } : {};
+    for (const part of parts) {
+        const [name] = part.split('='), value = part.slice(name.length + 1);
+        if (!PARAMETERS.has(name) || name in ask ||
+            !new RegExp(`^${name}${PARAMETERS.get(name)}$`).test(part))
+            throw new TypeError(`level is "${level.slice(0, 60)}", and "${part.slice(0, 60)}" ` +
+                `makes no sense there. The levels are ${LEVELS.join(', ')}. Each of ` +
+                `${[...PARAMETERS.keys()].join(', ')} may follow once, as in ` +
+                '"strong;else=eventual;within=50ms" or "w=2;dw=1"');
+        ask[name] = name in DURATIONS ? durationOf(name, value) : value.replace('?', '') || '1';
+    }
+    if (ask.sloppy === '0')
+        delete ask.sloppy;
+    if (ask.within >= timeout)
+        throw new TypeError(`within=${ask.within}ms leaves no time for else: it should be less ` +
+            `than the timeout, ${timeout}ms`);
+    return ask;
+}
+
+function askOfFollower(call) {
+    return call.options.level ? call.ask : { level: 'quorum' };
+}
+
+function entryIdOf(name, id) {
+    return matching(name, id, /^([0-9a-f]{32}){1,2}$/, 'the id of an entry');
+}
+
+function elementOf(element) {
+    matching('an element', element, /./s, 'a text that is not empty');
+    need('an element', element, bytesOf('an element', element).length <= ELEMENT_BYTES,
+        `at most ${ELEMENT_BYTES} bytes long`);
+    return element;
+}
+
+/* A text would be taken for its characters. */
+function several(name, values) {
+    need(name, values, typeof values === 'object' && values?.[Symbol.iterator], 'an array');
+    return values;
+}
+
+function isBytes(value) {
+    return value instanceof ArrayBuffer || ArrayBuffer.isView(value);
+}
+
+/* A copy, which stays as it is while the request is sent again. */
+function bytesOf(name, value) {
+    if (typeof value === 'string') {
+        need(name, value, !/\p{Surrogate}/u.test(value), 'text without half a character');
+        return new TextEncoder().encode(value);
+    }
+    need(name, value, isBytes(value), 'a string or bytes');
+    return (ArrayBuffer.isView(value) ?
+        new Uint8Array(value.buffer, value.byteOffset, value.byteLength) : new Uint8Array(value))
+        .slice();
+}
+
+/* Text or bytes, for a path or a query. */
+function encode(value) {
+    const bytes = value instanceof Uint8Array ? value : new TextEncoder().encode(String(value));
+    return binaryOf(bytes).replace(/[^\w.~-]/g, (sign) =>
+        `%${sign.charCodeAt(0).toString(16).toUpperCase().padStart(2, '0')}`);
+}
+
+function binaryOf(bytes) {
+    return Array.from(bytes, (byte) => String.fromCharCode(byte)).join('');
+}
+
+function pathOf(kind, namespace) {
+    return `/v1/${kind}/${encode(matching('the namespace', namespace, /^(?!\.\.?$).+$/,
+        'the name of one'))}`;
+}
+
+/* A request about one key, counter, timeline or set. `rest`: of the path. */
+function about(method, kind, namespace, key, ask, rest = '') {
+    const text = encode(bytesOf('the key', key));
+    if (text === '')
+        throw new TypeError('a key has at least one byte');
+    if (text === '.' || text === '..')
+        throw new TypeError(`fetch() cannot ask for a path that ends with ${text}: use batch()`);
+    return { method, path: `${pathOf(kind, namespace)}/${text}${rest}`, namespace, ask,
+        isWrite: method !== 'GET' };
+}
+
+function listing(namespace, prefix, ask, query = {}) {
+    return { method: 'GET', path: pathOf('kv', namespace), namespace, ask,
+        query: { prefix: bytesOf('the prefix', prefix), limit: PAGE, ...query } };
+}
+
+/* The body and the headers for a value. */
+function contentOf(value, type = typeof value === 'string' ? 'text/plain; charset=utf-8' : '') {
+    matching('contentType', type, /^[\t -~\x80-\xff]{0,255}$/, 'like "application/json"');
+    return { body: bytesOf('the value', value), headers: type ? { 'Content-Type': type } : {} };
+}
+
+function conditionOf({ ifMatch, onlyNew }) {
+    const isNew = flagOf('onlyNew', onlyNew);
+    if (ifMatch === undefined)
+        return isNew ? { 'If-None-Match': '*' } : {};
+    if (isNew)
+        throw new TypeError('ifMatch needs a value, and onlyNew that there is none: give only one');
+    return { 'If-Match': matching('ifMatch', ifMatch, /^ *(\*|(W\/)?"[ -~]+") *$/,
+        'an ETag with its quotes, or left out for no condition') };
+}
+
+/* JSON.stringify() would make null of NaN, which removes a member, and {} of a Map. */
+function stringify(document) {
+    return JSON.stringify(document, function check(name, value) {
+        const isLost = (typeof value === 'number' && !Number.isFinite(value)) ||
+            (value === null && this[name] instanceof Date) || typeof value === 'function' ||
+            (value instanceof Object && Symbol.iterator in value && !Array.isArray(value));
+        need(name ? `the member ${name}` : 'the patch', this[name], !isLost, 'a value of JSON');
+        return value;
+    });
+}
+
+/* A line of a batch with its bytes and numbers as JSON can have them. */
+function packed(line) {
+    need('a line', line, typeof line === 'object' && line && !line[Symbol.iterator], 'an object');
+    const ready = {};
+    for (const [name, value] of Object.entries(line)) {
+        const twin = { value: 'base64', key: 'key-base64' }[name];
+        // Left out, it would mean an empty value.
+        if (name === 'value' && ['put', 'append'].includes(line.op) && line.base64 === undefined)
+            need('the value of a line', value, value !== undefined, 'a string or bytes');
+        if (typeof twin === 'string' && isBytes(value)) {
+            if (line[twin] !== undefined)
+                throw new TypeError(`a line has both ${name} and ${twin}`);
+            ready[twin] = btoa(binaryOf(bytesOf(name, value)));
+        } else if (['by', 'min', 'max'].includes(name) && /number|bigint/.test(typeof value)) {
+            ready[name] = amountOf(name, value);
+        } else if (value !== undefined) {
+            ready[name] = value;
+        }
+    }
+    return JSON.parse(stringify(ready));
+}
+
+function milliseconds(time) {
+    return Math.max(Math.floor(time), 1);
 }
 
 /* Different from all others; nobody need be kept from guessing it. Node.js 18 has no `crypto`. */
 function newKey() {
-    const parts = Array.from({ length: 4 }, () => Math.floor(Math.random() * 2 ** 32));
-    return parts.map((part) => part.toString(16).padStart(8, '0')).join('');
+    const parts = globalThis.crypto?.getRandomValues(new Uint32Array(4)) ??
+        Array.from({ length: 4 }, () => Math.floor(Math.random() * 2 ** 32));
+    return Array.from(parts, (part) => part.toString(16).padStart(8, '0')).join('');
 }
 
-function percent(byte) {
-    return `%${byte.toString(16).toUpperCase().padStart(2, '0')}`;
+/* The target of an attempt, and how long the proxy may be silent, if the call has so much time
+ * `left`. Half of it is kept for another proxy, but `within` is not cut short. */
+function attemptOf({ path, query, ask = {}, namespace, isTimed, wait = 0 }, left) {
+    const all = { ...query, ...ask };
+    if (all.within >= left) // earlier attempts have waited already
+        all.within = milliseconds(left / 2);
+    const { within = 0, timeout = DURATIONS.timeout } = all;
+    const more = Math.min((left - within) / 2, ATTEMPT);
+    if (namespace || isTimed)
+        all.timeout = Math.min(within + milliseconds(0.9 * more), timeout);
+    if (wait)
+        all.wait = `${wait}s`;
+    const text = Object.entries(all).map(([name, value]) => `${name}=${encode(value)}`).join('&');
+    return { target: text ? `${path}?${text}` : path, patience: within + more + 1000 * wait };
 }
 
-function encode(text) {
-    return encodeURIComponent(text).replace(/[!'()*]/g, (sign) => percent(sign.charCodeAt(0)));
+/* Those that fit into one batch. */
+function* portions(lines) {
+    let portion = [], total = 0;
+    for (const line of lines) {
+        const { length } = JSON.stringify(line.members);
+        if (portion.length === BATCH_LINES || (total > 0 && total + length > BATCH_LENGTH)) {
+            yield portion;
+            portion = [];
+            total = 0;
+        }
+        portion.push(line);
+        total += length;
+    }
+    if (portion.length > 0)
+        yield portion;
 }
 
-function pathOf(kind, namespace, key) {
-    const path = `/v1/${kind}/${encode(namespace)}`;
-    if (key === undefined)
-        return path;
-    if (typeof key !== 'string' && !(key instanceof Uint8Array))
-        throw new TypeError('a key is a string or a Uint8Array');
-    if (key.length === 0)
-        throw new TypeError('a key has at least one byte');
-    const text = typeof key === 'string' ? encode(key) : Array.from(key, percent).join('');
-    if (/^(\.|%2E){1,2}$/.test(text))
-        throw new TypeError(`fetch() cannot ask for a path that ends with ${key}: use batch()`);
-    return `${path}/${text}`;
-}
+// Answers
 
-/* A copy, which stays as it is while the request is sent again. */
-function bytesOf(value) {
-    if (typeof value === 'string')
-        return value;
-    if (value instanceof ArrayBuffer)
-        return value.slice(0);
-    if (ArrayBuffer.isView(value))
-        return new Uint8Array(value.buffer, value.byteOffset, value.byteLength).slice();
-    throw new TypeError('a value is a string or bytes: write JSON.stringify(value) for others');
+/* Calls `waitOn` before it waits for a piece. */
+async function bodyOf(response, waitOn) {
+    const reader = response.body?.getReader?.();
+    waitOn();
+    if (!reader)
+        return new Uint8Array(await response.arrayBuffer());
+    const pieces = [];
+    let count = 0;
+    for (let step; !(step = await reader.read()).done; waitOn()) {
+        pieces.push([step.value, count]);
+        count += step.value.length;
+        if (count > ANSWER_MAX)
+            throw new Error(`the answer has more than ${ANSWER_MAX} bytes`);
+    }
+    const body = new Uint8Array(count);
+    pieces.forEach(([piece, place]) => body.set(piece, place));
+    return body;
 }
 
 /** Exact: numbers have 53 bits, and counters 64.
@@ -689,73 +1300,85 @@ function jsonOf(answer) {
     return JSON.parse(new TextDecoder().decode(answer.body));
 }
 
-function valueOf(answer) {
-    const ttl = answer.headers.get('Quorate-Ttl');
-    return new Value(answer.body, answer.headers.get('ETag'), answer.headers.get('Content-Type'),
-        ttl === null ? null : 1000 * Number(ttl));
+function receiptOf(text) {
+    return text ? Receipt.parse(text) : undefined;
 }
 
-/* Of a listing with values; null if it is too large to be there. */
-function valueOfRow(row) {
+function valueOf({ body, headers, receipt }) {
+    const ttl = headers.get('Quorate-Ttl');
+    return new Value(body, headers.get('ETag'), headers.get('Content-Type'),
+        ttl === null ? null : Math.max(1000 * Number(ttl), 1), receipt);
+}
+
+/* Of a page with values; null if it is too large to be there. */
+function valueOfRow(row, etag, receipt) {
     if (!row.encoding)
         return null;
     const bytes = row.encoding === 'base64' ?
         Uint8Array.from(atob(row.value), (sign) => sign.charCodeAt(0)) :
         new TextEncoder().encode(row.value);
-    const ttl = row.expires ? Math.max(Date.parse(row.expires) - Date.now(), 0) : null;
-    return new Value(bytes, row.etag, row['content-type'] ?? null, ttl);
+    const ttl = row.expires ? Math.max(Date.parse(row.expires) - Date.now(), 1) : null;
+    return new Value(bytes, etag, row['content-type'] ?? null, ttl, receipt);
 }
 
 /* Text, or the bytes if they are none. */
-function keyOf(row) {
+function keyOf(encoded) {
     try {
-        return decodeURIComponent(row.key);
+        return decodeURIComponent(encoded);
     } catch {
-        return Uint8Array.from(row.key.match(/%..|./g), (one) =>
+        return Uint8Array.from(encoded.match(/%..|./g), (one) =>
             one.length === 3 ? parseInt(one.slice(1), 16) : one.charCodeAt(0));
     }
 }
 
-/* A line of a batch with its bytes as JSON can have them. */
-function packed(line) {
-    const ready = { ...line };
-    for (const [name, as] of [['value', 'base64'], ['key', 'key-base64']]) {
-        if (ready[name] instanceof Uint8Array) {
-            ready[as] = toBase64(ready[name]);
-            delete ready[name];
-        }
-    }
-    return ready;
+function timeOfId(id) {
+    return parseInt(id.slice(0, 12), 16);
 }
 
 function linesOf(answer, count) {
-    const lines = new TextDecoder().decode(answer.body).split('\n').slice(0, count);
-    return lines.map((line) => JSON.parse(line));
+    return new TextDecoder().decode(answer.body).split('\n').slice(0, count).map((line) => {
+        const members = JSON.parse(line);
+        // JSON.parse() has rounded a sum. In a text these quotes would be escaped.
+        const sum = /"value":(-?\d+)[,}]/.exec(line);
+        if (sum)
+            (members.document ?? members.problem).value = numberOf(sum[1]);
+        return members;
+    });
 }
 
-function toBase64(bytes) {
-    return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''));
+function told(answers, call) {
+    answers.forEach((answer) => call.tell(receiptOf(answer['consistency-receipt'])));
+    return answers;
 }
 
-/* The numbers of lines that fit into one batch. */
-function* portions(numbers, lines) {
-    let portion = [], length = 0;
-    for (const number of numbers) {
-        if (portion.length === BATCH_LINES ||
-            (portion.length > 0 && length + lines[number].length > BATCH_LENGTH)) {
-            yield portion;
-            portion = [];
-            length = 0;
-        }
-        portion.push(number);
-        length += lines[number].length;
-    }
-    if (portion.length > 0)
-        yield portion;
+/* For catch(). */
+function unlessNotFound(instead) {
+    return (error) => {
+        if (error instanceof NotFound)
+            return instead;
+        throw error;
+    };
+}
+
+/* Whether a proxy has done what was asked. Another server at that URL may say so as well. */
+function isDone(answer) {
+    return (answer.status === 304 || Math.floor(answer.status / 100) === 2) &&
+        answer.headers.has('Request-Id');
+}
+
+function isPassing({ status, slug }) {
+    return PASSING.has(status) || slug === 'contention';
+}
+
+/* Whether a write that was refused so may have taken effect before, unseen by this call: the
+ * caller or the browser may have sent it already. */
+function isOpen(failure, isKeyGiven) {
+    return isKeyGiven ? !MISTAKES.has(failure.slug) :
+        IS_BROWSER && failure.status > 0 && isPassing(failure);
 }
 
 function slugOf(problem) {
-    return (problem?.type ?? '/http-error').split('/').at(-1);
+    return (problem?.type ?? 'http-error').split('/').at(-1);
 }
 
 function classOf(outcome, slug) {
@@ -765,48 +1388,59 @@ function classOf(outcome, slug) {
         'counter-bound': ConditionFailed }[slug] ?? NotApplied;
 }
 
+function errorOf(problem, status, outcome, facts = {}) {
+    const slug = slugOf(problem);
+    const { title, detail = '', do: remedy = '', line, operation } = problem;
+    return new (classOf(outcome, slug))(
+        { slug, status, outcome, title, detail, remedy, line, operation, ...facts });
+}
+
+/* The same failure with another outcome, and more detail. */
+function recast(error, outcome, more = '') {
+    return new (classOf(outcome, error.slug))({ ...error, outcome, detail: error.detail + more,
+        cause: error.cause, retryAfter: error.retryAfter });
+}
+
+function cancelled(cause) {
+    return errorOf({ type: 'cancelled', title: 'The call was cancelled',
+        detail: 'Its signal was aborted while it was under way.',
+        do: 'Repeat the call, with its idempotencyKey if it has one.' }, 0, 'unknown', { cause });
+}
+
 /* The error for a request without an answer. */
 function unreachable(url, request, cause) {
-    const code = String(cause.cause?.code ?? cause.code);
-    const isTrusted = !NOT_TRUSTED.test(code);
-    const isSent = isTrusted && !NOT_CONNECTED.has(code);
-    const outcome = isSent && isWrite(request) ? 'unknown' : 'not-applied';
-    const facts = { status: 0, outcome, cause, idempotencyKey: request.idempotencyKey,
-        detail: `${url}: ${cause.cause?.message || cause.cause?.code || cause.message}.` };
-    if (!isTrusted)
-        return new NotApplied({ ...facts, slug: 'not-trusted',
-            title: 'The certificate of the proxy is not trusted',
-            remedy: "Name the file of the authority's certificate in the environment variable " +
-                "NODE_EXTRA_CA_CERTS, and use a host name that the proxy's certificate has." });
-    return new (classOf(outcome))({ ...facts, slug: 'unreachable', title: 'No proxy answers',
-        remedy: 'Make sure that a proxy runs there and that this machine reaches it, or give the ' +
+    const inner = cause?.cause ?? cause ?? {};
+    const code = String(inner.code);
+    const detail = `${url}: ${inner.message || inner.code}.`;
+    if (NOT_TRUSTED.test(code))
+        return errorOf({ type: 'not-trusted', title: 'The certificate of the proxy is not trusted',
+            do: "Name the file of the authority's certificate in the environment variable " +
+                "NODE_EXTRA_CA_CERTS, and use a host name that the proxy's certificate has.",
+            detail }, 0, 'not-applied', { cause });
+    const isSent = !NOT_CONNECTED.has(code) || ['read', 'write'].includes(inner.syscall);
+    return errorOf({ type: 'unreachable', title: 'No proxy answers', detail,
+        do: 'Make sure that a proxy runs there and that this machine reaches it, or give the ' +
             'URLs of more proxies. For web pages of another origin, the proxies need the ' +
-            'setting cors_origins.' });
+            'setting cors_origins.',
+    }, 0, isSent && request.isWrite ? 'unknown' : 'not-applied', { cause });
 }
 
-/* Whether a proxy has done what was asked. Another server at that URL may say so as well. */
-function isDone(answer) {
-    return (answer.status === 304 || Math.floor(answer.status / 100) === 2) &&
-        answer.headers.has('Request-Id');
-}
-
-/* The error for an answer that is none of those. */
+/* The error for an answer that is not done. */
 function failureOf(request, answer) {
-    const type = answer.headers.get('Content-Type') ?? '';
-    const isProblem = type.startsWith('application/problem+json') && answer.body.length > 0;
-    const problem = isProblem ? jsonOf(answer) : {};
-    // Another server on the way may answer without a word about the outcome.
+    let problem = { title: 'No proxy has answered',
+        detail: `The answer to ${request.method} ${request.path} is not from a proxy of Quorate.`,
+        do: 'Correct the URL of the proxy, or look at the server in front of it.' };
+    try {
+        const sent = jsonOf(answer);
+        if (sent.type.startsWith('/problems/') && sent.title)
+            problem = sent;
+    } catch {
+        // It is from another server, which says nothing of the outcome either.
+    }
     const isRefused = answer.status >= 300 && answer.status < 500;
-    const outcome = problem.outcome ?? (isWrite(request) && !isRefused ? 'unknown' : 'not-applied');
-    const slug = slugOf(problem);
-    return new (classOf(outcome, slug))({
-        slug, outcome, status: answer.status, title: problem.title ?? 'No proxy has answered',
-        detail: problem.detail ??
-            `The answer to ${request.method} ${request.path} is not from a proxy of Quorate.`,
-        remedy: problem.do ?? 'Correct the URL of the proxy, or look at the server in front of it.',
-        etag: answer.headers.get('ETag') ?? undefined, line: problem.line,
-        operation: problem.operation,
-        idempotencyKey: request.idempotencyKey,
-        retryAfter: 1000 * (Number(answer.headers.get('Retry-After')) || 0),
-    });
+    const outcome = !request.isWrite ? 'not-applied' :
+        problem.outcome ?? (isRefused ? 'not-applied' : 'unknown');
+    return errorOf(problem, answer.status, outcome, { receipt: answer.receipt,
+        etag: answer.headers.get('ETag') ?? undefined,
+        retryAfter: 1000 * (Number(answer.headers.get('Retry-After')) || 0) });
 }

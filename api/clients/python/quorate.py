@@ -7,31 +7,39 @@
 
 Each call ends within its timeout, whatever happens to proxies and nodes meanwhile. Until then it is
 sent again, to another proxy if one is gone, and takes effect once. A call that fails raises
-NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told.
+NotApplied if nothing happened and nothing will, and OutcomeUnknown if that cannot be told. An
+argument that makes no sense raises TypeError or ValueError before anything is sent.
 
-An object may be used by several threads. All of them are one session: at level "session" they read
-what any of them wrote, through any proxy.
+An object may be used by several threads, and after fork(). Its threads are one session: at level
+"session" they read what any of them wrote, through any proxy.
 """
 from __future__ import annotations
 
 import base64
+import collections
+import concurrent.futures
 import dataclasses
 import datetime
 import http.client
+import io
+import itertools
 import json
+import numbers
+import os
 import random
 import re
-import select
+import socket
 import ssl
 import threading
 import time
 import urllib.parse
 import uuid
 from email.message import Message
-from typing import Any, Dict, Iterator, List, Mapping, Optional, Sequence, Tuple, Type, Union
+from typing import (Any, AsyncIterator, Callable, Deque, Dict, Generator, Iterable, Iterator, List,
+                    Mapping, Optional, Tuple, Type, TypeVar, Union)
 
-__all__ = ["ConditionFailed", "LevelNotReached", "NotApplied", "NotFound", "OutcomeUnknown",
-           "Quorate", "QuorateError", "Value"]
+__all__ = ["ConditionFailed", "Entry", "Follower", "LevelNotReached", "NotApplied", "NotFound",
+           "OutcomeUnknown", "Quorate", "QuorateError", "Receipt", "Value"]
 
 TIMEOUT = 10.0  # seconds for one call, with all attempts
 CONNECT_SECONDS = 2.0  # after which another proxy is tried
@@ -40,35 +48,59 @@ ATTEMPT_SECONDS = 30.0  # for one attempt at most; else half of the time that is
 # time, and turn a call that is known to have done nothing into one of which nobody knows.
 ATTEMPT_MIN_SECONDS = 0.1
 WAIT_SECONDS = 50  # shorter than the patience of load balancers
+STOP_SECONDS = 0.2  # how often a follower that waits checks whether it was closed
 PAUSE_MIN, PAUSE_MAX = 0.05, 1.0  # seconds between attempts, where no Retry-After says more
 IDLE_SECONDS = 50.0  # proxies close connections that were idle for a minute
 IDLE_MAX = 16  # connections that are kept for each proxy
 TOKENS_MAX = 64  # session tokens in one request; more are merged first
 ANSWER_MAX = 256 * 1024 * 1024  # bytes
 NAMESPACES_SECONDS = 300.0  # after which their kinds and default levels are asked for again
-FOLLOWED_MAX = 10000  # keys with one prefix
+FOLLOWED_MAX = 10000  # keys with one prefix; new entries of a timeline
+# A follower of a timeline looks for late entries among so many, and so many seconds back.
+LATE_ENTRIES, LATE_SECONDS = 50, 10
+PAGE = 1000  # keys, entries or elements
 BATCH_LINES, BATCH_BYTES = 256, 4 * 1024 * 1024  # of one request
+TRANSFER_LINES = 16
+ELEMENTS_MAX, ELEMENT_BYTES = 256, 1024  # of one request; of one element
 PIECE = 65536
+
+LEVELS = ("eventual", "session", "bounded", "quorum", "strong", "all")  # the weakest first
+BLIND_LEVELS = {"eventual", "session"}
+UNITS = {"ms": 1, "s": 1000, "m": 60000, "h": 3600000, "d": 86400000}
+# The longest of each, in milliseconds.
+DURATIONS = {"within": 59999, "timeout": 60000, "max-stale": UNITS["d"], "ttl": 3653 * UNITS["d"]}
+# What may follow the name of a level.
+PARAMETERS = {"r": "=[1-9][0-9]{0,2}", "w": "=[1-9][0-9]{0,2}", "dw": "=[0-9]{1,3}",
+              "else": f"=({'|'.join(LEVELS)})", "sloppy": r"(=\??[01])?",
+              "within": "=.+", "timeout": "=.+", "max-stale": "=.+"}
 
 # What may be answered otherwise a moment later; 0: no proxy has answered.
 PASSING = {0, 429, 500, 502, 503, 504}
 # Answers that decide a write with an Idempotency-Key for good, so earlier attempts did nothing.
 DECISIONS = {"precondition-failed", "counter-bound", "not-a-counter", "not-json", "value-too-large",
-             "operation-fenced"}
-BLIND_LEVELS = {"eventual", "session"}
+             "operation-fenced", "idempotency-key-reused"}
+# Faults of the request itself: the same call was refused before, too.
+MISTAKES = {"bad-query", "bad-key", "bad-consistency", "bad-header", "bad-body", "kind-mismatch",
+            "key-too-long"}
+REQUEST_ID = "quorate-"  # what the ids of this library's requests begin with
 
 Key = Union[str, bytes]
+OnReceipt = Optional[Callable[["Receipt"], object]]
+_Ask = Dict[str, str]  # a level and its parameters, as in a query; durations in milliseconds
+_T = TypeVar("_T")
 
 
 class QuorateError(Exception):
     """A call that failed.
 
     slug         the kind of problem, such as "quorum-unavailable"; every proxy explains it at
-                 /problems/SLUG. Two are the client's own: "unreachable" and "not-trusted"
+                 /problems/SLUG. Three are the client's own: "unreachable", "not-trusted", and
+                 "http-error" for the answer of another server
     status       the HTTP status, or 0 if no proxy has answered
     outcome      "not-applied", "unknown", or "applied" if only the level was not reached
     detail       what was wrong with this request
     remedy       what to do
+    receipt      what the replicas have confirmed, if any were asked
     etag         of the current value, if a condition was not met
     line         of a transfer that was refused: the number of the line, from 1
     operation    where a proxy tells what became of the write, if it is unknown
@@ -81,11 +113,16 @@ class QuorateError(Exception):
                          f"What to do: {remedy}")
         self.slug, self.status, self.outcome = slug, status, outcome
         self.title, self.detail, self.remedy = title, detail, remedy
+        self.receipt: Optional[Receipt] = None
         self.etag: Optional[str] = None
         self.line: Optional[int] = None
         self.operation: Optional[str] = None
         self.idempotency_key: Optional[str] = None
         self._retry_after = 0.0
+
+    def __reduce__(self) -> Tuple[Any, ...]:
+        return (type(self), (self.slug, self.status, self.outcome, self.title, self.detail,
+                             self.remedy), self.__dict__)
 
 
 class NotApplied(QuorateError):
@@ -110,13 +147,63 @@ class LevelNotReached(QuorateError):
 
 
 @dataclasses.dataclass(frozen=True)
+class Receipt:
+    """What replicas have confirmed: the members of Consistency-Receipt in the HTTP reference.
+    `level` is None if the level was not reached. `bound` is in seconds."""
+
+    level: Optional[str] = None
+    asked: Optional[str] = None
+    n: int = 0
+    r: Optional[int] = None
+    w: Optional[int] = None
+    dw: Optional[int] = None
+    replies: int = 0
+    acks: int = 0
+    disk: int = 0
+    rtt: int = 0
+    hedges: int = 0
+    hints: int = 0
+    epoch: int = 0
+    version: Optional[str] = None
+    bound: Optional[float] = None
+    stable: bool = False
+    repaired: bool = False
+    superseded: bool = False
+    sloppy: bool = False
+    replicas: Tuple[str, ...] = ()
+    zones: Tuple[str, ...] = ()
+
+    @property
+    def fell_back(self) -> bool:
+        """Whether the answer has a weaker level than was asked for, as `else` allows."""
+        return self.asked in LEVELS and self.level in LEVELS[:LEVELS.index(self.asked)]
+
+    @classmethod
+    def parse(cls, text: str) -> Receipt:
+        """Of the header, or of the member "consistency-receipt" of a line's answer."""
+        members: Dict[str, Any] = {}
+        for name, value in re.findall(r'([a-z]+)(?:=(\([^)]*\)|[^,]*))?', text):
+            if value.startswith("("):
+                members[name] = tuple(re.findall(r'"([^"]*)"', value))
+            elif value in ("", "?0", "?1"):
+                members[name] = value != "?0"
+            else:
+                members[name] = int(value) if value.isdigit() else value.strip('"')
+        if "bound" in members:
+            members["bound"] /= 1000
+        return cls(**{name: members[name] for name in members if name in cls.__annotations__})
+
+
+@dataclasses.dataclass(frozen=True)
 class Value:
-    """`ttl`: for how many more seconds the key has it; None: for good."""
+    """`ttl`: for how many more seconds the key has it; None: for good. `receipt`: of the read, or
+    of the page that had it."""
 
     value: bytes
     etag: str
     content_type: Optional[str] = None
     ttl: Optional[float] = None
+    receipt: Optional[Receipt] = dataclasses.field(default=None, compare=False, repr=False)
 
     @property
     def text(self) -> str:
@@ -127,10 +214,65 @@ class Value:
 
 
 @dataclasses.dataclass(frozen=True)
+class Entry(Value):
+    """A value in a timeline. Later entries have greater ids."""
+
+    id: str = ""
+
+    @property
+    def time(self) -> datetime.datetime:
+        """When it was appended, by the clock of the proxy."""
+        return datetime.datetime.fromtimestamp(_seconds_of_id(self.id), datetime.timezone.utc)
+
+
+class Follower(Generator[_T, None, None]):
+    """Changes, for `for` and for `async for`. close() ends the loop, also from another thread, and
+    so does cancelling the task of an `async for`."""
+
+    def __init__(self, changes: Generator[_T, None, None], stop: threading.Event) -> None:
+        self._changes, self._stop = changes, stop
+
+    def send(self, value: None) -> _T:
+        try:
+            if not self._stop.is_set():
+                return self._changes.send(value)
+        except _Stopped:
+            pass
+        raise StopIteration
+
+    def throw(self, *error: Any) -> _T:
+        return self._changes.throw(*error)
+
+    def close(self) -> None:
+        self._stop.set()
+
+    async def __aiter__(self) -> AsyncIterator[_T]:
+        import asyncio  # slow to load, and most programs never get here
+        try:
+            while True:
+                step = _in_thread(lambda: list(itertools.islice(self, 1)))
+                changes: List[_T] = await asyncio.wrap_future(step)
+                if not changes:
+                    return
+                yield changes[0]
+        finally:
+            self.close()
+
+
+class _Stopped(Exception):
+    """The follower was closed."""
+
+
+class _NotSent(Exception):
+    """There was no connection. The cause is an OSError."""
+
+
+@dataclasses.dataclass(frozen=True)
 class _Answer:
     status: int
     headers: Message
     body: bytes
+    receipt: Optional[Receipt]
 
     def json(self) -> Any:
         return json.loads(self.body)
@@ -138,147 +280,302 @@ class _Answer:
 
 @dataclasses.dataclass(frozen=True)
 class _Request:
-    """`again`: another attempt does no harm, even if an earlier one took effect. `is_data`: it
-    takes a timeout and session tokens. `wait`: for a change, in seconds. `is_patient`: it is tried
-    for as long as it takes. `only_reads`: whatever its method is."""
+    """`namespace`: of a request that takes a level and session tokens. `is_timed`: it takes a
+    timeout all the same. `wait`: for a change, in seconds."""
 
     method: str
     path: str
-    query: Dict[str, str] = dataclasses.field(default_factory=dict)
-    headers: Dict[str, str] = dataclasses.field(default_factory=dict)
+    query: Mapping[str, Key] = dataclasses.field(default_factory=dict)
+    headers: Mapping[str, str] = dataclasses.field(default_factory=dict)
     body: Optional[bytes] = None
-    level: Optional[str] = None
-    idempotency_key: Optional[str] = None
-    again: bool = True
-    is_data: bool = True
+    namespace: str = ""
+    ask: _Ask = dataclasses.field(default_factory=dict)
+    is_write: bool = False
+    is_timed: bool = False
     wait: int = 0
-    is_patient: bool = False
-    only_reads: bool = False
 
-    @property
-    def is_write(self) -> bool:
-        return self.method not in ("GET", "HEAD") and not self.only_reads
-
-    def target(self, seconds: float) -> str:
-        """`seconds`: after which a proxy should answer."""
-        query = dict(self.query)
+    def attempt(self, left: float) -> Tuple[str, float]:
+        """The target of an attempt, and how long the proxy may be silent, if the call has `left`
+        seconds. Half of them are kept for another proxy, but `within` is not cut short."""
+        query: Dict[str, Key] = {**self.query, **self.ask}
+        within = int(self.ask.get("within", 0)) / 1000
+        if within >= left:  # earlier attempts have waited already
+            within = left / 2
+            query["within"] = str(_milliseconds(within))
+        more = min((left - within) / 2, ATTEMPT_SECONDS)
+        if self.namespace or self.is_timed:
+            limit = max(_milliseconds(within + 0.9 * more), _milliseconds(within) + 1)
+            query["timeout"] = str(min(limit, int(self.ask.get("timeout", DURATIONS["timeout"]))))
         if self.wait:
             query["wait"] = f"{self.wait}s"
-        if self.is_data and not self.level:
-            query["timeout"] = _milliseconds(seconds)
-        text = urllib.parse.urlencode(query, errors="surrogateescape")
-        return f"{self.path}?{text}" if text else self.path
-
-    def all_headers(self, seconds: float) -> Dict[str, str]:
-        headers = dict(self.headers)
-        if self.level:
-            headers["Consistency"] = f"{self.level};timeout={_milliseconds(seconds)[:-2]}"
-        if self.idempotency_key:
-            headers["Idempotency-Key"] = f'"{self.idempotency_key}"'
-        return headers
+        text = urllib.parse.urlencode(query)
+        return f"{self.path}?{text}" if text else self.path, within + more + self.wait
 
 
-class _NotSent(Exception):
-    """There was no connection. The cause is an OSError."""
+class _Call:
+    """What the requests of one call share.
+
+    stop     of a follower, which tries for as long as it takes
+    key      the Idempotency-Key of its write
+    is_key_given  the caller has chosen it, and may have sent the write before
+    is_once  the write must not be sent again if an attempt may have taken effect
+    doubt    the failure of such an attempt
+    """
+
+    def __init__(self, timeout: float, on_receipt: OnReceipt, key: object = None) -> None:
+        if on_receipt is not None and not callable(on_receipt):
+            raise TypeError(f"on_receipt is {_shown(on_receipt)}, it should be a function")
+        self.timeout, self._on_receipt = timeout, on_receipt
+        self.stop: Optional[threading.Event] = None
+        self.key = None if key is None else _idempotency_key(key)
+        self.is_key_given, self.is_once = key is not None, False
+        self.doubt: Optional[QuorateError] = None
+        self.restart()
+
+    def restart(self, wait: float = 0) -> None:
+        self.end = time.monotonic() + self.timeout + wait
+
+    def left(self) -> float:
+        if self.stop and self.stop.is_set():
+            raise _Stopped()
+        return self.end - time.monotonic()
+
+    def has_time_after(self, pause: float) -> bool:
+        return bool(self.stop) or self.left() - pause > min(ATTEMPT_MIN_SECONDS, self.timeout / 10)
+
+    def sleep(self, seconds: float) -> None:
+        if not self.stop:
+            time.sleep(seconds)
+        elif self.stop.wait(seconds):
+            raise _Stopped()
+
+    def slices(self, seconds: float) -> Iterator[float]:
+        """The timeouts of waits that together take so long, and let a follower be closed."""
+        end = time.monotonic() + seconds
+        while (left := min(end - time.monotonic(), self.left())) > 0:
+            yield min(left, STOP_SECONDS) if self.stop else left
+
+    def tell(self, receipt: Optional[Receipt]) -> None:
+        if receipt and self._on_receipt:
+            self._on_receipt(receipt)
+
+    def verdict(self, error: QuorateError) -> QuorateError:
+        """What is true of the whole write, if its last attempt has failed so."""
+        if self.key and error.slug in DECISIONS:
+            pass
+        elif self.doubt:
+            error = self.doubt
+        elif self.is_key_given and error.outcome == "not-applied" and error.slug not in MISTAKES:
+            error = _recast(error, "unknown", " This call did nothing, but an earlier one with the "
+                                              "same idempotency key may have taken effect.")
+        error.idempotency_key = self.key
+        return error
+
+
+class _Reader(io.RawIOBase):
+    """A socket for http.client, whose own timeout begins anew with every byte."""
+
+    def __init__(self, sock: socket.socket, seconds: float, call: _Call) -> None:
+        self._sock, self._seconds, self._call = sock, seconds, call
+        self.has_ended = False
+
+    def makefile(self, _: str) -> io.BufferedReader:
+        return io.BufferedReader(self)
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any) -> int:
+        for seconds in self._call.slices(self._seconds):
+            self._sock.settimeout(seconds)
+            try:
+                count = self._sock.recv_into(buffer)
+                self.has_ended = count == 0
+                return count
+            except socket.timeout as error:
+                if error.errno:  # the connection has timed out, not this wait
+                    raise
+        raise TimeoutError("it did not answer in time")
 
 
 class _Proxy:
-    """One proxy, and connections to it that are not in use."""
+    """One proxy, and the connections of one process to it that are not in use."""
 
-    def __init__(self, url: str, context: Optional[ssl.SSLContext]) -> None:
-        parts = urllib.parse.urlsplit(url)
-        if parts.scheme not in ("http", "https") or not parts.hostname or parts.query or \
-                parts.fragment or parts.username is not None:
-            raise ValueError(f"the URL of a proxy is {url!r}, it should be like "
-                             "http://127.0.0.1:8080")
-        self.url, self.prefix = url.rstrip("/"), parts.path.rstrip("/")
-        self._host, self._port = parts.hostname, parts.port
-        self._context = context if parts.scheme == "https" else None
-        self._idle: List[Tuple[float, http.client.HTTPConnection]] = []
-        self._lock = threading.Lock()
+    def __init__(self, url: urllib.parse.SplitResult, context: Optional[ssl.SSLContext]) -> None:
+        self.url, self._parts = url.geturl().rstrip("/"), url
+        self._context = context if url.scheme == "https" else None
+        self._idle: Deque[Tuple[float, socket.socket]] = collections.deque()
+        self._lookup: Optional[concurrent.futures.Future[Any]] = None
 
     def close(self) -> None:
-        with self._lock:
-            idle, self._idle = self._idle, []
-        for _, connection in idle:
-            connection.close()
+        while idle := self._take_idle():
+            idle[1].close()
 
-    def _connection(self, is_new: bool, seconds: float) -> http.client.HTTPConnection:
-        with self._lock:
-            while self._idle and not is_new:
-                since, connection = self._idle.pop()
-                if time.monotonic() - since < IDLE_SECONDS and not _is_closed(connection.sock):
-                    return connection
-                connection.close()
-        if self._context:
-            connection = http.client.HTTPSConnection(self._host, self._port, timeout=seconds,
-                                                     context=self._context)
-        else:
-            connection = http.client.HTTPConnection(self._host, self._port, timeout=seconds)
+    def _take_idle(self) -> Optional[Tuple[float, socket.socket]]:
         try:
-            connection.connect()
-        except OSError as error:
-            connection.close()
-            raise _NotSent() from error
-        return connection
+            return self._idle.pop()
+        except IndexError:
+            return None
 
-    def exchange(self, request: _Request, headers: Dict[str, str], seconds: float,
-                 end: float) -> _Answer:
-        """`seconds`: how long the proxy may be silent; `end`: when the whole answer must be there.
-        Raises _NotSent, OSError or HTTPException."""
+    def _addresses(self, seconds: float, call: _Call) -> Any:
+        """getaddrinfo() has no timeout, so it runs in a thread; one at a time."""
+        place = (self._parts.hostname, self._parts.port or (443 if self._context else 80), 0,
+                 socket.SOCK_STREAM)
+        try:
+            return socket.getaddrinfo(*place, 0, socket.AI_NUMERICHOST)
+        except socket.gaierror:
+            lookup = self._lookup = self._lookup or _in_thread(socket.getaddrinfo, *place)
+        for some in call.slices(seconds):
+            if concurrent.futures.wait([lookup], some).done:
+                self._lookup = None
+                return lookup.result()
+        raise TimeoutError("the name server did not answer in time")
+
+    def _connect(self, seconds: float, call: _Call) -> socket.socket:
+        failure: OSError = TimeoutError("there was no time to connect")
+        for family, kind, protocol, _, address in self._addresses(seconds, call):
+            limit, sock = min(seconds, CONNECT_SECONDS, call.left()), None
+            if limit <= 0:
+                break
+            try:
+                sock = socket.socket(family, kind, protocol)
+                sock.settimeout(limit)
+                sock.connect(address)
+                sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                return self._context.wrap_socket(sock, server_hostname=self._parts.hostname) \
+                    if self._context else sock
+            except OSError as error:
+                if sock:
+                    sock.close()
+                if isinstance(error, ssl.SSLError):
+                    raise
+                failure = error
+        raise failure
+
+    def _connection(self, is_new: bool, seconds: float, call: _Call) -> socket.socket:
+        while not is_new and (idle := self._take_idle()):
+            since, sock = idle
+            if time.monotonic() - since < IDLE_SECONDS and _is_open(sock):
+                return sock
+            sock.close()
+        try:
+            return self._connect(seconds, call)
+        except OSError as error:
+            raise _NotSent() from error
+
+    def exchange(self, request: _Request, left: float, headers: Dict[str, str],
+                 call: _Call) -> _Answer:
+        """Raises _NotSent, OSError or HTTPException."""
+        target, seconds = request.attempt(left)
+        own_id = REQUEST_ID + os.urandom(8).hex()
+        headers = {"Host": self._parts.netloc.encode("idna").decode(), "Request-Id": own_id,
+                   "Accept-Encoding": "identity", **headers}
+        if request.method != "GET":
+            headers["Content-Length"] = str(len(request.body or b""))
+        head = "".join([f"{request.method} {self._parts.path.rstrip('/')}{target} HTTP/1.1\r\n",
+                        *(f"{name}: {value}\r\n" for name, value in headers.items()), "\r\n"])
         # A connection that was idle may be closed at this moment. Then nobody can tell whether the
         # request has arrived.
-        connection = self._connection(not request.again, min(seconds, CONNECT_SECONDS))
+        sock = self._connection(request.is_write and call.is_once, seconds, call)
+        is_kept = False
         try:
-            sock = connection.sock
-            sock.settimeout(seconds + request.wait)
-            connection.request(request.method, self.prefix + request.target(0.9 * seconds),
-                               request.body, headers)
-            response = connection.getresponse()
-            body = _read_body(response, sock, seconds, end)
-        except BaseException:
-            connection.close()
-            raise
-        if response.will_close:
-            connection.close()
-        else:
-            response.close()
-            self._keep(connection)
-        return _Answer(response.status, response.headers, body)
+            sock.settimeout(max(min(seconds, call.left()), 0.001))
+            try:
+                sock.sendall(head.encode("latin-1") + (request.body or b""))
+            except (ConnectionError, ssl.SSLEOFError):
+                pass  # what is too large is refused before its end: the answer says so
+            reader: Any = _Reader(sock, seconds, call)
+            with http.client.HTTPResponse(reader, method=request.method) as response:
+                response.begin()
+                if reader.has_ended:  # http.client takes that for the end of the head
+                    raise http.client.HTTPException("the answer ends within its head")
+                body = _read_body(response)
+            # A server in between may have put an id of its own there.
+            its_id = response.headers.get("Request-Id", "")
+            if its_id != own_id and its_id.startswith(REQUEST_ID):
+                raise http.client.HTTPException("the answer belongs to another request")
+            is_kept = not response.will_close and len(self._idle) < IDLE_MAX
+        finally:
+            if is_kept:
+                self._idle.append((time.monotonic(), sock))
+            else:
+                sock.close()
+        return _Answer(response.status, response.headers, body,
+                       _receipt(response.headers["Consistency-Receipt"]))
 
-    def _keep(self, connection: http.client.HTTPConnection) -> None:
-        with self._lock:
-            if len(self._idle) < IDLE_MAX:
-                self._idle.append((time.monotonic(), connection))
-                return
-        connection.close()
 
-
-def _is_closed(sock: Any) -> bool:
-    """Whether the proxy has ended an idle connection: a request on it would never arrive."""
+def _is_open(sock: socket.socket) -> bool:
+    """False if the proxy has ended an idle connection: a request on it would never arrive."""
     try:
-        return bool(select.select([sock], [], [], 0)[0])
-    except (OSError, ValueError):  # more open files than select() can tell of
-        return True
+        sock.setblocking(False)
+        sock.recv(1)
+    except OSError as error:
+        return isinstance(error, (BlockingIOError, ssl.SSLWantReadError))
+    return False
 
 
-def _read_body(response: http.client.HTTPResponse, sock: Any, seconds: float, end: float) -> bytes:
-    expected, pieces, count = response.length, [], 0
-    while expected is None or count < expected:
-        left = end - time.monotonic()
-        if left <= 0:
-            raise TimeoutError("the time was over before the whole answer had come")
-        sock.settimeout(min(seconds, left))
-        piece = response.read1(PIECE if expected is None else min(PIECE, expected - count))
-        if not piece:
-            break
+def _read_body(response: http.client.HTTPResponse) -> bytes:
+    pieces, count = [], 0
+    while piece := response.read(PIECE):
         pieces.append(piece)
         count += len(piece)
         if count > ANSWER_MAX:
             raise http.client.HTTPException(f"the answer has more than {ANSWER_MAX} bytes")
-    if expected is not None and count < expected:
-        raise http.client.IncompleteRead(b"", expected - count)
+    if response.length:
+        raise http.client.IncompleteRead(b"", response.length)
     return b"".join(pieces)
+
+
+def _in_thread(function: Callable[..., _T], *arguments: Any) -> concurrent.futures.Future[_T]:
+    """In a thread of its own: a program would wait for those of a pool when it ends."""
+    future: concurrent.futures.Future[_T] = concurrent.futures.Future()
+    future.set_running_or_notify_cancel()
+
+    def run() -> None:
+        try:
+            future.set_result(function(*arguments))
+        except Exception as error:
+            future.set_exception(error)
+    threading.Thread(target=run, daemon=True).start()
+    return future
+
+
+class _Line:
+    """A line of a batch on its way. `doubt`: the outcome of an attempt that may have taken
+    effect."""
+
+    def __init__(self, line: Mapping[str, Any]) -> None:
+        self.members = _packed(line)
+        self.namespace, self.key = str(line.get("ns")), line.get("key")
+        self.ask = {name: str(line[name]) for name in ("level", *PARAMETERS)
+                    if line.get(name) not in (None, False, "0") or name == "dw" and name in line}
+        self.is_write = line.get("op") != "get"
+        self.is_key_given, self.is_once = "idempotency-key" in line, False
+        self.doubt: Optional[str] = None
+        self.answer: Dict[str, Any] = {}
+
+    def take(self, answer: Dict[str, Any], is_sent_twice: bool) -> bool:
+        """Keeps the answer, with the outcome of all attempts. Returns whether to send it again."""
+        slug, self.answer = _slug(answer.get("problem", {})), answer
+        if answer["status"] not in PASSING and answer["status"] < 400:
+            return False
+        if not self.is_write:
+            if answer.get("outcome") == "unknown":
+                answer["outcome"] = "not-applied"
+            return _is_passing(answer["status"], slug)
+        self.doubt = self.doubt or ("unknown" if is_sent_twice else None)
+        if slug == "history-lost" and not self.doubt and not self.is_key_given and \
+                self.members.pop("idempotency-key", None):
+            self.is_once = True
+            return True
+        if answer.get("outcome", "not-applied") != "not-applied" and self.doubt != "applied":
+            self.doubt = answer["outcome"]
+        if slug not in DECISIONS or "idempotency-key" not in self.members:
+            is_open = self.is_key_given and slug not in MISTAKES
+            answer["outcome"] = self.doubt or ("unknown" if is_open else "not-applied")
+            if "idempotency-key" in self.members and answer["outcome"] != "not-applied":
+                answer["idempotency-key"] = self.members["idempotency-key"]
+        return _is_passing(answer["status"], slug) and not (self.is_once and self.doubt)
 
 
 class Quorate:
@@ -290,30 +587,46 @@ class Quorate:
     cert     for https: the files of a certificate that says who asks, and of its key
     timeout  for how many seconds a call is tried
 
-    Keys are text or bytes. Namespaces and levels are as in the HTTP reference; a level may have its
-    parameters: "bounded;max-stale=2s", "eventual;w=2;dw=1".
+    Keys are text or bytes. What most calls take:
+
+    level       as in the HTTP reference, with its parameters or only those: "quorum", "w=2;dw=1",
+                "bounded;max-stale=2s", "strong;else=eventual;within=50ms", "eventual;w=2;sloppy"
+    timeout     instead of that of the object
+    on_receipt  a function that is given the Receipt of the answer; of each, if there are several
     """
 
-    def __init__(self, urls: Union[str, Sequence[str]], *, token: Optional[str] = None,
+    def __init__(self, urls: Union[str, Iterable[str]], *, token: Optional[str] = None,
                  cafile: Optional[str] = None, cert: Optional[Tuple[str, str]] = None,
-                 timeout: float = TIMEOUT) -> None:
-        context = None
-        urls = [urls] if isinstance(urls, str) else list(urls)
-        if any(url.startswith("https:") for url in urls):
-            context = ssl.create_default_context(cafile=cafile)
-            if cert:
-                context.load_cert_chain(*cert)
-        if not urls:
+                 timeout: Optional[float] = TIMEOUT) -> None:
+        self._urls = list(map(_url, [urls] if isinstance(urls, str) else _several("urls", urls)))
+        if not self._urls:
             raise ValueError("there must be the URL of at least one proxy")
-        self._proxies = [_Proxy(url, context) for url in urls]
-        self._current = random.randrange(len(urls))  # so that clients share the proxies
-        self._headers = {"Authorization": f"Bearer {token}"} if token else {}
-        self._timeout = timeout
-        self._lock = threading.Lock()
+        if cafile == "" or isinstance(cert, str):
+            raise ValueError("cafile is the name of a file, and cert a pair of such names")
+        self._context = None
+        if any(url.scheme == "https" for url in self._urls):
+            self._context = ssl.create_default_context(cafile=cafile)
+            if cert:
+                self._context.load_cert_chain(*cert)
+        self._headers = _authorization(token)
+        self._timeout = TIMEOUT if timeout is None else _timeout(timeout)
         self._tokens: List[str] = []  # of the session; those of parallel requests stand beside
         self._lost_session: Optional[QuorateError] = None
         self._namespaces: Dict[str, Dict[str, Any]] = {}
         self._namespaces_end = 0.0
+        self._proxies: List[_Proxy] = []
+        self._pid = 0
+        self._enter_process()
+
+    def _enter_process(self) -> None:
+        """After fork() the connections are also those of the parent, and the lock may be held by a
+        thread that does not exist here."""
+        if self._pid != os.getpid():
+            self.close()
+            self._proxies = [_Proxy(url, self._context) for url in self._urls]
+            self._current = random.randrange(len(self._urls))  # so that clients share the proxies
+            self._lock = threading.Lock()
+            self._pid = os.getpid()
 
     def __enter__(self) -> "Quorate":
         return self
@@ -329,392 +642,553 @@ class Quorate:
     # Keys
 
     def get(self, namespace: str, key: Key, *, level: Optional[str] = None,
-            timeout: Optional[float] = None) -> Value:
+            timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Value:
         """Raises NotFound if there is no value."""
-        request = _Request("GET", _path("kv", namespace, key), level=level)
-        return _value(self._call(request, self._end(timeout)))
+        request = _about("GET", "kv", namespace, key, level)
+        return _value(self._read(request, self._begin(timeout, on_receipt), key))
 
     def put(self, namespace: str, key: Key, value: Union[bytes, str], *,
             content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
             if_match: Optional[str] = None, only_new: bool = False, level: Optional[str] = None,
-            idempotency_key: Optional[str] = None, timeout: Optional[float] = None) -> str:
+            idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+            on_receipt: OnReceipt = None) -> str:
         """Writes a value, and returns its ETag. `ttl`: after how many seconds it expires.
         `if_match`: writes only if the current value has this ETag; `only_new`: only if there is no
         value. Otherwise raises ConditionFailed."""
-        body = value.encode() if isinstance(value, str) else _copy(value)
-        if content_type is None and isinstance(value, str):
-            content_type = "text/plain; charset=utf-8"
-        query = {} if ttl is None else {"ttl": ttl if isinstance(ttl, str) else _milliseconds(ttl)}
-        headers = {"Content-Type": content_type} if content_type else {}
-        return self._write("PUT", namespace, key, query, {**headers, **_condition(if_match,
-                           only_new)}, body, level, idempotency_key, timeout)
+        body, headers = _content(value, content_type)
+        request = _about("PUT", "kv", namespace, key, level, query=_ttl(ttl), body=body,
+                         headers={**headers, **_condition(if_match, only_new)})
+        call = self._begin(timeout, on_receipt, idempotency_key)
+        return str(self._write("put", request, call, key).headers["ETag"])
 
     def delete(self, namespace: str, key: Key, *, if_match: Optional[str] = None,
                level: Optional[str] = None, idempotency_key: Optional[str] = None,
-               timeout: Optional[float] = None) -> None:
+               timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> None:
         """Succeeds also if there is no value, unless `if_match` is given."""
-        self._write("DELETE", namespace, key, {}, _condition(if_match, False), None, level,
-                    idempotency_key, timeout)
+        request = _about("DELETE", "kv", namespace, key, level, headers=_condition(if_match, False))
+        self._write("delete", request, self._begin(timeout, on_receipt, idempotency_key), key)
 
-    def patch(self, namespace: str, key: Key, document: Any, *, if_match: Optional[str] = None,
-              level: Optional[str] = None, idempotency_key: Optional[str] = None,
-              timeout: Optional[float] = None) -> str:
+    def patch(self, namespace: str, key: Key, document: Any, *, ttl: Union[float, str, None] = None,
+              if_match: Optional[str] = None, only_new: bool = False, level: Optional[str] = None,
+              idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+              on_receipt: OnReceipt = None) -> str:
         """Changes a JSON value by a merge patch (RFC 7396), and returns the new ETag."""
-        headers = {"Content-Type": "application/merge-patch+json",
-                   **_condition(if_match, False)}
-        return self._write("PATCH", namespace, key, {}, headers, json.dumps(document).encode(),
-                           level, idempotency_key, timeout)
+        if document is None:
+            raise TypeError("the patch is None, which would replace the whole value by null")
+        request = _about("PATCH", "kv", namespace, key, level, query=_ttl(ttl),
+                         body=_json(document), headers={
+                             "Content-Type": "application/merge-patch+json",
+                             **_condition(if_match, only_new)})
+        call = self._begin(timeout, on_receipt, idempotency_key)
+        return str(self._write("patch", request, call, key).headers["ETag"])
 
     def keys(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
-             timeout: Optional[float] = None) -> Iterator[str]:
+             timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[str]:
         """The keys that begin with the prefix. The timeout is for each page. Bytes that are not
         UTF-8 become surrogates, as in names of files, and such a key can be used as it is."""
-        for _, rows in self._pages(namespace, {"prefix": _text(prefix)}, level, timeout):
-            yield from rows
+        for _, _, page in self._pages(_listing(namespace, prefix, level),
+                                      self._begin(timeout, on_receipt)):
+            yield from map(_key_of_row, page["keys"])
 
     def items(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
-              timeout: Optional[float] = None) -> Iterator[Tuple[str, Value]]:
+              timeout: Optional[float] = None, on_receipt: OnReceipt = None) \
+            -> Iterator[Tuple[str, Value]]:
         """Keys that begin with the prefix, with their values, sorted. Otherwise like keys()."""
-        query = {"prefix": _text(prefix), "values": "bytes"}
-        for _, rows in self._pages(namespace, query, level, timeout):
-            for key, row in rows.items():
-                value = _value_of_row(row) or self._find(namespace, key, timeout)
+        call = self._begin(timeout, on_receipt)
+        for _, answer, page in self._pages(_listing(namespace, prefix, level, values="bytes"),
+                                           call):
+            for row in page["keys"]:
+                key = _key_of_row(row)
+                value = _value_of_row(row, row["etag"], answer.receipt) or \
+                    self._find(_about("GET", "kv", namespace, key, level or "strong"), call)
                 if value:
                     yield key, value
 
-    def _find(self, namespace: str, key: str, timeout: Optional[float] = None) -> Optional[Value]:
+    def _find(self, request: _Request, call: _Call) -> Optional[Value]:
+        """A value that is too large for a page."""
+        call.restart()
         try:
-            return self.get(namespace, key, level="strong", timeout=timeout)
+            return _value(self._read(request, call))
         except NotFound:
             return None
 
-    def _pages(self, namespace: str, query: Dict[str, str], level: Optional[str],
-               timeout: Optional[float], is_patient: bool = False) \
-            -> Iterator[Tuple[Tuple[str, str], Dict[str, Any]]]:
-        """Of each page of a listing its cursor and its ETag, and its rows by key."""
-        cursor: Optional[str] = ""
-        while cursor is not None:
-            answer = self._run(_Request("GET", _path("kv", namespace), {**query, "limit": "1000",
-                               "cursor": cursor}, level=level, is_patient=is_patient),
-                               self._end(timeout))
+    def _pages(self, request: _Request, call: _Call, cursor: str = "cursor") \
+            -> Iterator[Tuple[_Request, _Answer, Dict[str, Any]]]:
+        """`cursor`: the member of a page, and the parameter, that says where the next begins."""
+        while True:
+            call.restart()
+            answer = self._read(request, call)
             page = answer.json()
-            yield ((cursor, str(answer.headers["ETag"])),
-                   {_text(urllib.parse.unquote_to_bytes(row["key"])): row for row in page["keys"]})
-            cursor = page["cursor"]
+            yield request, answer, page
+            if page[cursor] is None:
+                return
+            request = dataclasses.replace(request, query={**request.query, cursor: page[cursor]})
 
     # Following
 
-    def follow(self, namespace: str, key: Key, *, level: Optional[str] = None) \
-            -> Iterator[Optional[Value]]:
-        """Yields the value, and then each newer one; None when it was deleted. It never ends, and
-        goes on when proxies and nodes fail and come back. Of changes that follow each other quickly
-        only the last one may appear."""
-        tag: Optional[str] = None
-        while True:
-            request = _Request("GET", _path("kv", namespace, key), level=level, wait=WAIT_SECONDS,
-                               headers={"If-None-Match": tag} if tag else {}, is_patient=True)
-            try:
-                answer = self._run(request, self._end(None))
-            except NotFound:
-                if tag:
-                    tag = None
-                    yield None
-                continue
-            if answer.status == 200:
-                value = _value(answer)
-                tag = value.etag
-                yield value
+    def follow(self, namespace: str, key: Key, *, level: Optional[str] = None,
+               on_receipt: OnReceipt = None) -> Follower[Optional[Value]]:
+        """Yields the value, and then each newer one; None when it was deleted. It goes on until it
+        is closed, also when proxies and nodes fail and come back. Of changes that follow each other
+        quickly only the last one may appear."""
+        request = _about("GET", "kv", namespace, key, level, wait=WAIT_SECONDS)
 
-    def follow_prefix(self, namespace: str, prefix: Key = "") \
-            -> Iterator[Tuple[str, Optional[Value]]]:
-        """Yields each key that begins with the prefix, with its value, and then each change: the
-        key and its new value, or None when it was deleted. Otherwise like follow(). For up to
-        10,000 keys; above 1,000, a change may take some seconds to appear."""
-        query = {"prefix": _text(prefix), "values": "bytes"}
-        known: Dict[str, str] = {}
-        while True:
-            tags: List[Tuple[str, str]] = []
-            rows: Dict[str, Any] = {}
-            for tag, some in self._pages(namespace, query, "quorum", None, is_patient=True):
-                tags.append(tag)
-                rows.update(some)
-                if len(rows) > FOLLOWED_MAX:
-                    raise ValueError(f"more than {FOLLOWED_MAX} keys begin with {prefix!r}: follow "
-                                     "longer prefixes")
-            for key in [key for key in known if key not in rows]:
-                del known[key]
-                yield key, None
-            is_complete = True
-            for key, row in rows.items():
-                if known.get(key, "") >= row["etag"]:
+        def changes(call: _Call) -> Generator[Optional[Value], None, None]:
+            headers: Dict[str, str] = {}
+            while True:
+                try:
+                    answer = self._read(dataclasses.replace(request, headers=headers), call)
+                except NotFound:
+                    if headers:
+                        headers = {}
+                        yield None
                     continue
-                value = _value_of_row(row) or self._find_patiently(namespace, key)
-                if value:
-                    known[key] = value.etag
-                    yield key, value
-                # A write that is still under way may be listed and not be read yet.
-                is_complete = is_complete and value is not None and value.etag >= row["etag"]
-            if is_complete:
-                self._wait_for_pages(namespace, query, tags)
-            else:
-                time.sleep(PAUSE_MAX)
+                if answer.status == 200:
+                    headers = {"If-None-Match": answer.headers["ETag"]}
+                    yield _value(answer)
+        return self._follower(changes, on_receipt)
 
-    def _find_patiently(self, namespace: str, key: str) -> Optional[Value]:
-        request = _Request("GET", _path("kv", namespace, key), level="strong", is_patient=True)
-        try:
-            return _value(self._run(request, self._end(None)))
-        except NotFound:
-            return None
+    def follow_prefix(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
+                      on_receipt: OnReceipt = None) -> Follower[Tuple[str, Optional[Value]]]:
+        """Yields each key that begins with the prefix, with its value, and then each change: the
+        key and its new value, or None when it was deleted. Otherwise like follow(), but by default
+        at level "quorum". For up to 10,000 keys; above 1,000, a change may take some seconds to
+        appear."""
+        listing = _listing(namespace, prefix, "quorum" if level is None else level, values="bytes")
 
-    def _wait_for_pages(self, namespace: str, query: Dict[str, str],
-                        tags: List[Tuple[str, str]]) -> None:
-        """Returns when one of them has changed."""
-        while True:
-            for cursor, tag in tags:
-                answer = self._run(_Request(
-                    "GET", _path("kv", namespace), {**query, "limit": "1000", "cursor": cursor},
-                    {"If-None-Match": tag}, level="quorum", is_patient=True,
-                    wait=WAIT_SECONDS if len(tags) == 1 else 1), self._end(None))
-                if answer.status != 304:
-                    return
+        def changes(call: _Call) -> Generator[Tuple[str, Optional[Value]], None, None]:
+            known: Dict[str, str] = {}
+            while True:
+                tags, rows = [], {}
+                for request, answer, page in self._pages(listing, call):
+                    tags.append((request, answer.headers["ETag"]))
+                    rows.update({_key_of_row(row): (row, answer.receipt) for row in page["keys"]})
+                    if len(rows) > FOLLOWED_MAX:
+                        raise ValueError(f"more than {FOLLOWED_MAX} keys begin with {prefix!r}: "
+                                         "follow longer prefixes")
+                for key in [key for key in known if key not in rows]:
+                    del known[key]
+                    yield key, None
+                is_complete = True
+                for key, (row, receipt) in rows.items():
+                    if known.get(key, "") >= row["etag"]:
+                        continue
+                    value = _value_of_row(row, row["etag"], receipt) or \
+                        self._find(_about("GET", "kv", namespace, key, level or "strong"), call)
+                    if value:
+                        known[key] = value.etag
+                        yield key, value
+                    # A write that is still under way may be listed and not be read yet.
+                    is_complete = is_complete and value is not None and value.etag >= row["etag"]
+                if not is_complete:
+                    call.sleep(PAUSE_MAX)
+                    continue
+                for request, tag in itertools.cycle(tags):
+                    if self._has_changed(request, tag, WAIT_SECONDS if len(tags) == 1 else 1, call):
+                        break
+        return self._follower(changes, on_receipt)
+
+    def _follower(self, changes: Callable[[_Call], Generator[_T, None, None]],
+                  on_receipt: OnReceipt) -> Follower[_T]:
+        call = self._begin(None, on_receipt)
+        call.stop = threading.Event()
+        return Follower(changes(call), call.stop)
+
+    def _has_changed(self, page: _Request, tag: str, wait: int, call: _Call) -> bool:
+        return self._run(dataclasses.replace(page, headers={"If-None-Match": tag}, wait=wait),
+                         call).status != 304
 
     # Counters
 
     def add(self, namespace: str, name: Key, by: int = 1, *, min: Optional[int] = None,
-            max: Optional[int] = None, is_exact: bool = True,
-            idempotency_key: Optional[str] = None, timeout: Optional[float] = None) \
-            -> Optional[int]:
+            max: Optional[int] = None, is_exact: Optional[bool] = None, level: Optional[str] = None,
+            idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+            on_receipt: OnReceipt = None) -> Optional[int]:
         """Adds to a counter once, and returns the sum; None in namespaces of kind crdt, which do
         not know it at once. If the sum would leave `min` or `max`, raises ConditionFailed.
 
         A counter of kind crdt remembers some hundred exact additions at a time. For more of them
-        say `is_exact=False`; then a lost answer raises OutcomeUnknown."""
-        bounds = {"min": min, "max": max}
-        body = {"by": by, **{name: bound for name, bound in bounds.items() if bound is not None}}
-        is_given = idempotency_key is not None
-        if is_exact and not is_given:
-            idempotency_key = _new_key()
-        answer = self._call(_Request(
-            "POST", _path("counters", namespace, name) + ":add", {},
-            {"Content-Type": "application/json"}, json.dumps(body).encode(),
-            idempotency_key=idempotency_key, again=idempotency_key is not None),
-            self._end(timeout), is_given)
+        say `is_exact=False`; then a lost answer raises OutcomeUnknown, as it does with `else`."""
+        body = {"by": _amount("by", by)}
+        for member, bound in (("min", min), ("max", max)):
+            if bound is not None:
+                body[member] = _amount(member, bound)
+        request = _about("POST", "counters", namespace, name, level, ":add", body=_json(body),
+                         headers={"Content-Type": "application/json"})
+        answer = self._write("add", request, self._begin(timeout, on_receipt, idempotency_key),
+                             name, _flag("is_exact", is_exact))
         return int(answer.json()["value"]) if answer.body else None
 
     def counter(self, namespace: str, name: Key, *, level: Optional[str] = None,
-                timeout: Optional[float] = None) -> int:
+                timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
         """The value of a counter; 0 if nothing was added yet."""
-        request = _Request("GET", _path("counters", namespace, name), level=level)
+        request = _about("GET", "counters", namespace, name, level)
         try:
-            answer = self._call(request, self._end(timeout))
+            return int(self._read(request, self._begin(timeout, on_receipt), name).json()["value"])
         except NotFound:
             return 0
-        return int(answer.json()["value"])
+
+    # Timelines and sets, in namespaces of kind crdt
+
+    def append(self, namespace: str, name: Key, value: Union[bytes, str], *,
+               content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
+               level: Optional[str] = None, idempotency_key: Optional[str] = None,
+               timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> str:
+        """Appends an entry to a timeline once, and returns its id."""
+        body, headers = _content(value, content_type)
+        request = _about("POST", "timelines", namespace, name, level, query=_ttl(ttl),
+                         headers=headers, body=body)
+        call = self._begin(timeout, on_receipt, idempotency_key)
+        return str(self._write("append", request, call, name).json()["id"])
+
+    def entries(self, namespace: str, name: Key, *, before: Optional[str] = None,
+                limit: Optional[int] = None, level: Optional[str] = None,
+                timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[Entry]:
+        """The entries of a timeline, the newest first: all, or at most `limit`. `before`: only
+        those older than the entry with this id. The timeout is for each page."""
+        query = {"limit": str(min(_limit(limit) or PAGE, PAGE)), "values": "bytes"}
+        if before is not None:
+            query["before"] = _entry_id("before", before)
+        request = _about("GET", "timelines", namespace, name, level, query=query)
+        call = self._begin(timeout, on_receipt)
+        found = (self._entry(request, row, answer.receipt, call)
+                 for _, answer, page in self._pages(request, call, "before")
+                 for row in page["entries"])
+        yield from itertools.islice(filter(None, found), _limit(limit))
+
+    def _entry(self, timeline: _Request, row: Dict[str, Any], receipt: Optional[Receipt],
+               call: _Call) -> Optional[Entry]:
+        value = _value_of_row(row, f'"{row["id"][:32]}"', receipt) or self._find(
+            dataclasses.replace(timeline, path=f"{timeline.path}/entries/{row['id']}", query={}),
+            call)
+        return Entry(**vars(value), id=row["id"]) if value else None
+
+    def delete_entry(self, namespace: str, name: Key, id: str, *, level: Optional[str] = None,
+                     timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> None:
+        """Succeeds also if there is no such entry."""
+        request = _about("DELETE", "timelines", namespace, name, level,
+                         "/entries/" + _entry_id("id", id))
+        self._write("delete-entry", request, self._begin(timeout, on_receipt), name)
+
+    def follow_timeline(self, namespace: str, name: Key, *, after: Optional[str] = None,
+                        level: Optional[str] = None, on_receipt: OnReceipt = None) \
+            -> Follower[Entry]:
+        """Yields the entries of a timeline, the oldest first, and then each new one. `after`: only
+        those newer than the entry with this id. Otherwise like follow_prefix(). An entry that
+        arrives late is still yielded, unless it is over 10 seconds and 50 entries behind."""
+        timeline = _about("GET", "timelines", namespace, name, "quorum" if level is None else level,
+                          query={"limit": str(2 * LATE_ENTRIES), "values": "bytes"})
+        first = "" if after is None else _entry_id("after", after)
+
+        def changes(call: _Call) -> Generator[Entry, None, None]:
+            floor = first  # no entry at or below it is looked for
+            # The ids above it. Attempts of one append have different ones, with the same end.
+            seen: Dict[str, str] = {}
+            while True:
+                tag, rows = "", []
+                for _, answer, page in self._pages(timeline, call, "before"):
+                    tag = tag or answer.headers["ETag"]
+                    above = [row for row in page["entries"] if row["id"][:32] > floor[:32]]
+                    rows += [(row, answer.receipt) for row in above
+                             if row["id"][-32:] not in seen]
+                    if len(rows) > FOLLOWED_MAX:
+                        raise ValueError(f"the timeline has more than {FOLLOWED_MAX} new entries: "
+                                         "read them with entries(), and follow it with after=")
+                    if len(above) < len(page["entries"]):
+                        break
+                for row, receipt in reversed(rows):
+                    seen[row["id"][-32:]] = row["id"]
+                    if entry := self._entry(timeline, row, receipt, call):
+                        yield entry
+                ids = sorted(seen.values(), reverse=True)
+                for place, old in reversed(list(enumerate(ids))[LATE_ENTRIES:]):
+                    if place >= FOLLOWED_MAX or \
+                            _seconds_of_id(ids[0]) - _seconds_of_id(old) > LATE_SECONDS:
+                        floor = seen.pop(old[-32:])
+                self._has_changed(timeline, tag, WAIT_SECONDS, call)
+        return self._follower(changes, on_receipt)
+
+    def add_elements(self, namespace: str, name: Key, elements: Iterable[str], *,
+                     level: Optional[str] = None, timeout: Optional[float] = None,
+                     on_receipt: OnReceipt = None) -> None:
+        """Adds texts to a set. They are sent 256 at a time, and the timeout is for each request.
+        After OutcomeUnknown, repeat the call."""
+        self._change_set(_about("POST", "sets", namespace, name, level, ":add"), name, elements,
+                         self._begin(timeout, on_receipt))
+
+    def remove_elements(self, namespace: str, name: Key, elements: Iterable[str], *,
+                        level: Optional[str] = None, timeout: Optional[float] = None,
+                        on_receipt: OnReceipt = None) -> None:
+        """Removes those of the texts that a read at this level finds in the set. Otherwise like
+        add_elements()."""
+        self._change_set(_about("POST", "sets", namespace, name, level, ":remove"), name, elements,
+                         self._begin(timeout, on_receipt))
+
+    def _change_set(self, request: _Request, name: Key, elements: Iterable[str],
+                    call: _Call) -> None:
+        texts = [_element(element) for element in _several("elements", elements)]
+        for done in range(0, len(texts), ELEMENTS_MAX):
+            call.restart()
+            call.doubt = None
+            try:
+                self._write("elements", dataclasses.replace(
+                    request, headers={"Content-Type": "application/json"},
+                    body=_json({"elements": texts[done:done + ELEMENTS_MAX]})), call, name)
+            except QuorateError as error:
+                if not done:
+                    raise
+                raise _recast(error, "unknown", f" The first {done} elements are done.") from None
+
+    def elements(self, namespace: str, name: Key, *, level: Optional[str] = None,
+                 timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[str]:
+        """The elements of a set. The timeout is for each page."""
+        request = _about("GET", "sets", namespace, name, level, query={"limit": str(PAGE)})
+        for _, _, page in self._pages(request, self._begin(timeout, on_receipt)):
+            yield from page["elements"]
 
     # Batches
 
-    def batch(self, lines: Sequence[Mapping[str, Any]], *, timeout: Optional[float] = None) \
-            -> List[Dict[str, Any]]:
+    def batch(self, lines: Iterable[Mapping[str, Any]], *, timeout: Optional[float] = None,
+              on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
         """Many requests in few: each line and each answer is an object as in the HTTP reference. A
         `value` may also be bytes. Lines that fail for a moment are sent again, and take effect
-        once. Raises nothing for a line: its answer has `status`, `outcome` and `problem`."""
-        end = self._end(timeout)
-        tokens = ", ".join(self._session(end, 1))  # each line has them
-        ready = [self._line(line, tokens, end) for line in lines]
-        answers: List[Dict[str, Any]] = [{} for _ in ready]
-        open_lines, pause = list(range(len(ready))), PAUSE_MIN
-        while open_lines:
-            later: List[int] = []
-            for numbers in _portions(open_lines, ready):
-                for number, answer in zip(numbers, self._send_lines(numbers, ready, end)):
-                    before = answers[number].get("outcome", "not-applied")
-                    if before != "not-applied" and answer.get("outcome") == "not-applied" and \
-                            not _is_decided(answer):
-                        answer["outcome"] = before  # this attempt did nothing, an earlier one may
-                    answers[number] = answer
-                    if answer["status"] in PASSING:
-                        later.append(number)
-            open_lines = later
-            if later and time.monotonic() + pause >= end:
+        once. Raises nothing for a line: its answer has `status`, `outcome` and `problem`. If the
+        outcome is unknown, the same line with the answer's `idempotency-key` continues it."""
+        all_lines = [_Line(line) for line in _several("lines", lines)]
+        call = self._begin(timeout, on_receipt)
+        call.is_key_given = any(line.is_key_given for line in all_lines)
+        try:
+            for line in all_lines:
+                operation = str(line.members.get("op"))
+                has_condition = "if-match" in line.members or "if-none-match" in line.members
+                if line.is_key_given:
+                    continue
+                if self._needs_key(operation, line.namespace, line.ask, has_condition, call):
+                    line.members["idempotency-key"] = _new_key()
+                else:
+                    line.is_once = operation in ("add", "append")
+        except QuorateError as error:
+            raise call.verdict(error) from None
+        open_lines, pause = all_lines, PAUSE_MIN
+        while open_lines := [line for some in _portions(open_lines)
+                             for line in self._send_lines(some, call)]:
+            delay = pause + min(float(line.answer.get("retry-after", 0)) for line in open_lines)
+            if not call.has_time_after(delay):
                 break
-            if later:
-                time.sleep(pause)
-                pause = min(2 * pause, PAUSE_MAX)
-        return answers
+            call.sleep(delay)
+            pause = min(2 * pause, PAUSE_MAX)
+        return _told([line.answer for line in all_lines], call)
 
-    def transfer(self, lines: Sequence[Mapping[str, Any]], *,
-                 idempotency_key: Optional[str] = None, timeout: Optional[float] = None) \
-            -> List[Dict[str, Any]]:
+    def _send_lines(self, lines: List[_Line], call: _Call) -> List[_Line]:
+        """Returns those that should be sent again."""
+        call.is_once, call.doubt = any(line.is_once for line in lines), None
+        try:
+            self._join_session(lines[0].namespace, lines[0].key, lines, call)
+            tokens = self._session(call, 1)
+            session = {"session-token": tokens[0]} if tokens else {}
+            answers = _lines_of(self._run(_Request(
+                "POST", "/v1/batch", {}, {"Content-Type": "application/x-ndjson"},
+                b"".join(_json({**session, **line.members}) + b"\n" for line in lines),
+                is_write=True), call), len(lines))
+        except QuorateError as error:
+            later = {"retry-after": f"{error._retry_after:g}"} if error._retry_after else {}
+            answers = [{"status": error.status, "outcome": error.outcome, **later,
+                        "problem": {"type": f"/problems/{error.slug}", "title": error.title,
+                                    "detail": error.detail, "do": error.remedy}} for _ in lines]
+        self._learn([], [one.pop("session-token") for one in answers if "session-token" in one])
+        again = [line for line, answer in zip(lines, answers)
+                 if line.take(answer, call.doubt is not None)]
+        lost = [line for line in lines if "session-token" not in line.members and
+                _slug(line.answer.get("problem", {})) == "bad-session-token"]
+        if lost:
+            self._end_session(_error(lost[0].answer["problem"], 400, "not-applied"), lost)
+        return again + [line for line in lost if not self._relies_on_session(line) and
+                        not (line.is_once and line.doubt)]
+
+    def transfer(self, lines: Iterable[Mapping[str, Any]], *,
+                 idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+                 on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
         """Changes 2 to 16 keys of kind cas: all lines take effect, or none. Lines and answers are
         those of a batch. If a condition or bound does not hold, raises ConditionFailed, and `line`
         of that says whose. If all lines are `get`, they show the values of one moment.
 
         A transfer is of no session: to see it at once, read at level "strong"."""
-        end = self._end(timeout)
-        only_reads = all(line.get("op") == "get" for line in lines)
-        body = b"".join(json.dumps(_packed(line)).encode() + b"\n" for line in lines)
+        # With one line too many the proxy refuses all.
+        ready = [_packed(line)
+                 for line in itertools.islice(_several("lines", lines), TRANSFER_LINES + 1)]
+        request = _Request("POST", "/v1/batch", {"atomic": "1"},
+                           {"Content-Type": "application/x-ndjson"},
+                           b"".join(_json(line) + b"\n" for line in ready), is_timed=True,
+                           is_write=any(line.get("op") != "get" for line in ready))
+        call = self._begin(timeout, on_receipt, idempotency_key)
+        if not request.is_write:
+            return _told(_lines_of(self._read(request, call), len(ready)), call)
         while True:
-            seconds = 0.8 * min((end - time.monotonic()) / 2, ATTEMPT_SECONDS)
-            request = _Request(
-                "POST", "/v1/batch", {"atomic": "1", "timeout": _milliseconds(seconds)},
-                {"Content-Type": "application/x-ndjson"}, body, is_data=False,
-                only_reads=only_reads,
-                idempotency_key=None if only_reads else idempotency_key or _new_key())
             try:
-                answer = self._run(request, end, True)
+                return _told(_lines_of(self._write("transfer", request, call), len(ready)), call)
             except NotApplied as error:
                 # Others that wanted its keys have given it up. They may do so only once for a key.
-                if error.slug != "operation-fenced" or idempotency_key or time.monotonic() >= end:
+                if error.slug != "operation-fenced" or call.is_key_given or \
+                        not call.has_time_after(PAUSE_MIN):
                     raise
-                time.sleep(random.uniform(0, PAUSE_MIN))
-            else:
-                return [json.loads(line) for line in answer.body.splitlines()[:len(lines)]]
-
-    def _line(self, line: Mapping[str, Any], tokens: str, end: float) -> bytes:
-        ready = _packed(line)
-        if tokens:
-            ready.setdefault("session-token", tokens)
-        operation = ready.get("op")
-        is_keyed = operation in ("patch", "add", "append") or (
-            operation in ("put", "delete") and self._remembers(
-                str(ready.get("ns")), ready.get("level"),
-                "if-match" in ready or "if-none-match" in ready, end))
-        if is_keyed:
-            ready.setdefault("idempotency-key", _new_key())
-        return json.dumps(ready).encode() + b"\n"
-
-    def _send_lines(self, numbers: List[int], lines: List[bytes], end: float) \
-            -> List[Dict[str, Any]]:
-        body = b"".join(lines[number] for number in numbers)
-        try:
-            answer = self._run(_Request("POST", "/v1/batch", {},
-                                        {"Content-Type": "application/x-ndjson"}, body,
-                                        is_data=False), end)
-        except QuorateError as error:
-            problem = {"type": f"/problems/{error.slug}", "title": error.title,
-                       "detail": error.detail, "do": error.remedy}
-            return [{"status": error.status, "outcome": error.outcome, "problem": problem}
-                    for _ in numbers]
-        answers = [json.loads(line) for line in answer.body.splitlines()[:len(numbers)]]
-        self._learn([], [one.pop("session-token") for one in answers if "session-token" in one])
-        return answers
+                call.key = call.doubt = None
+                call.sleep(random.uniform(0, PAUSE_MIN))
 
     # How a request is carried out
 
-    def _end(self, timeout: Optional[float]) -> float:
-        return time.monotonic() + (self._timeout if timeout is None else timeout)
+    def _begin(self, timeout: Optional[float], on_receipt: OnReceipt, key: object = None) -> _Call:
+        self._enter_process()
+        return _Call(self._timeout if timeout is None else _timeout(timeout), on_receipt, key)
 
-    def _write(self, method: str, namespace: str, key: Key, query: Dict[str, str],
-               headers: Dict[str, str], body: Optional[bytes], level: Optional[str],
-               idempotency_key: Optional[str], timeout: Optional[float]) -> str:
-        end = self._end(timeout)
-        is_given = idempotency_key is not None
-        has_condition = "If-Match" in headers or "If-None-Match" in headers
-        if not is_given and (method == "PATCH" or self._remembers(namespace, level, has_condition,
-                                                                  end)):
-            idempotency_key = _new_key()
-        answer = self._call(_Request(method, _path("kv", namespace, key), query, headers, body,
-                                     level, idempotency_key), end, is_given)
-        return str(answer.headers["ETag"])
+    def _read(self, request: _Request, call: _Call, key: Optional[Key] = None) -> _Answer:
+        """`key`: of a read that is a part of the session."""
+        _check_within(request, call)
+        try:
+            if key:
+                self._join_session(request.namespace, key, [request], call)
+            answer = self._run(request, call)
+        except QuorateError as error:
+            call.tell(error.receipt)
+            raise
+        if answer.status != 304:
+            call.tell(answer.receipt)
+        return answer
 
-    def _remembers(self, namespace: str, level: Optional[str], has_condition: bool,
-                   end: float) -> bool:
-        """Whether replicas remember the Idempotency-Key of a PUT or DELETE. Elsewhere the last
-        writer wins, and what is sent again counts from then."""
-        known = self._namespace(namespace, end)
-        if known.get("kind") != "mixed" or has_condition:
+    def _write(self, operation: str, request: _Request, call: _Call, key: Optional[Key] = None,
+               is_exact: Optional[bool] = None) -> _Answer:
+        _check_within(request, call)
+        has_condition = "If-Match" in request.headers or "If-None-Match" in request.headers
+        try:
+            if not call.key and (is_exact if is_exact is not None else self._needs_key(
+                    operation, request.namespace, request.ask, has_condition, call)):
+                call.key = _new_key()
+            call.is_once = not call.key and operation in ("add", "append")
+            if key:
+                self._join_session(request.namespace, key, [request], call)
+            answer = self._run(request, call)
+        except QuorateError as last:
+            error = call.verdict(last)
+            call.tell(error.receipt)
+            raise error from None
+        call.tell(answer.receipt)
+        return answer
+
+    def _needs_key(self, operation: str, namespace: str, ask: _Ask, has_condition: bool,
+                   call: _Call) -> bool:
+        """Whether the write gets an Idempotency-Key. Where the last writer wins none is remembered,
+        and a write that has one cannot fall back to a weaker level."""
+        if "else" in ask or operation not in ("put", "delete", "append"):
+            return "else" not in ask and operation in ("patch", "add", "transfer")
+        known = self._namespace(namespace, call)
+        may_fall_back = "write_else" in known and not ask.keys() & {"level", "w", "dw"}
+        if operation == "append":
+            return not may_fall_back
+        if known.get("kind") != "mixed" or has_condition or known.get("require_idempotency_key"):
             return known.get("kind") in ("cas", "mixed")
-        return (level or str(known["write"])).split(";")[0] not in BLIND_LEVELS
+        if may_fall_back or "sloppy" in ask:
+            return False
+        disks = ask.get("dw", ask.get("w", ""))
+        if "level" not in ask and disks.isdigit():
+            return bool(int(disks) >= known["ws"])
+        return ask.get("level", known["write"]) not in BLIND_LEVELS
 
-    def _namespace(self, name: str, end: float) -> Dict[str, Any]:
+    def _namespace(self, name: str, call: _Call) -> Dict[str, Any]:
         """Its kind and default levels; empty if there is none, or none for this client."""
         if time.monotonic() > self._namespaces_end or name not in self._namespaces:
-            answer = self._run(_Request("GET", "/v1/namespaces", is_data=False), end)
+            answer = self._run(_Request("GET", "/v1/namespaces"), call)
             self._namespaces = {one["name"]: one for one in answer.json()["namespaces"]}
             self._namespaces_end = time.monotonic() + NAMESPACES_SECONDS
         return self._namespaces.get(name, {})
 
-    def _run(self, request: _Request, end: float, is_key_given: bool = False) -> _Answer:
-        """Sends a request until it is answered for good, or the time is over. `is_key_given`: it
-        may have been sent before, by somebody else."""
-        doubt: Optional[QuorateError] = None  # of an attempt that may have taken effect
-        failures, pause, is_session_over = 0, PAUSE_MIN, False
-        last_begin = end - min(ATTEMPT_MIN_SECONDS, (end - time.monotonic()) / 10)
+    def _run(self, request: _Request, call: _Call) -> _Answer:
+        """Sends a request until it is answered for good, or the time is over. Raises the failure of
+        the last attempt."""
+        failures, pause = 0, PAUSE_MIN
         while True:
-            if request.is_patient:
-                end = self._end(None) + request.wait
-            result = self._try(request, end)
-            if isinstance(result, _Answer):
-                return result
-            error, failures = result, failures + 1
-            error.idempotency_key = request.idempotency_key
-            if error.slug == "bad-session-token" and not is_session_over:
-                self._end_session(request, error, end)
-                is_session_over = True
+            if call.stop:
+                call.restart(request.wait)
+            try:
+                return self._try(request, call)
+            except QuorateError as failure:
+                error, failures = failure, failures + 1
+            if error.slug == "bad-session-token" and request.namespace and call.has_time_after(0):
+                self._tokens = []
+                if "level" not in request.ask:
+                    self._namespace(request.namespace, call)
+                if self._end_session(error, [request]):
+                    raise error
                 continue
-            if error.slug == "history-lost" and not doubt and not is_key_given:
-                # An eventual write has erased what the key remembers, and nothing was sent before.
-                request = dataclasses.replace(request, idempotency_key=None, again=False)
-                continue
-            if error.outcome != "not-applied" and request.is_write:
-                state, answer = self._look_up(request, error, end)
+            if request.is_write and call.key and not call.is_key_given and not call.doubt:
+                if error.slug == "history-lost" and request.namespace:
+                    # An eventual write has erased what the key remembers; nothing was sent before.
+                    call.key, call.is_once = None, True
+                    continue
+                if error.slug == "quorum-unavailable" and request.path.endswith(":add"):
+                    call.key = _new_key()  # in kind crdt it picks the replica that has to count
+            if request.is_write and error.outcome != "not-applied":
+                state, answer = self._look_up(request, error, call)
                 if answer:
                     return answer
                 if state == "not-applied":
-                    error = NotApplied(error.slug, error.status, state, error.title, error.detail,
-                                       error.remedy)
-                elif not request.again:
-                    raise error
-                elif not doubt or doubt.outcome != "applied":
-                    doubt = error
-            delay = self._delay(error, failures, pause)
-            if error.status not in PASSING and error.slug != "contention" or \
-                    error.slug == "not-trusted" and failures >= len(self._proxies) or \
-                    time.monotonic() + delay >= last_begin and not request.is_patient:
-                is_decided = request.idempotency_key and error.slug in DECISIONS
-                raise doubt if doubt and not is_decided else error
+                    error = _recast(error, state)
+                else:
+                    if not call.doubt or call.doubt.outcome != "applied":
+                        call.doubt = error
+                    if call.is_once:
+                        raise error
+            # Another proxy is tried at once, unless this client sends too much.
+            is_next = error.status != 429 and failures % len(self._urls)
+            delay = 0 if is_next else error._retry_after + pause * random.uniform(0.5, 1)
+            if not _is_passing(error.status, error.slug) or not call.has_time_after(delay) or \
+                    error.slug == "not-trusted" and failures >= len(self._urls):
+                raise error
             if delay:
-                time.sleep(delay)
+                call.sleep(delay)
                 pause = min(2 * pause, PAUSE_MAX)
 
-    def _delay(self, error: QuorateError, failures: int, pause: float) -> float:
-        """Before the next attempt. Another proxy is tried at once, unless this client sends too
-        much; all of them are given time."""
-        if error.status != 429 and failures % len(self._proxies):
-            return 0
-        return error._retry_after + pause * random.uniform(0.5, 1)
-
-    def _look_up(self, request: _Request, error: QuorateError, end: float) \
+    def _look_up(self, request: _Request, error: QuorateError, call: _Call) \
             -> Tuple[str, Optional[_Answer]]:
         """What became of a write without an Idempotency-Key, and its answer if it was applied. With
         one, sending it again tells as well."""
-        if request.idempotency_key or not error.operation or self._wants_more(request, end):
+        path = error.operation or ""
+        if call.key or not re.fullmatch(r"/v1/kv/[!-~]+/operations/\w+", path):
             return error.outcome, None
-        is_blind = error.operation.rsplit("/", 1)[1].startswith("v")
-        question = _Request("GET", error.operation) if is_blind else \
-            _Request("POST", error.operation + ":resolve")
+        is_blind = path.rsplit("/", 1)[1].startswith("v")
         try:
-            story = self._run(question, end).json()
+            # An operation tells only of the write quorum.
+            known = self._namespace(request.namespace, call)
+            if request.ask.get("level", known.get("write")) == "all" or \
+                    any(int(request.ask.get(name, 0)) > known.get("ws", 0) for name in ("w", "dw")):
+                return error.outcome, None
+            answer = self._run(_Request("GET" if is_blind else "POST",
+                                        path if is_blind else path + ":resolve",
+                                        namespace=request.namespace), call)
         except QuorateError:
             return error.outcome, None
+        story = answer.json()
         if story["state"] != "applied":
             return str(story["state"]), None
         headers = Message()
         headers["ETag"] = story.get("etag", "")
-        return "applied", _Answer(204, headers, b"")
+        return "applied", _Answer(204, headers, b"", answer.receipt)
 
-    def _try(self, request: _Request, end: float) -> Union[_Answer, QuorateError]:
+    def _try(self, request: _Request, call: _Call) -> _Answer:
         """One attempt, at the current proxy; after a failure another one is the current."""
-        left = end - time.monotonic() - request.wait
-        seconds = max(min(left / 2, ATTEMPT_SECONDS), 0.001)
-        tokens = self._session(end) if request.is_data else []
-        headers = {**self._headers, **request.all_headers(0.9 * seconds)}
+        self._enter_process()
+        tokens = self._session(call) if request.namespace else []
+        headers = {**self._headers, **request.headers}
         if tokens:
             headers["Session-Token"] = ", ".join(tokens)
+        if call.key and request.is_write:
+            headers["Idempotency-Key"] = json.dumps(call.key)
+        left = call.left() - request.wait
+        if left <= 0:
+            raise NotApplied("timeout", 0, "not-applied", "The time of the call is over",
+                             "The request was not sent.", "Give the call a longer timeout.")
         place = self._current
         proxy = self._proxies[place]
         try:
-            answer = proxy.exchange(request, headers, seconds, end)
+            answer = proxy.exchange(request, left, headers, call)
         except _NotSent as error:
             failure = _unreachable(proxy.url, error.__cause__, "not-applied")
         except (OSError, http.client.HTTPException) as error:
@@ -727,114 +1201,318 @@ class Quorate:
                 return answer
             failure = _failure(request, answer)
         if failure.status in PASSING and failure.status != 429 and self._current == place:
-            self._current = (place + 1) % len(self._proxies)
-        return failure
+            self._current = (place + 1) % len(self._urls)
+        raise failure
 
     # The session
 
-    def _session(self, end: float, count_max: int = TOKENS_MAX) -> List[str]:
+    def _session(self, call: _Call, count_max: int = TOKENS_MAX) -> List[str]:
         """The tokens to send: together they stand for everything that the session has seen."""
-        with self._lock:
-            tokens = list(self._tokens)
+        tokens = self._tokens
         while len(tokens) > count_max:
             some = tokens[:TOKENS_MAX]
-            answer = self._run(_Request("POST", "/v1/sessions:merge", {},
+            merged = self._run(_Request("POST", "/v1/sessions:merge", {},
                                         {"Content-Type": "application/json"},
-                                        json.dumps({"tokens": some}).encode(), is_data=False), end)
-            self._learn(some, [answer.json()["token"]])
-            with self._lock:
-                tokens = list(self._tokens)
+                                        _json({"tokens": some})), call).json()["token"]
+            self._learn(some, [merged])
+            tokens = tokens[TOKENS_MAX:] + [merged]
         return tokens
 
     def _learn(self, sent: List[str], got: List[str]) -> None:
         """An answer's token covers those that were sent."""
         if got:
             with self._lock:
-                self._tokens = [one for one in self._tokens if one not in sent] + got
+                kept = [one for one in self._tokens if one not in sent]
+                self._tokens = list(dict.fromkeys(kept + got))
 
-    def _call(self, request: _Request, end: float, is_key_given: bool = False) -> _Answer:
-        """A request about one key, as a part of the session. Only with a token do answers bring the
-        next one, so the first request is preceded by one that begins the session."""
+    def _join_session(self, namespace: str, key: object, parts: Iterable[Union[_Request, _Line]],
+                      call: _Call) -> None:
+        """Only with a token do answers bring the next one, so the first request is preceded by a
+        read that begins the session, and brings no value."""
         lost = self._lost_session
-        if lost and self._level(request, end).startswith("session"):
-            self._lost_session = None
-            raise lost
-        if not self._tokens:
-            path = "/v1/kv/" + request.path.split("/", 3)[3].split(":")[0]
+        if lost:
+            self._namespace(namespace, call)
+            if any(map(self._relies_on_session, parts)):
+                self._lost_session = None
+                raise lost
+        if not self._tokens and namespace and key and isinstance(key, (str, bytes)):
             try:
-                self._run(_Request("HEAD", path, level="session"), end)
+                self._run(_Request("GET", f"/v1/kv/{_quoted(namespace)}/{_quoted(key)}",
+                                   headers={"If-None-Match": "*"}, namespace=namespace,
+                                   ask={"level": "session"}), call)
             except NotApplied as error:
                 if error.status in PASSING:
                     raise
-        return self._run(request, end, is_key_given)
 
-    def _level(self, request: _Request, end: float) -> str:
-        known = {} if request.level else \
-            self._namespace(urllib.parse.unquote(request.path.split("/")[3]), end)
-        return request.level or str(known.get("write" if request.is_write else "read"))
+    def _relies_on_session(self, part: Union[_Request, _Line]) -> bool:
+        default = self._namespaces.get(part.namespace, {})
+        way = "write" if part.is_write else "read"
+        if part.ask.keys() & {"level", "r", "w", "dw"}:
+            default = {}
+        return "session" in (part.ask.get("level", default.get(way)),
+                             part.ask.get("else", default.get(way + "_else")))
 
-    def _wants_more(self, request: _Request, end: float) -> bool:
-        """Than the write quorum, which is what an operation tells of."""
-        level = self._level(request, end)
-        quorum = self._namespace(urllib.parse.unquote(request.path.split("/")[3]), end).get("ws", 0)
-        return level.startswith("all") or any(int(count) > quorum
-                                              for count in re.findall(r"w=(\d+)", level))
-
-    def _end_session(self, request: _Request, error: QuorateError, end: float) -> None:
+    def _end_session(self, error: QuorateError, parts: Iterable[Union[_Request, _Line]]) -> bool:
         """The proxies do not accept its tokens any more, since they have another session_key than
-        before. Raises the error if the request relies on the session; else the next one that does
+        before. Returns whether one of these relies on the session; else the next request that does
         will fail, once."""
-        with self._lock:
-            self._tokens = []
-        if self._level(request, end).startswith("session"):
-            raise error
-        self._lost_session = error
+        self._tokens = []
+        relies = any(map(self._relies_on_session, parts))
+        self._lost_session = None if relies else error
+        return relies
 
 
-def _milliseconds(seconds: float) -> str:
-    return f"{max(int(1000 * seconds), 1)}ms"
+# Arguments
+
+def _shown(value: object) -> str:
+    text = repr(value)
+    return text if len(text) <= 60 else text[:60] + "..."
+
+
+def _matching(name: str, value: object, pattern: str, expected: str) -> str:
+    if isinstance(value, str) and re.fullmatch(pattern, value):
+        return value
+    kind = ValueError if isinstance(value, str) else TypeError
+    raise kind(f"{name} is {_shown(value)}, it should be {expected}")
+
+
+def _url(url: object) -> urllib.parse.SplitResult:
+    if isinstance(url, str) and "@" in url:
+        raise ValueError("the URL of a proxy has a user or a password: give token= instead")
+    parts = urllib.parse.urlsplit(_matching(
+        "the URL of a proxy", url.strip() if isinstance(url, str) else url,
+        r'(?i)https?://[^\s/?#]+(/[!"$->@-~]*)?', "like http://127.0.0.1:8080"))
+    if not parts.hostname or parts.port == 0 or not parts.netloc.encode("idna"):
+        raise ValueError(f"the URL of a proxy is {url!r}, it should be like http://127.0.0.1:8080")
+    return parts
+
+
+def _authorization(token: object) -> Dict[str, str]:
+    """Its errors do not show the token. One that was read from a file has a line end."""
+    if token is None or token == "":
+        return {}
+    if not isinstance(token, str) or not re.fullmatch(r"[\w.~+/=-]+", token.strip(), re.ASCII):
+        raise ValueError("the token should be a text of letters, digits and -._~+/=")
+    return {"Authorization": f"Bearer {token.strip()}"}
+
+
+def _is_number(value: object) -> bool:
+    return isinstance(value, numbers.Real) and not isinstance(value, bool)
+
+
+def _timeout(seconds: Any) -> float:
+    if _is_number(seconds) and seconds > 0:
+        return float(min(seconds, 1e300))
+    kind = ValueError if _is_number(seconds) else TypeError
+    raise kind(f"timeout is {_shown(seconds)}, it should be a number of seconds above 0")
+
+
+def _flag(name: str, value: object) -> Optional[bool]:
+    if value is not None and value not in (False, True):
+        raise TypeError(f"{name} is {_shown(value)}, it should be True or False")
+    return None if value is None else bool(value)
+
+
+def _amount(name: str, value: Any) -> int:
+    is_whole = isinstance(value, numbers.Integral) and not isinstance(value, bool)
+    if not is_whole:
+        _matching(name, value, "-?[0-9]{1,19}", "a whole number")
+    if not -2 ** 63 <= int(value) < 2 ** 63:
+        raise ValueError(f"{name} does not fit into the 64 bits of a counter")
+    return int(value)
+
+
+def _limit(limit: object) -> Optional[int]:
+    if limit is not None and _amount("limit", limit) < 1:
+        raise ValueError(f"limit is {limit}, it should be at least 1, or None for all")
+    return None if limit is None else _amount("limit", limit)
+
+
+def _duration(name: str, text: str) -> str:
+    """In milliseconds."""
+    match = re.fullmatch("([0-9]{1,18})(ms|s|m|h|d)" + ("" if name == "ttl" else "?"), text)
+    milliseconds = int(match[1]) * UNITS[match[2] or "ms"] if match else 0
+    if not 0 < milliseconds <= DURATIONS[name]:
+        raise ValueError(f"{name} is {_shown(text)}, it should be like 500ms or 30s, from 1ms to "
+                         f"{DURATIONS[name]}ms")
+    return str(milliseconds)
+
+
+def _ttl(ttl: Any) -> Dict[str, str]:
+    if ttl is None:
+        return {}
+    if isinstance(ttl, str):
+        return {"ttl": _duration("ttl", ttl) + "ms"}
+    if _is_number(ttl) and 0 < 1000 * ttl <= DURATIONS["ttl"]:
+        return {"ttl": f"{_milliseconds(ttl)}ms"}
+    kind = ValueError if _is_number(ttl) else TypeError
+    raise kind(f"ttl is {_shown(ttl)}, it should be a number of seconds above 0 and up to ten "
+               "years, or None for a value that stays")
+
+
+def _ask(level: Optional[str]) -> _Ask:
+    """Whether the level suits the namespace and the request is for the proxy to judge."""
+    if level is None:
+        return {}
+    parts = [part.strip() for part in _matching("level", level, "(?s).*", "a text").split(";")]
+    ask = {"level": parts.pop(0)} if parts[0] in LEVELS else {}
+    for part in parts:
+        name, _, value = part.partition("=")
+        if name in ask or name not in PARAMETERS or not re.fullmatch(name + PARAMETERS[name], part):
+            raise ValueError(
+                f"level is {_shown(level)}, and {_shown(part)} makes no sense there. The levels "
+                f"are {', '.join(LEVELS)}. Each of {', '.join(PARAMETERS)} may follow once, as in "
+                "'strong;else=eventual;within=50ms' or 'w=2;dw=1'")
+        ask[name] = _duration(name, value) if name in DURATIONS else value.lstrip("?") or "1"
+    if ask.get("sloppy") == "0":
+        del ask["sloppy"]
+    return ask
+
+
+def _check_within(request: _Request, call: _Call) -> None:
+    if int(request.ask.get("within", 0)) >= 1000 * call.timeout:
+        raise ValueError(f"within={request.ask['within']}ms leaves no time for else: it should be "
+                         f"less than the timeout, {call.timeout:g} seconds")
+
+
+def _idempotency_key(key: object) -> str:
+    is_id = isinstance(key, (int, uuid.UUID)) and not isinstance(key, bool)
+    return _matching("idempotency_key", str(key) if is_id else key, "[ -~]{1,255}",
+                     "1 to 255 characters of ASCII")
+
+
+def _entry_id(name: str, value: object) -> str:
+    return _matching(name, value, "([0-9a-f]{32}){1,2}", "the id of an entry")
+
+
+def _element(element: object) -> str:
+    text = _matching("an element", element, "(?s).+", "a text that is not empty")
+    if len(text.encode()) > ELEMENT_BYTES:
+        raise ValueError(f"the element {_shown(text)} has more than {ELEMENT_BYTES} bytes")
+    return text
+
+
+def _several(name: str, values: Iterable[_T]) -> Iterable[_T]:
+    """A text would be taken for its characters, and a dict for its keys."""
+    if isinstance(values, (str, bytes, Mapping)) or not isinstance(values, Iterable):
+        raise TypeError(f"{name} is {_shown(values)}, it should be a list")
+    return values
+
+
+def _bytes(name: str, value: Any, errors: str = "surrogateescape") -> bytes:
+    if isinstance(value, str):
+        return value.encode("utf-8", errors)
+    try:
+        return memoryview(value).tobytes()  # bytes() would make zeros of a number
+    except TypeError:
+        raise TypeError(f"{name} is of type {type(value).__name__}, it should be text or "
+                        "bytes") from None
+
+
+def _quoted(key: Key) -> str:
+    return urllib.parse.quote(_bytes("the key", key), safe="")
+
+
+def _path(kind: str, namespace: str) -> str:
+    return f"/v1/{kind}/" + _quoted(_matching("the namespace", namespace, r"(?!\.\.?$).+",
+                                              "the name of one"))
+
+
+def _about(method: str, kind: str, namespace: str, key: Key, level: Optional[str], rest: str = "",
+           **members: Any) -> _Request:
+    """A request about one key, counter, timeline or set. `rest`: of the path."""
+    if not _quoted(key):
+        raise ValueError("a key has at least one byte")
+    return _Request(method, f"{_path(kind, namespace)}/{_quoted(key)}{rest}", namespace=namespace,
+                    ask=_ask(level), is_write=method != "GET", **members)
+
+
+def _listing(namespace: str, prefix: Key, level: Optional[str], **query: str) -> _Request:
+    return _Request("GET", _path("kv", namespace),
+                    {"prefix": _bytes("the prefix", prefix), "limit": str(PAGE), **query},
+                    namespace=namespace, ask=_ask(level))
+
+
+def _content(value: object, content_type: Optional[str]) -> Tuple[bytes, Dict[str, str]]:
+    """The body and the headers for a value."""
+    if content_type is None:
+        content_type = "text/plain; charset=utf-8" if isinstance(value, str) else ""
+    _matching("content_type", content_type, "[\t -~\x80-\xff]{0,255}", "like 'application/json'")
+    return (_bytes("the value", value, "strict"),
+            {"Content-Type": content_type} if content_type else {})
+
+
+def _condition(if_match: Optional[str], only_new: object) -> Dict[str, str]:
+    headers = {"If-None-Match": "*"} if _flag("only_new", only_new) else {}
+    if if_match is None:
+        return headers
+    if headers:
+        raise ValueError("if_match needs a value, and only_new that there is none: give only one")
+    return {"If-Match": _matching("if_match", if_match, r' *(\*|(W/)?"[ -~]+") *',
+                                  "an ETag with its quotes, or None for no condition")}
+
+
+def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
+    """A line of a batch with its bytes as JSON can have them."""
+    if not isinstance(line, Mapping):
+        raise TypeError(f"a line is {_shown(line)}, it should be a dict")
+    ready = dict(line)
+    if isinstance(ready.get("key"), str) and re.search("[\ud800-\udfff]", ready["key"]):
+        ready["key"] = _bytes("the key", ready["key"])
+    for name, twin in (("value", "base64"), ("key", "key-base64")):
+        if isinstance(ready.get(name), (bytes, bytearray, memoryview)):
+            if twin in ready:
+                raise ValueError(f"a line has both {name} and {twin}")
+            ready[twin] = base64.b64encode(ready.pop(name)).decode()
+    _json(ready)  # so that it fails before the lines in front of it are sent
+    return ready
+
+
+def _json(document: object) -> bytes:
+    return json.dumps(document, allow_nan=False).encode()
+
+
+def _milliseconds(seconds: float) -> int:
+    return max(int(1000 * seconds), 1)
 
 
 def _new_key() -> str:
     return str(uuid.uuid4())
 
 
-def _bytes(key: Key) -> bytes:
-    return key.encode("utf-8", "surrogateescape") if isinstance(key, str) else _copy(key)
+def _portions(lines: List[_Line]) -> Iterator[List[_Line]]:
+    """Those that fit into one batch."""
+    portion: List[_Line] = []
+    total = 0
+    for line in lines:
+        size = len(_json(line.members))
+        if portion and (len(portion) == BATCH_LINES or total + size > BATCH_BYTES):
+            yield portion
+            portion, total = [], 0
+        portion.append(line)
+        total += size
+    if portion:
+        yield portion
 
 
-def _copy(value: bytes) -> bytes:
-    """Raises TypeError for a number, of which bytes() would make as many zeros."""
-    return memoryview(value).tobytes()
+# Answers
 
-
-def _text(key: Key) -> str:
-    return key if isinstance(key, str) else key.decode("utf-8", "surrogateescape")
-
-
-def _path(kind: str, namespace: str, key: Optional[Key] = None) -> str:
-    path = f"/v1/{kind}/{urllib.parse.quote(namespace, safe='')}"
-    if key is None:
-        return path
-    if not key:
-        raise ValueError("a key has at least one byte")
-    return f"{path}/{urllib.parse.quote(_bytes(key), safe='')}"
-
-
-def _condition(if_match: Optional[str], only_new: bool) -> Dict[str, str]:
-    if only_new:
-        return {"If-None-Match": "*"}
-    return {"If-Match": if_match} if if_match else {}
+def _receipt(text: Optional[str]) -> Optional[Receipt]:
+    return Receipt.parse(text) if text else None
 
 
 def _value(answer: _Answer) -> Value:
     ttl = answer.headers["Quorate-Ttl"]
     return Value(answer.body, str(answer.headers["ETag"]), answer.headers["Content-Type"],
-                 float(ttl) if ttl else None)
+                 max(float(ttl), 0.001) if ttl else None, answer.receipt)
 
 
-def _value_of_row(row: Dict[str, Any]) -> Optional[Value]:
-    """Of a listing with values; None if it is too large to be there."""
+def _key_of_row(row: Dict[str, Any]) -> str:
+    return urllib.parse.unquote(row["key"], errors="surrogateescape")
+
+
+def _value_of_row(row: Dict[str, Any], etag: str, receipt: Optional[Receipt]) -> Optional[Value]:
+    """Of a page with values; None if it is too large to be there."""
     if "encoding" not in row:
         return None
     text = row["value"]
@@ -842,52 +1520,22 @@ def _value_of_row(row: Dict[str, Any]) -> Optional[Value]:
     ttl = None
     if row.get("expires"):
         moment = datetime.datetime.fromisoformat(row["expires"].replace("Z", "+00:00"))
-        ttl = max(moment.timestamp() - time.time(), 0.0)
-    return Value(value, row["etag"], row.get("content-type"), ttl)
+        ttl = max(moment.timestamp() - time.time(), 0.001)
+    return Value(value, etag, row.get("content-type"), ttl, receipt)
 
 
-def _portions(numbers: List[int], lines: List[bytes]) -> Iterator[List[int]]:
-    """The numbers of lines that fit into one batch."""
-    portion: List[int] = []
-    size = 0
-    for number in numbers:
-        if portion and (len(portion) == BATCH_LINES or size + len(lines[number]) > BATCH_BYTES):
-            yield portion
-            portion, size = [], 0
-        portion.append(number)
-        size += len(lines[number])
-    if portion:
-        yield portion
+def _seconds_of_id(entry_id: str) -> float:
+    return int(entry_id[:12], 16) / 1000
 
 
-def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
-    """A line of a batch with its bytes as JSON can have them."""
-    ready = dict(line)
-    if isinstance(ready.get("value"), (bytes, bytearray)):
-        ready["base64"] = base64.b64encode(ready.pop("value")).decode()
-    if isinstance(ready.get("key"), bytes):
-        ready["key-base64"] = base64.b64encode(ready.pop("key")).decode()
-    return ready
+def _lines_of(answer: _Answer, count: int) -> List[Dict[str, Any]]:
+    return [json.loads(line) for line in answer.body.splitlines()[:count]]
 
 
-def _is_decided(answer: Mapping[str, Any]) -> bool:
-    return str(answer.get("problem", {}).get("type")).rsplit("/", 1)[-1] in DECISIONS
-
-
-def _kind(outcome: str) -> Type[QuorateError]:
-    return {"unknown": OutcomeUnknown, "applied": LevelNotReached}.get(outcome, NotApplied)
-
-
-def _unreachable(url: str, error: Optional[BaseException], outcome: str) -> QuorateError:
-    kind = _kind(outcome)
-    reason = str(error) or type(error).__name__
-    if isinstance(error, ssl.SSLCertVerificationError):
-        return kind("not-trusted", 0, outcome, "The certificate of the proxy is not trusted",
-                    f"{url}: {error.verify_message}.", "Give the authority's certificate as "
-                    "`cafile`, and use a host name that the proxy's certificate has.")
-    return kind("unreachable", 0, outcome, "No proxy answers", f"{url}: {reason}.",
-                "Make sure that a proxy runs there and that this machine reaches it, or give the "
-                "URLs of more proxies.")
+def _told(answers: List[Dict[str, Any]], call: _Call) -> List[Dict[str, Any]]:
+    for answer in answers:
+        call.tell(_receipt(answer.get("consistency-receipt")))
+    return answers
 
 
 def _is_done(answer: _Answer) -> bool:
@@ -895,27 +1543,67 @@ def _is_done(answer: _Answer) -> bool:
     return (answer.status == 304 or answer.status // 100 == 2) and "Request-Id" in answer.headers
 
 
+def _is_passing(status: int, slug: str) -> bool:
+    return status in PASSING or slug == "contention"
+
+
+def _slug(problem: Mapping[str, Any]) -> str:
+    return str(problem.get("type", "http-error")).rsplit("/", 1)[-1]
+
+
+def _kind(outcome: str, slug: str) -> Type[QuorateError]:
+    if outcome != "not-applied":
+        return LevelNotReached if outcome == "applied" else OutcomeUnknown
+    return {"key-not-found": NotFound, "precondition-failed": ConditionFailed,
+            "counter-bound": ConditionFailed}.get(slug, NotApplied)
+
+
+def _error(problem: Mapping[str, Any], status: int, outcome: str) -> QuorateError:
+    slug = _slug(problem)
+    error = _kind(outcome, slug)(slug, status, outcome, problem["title"], problem.get("detail", ""),
+                                 problem.get("do", ""))
+    error.operation, error.line = problem.get("operation"), problem.get("line")
+    return error
+
+
+def _recast(error: QuorateError, outcome: str, more: str = "") -> QuorateError:
+    """The same failure with another outcome, and more detail."""
+    other = _kind(outcome, error.slug)(error.slug, error.status, outcome, error.title,
+                                       error.detail + more, error.remedy)
+    vars(other).update(vars(error), outcome=outcome, detail=other.detail)
+    return other
+
+
+def _unreachable(url: str, error: Optional[BaseException], outcome: str) -> QuorateError:
+    if isinstance(error, ssl.SSLCertVerificationError):
+        return _error({"type": "not-trusted", "detail": f"{url}: {error.verify_message}.",
+                       "title": "The certificate of the proxy is not trusted",
+                       "do": "Give the authority's certificate as `cafile`, and use a host name "
+                             "that the proxy's certificate has."}, 0, outcome)
+    return _error({"type": "unreachable", "title": "No proxy answers",
+                   "detail": f"{url}: {str(error) or type(error).__name__}.",
+                   "do": "Make sure that a proxy runs there and that this machine reaches it, or "
+                         "give the URLs of more proxies."}, 0, outcome)
+
+
 def _failure(request: _Request, answer: _Answer) -> QuorateError:
-    """The exception for an answer that is none of those."""
-    problem: Dict[str, Any] = {}
-    if answer.headers.get_content_type() == "application/problem+json" and answer.body:
+    """The exception for an answer that is not done."""
+    try:
         problem = answer.json()
+        is_ours = problem["type"].startswith("/problems/") and "title" in problem
+    except (ValueError, TypeError, KeyError, AttributeError):
+        is_ours = False
+    if not is_ours:
+        problem = {"title": "No proxy has answered",
+                   "detail": f"The answer to {request.method} {request.path} is not from a proxy "
+                             "of Quorate.",
+                   "do": "Correct the URL of the proxy, or look at the server in front of it."}
     # Another server on the way may answer without a word about the outcome.
     is_refused = 300 <= answer.status < 500
     guess = "unknown" if request.is_write and not is_refused else "not-applied"
-    outcome = problem.get("outcome", guess)
-    slug = problem.get("type", "/http-error").rsplit("/", 1)[1]
-    kind = _kind(outcome)
-    if kind is NotApplied:
-        kind = {"key-not-found": NotFound, "precondition-failed": ConditionFailed,
-                "counter-bound": ConditionFailed}.get(slug, NotApplied)
-    error = kind(slug, answer.status, outcome, problem.get("title", "No proxy has answered"),
-                 problem.get("detail", f"The answer to {request.method} {request.path} is not from "
-                                       "a proxy of Quorate."),
-                 problem.get("do", "Correct the URL of the proxy, or look at the server in front "
-                                   "of it."))
-    error.etag, error.operation = answer.headers["ETag"], problem.get("operation")
-    error.line = problem.get("line")
+    error = _error(problem, answer.status,
+                   problem.get("outcome", guess) if request.is_write else guess)
+    error.etag, error.receipt = answer.headers["ETag"], answer.receipt
     retry = answer.headers["Retry-After"] or ""
-    error._retry_after = float(retry) if retry.isdigit() else 0.0
+    error._retry_after = float(retry) if re.fullmatch("[0-9]{1,6}", retry) else 0.0
     return error

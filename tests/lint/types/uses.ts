@@ -26,6 +26,22 @@ export async function use(): Promise<void> {
         { op: 'add', ns: 'bank', key: 'b', by: 5 }], { idempotencyKey: 'x' });
 }
 
+export async function feed(q: Quorate, signal: AbortSignal): Promise<void> {
+    const old = await q.get('cache', 'k', { level: 'strong;else=eventual', signal });
+    await q.put('cache', 'k', old.bytes, { ttl: old.ttl, contentType: old.contentType,
+        onReceipt: (receipt) => console.log(receipt.fellBack, old.receipt?.level) });
+    const id: string = await q.append('social', 'ada', 'hello', { ttl: '1d' });
+    for await (const entry of q.entries('social', 'ada', { before: id, limit: 20 }))
+        await q.deleteEntry('social', 'ada', entry.id);
+    for await (const entry of q.followTimeline('social', 'ada', { after: id, signal }))
+        console.log(entry.time.toISOString(), entry.text());
+    await q.addElements('social', 'admins', new Set(['ada']));
+    for await (const element of q.elements('social', 'admins'))
+        await q.removeElements('social', 'admins', [element]);
+    // @ts-expect-error: a text is no list of elements
+    await q.addElements('social', 'admins', 'ada');
+}
+
 export function judge(error: unknown): string {
     if (error instanceof NotFound || error instanceof ConditionFailed)
         return error.etag ?? '';

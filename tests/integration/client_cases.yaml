@@ -1,0 +1,687 @@
+# What the client libraries do. test_client_libraries.py plays it against a cluster of three nodes and two proxies, with
+# the client for Python, and with the one for JavaScript in Node.js and in a browser. Names and times are Python's.
+#
+# A step begins with a method and its arguments. Its other members are options of the call, but for these:
+#   gives, raises, error   the result; or the class of the error, and its members. Only the members named are compared
+#   receipt                what on_receipt is given, each time
+#   as                     a name for the result, or for the idempotency key of the error. $k is new in each case
+#   by                     another client (connect)
+#   begin                  a name: the step runs in the background until the step "end"
+#   in: pool               the call runs in a worker of multiprocessing
+#   cancel                 a signal that cancels the call when it is closed (JavaScript)
+# Other steps:
+#   kill, stop, start, pause, resume   these processes
+#   threads, processes, repeat         so many times its "steps"; $n counts those at once, $turn the others
+#   until    a proxy has counted this metric since the last "begin"; gives its name
+#   take     so many changes from a follower; close ends it
+#   relay    the faults of the next requests (faulty_relay.py), the last of them for all that follow; ~ is none
+#   sent     waits for so many requests since then, and gives all
+# Tags make values: !hex, !bytes, !iterator, !times [N, TEXT], !each [N, VALUE with $i], !joined, !function, !undefined.
+# Others compare: !between [LEAST, MOST], !matches PATTERN, !unordered [LIST].
+
+namespaces:
+  default: {kind: mixed}
+  bank: {kind: cas}
+  social: {kind: crdt}
+  cache: {kind: lww}
+  calm: {kind: mixed, read_else: eventual, read_within_ms: 50, write_else: eventual, write_within_ms: 50}
+  strict: {kind: mixed, require_idempotency_key: true}
+
+# Each method is called with each value of each parameter that it has; the others have their first right one.
+arguments:
+  urls:
+    right: [$url, [$url], !iterator [$url], "${url}/"]
+    wrong: [~, "", [], [""], 5, 127.0.0.1, "htp://127.0.0.1", "http://", "http://127.0.0.1:0", "http://127.0.0.1:99999",
+            "http://127.0.0.1/?a=b", "http://ada:secret@127.0.0.1"]
+  token:
+    right: [~, "", "secret\n", !undefined ""]
+    wrong: [" ", 5, "secret\nX: y", "Bearer secret", "secret€", !bytes secret]
+  namespace:
+    right: [social]
+    wrong: [~, "", .., 5, !undefined ""]
+  key: &key
+    right: [k, !hex ff00]
+    wrong: [~, "", !hex "", 0, [k], !undefined "", "\ud800"]
+  name: *key
+  prefix:
+    right: ["", !hex ff]
+    wrong: [~, 5, [a]]
+  value:
+    right: [x, "", !hex ""]
+    wrong: [~, 5, {a: 1}, !iterator [x], !undefined "", "\ud800"]
+  document:
+    right: [{a: ~}]
+    wrong: [~, !undefined "", {a: .nan}, {a: !iterator [1]}, {a: !hex 00}]
+  content_type:
+    right: [~, "", a/b]
+    wrong: [5, "a/b\r\nX: y", €, !times [256, a]]
+  ttl:
+    right: [~, 0.0001, 30, 30s, !undefined ""]
+    wrong: [0, -1, .nan, .inf, 1.0e+12, true, "", "30", 0s, 30 sec, 9999d]
+  if_match:
+    right: [~, '"tag"', "*"]
+    wrong: ["", " ", tag, 0, false, "\"a\"\r\nX: y"]
+  only_new: &flag
+    right: [~, false, true]
+    wrong: ["", "false", 2]
+  is_exact: *flag
+  level:
+    right: [~, quorum, "quorum; else=eventual; within=50", "eventual;w=2;sloppy=?1"]
+    wrong: ["", strnog, 2, [strong], "strong;", "strong;els=eventual", "strong;else=", "strong;all", r=0, r=-1, "r=1;r=2",
+            "bounded;max-stale=0", "bounded;max-stale=2d", "strong;else=eventual;within=1m", "strong\r\nX: y"]
+  timeout:
+    right: [~, .inf, 1.0e+12, !undefined ""]
+    wrong: [0, -1, .nan, "", "5", true]
+  idempotency_key:
+    right: [~, 0, 'a "b" \ c']
+    wrong: ["", true, 1.5, ü, "a\nb", !times [256, a], [a]]
+  on_receipt:
+    right: [~, !function ""]
+    wrong: [true, []]
+  by:
+    right: [1, 0, -9223372036854775808, "5"]
+    wrong: [~, "", 1.5, .nan, 1.0e+18, true, 9223372036854775808, [1]]
+  min: &bound
+    right: [~, 0]
+    wrong: ["", 0.5, -.inf, false, -9223372036854775809]
+  max: *bound
+  id:
+    right: [!times [32, a], !times [64, a]]
+    wrong: [~, "", 5, ../x]
+  before: &place
+    right: [~, !times [64, a]]
+    wrong: ["", 0, yesterday]
+  after: *place
+  limit:
+    right: [~, 1, 1000000]
+    wrong: [0, -1, 1.5, "", true]
+  elements:
+    right: [[a], !iterator [a]]
+    wrong: [~, ada, {a: 1}, [""], [5], [~], [!times [1025, a]], !joined [!each [300, $i], [""]]]
+  lines:
+    right: [[&line {op: add, ns: bank, key: k, by: 1}], !iterator [*line]]
+    wrong: [~, "", *line, [~], [text], [{<<: *line, by: .nan}], [{op: put, ns: bank, key: k, value: !hex 00, base64: AA==}]]
+  misspelt:
+    wrong: [1, ~]
+
+# Each call is the first of a new client, which also asks for the namespaces and begins its session. After a fault that
+# happens once it succeeds. If the cluster is then down for good, what it says is true: the steps "not-applied" or "done"
+# check that. What is unknown stays so while the cluster is down, and can be continued afterwards.
+outages:
+  of the last request:
+    once: [request-lost, answer-lost, half-head, half-body, gateway, mixed-up, contention]
+    for good: [outage, request-lost, answer-lost]
+  of the others:
+    once: [answer-lost]
+    for good: [outage]
+  of the last request in a browser:
+    once: [answer-lost, half-head]
+    for good: [answer-lost]
+  calls:
+    get:
+      before: [&old {put: [bank, $k, old]}]
+      call: {get: [bank, $k], gives: old}
+    put with a condition:
+      call: {put: [bank, $k, new], only_new: true, gives: !matches '^"[0-9a-f]{32}"$'}
+      not-applied: [&absent {get: [bank, $k], raises: NotFound}]
+      done: [{get: [bank, $k], gives: new}]
+    put where the last writer wins:
+      call: {put: [cache, $k, new]}
+      not-applied: [{get: [cache, $k], raises: NotFound}]
+      done: [{get: [cache, $k], gives: new}]
+    delete:
+      before: [*old]
+      call: {delete: [bank, $k], if_match: "*"}
+      not-applied: [{get: [bank, $k], gives: old}]
+      done: [*absent]
+    add:
+      call: {add: [bank, $k, 5], gives: 5}
+      not-applied: [*absent]
+      done: [&five {counter: [bank, $k], gives: 5}]
+    add in kind crdt:
+      call: {add: [social, $k, 5], gives: ~}
+      not-applied: [{counter: [social, $k], gives: 0}]
+      done: [{counter: [social, $k], gives: 5}]
+    append:
+      call: {append: [social, $k, one]}
+      not-applied: [{entries: [social, $k], gives: []}]
+      done: [{entries: [social, $k], gives: [one]}]
+    add_elements:
+      call: {add_elements: [social, $k, [a]]}
+      not-applied: [{elements: [social, $k], gives: []}]
+      done: [{elements: [social, $k], gives: [a]}]
+    batch:
+      call: {batch: [&pay [{op: add, ns: bank, key: $k, by: 5}, {op: add, ns: bank, key: "${k}b", by: -5}]],
+             gives: [{document: {value: 5}}, {document: {value: -5}}]}
+      not-applied: [*absent]
+      done: [*five]
+    transfer:
+      call: {transfer: [*pay], gives: [{outcome: applied}, {outcome: applied}]}
+      not-applied: [*absent]
+      done: [*five, {counter: [bank, "${k}b"], gives: -5}]
+
+# "in" says where a case is played; without it, in Python and Node.js. With "relay" the client knows only the relay.
+cases:
+  # Values
+
+  every kind of value:
+    in: &all [Python, Node, Browser]
+    steps:
+    - {put: [default, "$k/%?#+ ü0", !hex ""], content_type: a/b, ttl: 600, as: tag}
+    - {get: [default, "$k/%?#+ ü0"], gives: {value: "", etag: $tag, content_type: a/b, ttl: !between [1, 600]}}
+    - {put: [default, "$k/%?#+ ü1", !hex 00ff]}
+    - {put: [default, "$k/%?#+ ü2", ü]}
+    - {get: [default, "$k/%?#+ ü2"], gives: {value: ü, content_type: "text/plain; charset=utf-8", ttl: ~}}
+    - {put: [default, &raw !joined [!bytes "$k/%?#+ ü", !hex ff], &large !times [70000, x]]}
+    - {keys: [default, *raw], gives: [*raw]}
+    - {items: [default, "$k/%?#+ "], gives: [["$k/%?#+ ü0", {etag: $tag, ttl: !between [1, 601]}],
+                                             ["$k/%?#+ ü1", !hex 00ff], ["$k/%?#+ ü2", ü], [*raw, *large]]}
+    - {delete: [default, *raw], gives: ~}
+    - {get: [default, *raw], raises: NotFound, error: {slug: key-not-found, status: 404, receipt: {asked: strong}}}
+
+  a value is written back with the time to live that it has:
+    steps:
+    - {put: [default, $k, one], ttl: ~}
+    - {get: [default, $k], gives: {ttl: ~}}
+    - {patch: [default, "${k}j", {a: 1}], ttl: 1h, only_new: true}
+    - {get: [default, "${k}j"], gives: {ttl: !between [3000, 3600]}}
+
+  conditions and patches:
+    steps:
+    - {put: [bank, $k, '{"a":1}'], only_new: true, as: old}
+    - {patch: [bank, $k, {b: 2}], if_match: $old, as: new}
+    - {get: [bank, $k], gives: '{"a":1,"b":2}'}
+    - {put: [bank, $k, x], only_new: true, raises: ConditionFailed, error: &stale {outcome: not-applied, etag: $new}}
+    - {put: [bank, $k, x], if_match: $old, raises: ConditionFailed, error: *stale}
+    - {delete: [bank, $k], if_match: $old, raises: ConditionFailed, error: *stale}
+    - {put: [bank, $k, x], if_match: $new, only_new: true, raises: TypeError}
+    - {delete: [bank, $k], if_match: $new}
+
+  what is refused changes nothing:
+    steps:
+    - {put: [bank, !times [5000, k], x], raises: NotApplied, error: {slug: key-too-long}}
+    - {put: [bank, $k, !times [2000000, x]], raises: NotApplied, error: {slug: value-too-large}}
+    - {put: [nowhere, $k, x], raises: NotApplied, error: {slug: namespace-not-found}}
+    - {get: [bank, $k], level: r=4, raises: NotApplied, error: {slug: bad-consistency}}
+    - {put: [bank, $k, x], level: "strong;else=eventual", raises: NotApplied, error: {slug: bad-consistency}}
+    - {put: [cache, $k, x], idempotency_key: $k, raises: NotApplied, error: {slug: kind-mismatch}}
+    - {transfer: [!iterator [{op: add, ns: bank, key: $k, by: 1}]], raises: NotApplied, error: {slug: bad-body}}
+    - {transfer: [!each [40, {op: add, ns: bank, key: $k$i, by: 1}]], raises: NotApplied, error: {slug: bad-body}}
+    - {batch: [[{op: put, ns: bank, key: $k, value: x, ttl: ~}, {op: put, ns: bank, key: $k, value: x, if-match: ""},
+                {op: put, ns: bank, key: $k, vaule: x}, {op: put, key: $k}]],
+       gives: !each [4, {status: 400, outcome: not-applied}]}
+    - {batch: [!joined [!each [300, {op: add, ns: bank, key: $k, by: 1}], [5]]], raises: TypeError}
+    - {keys: [bank, $k], gives: []}
+
+  what JavaScript would leave out of a line is an error:
+    in: [Node]
+    steps:
+    - {batch: [[{op: put, ns: bank, key: $k, value: !undefined ""}]], raises: TypeError}
+    - {batch: [[{op: add, ns: bank, key: $k, by: 1.0e+18}]], raises: TypeError}
+
+  sums are exact:
+    in: *all
+    steps:
+    - {counter: [bank, $k], gives: 0}
+    - {add: [bank, $k, 9007199254740993], gives: 9007199254740993}
+    - {add: [bank, $k, 1], max: 5, raises: ConditionFailed}
+    - {batch: [[{op: add, ns: bank, key: $k, by: 9007199254740994}]], gives: [{document: {value: 18014398509481987}}]}
+    - {batch: [[{op: add, ns: bank, key: $k, by: 1, max: 5}]], gives: [{problem: {value: 18014398509481987}}]}
+    - {transfer: [!iterator [{op: add, ns: bank, key: $k, by: 2}, {op: add, ns: bank, key: "${k}b", by: -2}]],
+       gives: [{document: {value: 18014398509481989}}, {document: {value: -2}}]}
+    - {counter: [bank, $k], gives: 18014398509481989}
+    - {add: [social, $k, 4], is_exact: true, gives: ~}
+    - {add: [social, $k, 4], is_exact: false, gives: ~}
+    - {counter: [social, $k], gives: 8}
+
+  timelines:
+    in: *all
+    steps:
+    - {entries: [social, $k], gives: []}
+    - {append: [social, $k, one], as: one, receipt: {asked: strong}}
+    - {append: [social, $k, !hex 00ff], content_type: a/b, ttl: 600, level: all, as: two, receipt: {acks: 3}}
+    - {append: [social, $k, *large], idempotency_key: $k, as: three}
+    - {append: [social, $k, *large], idempotency_key: $k, gives: $three}
+    - {entries: [social, $k], receipt: {fell_back: false},
+       gives: [{id: $three, value: *large}, {id: $two, value: !hex 00ff, content_type: a/b, ttl: !between [1, 601]},
+               {id: $one, value: one, ttl: ~, receipt: {level: quorum}}]}
+    - {entries: [social, $k], before: $three, limit: 1, level: all, gives: [{id: $two}], receipt: {level: all}}
+    - {delete_entry: [social, $k, $two], level: all, receipt: {level: all}}
+    - {delete_entry: [social, $k, $two]}
+    - {entries: [social, $k], gives: [{id: $three}, {id: $one}]}
+    - {append: [bank, $k, one], raises: NotApplied, error: {slug: kind-mismatch}}
+
+  sets:
+    in: *all
+    steps:
+    - {elements: [social, $k], gives: []}
+    - {add_elements: [social, $k, []]}
+    - {add_elements: [social, $k, !iterator [ada, "ü/?", grace]], level: all, receipt: {level: all}}
+    - {remove_elements: [social, $k, [grace, nobody]], level: all, receipt: {level: all}}
+    - {elements: [social, $k], level: eventual, gives: !unordered [[ada, "ü/?"]], receipt: {level: eventual}}
+
+  more than a page:
+    steps:
+    - {add_elements: [social, $k, !each [1005, $i]]}
+    - {elements: [social, $k], gives: !unordered [!each [1005, $i]]}
+    - {remove_elements: [social, $k, !each [1004, $i]]}
+    - {elements: [social, $k], gives: ["01004"]}
+    - {append: [social, $k, first]}
+    - {batch: [!each [1004, {op: append, ns: social, key: $k, value: x}]], gives: !each [1004, {status: 201}]}
+    - {entries: [social, $k], gives: !joined [!each [1004, x], [first]]}
+    - {entries: [social, $k], limit: 1001, gives: !each [1001, x]}
+    - {follow_timeline: [social, $k], as: follower}
+    - {take: [$follower, 1005], gives: !joined [[first], !each [1004, x]]}
+    - {append: [social, $k, last]}
+    - {take: [$follower, 1], gives: [last]}
+
+  # Levels
+
+  every level and number:
+    in: *all
+    steps:
+    - {put: [default, "${k}1", x], level: eventual, receipt: {level: eventual, w: 1}}
+    - {put: [default, "${k}2", x], level: session, receipt: {level: session}}
+    - {put: [default, "${k}3", x], level: w=1, receipt: {level: eventual}}
+    - {put: [default, "${k}4", x], level: "w=3;dw=1", receipt: {level: eventual, w: 3, dw: 1, acks: 3}}
+    - {put: [default, "${k}5", x], level: "w=2;sloppy", receipt: {level: eventual, w: 2, sloppy: false}}
+    - {put: [default, "${k}6", x], level: "w=2;dw=2", receipt: {level: strong, stable: true}}
+    - {put: [default, "${k}7", x], level: quorum, receipt: {asked: quorum}}
+    - {put: [strict, $k, x], level: session, receipt: {asked: session}}
+    - {put: [default, $k, "1"], level: all, receipt: {level: all, n: 3, acks: 3, disk: 3, epoch: 1, fell_back: false,
+                                                      replicas: !unordered [[node-1, node-2, node-3]],
+                                                      version: !matches '^[0-9a-f]{32}$'}}
+    - {get: [default, $k], gives: {receipt: {level: strong, r: 2, w: ~, repaired: false, bound: ~}}}
+    - {get: [default, $k], level: eventual, gives: {receipt: {level: eventual}}}
+    - {get: [default, $k], level: session, gives: {receipt: {level: session}}}
+    - {get: [default, $k], level: "bounded;max-stale=2s", gives: {receipt: {asked: bounded, bound: !between [0, 2]}}}
+    - {get: [default, $k], level: "quorum;timeout=30s", gives: {receipt: {level: quorum}}}
+    - {get: [default, $k], level: r=3, gives: {receipt: {level: strong, replies: 3}}}
+    - {get: [default, $k], level: "strong;else=eventual;within=50s", gives: {receipt: {level: strong}}}
+    - {get: [default, $k], level: "strong;else=eventual;within=2s", timeout: 1, raises: TypeError}
+    - {add: [default, $k, 1], level: all, gives: 2, receipt: {level: all}}
+    - {counter: [default, $k], level: all, gives: 2, receipt: {level: all}}
+    - {counter: [default, "${k}none"], gives: 0, receipt: {level: strong}}
+    - {add: [social, $k, 1], level: eventual, receipt: {level: eventual}}
+    - {patch: [default, "${k}j", {a: 1}], level: all, receipt: {level: all}}
+    - {delete: [default, "${k}j"], level: eventual, receipt: {level: eventual}}
+    - {keys: [default, $k], level: r=1, receipt: {level: eventual}}
+    - {items: [default, "${k}7"], level: all, gives: [["${k}7", {receipt: {level: all}}]]}
+    - {batch: [[{op: put, ns: default, key: "${k}8", value: x, w: 1}, {op: get, ns: default, key: $k, r: 1}]],
+       gives: [{status: 204}, {status: 200}], receipt: {level: eventual}}
+    - {transfer: [*pay], receipt: {level: strong}}
+
+  every fallback while one node is dead and one hangs:
+    steps:
+    - {put: [default, $k, *large], level: all}
+    - {put: [calm, $k, old], level: all}
+    - {kill: [node-1]}
+    - {pause: [node-2]}
+    - {get: [default, $k], level: &else "strong;else=eventual;within=50ms",
+       gives: {receipt: &fell {level: eventual, asked: strong, fell_back: true}}}
+    - {get: [default, $k], level: "strong;else=session;within=50", receipt: {level: session, fell_back: true}}
+    - {get: [default, "${k}none"], level: *else, raises: NotFound, error: {receipt: *fell}}
+    - {get: [calm, $k], gives: old, receipt: *fell}
+    - {items: [default, $k], level: &page "quorum;else=eventual;within=50ms", gives: [[$k, *large]],
+       receipt: &page_fell {level: eventual, asked: quorum}}
+    - {put: [default, $k, new], level: *else, receipt: *fell}
+    - {delete: [default, $k], level: *else, receipt: *fell}
+    - {put: [cache, $k, new], level: *else, receipt: *fell}
+    - {put: [calm, $k, new], receipt: *fell}
+    - {batch: [[{op: put, ns: default, key: "${k}b", value: x, else: eventual, within: 50},
+                {op: put, ns: calm, key: "${k}b", value: x}]], receipt: *fell}
+    - {append: [social, $k, one], level: *page, receipt: *page_fell}
+    - {entries: [social, $k], level: *page, gives: [one], receipt: *page_fell}
+    - {add_elements: [social, $k, [a]], level: *page, receipt: *page_fell}
+    - {elements: [social, $k], level: *page, gives: [a], receipt: *page_fell}
+    - {kill: [node-2]}
+    - {add: [social, $k, 1], level: *page, receipt: *page_fell}
+    - {counter: [social, $k], level: *page, gives: 1, receipt: *page_fell}
+    - {follow_prefix: [calm, "${k}b"], level: *page, as: follower}
+    - {take: [$follower, 1], gives: [["${k}b", {receipt: *page_fell}]]}
+    - {get: [default, $k], timeout: 1, raises: NotApplied}
+
+  exact additions go on while a node is dead:
+    steps:
+    - {stop: [node-1]}
+    - {threads: 20, steps: [{add: [social, $k, 1]}]}
+    - {counter: [social, $k], gives: 20}
+
+  strong writes after eventual ones:
+    # The key no longer knows of earlier writes then, and refuses an Idempotency-Key.
+    steps:
+    - {put: [default, $k, "0"], level: "w=3;dw=1"}
+    - {add: [default, $k, 5], gives: 5}
+    - {put: [default, "${k}b", "0"], level: "w=3;dw=1"}
+    - {batch: [[{op: add, ns: default, key: "${k}b", by: 5}]], gives: [{document: {value: 5}}]}
+
+  # Sessions
+
+  many at once are one session:
+    # Only node-3 has the writes. A client that sent no token would be told that there are none.
+    steps:
+    - {connect: {}, as: other}
+    - {stop: [node-1, node-2]}
+    - {threads: 80, steps: [{put: [cache, $k$n, $n], level: session}]}
+    - {batch: [[{op: put, ns: cache, key: $k, value: x, level: eventual}]], by: $other, gives: [{status: 204}]}
+    - {stop: [node-3]}
+    - {start: [node-1, node-2]}
+    - {get: [cache, "${k}0"], level: quorum, raises: NotFound}
+    - {threads: 80, steps: [{get: [cache, $k$n], level: session, timeout: 1, raises: NotApplied}]}
+    - {get: [cache, $k], level: session, by: $other, timeout: 1, raises: NotApplied}
+    - {start: [node-3]}
+    - {threads: 80, steps: [{get: [cache, $k$n], level: session, gives: $n}]}
+
+  a session that the proxies forget ends once:
+    steps:
+    - {connect: {}, as: other}
+    - {put: [cache, $k, x], level: all}
+    - {get: [cache, $k], by: $other}
+    - {forget_sessions: ~}
+    - {get: [cache, $k], level: all, gives: x}
+    - {get: [cache, $k], level: "strong;else=session", raises: NotApplied, error: {slug: bad-session-token}}
+    - {get: [cache, $k], level: session, gives: x}
+    - {batch: [[{op: get, ns: cache, key: $k}]], by: $other, gives: [{value: x}]}
+    - {batch: [[{op: get, ns: cache, key: $k, level: session}]], by: $other, gives: [{status: 400}]}
+    - {batch: [[{op: get, ns: cache, key: $k, level: session}]], by: $other, gives: [{value: x}]}
+
+  # Processes
+
+  processes that inherit a client get their own answers:
+    in: [Python]
+    steps:
+    - {repeat: 4, steps: [{put: [default, $k$turn, $turn]}]}
+    - repeat: 5
+      steps:
+      - {get: [default, "${k}0"]}
+      - {processes: 4, steps: [{repeat: 25, steps: [{get: [default, $k$n], gives: $n}, {add: [bank, $k$n, 1],
+                                                                                        is_exact: false}]}]}
+    - {repeat: 4, steps: [{counter: [bank, $k$turn], gives: 125}]}
+
+  results and errors come back from a pool:
+    in: [Python]
+    steps:
+    - {put: [bank, $k, x], in: pool, as: tag}
+    - {get: [bank, $k], in: pool, gives: {value: x, receipt: {level: strong}}}
+    - {put: [bank, $k, y], only_new: true, in: pool, raises: ConditionFailed,
+       error: {slug: precondition-failed, etag: $tag, idempotency_key: !matches ., receipt: {asked: strong}}}
+
+  # Outages
+
+  a proxy is killed in the middle of a call:
+    steps:
+    - repeat: 2
+      steps:
+      - {counter: [bank, $k]}
+      - {pause: &nodes [node-1, node-2, node-3]}
+      - {add: [bank, $k, 1], begin: cas}
+      - {until: &waiting quo_http_requests_waiting, as: proxy}
+      - {add: [social, $k, 1], begin: crdt}
+      - {until: *waiting}
+      - {batch: [!joined [!each [30, {op: add, ns: bank, key: $k, by: 1}], [{op: get, ns: bank, key: none}]]], begin: batch,
+         gives: !joined [!each [30, {status: 200}], [{status: 404}]]}
+      - {until: quo_http_batch_lines_total}
+      - {transfer: [[{op: add, ns: bank, key: "${k}a", by: -1}, {op: add, ns: bank, key: "${k}b", by: 1}]],
+         gives: !each [2, {outcome: applied}], begin: transfer}
+      - {until: *waiting}
+      - {kill: [$proxy]}
+      - {resume: *nodes}
+      - {end: $cas}
+      - {end: $crdt}
+      - {end: $batch}
+      - {end: $transfer}
+      - {start: [$proxy]}
+    - {counter: [bank, $k], gives: 62}
+    - {counter: [social, $k], gives: 2}
+    - {transfer: [[{op: get, ns: bank, key: "${k}a"}, {op: get, ns: bank, key: "${k}b"}]],
+       gives: [{value: "-2"}, {value: "2"}]}
+
+  a session reads its writes while a proxy dies:
+    steps:
+    - threads: 3
+      begin: work
+      steps:
+      - repeat: 30
+        steps:
+        - {put: [cache, $k$n, $turn], level: session}
+        - {get: [cache, $k$n], level: session, gives: $turn}
+        - {put: [bank, $k$n, $turn]}
+        - {get: [bank, $k$n], level: session, gives: $turn}
+    - {until: 'quo_requests_total{op="read",level="session".*}', as: proxy}
+    - {kill: [$proxy]}
+    - {end: $work}
+
+  transfers are whole:
+    steps:
+    - {repeat: 3, steps: [{put: [bank, $k$turn, "100"]}]}
+    - {transfer: [[{op: add, ns: bank, key: "${k}1", by: 101}, {op: add, ns: bank, key: "${k}0", by: -101, min: 0}]],
+       raises: ConditionFailed, error: {slug: counter-bound, line: 2}}
+    - {repeat: 2, steps: [{transfer: [[{op: add, ns: bank, key: "${k}0", by: -5}, {op: add, ns: bank, key: "${k}1", by: 5}]],
+                           idempotency_key: $k}]}
+    - {threads: 3, steps: [{repeat: 10, steps: [{transfer: [[{op: add, ns: bank, key: $k$n, by: -1},
+                                                             {op: add, ns: bank, key: $k, by: 1}]]}]}]}
+    - {items: [bank, $k], gives: [[$k, "30"], ["${k}0", "85"], ["${k}1", "95"], ["${k}2", "90"]]}
+
+  the other proxy is used when one is gone:
+    in: *all
+    steps:
+    - {kill: [proxy-1]}
+    - {add: [bank, $k, 1], gives: 1}
+    - {start: [proxy-1]}
+    - {kill: [proxy-2]}
+    - {add: [bank, $k, 1], gives: 2}
+
+  a proxy that hangs is left:
+    steps:
+    - {counter: [bank, $k]}
+    - {pause: [proxy-1]}
+    - {add: [bank, $k, 1], timeout: 6, gives: 1}
+    - {resume: [proxy-1]}
+    - {pause: [proxy-2]}
+    - {add: [bank, $k, 1], timeout: 6, gives: 2}
+
+  an answer that stops half-way is asked for again:
+    relay: true
+    steps:
+    - {counter: [bank, $k]}
+    - {relay: [silence-in-body, ~]}
+    - {add: [bank, $k, 1], timeout: 4, gives: 1}
+
+  nothing happened where no proxy is:
+    steps:
+    - {put: [bank, $k, x]}
+    - {kill: [proxy-1, proxy-2]}
+    - {connect: {timeout: 0.5}, as: new}
+    - {get: [bank, $k], timeout: 0.5, raises: NotApplied, error: &unreachable {slug: unreachable, status: 0}}
+    - {put: [bank, $k, y], timeout: 0.5, raises: NotApplied, error: *unreachable}
+    - {put: [bank, $k, y], by: $new, raises: NotApplied, error: *unreachable}
+    - {add: [bank, $k, 1], idempotency_key: $k, timeout: 0.5, raises: OutcomeUnknown,
+       error: {<<: *unreachable, idempotency_key: $k}}
+
+  a new client is told that no node answers:
+    steps:
+    - {stop: *nodes}
+    - {get: [bank, $k], timeout: 1, raises: NotApplied, error: {slug: quorum-unavailable, remedy: !matches nodes}}
+
+  what is unknown can be continued:
+    steps:
+    - {add: [bank, $k, 1]}
+    - {pause: *nodes}
+    - {add: [bank, $k, 1], timeout: 1, raises: OutcomeUnknown, error: {outcome: unknown}, as: key}
+    - {resume: *nodes}
+    - {connect: {}, as: other}
+    - {add: [bank, $k, 1], idempotency_key: $key, by: $other, gives: 2}
+    - {add: [bank, $k, 2], idempotency_key: $key, raises: NotApplied, error: {slug: idempotency-key-reused}}
+    - {counter: [bank, $k], gives: 2}
+
+  a refusal of the token says nothing of an earlier call:
+    relay: true
+    steps:
+    - {relay: [forbidden]}
+    - {add: [bank, $k, 1], raises: NotApplied}
+    - {add: [bank, $k, 1], idempotency_key: $k, raises: OutcomeUnknown, error: {slug: forbidden}}
+
+  a line that is refused after a lost answer stays unknown:
+    relay: true
+    steps:
+    - {counter: [bank, $k]}
+    - {relay: [answer-lost, ~]}
+    - {stop: [node-1, node-2]}
+    - {batch: [[{op: add, ns: bank, key: $k, by: 1}, {op: get, ns: bank, key: $k}]], timeout: 1,
+       gives: [{outcome: unknown, idempotency-key: !matches .}, {status: !between [503, 504]}]}
+
+  blind writes are looked up:
+    # Some replica has the value when the time of the first attempt is over.
+    steps:
+    - {put: [cache, $k, before]}
+    - {pause: [node-2, node-3]}
+    - {put: [cache, $k, after], level: "eventual;w=2;dw=1;timeout=500ms", as: tag, begin: put}
+    - {until: 'quo_http_responses_total{code="504"}'}
+    - {resume: [node-2, node-3]}
+    - {end: $put}
+    - {get: [cache, $k], gives: {value: after, etag: $tag}}
+
+  a write without a key is not sent twice:
+    relay: true
+    steps:
+    - {counter: [social, $k]}
+    - {relay: [answer-lost, ~]}
+    - {add: [social, $k, 5], is_exact: false, raises: OutcomeUnknown}
+    - {relay: [answer-lost, ~]}
+    - {batch: [[{op: add, ns: social, key: $k, by: 1, else: eventual}, {op: add, ns: social, key: $k, by: 1}]],
+       gives: [{outcome: unknown}, {outcome: applied}]}
+    - {counter: [social, $k], gives: 7}
+    - {put: [cache, $k, x]}
+    - {relay: [answer-lost, ~]}
+    - {append: [social, $k, one], level: *page, raises: OutcomeUnknown}
+    - {entries: [social, $k], gives: [one]}
+
+  an addition that the browser sends again counts once:
+    in: [Browser]
+    relay: true
+    steps:
+    - {counter: [bank, $k]}
+    - {relay: [answer-lost, ~]}
+    - {add: [bank, $k, 5], is_exact: false, gives: 5}
+    - {relay: [answer-lost, ~]}
+    - {add: [social, $k, 5], is_exact: false}
+    - {counter: [social, $k], gives: 5}
+
+  a browser adds more than a counter remembers:
+    in: [Browser]
+    steps:
+    - {batch: [!each [900, {op: add, ns: social, key: $k, by: 0}]]}
+    - {add: [social, $k, 5], is_exact: false}
+    - {counter: [social, $k], gives: 5}
+
+  a set that is changed in part is not said to be unchanged:
+    relay: true
+    steps:
+    - {counter: [social, $k]}
+    - {relay: [~, outage]}
+    - {add_elements: [social, $k, !each [300, $i]], raises: OutcomeUnknown, error: {detail: !matches first 256}}
+
+  no attempt begins when the time is nearly over:
+    # It would run out of time, and then nobody knew any more that nothing has happened.
+    relay: true
+    steps:
+    - {relay: [busy]}
+    - {get: [bank, $k], timeout: 1.1, raises: NotApplied}
+    - {sent: 1, gives: [!matches GET]}
+
+  answers of other servers are no success:
+    in: *all
+    relay: true
+    steps:
+    - {relay: [page-200]}
+    - {get: [bank, $k], raises: NotApplied, error: &foreign {slug: http-error}}
+    - {put: [bank, $k, x], raises: NotApplied, error: *foreign}
+    - {add: [bank, $k, 1], raises: OutcomeUnknown, error: *foreign}
+    - {relay: [page-301]}
+    - {add: [bank, $k, 1], raises: NotApplied, error: *foreign}
+    - {relay: [page-404]}
+    - {get: [bank, $k], raises: NotApplied, error: *foreign}
+    - {relay: [foreign-problem]}
+    - {add: [bank, $k, 1], raises: NotApplied, error: *foreign}
+
+  # Following, and cancelling
+
+  followers go on through restarts:
+    steps:
+    - {batch: [!each [1005, {op: put, ns: cache, key: $k$i, value: "0"}]]}
+    - {append: [social, $k, skipped], as: skipped}
+    - {append: [social, $k, one]}
+    - {put: [bank, $k, one]}
+    - {follow: [bank, $k], as: value}
+    - {follow_prefix: [cache, $k], as: prefix}
+    - {follow_timeline: [social, $k], after: $skipped, as: timeline}
+    - {take: [$value, 1], gives: [{value: one, receipt: {level: strong}}]}
+    - {take: [$prefix, 1005], gives: !each [1005, [$k$i, "0"]]}
+    - {take: [$timeline, 1], gives: [one]}
+    - {take: [$value, 1], gives: [two], begin: a}
+    - {take: [$prefix, 1], gives: [["${k}00001", *large]], begin: b}
+    - {take: [$timeline, 2], gives: [two, *large], begin: c}
+    - {kill: [proxy-1]}
+    - {stop: [proxy-2]}
+    - {start: [proxy-1, proxy-2]}
+    - {put: [bank, $k, two]}
+    - {put: [cache, "${k}00001", *large]}
+    - {append: [social, $k, two]}
+    - {append: [social, $k, *large]}
+    - {end: $a}
+    - {end: $b}
+    - {end: $c}
+    - {delete: [bank, $k]}
+    - {take: [$value, 1], gives: [~]}
+    - {delete: [cache, "${k}01004"]}
+    - {take: [$prefix, 1], gives: [["${k}01004", ~]]}
+
+  an entry that arrives late is followed too:
+    # Only node-3 has the older entry, and is away until the newer one was yielded.
+    steps:
+    - {stop: [node-1, node-2]}
+    - {append: [social, $k, older], level: eventual}
+    - {stop: [node-3]}
+    - {start: [node-1, node-2]}
+    - {append: [social, $k, newer]}
+    - {follow_timeline: [social, $k], as: follower}
+    - {take: [$follower, 1], gives: [newer]}
+    - {start: [node-3]}
+    - {stop: [node-1]}
+    - {take: [$follower, 1], gives: [older]}
+
+  followers that wait are cancelled:
+    in: *all
+    relay: true
+    steps:
+    - {follow: [bank, $k], as: value}
+    - {follow_prefix: [bank, $k], as: prefix}
+    - {follow_timeline: [social, $k], as: timeline}
+    - {take: [$value, 1], gives: [], begin: a}
+    - {take: [$prefix, 1], gives: [], begin: b}
+    - {sent: 3}
+    - {relay: [outage]}
+    - {take: [$timeline, 1], gives: [], begin: c}
+    - {sent: 1}
+    - {close: $value}
+    - {close: $prefix}
+    - {close: $timeline}
+    - {end: $a}
+    - {end: $b}
+    - {end: $c}
+
+  a write that is cancelled can be continued:
+    in: [Node, Browser]
+    relay: true
+    steps:
+    - {counter: [bank, $k]}
+    - {signal: ~, as: signal}
+    - {relay: [silence, ~]}
+    - {add: [bank, $k, 5], cancel: $signal, raises: OutcomeUnknown, error: {slug: cancelled}, as: key, begin: add}
+    - {sent: 1}
+    - {close: $signal}
+    - {end: $add}
+    - {add: [bank, $k, 5], idempotency_key: $key, gives: 5}
+    - {add: [bank, $k, 5], cancel: $signal, raises: Cancelled}
+    - {get: [bank, $k], cancel: $signal, raises: Cancelled}
+    - *five

@@ -1,0 +1,109 @@
+"""A server between a client and a proxy that makes chosen requests fail, at a chosen moment."""
+from __future__ import annotations
+
+import contextlib
+import http.client
+import http.server
+import json
+import threading
+from typing import Any
+
+HOP_HEADERS = {"content-length", "transfer-encoding", "connection"}
+Answer = tuple[int, dict[str, str], bytes]
+
+
+def _problem(status: int, slug: str, **headers: str) -> Answer:
+    return (status, {"content-type": "application/problem+json", "request-id": "1", **headers},
+            json.dumps({"type": f"/problems/{slug}", "title": slug, "detail": "", "do": "",
+                        "outcome": "not-applied"}).encode())
+
+
+# Answers in place of those of the proxy, which does not see the request.
+REFUSALS: dict[str, Answer] = {
+    "busy": _problem(503, "overloaded", **{"retry-after": "1"}),
+    # No client waits so long, so it gives up at once.
+    "outage": _problem(503, "quorum-unavailable", **{"retry-after": "3600"}),
+    "contention": _problem(409, "contention"),
+    "forbidden": _problem(403, "forbidden"),
+    "page-200": (200, {"content-type": "text/html"}, b"<p>x"),
+    "page-301": (301, {"content-type": "text/html", "location": "/"}, b"<p>x"),
+    "page-404": (404, {"content-type": "text/html"}, b"<p>x"),
+    "foreign-problem": (400, {"content-type": "application/problem+json"}, b"{"),
+}
+
+
+class _Handler(http.server.BaseHTTPRequestHandler):
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
+    server: FaultyRelay
+
+    def handle(self) -> None:
+        self.proxy = http.client.HTTPConnection("127.0.0.1", self.server.proxy_port)
+        with contextlib.closing(self.proxy), contextlib.suppress(OSError):
+            super().handle()
+
+    def relay(self) -> None:
+        body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
+        is_preflight = self.command == "OPTIONS"
+        fault = None if is_preflight else self.server.take_fault(self)
+        self.close_connection = fault is not None
+        if fault == "request-lost":
+            return
+        status, headers, text = REFUSALS.get(fault or "") or self.forward(body)
+        if fault == "gateway":
+            status, headers, text = 502, {"content-type": "text/html"}, b"<p>x"
+        if fault == "mixed-up":
+            status, text = 200, b'{"value":"999"}'
+            headers.update({"request-id": "quorate-0123456789abcdef", "etag": '"other"'})
+        if "Origin" in self.headers:
+            headers.setdefault("access-control-expose-headers", "*")
+            headers["access-control-allow-origin"] = self.headers["Origin"]
+        if status not in (204, 304):
+            headers["content-length"] = str(len(text))
+        if self.close_connection:
+            headers["connection"] = "close"
+        head = "".join([f"HTTP/1.1 {status} -\r\n",
+                        *(f"{name}: {value}\r\n" for name, value in headers.items()), "\r\n"])
+        whole, half = head.encode("latin-1") + text, len(head) + len(text) // 2
+        ends = {"answer-lost": 0, "silence": 0, "half-head": head.find("content-length"),
+                "half-body": half, "silence-in-body": half}
+        self.wfile.write(whole[:ends.get(fault or "")])
+        if fault in ("silence", "silence-in-body"):
+            self.rfile.read()  # until the client gives up
+
+    def forward(self, body: bytes) -> Answer:
+        self.proxy.request(self.command, self.path, body or None, dict(self.headers))
+        answer = self.proxy.getresponse()
+        return (answer.status, {name.lower(): value for name, value in answer.headers.items()
+                                if name.lower() not in HOP_HEADERS}, answer.read())
+
+    do_GET = do_HEAD = do_PUT = do_PATCH = do_POST = do_DELETE = do_OPTIONS = relay
+
+    def log_message(self, *_: Any) -> None:
+        pass
+
+
+class FaultyRelay(http.server.ThreadingHTTPServer):
+    """`requests`: method, target and headers of each since plan(), but a browser's preflights."""
+
+    request_queue_size = 128
+
+    def __init__(self, proxy_port: int) -> None:
+        super().__init__(("127.0.0.1", 0), _Handler)
+        self.proxy_port, self.url = proxy_port, f"http://127.0.0.1:{self.server_port}"
+        self.lock = threading.Lock()
+        self.plan([])
+        threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
+
+    def plan(self, faults: list[str | None], then: str | None = None) -> None:
+        """What happens to the next requests, and to all after them; None: nothing."""
+        self.faults, self.then = list(faults), then
+        self.requests: list[str] = []
+
+    def take_fault(self, request: _Handler) -> str | None:
+        with self.lock:
+            self.requests.append(f"{request.command} {request.path}\n{request.headers}")
+            return self.faults.pop(0) if self.faults else self.then
+
+    def close(self) -> None:
+        self.shutdown()
+        self.server_close()

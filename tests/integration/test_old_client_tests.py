@@ -1,0 +1,33 @@
+#!/usr/bin/env python3
+# labels: integration night plain clock
+"""Programs that were written for the client libraries of d9a1bc9 go on working: the tests of that
+release pass, unchanged, with today's libraries."""
+import pathlib
+import sys
+import tempfile
+import unittest
+
+from cluster import ROOT
+from first_release import THIRD, call, why_impossible
+
+
+@unittest.skipIf(why_impossible(THIRD), why_impossible(THIRD))
+class OldTests(unittest.TestCase):
+    def play(self, name):
+        with tempfile.TemporaryDirectory() as temporary:
+            folder = pathlib.Path(temporary)
+            call("git", "-C", ROOT, "archive", "--output", folder / "old.tar", THIRD, "tests")
+            call("tar", "-xf", folder / "old.tar", "-C", folder)
+            (folder / "api").symlink_to(ROOT / "api")
+            call(folder / "tests" / "support" / "with_clock", sys.executable,
+                 folder / "tests" / "integration" / name)
+
+    def test_python(self):
+        self.play("test_client_libraries.py")
+
+    def test_javascript(self):
+        self.play("test_javascript_client.py")
+
+
+if __name__ == "__main__":
+    unittest.main()
