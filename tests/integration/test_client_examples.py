@@ -10,6 +10,7 @@ import sys
 import unittest
 
 from cluster import ROOT, ClusterTest
+from faulty_relay import FaultyRelay
 
 CLIENTS = ROOT / "api" / "clients"
 README = ROOT / "api" / "docs" / "clients.md"
@@ -27,7 +28,9 @@ class Examples(ClusterTest):
     @classmethod
     def setUpClass(cls):
         super().setUpClass()
-        cls.ports = [str(proxy.http_port) for proxy in cls.cluster.proxies]
+        cls.relay = FaultyRelay(cls.cluster.proxies[1].http_port)
+        cls.addClassCleanup(cls.relay.close)
+        cls.ports = [str(cls.cluster.proxies[0].http_port), str(cls.relay.server_port)]
         cls.cluster.proxies[0].kill()
 
     def setUp(self):
@@ -35,9 +38,9 @@ class Examples(ClusterTest):
         self.folder = self.cluster.folder / self.id().rsplit(".", 1)[1]
         self.folder.mkdir()
 
-    def program(self, page, language, name):
-        """The path of a file with the one program that the page has in that language."""
-        text, = re.findall(rf"^```{language}\n(.*?)^```", page.read_text(), re.S | re.M)
+    def program(self, page, language, name, number=0):
+        """The path of a file with a program that the page has in that language."""
+        text = re.findall(rf"^```{language}\n(.*?)^```", page.read_text(), re.S | re.M)[number]
         self.assertIn("8081", text)
         for shown, real in zip(("8080", "8081"), self.ports):
             text = text.replace(shown, real)
@@ -61,6 +64,7 @@ class Examples(ClusterTest):
     def assert_sells_by_hand(self, *command):
         said = re.search(r"^```\n(.*?)^```", OTHER_LANGUAGES.read_text(), re.S | re.M)[1]
         self.client.put("stock", b"42")
+        self.relay.plan(["contention", None, None, "silence-in-body"])
         self.assertEqual(self.call(*command), said)
         self.client.put("stock", b"0")
         self.assertIn("/problems/counter-bound", self.call(*command))
@@ -68,6 +72,8 @@ class Examples(ClusterTest):
     def test_python(self):
         self.assert_sells(sys.executable, self.program(README, "python", "example.py"),
                           PYTHONPATH=str(CLIENTS / "python"))
+        self.assertEqual(self.call(sys.executable, self.program(README, "python", "feed.py", 1),
+                                   PYTHONPATH=str(CLIENTS / "python")), "quorum\nhello \n")
 
     def test_javascript(self):
         """From the packed file, without a network."""
@@ -81,6 +87,15 @@ class Examples(ClusterTest):
         self.assert_sells("node", self.program(README, "js", "example.mjs"))
         self.assertEqual(self.call("node", self.program(
             CLIENTS / "javascript" / "README.md", "js", "first.mjs")), "one\n")
+
+    def test_commonjs_loads_a_copy(self):
+        need("node", "nodejs")
+        name = re.search(r"`(quorate\.mjs)`", README.read_text())[1]
+        shutil.copy(CLIENTS / "javascript" / "quorate.js", self.folder / name)
+        (self.folder / "package.json").write_text('{"type": "commonjs"}')
+        (self.folder / "main.js").write_text(
+            f"import('./{name}').then(({{ Quorate }}) => console.log(Quorate.name));")
+        self.assertEqual(self.call("node", "main.js"), "Quorate\n")
 
     def test_java(self):
         need("javac", "default-jdk-headless")
