@@ -28,6 +28,7 @@
 
 #define WHY_MAX 2048u
 #define DRAIN_US 10000000u
+#define CACHE_BYTES_PER_TABLE 32768u
 #define OTHER_DESCRIPTORS 1024u /* tables, logs, probes */
 
 static struct quo_node_settings *const settings = &quo_node_settings;
@@ -658,16 +659,20 @@ static void *wait_for_signals(void *context)
     return NULL;
 }
 
-static void raise_descriptors(void)
+/* Returns how many tables the store may keep open. A read of one that is closed loads its whole
+ * index, so that should be all of them; but each takes a little of the cache for good. */
+static uint32_t raise_descriptors(void)
 {
     const uint64_t wanted = QUO_NODE_CONNS_MAX + OTHER_DESCRIPTORS;
-    const uint64_t allowed = quo_program_raise_descriptors(wanted);
+    const uint64_t more = quo_node_settings.cache_bytes / CACHE_BYTES_PER_TABLE;
+    const uint64_t allowed = quo_program_raise_descriptors(wanted + more);
 
     if (allowed < wanted)
         quo_log(QUO_LOG_WARN, "program.descriptors",
                 "allowed=%" PRIu64 " wanted=%" PRIu64
                 " do=\"raise the limit: LimitNOFILE of a service, ulimit -n\"",
                 allowed, wanted);
+    return (uint32_t)(QUO_ENGINE_OPEN_TABLES + allowed - QUO_MIN(allowed, wanted));
 }
 
 static void start(struct quo_node_arguments *arguments)
@@ -681,12 +686,12 @@ static void start(struct quo_node_arguments *arguments)
     if (node.map == NULL)
         quo_fail("out of memory");
     read_links(&arguments->common);
-    raise_descriptors();
+    const uint32_t open_tables_max = raise_descriptors();
     node.loop = quo_loop_new();
     if (node.loop == NULL)
         quo_fail("out of memory or descriptors");
     read_mark();
-    node.store = quo_node_open_store(quo_loop_mailbox(node.loop));
+    node.store = quo_node_open_store(quo_loop_mailbox(node.loop), open_tables_max);
     /* Connections wait to be accepted until the loop runs, and then the server is there. */
     make_acceptor();
     make_peers();

@@ -3,10 +3,11 @@
 #include <stdio.h>
 
 #include "quorate/log.h"
+#include "storage-node/engine/cache/store_cached.h"
 #include "storage-node/engine/engine.h"
-#include "storage-node/engine/store_cached.h"
 
 #define WHY_MAX 2048u
+#define RECLAIM_EVERY_MS 5000u
 
 static const struct quo_node_settings *const settings = &quo_node_settings;
 static struct quo_store *engine;
@@ -48,7 +49,7 @@ void quo_node_engine_advice(void *context, struct quo_text *text)
 static void cache_metrics(struct quo_text *text)
 {
     const struct quo_store_cached_figures figures = quo_store_cached_figures(store);
-#include "storage-node/engine/cached.def"
+#include "storage-node/engine/cache/cached.def"
 }
 
 void quo_node_engine_metrics(void *context, struct quo_text *text)
@@ -73,7 +74,7 @@ static void tell_of_engine(const char *event, const char *sentence)
             quo_log_quote(quo_slice_of(sentence), quoted, sizeof quoted));
 }
 
-struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox)
+struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox, uint32_t open_tables_max)
 {
     char path[QUO_NODE_STORE_PATH_MAX], why[WHY_MAX] = "out of memory";
     struct quo_engine_options options = {
@@ -83,6 +84,9 @@ struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox)
         .write_buffer_bytes = settings->write_buffer_bytes,
         .disk_reserve_bytes = settings->disk_reserve_bytes,
         .reader_threads = (uint32_t)settings->reader_threads,
+        .open_tables_max = open_tables_max,
+        .reclaim_every_ms = RECLAIM_EVERY_MS,
+        .has_turns = true,
         .tell = tell_of_engine,
     };
 

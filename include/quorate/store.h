@@ -73,8 +73,12 @@ struct quo_range_filter {
  * between the call and `done`. */
 struct quo_range {
     /* family, done and context are the caller's. status: QUO_OK, also when there are none;
-     * QUO_IO_ERROR, QUO_CORRUPT or QUO_NO_MEMORY. */
+     * QUO_IO_ERROR, QUO_CORRUPT or QUO_NO_MEMORY; QUO_BUSY: it was abandoned, or took more than its
+     * budget and may succeed later. */
     struct quo_load load;
+    /* The caller sets it at any time when nobody waits for the entries any more. The engine may
+     * then stop early. */
+    _Atomic bool is_abandoned;
     struct quo_slice lo, hi; /* lo <= key < hi */
     /* Not NULL: the keys of several runs at once, each of which has a head of its own. Then lo and
      * hi are of what follows the heads (hi empty: up to the end of the run), and the entries come
@@ -206,6 +210,12 @@ struct quo_store_ops {
     /* Returns false, and nothing else, if that is not known. Takes microseconds. NULL: it never is.
      */
     bool (*space)(struct quo_store *s, struct quo_store_space *ret);
+    /* A write has deleted so many bytes of this key of DATA, which take space until the engine sees
+     * to it. NULL: it need not be told. */
+    void (*outdate)(struct quo_store *s, struct quo_slice key, uint64_t bytes);
+    /* To be called at the end of each turn of the loop: loads may wait for it, so that they start
+     * together. NULL: they never do. */
+    void (*end_turn)(struct quo_store *s);
     /* Waits for what is under way, syncs, closes and frees the store. */
     void (*close)(struct quo_store *s);
 };
@@ -218,6 +228,18 @@ static inline bool quo_store_lacks(struct quo_store *store, enum quo_family fami
                                    struct quo_slice key)
 {
     return store->ops->lacks != NULL && store->ops->lacks(store, family, key);
+}
+
+static inline void quo_store_outdate(struct quo_store *store, struct quo_slice key, uint64_t bytes)
+{
+    if (store->ops->outdate != NULL)
+        store->ops->outdate(store, key, bytes);
+}
+
+static inline void quo_store_end_turn(struct quo_store *store)
+{
+    if (store->ops->end_turn != NULL)
+        store->ops->end_turn(store);
 }
 
 #endif

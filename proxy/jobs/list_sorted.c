@@ -236,7 +236,13 @@ static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint
 {
     const bool is_of_keys = l->collection == QUO_COLLECTION_NONE;
     uint8_t digests[QUO_NODES_MAX * 16];
-    const struct quo_slice entries = quo_slice(digests, put_digests(l, nodes, count, digests));
+    struct quo_slice entries = quo_slice(digests, put_digests(l, nodes, count, digests));
+    const uint32_t timeout_ms = patience_ms(l);
+    /* So that nodes stop when nobody waits any more. */
+    if (entries.len < sizeof digests) {
+        quo_put_u32(digests + entries.len, timeout_ms);
+        entries.len += sizeof timeout_ms;
+    }
     size_t len;
     uint8_t *body = is_of_keys ? ask_for_keys(l, entries, &len) : ask_for_names(l, entries, &len);
     quo_ticket ticket;
@@ -249,7 +255,7 @@ static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint
         .body = quo_slice(body, len),
         .node_count = count,
         .nodes = nodes,
-        .timeout_ms = patience_ms(l),
+        .timeout_ms = timeout_ms,
     };
     const enum quo_status status =
         quo_service_survey(l->job.service, &question, on_survey, l, &ticket);

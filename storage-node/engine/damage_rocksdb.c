@@ -241,6 +241,9 @@ static bool measure(struct probe *probe, struct bounds *ret)
 {
     if (!find_bounds(probe, &probe->table))
         return false;
+    /* A scan reads the first block of a table before it comes to the table's keys. */
+    if (compare(probe->from, quo_slice(probe->table.lo, probe->table.lo_len)) < 0)
+        probe->from = quo_slice(probe->table.lo, probe->table.lo_len);
     probe->options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_fill_cache(probe->options, 0);
     rocksdb_readoptions_set_ignore_range_deletions(probe->options, 1);
@@ -286,9 +289,17 @@ static bool correct(struct quo_damage *damage, const struct quo_table_block *blo
         return false;
     atomic_fetch_add(&damage->blocks, 1);
     tell(damage, "storage.damaged",
-         "a block of the table %s/%s at byte %" PRIu64 " had a changed bit, which was set right",
+         "a block of the table %s/%s at byte %" PRIu64 " was damaged, and was set right",
          damage->path, block->file, block->offset);
     return true;
+}
+
+bool quo_damage_correct(struct quo_damage *damage, const char *message)
+{
+    struct quo_table_block block;
+
+    return quo_damage_parse(message, &block) &&
+           !quo_table_block_is_data(damage->directory, &block) && correct(damage, &block);
 }
 
 /* Whether it is news and can be mended in place. Sets *ret_told when it cannot, which is said. */
@@ -376,15 +387,6 @@ static char *read_through(const struct quo_database *database, int family, struc
     return message;
 }
 
-static int family_of(const char *name)
-{
-    int family = 0;
-
-    while (family < QUO_DATABASE_FAMILIES && strcmp(quo_database_family_names[family], name) != 0)
-        family++;
-    return family;
-}
-
 bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *database,
                        const char *message)
 {
@@ -398,7 +400,7 @@ bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *dat
     bool news = false;
 
     if (table >= 0)
-        family = family_of(rocksdb_livefiles_column_family_name(files, table));
+        family = quo_database_family_of(rocksdb_livefiles_column_family_name(files, table));
     if (family < QUO_FAMILY_COUNT) {
         const char *first = rocksdb_livefiles_smallestkey(files, table, &first_len);
         const char *last = rocksdb_livefiles_largestkey(files, table, &last_len);

@@ -48,6 +48,10 @@ bool quo_damage_found(struct quo_damage *damage, const struct quo_database *data
 bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *database,
                        const char *message);
 
+/* The database did not open, with this message. Returns whether an index or a filter was to blame,
+ * and is set right now. */
+bool quo_damage_correct(struct quo_damage *damage, const char *message);
+
 /* Tells the watcher of all holes that it has not been told of. */
 void quo_damage_announce(struct quo_damage *damage, struct quo_hole_watcher *watcher);
 /* Takes damaged blocks out of their tables: those whose holes were announced, or all. Requires that

@@ -21,6 +21,13 @@ static inline const char *quo_database_chars(struct quo_slice slice)
     return slice.data == NULL ? "" : (const char *)slice.data;
 }
 
+/* That a key begins with. A key that is too short for it counts as if zeros followed. */
+static inline uint32_t quo_database_partition(struct quo_slice key)
+{
+    const uint8_t bytes[2] = {key.len > 0 ? key.data[0] : 0, key.len > 1 ? key.data[1] : 0};
+    return quo_get_u16(bytes);
+}
+
 /* Zero-initialise. */
 struct quo_database {
     rocksdb_t *db; /* NULL while it is closed */
@@ -33,6 +40,9 @@ struct quo_database {
 
 /* By the number of the family. */
 extern const char *const quo_database_family_names[QUO_DATABASE_FAMILIES];
+
+/* Returns its number; QUO_DATABASE_FAMILIES: no family has this name. */
+int quo_database_family_of(const char *name);
 
 /* Makes the options, once, with which it is opened from then on. QUO_OK; QUO_IO_ERROR, with a
  * sentence in `why`. */

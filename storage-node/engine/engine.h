@@ -5,13 +5,21 @@
 #include "quorate/mailbox.h"
 #include "quorate/store.h"
 
+#define QUO_ENGINE_OPEN_TABLES 512
+
 struct quo_engine_options {
     const char *path;            /* data directory; made if missing (parent must exist) */
     struct quo_mailbox *mailbox; /* where completions are posted */
     uint64_t block_cache_bytes;
     uint64_t write_buffer_bytes;
     uint64_t disk_reserve_bytes; /* that writes leave free for flushes and recovery; 0: none */
-    uint32_t reader_threads;     /* 1 to 64 */
+    uint32_t reader_threads;     /* 1 to 64: for single keys, and as many again for ranges */
+    uint32_t open_tables_max;    /* 0: QUO_ENGINE_OPEN_TABLES */
+    uint32_t reclaim_every_ms;   /* between two looks for space to get back; 0: there are none */
+    bool has_turns;              /* the owner calls end_turn; else each load starts at once */
+    /* Entries and deletion marks after which a range gives way if another one waits for a reader.
+     * 0: half a million. */
+    uint32_t range_steps_max;
     /* Told what an operator should know of: a dotted static name, and a sentence. From any thread.
      * NULL: nobody is. */
     void (*tell)(const char *event, const char *sentence);
@@ -46,6 +54,7 @@ struct quo_store_figures {
     uint64_t memtable_bytes, cache_bytes, cache_pinned_bytes, table_bytes, live_bytes, keys;
     uint64_t compactions_running, flushes_running, compaction_pending_bytes, background_errors,
         write_stopped, commits, syncs, loads, reopened, damaged_blocks, holes, damaged_tables;
+    uint64_t outdated_bytes, old_tables, ranges_stopped;
     uint64_t disk_free_bytes, disk_bytes; /* 0: not known */
 };
 /* Likewise. Takes microseconds. */

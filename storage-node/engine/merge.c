@@ -29,7 +29,7 @@ size_t quo_merge_first(struct quo_merge *merge, uint32_t run, uint8_t *out)
     const struct quo_slice head = quo_merge_head(merge, run), lo = merge->range->lo;
 
     QUO_REQUIRE(head.len + lo.len <= QUO_STORAGE_KEY_MAX + 1u);
-    merge->passed = 0;
+    merge->passed = merge->taken = 0;
     merge->gap = 0;
     memcpy(out, head.data, head.len);
     if (lo.len > 0)
@@ -174,6 +174,7 @@ static bool take(struct quo_merge *merge, struct quo_slice key, struct quo_slice
     if (here > 0)
         memcpy(entry->bytes + key.len, value.data, here);
     merge->bytes += size_of(entry);
+    merge->taken++;
     push(merge, entry);
     return true;
 }
@@ -187,14 +188,20 @@ static void cut(struct quo_merge *merge, struct quo_slice key)
     merge->is_cut = merge->more = true;
 }
 
+bool quo_merge_refuses(struct quo_merge *merge, struct quo_slice key)
+{
+    if (!is_full(merge) || !is_past_all(merge, key))
+        return false;
+    merge->more = true;
+    return true;
+}
+
 bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_slice value)
 {
     const struct quo_range_filter *filter = merge->range->filter;
 
-    if (is_full(merge) && is_past_all(merge, key)) {
-        merge->more = true;
+    if (quo_merge_refuses(merge, key))
         return false;
-    }
     const bool is_wanted = filter == NULL || filter->is_wanted(filter, value);
     if (!is_wanted) {
         merge->passed += key.len + value.len;

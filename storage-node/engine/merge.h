@@ -13,11 +13,12 @@ struct quo_merge {
     struct quo_range *range;
     struct quo_merge_entry **heap; /* [count], the greatest first */
     uint32_t count;
-    size_t bytes;  /* that they take in the range */
-    size_t passed; /* bytes of the run that were not wanted */
-    uint32_t gap;  /* of the filter: the first that the run is not past */
-    bool more;     /* some were left out */
-    bool is_cut;   /* what is greater than the greatest is not known */
+    size_t bytes;   /* that they take in the range */
+    uint32_t taken; /* entries of the run */
+    size_t passed;  /* bytes of the run that were not wanted */
+    uint32_t gap;   /* of the filter: the first that the run is not past */
+    bool more;      /* some were left out */
+    bool is_cut;    /* what is greater than the greatest is not known */
 };
 
 /* Returns false when out of memory, with the range's status set. */
@@ -32,6 +33,8 @@ bool quo_merge_is_within(const struct quo_merge *merge, struct quo_slice head,
 /* Whether the key, of the run, is in a gap of the filter. Then writes where the run goes on, as
  * quo_merge_first does, and returns how many bytes; else 0. */
 size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *out);
+/* Whether there is no room for the key, nor for a greater one. Then it counts as left out. */
+bool quo_merge_refuses(struct quo_merge *merge, struct quo_slice key);
 /* Takes an entry of a run. Returns whether the run goes on: if not, all that follows in it is
  * greater than what will be wanted. */
 bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_slice value);

@@ -2,14 +2,27 @@
 #ifndef QUORATE_NODE_ENGINE_MERGE_ROCKSDB_H
 #define QUORATE_NODE_ENGINE_MERGE_ROCKSDB_H
 
-#include <rocksdb/c.h>
-
+#include "storage-node/engine/database_rocksdb.h"
 #include "storage-node/engine/merge.h"
 
-/* Returns NULL; or RocksDB's message, to be freed with rocksdb_free, and where it stopped: the
- * beginning of a run. */
-char *quo_merge_rocksdb(struct quo_merge *merge, rocksdb_t *db,
-                        rocksdb_column_family_handle_t *family,
-                        uint8_t ret_at[QUO_STORAGE_KEY_MAX + 1], size_t *ret_len);
+struct quo_rocksdb_merge {
+    struct quo_merge merge; /* begun and ended by the caller */
+    rocksdb_t *db;
+    rocksdb_column_family_handle_t *family;
+    uint64_t marks_max; /* deletion marks in a row, after which it fails; 0: any number */
+    /* Asked again and again. If not, the range ends with QUO_BUSY. */
+    bool (*may_go_on)(const struct quo_rocksdb_merge *reading);
+    /* So many deletion marks were passed in the run with this head. */
+    void (*note_marks)(const struct quo_rocksdb_merge *reading, struct quo_slice head,
+                       uint64_t count);
+    void *context;
+    /* Filled. */
+    uint64_t steps;                       /* entries and deletion marks so far */
+    uint8_t at[QUO_DATABASE_KEY_MAX + 1]; /* the key that comes next, or a lower one */
+    size_t at_len;
+};
+
+/* Returns NULL; or RocksDB's message, to be freed with rocksdb_free: it stopped at `at`. */
+char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading);
 
 #endif

@@ -3,15 +3,11 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+#include "storage-node/engine/database_rocksdb.h"
+
 /* Only so many keys of former lives are looked at: more would fill the bits anyway. Releases that
  * wrote every promise have left one of each key. */
 #define KEYS_MAX 1000000u
-
-static uint32_t partition_of(struct quo_slice key)
-{
-    const uint8_t bytes[2] = {key.len > 0 ? key.data[0] : 0, key.len > 1 ? key.data[1] : 0};
-    return quo_get_u16(bytes);
-}
 
 static uint32_t hash_of(struct quo_slice key)
 {
@@ -33,7 +29,7 @@ static void set_bit(_Atomic uint64_t *words, uint32_t number)
 
 void quo_promised_add(struct quo_promised *promised, struct quo_slice key)
 {
-    set_bit(promised->partitions, partition_of(key));
+    set_bit(promised->partitions, quo_database_partition(key));
     set_bit(promised->keys, hash_of(key));
 }
 
@@ -61,9 +57,9 @@ static void add_all(struct quo_promised *promised, rocksdb_iterator_t *iterator)
             continue;
         }
         atomic_store(&promised->too_many, true);
-        if (partition_of(key) + 1 == QUO_PROMISED_MAX)
+        if (quo_database_partition(key) + 1 == QUO_PROMISED_MAX)
             return;
-        seek_partition(iterator, partition_of(key) + 1);
+        seek_partition(iterator, quo_database_partition(key) + 1);
     }
 }
 
@@ -98,13 +94,13 @@ bool quo_promised_any(struct quo_promised *promised, rocksdb_t *db,
                       struct quo_slice hi)
 {
     /* No key of the partition that hi begins with is below it if that is all of hi. */
-    const uint32_t end = partition_of(hi) + (hi.len > 2);
+    const uint32_t end = quo_database_partition(hi) + (hi.len > 2);
 
     if (!atomic_load(&promised->complete))
         quo_promised_find(promised, db, promises);
     if (!atomic_load(&promised->complete))
         return true;
-    for (uint32_t partition = partition_of(lo); partition < end; partition++)
+    for (uint32_t partition = quo_database_partition(lo); partition < end; partition++)
         if (has_bit(promised->partitions, partition))
             return true;
     return false;

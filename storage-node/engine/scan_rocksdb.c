@@ -10,11 +10,13 @@ static void pass(struct quo_rocksdb_scan *scan, struct quo_slice key)
     scan->at = quo_slice(scan->next, key.len + 1);
 }
 
-static rocksdb_readoptions_t *make_options(struct quo_slice hi)
+static rocksdb_readoptions_t *make_options(const struct quo_rocksdb_scan *scan)
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
 
-    rocksdb_readoptions_set_iterate_upper_bound(options, quo_database_chars(hi), hi.len);
+    rocksdb_readoptions_set_iterate_upper_bound(options, quo_database_chars(scan->hi),
+                                                scan->hi.len);
+    rocksdb_readoptions_set_max_skippable_internal_keys(options, scan->marks_max);
     rocksdb_readoptions_set_fill_cache(options, 0);
     /* The iterator that heeds range deletions drops the error when it enters a file whose first
      * block cannot be read, and the scan would end early as if nothing more were there. Nothing
@@ -26,7 +28,7 @@ static rocksdb_readoptions_t *make_options(struct quo_slice hi)
 
 char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan)
 {
-    rocksdb_readoptions_t *options = make_options(scan->hi);
+    rocksdb_readoptions_t *options = make_options(scan);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator_cf(scan->db, options, scan->family);
     char *message = NULL;
     bool more = true;

@@ -1,10 +1,12 @@
 #include <inttypes.h>
+#include <poll.h>
 #include <pthread.h>
 #include <semaphore.h>
 #include <stdarg.h>
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include "storage-node/engine/damage_rocksdb.h"
@@ -15,12 +17,27 @@
 #include "storage-node/engine/merge_rocksdb.h"
 #include "storage-node/engine/promised_rocksdb.h"
 #include "storage-node/engine/range.h"
+#include "storage-node/engine/readers.h"
+#include "storage-node/engine/reclaim_rocksdb.h"
 #include "storage-node/engine/scan_rocksdb.h"
 #include "storage-node/engine/wal_check.h"
 
-#define READERS_MAX 64
 #define MESSAGE_MAX 512
 #define READ_CACHED_ONLY 1 /* kBlockCacheTier: the C header has no name for it */
+
+#define LOADS_AT_ONCE 32u   /* that one reader takes */
+#define CORRECTIONS_MAX 16u /* of indexes and filters, while the database is opened */
+
+/* Of a range, see range_steps_max. A reader takes some two million steps a second. */
+#define RANGE_STEPS_DEFAULT 500000u
+/* At so many times that of deletion marks in a row it stops in any case, and they are compacted. */
+#define MARKS_PER_STEP 4u
+
+/* See is_worth_trying(). */
+#define MISSES_MAX 64u
+#define MISSES_TRUSTED 48u
+#define HIT_WEIGHT 3u
+#define TRY_EVERY 8u
 
 /* Follows what is wrong with the log. */
 static const char corrupt_advice[] =
@@ -54,16 +71,12 @@ struct rocks_store {
     rocksdb_writeoptions_t *write_synced;
     rocksdb_writeoptions_t *write_unsynced;
 
-    /* The loop opens and closes it: alone against the readers by the gate, against the writer
-     * because that one has nothing to do then. */
+    /* The loop opens and closes it: alone against the readers and the keeper by the gate, against
+     * the writer because that one has nothing to do then. */
     pthread_rwlock_t gate;
     struct quo_database database; /* closed when it could not be opened anew */
     _Atomic size_t pins;
     struct quo_promised promised;
-    atomic_bool promises_sought; /* one of the readers looks for those of former lives */
-
-    pthread_mutex_t mutex; /* guards stopping, survey, loads, done */
-    bool stopping;
 
     /* The writer. */
     pthread_t writer;
@@ -83,18 +96,25 @@ struct rocks_store {
     bool failed;                      /* a write may or may not survive: no more of them */
     char failure[MESSAGE_MAX];
 
-    /* The readers: loads wait in `loads`, then in `done`; both linked through ->engine. */
-    pthread_t readers[READERS_MAX];
-    uint32_t reader_count;
-    pthread_cond_t load_came;
-    bool survey;                      /* one of them is to look for what stopped a compaction... */
-    char survey_message[MESSAGE_MAX]; /* ...which said this */
-    struct quo_load *loads, **loads_end;
-    struct quo_load *done, **done_end;
-    size_t loads_under_way; /* the loop's own */
-    struct quo_task done_task;
+    /* The readers. Ranges have their own, so that no read of a key waits behind one. */
+    struct quo_readers key_readers, range_readers;
+    bool has_turns;
+    uint32_t range_steps_max;
+    size_t loads_under_way;   /* the loop's own... */
+    uint32_t misses, untried; /* ...and so are these, of reads that may not block */
 
-    _Atomic uint64_t commits, syncs, loads_served, reopened;
+    /* The keeper does what takes long and nobody waits for. */
+    pthread_t keeper;
+    bool keeper_runs;
+    int keeper_bell; /* an eventfd */
+    struct quo_reclaim reclaim;
+    _Atomic bool takes_writes; /* the database: none has failed since it was opened */
+    _Atomic bool stopping;
+    pthread_mutex_t mutex;            /* guards the next two */
+    bool survey;                      /* it is to look for what stopped a compaction... */
+    char survey_message[MESSAGE_MAX]; /* ...which said this */
+
+    _Atomic uint64_t commits, syncs, loads_served, reopened, ranges_stopped;
 };
 
 static struct rocks_store *self(const struct quo_store *store)
@@ -160,11 +180,28 @@ static enum quo_status read_pinned(struct rocks_store *s, const rocksdb_readopti
     return QUO_OK;
 }
 
+/* If the loop finds that a record is not in memory, a reader looks it up a second time. While that
+ * happens to more than three reads in four, the loop tries only now and then. */
+static bool is_worth_trying(struct rocks_store *s)
+{
+    return s->misses < MISSES_TRUSTED || ++s->untried % TRY_EVERY == 0;
+}
+
 static enum quo_status rocks_get(struct quo_store *store, enum quo_family family,
                                  struct quo_slice key, struct quo_pinned *ret)
 {
     struct rocks_store *s = self(store);
-    return read_pinned(s, s->read_cached, family, key, ret);
+
+    if (family != QUO_FAMILY_DATA)
+        return read_pinned(s, s->read_cached, family, key, ret);
+    if (!is_worth_trying(s))
+        return QUO_WOULD_BLOCK;
+    const enum quo_status status = read_pinned(s, s->read_cached, family, key, ret);
+    if (status == QUO_WOULD_BLOCK)
+        s->misses = QUO_MIN(s->misses + 1, MISSES_MAX);
+    else
+        s->misses -= QUO_MIN(s->misses, HIT_WEIGHT);
+    return status;
 }
 
 static void rocks_release(struct quo_store *store, struct quo_pinned *pinned)
@@ -181,35 +218,32 @@ static bool rocks_lacks(struct quo_store *store, enum quo_family family, struct 
     return family == QUO_FAMILY_PROMISE && quo_promised_lacks(&self(store)->promised, key);
 }
 
-static void append(struct quo_load ***end, struct quo_load *load)
+static void rocks_end_turn(struct quo_store *store)
 {
-    load->engine = NULL;
-    **end = load;
-    *end = (struct quo_load **)&load->engine;
-}
-
-static void hand_to_readers(struct rocks_store *s, struct quo_load *load)
-{
-    s->loads_under_way++;
-    pthread_mutex_lock(&s->mutex);
-    append(&s->loads_end, load);
-    pthread_mutex_unlock(&s->mutex);
-    /* Outside the lock, or the reader would wake only to wait for it. */
-    pthread_cond_signal(&s->load_came);
+    quo_readers_hand_over(&self(store)->key_readers);
 }
 
 static void rocks_load(struct quo_store *store, struct quo_load *load)
 {
+    struct rocks_store *s = self(store);
+
     load->value = (struct quo_pinned){0};
     load->range = NULL;
-    hand_to_readers(self(store), load);
+    s->loads_under_way++;
+    quo_readers_gather(&s->key_readers, load);
+    if (!s->has_turns)
+        rocks_end_turn(store);
 }
 
 static void rocks_range(struct quo_store *store, struct quo_range *range)
 {
+    struct rocks_store *s = self(store);
+
     quo_range_begin(range);
     range->load.range = range;
-    hand_to_readers(self(store), &range->load);
+    s->loads_under_way++;
+    quo_readers_gather(&s->range_readers, &range->load);
+    quo_readers_hand_over(&s->range_readers);
 }
 
 static void rocks_range_release(struct quo_store *store, struct quo_range *range)
@@ -218,25 +252,28 @@ static void rocks_range_release(struct quo_store *store, struct quo_range *range
     quo_range_free(range);
 }
 
-/* Requires the gate, or to be the loop. */
-static enum quo_status visit_range(struct rocks_store *s, enum quo_family family,
-                                   struct quo_slice lo, struct quo_slice hi,
-                                   bool (*visit)(void *, struct quo_slice, struct quo_slice),
-                                   void *context)
+/* Of a scan that failed at the key. One that met too many deletion marks has them removed. */
+static enum quo_status scan_status(struct rocks_store *s, enum quo_family family,
+                                   struct quo_slice key, char *message)
 {
-    struct quo_rocksdb_scan scan = {
-        .db = s->database.db,
-        .family = s->database.families[family],
-        .lo = lo,
-        .hi = hi,
-        .visit = visit,
-        .context = context,
-    };
+    const enum quo_status status = read_status(s, family, key, message);
 
+    if (status != QUO_WOULD_BLOCK)
+        return status;
+    quo_reclaim_urge(&s->reclaim, family, key);
+    return QUO_BUSY;
+}
+
+/* Requires the gate, or to be the loop. */
+static enum quo_status run_scan(struct rocks_store *s, enum quo_family family,
+                                struct quo_rocksdb_scan *scan)
+{
     if (s->database.db == NULL)
         return QUO_IO_ERROR;
-    char *message = quo_scan_rocksdb(&scan);
-    return message == NULL ? QUO_OK : read_status(s, family, scan.at, message);
+    scan->db = s->database.db;
+    scan->family = s->database.families[family];
+    char *message = quo_scan_rocksdb(scan);
+    return message == NULL ? QUO_OK : scan_status(s, family, scan->at, message);
 }
 
 static enum quo_status rocks_scan(struct quo_store *store, enum quo_family family,
@@ -244,24 +281,58 @@ static enum quo_status rocks_scan(struct quo_store *store, enum quo_family famil
                                   bool (*visit)(void *, struct quo_slice, struct quo_slice),
                                   void *context)
 {
-    return visit_range(self(store), family, lo, hi, visit, context);
+    struct quo_rocksdb_scan scan = {.lo = lo, .hi = hi, .visit = visit, .context = context};
+
+    return run_scan(self(store), family, &scan);
+}
+
+static bool may_compact(struct rocks_store *s)
+{
+    return s->database.db != NULL && atomic_load(&s->takes_writes) &&
+           !quo_damage_is_lasting(&s->damage);
+}
+
+/* Marks that nothing will remove have to be passed, however many they are. */
+static uint64_t marks_allowed(struct rocks_store *s)
+{
+    return s->reclaim.every_ms > 0 && may_compact(s) ? (uint64_t)s->range_steps_max * MARKS_PER_STEP
+                                                     : 0;
+}
+
+static bool may_go_on(const struct quo_rocksdb_merge *reading)
+{
+    struct rocks_store *s = reading->context;
+
+    return !atomic_load_explicit(&reading->merge.range->is_abandoned, memory_order_relaxed) &&
+           (reading->steps < s->range_steps_max || !quo_readers_are_short(&s->range_readers));
+}
+
+static void note_marks(const struct quo_rocksdb_merge *reading, struct quo_slice head,
+                       uint64_t count)
+{
+    quo_reclaim_note_passed(&((struct rocks_store *)reading->context)->reclaim, head, count);
 }
 
 static void read_merged(struct rocks_store *s, struct quo_range *range)
 {
-    uint8_t at[QUO_STORAGE_KEY_MAX + 1];
-    struct quo_merge merge;
-    size_t at_len;
+    struct quo_rocksdb_merge reading = {
+        .db = s->database.db,
+        .family = s->database.families[range->load.family],
+        .marks_max = marks_allowed(s),
+        .may_go_on = may_go_on,
+        .note_marks = note_marks,
+        .context = s,
+    };
 
     if (s->database.db == NULL)
         range->load.status = QUO_IO_ERROR;
-    if (s->database.db == NULL || !quo_merge_begin(&merge, range))
+    if (s->database.db == NULL || !quo_merge_begin(&reading.merge, range))
         return;
-    char *message = quo_merge_rocksdb(&merge, s->database.db,
-                                      s->database.families[range->load.family], at, &at_len);
+    char *message = quo_merge_rocksdb(&reading);
     if (message != NULL)
-        range->load.status = read_status(s, range->load.family, quo_slice(at, at_len), message);
-    quo_merge_end(&merge);
+        range->load.status =
+            scan_status(s, range->load.family, quo_slice(reading.at, reading.at_len), message);
+    quo_merge_end(&reading.merge);
 }
 
 static bool take_entry(void *range, struct quo_slice key, struct quo_slice value)
@@ -279,115 +350,124 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
         !quo_promised_any(&s->promised, s->database.db, s->database.families[QUO_FAMILY_PROMISE],
                           range->lo, range->hi))
         return;
-    enum quo_status status =
-        visit_range(s, range->load.family, range->lo, range->hi, take_entry, range);
+    struct quo_rocksdb_scan scan = {.lo = range->lo,
+                                    .hi = range->hi,
+                                    .marks_max = marks_allowed(s),
+                                    .visit = take_entry,
+                                    .context = range};
+    const enum quo_status status = run_scan(s, range->load.family, &scan);
 
     if (status != QUO_OK)
         range->load.status = status;
 }
 
-/* Something stopped a compaction. When it is found, or is not there any more, the database can be
- * opened anew. */
-static void survey(struct rocks_store *s)
+static void serve_range(struct quo_readers *readers, struct quo_load *load)
 {
-    char message[MESSAGE_MAX];
+    struct rocks_store *s = QUO_CONTAINER_OF(readers, struct rocks_store, range_readers);
 
-    pthread_mutex_lock(&s->mutex);
-    memcpy(message, s->survey_message, sizeof(message));
-    pthread_mutex_unlock(&s->mutex);
-    if (s->database.db != NULL)
-        quo_damage_survey(&s->damage, &s->database, message);
-    atomic_store(&s->damage_found, true);
-}
-
-/* Returns NULL when the readers shall end, or after *ret_survey was set. */
-static struct quo_load *next_load(struct rocks_store *s, bool *ret_survey)
-{
-    struct quo_load *load;
-
-    pthread_mutex_lock(&s->mutex);
-    while (s->loads == NULL && !s->stopping && !s->survey)
-        pthread_cond_wait(&s->load_came, &s->mutex);
-    *ret_survey = s->survey && !s->stopping;
-    s->survey = false;
-    load = *ret_survey ? NULL : s->loads;
-    if (load != NULL) {
-        s->loads = load->engine;
-        if (s->loads == NULL)
-            s->loads_end = &s->loads;
-    }
-    pthread_mutex_unlock(&s->mutex);
-    return load;
-}
-
-static void hand_back(struct rocks_store *s, struct quo_load *load)
-{
-    bool first;
-
-    pthread_mutex_lock(&s->mutex);
-    first = s->done == NULL;
-    append(&s->done_end, load);
-    pthread_mutex_unlock(&s->mutex);
-    /* One message wakes the loop for all that is done by then. */
-    if (first)
-        s->mailbox->ops->post(s->mailbox, &s->done_task);
-}
-
-static void find_promises(struct rocks_store *s)
-{
     pthread_rwlock_rdlock(&s->gate);
-    if (s->database.db != NULL)
-        quo_promised_find(&s->promised, s->database.db, s->database.families[QUO_FAMILY_PROMISE]);
+    if (atomic_load(&load->range->is_abandoned))
+        load->status = QUO_BUSY;
+    else
+        read_range(s, load->range);
     pthread_rwlock_unlock(&s->gate);
+    atomic_fetch_add_explicit(&s->ranges_stopped, load->status == QUO_BUSY, memory_order_relaxed);
 }
 
-static void *run_reader(void *store)
+static void serve_keys(struct quo_readers *readers, struct quo_load *first)
 {
-    struct rocks_store *s = store;
-    struct quo_load *load;
-    bool looks;
+    struct rocks_store *s = QUO_CONTAINER_OF(readers, struct rocks_store, key_readers);
 
-    count_nothing();
-    if (!atomic_exchange(&s->promises_sought, true))
-        find_promises(s);
-    while ((load = next_load(s, &looks)) != NULL || looks) {
-        pthread_rwlock_rdlock(&s->gate);
-        if (looks) {
-            survey(s);
-            pthread_rwlock_unlock(&s->gate);
-            continue;
-        }
-        if (load->range != NULL)
-            read_range(s, load->range);
-        else
-            load->status = read_pinned(s, s->read_disk, load->family, load->key, &load->value);
-        pthread_rwlock_unlock(&s->gate);
-        atomic_fetch_add_explicit(&s->loads_served, 1, memory_order_relaxed);
-        hand_back(s, load);
-    }
-    return NULL;
+    pthread_rwlock_rdlock(&s->gate);
+    for (struct quo_load *load = first; load != NULL; load = load->engine)
+        load->status = read_pinned(s, s->read_disk, load->family, load->key, &load->value);
+    pthread_rwlock_unlock(&s->gate);
 }
 
 static void announce_damage(struct rocks_store *s);
 static void mend_damage(struct rocks_store *s);
 
-static void finish_loads(struct quo_task *task)
+static void finish_loads(struct rocks_store *s, struct quo_readers *readers)
 {
-    struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, done_task);
-    struct quo_load *load, *next;
+    struct quo_load *load = quo_readers_take_done(readers), *next;
 
-    pthread_mutex_lock(&s->mutex);
-    load = s->done;
-    s->done = NULL;
-    s->done_end = &s->done;
-    pthread_mutex_unlock(&s->mutex);
     announce_damage(s);
     for (; load != NULL; load = next) {
         next = load->engine;
         s->loads_under_way--;
+        atomic_fetch_add_explicit(&s->loads_served, 1, memory_order_relaxed);
         load->done(load);
     }
     mend_damage(s);
+}
+
+static void finish_keys(struct quo_task *task)
+{
+    struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, key_readers.done_task);
+    finish_loads(s, &s->key_readers);
+}
+
+static void finish_ranges(struct quo_task *task)
+{
+    struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, range_readers.done_task);
+    finish_loads(s, &s->range_readers);
+}
+
+/* The keeper. */
+
+/* Something may have stopped a compaction. When it is found, or is not there any more, the database
+ * can be opened anew. */
+static void survey(struct rocks_store *s)
+{
+    char message[MESSAGE_MAX];
+
+    pthread_mutex_lock(&s->mutex);
+    const bool is_wanted = s->survey;
+    s->survey = false;
+    memcpy(message, s->survey_message, sizeof(message));
+    pthread_mutex_unlock(&s->mutex);
+    if (!is_wanted)
+        return;
+    if (s->database.db != NULL)
+        quo_damage_survey(&s->damage, &s->database, message);
+    atomic_store(&s->damage_found, true);
+}
+
+static void *run_keeper(void *store)
+{
+    struct rocks_store *s = store;
+    struct pollfd bell = {.fd = s->keeper_bell, .events = POLLIN};
+    eventfd_t rings;
+    int wait_ms = 0;
+
+    count_nothing();
+    pthread_rwlock_rdlock(&s->gate);
+    if (s->database.db != NULL)
+        quo_promised_find(&s->promised, s->database.db, s->database.families[QUO_FAMILY_PROMISE]);
+    pthread_rwlock_unlock(&s->gate);
+    for (;;) {
+        if (poll(&bell, 1, wait_ms) > 0)
+            (void)eventfd_read(bell.fd, &rings);
+        if (atomic_load(&s->stopping))
+            return NULL;
+        pthread_rwlock_rdlock(&s->gate);
+        survey(s);
+        wait_ms = quo_reclaim_step(&s->reclaim, may_compact(s) ? &s->database : NULL);
+        pthread_rwlock_unlock(&s->gate);
+    }
+}
+
+/* Takes the gate, for which a compaction of the keeper must stop. */
+static void close_gate(struct rocks_store *s)
+{
+    quo_reclaim_interrupt(&s->reclaim, &s->database);
+    pthread_rwlock_wrlock(&s->gate);
+    quo_reclaim_resume(&s->reclaim, &s->database);
+}
+
+static void rocks_outdate(struct quo_store *store, struct quo_slice key, uint64_t bytes)
+{
+    quo_reclaim_note_deleted(&self(store)->reclaim, QUO_FAMILY_DATA, key, bytes);
 }
 
 /* Batches. */
@@ -437,6 +517,7 @@ static void rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
 {
     struct rocks_store *s = self(store);
 
+    quo_reclaim_note_deleted(&s->reclaim, family, key, key.len);
     if (s->database.db == NULL)
         batch->incomplete = true;
     else
@@ -483,10 +564,18 @@ static enum quo_status open_database(struct rocks_store *s, char *ret_message)
     uint64_t last = 0;
     enum quo_status status = prepare_logs(s, &last, ret_message);
 
+    if (status != QUO_OK)
+        return status;
     /* A compaction that meets damage stops all writes. */
-    if (status == QUO_OK)
-        status = quo_database_open(&s->database, s->path, !quo_damage_is_lasting(&s->damage),
-                                   ret_message, MESSAGE_MAX);
+    const bool compacts = !quo_damage_is_lasting(&s->damage);
+    uint32_t corrections = 0;
+    do
+        status = quo_database_open(&s->database, s->path, compacts, ret_message, MESSAGE_MAX);
+    while (status == QUO_CORRUPT && corrections++ < CORRECTIONS_MAX &&
+           quo_damage_correct(&s->damage, ret_message));
+    if (status == QUO_OK && corrections > 0)
+        ret_message[0] = '\0';
+    atomic_store(&s->takes_writes, status == QUO_OK);
     if (status != QUO_OK || rocksdb_get_latest_sequence_number(s->database.db) >= last)
         return status;
     quo_database_close(&s->database);
@@ -506,7 +595,7 @@ static enum quo_status open_anew(struct rocks_store *s)
     if (atomic_load(&s->pins) != 0 ||
         !quo_full_disk_may_reopen(&s->database, s->directory, s->reserve))
         return QUO_DISK_FULL;
-    pthread_rwlock_wrlock(&s->gate);
+    close_gate(s);
     if (atomic_load(&s->pins) == 0) {
         quo_database_close(&s->database);
         status = open_database(s, s->attempt_message);
@@ -534,7 +623,7 @@ static bool go_on(void *context, struct quo_slice key, struct quo_slice value)
 /* A start needs all of META. A bit that is wrong there is set right when it is met. */
 static void read_meta(struct rocks_store *s)
 {
-    visit_range(s, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2), go_on, NULL);
+    rocks_scan(&s->store, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2), go_on, NULL);
 }
 
 static void announce_damage(struct rocks_store *s)
@@ -551,7 +640,7 @@ static void mend_damage(struct rocks_store *s)
 {
     if (!s->wants_mending || s->commit != NULL || atomic_load(&s->pins) != 0)
         return;
-    pthread_rwlock_wrlock(&s->gate);
+    close_gate(s);
     if (atomic_load(&s->pins) == 0) {
         s->wants_mending = false;
         quo_database_close(&s->database);
@@ -614,7 +703,10 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
         return QUO_ATTEMPT_OK;
     snprintf(s->attempt_message, MESSAGE_MAX, "%s", message);
     rocksdb_free(message);
-    return quo_attempt_judge(s->attempt_message);
+    const enum quo_attempt attempt = quo_attempt_judge(s->attempt_message);
+    if (attempt != QUO_ATTEMPT_NO_ROOM)
+        atomic_store(&s->takes_writes, false);
+    return attempt;
 }
 
 static void *run_writer(void *store)
@@ -674,8 +766,8 @@ static void request_survey(struct rocks_store *s)
     pthread_mutex_lock(&s->mutex);
     s->survey = true;
     memcpy(s->survey_message, s->attempt_message, sizeof(s->survey_message));
-    pthread_cond_signal(&s->load_came);
     pthread_mutex_unlock(&s->mutex);
+    (void)eventfd_write(s->keeper_bell, 1);
 }
 
 static void finish_commit(struct quo_task *task)
@@ -705,15 +797,17 @@ static void finish_commit(struct quo_task *task)
 
 static void stop_threads(struct rocks_store *s)
 {
-    pthread_mutex_lock(&s->mutex);
-    s->stopping = true;
-    pthread_cond_broadcast(&s->load_came);
-    pthread_mutex_unlock(&s->mutex);
     sem_post(&s->commit_came);
     if (s->writer_runs)
         pthread_join(s->writer, NULL);
-    for (uint32_t i = 0; i < s->reader_count; i++)
-        pthread_join(s->readers[i], NULL);
+    quo_readers_stop(&s->key_readers);
+    quo_readers_stop(&s->range_readers);
+    if (!s->keeper_runs)
+        return;
+    atomic_store(&s->stopping, true);
+    quo_reclaim_interrupt(&s->reclaim, &s->database);
+    (void)eventfd_write(s->keeper_bell, 1);
+    pthread_join(s->keeper, NULL);
 }
 
 static void free_options(struct rocks_store *s)
@@ -729,16 +823,18 @@ static void free_options(struct rocks_store *s)
 static void free_store(struct rocks_store *s)
 {
     stop_threads(s);
+    quo_reclaim_free(&s->reclaim);
     quo_database_free(&s->database);
     free_options(s);
     quo_damage_free(&s->damage);
     if (s->directory >= 0)
         close(s->directory);
+    if (s->keeper_bell >= 0)
+        close(s->keeper_bell);
     free(s->path);
     pthread_rwlock_destroy(&s->gate);
     pthread_mutex_destroy(&s->mutex);
     sem_destroy(&s->commit_came);
-    pthread_cond_destroy(&s->load_came);
     free(s);
 }
 
@@ -773,16 +869,22 @@ static const struct quo_store_ops rocks_ops = {
     .watch_holes = rocks_watch_holes,
     .close_hole = rocks_close_hole,
     .space = rocks_space,
+    .outdate = rocks_outdate,
+    .end_turn = rocks_end_turn,
     .close = rocks_close,
 };
 
-static enum quo_status start_threads(struct rocks_store *s, uint32_t readers, char *ret_message)
+static enum quo_status start_threads(struct rocks_store *s,
+                                     const struct quo_engine_options *options, char *ret_message)
 {
-    s->writer_runs = pthread_create(&s->writer, NULL, run_writer, s) == 0;
-    while (s->writer_runs && s->reader_count < readers &&
-           pthread_create(&s->readers[s->reader_count], NULL, run_reader, s) == 0)
-        s->reader_count++;
-    if (s->writer_runs && s->reader_count == readers)
+    s->keeper_bell = eventfd(0, EFD_CLOEXEC);
+    s->keeper_runs =
+        s->keeper_bell >= 0 &&
+        quo_reclaim_open(&s->reclaim, options, &s->database, s->directory, s->keeper_bell) &&
+        pthread_create(&s->keeper, NULL, run_keeper, s) == 0;
+    s->writer_runs = s->keeper_runs && pthread_create(&s->writer, NULL, run_writer, s) == 0;
+    if (s->writer_runs && quo_readers_start(&s->key_readers, options->reader_threads) &&
+        quo_readers_start(&s->range_readers, options->reader_threads))
         return QUO_OK;
     snprintf(ret_message, MESSAGE_MAX, "cannot start threads");
     return QUO_IO_ERROR;
@@ -812,15 +914,26 @@ static struct rocks_store *make_store(const struct quo_engine_options *options)
     s->mailbox = options->mailbox;
     s->reserve = options->disk_reserve_bytes;
     s->tell = options->tell;
-    s->directory = -1;
+    s->range_steps_max =
+        options->range_steps_max > 0 ? options->range_steps_max : RANGE_STEPS_DEFAULT;
+    s->has_turns = options->has_turns;
+    s->directory = s->keeper_bell = -1;
     pthread_rwlock_init(&s->gate, NULL);
     pthread_mutex_init(&s->mutex, NULL);
     sem_init(&s->commit_came, 0, 0);
-    pthread_cond_init(&s->load_came, NULL);
     s->commit_task.run = finish_commit;
-    s->done_task.run = finish_loads;
-    s->loads_end = &s->loads;
-    s->done_end = &s->done;
+    s->key_readers = (struct quo_readers){.begin = count_nothing,
+                                          .serve = serve_keys,
+                                          .mailbox = s->mailbox,
+                                          .done_task.run = finish_keys,
+                                          .group_max = LOADS_AT_ONCE};
+    s->range_readers = (struct quo_readers){.begin = count_nothing,
+                                            .serve = serve_range,
+                                            .mailbox = s->mailbox,
+                                            .done_task.run = finish_ranges,
+                                            .group_max = 1};
+    quo_readers_init(&s->key_readers);
+    quo_readers_init(&s->range_readers);
     return s;
 }
 
@@ -830,7 +943,6 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
     struct rocks_store *s;
     enum quo_status status;
 
-    QUO_REQUIRE(options->reader_threads >= 1 && options->reader_threads <= READERS_MAX);
     count_nothing();
     s = make_store(options);
     if (s == NULL) {
@@ -851,7 +963,7 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
     if (status == QUO_OK)
         read_meta(s);
     if (status == QUO_OK)
-        status = start_threads(s, options->reader_threads, s->failure);
+        status = start_threads(s, options, s->failure);
     if (status != QUO_OK) {
         snprintf(why, why_size, "%s%s", s->failure, status == QUO_CORRUPT ? corrupt_advice : "");
         free_store(s);
@@ -926,6 +1038,9 @@ void quo_store_rocksdb_figures(struct quo_store *store, struct quo_store_figures
         .syncs = atomic_load_explicit(&s->syncs, memory_order_relaxed),
         .loads = atomic_load_explicit(&s->loads_served, memory_order_relaxed),
         .damaged_blocks = atomic_load_explicit(&s->damage.blocks, memory_order_relaxed),
+        .outdated_bytes = atomic_load(&s->reclaim.total),
+        .old_tables = atomic_load(&s->reclaim.old_tables),
+        .ranges_stopped = atomic_load_explicit(&s->ranges_stopped, memory_order_relaxed),
         .holes = quo_damage_holes(&s->damage),
         .damaged_tables = quo_damage_is_lasting(&s->damage),
         .reopened = atomic_load_explicit(&s->reopened, memory_order_relaxed),

@@ -11,7 +11,8 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define TRAILER 5u /* u8 compression, le32 checksum */
+#define OWN "rocksdb" /* what the names of its blocks and properties begin with */
+#define TRAILER 5u    /* u8 compression, le32 checksum */
 #define FOOTER                                                                                     \
     53u /* u8 checksum type, handles of metaindex and index, le32 version, le64 magic              \
          */
@@ -57,26 +58,23 @@ static uint8_t *put_varint(uint8_t *out, uint32_t value)
     return out;
 }
 
-/* Where the index begins; returns 0 if this is not a table of the kind that this store writes. */
-static uint64_t index_offset(int fd)
+/* Finds the block that lists those which are not data. Returns false if this is not a table of the
+ * kind that this store writes. */
+static bool read_footer(int fd, struct quo_table_block *ret)
 {
     uint8_t footer[FOOTER];
     struct quo_slice handles = quo_slice(footer + 1, FOOTER_HANDLES);
     struct stat file;
-    uint64_t handle[3];
     size_t at = 0;
 
     if (fstat(fd, &file) != 0 || file.st_size < (off_t)FOOTER ||
         pread(fd, footer, FOOTER, file.st_size - (off_t)FOOTER) != (ssize_t)FOOTER)
-        return 0;
-    if (footer[0] != QUO_TABLE_CHECKSUM_XXH3 ||
-        quo_get_u32(footer + 1 + FOOTER_HANDLES) != __builtin_bswap32(QUO_TABLE_FORMAT_VERSION) ||
-        quo_get_u64(footer + FOOTER - 8) != __builtin_bswap64(MAGIC))
-        return 0;
-    for (size_t i = 0; i < QUO_COUNT(handle); i++)
-        if (!read_varint(handles, &at, &handle[i]))
-            return 0;
-    return handle[2];
+        return false;
+    return footer[0] == QUO_TABLE_CHECKSUM_XXH3 &&
+           quo_get_u32(footer + 1 + FOOTER_HANDLES) ==
+               __builtin_bswap32(QUO_TABLE_FORMAT_VERSION) &&
+           quo_get_u64(footer + FOOTER - 8) == __builtin_bswap64(MAGIC) &&
+           read_varint(handles, &at, &ret->offset) && read_varint(handles, &at, &ret->size);
 }
 
 /* One entry, whose value of zeros fills the block. Returns false when there is no room for it. */
@@ -108,6 +106,12 @@ static uint32_t stored_checksum(const uint8_t *block, size_t size)
     return __builtin_bswap32(quo_get_u32(block + size + 1));
 }
 
+/* What is wrong may be the copy in memory. */
+static void forget_copy(int fd, const struct quo_table_block *block)
+{
+    posix_fadvise(fd, (off_t)block->offset, (off_t)(block->size + TRAILER), POSIX_FADV_DONTNEED);
+}
+
 /* Returns the block and its trailer as they are on disk, to be freed; NULL when they cannot be had.
  */
 static uint8_t *read_block(int fd, const struct quo_table_block *block)
@@ -115,9 +119,18 @@ static uint8_t *read_block(int fd, const struct quo_table_block *block)
     size_t len = block->size + TRAILER;
     uint8_t *bytes = malloc(len);
 
-    /* What is wrong may be the copy in memory. */
-    posix_fadvise(fd, (off_t)block->offset, (off_t)len, POSIX_FADV_DONTNEED);
     if (bytes != NULL && pread(fd, bytes, len, (off_t)block->offset) == (ssize_t)len)
+        return bytes;
+    free(bytes);
+    return NULL;
+}
+
+/* As read_block(), and NULL too if it is damaged. */
+static uint8_t *read_sound_block(int fd, const struct quo_table_block *block)
+{
+    uint8_t *bytes = read_block(fd, block);
+
+    if (bytes == NULL || checksum_of(bytes, block->size) == stored_checksum(bytes, block->size))
         return bytes;
     free(bytes);
     return NULL;
@@ -125,13 +138,112 @@ static uint8_t *read_block(int fd, const struct quo_table_block *block)
 
 static bool is_sound(int fd, const struct quo_table_block *block)
 {
-    uint8_t *bytes = read_block(fd, block);
-    bool ret =
-        bytes != NULL && checksum_of(bytes, block->size) == stored_checksum(bytes, block->size);
+    forget_copy(fd, block);
+    uint8_t *bytes = read_sound_block(fd, block);
+    const bool is_read = bytes != NULL;
 
     free(bytes);
-    return ret;
+    return is_read;
 }
+
+/* Adds the trailer, for which `bytes` has room. Returns false with errno. */
+static bool write_block(int fd, const struct quo_table_block *block, uint8_t *bytes)
+{
+    bytes[block->size] = NOT_COMPRESSED;
+    put_le32(bytes + block->size + 1, checksum_of(bytes, block->size));
+    return pwrite(fd, bytes, block->size + TRAILER, (off_t)block->offset) ==
+               (ssize_t)(block->size + TRAILER) &&
+           fsync(fd) == 0;
+}
+
+/* What a table says of itself */
+
+/* Reads the numbers that the value of an entry begins with: of the first one in the block whose
+ * name begins so. Returns false if there is none. */
+static bool find_numbers(struct quo_slice block, const char *name, size_t count, uint64_t *ret)
+{
+    const size_t name_len = strlen(name);
+    size_t at = 0, matched = 0; /* bytes of the name that the last key begins with */
+    uint64_t shared, own, value_len;
+
+    while (read_varint(block, &at, &shared) && read_varint(block, &at, &own) &&
+           read_varint(block, &at, &value_len) && own <= block.len - at &&
+           value_len <= block.len - at - own) {
+        if (shared <= matched) {
+            matched = shared;
+            while (matched < name_len && matched - shared < own &&
+                   block.data[at + matched - shared] == (uint8_t)name[matched])
+                matched++;
+        }
+        at += own;
+        if (matched == name_len) {
+            for (size_t i = 0; i < count; i++)
+                if (!read_varint(block, &at, &ret[i]))
+                    return false;
+            return true;
+        }
+        at += value_len;
+    }
+    return false;
+}
+
+static bool read_properties(int fd, const struct quo_table_block *block,
+                            struct quo_table_facts *facts)
+{
+    uint8_t *bytes = block->size <= CORRECTED_MAX ? read_sound_block(fd, block) : NULL;
+    const struct quo_slice entries = quo_slice(bytes, bytes != NULL ? block->size : 0);
+    uint64_t keys, values, parts;
+    const bool is_read = find_numbers(entries, OWN ".data.size", 1, &facts->data_end) &&
+                         find_numbers(entries, OWN ".raw.key.size", 1, &keys) &&
+                         find_numbers(entries, OWN ".raw.value.size", 1, &values);
+
+    if (is_read) {
+        facts->raw_bytes = keys + values;
+        facts->is_old = !find_numbers(entries, OWN ".index.partitions", 1, &parts);
+    }
+    free(bytes);
+    return is_read;
+}
+
+static bool read_facts(int fd, struct quo_table_facts *ret)
+{
+    struct quo_table_facts facts = {0};
+    struct quo_table_block block;
+    uint64_t place[2];
+
+    if (!read_footer(fd, &block) || block.size > CORRECTED_MAX)
+        return false;
+    uint8_t *bytes = read_sound_block(fd, &block);
+    const struct quo_slice entries = quo_slice(bytes, bytes != NULL ? block.size : 0);
+    /* The list of a filter's parts follows them. */
+    (void)find_numbers(entries, "partitionedfilter.", 1, &facts.filters_end);
+    const bool has_properties = find_numbers(entries, OWN ".properties", 2, place);
+    free(bytes);
+    if (!has_properties ||
+        !read_properties(fd, &(struct quo_table_block){.offset = place[0], .size = place[1]},
+                         &facts))
+        return false;
+    *ret = facts;
+    return true;
+}
+
+bool quo_table_read_facts(int directory, const char *file, struct quo_table_facts *ret)
+{
+    const int fd = openat(directory, file, O_RDONLY | O_CLOEXEC);
+    const bool is_read = fd >= 0 && read_facts(fd, ret);
+
+    if (fd >= 0)
+        close(fd);
+    return is_read;
+}
+
+static bool is_between(const struct quo_table_block *block, uint64_t begin, uint64_t end)
+{
+    return block->size > 0 && block->size <= UINT32_MAX && block->offset >= begin &&
+           block->offset < end && block->size + TRAILER <= end - block->offset;
+}
+
+/* Mending */
 
 /* Returns the number of the bit, counted from the block's beginning; SIZE_MAX: it is not one. */
 static size_t find_changed_bit(uint8_t *bytes, size_t size)
@@ -151,12 +263,18 @@ static size_t find_changed_bit(uint8_t *bytes, size_t size)
     return SIZE_MAX;
 }
 
+/* RocksDB takes a part of a filter that is all zeros to say that any key may be there. */
 static enum quo_status correct(int fd, const struct quo_table_block *block, uint8_t *bytes)
 {
+    struct quo_table_facts facts;
     size_t bit;
 
     if (checksum_of(bytes, block->size) == stored_checksum(bytes, block->size))
         return QUO_OK;
+    if (read_facts(fd, &facts) && is_between(block, facts.data_end, facts.filters_end)) {
+        memset(bytes, 0, block->size);
+        return write_block(fd, block, bytes) ? QUO_OK : QUO_IO_ERROR;
+    }
     bit = find_changed_bit(bytes, block->size);
     if (bit == SIZE_MAX)
         return QUO_UNSUPPORTED;
@@ -170,11 +288,13 @@ enum quo_status quo_table_block_correct(int directory, const struct quo_table_bl
 {
     int fd = openat(directory, block->file, O_RDWR | O_CLOEXEC);
     enum quo_status status = QUO_UNSUPPORTED;
+    struct quo_table_block list;
     uint8_t *bytes = NULL;
 
     if (fd < 0)
         return QUO_IO_ERROR;
-    if (block->size > 0 && block->size <= CORRECTED_MAX && index_offset(fd) != 0)
+    forget_copy(fd, block);
+    if (block->size > 0 && block->size <= CORRECTED_MAX && read_footer(fd, &list))
         bytes = read_block(fd, block);
     if (bytes != NULL)
         status = correct(fd, block, bytes);
@@ -183,32 +303,23 @@ enum quo_status quo_table_block_correct(int directory, const struct quo_table_bl
     return status;
 }
 
-/* The filter stands between the data and the index. */
-static bool is_data(int fd, const struct quo_table_block *block)
-{
-    uint64_t index = index_offset(fd);
-    return block->size > 0 && block->size <= UINT32_MAX && block->offset < index &&
-           block->size + TRAILER < index - block->offset;
-}
-
 bool quo_table_block_is_data(int directory, const struct quo_table_block *block)
 {
-    int fd = openat(directory, block->file, O_RDONLY | O_CLOEXEC);
-    bool ret = fd >= 0 && is_data(fd, block);
+    struct quo_table_facts facts;
 
-    if (fd >= 0)
-        close(fd);
-    return ret;
+    return quo_table_read_facts(directory, block->file, &facts) &&
+           is_between(block, 0, facts.data_end);
 }
 
 static enum quo_status replace(int fd, const struct quo_table_block *block, struct quo_slice key,
                                const char **ret_why)
 {
     uint8_t *bytes;
+    struct quo_table_facts facts;
     bool written;
 
     *ret_why = "it is not in a data block";
-    if (!is_data(fd, block))
+    if (!read_facts(fd, &facts) || !is_between(block, 0, facts.data_end))
         return QUO_UNSUPPORTED;
     if (is_sound(fd, block))
         return QUO_OK;
@@ -221,11 +332,7 @@ static enum quo_status replace(int fd, const struct quo_table_block *block, stru
         *ret_why = "the block is too small";
         return QUO_UNSUPPORTED;
     }
-    bytes[block->size] = NOT_COMPRESSED;
-    put_le32(bytes + block->size + 1, checksum_of(bytes, block->size));
-    written = pwrite(fd, bytes, block->size + TRAILER, (off_t)block->offset) ==
-                  (ssize_t)(block->size + TRAILER) &&
-              fsync(fd) == 0;
+    written = write_block(fd, block, bytes);
     free(bytes);
     *ret_why = strerror(errno);
     return written ? QUO_OK : QUO_IO_ERROR;

@@ -4,9 +4,9 @@
  * What the block held is gone, deletions too, so older values of its keys may show again. Whoever
  * calls this must know these keys, and not believe what the store says of them.
  *
- * Source: RocksDB 7.8.3, table/format.cc (footer, checksums) and table/block_based/block_builder.cc
- * (entries of varint32 shared, unshared and value length, key, value; le32 restarts and their
- * count).
+ * Source: RocksDB 7.8.3, table/format.cc (footer, checksums), table/meta_blocks.cc (properties) and
+ * table/block_based/block_builder.cc (entries of varint32 shared, unshared and value length, key,
+ * value; le32 restarts and their count).
  *
  * Threads: any; reads and writes the file, blocks. No store may have the file open.
  */
@@ -26,12 +26,24 @@ struct quo_table_block {
     uint64_t offset, size;
 };
 
+/* What a table says of itself. Its data come first, then its filter, then all else. */
+struct quo_table_facts {
+    uint64_t data_end;
+    uint64_t filters_end; /* 0: the filter is in one piece */
+    uint64_t raw_bytes;   /* of keys and values, before compression */
+    bool is_old;          /* its index is in one piece, as earlier releases wrote it */
+};
+
+/* Returns false if they cannot be read. The store may have the file open. */
+bool quo_table_read_facts(int directory, const char *file, struct quo_table_facts *ret);
+
 /* Whether the block is one of a table's data, and not of its index, filter or properties. */
 bool quo_table_block_is_data(int directory, const struct quo_table_block *block);
 
 /* Looks for the one bit whose change explains the checksum, and sets it right, in a block of any
  * sort up to 64 KiB. Damage of another sort passes for that with a chance of 1 in 8,000 for the
- * longest block, so this is for what can be had from nobody else. The store may have the file open.
+ * longest block, so this is for what can be had from nobody else. A damaged part of a filter is
+ * replaced by one that lets every key pass. The store may have the file open.
  * QUO_OK: the block is sound on disk; QUO_UNSUPPORTED: it cannot be corrected; QUO_IO_ERROR. */
 enum quo_status quo_table_block_correct(int directory, const struct quo_table_block *block);
 

@@ -138,6 +138,8 @@ struct quo_unsynced *quo_apply_append(struct quo_server *server,
     note_hashes(server, request, held, unsynced);
     group->unsynced = unsynced;
     put(group, request, verdict);
+    if (verdict->drop || (verdict->write && has_flag(request->record, QUO_RECORD_TOMBSTONE)))
+        quo_store_outdate(server->store, request->key, held->view->record_size);
     quo_group_account(group, bytes + kept + sizeof *unsynced);
     if (held->older != NULL) {
         quo_overlay_remove(&server->overlay, &held->older->entry);

@@ -337,6 +337,8 @@ void quo_slot_apply(struct quo_server *server, const struct quo_data_request *re
 /* scan.c */
 quo_message_fn quo_handle_scan, quo_handle_scan_live;
 void quo_scan_run(struct quo_server *server, const struct quo_data_request *request);
+/* Nobody waits any more for those of this peer. */
+void quo_scans_abandon(struct quo_server *server, uint64_t peer);
 /* Frees those whose range never calls back. */
 void quo_scannings_free(struct quo_server *server);
 
@@ -475,6 +477,9 @@ void quo_epochs_revert(struct quo_group *group);
 /* list.c */
 
 quo_message_fn quo_handle_list, quo_handle_names;
+/* Nobody waits any more for those of this peer, or for those whose time is over. */
+void quo_lists_abandon(struct quo_server *server, uint64_t peer);
+void quo_lists_end_turn(struct quo_server *server);
 void quo_lists_free(struct quo_server *server);
 
 /* watch.c */

@@ -16,7 +16,8 @@ struct quo_key_list {
     struct quo_key_list *next;
     struct quo_server *server;
     uint64_t peer, id, entries;
-    uint64_t judged_at; /* of server->adoptions, when our entries gave the same digest */
+    uint64_t expires_us; /* the proxy waits no longer */
+    uint64_t judged_at;  /* of server->adoptions, when our entries gave the same digest */
     uint32_t ns, value_max;
     uint8_t kind;
     struct quo_range range;
@@ -250,6 +251,12 @@ static uint64_t find_beside(struct quo_slice entries, uint64_t replica)
     return 0;
 }
 
+/* Proxies of earlier releases do not say how long they wait. */
+static uint32_t find_patience_ms(struct quo_slice entries)
+{
+    return entries.len % 16 == 4 ? quo_get_u32(entries.data + entries.len - 4) : QUO_TIMEOUT_MAX_MS;
+}
+
 static void refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum quo_status status)
 {
     reply(server, peer, id, &(struct quo_msg_listed){.status = (uint8_t)status});
@@ -268,6 +275,8 @@ static void begin(struct quo_server *server, uint64_t peer, uint64_t id,
     list->server = server;
     list->peer = peer;
     list->id = id;
+    list->expires_us =
+        quo_mono_us(server->env) + find_patience_ms(message->entries) * UINT64_C(1000);
     list->judged_at = UINT64_MAX; /* never */
     list->entries = find_beside(message->entries, server->replica);
     list->ns = message->ns;
@@ -331,6 +340,23 @@ void quo_handle_names(struct quo_server *server, uint64_t peer, uint64_t id, str
         begin(server, peer, id, &list, &names);
     else
         refuse(server, peer, id, QUO_MALFORMED);
+}
+
+void quo_lists_abandon(struct quo_server *server, uint64_t peer)
+{
+    for (struct quo_key_list *list = server->lists; list != NULL; list = list->next)
+        if (list->peer == peer)
+            list->range.is_abandoned = true;
+}
+
+/* Needs no timer: each range that ends brings a turn, and so does whatever waits for a reader. */
+void quo_lists_end_turn(struct quo_server *server)
+{
+    const uint64_t now_us = server->lists != NULL ? quo_mono_us(server->env) : 0;
+
+    for (struct quo_key_list *list = server->lists; list != NULL; list = list->next)
+        if (now_us >= list->expires_us)
+            list->range.is_abandoned = true;
 }
 
 void quo_lists_free(struct quo_server *server)

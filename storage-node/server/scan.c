@@ -353,6 +353,21 @@ void quo_handle_scan_live(struct quo_server *server, uint64_t peer, uint64_t id,
     take(server, peer, id, &scan, message.now_ms);
 }
 
+void quo_scans_abandon(struct quo_server *server, uint64_t peer)
+{
+    for (struct quo_page_scan *at = server->scans; at != NULL; at = at->next)
+        if (at->request.peer == peer)
+            at->range.is_abandoned = true;
+    for (uint32_t left = server->scan_waiting_count; left > 0; left--) {
+        struct quo_page_scan *scanning = take_waiting(server);
+        scanning->next = NULL;
+        if (scanning->request.peer == peer)
+            free(scanning);
+        else
+            wait(scanning);
+    }
+}
+
 void quo_scannings_free(struct quo_server *server)
 {
     while (server->scans != NULL) {

@@ -49,6 +49,8 @@ static void on_up(void *receiver, uint64_t peer)
 static void on_down(void *receiver, uint64_t peer)
 {
     struct quo_server *server = receiver;
+    quo_scans_abandon(server, peer);
+    quo_lists_abandon(server, peer);
     QUO_TASKS_CALL(server, closed, server, peer);
 }
 
@@ -171,6 +173,8 @@ void quo_server_end_turn(struct quo_server *server)
     quo_horizon_end_turn(server);
     QUO_TASKS_CALL(server, turn, server);
     quo_group_commit(server);
+    quo_lists_end_turn(server);
+    quo_store_end_turn(server->store);
 }
 
 uint64_t quo_server_deadline(const struct quo_server *server)

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <time.h>
 
-#include "storage-node/engine/store_cached.h"
+#include "storage-node/engine/cache/store_cached.h"
 
 #define PARTITIONS 1024u
 #define KEY_MAX 32u

@@ -87,10 +87,11 @@ class Site(quorate_cluster.Cluster):
     """
 
     def __init__(self, keys: int = 0, source: pathlib.Path | None = None,
-                 node_settings: str = "") -> None:
-        self.keys, self.source = keys, source
+                 node_settings: str = "", programs: pathlib.Path = quorate_cluster.BIN,
+                 command: pathlib.Path = ROOT / "deploy" / "quorate") -> None:
+        self.keys, self.source, self.command = keys, source, command
         self.kept_map = json.loads((source / "map.json").read_text()) if source else None
-        super().__init__(namespaces=NAMESPACES, node_settings=node_settings)
+        super().__init__(namespaces=NAMESPACES, node_settings=node_settings, programs=programs)
         if self.kept_map:
             # The nodes have other ports now.
             self.cluster_id = self.kept_map["cluster"]
@@ -104,8 +105,18 @@ class Site(quorate_cluster.Cluster):
                     return str(node["replica"])
         return str(super().init_node(data, cluster_id))
 
+    def start(self) -> "Site":
+        """A node does not vote for a while after it has noticed that its data is a copy. No request
+        can be left over here, so the first start need not wait for those."""
+        for node in self.nodes:
+            node.environment["QUORATE_NODE_VOTE_WAIT_MS"] = "1000"
+        super().start()
+        for node in self.nodes:
+            del node.environment["QUORATE_NODE_VOTE_WAIT_MS"]
+        return self
+
     def keep(self, folder: pathlib.Path) -> None:
-        """Stops the cluster, and moves its data to a new folder, which can be a source."""
+        """Stops the cluster, and moves its data to a folder, which can be a source then."""
         for process in reversed(self.processes()):
             process.terminate()
         unfinished = folder.with_name(folder.name + ".new")
@@ -113,6 +124,7 @@ class Site(quorate_cluster.Cluster):
         unfinished.mkdir(parents=True)
         for path in (self.folder / "map.json", *(node.data for node in self.nodes)):
             shutil.move(path, unfinished)
+        shutil.rmtree(folder, ignore_errors=True)
         unfinished.rename(folder)
 
     @property
@@ -153,9 +165,8 @@ class Site(quorate_cluster.Cluster):
 
     def operate(self, *arguments: object) -> str:
         """Runs the operator's command, insists on success, and returns what it has printed."""
-        done = subprocess.run([str(ROOT / "deploy" / "quorate"), "--url", self.url,
-                               *map(str, arguments)], stdin=subprocess.DEVNULL,
-                              capture_output=True, text=True, check=False)
+        done = subprocess.run([self.command, "--url", self.url, *map(str, arguments)],
+                              stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
         assert done.returncode == 0, f"quorate {arguments[0]} has failed: {done.stderr[-1000:]}"
         return done.stdout
 

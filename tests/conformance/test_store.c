@@ -1,8 +1,8 @@
 /* One suite for every engine behind the store port. */
 #include "tests/conformance/engine_fixture.h"
 
+#include "storage-node/engine/cache/store_cached.h"
 #include "storage-node/engine/ordered.h"
-#include "storage-node/engine/store_cached.h"
 #include "storage-node/engine/store_memory.h"
 
 #define WRITE_BUFFER (8u << 20)

@@ -8,6 +8,9 @@
 #include <stdatomic.h>
 #include <sys/syscall.h>
 
+#include "storage-node/engine/table_block.h"
+#include "tests/conformance/old_tables.h"
+
 #define WRITE_BUFFER (1u << 20)
 #define VALUE 1000u
 #define RECORDS 12000u /* so many that a level has several tables, whose keys do not overlap */
@@ -124,6 +127,15 @@ static int setup(void **state)
     open_store(&world);
     write_records(&world, 0, RECORDS);
     close_store(&world);
+    return 0;
+}
+
+/* The tables are of an earlier release, and what is written from here on is of this one. */
+static int setup_old(void **state)
+{
+    writes_old_tables = true;
+    setup(state);
+    writes_old_tables = false;
     return 0;
 }
 
@@ -411,6 +423,50 @@ static void a_scan_finds_a_hole(void **state)
     expect_small_holes(w, RECORDS);
 }
 
+/* The scan fails long before it comes to the keys of that table. */
+static void a_scan_finds_a_hole_at_the_beginning_of_a_table(void **state)
+{
+    const uint32_t first = 1u << 20;
+    struct world *w = *state;
+    uint32_t found;
+
+    open_store(w);
+    write_records(w, first, first + 2);
+    close_store(w);
+    open_store(w); /* which writes a table of them */
+    close_store(w);
+    damage_record(w, first);
+    open_and_watch(w);
+    assert_int_equal(count_records(w, &found), QUO_CORRUPT);
+    assert_true(is_in_hole(w, first) && is_in_hole(w, first + 1));
+}
+
+/* The hole is where the block is, and not where the run began. */
+static void a_merge_finds_a_hole(void **state)
+{
+    struct world *w = *state;
+    bool done = false;
+    struct quo_range range = {
+        .load = {.family = QUO_FAMILY_DATA, .done = load_done, .context = &done},
+        .heads = (const uint8_t *)"\0\0",
+        .head_count = 1,
+        .head_len = 2,
+        .count_max = RECORDS,
+        .bytes_max = UINT32_MAX,
+    };
+
+    damage_record(w, 1000);
+    open_and_watch(w);
+    w->store->ops->range(w->store, &range);
+    while (!done)
+        pump_one(&w->pump);
+    assert_int_equal(range.load.status, QUO_CORRUPT);
+    w->store->ops->range_release(w->store, &range);
+    assert_int_equal(w->hole_count, 1);
+    assert_true(is_in_hole(w, 1000));
+    expect_small_holes(w, RECORDS);
+}
+
 /* Writes everything again, so that tables are compacted. */
 static void write_all_again(struct world *w)
 {
@@ -483,6 +539,28 @@ static void a_bit_of_an_index_is_set_right(void **state)
     assert_int_equal(found, RECORDS);
     assert_int_equal(w->hole_count, 0);
     assert_int_equal(blocks_found(w), 1);
+}
+
+/* In every table, also in the newest, whose filter is read when the store is opened. */
+static void a_damaged_filter_loses_nothing(void **state)
+{
+    struct world *w = *state;
+    char tables[TABLES_MAX][512];
+    struct quo_table_facts facts;
+
+    open_store(w);
+    close_store(w);
+    for (int i = 0, count = list_tables(w, tables); i < count; i++) {
+        assert_true(quo_table_read_facts(AT_FDCWD, tables[i], &facts));
+        for (off_t at = 0; at < 4; at++)
+            flip(tables[i], (off_t)facts.data_end + at);
+    }
+    open_and_watch(w);
+    for (uint32_t number = 0; number < RECORDS; number++)
+        if (read_record(w, number) != QUO_OK)
+            assert_int_equal(read_record(w, number), QUO_OK);
+    assert_int_equal(w->hole_count, 0);
+    write_all_again(w);
 }
 
 /* Nobody else has what a node keeps of itself. */
@@ -563,18 +641,26 @@ static void a_disk_that_does_not_read_is_named_and_takes_writes(void **state)
 }
 
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+#define OLD_AND_NEW(test)                                                                          \
+    CASE(test),                                                                                    \
+    {                                                                                              \
+#test " (old tables)", test, setup_old, teardown, NULL                                     \
+    }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         CASE(a_scan_is_whole_or_fails),
-        CASE(a_hole_is_told_and_the_rest_is_read),
+        OLD_AND_NEW(a_hole_is_told_and_the_rest_is_read),
         CASE(holes_are_told_apart),
         CASE(holes_over_each_other_are_told),
         CASE(two_blocks_may_end_with_the_same_key),
         CASE(a_scan_finds_a_hole),
-        CASE(a_compaction_over_damage_stops_no_writes),
-        CASE(a_bit_of_an_index_is_set_right),
+        CASE(a_scan_finds_a_hole_at_the_beginning_of_a_table),
+        CASE(a_merge_finds_a_hole),
+        OLD_AND_NEW(a_compaction_over_damage_stops_no_writes),
+        OLD_AND_NEW(a_bit_of_an_index_is_set_right),
+        OLD_AND_NEW(a_damaged_filter_loses_nothing),
         CASE(a_bit_of_what_only_the_node_has_is_set_right),
         CASE(a_sound_block_stays),
         CASE(a_table_that_cannot_be_mended_is_named),

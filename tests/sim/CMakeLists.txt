@@ -25,8 +25,8 @@ endforeach()
 add_library(quo_sim STATIC again.c choose.c claims.c client.c collections.c collections_verdict.c converge.c disk.c finish.c heal.c heap.c idle.c keys.c lineage.c
     maps.c move.c nemesis.c network.c oracle.c process.c run.c seats.c sessions.c share.c swarm.c testpoints.c transfers.c verdict.c
     waits.c zones.c
-    ${CMAKE_SOURCE_DIR}/storage-node/engine/cache.c ${CMAKE_SOURCE_DIR}/storage-node/engine/range.c
-    ${CMAKE_SOURCE_DIR}/storage-node/engine/store_cached.c ${CMAKE_SOURCE_DIR}/proxy/http/request/session_course.c
+    ${CMAKE_SOURCE_DIR}/storage-node/engine/cache/cache.c ${CMAKE_SOURCE_DIR}/storage-node/engine/range.c
+    ${CMAKE_SOURCE_DIR}/storage-node/engine/cache/store_cached.c ${CMAKE_SOURCE_DIR}/proxy/http/request/session_course.c
     ${CMAKE_SOURCE_DIR}/proxy/session/token.c)
 target_link_libraries(quo_sim PUBLIC quo_jobs_t quo_move_t quo_background_t quo_checker PkgConfig::XXHASH)
 

@@ -1,7 +1,7 @@
 #include <stdlib.h>
 
 #include "sim.h"
-#include "storage-node/engine/store_cached.h"
+#include "storage-node/engine/cache/store_cached.h"
 
 #define WALL_BASE_MS 1700000000000u
 #define HOUR_MS 3600000

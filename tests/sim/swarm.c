@@ -1,7 +1,7 @@
 #include <inttypes.h>
 
 #include "sim.h"
-#include "storage-node/engine/store_cached.h"
+#include "storage-node/engine/cache/store_cached.h"
 
 /* What a seed is like: not a mean of everything, but a world with some things pushed far and others
  * left out (Groce et al., "Swarm Testing", ISSTA 2012). */

@@ -66,6 +66,8 @@ static void delete_page(struct quo_server *server)
             emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
             return;
         }
+        if (families[emptying->family] == QUO_FAMILY_DATA)
+            quo_store_outdate(server->store, entry.key, entry.value_len);
         emptying->found = true;
         emptying->lo_len = QUO_MIN(entry.key.len, sizeof emptying->lo - 1);
         memcpy(emptying->lo, entry.key.data, emptying->lo_len);

@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "storage-node/engine/cache.h"
+#include "storage-node/engine/cache/cache.h"
 
 #define LIMIT (64u * 1024)
 #define D 0

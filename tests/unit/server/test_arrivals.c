@@ -302,6 +302,15 @@ static void test_it_takes_over_the_highest_gate_at_last(void **state)
     cluster_stop(&c);
 }
 
+static uint64_t outdated_bytes;
+
+static void note_outdated(struct quo_store *store, struct quo_slice key, uint64_t bytes)
+{
+    (void)store;
+    assert_int_equal(quo_get_u16(key.data), MOVED);
+    outdated_bytes += bytes;
+}
+
 static void test_who_has_left_deletes_it_later(void **state)
 {
     (void)state;
@@ -323,8 +332,15 @@ static void test_who_has_left_deletes_it_later(void **state)
     node_open(&c.nodes[LEAVER]);
     cluster_run(&c, MINUTE_US - SECOND_US);
     assert_int_equal(count_in(&c, LEAVER, QUO_FAMILY_DATA), 1);
+    /* The engine is told, so that the space comes back. */
+    const struct quo_store_ops *memory = c.nodes[LEAVER].store->ops;
+    struct quo_store_ops told = *memory;
+    told.outdate = note_outdated;
+    c.nodes[LEAVER].store->ops = &told;
     cluster_run(&c, 2 * SECOND_US);
     assert_int_equal(count_in(&c, LEAVER, QUO_FAMILY_DATA), 0);
+    assert_true(outdated_bytes > QUO_VERSION_SIZE);
+    c.nodes[LEAVER].store->ops = memory;
     assert_int_equal(c.refusals, 0);
     cluster_stop(&c);
 }

@@ -473,6 +473,19 @@ static void a_node_that_ends_forgets_those_that_wait(void **state)
         send(scan_of(NS_LWW, ""));
 }
 
+static void those_of_a_proxy_that_has_gone_are_not_begun(void **state)
+{
+    (void)state;
+    put_some(NS_LWW, "a");
+    for (uint32_t i = 0; i < QUO_NODE_SCANS_MAX + 10; i++)
+        send(scan_of(NS_LWW, ""));
+    h.transport.events->on_down(h.transport.receiver, 78);
+    assert_int_equal(h.server->scan_waiting_count, 10);
+    h.transport.events->on_down(h.transport.receiver, 77);
+    settle(&h);
+    assert_int_equal(got.count, QUO_NODE_SCANS_MAX);
+}
+
 static void an_outbox_that_is_full_loses_the_answer(void **state)
 {
     (void)state;
@@ -518,6 +531,7 @@ int main(void)
         TEST(only_so_many_read_at_once_and_others_wait),
         TEST(an_epoch_that_comes_while_it_waits_is_obeyed),
         TEST(a_node_that_ends_forgets_those_that_wait),
+        TEST(those_of_a_proxy_that_has_gone_are_not_begun),
         TEST(an_outbox_that_is_full_loses_the_answer),
         TEST(draining_nodes_still_show),
     };

@@ -14,7 +14,7 @@
 #include <cmocka.h>
 
 #include "quorate/testpoints.h"
-#include "storage-node/engine/store_cached.h"
+#include "storage-node/engine/cache/store_cached.h"
 #include "tests/support/seeds.h"
 #include "tests/unit/heap.h"
 #include "tests/unit/xorshift.h"

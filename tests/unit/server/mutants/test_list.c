@@ -10,6 +10,8 @@
 enum quo_mutant quo_mutant_planted;
 uint64_t quo_probe_counts[QUO_PROBE_COUNT];
 
+#define PATIENCE_MS 500u
+
 static struct harness h;
 static struct late_store late;
 
@@ -59,7 +61,7 @@ static int teardown(void **state)
 /* `deleted_ms`: the moment that lets deleted keys be left out; 0: they are shown. */
 static void ask(struct quo_slice after, uint16_t count_max, uint64_t deleted_ms, uint32_t epoch)
 {
-    uint8_t entries[32], *out = entries;
+    uint8_t entries[36], *out = entries;
     uint64_t digest = 0;
     struct quo_entry entry = h.entry;
 
@@ -73,10 +75,11 @@ static void ask(struct quo_slice after, uint16_t count_max, uint64_t deleted_ms,
     }
     quo_put_u64(out, SELF);
     quo_put_u64(out + 8, digest);
+    quo_put_u32(out + 16, PATIENCE_MS);
     const struct quo_msg_list message = {
         .ns = NS_LWW,
         .kind = QUO_KIND_LWW,
-        .entries = quo_slice(entries, (size_t)(out + 16 - entries)),
+        .entries = quo_slice(entries, (size_t)(out + 20 - entries)),
         .count_max = count_max,
         .after = after,
     };
@@ -279,6 +282,31 @@ static void entries_that_come_while_it_reads_are_noticed(void **state)
     late.lazy = false;
 }
 
+static void it_is_abandoned_when_the_proxy_waits_no_longer(void **state)
+{
+    (void)state;
+    late.lazy = true;
+    ask(quo_slice_of(""), 10, 0, h.entry.epoch);
+    h.mono_us += PATIENCE_MS * 1000 - 1;
+    settle(&h);
+    assert_false(late.range->is_abandoned);
+    h.mono_us++;
+    turn(&h);
+    assert_true(late.range->is_abandoned);
+    late_store_finish(&late, false);
+}
+
+static void it_is_abandoned_when_the_proxy_has_gone(void **state)
+{
+    (void)state;
+    ask(quo_slice_of(""), 10, 0, h.entry.epoch);
+    h.transport.events->on_down(h.transport.receiver, 78);
+    assert_false(late.range->is_abandoned);
+    h.transport.events->on_down(h.transport.receiver, 77);
+    assert_true(late.range->is_abandoned);
+    settle(&h);
+}
+
 #define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
 
 int main(void)
@@ -289,6 +317,8 @@ int main(void)
         CASE(what_is_written_meanwhile_is_shown_next),
         CASE(what_was_passed_over_hides_nothing),
         CASE(only_who_has_the_same_entries_is_answered),
+        CASE(it_is_abandoned_when_the_proxy_waits_no_longer),
+        CASE(it_is_abandoned_when_the_proxy_has_gone),
         CASE(entries_that_come_while_it_reads_are_noticed),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -106,7 +106,9 @@ static bool has_the_same_entries(int node, const struct quo_msg_list *asked)
         if (quo_entry_holds(&entry, replica, 3))
             digest = quo_entry_digest(digest, (uint16_t)p, &entry);
     }
-    for (size_t at = 0; at < asked->entries.len; at += 16) {
+    /* At the end stands how long the proxy waits. */
+    assert_int_equal(asked->entries.len % 16, 4);
+    for (size_t at = 0; at + 16 <= asked->entries.len; at += 16) {
         if (quo_get_u64(asked->entries.data + at) == replica)
             return quo_get_u64(asked->entries.data + at + 8) == digest;
     }

@@ -1,4 +1,4 @@
-#include "storage-node/engine/cache.h"
+#include "storage-node/engine/cache/cache.h"
 
 #include <stddef.h>
 #include <stdlib.h>

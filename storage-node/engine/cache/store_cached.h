@@ -15,7 +15,7 @@
 #ifndef QUORATE_NODE_STORE_CACHED_H
 #define QUORATE_NODE_STORE_CACHED_H
 
-#include "storage-node/engine/cache.h"
+#include "storage-node/engine/cache/cache.h"
 #include "storage-node/engine/engine.h"
 
 /* The least that it can be given. */

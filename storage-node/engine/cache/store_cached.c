@@ -1,4 +1,4 @@
-#include "storage-node/engine/store_cached.h"
+#include "storage-node/engine/cache/store_cached.h"
 
 #include <stddef.h>
 #include <stdlib.h>
@@ -251,6 +251,16 @@ static bool cached_space(struct quo_store *store, struct quo_store_space *ret)
     return under->ops->space != NULL && under->ops->space(under, ret);
 }
 
+static void cached_outdate(struct quo_store *store, struct quo_slice key, uint64_t bytes)
+{
+    quo_store_outdate(self(store)->below, key, bytes);
+}
+
+static void cached_end_turn(struct quo_store *store)
+{
+    quo_store_end_turn(self(store)->below);
+}
+
 static enum quo_status cached_scan(struct quo_store *store, enum quo_family family,
                                    struct quo_slice lo, struct quo_slice hi,
                                    bool (*visit)(void *, struct quo_slice, struct quo_slice),
@@ -432,6 +442,8 @@ static const struct quo_store_ops cached_ops = {
     .watch_holes = cached_watch_holes,
     .close_hole = cached_close_hole,
     .space = cached_space,
+    .outdate = cached_outdate,
+    .end_turn = cached_end_turn,
     .close = cached_close,
 };
 

@@ -1,0 +1,144 @@
+#include "storage-node/engine/readers.h"
+
+#include <sys/resource.h>
+
+/* Moves the first `count` loads, at least one, to the end of another list. */
+static void move_loads(struct quo_load_list *from, uint32_t count, struct quo_load_list *to)
+{
+    struct quo_load *first = from->first, *last = count == from->count ? from->last : first;
+
+    for (uint32_t i = 1; i < count && count < from->count; i++)
+        last = last->engine;
+    from->first = last->engine;
+    from->count -= count;
+    last->engine = NULL;
+    if (to->count == 0)
+        to->first = first;
+    else
+        to->last->engine = first;
+    to->last = last;
+    to->count += count;
+}
+
+/* A device answers several threads at once, so then each takes one load. Requires the mutex. */
+static uint32_t group_size(const struct quo_readers *readers)
+{
+    return readers->is_from_disk ? 1 : readers->group_max;
+}
+
+/* How much this thread has read from devices, as opposed to the kernel's cache. */
+static long count_device_reads(void)
+{
+    struct rusage usage;
+
+    return getrusage(RUSAGE_THREAD, &usage) == 0 ? usage.ru_inblock : 0;
+}
+
+/* Returns false when the thread shall end. */
+static bool take_group(struct quo_readers *readers, struct quo_load_list *ret)
+{
+    *ret = (struct quo_load_list){0};
+    pthread_mutex_lock(&readers->mutex);
+    readers->idle++;
+    while (readers->waiting.count == 0 && !readers->is_stopping)
+        pthread_cond_wait(&readers->came, &readers->mutex);
+    readers->idle--;
+    if (readers->waiting.count > 0)
+        move_loads(&readers->waiting, QUO_MIN(readers->waiting.count, group_size(readers)), ret);
+    const bool wakes_next = readers->waiting.count > 0 && readers->idle > 0;
+    pthread_mutex_unlock(&readers->mutex);
+    if (wakes_next)
+        pthread_cond_signal(&readers->came);
+    return ret->count > 0;
+}
+
+static void return_group(struct quo_readers *readers, struct quo_load_list *group,
+                         bool is_from_disk)
+{
+    pthread_mutex_lock(&readers->mutex);
+    const bool is_first = readers->done.count == 0;
+    move_loads(group, group->count, &readers->done);
+    readers->is_from_disk = is_from_disk;
+    pthread_mutex_unlock(&readers->mutex);
+    /* One message wakes the loop for all that is done by then. */
+    if (is_first)
+        readers->mailbox->ops->post(readers->mailbox, &readers->done_task);
+}
+
+static void *run_reader(void *context)
+{
+    struct quo_readers *readers = context;
+    struct quo_load_list group;
+    long device_reads = 0;
+
+    readers->begin();
+    while (take_group(readers, &group)) {
+        const long before = device_reads;
+        readers->serve(readers, group.first);
+        device_reads = count_device_reads();
+        return_group(readers, &group, device_reads != before);
+    }
+    return NULL;
+}
+
+void quo_readers_init(struct quo_readers *readers)
+{
+    pthread_mutex_init(&readers->mutex, NULL);
+    pthread_cond_init(&readers->came, NULL);
+}
+
+bool quo_readers_start(struct quo_readers *readers, uint32_t count)
+{
+    QUO_REQUIRE(count >= 1 && count <= QUO_READERS_MAX);
+    while (readers->thread_count < count &&
+           pthread_create(&readers->threads[readers->thread_count], NULL, run_reader, readers) == 0)
+        readers->thread_count++;
+    return readers->thread_count == count;
+}
+
+void quo_readers_stop(struct quo_readers *readers)
+{
+    pthread_mutex_lock(&readers->mutex);
+    readers->is_stopping = true;
+    pthread_cond_broadcast(&readers->came);
+    pthread_mutex_unlock(&readers->mutex);
+    for (uint32_t i = 0; i < readers->thread_count; i++)
+        pthread_join(readers->threads[i], NULL);
+    pthread_mutex_destroy(&readers->mutex);
+    pthread_cond_destroy(&readers->came);
+}
+
+void quo_readers_gather(struct quo_readers *readers, struct quo_load *load)
+{
+    load->engine = NULL;
+    move_loads(&(struct quo_load_list){load, load, 1}, 1, &readers->gathered);
+}
+
+void quo_readers_hand_over(struct quo_readers *readers)
+{
+    if (readers->gathered.count == 0)
+        return;
+    pthread_mutex_lock(&readers->mutex);
+    move_loads(&readers->gathered, readers->gathered.count, &readers->waiting);
+    pthread_mutex_unlock(&readers->mutex);
+    /* Outside the lock, or the reader would wake only to wait for it. If it leaves loads behind, it
+     * wakes the next one. */
+    pthread_cond_signal(&readers->came);
+}
+
+struct quo_load *quo_readers_take_done(struct quo_readers *readers)
+{
+    pthread_mutex_lock(&readers->mutex);
+    struct quo_load *first = readers->done.first;
+    readers->done = (struct quo_load_list){0};
+    pthread_mutex_unlock(&readers->mutex);
+    return first;
+}
+
+bool quo_readers_are_short(struct quo_readers *readers)
+{
+    pthread_mutex_lock(&readers->mutex);
+    const bool are_short = readers->waiting.count > readers->idle;
+    pthread_mutex_unlock(&readers->mutex);
+    return are_short;
+}

@@ -1,0 +1,57 @@
+/* Threads that read off the loop: takes loads from the loop and hands them back, both in groups,
+ * because waking a thread costs more than a read from memory.
+ *
+ * Threads: the loop's, except for `serve`.
+ */
+#ifndef QUORATE_NODE_ENGINE_READERS_H
+#define QUORATE_NODE_ENGINE_READERS_H
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#include "quorate/mailbox.h"
+#include "quorate/store.h"
+
+#define QUO_READERS_MAX 64u
+
+/* Linked through ->engine. Zero-initialise. */
+struct quo_load_list {
+    struct quo_load *first, *last;
+    uint32_t count;
+};
+
+/* The owner sets the members down to `group_max`, and zeros the others. */
+struct quo_readers {
+    void (*begin)(void); /* in each reader, when it starts */
+    /* In a reader: does the loads from this one on, which ->engine links. */
+    void (*serve)(struct quo_readers *readers, struct quo_load *first);
+    struct quo_mailbox *mailbox;
+    struct quo_task done_task; /* posted when quo_readers_take_done() has something */
+    uint32_t group_max;        /* loads that a reader takes at once */
+
+    pthread_t threads[QUO_READERS_MAX];
+    uint32_t thread_count;
+    struct quo_load_list gathered; /* the loop's own */
+    pthread_mutex_t mutex;         /* guards what follows */
+    pthread_cond_t came;
+    struct quo_load_list waiting, done;
+    uint32_t idle;     /* threads */
+    bool is_from_disk; /* the last group had to wait for the device */
+    bool is_stopping;
+};
+
+void quo_readers_init(struct quo_readers *readers);
+/* Returns false if not all threads could be started. */
+bool quo_readers_start(struct quo_readers *readers, uint32_t count);
+/* Waits until the threads have done all loads that were handed over, and ends them. */
+void quo_readers_stop(struct quo_readers *readers);
+
+/* Keeps the load until quo_readers_hand_over(). */
+void quo_readers_gather(struct quo_readers *readers, struct quo_load *load);
+void quo_readers_hand_over(struct quo_readers *readers);
+/* Returns the first of those that are done, which ->engine links; NULL: there is none. */
+struct quo_load *quo_readers_take_done(struct quo_readers *readers);
+/* Whether a load waits that no thread is free for. Any thread. */
+bool quo_readers_are_short(struct quo_readers *readers);
+
+#endif

@@ -1,0 +1,419 @@
+#include "storage-node/engine/reclaim_rocksdb.h"
+
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "quorate/limits.h"
+#include "storage-node/engine/full_disk_rocksdb.h"
+#include "storage-node/engine/table_block.h"
+
+#define FILE_NAME "OUTDATED"
+#define ACCOUNTS (QUO_FAMILY_COUNT + QUO_PARTITIONS_MAX)
+#define URGENT (UINT64_C(1) << 63) /* a flag in an account */
+#define SHARE 16u                  /* so a deleted byte costs at most so many rewritten ones */
+#define SHARE_OF_ENTRIES 4u        /* the same in entries, for the other families */
+#define ENTRIES_LEAST 16u          /* of those, that are worth a look */
+#define SPAN_BUFFERS 4u            /* the size of a span, in write buffers... */
+#define LEAST_PER_BUFFER 64u       /* ...and the least that is worth it, as a divisor */
+#define PAUSES_PER_LOOK 4u         /* between two spans it pauses for this part of every_ms */
+#define FAILED_LOOKS 12u           /* that are left out after a compaction has failed */
+/* Passing a mark takes as long as rewriting some 32 bytes. So marks are removed when scans have
+ * spent as much on them as that costs. */
+#define PASSED_MARK_BYTES (32u / SHARE)
+#define FORCE_OPTIMIZED 3 /* BottommostLevelCompaction: the C header has no names for them */
+
+/* Notes */
+
+static uint32_t account_of(enum quo_family family, struct quo_slice key)
+{
+    return family == QUO_FAMILY_DATA ? QUO_FAMILY_COUNT + quo_database_partition(key)
+                                     : (uint32_t)family;
+}
+
+static _Atomic uint64_t *open_account(struct quo_reclaim *reclaim, uint32_t account)
+{
+    uint32_t count = atomic_load(&reclaim->account_count);
+
+    while (count <= account &&
+           !atomic_compare_exchange_weak(&reclaim->account_count, &count, account + 1))
+        continue;
+    return &reclaim->accounts[account];
+}
+
+static void note_unseen(struct quo_reclaim *reclaim, uint64_t bytes)
+{
+    if (atomic_fetch_add(&reclaim->unseen, bytes) + bytes >= reclaim->least &&
+        atomic_exchange(&reclaim->is_asleep, false))
+        (void)eventfd_write(reclaim->bell, 1);
+}
+
+void quo_reclaim_note_deleted(struct quo_reclaim *reclaim, enum quo_family family,
+                              struct quo_slice key, uint64_t bytes)
+{
+    const bool is_data = family == QUO_FAMILY_DATA;
+
+    if (reclaim->accounts == NULL)
+        return;
+    if (is_data)
+        atomic_fetch_add(&reclaim->total, bytes);
+    atomic_fetch_add(open_account(reclaim, account_of(family, key)), is_data ? bytes : 1);
+    note_unseen(reclaim, is_data ? bytes : reclaim->least / ENTRIES_LEAST);
+}
+
+void quo_reclaim_note_passed(struct quo_reclaim *reclaim, struct quo_slice key, uint64_t marks)
+{
+    quo_reclaim_note_deleted(reclaim, QUO_FAMILY_DATA, key, marks * PASSED_MARK_BYTES);
+}
+
+void quo_reclaim_urge(struct quo_reclaim *reclaim, enum quo_family family, struct quo_slice key)
+{
+    if (reclaim->accounts == NULL)
+        return;
+    atomic_fetch_or(open_account(reclaim, account_of(family, key)), URGENT);
+    note_unseen(reclaim, reclaim->least);
+}
+
+/* The file has a be64 for each account. It is a help and no promise, so it is not synced: a wrong
+ * number costs a compaction, or puts one off. */
+
+static void write_accounts(const struct quo_reclaim *reclaim)
+{
+    const uint32_t count = atomic_load(&reclaim->account_count);
+    uint8_t *bytes = count > 0 ? malloc(count * sizeof(uint64_t)) : NULL;
+
+    if (bytes == NULL)
+        return;
+    for (uint32_t i = 0; i < count; i++)
+        quo_put_u64(bytes + i * sizeof(uint64_t), atomic_load(&reclaim->accounts[i]) & ~URGENT);
+    const int fd = openat(reclaim->directory, FILE_NAME, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    if (fd >= 0) {
+        (void)!write(fd, bytes, count * sizeof(uint64_t));
+        close(fd);
+    }
+    free(bytes);
+}
+
+static void read_accounts(struct quo_reclaim *reclaim)
+{
+    const int fd = openat(reclaim->directory, FILE_NAME, O_RDONLY | O_CLOEXEC);
+    uint8_t *bytes = fd >= 0 ? malloc(ACCOUNTS * sizeof(uint64_t)) : NULL;
+    const ssize_t len = bytes != NULL ? read(fd, bytes, ACCOUNTS * sizeof(uint64_t)) : 0;
+
+    for (uint32_t i = 0; len > 0 && i < (size_t)len / sizeof(uint64_t); i++) {
+        const uint64_t amount =
+            QUO_MIN(quo_get_u64(bytes + i * sizeof(uint64_t)), URGENT / ACCOUNTS);
+        atomic_store(open_account(reclaim, i), amount);
+        atomic_fetch_add(&reclaim->total, i >= QUO_FAMILY_COUNT ? amount : 0);
+    }
+    free(bytes);
+    if (fd >= 0)
+        close(fd);
+}
+
+/* Tables */
+
+struct table {
+    const char *file;
+    int family;
+    uint64_t bytes;
+    uint32_t first, last; /* accounts */
+};
+
+static struct table table_at(const rocksdb_livefiles_t *files, int number)
+{
+    const char *name = rocksdb_livefiles_name(files, number);
+    struct table table = {
+        .file = name + (name[0] == '/'),
+        .family = quo_database_family_of(rocksdb_livefiles_column_family_name(files, number)),
+        .bytes = rocksdb_livefiles_size(files, number),
+    };
+    struct quo_slice key;
+
+    key.data = (const uint8_t *)rocksdb_livefiles_smallestkey(files, number, &key.len);
+    table.first = account_of((enum quo_family)table.family, key);
+    key.data = (const uint8_t *)rocksdb_livefiles_largestkey(files, number, &key.len);
+    table.last = account_of((enum quo_family)table.family, key);
+    return table;
+}
+
+/* Counts them, and with `urges` has them compacted. */
+static void find_old_tables(struct quo_reclaim *reclaim, const struct quo_database *database,
+                            bool urges)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
+    struct quo_table_facts facts;
+    uint64_t count = 0;
+
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        const struct table table = table_at(files, i);
+        if (table.family >= QUO_FAMILY_COUNT ||
+            !quo_table_read_facts(reclaim->directory, table.file, &facts) || !facts.is_old)
+            continue;
+        count++;
+        for (uint32_t account = table.first; urges && account <= table.last; account++)
+            atomic_fetch_or(open_account(reclaim, account), URGENT);
+    }
+    rocksdb_livefiles_destroy(files);
+    atomic_store(&reclaim->old_tables, count);
+}
+
+/* Accounts that are compacted together: partitions of DATA, or one other family. */
+struct span {
+    uint32_t first, end;
+    uint64_t bytes; /* of its tables, about */
+};
+
+/* DATA, cut into spans of equal numbers of partitions. Keys are hashed, so they are of one size. */
+struct layout {
+    uint32_t end, width;
+    uint64_t bytes, raw_bytes; /* of a span, on disk and before compression */
+};
+
+static struct layout measure_data(const struct quo_reclaim *reclaim,
+                                  const struct quo_database *database)
+{
+    const rocksdb_livefiles_t *files = rocksdb_livefiles(database->db);
+    struct layout layout = {
+        .end = QUO_MAX(atomic_load(&reclaim->account_count), QUO_FAMILY_COUNT + 1u)};
+    struct table largest = {.bytes = 0};
+    struct quo_table_facts facts;
+    uint64_t bytes = 0;
+
+    for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
+        const struct table table = table_at(files, i);
+        if (table.family != QUO_FAMILY_DATA)
+            continue;
+        bytes += table.bytes;
+        layout.end = QUO_MAX(layout.end, table.last + 1);
+        if (table.bytes > largest.bytes)
+            largest = table;
+    }
+    const uint64_t spans = bytes / reclaim->span_bytes + 1;
+    const uint32_t partitions = layout.end - QUO_FAMILY_COUNT;
+    layout.width = (uint32_t)((partitions + spans - 1) / spans);
+    layout.raw_bytes = layout.bytes = bytes / partitions * layout.width;
+    if (largest.bytes > 0 && quo_table_read_facts(reclaim->directory, largest.file, &facts))
+        layout.raw_bytes =
+            (uint64_t)((double)layout.bytes * (double)facts.raw_bytes / (double)largest.bytes);
+    rocksdb_livefiles_destroy(files);
+    return layout;
+}
+
+/* Choosing */
+
+/* While many are deleted, a compaction would soon have to be done again. */
+static bool has_settled(uint64_t amount, uint64_t *seen)
+{
+    const uint64_t before = *seen;
+
+    *seen = amount;
+    return amount <= before + before / SHARE;
+}
+
+static bool choose_partitions(const struct quo_reclaim *reclaim,
+                              const struct quo_database *database, bool is_settled,
+                              struct span *ret)
+{
+    const struct layout layout = measure_data(reclaim, database);
+    const uint64_t due = QUO_MAX(reclaim->least, layout.raw_bytes / SHARE);
+
+    for (uint32_t first = QUO_MAX(reclaim->next, (uint32_t)QUO_FAMILY_COUNT); first < layout.end;
+         first += layout.width) {
+        const uint32_t end = QUO_MIN(first + layout.width, layout.end);
+        uint64_t sum = 0, flags = 0;
+        for (uint32_t i = first; i < end; i++) {
+            const uint64_t amount = atomic_load(&reclaim->accounts[i]);
+            sum += amount & ~URGENT;
+            flags |= amount & URGENT;
+        }
+        if (flags != 0 || (is_settled && sum >= due)) {
+            *ret = (struct span){first, end, layout.bytes};
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint64_t family_figure(const struct quo_database *database, uint32_t family,
+                              const char *name)
+{
+    uint64_t value;
+
+    return rocksdb_property_int_cf(database->db, database->families[family], name, &value) == 0
+               ? value
+               : 0;
+}
+
+/* Sets *is_growing if one may become due without further notes. */
+static bool choose_family(struct quo_reclaim *reclaim, const struct quo_database *database,
+                          bool *is_growing, struct span *ret)
+{
+    for (uint32_t family = QUO_MAX(reclaim->next, QUO_FAMILY_DATA + 1u); family < QUO_FAMILY_COUNT;
+         family++) {
+        const uint64_t amount = atomic_load(&reclaim->accounts[family]), count = amount & ~URGENT;
+        const uint64_t bytes = family_figure(database, family, "rocksdb.total-sst-files-size");
+        const bool is_settled = has_settled(count, &reclaim->seen[family]);
+        const bool is_due = count >= ENTRIES_LEAST && bytes >= reclaim->least &&
+                            count * SHARE_OF_ENTRIES >=
+                                family_figure(database, family, "rocksdb.estimate-num-keys");
+        if (amount >= URGENT || (is_due && is_settled)) {
+            *ret = (struct span){family, family + 1, bytes};
+            return true;
+        }
+        *is_growing |= is_due;
+    }
+    return false;
+}
+
+/* Compacting */
+
+/* A write-ahead log goes only when all families have what is in it in their tables. */
+static bool flush_all(const struct quo_database *database)
+{
+    rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
+    char *message = NULL;
+
+    for (int i = 0; i < QUO_FAMILY_COUNT && message == NULL; i++)
+        rocksdb_flush_cf(database->db, options, database->families[i], &message);
+    rocksdb_flushoptions_destroy(options);
+    const bool is_flushed = message == NULL;
+    rocksdb_free(message);
+    return is_flushed;
+}
+
+static void compact_span(const struct quo_database *database, struct span span)
+{
+    rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
+    const bool is_data = span.first >= QUO_FAMILY_COUNT;
+    uint8_t lo[2], hi[2];
+
+    quo_put_u16(lo, (uint16_t)(span.first - QUO_FAMILY_COUNT));
+    quo_put_u16(hi, (uint16_t)(span.end - QUO_FAMILY_COUNT));
+    rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
+    /* Also the tables of the last level that nothing lies over. */
+    rocksdb_compactoptions_set_bottommost_level_compaction(options, FORCE_OPTIMIZED);
+    rocksdb_compact_range_cf_opt(
+        database->db, database->families[is_data ? QUO_FAMILY_DATA : span.first], options,
+        span.first > QUO_FAMILY_COUNT ? (const char *)lo : NULL, sizeof lo,
+        is_data && span.end < ACCOUNTS ? (const char *)hi : NULL, sizeof hi);
+    rocksdb_compactoptions_destroy(options);
+}
+
+/* The new tables are written before the old ones go, those that lie over the span too. */
+static bool has_room(const struct quo_reclaim *reclaim, const struct quo_database *database,
+                     struct span span)
+{
+    uint64_t disk_free, disk_size;
+
+    return quo_full_disk_measure(reclaim->directory, &disk_free, &disk_size) &&
+           disk_free >=
+               2 * (span.bytes + quo_database_sum(database, "rocksdb.cur-size-all-mem-tables"));
+}
+
+/* Returns false if it has to be done again. RocksDB does not say how a compaction has ended. */
+static bool reclaim_span(struct quo_reclaim *reclaim, const struct quo_database *database,
+                         struct span span)
+{
+    const uint64_t errors = quo_database_figure(database, "rocksdb.background-errors");
+    uint64_t *amounts = calloc(span.end - span.first, sizeof *amounts);
+    bool is_done = amounts != NULL && has_room(reclaim, database, span);
+
+    /* What is noted from here on may not be in the tables that are compacted. */
+    for (uint32_t i = span.first; is_done && i < span.end; i++)
+        amounts[i - span.first] = atomic_load(&reclaim->accounts[i]);
+    is_done = is_done && (reclaim->next > 0 || flush_all(database));
+    if (is_done)
+        compact_span(database, span);
+    is_done = is_done && !atomic_load(&reclaim->is_interrupted) &&
+              quo_database_figure(database, "rocksdb.background-errors") == errors;
+    if (is_done && atomic_load(&reclaim->old_tables) > 0)
+        find_old_tables(reclaim, database, false);
+    for (uint32_t i = span.first; is_done && i < span.end; i++) {
+        const uint64_t amount = amounts[i - span.first];
+        atomic_fetch_sub(&reclaim->accounts[i], amount);
+        atomic_fetch_sub(&reclaim->total, i >= QUO_FAMILY_COUNT ? amount & ~URGENT : 0);
+    }
+    free(amounts);
+    return is_done;
+}
+
+static int fall_asleep(struct quo_reclaim *reclaim)
+{
+    atomic_store(&reclaim->is_asleep, true);
+    return atomic_load(&reclaim->unseen) < reclaim->least ? -1 : (int)reclaim->every_ms;
+}
+
+int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *database)
+{
+    struct span span;
+
+    if (reclaim->accounts == NULL)
+        return -1;
+    atomic_store(&reclaim->is_asleep, false);
+    if (database == NULL || atomic_load(&reclaim->is_interrupted))
+        return (int)reclaim->every_ms;
+    const bool is_passing = reclaim->next > 0;
+    if (atomic_exchange(&reclaim->unseen, 0) > 0 || is_passing)
+        write_accounts(reclaim);
+    const uint64_t total = atomic_load(&reclaim->total);
+    const bool is_settled = has_settled(total, &reclaim->seen_total) || is_passing;
+    bool is_growing = !is_settled && total >= reclaim->least;
+    if (choose_family(reclaim, database, &is_growing, &span) ||
+        choose_partitions(reclaim, database, is_settled, &span)) {
+        const bool is_done = reclaim_span(reclaim, database, span);
+        reclaim->next = is_done ? span.end : 0;
+        return (int)(is_done ? reclaim->every_ms / PAUSES_PER_LOOK
+                             : reclaim->every_ms * FAILED_LOOKS);
+    }
+    reclaim->next = 0;
+    /* Also after a pass, which may have moved a table to another level as it was. */
+    if (atomic_load(&reclaim->old_tables) > 0)
+        find_old_tables(reclaim, database, true);
+    return is_passing || is_growing || atomic_load(&reclaim->old_tables) > 0
+               ? (int)reclaim->every_ms
+               : fall_asleep(reclaim);
+}
+
+void quo_reclaim_interrupt(struct quo_reclaim *reclaim, const struct quo_database *database)
+{
+    atomic_store(&reclaim->is_interrupted, true);
+    if (database->db != NULL)
+        rocksdb_disable_manual_compaction(database->db);
+}
+
+void quo_reclaim_resume(struct quo_reclaim *reclaim, const struct quo_database *database)
+{
+    if (database->db != NULL)
+        rocksdb_enable_manual_compaction(database->db);
+    atomic_store(&reclaim->is_interrupted, false);
+}
+
+/* Life */
+
+bool quo_reclaim_open(struct quo_reclaim *reclaim, const struct quo_engine_options *options,
+                      const struct quo_database *database, int directory, int bell)
+{
+    reclaim->directory = directory;
+    reclaim->bell = bell;
+    reclaim->every_ms = options->reclaim_every_ms;
+    reclaim->span_bytes = options->write_buffer_bytes * SPAN_BUFFERS;
+    reclaim->least = options->write_buffer_bytes / LEAST_PER_BUFFER;
+    find_old_tables(reclaim, database, false);
+    if (reclaim->every_ms == 0)
+        return true;
+    reclaim->accounts = calloc(ACCOUNTS, sizeof *reclaim->accounts);
+    if (reclaim->accounts == NULL)
+        return false;
+    read_accounts(reclaim);
+    return true;
+}
+
+void quo_reclaim_free(struct quo_reclaim *reclaim)
+{
+    if (reclaim->accounts == NULL)
+        return;
+    write_accounts(reclaim);
+    free((void *)reclaim->accounts);
+}

@@ -1,0 +1,453 @@
+/* What shows only in a large store, on small data with small caches: a read costs the same at every
+ * size, no range holds a reader, and space comes back. Everything is counted, nothing is timed. */
+#include "tests/conformance/engine_fixture.h"
+
+#include <dirent.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+
+#include "tests/conformance/old_tables.h"
+
+#define PARTITIONS 64u
+#define KEY 10u /* be16 partition | be64 number */
+#define VALUE_MAX 1000u
+#define MIB (1u << 20)
+
+/* Not static, since the C library declares pread as an inline function of everybody. */
+_Atomic uint64_t bytes_read;
+
+/* Stands before the C library's for RocksDB too. */
+ssize_t pread(int fd, void *bytes, size_t len, off_t offset)
+{
+    atomic_fetch_add(&bytes_read, len);
+    return syscall(SYS_pread64, fd, bytes, len, offset);
+}
+
+static struct {
+    struct scratch scratch;
+    struct pump pump;
+    struct quo_engine_options options;
+    struct quo_store *store;
+    enum quo_family family;
+    uint32_t value_len;
+    uint8_t heads[PARTITIONS][2];
+} w;
+
+static int setup(void **state)
+{
+    (void)state;
+    memset(&w, 0, sizeof w);
+    scratch_make(&w.scratch);
+    pump_init(&w.pump);
+    w.options = (struct quo_engine_options){.path = w.scratch.store,
+                                            .mailbox = &w.pump.mailbox,
+                                            .block_cache_bytes = MIB,
+                                            .write_buffer_bytes = MIB,
+                                            .reader_threads = 1};
+    w.value_len = VALUE_MAX;
+    for (uint16_t i = 0; i < PARTITIONS; i++)
+        quo_put_u16(w.heads[i], i);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    writes_old_tables = false;
+    if (w.store != NULL)
+        w.store->ops->close(w.store);
+    scratch_remove(&w.scratch);
+    return 0;
+}
+
+/* With the options as they are now. What was in memory is in a table afterwards. */
+static void open_anew(void)
+{
+    char why[512];
+
+    if (w.store != NULL)
+        w.store->ops->close(w.store);
+    w.store = NULL;
+    if (quo_store_rocksdb_open(&w.options, &w.store, why, sizeof why) != QUO_OK)
+        fail_msg("%s", why);
+}
+
+static struct quo_store_figures read_figures(void)
+{
+    struct quo_store_figures figures;
+
+    quo_store_rocksdb_figures(w.store, &figures);
+    return figures;
+}
+
+#define WAIT_UNTIL(condition)                                                                      \
+    for (int looks = 0; !(condition); looks++) {                                                   \
+        assert_in_range(looks, 0, 5 * PATIENCE_S * 100);                                           \
+        nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);                                  \
+    }
+
+static struct quo_slice key_of(uint32_t number, uint8_t out[KEY])
+{
+    quo_put_u16(out, (uint16_t)(number % PARTITIONS));
+    quo_put_u64(out + 2, number);
+    return quo_slice(out, KEY);
+}
+
+/* Values that do not compress. */
+static struct quo_slice value_of(uint32_t number, uint8_t out[VALUE_MAX])
+{
+    uint32_t random = number * 2654435761u + 1;
+
+    for (size_t i = 0; i < w.value_len; i++) {
+        random = random * 1664525 + 1013904223;
+        out[i] = (uint8_t)(random >> 24);
+    }
+    return quo_slice(out, w.value_len);
+}
+
+enum change { PUT, DELETE, SHRINK /* to a tombstone, as the server deletes */ };
+
+static void change_records(enum change change, uint32_t from, uint32_t to)
+{
+    const struct quo_store_ops *ops = w.store->ops;
+    struct quo_batch *batch = ops->batch_new(w.store);
+    uint8_t bytes[KEY], value[VALUE_MAX];
+
+    for (uint32_t number = from; number < to; number++) {
+        const struct quo_slice key = key_of(number, bytes);
+        if (change == DELETE)
+            ops->batch_delete(w.store, batch, w.family, key);
+        else
+            ops->batch_put(w.store, batch, w.family, key,
+                           change == PUT ? value_of(number, value) : quo_slice_of("gone"));
+        if (change != PUT && w.family == QUO_FAMILY_DATA)
+            quo_store_outdate(w.store, key, w.value_len);
+        if (number % 200 == 199 || number + 1 == to) {
+            assert_int_equal(commit_wait(&w.pump, w.store, batch, false), QUO_OK);
+            ops->batch_clear(w.store, batch);
+        }
+    }
+    ops->batch_free(w.store, batch);
+}
+
+static void expect_record(uint32_t number)
+{
+    uint8_t key[KEY], value[VALUE_MAX];
+
+    expect_read(&w.pump, w.store, w.family, key_of(number, key), value_of(number, value));
+}
+
+/* Reads of keys */
+
+/* What one costs, of keys below `count` that are far from each other. */
+static uint64_t bytes_of_a_read(uint32_t count)
+{
+    enum { READS = 300 };
+
+    expect_record(0); /* which opens the table */
+    const uint64_t before = atomic_load(&bytes_read);
+    for (uint32_t i = 0; i < READS; i++)
+        expect_record(i * 2654435761u % count);
+    return (atomic_load(&bytes_read) - before) / READS;
+}
+
+/* Index and filter are larger than the cache, as they are of tens of millions of keys. */
+static void a_read_loads_three_blocks_also_of_what_an_earlier_release_wrote(void **state)
+{
+    enum { RECORDS = 60000, GOAL = 3 * 4500 };
+
+    (void)state;
+    w.value_len = 100;
+    w.options.write_buffer_bytes = 64 * MIB;
+    w.options.block_cache_bytes = 32768;
+    writes_old_tables = true;
+    open_anew();
+    change_records(PUT, 0, RECORDS);
+    open_anew();
+    assert_int_equal(read_figures().old_tables, 1);
+
+    writes_old_tables = false;
+    w.options.reclaim_every_ms = 10;
+    open_anew();
+    WAIT_UNTIL(read_figures().old_tables == 0);
+    assert_in_range(bytes_of_a_read(RECORDS), 4000, GOAL);
+    open_anew();
+    assert_int_equal(read_figures().old_tables, 0);
+    assert_in_range(bytes_of_a_read(RECORDS), 4000, GOAL);
+}
+
+static void count_done(struct quo_load *load)
+{
+    ++*(uint32_t *)load->context;
+    w.store->ops->release(w.store, &load->value);
+}
+
+static void loads_of_one_turn_come_back_together(void **state)
+{
+    enum { LOADS = 20 };
+    struct quo_load loads[LOADS];
+    uint8_t keys[LOADS][KEY];
+    uint32_t done = 0;
+
+    (void)state;
+    w.options.has_turns = true;
+    w.options.reader_threads = 4;
+    open_anew();
+    change_records(PUT, 0, LOADS);
+    for (uint32_t i = 0; i < LOADS; i++) {
+        loads[i] =
+            (struct quo_load){.key = key_of(i, keys[i]), .done = count_done, .context = &done};
+        w.store->ops->load(w.store, &loads[i]);
+    }
+    quo_store_end_turn(w.store);
+    pump_one(&w.pump);
+    assert_int_equal(done, LOADS);
+}
+
+/* Ranges */
+
+/* A range over all partitions, whose filter can keep the reader waiting at the first entry. */
+struct listing {
+    struct quo_range range;
+    struct quo_range_filter filter;
+    sem_t reached, released;
+    bool waits, wants, is_done;
+    uint32_t looks;
+};
+
+static bool look_at(const struct quo_range_filter *filter, struct quo_slice value)
+{
+    struct listing *listing = QUO_CONTAINER_OF(filter, struct listing, filter);
+
+    (void)value;
+    if (listing->looks++ == 0 && listing->waits) {
+        sem_post(&listing->reached);
+        sem_wait(&listing->released);
+    }
+    return listing->wants;
+}
+
+static void start_listing(struct listing *listing, uint32_t count_max)
+{
+    sem_init(&listing->reached, 0, 0);
+    sem_init(&listing->released, 0, 0);
+    listing->filter = (struct quo_range_filter){.is_wanted = look_at, .passed_max = UINT32_MAX};
+    listing->range = (struct quo_range){
+        .load = {.done = load_done, .context = &listing->is_done},
+        .heads = w.heads[0],
+        .head_count = PARTITIONS,
+        .head_len = 2,
+        .filter = &listing->filter,
+        .count_max = count_max,
+        .bytes_max = UINT32_MAX,
+    };
+    w.store->ops->range(w.store, &listing->range);
+    if (listing->waits)
+        sem_wait(&listing->reached);
+}
+
+static enum quo_status finish_listing(struct listing *listing)
+{
+    sem_post(&listing->released);
+    while (!listing->is_done)
+        pump_one(&w.pump);
+    w.store->ops->range_release(w.store, &listing->range);
+    return listing->range.load.status;
+}
+
+static enum quo_status list_once(void)
+{
+    struct listing listing = {.wants = true};
+
+    start_listing(&listing, 100);
+    return finish_listing(&listing);
+}
+
+static void a_key_is_read_while_a_range_holds_every_reader(void **state)
+{
+    struct listing listing = {.waits = true};
+    struct quo_pinned pinned = {0};
+    uint8_t key[KEY];
+
+    (void)state;
+    open_anew();
+    change_records(PUT, 0, 1);
+    start_listing(&listing, 1);
+    assert_int_equal(load_wait(&w.pump, w.store, w.family, key_of(0, key), &pinned), QUO_OK);
+    w.store->ops->release(w.store, &pinned);
+    assert_int_equal(finish_listing(&listing), QUO_OK);
+}
+
+static void an_abandoned_range_stops(void **state)
+{
+    struct listing running = {.waits = true}, waiting = {0};
+
+    (void)state;
+    w.value_len = 1;
+    open_anew();
+    change_records(PUT, 0, 10 * PARTITIONS);
+    start_listing(&running, 1);
+    start_listing(&waiting, 1);
+    running.range.is_abandoned = waiting.range.is_abandoned = true;
+    assert_int_equal(finish_listing(&running), QUO_BUSY);
+    assert_int_equal(finish_listing(&waiting), QUO_BUSY);
+    assert_int_equal(running.looks, 10);
+    assert_int_equal(waiting.looks, 0);
+    assert_int_equal(read_figures().ranges_stopped, 2);
+}
+
+static void a_long_range_gives_way_only_when_another_waits(void **state)
+{
+    enum { RECORDS = 6400, BUDGET = 1000 };
+    struct listing first = {.waits = true}, second = {0};
+
+    (void)state;
+    w.value_len = 1;
+    w.options.range_steps_max = BUDGET;
+    open_anew();
+    change_records(PUT, 0, RECORDS);
+    start_listing(&first, 1);
+    start_listing(&second, 1);
+    assert_int_equal(finish_listing(&first), QUO_BUSY);
+    assert_in_range(first.looks, BUDGET - PARTITIONS, BUDGET + RECORDS / PARTITIONS);
+    assert_int_equal(finish_listing(&second), QUO_OK);
+    assert_int_equal(second.looks, RECORDS);
+}
+
+static void a_page_looks_at_few_entries_that_it_does_not_show(void **state)
+{
+    enum { PAGE = 640 };
+    struct listing listing = {.wants = true};
+
+    (void)state;
+    w.value_len = 1;
+    open_anew();
+    change_records(PUT, 0, 20 * PAGE);
+    start_listing(&listing, PAGE);
+    assert_int_equal(finish_listing(&listing), QUO_OK);
+    assert_in_range(listing.looks, PAGE, 3 * PAGE / 2);
+}
+
+/* Leaves a table of deletion marks. */
+static void delete_many(uint32_t count)
+{
+    w.value_len = 1;
+    w.options.write_buffer_bytes = 16 * MIB;
+    w.options.block_cache_bytes = 1;
+    open_anew();
+    change_records(DELETE, 0, count);
+    open_anew();
+}
+
+static void a_listing_passes_each_deletion_mark_once(void **state)
+{
+    (void)state;
+    delete_many(1000 * PARTITIONS);
+    const uint64_t before = atomic_load(&bytes_read);
+    assert_int_equal(list_once(), QUO_OK);
+    assert_in_range(atomic_load(&bytes_read) - before, 1, 4 * read_figures().table_bytes);
+}
+
+static void too_many_marks_in_a_row_stop_a_range_and_are_removed(void **state)
+{
+    (void)state;
+    delete_many(100 * PARTITIONS);
+    w.options.range_steps_max = 10;
+    w.options.reclaim_every_ms = 10;
+    open_anew();
+    assert_int_equal(list_once(), QUO_BUSY);
+    WAIT_UNTIL(list_once() == QUO_OK);
+}
+
+/* Space */
+
+/* Of tables and write-ahead logs. */
+static uint64_t bytes_on_disk(void)
+{
+    DIR *directory = opendir(w.scratch.store);
+    uint64_t sum = 0;
+    struct stat file;
+
+    assert_non_null(directory);
+    for (const struct dirent *entry; (entry = readdir(directory)) != NULL;)
+        if ((strstr(entry->d_name, ".sst") != NULL || strstr(entry->d_name, ".log") != NULL) &&
+            fstatat(dirfd(directory), entry->d_name, &file, 0) == 0)
+            sum += (uint64_t)file.st_size;
+    closedir(directory);
+    return sum;
+}
+
+enum { FILLED = 10000 }; /* records, which make several spans */
+
+static void fill_store(uint32_t reclaim_every_ms)
+{
+    w.options.reclaim_every_ms = reclaim_every_ms;
+    open_anew();
+    change_records(PUT, 0, FILLED);
+    assert_true(bytes_on_disk() >= FILLED * VALUE_MAX);
+}
+
+static void expect_space_back(enum change change, uint32_t count)
+{
+    change_records(change, 0, count);
+    WAIT_UNTIL(bytes_on_disk() < (FILLED - count + count / 10) * (VALUE_MAX + 40));
+    for (uint32_t number = count; number < FILLED; number += 97)
+        expect_record(number);
+}
+
+static void deleted_records_give_their_space_back(void **state)
+{
+    (void)state;
+    fill_store(10);
+    expect_space_back(DELETE, FILLED);
+}
+
+static void so_do_a_sixth_of_them_under_tombstones(void **state)
+{
+    (void)state;
+    fill_store(10);
+    expect_space_back(SHRINK, FILLED / 6);
+}
+
+static void so_do_delivered_hints(void **state)
+{
+    (void)state;
+    w.family = QUO_FAMILY_HINTS;
+    fill_store(10);
+    expect_space_back(DELETE, FILLED);
+}
+
+static void what_is_deleted_is_remembered_over_a_restart(void **state)
+{
+    (void)state;
+    fill_store(3600000);
+    change_records(SHRINK, 0, FILLED);
+    assert_int_equal(read_figures().outdated_bytes, FILLED * VALUE_MAX);
+    w.options.reclaim_every_ms = 10;
+    open_anew();
+    WAIT_UNTIL(read_figures().outdated_bytes == 0);
+    assert_in_range(bytes_on_disk(), 1, FILLED * VALUE_MAX / 10);
+}
+
+#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        CASE(a_read_loads_three_blocks_also_of_what_an_earlier_release_wrote),
+        CASE(loads_of_one_turn_come_back_together),
+        CASE(a_key_is_read_while_a_range_holds_every_reader),
+        CASE(an_abandoned_range_stops),
+        CASE(a_long_range_gives_way_only_when_another_waits),
+        CASE(a_page_looks_at_few_entries_that_it_does_not_show),
+        CASE(a_listing_passes_each_deletion_mark_once),
+        CASE(too_many_marks_in_a_row_stop_a_range_and_are_removed),
+        CASE(deleted_records_give_their_space_back),
+        CASE(so_do_a_sixth_of_them_under_tombstones),
+        CASE(so_do_delivered_hints),
+        CASE(what_is_deleted_is_remembered_over_a_restart),
+    };
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
