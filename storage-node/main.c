@@ -340,6 +340,7 @@ static void make_server(bool new_replicas)
         .forgotten_ms = (uint32_t)settings->vote_wait_ms,
         .delete_grace_ms = settings->delete_grace_ms,
         .collect_every_ms = settings->collect_every_ms,
+        .mend_rate = settings->mend_bytes_per_second,
     };
 
     const enum quo_status status = quo_server_new(&options, &node.server, why, sizeof why);

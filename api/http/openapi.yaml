@@ -3995,9 +3995,8 @@ components:
         converged_in_seconds:
           type: [integer, 'null']
           description: |
-            Estimated time until all replicas are equal: hints at the rate of the last minute, differences
-            with the next round of comparisons. `null` if a node does not answer, or if there are hints and
-            none was delivered.
+            Estimated time until all replicas are equal, at the speed that mending has had in the last seconds.
+            `null` if a node does not answer, or if something is left and has not become less in that time.
         nodes:
           type: array
           items:

@@ -89,22 +89,24 @@
 /* Between nodes */
 #define QUO_STORAGE_KEY_PREFIX 6u /* be16 partition | be32 namespace: before a key in storage */
 #define QUO_STORAGE_KEY_MAX (QUO_STORAGE_KEY_PREFIX + QUO_KEY_MAX)
-#define QUO_LEAF_BITS_MAX 512u         /* 64 words */
-#define QUO_LEAF_KEYS_MAX (64u * 1024) /* bytes of keys in one answer to LEAF */
-#define QUO_LEAF_SCAN_MAX 4096u        /* keys of the partition read for it */
-#define QUO_LEAF_LISTINGS_MAX 4u       /* such answers in the making on one node */
-#define QUO_EXCHANGE_EVERY_MS 60000u   /* how often a partition is compared with each peer */
-#define QUO_SUMS_SIZE 512u             /* bytes of the sums over all trees, see SUMMED */
-#define QUO_EXCHANGES_MAX 32u          /* of those comparisons, under way at once on one node */
-#define QUO_EXCHANGE_PAUSE_MS 200u     /* between the two looks at what differs */
-#define QUO_EXCHANGE_TIMEOUT_MS 5000u  /* for each answer of the peer */
-#define QUO_EXCHANGE_WINDOW 16u        /* keys being mended at once */
-#define QUO_EXCHANGE_RATE (8u << 20)   /* bytes per second that a node spends on its exchanges */
-#define QUO_MEND_OVERHEAD 8192u        /* bytes that a key mended counts for besides its own */
-#define QUO_DELETE_GRACE_MS 86400000u  /* for which deletes are kept, unless the settings say */
-#define QUO_COLLECT_EVERY_MS 600000u   /* how often a partition's are collected, likewise */
-#define QUO_COLLECT_PAUSE_MS 100u      /* between two questions whether a replica is equal */
-#define QUO_COLLECT_TIMEOUT_MS 60000u  /* of one collection; it is begun anew later */
+#define QUO_LEAF_BITS_MAX 512u          /* 64 words */
+#define QUO_LEAF_KEYS_MAX (64u * 1024)  /* bytes of keys in one answer to LEAF */
+#define QUO_LEAF_SCAN_MAX 4096u         /* keys of the partition read for it */
+#define QUO_LEAF_LISTINGS_MAX 4u        /* such answers in the making on one node */
+#define QUO_EXCHANGE_EVERY_MS 60000u    /* how often a partition is compared with each peer */
+#define QUO_SUMS_SIZE 512u              /* bytes of the sums over all trees, see SUMMED */
+#define QUO_EXCHANGES_MAX 32u           /* of those comparisons, under way at once on one node */
+#define QUO_EXCHANGE_PAUSE_MS 200u      /* between the two looks at what differs */
+#define QUO_EXCHANGE_TIMEOUT_MS 5000u   /* for each answer of the peer */
+#define QUO_EXCHANGE_WINDOW 256u        /* small records being mended at once... */
+#define QUO_EXCHANGE_WINDOW_MIN 16u     /* ...and large ones */
+#define QUO_MEND_RATE (64u << 20)       /* bytes per second of mending, unless the settings say */
+#define QUO_MISSED_LEAVES_SIZE 16384u   /* bytes of the hashes of all leaves, see MISSED */
+#define QUO_MISSED_BYTES_MAX (1u << 20) /* of the keys and records in one answer to it */
+#define QUO_DELETE_GRACE_MS 86400000u   /* for which deletes are kept, unless the settings say */
+#define QUO_COLLECT_EVERY_MS 600000u    /* how often a partition's are collected, likewise */
+#define QUO_COLLECT_PAUSE_MS 100u       /* between two questions whether a replica is equal */
+#define QUO_COLLECT_TIMEOUT_MS 60000u   /* of one collection; it is begun anew later */
 
 /* Partitions that move */
 #define QUO_MOVING_BYTES_MAX (64u * 1024) /* in one answer to who moves them */
@@ -128,10 +130,8 @@
 #define QUO_HINT_TTL_MS 10800000u /* since the write; then anti-entropy is left to it */
 #define QUO_HINTS_MAX 1000000u    /* kept on one node for one target */
 #define QUO_HINT_BYTES_MAX (1024u * 1024 * 1024) /* of them, keys and records */
-#define QUO_HINT_RATE (8u << 20)                 /* bytes per second that a node delivers */
-#define QUO_HINT_OVERHEAD QUO_MEND_OVERHEAD      /* that each counts for besides its own */
 #define QUO_HINT_LANES 4u                        /* targets that it delivers to at once */
-#define QUO_HINT_WINDOW 32u                      /* to each of them, not answered yet */
+#define QUO_HINT_WINDOW 128u                     /* to each of them, not answered yet */
 #define QUO_HINT_BATCH_MAX 256u                  /* hints read at once */
 #define QUO_HINT_BATCH_BYTES (1024u * 1024)      /* likewise; the first whatever its size */
 #define QUO_HINT_TIMEOUT_MS 5000u                /* for each answer of the target */

@@ -105,6 +105,7 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
 static void on_up(void *receiver, uint64_t peer)
 {
     quo_exchanges_on_up(receiver, (uint32_t)peer);
+    quo_missed_wake(receiver);
     quo_hints_on_up(receiver, (uint32_t)peer);
     quo_lives_on_up(receiver, (uint32_t)peer);
     quo_collector_wake(receiver);

@@ -5,6 +5,7 @@
 #include "storage-node/background/internal.h"
 
 #define OURS_BYTES_MAX (1024u * 1024)
+#define SMALL_RECORD_BYTES (16u * 1024)
 #define ANSWER_US (QUO_EXCHANGE_TIMEOUT_MS * UINT64_C(1000))
 
 /* Beginning and ending */
@@ -26,6 +27,7 @@ void quo_copy_begin(struct quo_copy *copy, struct quo_slice lo, struct quo_slice
         copy->hi_len = limit.len;
     }
     copy->keys_end = &copy->keys;
+    copy->window = QUO_MAX(copy->window, QUO_EXCHANGE_WINDOW_MIN);
     copy->step = QUO_COPY_ASK;
 }
 
@@ -42,7 +44,7 @@ static void forget_lists(struct quo_copy *copy)
 void quo_copy_stop(struct quo_copy *copy)
 {
     forget_lists(copy);
-    copy->side_count = 0;
+    copy->side_count = copy->window = 0;
     for (size_t i = 0; i < QUO_EXCHANGE_WINDOW; i++)
         if (copy->copying[i].key != NULL)
             quo_copy_end_key(&copy->copying[i]);
@@ -263,21 +265,35 @@ uint64_t quo_copy_ask(struct quo_copying *copying, quo_answered_fn *answered)
     return quo_ask_begin(copy->server, &copying->question, copy->rules->part, answered, ANSWER_US);
 }
 
+bool quo_copy_query(struct quo_server *server, uint32_t peer, uint64_t id,
+                    const struct quo_entry *entry, struct quo_slice key)
+{
+    const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key.data + 2));
+    uint8_t carried[QUO_ENTRY_SIZE_MAX];
+    const struct quo_msg_query message = {
+        .partition = quo_get_u16(key.data),
+        .ns = quo_get_u32(key.data + 2),
+        .kind = ns != NULL ? (uint8_t)ns->kind : 0,
+        .entry = quo_ask_entry(entry, carried),
+        .value_max = QUO_RECORD_MAX,
+        .key = quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX),
+    };
+    return ns != NULL && QUO_EXCHANGES_SEND(server, peer, id, query, &message);
+}
+
 bool quo_copy_fetch(struct quo_copying *copying, quo_answered_fn *answered)
 {
     const struct quo_copy *copy = copying->copy;
-    const struct quo_namespace *ns = quo_request_namespace(copy->server, quo_copy_ns(copying));
-    uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    const struct quo_msg_query message = {
-        .partition = (uint16_t)copy->partition,
-        .ns = quo_copy_ns(copying),
-        .kind = ns != NULL ? (uint8_t)ns->kind : 0,
-        .entry = quo_ask_entry(&copy->entry, entry),
-        .value_max = QUO_RECORD_MAX,
-        .key = quo_copy_user_key(copying),
-    };
-    return ns != NULL && QUO_EXCHANGES_SEND(copy->server, copying->key->peer,
-                                            quo_copy_ask(copying, answered), query, &message);
+    return quo_copy_query(copy->server, copying->key->peer, quo_copy_ask(copying, answered),
+                          &copy->entry, quo_copy_key(copying));
+}
+
+/* The size of a record is known only when it has come, and many large ones at once would not fit
+ * into an outbox. */
+void quo_copy_fit_window(struct quo_copy *copy, size_t record_len)
+{
+    copy->window = record_len > SMALL_RECORD_BYTES ? QUO_EXCHANGE_WINDOW_MIN
+                                                   : QUO_MIN(copy->window + 1, QUO_EXCHANGE_WINDOW);
 }
 
 void quo_copy_end_key(struct quo_copying *copying)
@@ -297,7 +313,6 @@ static void start_next_key(struct quo_copy *copy)
     copying->key = copy->keys;
     copy->keys = copy->keys->next;
     copy->copying_count++;
-    quo_exchanges_spend(copy->server, QUO_MEND_OVERHEAD);
     copy->rules->start_key(copying);
 }
 
@@ -305,7 +320,7 @@ static void start_next_key(struct quo_copy *copy)
 static bool may_send(const struct quo_copy *copy)
 {
     return copy->step == QUO_COPY_ASK || (copy->step == QUO_COPY_KEYS && copy->keys != NULL &&
-                                          copy->copying_count < QUO_EXCHANGE_WINDOW);
+                                          copy->copying_count < copy->window);
 }
 
 void quo_copy_go_on(struct quo_copy *copy)

@@ -84,7 +84,7 @@ struct quo_copy {
     struct quo_range range;
     struct quo_copy_key *keys, **keys_end; /* to be begun with */
     struct quo_copying copying[QUO_EXCHANGE_WINDOW];
-    uint32_t copying_count;
+    uint32_t copying_count, window; /* under way; that may be */
 };
 
 static inline struct quo_slice quo_copy_lo(const struct quo_copy *copy)
@@ -107,6 +107,10 @@ void quo_copy_go_on(struct quo_copy *copy);
 /* When it wants to go on; UINT64_MAX: it waits for answers, or rests. */
 uint64_t quo_copy_deadline(const struct quo_copy *copy);
 
+/* Sends QUERY for the record of a storage key. Returns false if that cannot be sent. */
+bool quo_copy_query(struct quo_server *server, uint32_t peer, uint64_t id,
+                    const struct quo_entry *entry, struct quo_slice key);
+
 /* For rules: */
 
 /* What the replica holds of the key that is being judged. Returns false if that is nothing. */
@@ -118,6 +122,8 @@ bool quo_copy_note(struct quo_copy *copy, struct quo_slice key, int what, uint32
 bool quo_copy_fetch(struct quo_copying *copying, quo_answered_fn *answered);
 /* Returns the id of a new request for the key: answers to the one before count no more. */
 uint64_t quo_copy_ask(struct quo_copying *copying, quo_answered_fn *answered);
+/* A record of this size is being copied: more keys go at once after small ones. */
+void quo_copy_fit_window(struct quo_copy *copy, size_t record_len);
 void quo_copy_end_key(struct quo_copying *copying);
 
 static inline struct quo_slice quo_copy_key(const struct quo_copying *copying)

@@ -13,6 +13,40 @@ static uint32_t trees_not_ready(const struct quo_server *server)
     return count;
 }
 
+static uint64_t hints_kept(const struct quo_server *server)
+{
+    const struct quo_handoff *handoff = &server->background->hints->handoff;
+    uint64_t count = 0;
+    for (uint32_t i = 0; i < handoff->target_count; i++)
+        count += handoff->targets[i].count;
+    return count;
+}
+
+/* About once a second, if there is a turn anyway; less often where there is more to count. */
+static void note_progress(struct quo_server *server)
+{
+    struct quo_background *background = server->background;
+    const uint64_t now_us = quo_mono_us(server->env);
+    if (background->exchanges == NULL || now_us < background->progress_us)
+        return;
+    background->progress_us =
+        now_us + QUO_MAX(server->partition_count, QUO_PARTITIONS_DEFAULT) * UINT64_C(1000);
+    quo_progress_note(&background->pairs_left,
+                      (uint64_t)quo_server_differing(server) + trees_not_ready(server), now_us);
+    quo_progress_note(&background->hints_left, hints_kept(server), now_us);
+}
+
+/* As `round_ms` of DEBTS. */
+static uint32_t estimate_ms(const struct quo_server *server, uint64_t pairs_left)
+{
+    const struct quo_background *background = server->background;
+    const uint64_t now_us = quo_mono_us(server->env);
+    const uint64_t ms =
+        QUO_MAX(quo_progress_ms(&background->pairs_left, pairs_left, now_us),
+                quo_progress_ms(&background->hints_left, hints_kept(server), now_us));
+    return ms <= UINT32_MAX ? (uint32_t)ms : 0;
+}
+
 #define TARGET_SIZE 32u
 
 /* Those for whom there is nothing now are left out. */
@@ -43,12 +77,13 @@ static void fill(const struct quo_server *server, uint8_t hints[], struct quo_ms
     ret->differing = sum.differing;
     if (server->background->exchanges == NULL)
         return;
-    ret->round_ms = (uint32_t)(server->background->exchanges->every_us / 1000);
     ret->trees = trees_not_ready(server);
+    ret->round_ms = estimate_ms(server, (uint64_t)ret->differing + ret->trees);
     ret->tombstones = quo_server_tombstones(server);
 }
 
-void quo_handle_debt(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+static void handle_debt(struct quo_server *server, uint64_t peer, uint64_t id,
+                        struct quo_slice body)
 {
     struct quo_msg_debts answer = {.now_ms = quo_wall_ms(server->env)};
     struct quo_msg_debt asked;
@@ -85,7 +120,8 @@ static void measure(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUN
     ret[QUO_GAUGE_BEHIND] = quo_server_behind(server);
 }
 
-void quo_handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+static void handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id,
+                         struct quo_slice body)
 {
     uint64_t gauges[QUO_GAUGE_COUNT];
     uint8_t values[QUO_GAUGE_COUNT * 8];
@@ -102,3 +138,11 @@ void quo_handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id, str
     }
     quo_send_gauges(server->transport, peer, id, &answer);
 }
+
+static const struct quo_message_handler messages[] = {
+    {QUO_MESSAGE_DEBT, handle_debt},
+    {QUO_MESSAGE_GAUGE, handle_gauge},
+    {0, NULL},
+};
+
+const struct quo_node_task quo_debt_task = {.messages = messages, .turn = note_progress};

@@ -3,9 +3,11 @@
 #ifndef QUORATE_NODE_BACKGROUND_INTERNAL_H
 #define QUORATE_NODE_BACKGROUND_INTERNAL_H
 
+#include "storage-node/antientropy/progress.h"
 #include "storage-node/background/ask.h"
 #include "storage-node/background/background.h"
 #include "storage-node/background/catch_up/heal.h"
+#include "storage-node/background/catch_up/missed.h"
 #include "storage-node/background/catch_up/voting.h"
 #include "storage-node/background/compare/exchanges.h"
 #include "storage-node/background/deletes/floors.h"
@@ -23,7 +25,10 @@ struct quo_background {
     struct quo_hints *hints;                         /* NULL: there is no mesh */
     struct quo_collector *collector;                 /* NULL: there is no mesh */
     struct quo_healing healing;
-    struct quo_voting *voting; /* NULL: lives are not numbered */
+    struct quo_missed missed;
+    struct quo_progress pairs_left, hints_left; /* debt.c */
+    uint64_t progress_us;                       /* they are noted again then */
+    struct quo_voting *voting;                  /* NULL: lives are not numbered */
     struct quo_floor_question floor_questions[QUO_FLOOR_QUESTIONS_MAX];
     struct quo_moves moves;
     struct quo_intents intents;
@@ -31,7 +36,7 @@ struct quo_background {
     uint32_t listing_count;
     struct quo_digesting *digesting; /* NULL: none is under way */
     uint64_t namespaces_digest;      /* of their ids and numbers of replicas */
-    bool marked;                     /* the store may hold the mark of trees left there */
+    bool marked;                     /* without trees: the store may hold the mark of some */
 };
 
 /* Whether no task works: the server is about to end, serves nothing yet, or can write no more. */
@@ -54,6 +59,6 @@ enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
                                void *context);
 
 /* debt.c */
-quo_message_fn quo_handle_debt, quo_handle_gauge;
+extern const struct quo_node_task quo_debt_task;
 
 #endif

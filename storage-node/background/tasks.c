@@ -16,25 +16,10 @@ enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
                                     visit, context);
 }
 
-static const struct quo_message_handler questions[] = {
-    {QUO_MESSAGE_DEBT, quo_handle_debt},
-    {QUO_MESSAGE_GAUGE, quo_handle_gauge},
-    {0, NULL},
-};
-static const struct quo_node_task answers = {.messages = questions};
-
 static const struct quo_node_task *const all[] = {
-    &quo_ask_task,
-    &quo_exchanges_task,
-    &quo_heal_task,
-    &quo_hints_task,
-    &quo_collector_task,
-    &quo_trees_task,
-    &quo_voting_task,
-    &quo_moves_task,
-    &quo_intents_task,
-    &answers,
-    NULL,
+    &quo_ask_task,   &quo_exchanges_task, &quo_heal_task,  &quo_missed_task,
+    &quo_hints_task, &quo_collector_task, &quo_trees_task, &quo_voting_task,
+    &quo_moves_task, &quo_intents_task,   &quo_debt_task,  NULL,
 };
 
 const struct quo_node_tasks quo_background_tasks = {

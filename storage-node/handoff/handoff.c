@@ -6,8 +6,6 @@
 void quo_handoff_init(struct quo_handoff *handoff, uint64_t now_us)
 {
     memset(handoff, 0, sizeof *handoff);
-    handoff->budget = QUO_HINT_RATE;
-    handoff->budget_us = now_us;
     handoff->slice = now_us / SLICE_US;
 }
 
@@ -185,7 +183,7 @@ uint64_t quo_handoff_deadline(const struct quo_handoff *handoff, uint64_t now_us
     return deadline;
 }
 
-/* Pace */
+/* What was delivered */
 
 static uint64_t slice_of(uint64_t now_us)
 {
@@ -217,26 +215,4 @@ uint64_t quo_handoff_drained(const struct quo_handoff *handoff, uint64_t now_us)
             sum += handoff->slices[slice % QUO_HANDOFF_SLICES];
     }
     return sum;
-}
-
-bool quo_handoff_may_send(struct quo_handoff *handoff, uint64_t now_us)
-{
-    uint64_t passed_us = QUO_MIN(now_us - handoff->budget_us, 1000 * MS);
-    int64_t earned = (int64_t)(passed_us * QUO_HINT_RATE / (1000 * MS));
-
-    handoff->budget = QUO_MIN(handoff->budget + earned, (int64_t)QUO_HINT_RATE);
-    handoff->budget_us = now_us;
-    return handoff->budget > 0;
-}
-
-uint64_t quo_handoff_rested_us(const struct quo_handoff *handoff)
-{
-    if (handoff->budget > 0)
-        return handoff->budget_us;
-    return handoff->budget_us + (uint64_t)(1 - handoff->budget) * (1000 * MS) / QUO_HINT_RATE + 1;
-}
-
-void quo_handoff_spend(struct quo_handoff *handoff, size_t bytes)
-{
-    handoff->budget -= (int64_t)bytes;
 }

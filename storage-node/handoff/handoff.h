@@ -1,4 +1,4 @@
-/* Hinted handoff, what is to be decided of it: which target is delivered to next, how fast, what
+/* Hinted handoff, what is to be decided of it: which target is delivered to next, and what
  * becomes of a hint (DeCandia et al., "Dynamo", SOSP 2007, 4.6).
  *
  * A hint is the record of a blind write that a replica, the target, has not acknowledged. Another
@@ -57,8 +57,6 @@ struct quo_handoff {
     uint32_t target_count;
     struct quo_handoff_target targets[QUO_NODES_MAX]; /* by the peer's number */
     uint64_t turns;
-    int64_t budget; /* bytes; below 0: in debt */
-    uint64_t budget_us;
     uint64_t slices[QUO_HANDOFF_SLICES]; /* hints delivered in each */
     uint64_t slice;                      /* number of the one under way */
 };
@@ -116,11 +114,6 @@ void quo_handoff_count_delivered(struct quo_handoff *handoff, struct quo_handoff
                                  uint64_t now_us);
 /* Hints delivered in the last minute, more or less ten seconds. */
 uint64_t quo_handoff_drained(const struct quo_handoff *handoff, uint64_t now_us);
-
-/* Whether the rate allows another hint now, and the moment from which it does. */
-bool quo_handoff_may_send(struct quo_handoff *handoff, uint64_t now_us);
-uint64_t quo_handoff_rested_us(const struct quo_handoff *handoff);
-void quo_handoff_spend(struct quo_handoff *handoff, size_t bytes);
 
 /* The next moment at which quo_handoff_next may return one; UINT64_MAX: none as it stands. */
 uint64_t quo_handoff_deadline(const struct quo_handoff *handoff, uint64_t now_us, uint64_t now_ms);

@@ -105,6 +105,7 @@ struct quo_group *quo_group_gather(struct quo_server *server, size_t bytes)
     group->next = NULL;
     group->held_end = &group->held;
     group->sequence = ++server->last_sequence;
+    group->opened_us = quo_mono_us(server->env);
     if (server->groups == NULL)
         server->groups = group;
     else

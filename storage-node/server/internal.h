@@ -109,16 +109,16 @@ struct quo_group {
     struct quo_commit commit;
     struct quo_server *server;
     struct quo_group *next;
-    uint64_t sequence; /* groups complete in this order */
-    uint32_t puts;     /* in the batch, deletions too */
-    uint32_t records;  /* of those, records of keys */
-    uint32_t promises; /* and promises */
-    size_t bytes;      /* of keys and values in the batch */
-    size_t memory;     /* accounted to server->memory */
-    bool starts;       /* adopts the map: the server serves when it completes */
-    bool has_horizon;  /* brings one */
-    uint64_t horizon;  /* that */
-    uint64_t started_us;
+    uint64_t sequence;              /* groups complete in this order */
+    uint32_t puts;                  /* in the batch, deletions too */
+    uint32_t records;               /* of those, records of keys */
+    uint32_t promises;              /* and promises */
+    size_t bytes;                   /* of keys and values in the batch */
+    size_t memory;                  /* accounted to server->memory */
+    bool starts;                    /* adopts the map: the server serves when it completes */
+    bool has_horizon;               /* brings one */
+    uint64_t horizon;               /* that */
+    uint64_t opened_us, started_us; /* it began to gather; its commit began */
     struct quo_arena arena;
     struct quo_unsynced *unsynced;
     struct quo_adoption *adoptions;
@@ -126,7 +126,6 @@ struct quo_group {
     struct quo_waiter *waiters;
     size_t waiter_count, waiter_capacity;
     /* What tasks have put into it. */
-    bool marks; /* the hash trees of a server that ends */
     bool lives; /* the lives of the server */
     struct quo_hint_note *hints;
 };

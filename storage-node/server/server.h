@@ -43,6 +43,7 @@ struct quo_server_options {
     uint64_t memory_max;        /* bytes of writes not yet on disk; 0: QUO_NODE_MEMORY_MAX */
     uint32_t exchange_every_ms; /* 0: QUO_EXCHANGE_EVERY_MS */
     uint32_t exchange_pause_ms; /* 0: QUO_EXCHANGE_PAUSE_MS */
+    uint64_t mend_rate;         /* bytes a second; 0: QUO_MEND_RATE */
     uint32_t heal_after_ms;     /* 0: QUO_HEAL_AFTER_MS */
     uint64_t delete_grace_ms;   /* 0: QUO_DELETE_GRACE_MS */
     uint64_t collect_every_ms;  /* 0: QUO_COLLECT_EVERY_MS */

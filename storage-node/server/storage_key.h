@@ -3,11 +3,17 @@
 #define QUORATE_NODE_SERVER_STORAGE_KEY_H
 
 #include "quorate/base.h"
+#include "quorate/limits.h"
 
 /* Order of storage keys: below 0, 0, above 0. */
 int quo_storage_key_compare(struct quo_slice a, struct quo_slice b);
 /* Writes the first key past a partition, at most QUO_STORAGE_KEY_MAX + 1 bytes; returns its length.
  */
 size_t quo_partition_end(uint32_t partition, uint8_t *out);
+/* Whether pages of the partition can go on after this: a storage key of it, or nothing. */
+bool quo_key_is_cursor(uint32_t partition, struct quo_slice after);
+/* Writes the first key there can be behind such a cursor, and returns its length. */
+size_t quo_key_after(uint32_t partition, struct quo_slice after,
+                     uint8_t out[QUO_STORAGE_KEY_MAX + 1]);
 
 #endif

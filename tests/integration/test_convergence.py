@@ -7,7 +7,6 @@ import unittest
 from cluster import ClusterTest, repeats, wait_until
 
 KEYS = 200
-PARTITIONS = 1024
 
 
 def hints(node, name):
@@ -45,8 +44,6 @@ class Convergence(ClusterTest):
         node.kill()
         self.write(b"new")
         node.start()
-        wait_until(lambda: metric(node, "trees_rebuilt_total") == PARTITIONS, 60,
-                   "the trees are made")
         wait_until(self.cluster.owes_nothing, 120, "all that was missed is mended")
         self.assertGreaterEqual(self.brought(), KEYS)
 
@@ -72,7 +69,7 @@ class Convergence(ClusterTest):
         self.misses_a_lot(node)
         self.check_alone(node)
 
-    def test_trees_survive_a_stop_in_order_only(self):
+    def test_trees_survive_a_stop_and_a_crash(self):
         node = self.cluster.nodes[0]
         self.write(b"any")
         self.assertEqual(node.terminate(), 0)
@@ -82,8 +79,8 @@ class Convergence(ClusterTest):
         self.write(b"other")
         node.kill()
         node.start()
-        wait_until(lambda: metric(node, "trees_rebuilt_total") == PARTITIONS, 60,
-                   "all trees are made")
+        wait_until(self.cluster.owes_nothing, 60, "all replicas are equal")
+        self.assertEqual(metric(node, "trees_rebuilt_total"), 0)
 
 
 @repeats

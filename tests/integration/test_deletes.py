@@ -101,8 +101,6 @@ class Deletes(ClusterTest):
             node.kill()
             node.start()
         wait_until(self.cluster.reaches_all, 60, "all three answer")
-        wait_until(lambda: all(metric(node, "trees_rebuilt_total") == 1024
-                               for node in self.cluster.nodes), 60, "all trees are made")
         self.wait_collected()
         self.check_absent("all")
 

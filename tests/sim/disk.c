@@ -64,10 +64,11 @@ static const struct sim_cell *find(const struct sim_disk *disk, enum quo_family 
     return NULL;
 }
 
-/* Of hints, which are many and soon gone, the cells are used again. */
+/* Of hints and of the journal of trees, which are many and soon gone, the cells are used again. */
 static struct sim_cell *fresh_cell(struct sim_disk *disk, enum quo_family family)
 {
-    for (uint32_t i = 0; family == QUO_FAMILY_HINTS && i < disk->cell_count; i++) {
+    const bool is_passing = family == QUO_FAMILY_HINTS || family == QUO_FAMILY_META;
+    for (uint32_t i = 0; is_passing && i < disk->cell_count; i++) {
         struct sim_cell *cell = &disk->cells[i];
         if (cell->family == family && cell->visible == NULL && cell->durable == NULL) {
             blob_drop(cell->key);
@@ -541,6 +542,17 @@ void sim_disk_crash(struct sim_disk *disk)
         cell->visible = blob_ref(cell->durable);
     }
     disk->broken = false;
+}
+
+void sim_disk_lose_trees(struct sim_disk *disk)
+{
+    const struct sim_cell *found = find(disk, QUO_FAMILY_META, quo_slice_of("trees"));
+    if (found == NULL)
+        return;
+    struct sim_cell *mark = &disk->cells[found - disk->cells];
+    blob_drop(mark->visible);
+    blob_drop(mark->durable);
+    mark->visible = mark->durable = NULL;
 }
 
 bool sim_disk_abort(struct sim_disk *disk)

@@ -119,6 +119,8 @@ static void start_node(struct sim_process *p)
     struct sim *sim = sim_world;
     const struct sim_swarm *s = &sim->swarm;
     const struct quo_map *map = p->map;
+    if (s->mesh && sim_chance(&sim->rng, 400))
+        sim_disk_lose_trees(p->disk);
     open_store(p);
     struct quo_server_options options = {.env = &p->env,
                                          .transport = &p->transport,

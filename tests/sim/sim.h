@@ -746,6 +746,8 @@ void sim_packet_free(struct sim_packet *packet);
 void sim_disk_init(struct sim_disk *disk, uint32_t node);
 /* A crash: what was not synced may be lost. */
 void sim_disk_crash(struct sim_disk *disk);
+/* As if an earlier release had written last: the next start has to make its hash trees anew. */
+void sim_disk_lose_trees(struct sim_disk *disk);
 /* Fails what is under way, so that the server can be freed. Returns whether anything was. */
 bool sim_disk_abort(struct sim_disk *disk);
 void sim_disk_complete(struct sim_disk *disk, const struct sim_event *event);

@@ -77,13 +77,15 @@ bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint6
         if (!debts[i].is_known)
             return false;
         const uint64_t hints = all_hints(says).count;
-        if (hints > 0 && says->drained == 0)
+        if (hints == 0 && says->differing == 0 && says->trees == 0)
+            continue;
+        /* Nodes of earlier releases do not measure how fast they get on, and leave hints out. */
+        const bool omits_hints = hints > 0 && says->round_ms == QUO_EXCHANGE_EVERY_MS;
+        if (says->round_ms == 0 || (omits_hints && says->drained == 0))
             return false;
-        if (hints > 0)
+        if (omits_hints)
             seconds = QUO_MAX(seconds, QUO_MIN(hints, UINT64_MAX / 60) * 60 / says->drained + 1);
-        /* What differs is gone through at once, and once more to be sure; what waits for its hash
-         * trees has its turn a round later. */
-        if (says->differing > 0 || says->trees > 0)
+        if (!omits_hints || says->differing > 0 || says->trees > 0)
             seconds = QUO_MAX(seconds, says->round_ms / 1000 + 1);
     }
     *ret_s = seconds;

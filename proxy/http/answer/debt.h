@@ -17,9 +17,8 @@ struct quo_node_debt {
 /* Reads the body of a DEBTS message; empty: there was none. */
 struct quo_node_debt quo_debt_read(uint32_t node, struct quo_slice body);
 
-/* Seconds until everything that is known of has arrived, as far as that can be told: hints at the
- * rate of the last minute, what differs with the next round of comparisons. Returns false when it
- * cannot: a node is away, or hints are kept and none was delivered lately. */
+/* Seconds until everything that is known of has arrived, at the speed that the nodes have had
+ * lately. Returns false if nobody can tell: a node is away, or has not got on lately. */
 bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint64_t *ret_s);
 
 /* Hints that nodes keep. */

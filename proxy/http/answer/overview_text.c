@@ -220,9 +220,12 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
 {
     char amount[QUO_AMOUNT_TEXT_MAX];
     bool all_answer = true;
+    uint64_t pairs = 0;
 
-    for (uint32_t i = 0; i < overview->debt_count; i++)
+    for (uint32_t i = 0; i < overview->debt_count; i++) {
         all_answer = all_answer && overview->debts[i].is_known;
+        pairs += overview->debts[i].is_known ? overview->debts[i].says.pairs : 0;
+    }
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         const struct quo_debt_hints hints = quo_debt_hints_for(
             overview->debts, overview->debt_count, overview->map->nodes[i].replica);
@@ -234,9 +237,8 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
     }
     if (differing > 0)
         quo_text_add(text,
-                     "Of %" PRIu64 " pair%s of replicas it is not known yet whether they are "
-                     "equal. ",
-                     differing, quo_plural_ending(differing));
+                     "%" PRIu64 " of %" PRIu64 " pair%s of replicas %s not known to be equal yet. ",
+                     differing, pairs, quo_plural_ending(pairs), differing == 1 ? "is" : "are");
     if (!all_answer)
         quo_text_add(
             text,

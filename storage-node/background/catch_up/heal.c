@@ -212,10 +212,11 @@ static void begin(struct quo_server *server, struct quo_lost *lost)
             quo_copy_add_side(&h->copy, entry->replicas[i]);
 }
 
+/* A hole is what tells a start that the saved trees no longer hold, until these are deleted. */
 static bool may_work(const struct quo_server *server)
 {
     return server->holes != NULL && server->background->exchanges != NULL &&
-           !quo_tasks_rest(server);
+           server->background->trees->saved.stale_for == 0 && !quo_tasks_rest(server);
 }
 
 static uint64_t next_deadline(const struct quo_server *server)

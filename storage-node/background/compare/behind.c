@@ -30,8 +30,10 @@ void quo_absence_on_down(struct quo_server *server, uint64_t replica)
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
         if (quo_entry_has(entry, replica) && quo_entry_has(entry, server->replica) &&
-            is_cut_off(server, entry))
+            is_cut_off(server, entry)) {
             server->background->exchanges->behind_us[i] = now_us;
+            quo_missed_want(server, i);
+        }
     }
 }
 

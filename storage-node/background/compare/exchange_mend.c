@@ -57,7 +57,8 @@ static bool is_outdone(const struct quo_copying *copying, const struct quo_msg_r
 static void note_record(struct quo_copying *copying, struct quo_version version,
                         struct quo_slice record)
 {
-    const struct quo_copy *copy = copying->copy;
+    struct quo_copy *copy = copying->copy;
+    quo_copy_fit_window(copy, record.len);
     copying->version = version;
     copying->dropped =
         quo_floors_cover(copy->server->partitions[copy->partition].floors.sealed, record);

@@ -55,8 +55,9 @@ static enum quo_status open_exchanges(struct quo_server *server,
     x->every_us = us_of(options->exchange_every_ms, QUO_EXCHANGE_EVERY_MS);
     x->pause_us = us_of(options->exchange_pause_ms, QUO_EXCHANGE_PAUSE_MS);
     add_peers(server, options->map);
-    x->started_us = x->budget_us = quo_mono_us(server->env);
-    x->budget = QUO_EXCHANGE_RATE;
+    x->started_us = quo_mono_us(server->env);
+    quo_pace_init(&x->pace, options->mend_rate != 0 ? options->mend_rate : QUO_MEND_RATE,
+                  x->started_us);
     /* Each peer gets its first turns when it comes up. */
     x->wake_us = x->started_us + x->every_us;
     return QUO_OK;
@@ -78,20 +79,12 @@ static void free_exchanges(struct quo_server *server)
     server->background->exchanges = NULL;
 }
 
-/* Budget */
+/* Pace */
 
 void quo_exchanges_spend(struct quo_server *server, size_t bytes)
 {
-    server->background->exchanges->budget -= (int64_t)bytes;
+    quo_pace_spend(&server->background->exchanges->pace, bytes);
     quo_count(&server->stats.exchange_bytes, bytes);
-}
-
-static void earn(struct quo_exchanges *x, uint64_t now_us)
-{
-    uint64_t passed_us = QUO_MIN(now_us - x->budget_us, 1000 * MS);
-    int64_t earned = (int64_t)(passed_us * QUO_EXCHANGE_RATE / (1000 * MS));
-    x->budget = QUO_MIN(x->budget + earned, (int64_t)QUO_EXCHANGE_RATE);
-    x->budget_us = now_us;
 }
 
 bool quo_exchanges_may_work(struct quo_server *server)
@@ -100,11 +93,27 @@ bool quo_exchanges_may_work(struct quo_server *server)
     uint64_t now_us = quo_mono_us(server->env);
     if (now_us < x->rest_us)
         return false;
-    earn(x, now_us);
-    if (x->budget > 0 && !quo_tasks_yield(server))
-        return true;
-    x->rest_us = now_us + QUO_EXCHANGE_REST_US;
-    return false;
+    x->rest_us = now_us + (quo_tasks_yield(server) ? QUO_EXCHANGE_REST_US
+                                                   : quo_pace_wait_us(&x->pace, now_us));
+    return x->rest_us == now_us;
+}
+
+static bool is_client(const struct quo_server *server, uint64_t peer)
+{
+    return peer != QUO_PEER_SELF &&
+           (server->is_node == NULL || !server->is_node(server->transport, peer));
+}
+
+static void observe_clients(const struct quo_group *group)
+{
+    const struct quo_server *server = group->server;
+    size_t i = 0;
+    while (i < group->waiter_count && !is_client(server, group->waiters[i].peer))
+        i++;
+    if (i == group->waiter_count)
+        return;
+    const uint64_t now_us = quo_mono_us(server->env);
+    quo_pace_observe(&server->background->exchanges->pace, now_us - group->opened_us, now_us);
 }
 
 bool quo_exchanges_count(struct quo_server *server, size_t len)
@@ -151,7 +160,8 @@ static bool is_possible(const struct quo_server *server, uint32_t partition, uin
     return with->up &&
            (hurries ? quo_pairs_share(server, partition, with->replica)
                     : is_ours(server, partition, with->replica)) &&
-           server->partitions[partition].adopting == NULL && quo_trees_ready(server, partition);
+           server->partitions[partition].adopting == NULL && quo_trees_ready(server, partition) &&
+           !quo_missed_is_due(server, partition);
 }
 
 /* Schedule */
@@ -233,16 +243,22 @@ static uint64_t idle_us(const struct quo_exchanges *x)
 
 /* Entries have changed, so there may be more to compare than before: a node that waited to be added
  * had nothing, and would go on as slowly as was right for that. */
-static void follow_entries(struct quo_group *group)
+static void follow_entries(struct quo_server *server)
 {
-    struct quo_server *server = group->server;
     struct quo_exchanges *x = server->background->exchanges;
-    if (x == NULL || group->adoptions == NULL)
-        return;
     const uint64_t now_us = quo_mono_us(server->env);
     x->pairs = 0;
     x->wake_us = QUO_MIN(x->wake_us, now_us + idle_us(x));
     quo_sums_follow_entries(server, now_us);
+}
+
+static void take_group(struct quo_group *group)
+{
+    if (group->server->background->exchanges == NULL)
+        return;
+    observe_clients(group);
+    if (group->adoptions != NULL)
+        follow_entries(group->server);
 }
 
 static bool take_turn(struct quo_server *server, uint64_t now_us, struct quo_recheck *ret)
@@ -403,8 +419,6 @@ static void start(struct quo_server *server, struct quo_comparison *c,
 {
     const struct quo_entry *entry = &server->partitions[pair->partition].entry;
     uint64_t replica = server->background->exchanges->peers[pair->peer].replica;
-    int ours = quo_pairs_place(entry, server->replica);
-    int theirs = quo_pairs_place(entry, replica);
     *c = (struct quo_comparison){
         .active = true,
         .partition = pair->partition,
@@ -413,7 +427,7 @@ static void start(struct quo_server *server, struct quo_comparison *c,
         .hurries = pair->hurries,
         .tells = !pair->hurries && !is_ours(server, pair->partition, replica),
         .entry = *entry,
-        .replicas = (uint8_t)(QUO_MAX(ours, theirs) + 1),
+        .replicas = quo_pairs_replicas(entry, server->replica, replica),
         .began_us = quo_mono_us(server->env),
     };
     quo_exchange_init(&c->machine, server->background->exchanges->pause_us);
@@ -623,7 +637,7 @@ const struct quo_node_task quo_exchanges_task = {
     .open = open_exchanges,
     .free = free_exchanges,
     .follow_map = follow_map,
-    .on_disk = follow_entries,
+    .on_disk = take_group,
     .turn = end_turn,
     .deadline = next_deadline,
     .idle = is_idle,

@@ -6,14 +6,15 @@
  * Of two replicas the one with the smaller id asks; the other one only tells it of the partition.
  * All partitions and peers get their turn once in QUO_EXCHANGE_EVERY_MS, unless the options say
  * otherwise; a peer that came up is gone through at once. Several comparisons are under way, since
- * each mostly pauses; one of them at a time goes through keys. All together spend QUO_EXCHANGE_RATE
- * bytes a second at most, and rest while writes queue up.
+ * each mostly pauses; one of them at a time goes through keys. They keep one pace with hints and
+ * with the fetching of what was missed, and rest while writes queue up.
  */
 #ifndef QUORATE_NODE_BACKGROUND_EXCHANGES_H
 #define QUORATE_NODE_BACKGROUND_EXCHANGES_H
 
 #include "quorate/rpc.h"
 #include "storage-node/antientropy/exchange.h"
+#include "storage-node/antientropy/pace.h"
 #include "storage-node/background/ask.h"
 #include "storage-node/background/compare/pairs.h"
 #include "storage-node/background/copy.h"
@@ -48,6 +49,7 @@ struct quo_exchange_peer {
     bool up;
     bool missed;          /* a partition could not be compared in the round since it came up */
     uint64_t up_us;       /* when that was */
+    bool is_older;        /* of a release that does not know MISSED */
     uint64_t due_us;      /* the round of it goes on then... */
     uint32_t due;         /* ...with this partition */
     uint64_t sums_due_us; /* when it is asked for sums; */
@@ -77,8 +79,7 @@ struct quo_exchanges {
     uint64_t rest_us;
     struct quo_recheck rechecks[QUO_RECHECKS_MAX];
     uint32_t recheck_count;
-    int64_t budget; /* bytes; below 0: in debt */
-    uint64_t budget_us;
+    struct quo_pace pace;
 
     struct quo_comparison comparisons[QUO_EXCHANGES_MAX];
     size_t active_end;              /* none from here on is active, so turns need not look there */
@@ -109,7 +110,8 @@ void quo_exchanges_give_up(struct quo_server *server, struct quo_comparison *com
      quo_exchanges_count((server), quo_msg_##name##_size(message)))
 /* A frame with such a body was sent. Returns true. */
 bool quo_exchanges_count(struct quo_server *server, size_t len);
-/* Whether it may go on now: there is budget, and writes do not queue up. */
+/* Whether mending may go on now: the pace allows it, and writes do not queue up. If not, `rest_us`
+ * says until when. */
 bool quo_exchanges_may_work(struct quo_server *server);
 void quo_exchanges_spend(struct quo_server *server, size_t bytes);
 
@@ -154,6 +156,12 @@ void quo_mend_ask_proxy(struct quo_server *server, uint32_t ns, struct quo_slice
 
 quo_message_fn quo_handle_tree, quo_handle_leaf;
 void quo_listings_free(struct quo_server *server);
+/* Whether these can be the fields of a question about trees; *ret is the entry. */
+bool quo_tree_answers_decode(const struct quo_server *server, uint32_t partition, uint8_t replicas,
+                             struct quo_slice entry, struct quo_entry *ret);
+/* QUO_OK if such a question may be answered, else the status to refuse it with. */
+enum quo_status quo_tree_answers_admit(struct quo_server *server, uint32_t partition,
+                                       const struct quo_entry *carried);
 
 #define QUO_LISTED_HEAD (2u + QUO_VERSION_SIZE) /* of a record: tells version and flags */
 

@@ -11,6 +11,11 @@ int quo_pairs_place(const struct quo_entry *entry, uint64_t replica)
     return -1;
 }
 
+uint8_t quo_pairs_replicas(const struct quo_entry *entry, uint64_t one, uint64_t other)
+{
+    return (uint8_t)(QUO_MAX(quo_pairs_place(entry, one), quo_pairs_place(entry, other)) + 1);
+}
+
 /* Who may hold what others have dropped learns from what they have sealed, and during a move nobody
  * is sealed. One whose store was emptied holds nothing like that; while who leaves still answers,
  * what it has forgotten is not lost. */

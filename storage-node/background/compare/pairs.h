@@ -38,6 +38,8 @@ struct quo_pair {
 /* Index among the entry's replicas, -1 if it is none of them. During a move the first place that it
  * has in either list: it holds what namespaces of more replicas have. */
 int quo_pairs_place(const struct quo_entry *entry, uint64_t replica);
+/* How many replicas a namespace must have for both of these to hold it. */
+uint8_t quo_pairs_replicas(const struct quo_entry *entry, uint64_t one, uint64_t other);
 /* Whether the partition is one that both hold, and can be compared in. */
 bool quo_pairs_share(const struct quo_server *server, uint32_t partition, uint64_t replica);
 /* Whether we can be compared with anybody in this partition, as far as that lies with us. */

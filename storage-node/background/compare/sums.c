@@ -48,10 +48,8 @@ static struct sums add_up(const struct quo_server *server, uint64_t replica)
             sums.known &= ~(UINT64_C(1) << i % 64);
             continue;
         }
-        const int place =
-            QUO_MAX(quo_pairs_place(entry, server->replica), quo_pairs_place(entry, replica));
-        *sum = quo_entry_digest(*sum ^ quo_trees_root(server, i, (uint8_t)(place + 1)), (uint16_t)i,
-                                entry);
+        const uint8_t replicas = quo_pairs_replicas(entry, server->replica, replica);
+        *sum = quo_entry_digest(*sum ^ quo_trees_root(server, i, replicas), (uint16_t)i, entry);
     }
     return sums;
 }

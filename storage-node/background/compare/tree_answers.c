@@ -65,8 +65,8 @@ bool quo_listed_parse(const struct quo_server *server, const struct quo_range_en
 /* Admission */
 
 /* Replicas are compared only if they agree on who holds the partition. */
-static enum quo_status admit(struct quo_server *server, uint32_t partition,
-                             const struct quo_entry *carried)
+enum quo_status quo_tree_answers_admit(struct quo_server *server, uint32_t partition,
+                                       const struct quo_entry *carried)
 {
     if (!server->serving)
         return QUO_BUSY;
@@ -80,8 +80,8 @@ static enum quo_status admit(struct quo_server *server, uint32_t partition,
     return quo_pairs_may(server, partition) && !adopting ? QUO_OK : QUO_BUSY;
 }
 
-static bool is_question(const struct quo_server *server, uint32_t partition, uint8_t replicas,
-                        struct quo_slice entry, struct quo_entry *ret)
+bool quo_tree_answers_decode(const struct quo_server *server, uint32_t partition, uint8_t replicas,
+                             struct quo_slice entry, struct quo_entry *ret)
 {
     return partition < server->partition_count && replicas >= 1 && replicas <= QUO_REPLICAS_MAX &&
            quo_entry_decode(entry, ret) == QUO_OK;
@@ -127,9 +127,10 @@ void quo_handle_tree(struct quo_server *server, uint64_t peer, uint64_t id, stru
     };
     if (quo_msg_tree_decode(body, &asked) == QUO_OK && asked.level <= QUO_TREE_LEAF_HASHES &&
         asked.branch < QUO_TREE_BRANCHES &&
-        is_question(server, asked.partition, asked.replicas, asked.entry, &carried)) {
-        enum quo_status status = admit(server, asked.partition, &carried);
-        if (status == QUO_OK && !quo_trees_ready(server, asked.partition))
+        quo_tree_answers_decode(server, asked.partition, asked.replicas, asked.entry, &carried)) {
+        enum quo_status status = quo_tree_answers_admit(server, asked.partition, &carried);
+        if (status == QUO_OK && (!quo_trees_ready(server, asked.partition) ||
+                                 quo_missed_is_due(server, asked.partition)))
             status = QUO_BUSY;
         answer.status = (uint8_t)status;
         answer.entry = entry_with(server, status, asked.partition, entry);
@@ -198,7 +199,7 @@ static void listed(struct quo_load *load)
     if (status == QUO_IO_ERROR)
         quo_count(&server->stats.io_errors, 1);
     if (status == QUO_OK)
-        status = admit(server, listing->partition, &listing->entry);
+        status = quo_tree_answers_admit(server, listing->partition, &listing->entry);
     if (status == QUO_OK) {
         struct quo_msg_leaf_keys answer = {.status = QUO_OK};
         answer.keys = fill(listing, &answer.upto);
@@ -218,19 +219,11 @@ static void listed(struct quo_load *load)
 static void start(struct quo_listing *listing, const struct quo_msg_leaf *asked)
 {
     struct quo_server *server = listing->server;
-    size_t lo_len = asked->after.len;
     for (size_t i = 0; i < QUO_TREE_BRANCHES; i++)
         listing->leaves[i] = quo_get_u64(asked->leaves.data + 8 * i);
-    if (lo_len == 0) {
-        quo_put_u16(listing->lo, asked->partition);
-        lo_len = 2;
-    } else {
-        memcpy(listing->lo, asked->after.data, lo_len);
-        listing->lo[lo_len++] = 0; /* the next key */
-    }
     listing->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = listed, .context = listing},
-        .lo = quo_slice(listing->lo, lo_len),
+        .lo = quo_slice(listing->lo, quo_key_after(asked->partition, asked->after, listing->lo)),
         .hi = quo_slice(listing->hi, quo_partition_end(asked->partition, listing->hi)),
         .count_max = QUO_LEAF_SCAN_MAX,
         .bytes_max = LEAF_BYTES_MAX,
@@ -253,8 +246,7 @@ static bool is_empty(const struct quo_server *server, const struct quo_msg_leaf 
 static bool is_proper(const struct quo_msg_leaf *asked)
 {
     return asked->leaves.len == QUO_LEAF_BITS_MAX &&
-           (asked->after.len == 0 || (asked->after.len >= QUO_STORAGE_KEY_PREFIX &&
-                                      quo_get_u16(asked->after.data) == asked->partition));
+           quo_key_is_cursor(asked->partition, asked->after);
 }
 
 void quo_handle_leaf(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
@@ -262,11 +254,11 @@ void quo_handle_leaf(struct quo_server *server, uint64_t peer, uint64_t id, stru
     struct quo_msg_leaf asked;
     struct quo_entry carried;
     if (quo_msg_leaf_decode(body, &asked) != QUO_OK || !is_proper(&asked) ||
-        !is_question(server, asked.partition, asked.replicas, asked.entry, &carried)) {
+        !quo_tree_answers_decode(server, asked.partition, asked.replicas, asked.entry, &carried)) {
         refuse(server, peer, id, QUO_MALFORMED, 0);
         return;
     }
-    enum quo_status status = admit(server, asked.partition, &carried);
+    enum quo_status status = quo_tree_answers_admit(server, asked.partition, &carried);
     struct quo_listing *listing = NULL;
     if (status == QUO_OK && is_empty(server, &asked)) {
         quo_send_leaf_keys(server->transport, peer, id,

@@ -3,7 +3,7 @@
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
-#define REST_US 50000u /* while writes queue up */
+#define REST_US 50000u /* while the disk is full */
 
 /* The course of a batch */
 
@@ -89,8 +89,7 @@ static bool send_store(struct quo_server *server, struct quo_hint_lane *lane, ui
         quo_record_set_version(body + len - entry->value.len,
                                (struct quo_version){quo_wall_ms(server->env) << 16, 1});
     server->mesh->ops->seal(server->mesh, peer, QUO_MESSAGE_STORE, note_sent(server, lane, entry));
-    quo_handoff_spend(&server->background->hints->handoff,
-                      QUO_FRAME_HEADER + len + QUO_HINT_OVERHEAD);
+    quo_pace_spend(&server->background->exchanges->pace, QUO_FRAME_HEADER + len);
     return true;
 }
 
@@ -173,20 +172,19 @@ static bool go_through(struct quo_server *server, struct quo_hint_lane *lane,
     return true;
 }
 
-/* Whether hints may be sent now: the rate allows it, and writes do not queue up. */
+/* Whether hints may be sent now: mending may go on, and the disk is not full. */
 static bool may_work(struct quo_server *server)
 {
     struct quo_hints *hints = server->background->hints;
     uint64_t now_us = quo_mono_us(server->env);
     if (now_us < hints->rest_us)
         return false;
-    if (!quo_handoff_may_send(&hints->handoff, now_us)) {
-        hints->rest_us = quo_handoff_rested_us(&hints->handoff);
+    if (!quo_exchanges_may_work(server)) {
+        hints->rest_us = server->background->exchanges->rest_us;
         return false;
     }
     /* On a full disk the deletions try whether there is room again, as writes do. */
-    bool full = server->pause != QUO_OK && now_us < server->probe_at_us;
-    if (full || quo_tasks_yield(server)) {
+    if (server->pause != QUO_OK && now_us < server->probe_at_us) {
         hints->rest_us = now_us + REST_US;
         return false;
     }

@@ -173,10 +173,8 @@ static const struct quo_namespace *narrowest(const struct quo_server *server,
 /* How many replicas a namespace must have for both of us to hold it. */
 static uint8_t replicas_with(const struct quo_server *server, const struct quo_filling *filling)
 {
-    const struct quo_entry *entry = entry_of(server, filling);
-    const int theirs =
-        quo_pairs_place(entry, server->background->exchanges->peers[filling->peer].replica);
-    return (uint8_t)(QUO_MAX(quo_pairs_place(entry, server->replica), theirs) + 1);
+    return quo_pairs_replicas(entry_of(server, filling), server->replica,
+                              server->background->exchanges->peers[filling->peer].replica);
 }
 
 static void ask_root(struct quo_server *server, struct quo_filling *filling)

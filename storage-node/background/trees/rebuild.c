@@ -165,7 +165,9 @@ static void finish(struct quo_server *server)
     struct quo_trees *trees = server->background->trees;
     trees->partitions[trees->rebuild.partition].state = QUO_FOREST_READY;
     trees->rebuild.active = false;
+    trees->saved.lags = true;
     quo_count(&server->stats.trees_rebuilt, 1);
+    quo_missed_wake(server);
     quo_collector_wake(server);
 }
 

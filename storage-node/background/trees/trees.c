@@ -39,18 +39,20 @@ static enum quo_status open_trees(struct quo_server *server,
         return QUO_NO_MEMORY;
     server->background->trees = trees;
     trees->partitions = calloc(server->partition_count, sizeof *trees->partitions);
-    if (trees->partitions == NULL)
+    trees->saved.changed = calloc(server->partition_count, sizeof *trees->saved.changed);
+    if (trees->partitions == NULL || trees->saved.changed == NULL)
         return QUO_NO_MEMORY;
     enum quo_status status = quo_overlay_init(&trees->rebuild.table);
     if (status != QUO_OK)
         return status;
-    trees->wanted = true;
+    trees->wanted = trees->saved.lags = true;
+    trees->saved.life = quo_random(server->env);
     for (uint32_t i = 0; i < server->partition_count; i++)
         trees->partitions[i] = (struct quo_forest){
             .state = fresh ? QUO_FOREST_READY : QUO_FOREST_UNKNOWN,
             .gone_ms = UINT64_MAX,
         };
-    return fresh ? QUO_OK : quo_trees_read(server, &server->background->marked);
+    return fresh ? QUO_OK : quo_saved_read(server);
 }
 
 static void free_trees(struct quo_server *server)
@@ -63,6 +65,7 @@ static void free_trees(struct quo_server *server)
     server->store->ops->range_release(server->store, &trees->rebuild.range);
     quo_rebuild_forget(&trees->rebuild);
     quo_overlay_free(&trees->rebuild.table);
+    free(trees->saved.changed);
     free(trees->partitions);
     free(trees);
     server->background->trees = NULL;
@@ -75,6 +78,7 @@ void quo_trees_forget(struct quo_server *server, uint32_t partition)
     struct quo_trees *trees = server->background->trees;
     struct quo_rebuild *rebuild = &trees->rebuild;
     quo_trees_clear(trees, &trees->partitions[partition]);
+    quo_saved_forget(server, partition);
     trees->partitions[partition].state = QUO_FOREST_UNKNOWN;
     trees->wanted = true;
     if (rebuild->active && rebuild->partition == partition)
@@ -102,7 +106,9 @@ void quo_trees_empty(struct quo_server *server, uint32_t partition)
         quo_holes_in_partition(server, partition))
         return;
     quo_trees_clear(trees, &trees->partitions[partition]);
+    quo_saved_forget(server, partition);
     trees->partitions[partition].state = QUO_FOREST_READY;
+    trees->saved.lags = true;
 }
 
 /* Returns NULL when out of memory. */
@@ -127,39 +133,47 @@ static bool is_gone(struct quo_share share)
     return share.hash != 0 && share.gone_ms != UINT64_MAX;
 }
 
-static void count_records(struct quo_forest *forest, const struct quo_namespace *ns,
-                          struct quo_share before, struct quo_share after)
+bool quo_trees_find_step(const struct quo_server *server, struct quo_slice key,
+                         struct quo_share before, struct quo_share after, struct quo_tree_step *ret)
 {
-    forest->gone += (uint64_t)is_gone(after) - (uint64_t)is_gone(before);
-    if (ns->kind == QUO_KIND_CRDT)
-        forest->merging += (uint64_t)(after.hash != 0) - (uint64_t)(before.hash != 0);
-    if (is_gone(after))
-        forest->gone_ms = QUO_MIN(forest->gone_ms, after.gone_ms);
+    const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key.data + 2));
+    /* Nobody asks for what belongs to no namespace. */
+    if (ns == NULL || before.hash == after.hash)
+        return false;
+    QUO_INVARIANT(ns->n >= 1 && ns->n <= QUO_REPLICAS_MAX);
+    *ret = (struct quo_tree_step){
+        .partition = quo_get_u16(key.data),
+        .leaf = (uint16_t)quo_tree_leaf(key),
+        .replicas = ns->n,
+        .was_gone = is_gone(before),
+        .was_merging = ns->kind == QUO_KIND_CRDT && before.hash != 0,
+        .is_merging = ns->kind == QUO_KIND_CRDT && after.hash != 0,
+        .difference = before.hash ^ after.hash,
+        .gone_ms = is_gone(after) ? after.gone_ms : UINT64_MAX,
+    };
+    return true;
+}
+
+void quo_trees_take_step(struct quo_server *server, const struct quo_tree_step *step)
+{
+    struct quo_trees *trees = server->background->trees;
+    struct quo_forest *forest = &trees->partitions[step->partition];
+    forest->gone += (uint64_t)(step->gone_ms != UINT64_MAX) - (uint64_t)step->was_gone;
+    forest->merging += (uint64_t)step->is_merging - (uint64_t)step->was_merging;
+    forest->gone_ms = QUO_MIN(forest->gone_ms, step->gone_ms);
+    struct quo_tree *tree = grow(trees, &forest->trees[step->replicas - 1], step->leaf);
+    if (tree == NULL)
+        quo_trees_lose(server, step->partition);
+    else
+        quo_tree_toggle(tree, step->leaf, step->difference);
 }
 
 void quo_trees_change(struct quo_server *server, struct quo_slice key, struct quo_share before,
                       struct quo_share after)
 {
-    uint32_t partition = quo_get_u16(key.data), leaf = quo_tree_leaf(key);
-    const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key.data + 2));
-    struct quo_forest *forest = &server->background->trees->partitions[partition];
-    uint64_t difference = before.hash ^ after.hash;
-    /* Nobody asks for what belongs to no namespace. */
-    if (ns == NULL || difference == 0)
-        return;
-    QUO_INVARIANT(ns->n >= 1 && ns->n <= QUO_REPLICAS_MAX);
-    count_records(forest, ns, before, after);
-    struct quo_tree *tree = grow(server->background->trees, &forest->trees[ns->n - 1], leaf);
-    if (tree == NULL)
-        quo_trees_lose(server, partition);
-    else
-        quo_tree_toggle(tree, leaf, difference);
-}
-
-static void delete_mark(struct quo_group *group)
-{
-    if (group->server->background->marked && !QUO_MUTANT(TREE_MARK_STAYS))
-        quo_trees_unmark(group);
+    struct quo_tree_step step;
+    if (quo_trees_find_step(server, key, before, after, &step))
+        quo_trees_take_step(server, &step);
 }
 
 static void take(struct quo_server *server, const struct quo_group *group,
@@ -181,9 +195,10 @@ static void take(struct quo_server *server, const struct quo_group *group,
 static void take_group(struct quo_group *group)
 {
     struct quo_server *server = group->server;
-    server->background->marked = group->marks;
+    server->background->marked = false;
     if (server->background->trees == NULL)
         return;
+    quo_saved_settle(server);
     /* An epoch that came may have made us a replica. */
     if (group->adoptions != NULL)
         server->background->trees->wanted = true;
@@ -201,6 +216,8 @@ static void lose_all(struct quo_server *server)
 /* After a failure for good nobody knows what is on the disk. */
 static void lose_after_failure(struct quo_group *group)
 {
+    if (group->server->background->trees != NULL)
+        quo_saved_revert(group->server);
     if (group->server->failed)
         lose_all(group->server);
 }
@@ -209,7 +226,11 @@ static void lose_after_failure(struct quo_group *group)
  * in no tree. A store that is not older than this server has none. */
 static void follow_map(struct quo_server *server, const struct quo_map_change *change)
 {
-    if (change->has_new_namespaces && !server->fresh)
+    if (!change->has_new_namespaces || server->background->trees == NULL)
+        return;
+    server->background->trees->saved.is_marked = false;
+    server->background->trees->saved.lags = true;
+    if (!server->fresh)
         lose_all(server);
 }
 
@@ -220,38 +241,31 @@ static void end_turn(struct quo_server *server)
     struct quo_trees *trees = server->background->trees;
     if (trees == NULL)
         return;
-    if (!server->draining) {
+    if (!server->draining)
         quo_rebuild_end_turn(server);
-        return;
-    }
-    /* What waits for a group or a reading may still write, and nothing else does. */
-    bool busy = server->groups != NULL && server->groups->puts > 0;
-    if (trees->left || trees->rebuild.reading || busy || server->readings != NULL)
-        return;
-    trees->left = true;
-    quo_trees_leave(server);
+    quo_saved_end_turn(server);
 }
 
 static bool is_idle(const struct quo_server *server)
 {
     const struct quo_trees *trees = server->background->trees;
-    return trees == NULL || (!trees->rebuild.reading && (!server->draining || trees->left));
+    return trees == NULL || (!trees->rebuild.reading && quo_saved_deadline(server) > 0);
 }
 
 static uint64_t next_deadline(const struct quo_server *server)
 {
     const struct quo_trees *trees = server->background->trees;
-    if (trees == NULL || trees->rebuild.reading || !trees->wanted || server->draining ||
-        !server->serving || server->failed)
+    if (trees == NULL)
         return UINT64_MAX;
-    return trees->wake_us;
+    const bool scans = trees->wanted && !trees->rebuild.reading && !quo_tasks_rest(server);
+    return QUO_MIN(quo_saved_deadline(server), scans ? trees->wake_us : UINT64_MAX);
 }
 
 const struct quo_node_task quo_trees_task = {
     .open = open_trees,
     .free = free_trees,
     .follow_map = follow_map,
-    .commit = delete_mark,
+    .commit = quo_saved_commit,
     .on_disk = take_group,
     .lost = lose_after_failure,
     .turn = end_turn,

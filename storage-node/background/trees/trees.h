@@ -4,10 +4,9 @@
  * has a tree for each number of replicas that its namespaces ask for, since a namespace of fewer
  * replicas is on the first ones only: two replicas compare the trees of what both hold.
  *
- * Trees are never made anew in steady state. A server that stops in order leaves them in the store;
- * the next one deletes their mark with its first group, so that after a crash there is none. Then,
- * and when memory ran out, a partition's trees are unknown until a scan in the background is
- * through (rebuild.c).
+ * Trees are kept in the store (saved.c), with a journal of their changes (journal.c), so a start
+ * finds them also after a crash. Where it does not, after a damaged block, and when memory ran out,
+ * a partition's trees are unknown until a scan in the background is through (rebuild.c).
  */
 #ifndef QUORATE_NODE_BACKGROUND_TREES_H
 #define QUORATE_NODE_BACKGROUND_TREES_H
@@ -18,11 +17,9 @@
 #include "storage-node/server/share.h"
 #include "storage-node/server/tasks.h"
 
-#define QUO_TREE_PAGES_MAX 524288u /* pages of leaves on one node: 256 MiB */
-#define QUO_TREE_SAVED_PAGES_MAX                                                                   \
-    131072u                           /* over that they are not left in the store: 64 MiB          \
-                                       */
-#define QUO_REBUILD_ENTRIES_MAX 1024u /* read at once */
+#define QUO_TREE_PAGES_MAX 524288u      /* pages of leaves on one node: 256 MiB */
+#define QUO_TREES_SCRATCH (256u * 1024) /* for the trees of one partition, or a journal entry */
+#define QUO_REBUILD_ENTRIES_MAX 1024u   /* read at once */
 #define QUO_REBUILD_BYTES_MAX (256u * 1024)
 #define QUO_REBUILD_PAUSE_US 2000u     /* between two reads */
 #define QUO_REBUILD_RETRY_US 10000000u /* after one that failed */
@@ -37,6 +34,38 @@ struct quo_forest {
     uint64_t gone_ms; /* none of them is gone before; UINT64_MAX: there are none */
     uint64_t merging; /* records of kind crdt */
     struct quo_tree *trees[QUO_REPLICAS_MAX]; /* by replicas of the namespace, less one; NULL: 0 */
+    /* In the store, with the group under way: */
+    bool is_saved;   /* they are there, and the journal has their changes */
+    bool is_stale;   /* some are there that no longer hold */
+    bool is_changed; /* the partition is among `changed` of struct quo_saved */
+    uint64_t since;  /* then: it needs no earlier entry of the journal */
+};
+
+/* What one write changes of all that. */
+struct quo_tree_step {
+    uint16_t partition, leaf;
+    uint8_t replicas;
+    bool was_gone, was_merging, is_merging;
+    uint64_t difference;
+    uint64_t gone_ms; /* of the new record; UINT64_MAX: never, or there is none */
+};
+
+/* The entries of the journal: first <= number < next. */
+struct quo_journal_span {
+    uint64_t first, next;
+};
+
+/* What the store has of the trees. */
+struct quo_saved {
+    uint64_t life;
+    bool is_marked;    /* with this life and the namespaces of now */
+    bool lags;         /* some trees are stale, or ready and not saved */
+    uint8_t stale_for; /* commits that have to complete until no stale ones are on disk */
+    struct quo_journal_span stored, coming; /* on disk; with the group under way */
+    uint16_t *changed; /* a ring of partitions, in the order of their first change since saved */
+    uint32_t oldest, changed_count;
+    int64_t credit; /* bytes of trees that are due to be saved */
+    uint8_t scratch[QUO_TREES_SCRATCH];
 };
 
 /* A key that was written while a part of its partition was being read. */
@@ -72,14 +101,20 @@ struct quo_trees {
     bool wanted;      /* some partition may have to be scanned */
     uint64_t wake_us; /* not before */
     struct quo_rebuild rebuild;
-    bool left; /* when draining: they were left in the store, or cannot be */
+    struct quo_saved saved;
 };
 
 struct quo_group;
 
 extern const struct quo_node_task quo_trees_task;
 
-/* A key has one share in place of another. On failure the partition is unknown. */
+/* What it means that a key has one share in place of another. Returns false if that is nothing. */
+bool quo_trees_find_step(const struct quo_server *server, struct quo_slice key,
+                         struct quo_share before, struct quo_share after,
+                         struct quo_tree_step *ret);
+/* On failure the partition is unknown. */
+void quo_trees_take_step(struct quo_server *server, const struct quo_tree_step *step);
+/* Both in one. */
 void quo_trees_change(struct quo_server *server, struct quo_slice key, struct quo_share before,
                       struct quo_share after);
 /* Frees the trees of a partition. */
@@ -110,14 +145,29 @@ void quo_rebuild_touch(struct quo_server *server, struct quo_slice key, uint64_t
 /* Forgets what was touched. */
 void quo_rebuild_forget(struct quo_rebuild *rebuild);
 
-/* trees_left.c */
+/* saved.c */
 
-/* Takes what was left; *ret_found: the mark is there. QUO_OK, QUO_NO_MEMORY, QUO_IO_ERROR or
- * QUO_CORRUPT. */
-enum quo_status quo_trees_read(struct quo_server *server, bool *ret_found);
-/* Gathers the trees and their mark, unless the mark still stands. */
-void quo_trees_leave(struct quo_server *server);
-/* The trees in the store are about to be those of the past. */
-void quo_trees_unmark(struct quo_group *group);
+/* Takes the trees that the store has. QUO_OK, QUO_NO_MEMORY, QUO_IO_ERROR or QUO_CORRUPT. */
+enum quo_status quo_saved_read(struct quo_server *server);
+/* Adds to a group that is about to be committed what keeps the store's trees right. */
+void quo_saved_commit(struct quo_group *group);
+/* That group is on disk, or is lost. */
+void quo_saved_settle(struct quo_server *server);
+void quo_saved_revert(struct quo_server *server);
+/* The next group deletes the partition's trees. */
+void quo_saved_forget(struct quo_server *server, uint32_t partition);
+/* When trees are to be saved or deleted although nothing else is written; UINT64_MAX: never. */
+uint64_t quo_saved_deadline(const struct quo_server *server);
+/* Makes a group for that. */
+void quo_saved_end_turn(struct quo_server *server);
+
+/* journal.c */
+
+/* Adds the group's entry, if it changes saved trees; returns its bytes. */
+size_t quo_journal_add(struct quo_group *group);
+/* Deletes some entries that no partition needs any more. */
+void quo_journal_trim(struct quo_group *group);
+/* Brings the trees that were read up to date. Returns as quo_saved_read does. */
+enum quo_status quo_journal_replay(struct quo_server *server);
 
 #endif

@@ -255,26 +255,6 @@ static void the_last_minute_is_counted(void **state)
     assert_int_equal(quo_handoff_drained(&h, NOW_US + 900000 * MS), 1);
 }
 
-static void the_rate_is_kept(void **state)
-{
-    (void)state;
-    uint64_t now_us = NOW_US, sent = 0;
-
-    while (now_us < NOW_US + 10000 * MS) {
-        if (quo_handoff_may_send(&h, now_us)) {
-            assert_true(quo_handoff_rested_us(&h) <= now_us);
-            quo_handoff_spend(&h, 100000);
-            sent += 100000;
-            continue;
-        }
-        assert_true(quo_handoff_rested_us(&h) > now_us);
-        now_us = quo_handoff_rested_us(&h);
-        assert_true(quo_handoff_may_send(&h, now_us));
-    }
-    /* What was saved up at first, and ten seconds of it. */
-    assert_true(sent > 10u * QUO_HINT_RATE && sent < 11u * QUO_HINT_RATE + 200000);
-}
-
 #define TEST(name) cmocka_unit_test_setup(name, start)
 
 int main(void)
@@ -289,7 +269,6 @@ int main(void)
         TEST(failures_make_it_slower),
         TEST(answers_decide),
         TEST(the_last_minute_is_counted),
-        TEST(the_rate_is_kept),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

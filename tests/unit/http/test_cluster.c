@@ -124,6 +124,14 @@ static void time_to_converge_is_told_where_it_can_be(void **state)
     says.drained = 0;
     debts[0] = debt_of(0, &says);
     assert_false(quo_debt_converges(debts, 2, &seconds));
+    /* Nodes that measure their speed are believed, also about hints. */
+    says.round_ms = 1234567;
+    debts[0] = debt_of(0, &says);
+    assert_true(quo_debt_converges(debts, 2, &seconds));
+    assert_int_equal(seconds, 1235);
+    says.round_ms = 0;
+    debts[0] = debt_of(0, &says);
+    assert_false(quo_debt_converges(debts, 2, &seconds));
     debts[0] = quo_debt_read(0, quo_slice(NULL, 0));
     assert_false(quo_debt_converges(debts, 2, &seconds));
 }

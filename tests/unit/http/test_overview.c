@@ -267,13 +267,14 @@ static void what_waits_for_a_node_is_added_up(void **state)
 
 static void repair_is_described(void **state)
 {
-    static const char *const differing[] = {"\"repair\":\"Of 3 pairs of replicas it is not known "
-                                            "yet whether they are equal. All will be "
-                                            "equal in about 61 s.\","};
+    static const char *const differing[] = {
+        "\"repair\":\"3 of 24 pairs of replicas are not known to be equal yet. All will be "
+        "equal in about 13 s.\","};
     static const char *const silent[] = {"\"repair\":\"Silent nodes may be missing writes; how "
                                          "many will be known when they are back.\","};
     struct quo_node_debt debts[2] = {
-        {.is_known = true, .says = {.differing = 3, .round_ms = 60000}}, {.is_known = true}};
+        {.is_known = true, .says = {.pairs = 16, .differing = 3, .round_ms = 12500}},
+        {.is_known = true, .says = {.pairs = 8}}};
 
     (void)state;
     overview.debts = debts;

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 #include "storage-node/background/ask.h"
+#include "storage-node/server/internal.h"
 #include "tests/unit/server/harness.h"
 
 #ifndef NODES
@@ -49,6 +50,7 @@ struct cluster {
     struct quo_map *map;
     uint64_t mono_us, seed;
     struct packet *packets, **packets_end, *reserved;
+    bool is_older;    /* nodes answer MISSED as earlier releases do: only comparisons mend */
     uint32_t lost_in; /* each frame between nodes is lost with a chance of 1 in this; 0: none */
     uint32_t frames;
     uint64_t bytes;          /* between nodes */
@@ -304,6 +306,8 @@ static inline void node_open(struct node *node)
     options.replica = c->map->nodes[node->index].replica;
     options.map = c->map;
     assert_int_equal(quo_server_new(&options, &node->server, why, sizeof why), QUO_OK);
+    if (c->is_older)
+        node->server->handlers[QUO_MESSAGE_MISSED] = NULL;
 }
 static inline void link_set(struct cluster *c, uint32_t a, uint32_t b, bool up)
 {

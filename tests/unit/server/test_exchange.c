@@ -1,9 +1,17 @@
-/* Servers that hold different things become equal by themselves. */
+/* Servers that hold different things become equal by comparisons alone, as they must beside nodes
+ * of earlier releases. test_missed.c has the quicker way. */
 #include "tests/support/seeds.h"
 #include "tests/unit/server/cluster.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define MINUTE_US (60 * SECOND_US)
+
+static void start_older(struct cluster *c, uint64_t seed)
+{
+    cluster_prepare(c, seed);
+    c->is_older = true;
+    cluster_open(c);
+}
 
 static const char *name_of(char out[24], uint64_t number)
 {
@@ -51,7 +59,7 @@ static void test_equal_servers_say_so_and_no_more(void **state)
     (void)state;
     struct cluster c;
     char key[24];
-    cluster_start(&c, 1);
+    start_older(&c, 1);
     for (uint64_t i = 0; i < 200; i++)
         for (uint32_t node = 0; node < NODES; node++)
             client_put(&c, node, (uint16_t)(i % PARTITIONS), NS_LWW, name_of(key, i), i + 1,
@@ -59,17 +67,19 @@ static void test_equal_servers_say_so_and_no_more(void **state)
     cluster_run(&c, SECOND_US);
     links_set(&c, true);
     cluster_run(&c, SECOND_US);
-    /* Three pairs of nodes. */
-    assert_int_equal(SUM(&c, exchanges_equal), 3 * PARTITIONS);
-    /* Question, answer and what came of it: for each partition, and for all at once. */
-    assert_int_equal(c.frames, 3 * 3 * (PARTITIONS + 1));
+    /* Three pairs of nodes, of which both have just started and ask. */
+    assert_int_equal(SUM(&c, exchanges_equal), 6 * PARTITIONS);
+    /* Question, answer and what came of it: for each partition, and for all at once. Besides, the
+     * first questions for what was missed are refused. */
+    assert_in_range(c.frames, 3 * (6 * PARTITIONS + 3),
+                    3 * (6 * PARTITIONS + 3) + 2 * 6 * 4 + 4 * PARTITIONS);
     assert_int_equal(SUM(&c, differences), 0);
     assert_true(quo_server_unequal_us(c.nodes[0].server) <= SECOND_US);
     assert_int_equal(quo_server_unequal_us(c.nodes[2].server), 0); /* it is the one who is asked */
     /* From then on for all at once, as long as nothing changes. */
     c.frames = 0;
     cluster_run(&c, 10 * MINUTE_US);
-    assert_int_equal(SUM(&c, exchanges_equal), 3 * PARTITIONS);
+    assert_int_equal(SUM(&c, exchanges_equal), 6 * PARTITIONS);
     assert_in_range(c.frames, 3 * 3 * 30, 3 * 3 * 41);
     assert_true(quo_server_unequal_us(c.nodes[0].server) <= MINUTE_US);
     client_put(&c, 1, 3, NS_LWW, name_of(key, 1), 1000, quo_slice_of("late"));
@@ -85,7 +95,7 @@ static void test_whatever_differs_becomes_equal(void **state)
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(20); seeds_next(&seeds, &seed);) {
         struct cluster c;
-        cluster_start(&c, seed);
+        start_older(&c, seed);
         scatter(&c, 10 + (uint32_t)below(&c, 1500));
         assert_false(all_equal(&c));
         links_set(&c, true);
@@ -106,7 +116,7 @@ static void test_who_was_away_is_behind_until_it_is_equal(void **state)
     (void)state;
     struct cluster c;
     char key[24];
-    cluster_start(&c, 1);
+    start_older(&c, 1);
     for (uint32_t node = 0; node < NODES; node++)
         assert_int_equal(quo_server_behind(c.nodes[node].server), PARTITIONS);
     links_set(&c, true);
@@ -139,7 +149,7 @@ static void test_lost_frames_only_delay_it(void **state)
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         struct cluster c;
-        cluster_start(&c, seed);
+        start_older(&c, seed);
         scatter(&c, 300);
         links_set(&c, true);
         c.lost_in = 10;
@@ -159,7 +169,7 @@ static void test_it_goes_on_while_links_and_servers_come_and_go(void **state)
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         struct cluster c;
-        cluster_start(&c, seed);
+        start_older(&c, seed);
         links_set(&c, true);
         for (int i = 0; i < 60; i++) {
             if (below(&c, 2) == 0)
@@ -190,7 +200,7 @@ static void test_writes_under_way_are_no_differences(void **state)
     (void)state;
     struct cluster c;
     char key[24];
-    cluster_start(&c, 3);
+    start_older(&c, 3);
     for (uint64_t i = 0; i < 400; i++)
         for (uint32_t node = 0; node < NODES; node++)
             client_put(&c, node, 5, NS_LWW, name_of(key, i), i + 1, quo_slice_of("v"));
@@ -220,7 +230,7 @@ static void test_one_key_of_many_costs_little(void **state)
     const uint64_t keys = 100000;
     struct cluster c;
     char key[24];
-    cluster_start(&c, 4);
+    start_older(&c, 4);
     for (uint64_t i = 0; i < keys; i++) {
         for (uint32_t node = 0; node < NODES; node++)
             client_put(&c, node, 3, NS_LWW, name_of(key, i), i + 1, quo_slice_of("value"));
@@ -252,6 +262,7 @@ static void test_a_namespace_of_fewer_replicas_stays_on_those(void **state)
     struct cluster c;
     char key[24];
     cluster_prepare(&c, 5);
+    c.is_older = true;
     c.map->namespaces[1].n = 2; /* lww */
     cluster_open(&c);
     for (uint64_t i = 0; i < 100; i++) {
@@ -274,14 +285,14 @@ static void test_what_a_promise_forbids_is_left_to_a_proxy(void **state)
 {
     (void)state;
     struct cluster c;
-    cluster_start(&c, 6);
+    start_older(&c, 6);
     client_acc(&c, 0, 3, NS_CAS, "pushed", 5, quo_slice_of("v"));
     client_prep(&c, 1, 3, NS_CAS, "pushed", 9);
     cluster_run(&c, SECOND_US);
     link_set(&c, 0, 1, true);
     cluster_run(&c, SECOND_US);
     cluster_run(&c, 10 * SECOND_US);
-    assert_int_equal(c.mends, 1);
+    assert_int_equal(c.mends, 2); /* right after the start, and when the round is repeated */
     assert_int_equal(c.last_mend_ns, NS_CAS);
     assert_string_equal(c.last_mend, "pushed");
     /* The identity that a proxy then writes. */
@@ -291,7 +302,7 @@ static void test_what_a_promise_forbids_is_left_to_a_proxy(void **state)
     client_acc(&c, 1, 3, NS_CAS, "pulled", 5, quo_slice_of("v"));
     client_prep(&c, 0, 3, NS_CAS, "pulled", 9);
     cluster_run(&c, 2 * MINUTE_US);
-    assert_true(c.mends >= 2);
+    assert_true(c.mends >= 3);
     assert_string_equal(c.last_mend, "pulled");
     assert_int_equal(SUM(&c, mends_asked), c.mends);
     cluster_stop(&c);
@@ -301,7 +312,7 @@ static void test_only_an_entry_that_both_know_is_compared_under(void **state)
 {
     (void)state;
     struct cluster c;
-    cluster_start(&c, 7);
+    start_older(&c, 7);
     client_put(&c, 0, 3, NS_LWW, "old", 5, quo_slice_of("v"));
     cluster_run(&c, SECOND_US);
     /* The second node learns of a newer epoch, under which the first is still a member. */
@@ -334,7 +345,7 @@ static void test_it_asks_no_older_epoch_either(void **state)
 {
     (void)state;
     struct cluster c;
-    cluster_start(&c, 8);
+    start_older(&c, 8);
     c.map->entries[3] = entry_of(4, SELF, SECOND, THIRD);
     client_put(&c, 0, 3, NS_LWW, "new", 6, quo_slice_of("v"));
     cluster_run(&c, SECOND_US);
@@ -352,7 +363,11 @@ static void test_a_lot_takes_its_time(void **state)
     static uint8_t value[VALUE_MAX_OF_LWW];
     struct cluster c;
     char key[24];
-    cluster_start(&c, 9);
+    const uint64_t rate = 8u << 20;
+    cluster_prepare(&c, 9);
+    c.is_older = true;
+    c.options.mend_rate = rate;
+    cluster_open(&c);
     memset(value, 'x', sizeof value);
     const uint32_t keys = 10000;
     for (uint32_t i = 0; i < keys; i++) {
@@ -361,14 +376,14 @@ static void test_a_lot_takes_its_time(void **state)
             cluster_run(&c, 10000);
     }
     cluster_run(&c, SECOND_US);
-    uint64_t began_us = c.mono_us, size = (uint64_t)keys * (sizeof value + QUO_MEND_OVERHEAD);
+    uint64_t began_us = c.mono_us, size = (uint64_t)keys * (sizeof value);
     link_set(&c, 0, 1, true);
     while (NODE_STAT(&c, 0, mends_pushed) + NODE_STAT(&c, 0, mends_pulled) < keys &&
            c.mono_us < began_us + 10 * MINUTE_US)
         cluster_run(&c, SECOND_US / 10);
     uint64_t took_us = c.mono_us - began_us;
-    assert_true(took_us > (size - QUO_EXCHANGE_RATE) * SECOND_US / QUO_EXCHANGE_RATE);
-    assert_true(took_us < 3 * size * SECOND_US / QUO_EXCHANGE_RATE);
+    assert_true(took_us > size * SECOND_US / rate);
+    assert_true(took_us < 3 * size * SECOND_US / rate / 2);
     assert_int_equal(contents_of(&c.nodes[0]).records, keys);
     assert_int_equal(contents_of(&c.nodes[1]).digest, contents_of(&c.nodes[0]).digest);
     assert_int_equal(NODE_STAT(&c, 0, mends_failed), 0);
@@ -379,7 +394,7 @@ static void test_records_may_have_to_come_from_the_disk(void **state)
 {
     (void)state;
     struct cluster c;
-    cluster_start(&c, 10);
+    start_older(&c, 10);
     scatter(&c, 400);
     for (uint32_t i = 0; i < NODES; i++)
         quo_store_memory_faults(c.nodes[i].store)->get_would_block = true;
@@ -394,7 +409,7 @@ static void test_a_range_that_fails_is_no_end(void **state)
 {
     (void)state;
     struct cluster c;
-    cluster_start(&c, 11);
+    start_older(&c, 11);
     scatter(&c, 200);
     for (uint32_t i = 0; i < NODES; i++)
         *quo_store_memory_faults(c.nodes[i].store) =
@@ -413,7 +428,7 @@ static void test_nonsense_ends_an_exchange_and_nothing_else(void **state)
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(200); seeds_next(&seeds, &seed);) {
         struct cluster c;
-        cluster_start(&c, seed);
+        start_older(&c, seed);
         scatter(&c, 30);
         link_set(&c, 0, 1, true);
         for (int i = 0; i < 60; i++) {

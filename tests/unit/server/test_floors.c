@@ -324,8 +324,7 @@ static void test_a_sweep_that_a_stop_cuts_short_goes_on(void **state)
     h.tasks = reading->next;
     quo_server_drain(h.server);
     turn(&h);
-    assert_true(h.server->background->collector->sweep.ranging &&
-                h.server->background->trees->left);
+    assert_true(h.server->background->collector->sweep.ranging);
     harness_post(&h.mailbox, reading);
     settle(&h);
     assert_int_equal(STAT(&h, collected), 0);

@@ -419,8 +419,8 @@ static void the_rate_is_kept(void **state)
         hinted_answer(&s, PEER_THIRD, id, QUO_OK);
     }
     double seconds = (double)(s.h.mono_us - began_us) / 1e6;
-    double least = (double)(COUNT * sizeof value - QUO_HINT_RATE) / QUO_HINT_RATE;
-    assert_true(seconds > least - 0.1 && seconds < 2 * least + 1);
+    double least = (double)(COUNT * sizeof value) / QUO_MEND_RATE;
+    assert_true(seconds > least - 0.01 && seconds < 2 * least);
 }
 
 static void without_a_mesh_there_are_none(void **state)

@@ -32,10 +32,33 @@ static void crash(struct harness *h)
     quo_server_free(h->server);
     h->server = NULL;
 }
+static void on_written(struct quo_commit *commit)
+{
+    assert_int_equal(commit->status, QUO_OK);
+}
+/* Changes META while no server runs. Without a value the key is deleted. */
+static void write_meta(struct harness *h, struct quo_slice key, struct quo_slice value)
+{
+    const struct quo_store_ops *ops = h->store->ops;
+    struct quo_commit commit = {
+        .batch = ops->batch_new(h->store), .sync = true, .done = on_written};
+    if (value.len > 0)
+        ops->batch_put(h->store, commit.batch, QUO_FAMILY_META, key, value);
+    else
+        ops->batch_delete(h->store, commit.batch, QUO_FAMILY_META, key);
+    ops->commit(h->store, &commit);
+    run_tasks(h);
+    ops->batch_free(h->store, commit.batch);
+}
+/* As after a crash of an earlier release, which keeps no journal. */
+static void crash_without_trees(struct harness *h)
+{
+    crash(h);
+    write_meta(h, quo_slice_of("trees"), quo_slice(NULL, 0));
+}
 static void stop(struct harness *h)
 {
     quo_server_drain(h->server);
-    assert_false(quo_server_idle(h->server));
     settle(h);
     assert_true(quo_server_idle(h->server));
     quo_server_free(h->server);
@@ -230,7 +253,7 @@ static void test_what_is_under_way_is_left_as_well(void **state)
     harness_stop(&h);
 }
 
-static void test_after_a_crash_they_are_made_anew(void **state)
+static void test_without_their_mark_they_are_made_anew(void **state)
 {
     (void)state;
     struct harness h;
@@ -238,15 +261,118 @@ static void test_after_a_crash_they_are_made_anew(void **state)
     fill(&h, 300);
     stop(&h);
     harness_open(&h);
-    put_synced(&h, "k", 7); /* the mark is gone with it */
+    put_synced(&h, "k", 7);
     settle(&h);
     uint64_t kept = root(&h);
-    crash(&h);
+    crash_without_trees(&h);
     harness_open(&h);
     rest(&h);
     assert_int_equal(STAT(&h, trees_rebuilt), PARTITIONS);
     assert_int_equal(ready_count(&h), PARTITIONS);
     assert_int_equal(root(&h), kept);
+    /* Once is enough, also if nothing is written. */
+    crash(&h);
+    harness_open(&h);
+    assert_int_equal(ready_count(&h), PARTITIONS);
+    harness_stop(&h);
+}
+
+struct journal {
+    size_t entries, bytes;
+    uint8_t second[32]; /* its key */
+    size_t second_len;
+};
+static bool count_entry(void *context, struct quo_slice key, struct quo_slice value)
+{
+    struct journal *journal = context;
+    journal->bytes += key.len + value.len;
+    if (++journal->entries == 2) {
+        journal->second_len = key.len;
+        memcpy(journal->second, key.data, key.len);
+    }
+    return true;
+}
+static struct journal journal_of(struct harness *h)
+{
+    struct journal journal = {.entries = 0};
+    assert_int_equal(quo_tasks_read(h->server, "journal", count_entry, &journal), QUO_OK);
+    return journal;
+}
+
+/* Values, deletes and records that merge, with a full disk now and then. */
+static void test_a_crash_costs_no_scan(void **state)
+{
+    static const uint32_t namespaces[] = {NS_LWW, NS_CRDT};
+    uint64_t seed, version = 1;
+    char key[24];
+    (void)state;
+    for (struct seeds seeds = seeds_draw(2); seeds_next(&seeds, &seed);) {
+        struct harness h;
+        start(&h);
+        for (int life = 0; life < 20; life++) {
+            for (uint64_t i = below(&seed, 3000); i-- > 0;) {
+                snprintf(key, sizeof key, "key-%u", (unsigned)below(&seed, 300));
+                h.partition = (uint16_t)below(&seed, PARTITIONS);
+                put_value(&h, namespaces[below(&seed, 2)], key, ++version, QUO_STORE_SYNC,
+                          below(&seed, 4) == 0 ? quo_slice(NULL, 0) : quo_slice_of("v"));
+                if (below(&seed, 2000) == 0)
+                    *quo_store_memory_faults(h.store) =
+                        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+                if (below(&seed, 8) == 0)
+                    settle(&h);
+                h.mono_us += 10000;
+            }
+            /* The disk has room again. */
+            settle(&h);
+            *quo_store_memory_faults(h.store) = (struct quo_store_faults){.commit_in = 0};
+            h.mono_us += QUO_PROBE_PAUSE_US;
+            put_synced(&h, "last", ++version);
+            crash(&h);
+            harness_open(&h);
+            assert_int_equal(ready_count(&h), PARTITIONS);
+            assert_int_equal(STAT(&h, trees_rebuilt), 0);
+            /* The trees of a partition take 32 KiB at most, and the journal a fourth of that. */
+            assert_true(journal_of(&h).bytes < PARTITIONS * 32768 / 3);
+        }
+        harness_stop(&h);
+    }
+}
+
+static void test_a_journal_with_a_gap_is_not_believed(void **state)
+{
+    (void)state;
+    struct harness h;
+    start(&h);
+    fill(&h, 3000);
+    for (uint64_t n = 1; n <= 5; n++) {
+        put_synced(&h, "k", n);
+        settle(&h);
+    }
+    const struct journal journal = journal_of(&h);
+    assert_true(journal.entries >= 3);
+    crash(&h);
+    write_meta(&h, quo_slice(journal.second, journal.second_len), quo_slice(NULL, 0));
+    harness_open(&h);
+    rest(&h);
+    assert_int_equal(STAT(&h, trees_rebuilt), PARTITIONS);
+    assert_int_equal(ready_count(&h), PARTITIONS);
+    harness_stop(&h);
+}
+
+/* What is written while a partition has no trees is in no journal. */
+static void test_trees_that_were_lost_do_not_come_back(void **state)
+{
+    (void)state;
+    struct harness h;
+    start(&h);
+    fill(&h, 100);
+    quo_trees_lose(h.server, h.partition);
+    put_synced(&h, "k", 7);
+    crash(&h);
+    harness_open(&h);
+    rest(&h);
+    assert_int_equal(STAT(&h, trees_rebuilt), 1);
+    assert_int_equal(ready_count(&h), PARTITIONS);
     harness_stop(&h);
 }
 
@@ -265,7 +391,7 @@ static void test_trees_left_under_other_namespaces_are_not_taken(void **state)
     harness_stop(&h);
 }
 
-static void test_what_is_left_survives_a_full_disk_as_nothing(void **state)
+static void test_a_full_disk_at_the_end_loses_no_trees(void **state)
 {
     (void)state;
     struct harness h;
@@ -273,10 +399,11 @@ static void test_what_is_left_survives_a_full_disk_as_nothing(void **state)
     fill(&h, 100);
     *quo_store_memory_faults(h.store) =
         (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+    put_synced(&h, "k", 7);
     stop(&h);
     harness_open(&h);
-    rest(&h);
-    assert_int_equal(STAT(&h, trees_rebuilt), PARTITIONS);
+    assert_int_equal(ready_count(&h), PARTITIONS);
+    assert_int_equal(STAT(&h, trees_rebuilt), 0);
     harness_stop(&h);
 }
 
@@ -286,7 +413,7 @@ static void test_only_partitions_of_ours_are_scanned(void **state)
     struct harness h;
     start(&h);
     fill(&h, 100);
-    crash(&h);
+    crash_without_trees(&h);
     for (uint32_t i = 0; i < PARTITIONS; i++)
         h.map->entries[i] = entry_of(i < 5 ? 1 : 3, SELF, SECOND, THIRD);
     h.map->entries[6].replicas[0] = STRANGER;
@@ -310,7 +437,7 @@ static void test_a_partition_that_comes_delays_no_scan(void **state)
     struct harness h;
     start(&h);
     fill(&h, 100);
-    crash(&h);
+    crash_without_trees(&h);
     h.map->entries[6] = entry_of(3, STRANGER, SECOND, THIRD);
     harness_open(&h);
     h.partition = 6;
@@ -336,7 +463,7 @@ static void test_a_scan_that_fails_is_tried_again(void **state)
     struct harness h;
     start(&h);
     fill(&h, 100);
-    crash(&h);
+    crash_without_trees(&h);
     *quo_store_memory_faults(h.store) =
         (struct quo_store_faults){.load_in = 3, .load_status = QUO_IO_ERROR};
     harness_open(&h);
@@ -416,11 +543,13 @@ static void make_trees_while_writes_go_on(uint64_t seed)
             stop(&h);
         else
             crash(&h);
+        if (below(&seed, 4) != 0)
+            write_meta(&h, quo_slice_of("trees"), quo_slice(NULL, 0));
         /* What that has made it promise is over. */
         version += BEYOND_HORIZON;
         h.wall_ms += QUO_HORIZON_LEAD_MS + 1;
     }
-    /* After a crash, which three lives in four end with. */
+    /* Three lives in four begin without trees. */
     assert_true(rebuilt > 25 * PARTITIONS);
     h.store = late.inner;
     harness_stop(&h);
@@ -445,9 +574,12 @@ int main(void)
         cmocka_unit_test(test_replicas_compare_what_both_hold),
         cmocka_unit_test(test_a_server_that_stops_in_order_leaves_them),
         cmocka_unit_test(test_what_is_under_way_is_left_as_well),
-        cmocka_unit_test(test_after_a_crash_they_are_made_anew),
+        cmocka_unit_test(test_without_their_mark_they_are_made_anew),
+        cmocka_unit_test(test_a_crash_costs_no_scan),
+        cmocka_unit_test(test_a_journal_with_a_gap_is_not_believed),
+        cmocka_unit_test(test_trees_that_were_lost_do_not_come_back),
         cmocka_unit_test(test_trees_left_under_other_namespaces_are_not_taken),
-        cmocka_unit_test(test_what_is_left_survives_a_full_disk_as_nothing),
+        cmocka_unit_test(test_a_full_disk_at_the_end_loses_no_trees),
         cmocka_unit_test(test_only_partitions_of_ours_are_scanned),
         cmocka_unit_test(test_a_partition_that_comes_delays_no_scan),
         cmocka_unit_test(test_a_scan_that_fails_is_tried_again),

@@ -280,7 +280,7 @@ static void debt_rises_and_falls(void **state)
     assert_int_equal(debts->pairs, 2 * PARTITIONS);
     assert_int_equal(debts->differing, 2 * PARTITIONS); /* nobody has looked */
     assert_in_range(debts->unequal_ms, 1000, 1100);
-    assert_int_equal(debts->round_ms, QUO_EXCHANGE_EVERY_MS);
+    assert_int_equal(debts->round_ms, 0); /* nor can anybody tell when that will be */
     assert_int_equal(debts->trees, 0);
     assert_int_equal(debts->hints.len, 0);
     assert_int_equal(debts_of(&c, 2, 0)->pairs, 0);

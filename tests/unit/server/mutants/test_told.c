@@ -19,13 +19,15 @@ static bool joins_in(void)
     cluster_prepare(&c, 7);
     c.map->entries[partition] = entry_of(1, SECOND, THIRD, STRANGER);
     cluster_open(&c);
+    /* Nodes that have just started ask all others anyway. */
+    links_set(&c, true);
+    cluster_run(&c, SECOND_US);
     c.map->entries[partition] = entry_of(3, SECOND, THIRD, SELF);
     client_put(&c, 1, partition, NS_LWW, "key", 5, quo_slice_of("v"));
     client_put(&c, 2, partition, NS_LWW, "key", 5, quo_slice_of("v"));
     cluster_run(&c, SECOND_US);
     assert_int_equal(c.refusals, 0);
     assert_int_equal(contents_of(&c.nodes[0]).records, 0);
-    links_set(&c, true);
     cluster_run(&c, 5 * MINUTE_US);
     const bool ret = contents_of(&c.nodes[0]).records == 1 && all_equal(&c);
     cluster_stop(&c);

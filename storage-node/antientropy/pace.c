@@ -1,0 +1,76 @@
+#include "storage-node/antientropy/pace.h"
+
+#define SECOND_US UINT64_C(1000000)
+#define QUIET_BYTES 32768u /* in a period: so little is no mending */
+#define LEARN_EVERY_US (2 * SECOND_US)
+#define SETTLE_US 20000u /* at the beginning of a rest, until what was under way is on disk */
+
+/* What is not used is lost but for 5 ms' worth, so that the work comes in small pieces. */
+static int64_t burst_of(const struct quo_pace *pace)
+{
+    return (int64_t)(pace->rate / 200 + 1);
+}
+
+void quo_pace_init(struct quo_pace *pace, uint64_t rate_max, uint64_t now_us)
+{
+    QUO_REQUIRE(rate_max > 0);
+    *pace = (struct quo_pace){
+        .rate_max = rate_max, .rate = rate_max, .budget_us = now_us, .period_us = now_us};
+    pace->budget = burst_of(pace);
+}
+
+static void learn_usual(struct quo_pace *pace, uint64_t now_us)
+{
+    pace->usual_us =
+        pace->usual_us == 0 ? pace->worst_us : (3 * pace->usual_us + pace->worst_us) / 4;
+    pace->learned_us = now_us;
+}
+
+static void end_period(struct quo_pace *pace, uint64_t now_us)
+{
+    const uint64_t passed_us = now_us - pace->period_us;
+    if (passed_us < QUO_PACE_PERIOD_US)
+        return;
+    const bool mended = !pace->rests && pace->spent >= QUIET_BYTES;
+    if (!mended && pace->worst_us != 0)
+        learn_usual(pace, now_us);
+    /* Half of what was used: to halve a rate that the disks do not reach would change nothing. */
+    if (mended && pace->usual_us != 0 && pace->worst_us > 2 * pace->usual_us)
+        pace->rate = QUO_MAX(QUO_MIN(pace->rate, pace->spent * SECOND_US / passed_us) / 2,
+                             QUO_PACE_RATE_MIN);
+    else if (!pace->rests)
+        pace->rate += pace->rate / 4;
+    pace->rate = QUO_MIN(pace->rate, pace->rate_max);
+    pace->rests = mended && pace->worst_us != 0 &&
+                  (pace->usual_us == 0 || now_us - pace->learned_us >= LEARN_EVERY_US);
+    pace->period_us = now_us;
+    pace->spent = pace->worst_us = 0;
+}
+
+uint64_t quo_pace_wait_us(struct quo_pace *pace, uint64_t now_us)
+{
+    const uint64_t passed_us = QUO_MIN(now_us - pace->budget_us, 60 * SECOND_US);
+    end_period(pace, now_us);
+    pace->budget =
+        QUO_MIN(pace->budget + (int64_t)(passed_us * pace->rate / SECOND_US), burst_of(pace));
+    pace->budget_us = now_us;
+    if (pace->rests)
+        return pace->period_us + QUO_PACE_PERIOD_US - now_us;
+    if (pace->budget > 0)
+        return 0;
+    /* The rate may have grown by the next period. */
+    return QUO_MIN((uint64_t)(1 - pace->budget) * SECOND_US / pace->rate + 1, QUO_PACE_PERIOD_US);
+}
+
+void quo_pace_spend(struct quo_pace *pace, size_t bytes)
+{
+    pace->budget -= (int64_t)bytes;
+    pace->spent += bytes;
+}
+
+void quo_pace_observe(struct quo_pace *pace, uint64_t latency_us, uint64_t now_us)
+{
+    end_period(pace, now_us);
+    if (!pace->rests || now_us - pace->period_us >= SETTLE_US)
+        pace->worst_us = QUO_MAX(pace->worst_us, latency_us + 1);
+}

@@ -1,0 +1,22 @@
+/* When some work will be done, judging by how fast it has become less lately. Pure. */
+#ifndef QUORATE_NODE_PROGRESS_H
+#define QUORATE_NODE_PROGRESS_H
+
+#include "quorate/base.h"
+
+#define QUO_PROGRESS_SAMPLES 16u
+
+/* All zeros at first. */
+struct quo_progress {
+    struct {
+        uint64_t left, at_us;
+    } samples[QUO_PROGRESS_SAMPLES]; /* the oldest first */
+    uint32_t count;
+};
+
+/* So much is left at this moment. */
+void quo_progress_note(struct quo_progress *progress, uint64_t left, uint64_t now_us);
+/* Returns the milliseconds until nothing is left; UINT64_MAX: it has not become less lately. */
+uint64_t quo_progress_ms(const struct quo_progress *progress, uint64_t left, uint64_t now_us);
+
+#endif

@@ -1,0 +1,406 @@
+/* Fetches what this node has missed: for each partition it asks one other replica after the other,
+ * and gives itself their records as copies, under the rules for all. */
+#include <stdlib.h>
+
+#include "storage-node/background/internal.h"
+
+#define MS UINT64_C(1000)
+#define ANSWER_US (QUO_EXCHANGE_TIMEOUT_MS * MS)
+
+/* Partitions */
+
+/* A new replica gets pages of its own (moves/filling.c). */
+static bool is_held_steadily(const struct quo_server *server, uint32_t partition)
+{
+    const struct quo_partition *ours = &server->partitions[partition];
+    return ours->entry.state == QUO_ENTRY_NORMAL && ours->adopting == NULL &&
+           quo_entry_has(&ours->entry, server->replica) && quo_pairs_may(server, partition);
+}
+
+static bool can_be_fetched(const struct quo_server *server, uint32_t partition)
+{
+    const struct quo_entry *entry = &server->partitions[partition].entry;
+    uint64_t up_us;
+    if (!is_held_steadily(server, partition) || !quo_trees_ready(server, partition))
+        return false;
+    for (uint8_t i = 0; i < entry->n; i++)
+        if (quo_exchanges_is_up(server, entry->replicas[i], &up_us))
+            return true;
+    return false;
+}
+
+static bool has_lane(const struct quo_missed *missed, uint32_t partition)
+{
+    for (size_t i = 0; i < QUO_MISSED_LANES; i++)
+        if (missed->lanes[i].active && missed->lanes[i].partition == partition)
+            return true;
+    return false;
+}
+
+bool quo_missed_is_due(const struct quo_server *server, uint32_t partition)
+{
+    const struct quo_missed *missed = &server->background->missed;
+    return has_lane(missed, partition) || (partition >= missed->next && missed->wanted[partition] &&
+                                           can_be_fetched(server, partition));
+}
+
+void quo_missed_want(struct quo_server *server, uint32_t partition)
+{
+    server->background->missed.wanted[partition] = true;
+    quo_missed_wake(server);
+}
+
+void quo_missed_wake(struct quo_server *server)
+{
+    server->background->missed.next = 0;
+}
+
+/* Records */
+
+static struct quo_slice user_key_of(struct quo_slice key)
+{
+    return quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX);
+}
+
+static void free_slot(struct quo_server *server, struct quo_missed_slot *slot)
+{
+    quo_ask_end(server, &slot->question);
+    slot->lane->slot_count--;
+    slot->lane->slot_bytes -= slot->item.size;
+    slot->lane = NULL;
+}
+
+/* The rest of what this replica has is left to the next one, or to comparisons. */
+static void skip_rest(struct quo_missed_lane *lane)
+{
+    lane->at = lane->len;
+    lane->more = false;
+}
+
+/* The writes that were under way at a crash are below its horizon, and only a proxy can settle
+ * them. A comparison would read the whole partition to find that out. */
+static bool is_below_horizon(const struct quo_server *server, const struct quo_missed_slot *slot,
+                             const struct quo_msg_reply *reply)
+{
+    const struct quo_partition *ours = &server->partitions[slot->lane->partition];
+    return slot->version.hlc <= ours->horizon &&
+           quo_version_compare(slot->version, reply->version) > 0 &&
+           quo_version_compare(slot->version, ours->floors.sealed) > 0;
+}
+
+static void on_written(struct quo_server *server, struct quo_question *question,
+                       const struct quo_answer *answer)
+{
+    struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
+    const struct quo_msg_reply *reply = answer->reply;
+    const struct quo_slice key = slot->item.key;
+    if (reply == NULL || quo_hint_fate((enum quo_status)reply->status) == QUO_HINT_STOPPED) {
+        skip_rest(slot->lane);
+    } else if (reply->status == QUO_OK) {
+        quo_count(&server->stats.differences, 1);
+        quo_count(&server->stats.mends_pulled, 1);
+    } else if (reply->status == QUO_NACK && is_below_horizon(server, slot, reply)) {
+        quo_mend_ask_proxy(server, quo_get_u32(key.data + 2), user_key_of(key));
+    }
+    free_slot(server, slot);
+}
+
+static void write_record(struct quo_server *server, struct quo_missed_slot *slot,
+                         struct quo_slice record)
+{
+    const uint64_t id =
+        quo_ask_begin(server, &slot->question, QUO_MESH_MISSED, on_written, ANSWER_US);
+    uint8_t flags;
+    if (quo_record_peek(record, &slot->version, &flags) != QUO_OK ||
+        !quo_write_copy(server, id, &slot->lane->entry, slot->item.key, record))
+        free_slot(server, slot);
+}
+
+static void on_record(struct quo_server *server, struct quo_question *question,
+                      const struct quo_answer *answer)
+{
+    struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
+    if (answer->reply != NULL && answer->reply->status == QUO_OK) {
+        write_record(server, slot, answer->reply->record);
+        return;
+    }
+    skip_rest(slot->lane);
+    free_slot(server, slot);
+}
+
+static void take_item(struct quo_server *server, struct quo_missed_lane *lane,
+                      const struct quo_missed_item *item)
+{
+    struct quo_missed_slot *slot = lane->slots;
+    while (slot->lane != NULL)
+        slot++;
+    slot->lane = lane;
+    slot->item = *item;
+    lane->slot_count++;
+    lane->slot_bytes += item->size;
+    quo_exchanges_spend(server, item->key.len + item->size);
+    if (item->record.len > 0)
+        write_record(server, slot, item->record);
+    else if (!quo_copy_query(
+                 server, lane->peer,
+                 quo_ask_begin(server, &slot->question, QUO_MESH_MISSED, on_record, ANSWER_US),
+                 &lane->entry, item->key))
+        free_slot(server, slot);
+}
+
+/* Pages */
+
+static void drop_page(struct quo_server *server, struct quo_missed_lane *lane)
+{
+    for (size_t i = 0; i < QUO_MISSED_WINDOW; i++)
+        if (lane->slots[i].lane != NULL)
+            free_slot(server, &lane->slots[i]);
+    quo_ask_end(server, &lane->question);
+    free(lane->page);
+    lane->page = NULL;
+    lane->len = lane->at = 0;
+}
+
+static bool is_proper_page(const struct quo_missed_lane *lane, const struct quo_msg_missing *page)
+{
+    struct quo_missed_item item;
+    size_t at = 0;
+    while (quo_missed_next(page->items, &at, &item))
+        if (quo_get_u16(item.key.data) != lane->partition)
+            return false;
+    return page->status == QUO_OK && at == page->items.len &&
+           quo_key_is_cursor(lane->partition, page->upto);
+}
+
+static void on_page(struct quo_server *server, struct quo_question *question,
+                    const struct quo_answer *answer)
+{
+    struct quo_missed_lane *lane = QUO_CONTAINER_OF(question, struct quo_missed_lane, question);
+    struct quo_msg_missing page;
+    if (answer->reply != NULL)
+        server->background->exchanges->peers[lane->peer].is_older = true;
+    if (answer->type != QUO_MESSAGE_MISSING ||
+        quo_msg_missing_decode(answer->body, &page) != QUO_OK || !is_proper_page(lane, &page))
+        return;
+    if (page.items.len > 0) {
+        if ((lane->page = malloc(page.items.len)) == NULL)
+            return;
+        memcpy(lane->page, page.items.data, page.items.len);
+        lane->len = page.items.len;
+    }
+    if (page.upto.len > 0)
+        memcpy(lane->after, page.upto.data, page.upto.len);
+    lane->after_len = page.upto.len;
+    lane->differs = true;
+    lane->more = page.more != 0;
+    lane->wake_us = quo_mono_us(server->env) + QUO_MIN(page.wait_ms * MS, ANSWER_US);
+}
+
+static struct quo_slice put_leaves(const struct quo_server *server, uint32_t partition,
+                                   uint8_t replicas, uint8_t out[QUO_MISSED_LEAVES_SIZE])
+{
+    uint8_t *at = out;
+    for (uint32_t branch = 0; branch < QUO_TREE_BRANCHES; branch++) {
+        uint64_t leaves[QUO_TREE_LEAVES] = {0};
+        quo_trees_leaves(server, partition, replicas, branch, leaves);
+        for (uint32_t i = 0; i < QUO_TREE_LEAVES; i++, at += 4)
+            quo_put_u32(at, (uint32_t)leaves[i]);
+    }
+    return quo_slice(out, QUO_MISSED_LEAVES_SIZE);
+}
+
+static void ask_page(struct quo_server *server, struct quo_missed_lane *lane)
+{
+    const uint64_t theirs = server->background->exchanges->peers[lane->peer].replica;
+    const uint8_t replicas = quo_pairs_replicas(&lane->entry, server->replica, theirs);
+    uint8_t entry[QUO_ENTRY_SIZE_MAX], leaves[QUO_MISSED_LEAVES_SIZE];
+    struct quo_msg_missed message = {
+        .replica = server->replica,
+        .partition = (uint16_t)lane->partition,
+        .entry = quo_ask_entry(&lane->entry, entry),
+        .replicas = replicas,
+        .has_forgotten = server->partitions[lane->partition].has_forgotten,
+        .root = quo_trees_root(server, lane->partition, replicas),
+        .after = quo_slice(lane->after, lane->after_len),
+    };
+    if (lane->differs)
+        message.leaves = put_leaves(server, lane->partition, replicas, leaves);
+    lane->more = false;
+    const uint64_t id = quo_ask_begin(server, &lane->question, QUO_MESH_MISSED, on_page, ANSWER_US);
+    if (!QUO_EXCHANGES_SEND(server, lane->peer, id, missed, &message))
+        quo_ask_end(server, &lane->question);
+}
+
+/* Lanes */
+
+static void end_lane(struct quo_server *server, struct quo_missed_lane *lane)
+{
+    drop_page(server, lane);
+    lane->active = false;
+    /* It was wanted again meanwhile, and passed over. */
+    if (server->background->missed.wanted[lane->partition])
+        quo_missed_wake(server);
+    for (uint8_t i = 0; i < lane->entry.n; i++)
+        if (lane->entry.replicas[i] != server->replica)
+            quo_exchanges_hurry(server, lane->partition, lane->entry.replicas[i]);
+}
+
+/* Partitions begin with different replicas, so that all of these share the work. The later ones
+ * mostly have the same root by then. */
+static void turn_to_next(struct quo_server *server, struct quo_missed_lane *lane)
+{
+    const uint8_t n = lane->entry.n;
+    const uint32_t place = (uint32_t)quo_pairs_place(&lane->entry, server->replica);
+    drop_page(server, lane);
+    while (lane->asked < n - 1) {
+        const uint32_t step = 1 + (lane->partition + lane->asked++) % (n - 1u);
+        const int peer = quo_exchanges_peer(server, lane->entry.replicas[(place + step) % n]);
+        const struct quo_exchange_peer *peers = server->background->exchanges->peers;
+        if (peer < 0 || !peers[peer].up || peers[peer].is_older)
+            continue;
+        lane->peer = (uint32_t)peer;
+        lane->differs = false;
+        lane->more = true;
+        lane->wake_us = lane->after_len = 0;
+        return;
+    }
+    end_lane(server, lane);
+}
+
+static bool may_take_item(const struct quo_missed_lane *lane)
+{
+    return lane->at < lane->len && lane->slot_count < QUO_MISSED_WINDOW &&
+           lane->slot_bytes < QUO_MISSED_WINDOW_BYTES;
+}
+
+static bool is_page_done(const struct quo_missed_lane *lane)
+{
+    return lane->at == lane->len && lane->slot_count == 0 && lane->question.waits == 0;
+}
+
+static void advance_lane(struct quo_server *server, struct quo_missed_lane *lane)
+{
+    struct quo_missed_item item;
+    if (quo_tasks_rest(server) || !is_held_steadily(server, lane->partition) ||
+        !quo_trees_ready(server, lane->partition) ||
+        !quo_entry_equal(&server->partitions[lane->partition].entry, &lane->entry)) {
+        end_lane(server, lane);
+        return;
+    }
+    while (may_take_item(lane) && quo_exchanges_may_work(server) &&
+           quo_missed_next(quo_slice(lane->page, lane->len), &lane->at, &item))
+        take_item(server, lane, &item);
+    if (!server->background->exchanges->peers[lane->peer].up || (is_page_done(lane) && !lane->more))
+        turn_to_next(server, lane);
+    if (lane->active && is_page_done(lane) && quo_mono_us(server->env) >= lane->wake_us &&
+        quo_exchanges_may_work(server)) {
+        drop_page(server, lane);
+        ask_page(server, lane);
+    }
+}
+
+/* Each lane that ends asks for comparisons, which must find room. */
+static bool may_start_lane(const struct quo_server *server)
+{
+    return server->background->missed.next < server->partition_count && !quo_tasks_rest(server) &&
+           server->background->exchanges->recheck_count + QUO_MISSED_LANES * QUO_REPLICAS_MAX <=
+               QUO_RECHECKS_MAX;
+}
+
+static void start_lane(struct quo_server *server, struct quo_missed_lane *lane)
+{
+    struct quo_missed *missed = &server->background->missed;
+    while (!lane->active && may_start_lane(server)) {
+        const uint32_t partition = missed->next++;
+        if (!is_held_steadily(server, partition))
+            missed->wanted[partition] = false;
+        if (!missed->wanted[partition] || !can_be_fetched(server, partition) ||
+            has_lane(missed, partition))
+            continue;
+        missed->wanted[partition] = false;
+        lane->active = true;
+        lane->partition = partition;
+        lane->entry = server->partitions[partition].entry;
+        lane->asked = 0;
+        turn_to_next(server, lane);
+    }
+}
+
+/* The task */
+
+static void end_turn(struct quo_server *server)
+{
+    struct quo_missed *missed = &server->background->missed;
+    for (size_t i = 0; missed->wanted != NULL && i < QUO_MISSED_LANES; i++) {
+        if (!missed->lanes[i].active)
+            start_lane(server, &missed->lanes[i]);
+        if (missed->lanes[i].active)
+            advance_lane(server, &missed->lanes[i]);
+    }
+}
+
+static uint64_t next_deadline(const struct quo_server *server)
+{
+    const struct quo_missed *missed = &server->background->missed;
+    uint64_t deadline = UINT64_MAX;
+    for (size_t i = 0; missed->wanted != NULL && i < QUO_MISSED_LANES; i++) {
+        const struct quo_missed_lane *lane = &missed->lanes[i];
+        const uint64_t rest_us = server->background->exchanges->rest_us;
+        if (!lane->active && may_start_lane(server))
+            deadline = 0;
+        else if (lane->active && may_take_item(lane))
+            deadline = QUO_MIN(deadline, rest_us);
+        else if (lane->active && is_page_done(lane))
+            deadline = QUO_MIN(deadline, QUO_MAX(lane->wake_us, rest_us));
+    }
+    return deadline;
+}
+
+static enum quo_status open_missed(struct quo_server *server,
+                                   const struct quo_server_options *options, char *why,
+                                   size_t why_size)
+{
+    struct quo_missed *missed = &server->background->missed;
+    (void)why;
+    (void)why_size;
+    if (options->mesh == NULL)
+        return QUO_OK;
+    missed->wanted = malloc(server->partition_count * sizeof *missed->wanted);
+    if (missed->wanted == NULL || !quo_recent_open(server))
+        return QUO_NO_MEMORY;
+    for (uint32_t i = 0; i < server->partition_count; i++)
+        missed->wanted[i] = true;
+    missed->next = server->partition_count; /* until another node can be reached */
+    return QUO_OK;
+}
+
+static void free_missed(struct quo_server *server)
+{
+    struct quo_missed *missed = &server->background->missed;
+    quo_missed_answers_free(server);
+    for (size_t i = 0; i < QUO_MISSED_LANES; i++)
+        drop_page(server, &missed->lanes[i]);
+    free(missed->wanted);
+    free(missed->recent);
+    free(missed->recent_lens);
+}
+
+static bool is_idle(const struct quo_server *server)
+{
+    return server->background->missed.answers == NULL;
+}
+
+static const struct quo_message_handler messages[] = {
+    {QUO_MESSAGE_MISSED, quo_handle_missed},
+    {0, NULL},
+};
+
+const struct quo_node_task quo_missed_task = {
+    .messages = messages,
+    .open = open_missed,
+    .free = free_missed,
+    .on_disk = quo_recent_note,
+    .turn = end_turn,
+    .deadline = next_deadline,
+    .idle = is_idle,
+};

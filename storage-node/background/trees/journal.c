@@ -1,0 +1,165 @@
+/* What groups have changed in the trees since these were saved, under META:
+ *
+ *   "journal" be64 number  ->  for each record: be16 partition | be16 leaf | u8 replicas | u8 flags
+ *                              | be64 difference | with GONE_AFTER, be64 gone_ms
+ *
+ * An entry is part of the group that it speaks of, so no crash leaves one without the other.
+ */
+#include "storage-node/background/internal.h"
+
+#define PREFIX "journal"
+#define PREFIX_LEN (sizeof PREFIX - 1)
+#define KEY_LEN (PREFIX_LEN + 8)
+#define STEP_LEN 14u
+#define STEP_LEN_MAX (STEP_LEN + 8u)
+#define DELETES_MAX 64u /* in one group */
+
+enum flag { GONE_BEFORE = 1, GONE_AFTER = 2, MERGING_BEFORE = 4, MERGING_AFTER = 8 };
+
+_Static_assert((QUO_BATCH_COUNT_MAX * STEP_LEN_MAX) <= QUO_TREES_SCRATCH, "an entry fits");
+
+static struct quo_slice key_of(uint64_t number, uint8_t out[KEY_LEN])
+{
+    memcpy(out, PREFIX, PREFIX_LEN);
+    quo_put_u64(out + PREFIX_LEN, number);
+    return quo_slice(out, KEY_LEN);
+}
+
+/* The partition needs the entries from this one on, until it is saved again. */
+static void note_changed(struct quo_server *server, uint32_t partition, uint64_t number)
+{
+    struct quo_saved *saved = &server->background->trees->saved;
+    struct quo_forest *forest = &server->background->trees->partitions[partition];
+    if (forest->is_changed)
+        return;
+    forest->is_changed = true;
+    forest->since = number;
+    saved->changed[(saved->oldest + saved->changed_count++) % server->partition_count] =
+        (uint16_t)partition;
+}
+
+/* Writing */
+
+static size_t encode_step(const struct quo_tree_step *step, uint8_t *out)
+{
+    quo_put_u16(out, step->partition);
+    quo_put_u16(out + 2, step->leaf);
+    out[4] = step->replicas;
+    out[5] = (uint8_t)(step->was_gone * GONE_BEFORE | (step->gone_ms != UINT64_MAX) * GONE_AFTER |
+                       step->was_merging * MERGING_BEFORE | step->is_merging * MERGING_AFTER);
+    quo_put_u64(out + 6, step->difference);
+    if (step->gone_ms == UINT64_MAX)
+        return STEP_LEN;
+    quo_put_u64(out + STEP_LEN, step->gone_ms);
+    return STEP_LEN_MAX;
+}
+
+size_t quo_journal_add(struct quo_group *group)
+{
+    struct quo_server *server = group->server;
+    struct quo_trees *trees = server->background->trees;
+    struct quo_saved *saved = &trees->saved;
+    struct quo_tree_step step;
+    uint8_t key[KEY_LEN];
+    size_t len = 0;
+    for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
+        if (!at->brings_record || !trees->partitions[quo_get_u16(at->entry.key.data)].is_saved ||
+            !quo_trees_find_step(server, at->entry.key, at->before, at->after, &step))
+            continue;
+        QUO_INVARIANT(len + STEP_LEN_MAX <= QUO_TREES_SCRATCH);
+        len += encode_step(&step, saved->scratch + len);
+        note_changed(server, step.partition, saved->coming.next);
+    }
+    if (len == 0 || QUO_MUTANT(TREES_WITHOUT_JOURNAL))
+        return 0;
+    quo_group_put(group, QUO_FAMILY_META, key_of(saved->coming.next++, key),
+                  quo_slice(saved->scratch, len));
+    return KEY_LEN + len;
+}
+
+void quo_journal_trim(struct quo_group *group)
+{
+    struct quo_trees *trees = group->server->background->trees;
+    struct quo_saved *saved = &trees->saved;
+    const uint64_t needed = saved->changed_count > 0
+                                ? trees->partitions[saved->changed[saved->oldest]].since
+                                : saved->coming.next;
+    uint8_t key[KEY_LEN];
+    for (uint32_t i = 0; i < DELETES_MAX && saved->coming.first < needed; i++)
+        quo_group_delete(group, QUO_FAMILY_META, key_of(saved->coming.first++, key));
+}
+
+/* Reading */
+
+struct replay {
+    struct quo_server *server;
+    bool has_entries, is_broken;
+};
+
+/* Returns false at the end, or where the bytes are no step. */
+static bool decode_step(const struct quo_server *server, struct quo_slice entry, size_t *at,
+                        struct quo_tree_step *ret)
+{
+    const uint8_t *bytes = entry.data + *at;
+    if (entry.len - *at < STEP_LEN)
+        return false;
+    const size_t len = (bytes[5] & GONE_AFTER) != 0 ? STEP_LEN_MAX : STEP_LEN;
+    if (entry.len - *at < len || quo_get_u16(bytes) >= server->partition_count ||
+        quo_get_u16(bytes + 2) >= QUO_TREE_BRANCHES * QUO_TREE_LEAVES || bytes[4] < 1 ||
+        bytes[4] > QUO_REPLICAS_MAX)
+        return false;
+    *ret = (struct quo_tree_step){
+        .partition = quo_get_u16(bytes),
+        .leaf = quo_get_u16(bytes + 2),
+        .replicas = bytes[4],
+        .was_gone = (bytes[5] & GONE_BEFORE) != 0,
+        .was_merging = (bytes[5] & MERGING_BEFORE) != 0,
+        .is_merging = (bytes[5] & MERGING_AFTER) != 0,
+        .difference = quo_get_u64(bytes + 6),
+        .gone_ms = len == STEP_LEN ? UINT64_MAX : quo_get_u64(bytes + STEP_LEN),
+    };
+    *at += len;
+    return true;
+}
+
+static bool replay_entry(void *context, struct quo_slice key, struct quo_slice entry)
+{
+    struct replay *replay = context;
+    struct quo_trees *trees = replay->server->background->trees;
+    struct quo_journal_span *span = &trees->saved.stored;
+    struct quo_tree_step step;
+    size_t at = 0;
+    if (key.len != KEY_LEN)
+        return true;
+    const uint64_t number = quo_get_u64(key.data + PREFIX_LEN);
+    if (!replay->has_entries)
+        span->first = span->next = number;
+    while (decode_step(replay->server, entry, &at, &step)) {
+        const struct quo_forest *forest = &trees->partitions[step.partition];
+        if (!forest->is_saved || number < forest->since)
+            continue;
+        note_changed(replay->server, step.partition, number);
+        quo_trees_take_step(replay->server, &step);
+    }
+    replay->has_entries = true;
+    replay->is_broken |= number != span->next || at != entry.len;
+    span->next = number + 1;
+    return true;
+}
+
+enum quo_status quo_journal_replay(struct quo_server *server)
+{
+    struct quo_trees *trees = server->background->trees;
+    struct quo_journal_span *span = &trees->saved.stored;
+    struct replay replay = {.server = server};
+    const enum quo_status status = quo_tasks_read(server, PREFIX, replay_entry, &replay);
+    for (uint32_t i = 0; i < server->partition_count; i++) {
+        /* All entries were deleted: the numbers go on where the saved trees expect them. */
+        if (!replay.has_entries && trees->partitions[i].is_saved)
+            span->first = span->next = QUO_MAX(span->next, trees->partitions[i].since);
+        if (replay.is_broken)
+            quo_trees_forget(server, i);
+    }
+    trees->saved.coming = *span;
+    return status;
+}

@@ -1,0 +1,319 @@
+/* The trees in the store, under META, so that no start has to read all records:
+ *
+ *   "trees"                ->  be64 life | be64 digest of what trees depend on besides records
+ *   "tree" be16 partition  ->  be64 life | be64 gone, gone_ms, merging, of struct quo_forest
+ *                              | be64 the first entry of the journal that they do not include
+ *                              | for each tree: u8 replicas | be64 bit per page | pages
+ *
+ * Whenever a group is on disk, the trees of the life that the mark "trees" names, and the journal
+ * (journal.c), come to what a scan would make. Groups take the trees of some partition along now
+ * and then, so that the journal stays short.
+ *
+ * Earlier releases saved trees only when they stopped, without that number, and keep no journal.
+ * They take nothing under another digest, and delete the mark with their first group.
+ */
+#include <stdlib.h>
+
+#include "storage-node/background/internal.h"
+
+#define PREFIX "tree"
+#define PREFIX_LEN (sizeof PREFIX - 1)
+#define KEY_LEN (PREFIX_LEN + 2)
+#define MARK "trees"
+#define MARK_LEN (sizeof MARK - 1)
+#define MARK_VALUE_LEN 16u
+#define PAGE_LEN (QUO_TREE_LEAVES * 8u)
+#define TREE_LEN_MAX (1u + 8u + QUO_TREE_BRANCHES * PAGE_LEN)
+#define HEAD_LEN 40u /* before the trees */
+#define FORMAT 4u
+#define EARLIER_HEAD_LEN 32u
+#define EARLIER_FORMAT 3u
+/* For each byte of the journal so many of trees are saved. So it stays at a fourth of their size.
+ */
+#define JOURNAL_SHARE 4
+#define UNSAVED_BYTES_MAX ((size_t)256 * 1024) /* in one group, of trees that the store lacks */
+
+_Static_assert(HEAD_LEN + QUO_REPLICAS_MAX * TREE_LEN_MAX <= QUO_TREES_SCRATCH, "all trees fit");
+
+/* A namespace's id and number of replicas say in which tree its records are. */
+static uint64_t digest_of(const struct quo_server *server, uint8_t format)
+{
+    uint8_t bytes[1 + QUO_NAMESPACES_MAX * 5];
+    size_t len = 0;
+    bytes[len++] = format;
+    for (uint32_t i = 0; i < server->namespace_count; i++) {
+        quo_put_u32(bytes + len, server->namespaces[i]->id);
+        bytes[len + 4] = server->namespaces[i]->n;
+        len += 5;
+    }
+    return quo_overlay_digest(quo_slice(bytes, len));
+}
+
+static struct quo_slice key_of(uint32_t partition, uint8_t out[KEY_LEN])
+{
+    memcpy(out, PREFIX, PREFIX_LEN);
+    quo_put_u16(out + PREFIX_LEN, (uint16_t)partition);
+    return quo_slice(out, KEY_LEN);
+}
+
+/* Saving */
+
+static size_t encode_tree(const struct quo_tree *tree, uint8_t replicas, uint8_t *out)
+{
+    size_t len = 9;
+    uint64_t pages = 0;
+    for (uint32_t branch = 0; branch < QUO_TREE_BRANCHES; branch++) {
+        if (tree->leaves[branch] == NULL)
+            continue;
+        pages |= UINT64_C(1) << branch;
+        for (uint32_t leaf = 0; leaf < QUO_TREE_LEAVES; leaf++, len += 8)
+            quo_put_u64(out + len, tree->leaves[branch][leaf]);
+    }
+    out[0] = replicas;
+    quo_put_u64(out + 1, pages);
+    return len;
+}
+
+/* As they are before this group. Returns their bytes. */
+static size_t save_partition(struct quo_group *group, uint32_t partition)
+{
+    struct quo_trees *trees = group->server->background->trees;
+    struct quo_forest *forest = &trees->partitions[partition];
+    uint8_t key[KEY_LEN], *scratch = trees->saved.scratch;
+    size_t len = HEAD_LEN;
+    quo_put_u64(scratch, trees->saved.life);
+    quo_put_u64(scratch + 8, forest->gone);
+    quo_put_u64(scratch + 16, quo_sweep_gone_ms(group->server, partition));
+    quo_put_u64(scratch + 24, forest->merging);
+    quo_put_u64(scratch + 32, trees->saved.coming.next);
+    for (uint8_t i = 0; i < QUO_REPLICAS_MAX; i++)
+        if (forest->trees[i] != NULL)
+            len += encode_tree(forest->trees[i], i + 1, scratch + len);
+    quo_group_put(group, QUO_FAMILY_META, key_of(partition, key), quo_slice(scratch, len));
+    forest->is_saved = true;
+    return len;
+}
+
+static void put_mark(struct quo_group *group)
+{
+    struct quo_saved *saved = &group->server->background->trees->saved;
+    uint8_t value[MARK_VALUE_LEN];
+    quo_put_u64(value, saved->life);
+    quo_put_u64(value + 8, digest_of(group->server, FORMAT));
+    quo_group_put(group, QUO_FAMILY_META, quo_slice(MARK, MARK_LEN),
+                  quo_slice(value, sizeof value));
+    saved->is_marked = true;
+}
+
+/* Deletes all trees that no longer hold, and saves some that the store lacks: none while the disk
+ * is full, where they would only be in the way of what clients write. */
+static void catch_up_store(struct quo_group *group)
+{
+    struct quo_server *server = group->server;
+    struct quo_trees *trees = server->background->trees;
+    size_t bytes = server->pause == QUO_OK ? 0 : UNSAVED_BYTES_MAX;
+    uint8_t key[KEY_LEN];
+    trees->saved.lags = false;
+    for (uint32_t i = 0; i < server->partition_count; i++) {
+        struct quo_forest *forest = &trees->partitions[i];
+        if (forest->is_stale && !QUO_MUTANT(LOST_TREES_STAY))
+            quo_group_delete(group, QUO_FAMILY_META, key_of(i, key));
+        forest->is_stale = false;
+        if (forest->is_saved || forest->state != QUO_FOREST_READY)
+            continue;
+        if (bytes < UNSAVED_BYTES_MAX)
+            bytes += save_partition(group, i);
+        else
+            trees->saved.lags = true;
+    }
+}
+
+static void save_oldest(struct quo_group *group)
+{
+    struct quo_trees *trees = group->server->background->trees;
+    struct quo_saved *saved = &trees->saved;
+    while (saved->credit > 0 && saved->changed_count > 0) {
+        const uint32_t partition = saved->changed[saved->oldest];
+        saved->oldest = (saved->oldest + 1) % group->server->partition_count;
+        saved->changed_count--;
+        trees->partitions[partition].is_changed = false;
+        if (trees->partitions[partition].is_saved)
+            saved->credit -= (int64_t)save_partition(group, partition);
+    }
+    saved->credit = QUO_MIN(saved->credit, 0);
+}
+
+void quo_saved_commit(struct quo_group *group)
+{
+    struct quo_background *background = group->server->background;
+    if (background->trees == NULL) {
+        if (background->marked)
+            quo_group_delete(group, QUO_FAMILY_META, quo_slice(MARK, MARK_LEN));
+        return;
+    }
+    struct quo_saved *saved = &background->trees->saved;
+    if (!saved->is_marked)
+        put_mark(group);
+    if (saved->lags)
+        catch_up_store(group);
+    save_oldest(group);
+    saved->credit += JOURNAL_SHARE * (int64_t)quo_journal_add(group);
+    quo_journal_trim(group);
+}
+
+void quo_saved_settle(struct quo_server *server)
+{
+    struct quo_saved *saved = &server->background->trees->saved;
+    saved->stored = saved->coming;
+    saved->stale_for -= saved->stale_for > 0;
+}
+
+/* The store is as before, and right. The next group makes all of it void, by a new life. */
+void quo_saved_revert(struct quo_server *server)
+{
+    struct quo_trees *trees = server->background->trees;
+    for (uint32_t i = 0; i < server->partition_count; i++)
+        trees->partitions[i].is_saved = trees->partitions[i].is_changed = false;
+    trees->saved.life = quo_random(server->env);
+    trees->saved.is_marked = false;
+    trees->saved.lags = true;
+    trees->saved.stale_for = QUO_MIN(trees->saved.stale_for, 1);
+    trees->saved.changed_count = 0;
+    trees->saved.coming = trees->saved.stored;
+}
+
+void quo_saved_forget(struct quo_server *server, uint32_t partition)
+{
+    struct quo_trees *trees = server->background->trees;
+    struct quo_forest *forest = &trees->partitions[partition];
+    if (!forest->is_saved)
+        return;
+    forest->is_saved = false;
+    forest->is_stale = trees->saved.lags = true;
+    trees->saved.stale_for = server->committing ? 2 : 1;
+}
+
+/* While the disk is full only stale trees are worth another try. */
+uint64_t quo_saved_deadline(const struct quo_server *server)
+{
+    const struct quo_saved *saved = &server->background->trees->saved;
+    const bool has_writes = server->groups != NULL && server->groups->puts > 0;
+    if (!saved->lags || has_writes || !server->serving || server->failed)
+        return UINT64_MAX;
+    if (server->pause == QUO_OK)
+        return 0;
+    return saved->stale_for > 0 && !server->draining ? server->probe_at_us : UINT64_MAX;
+}
+
+/* The mark is there only so that the group is not empty. */
+void quo_saved_end_turn(struct quo_server *server)
+{
+    struct quo_group *group = NULL;
+    if (server->background->trees->saved.lags &&
+        quo_mono_us(server->env) >= quo_saved_deadline(server))
+        group = quo_group_gather(server, MARK_LEN + MARK_VALUE_LEN);
+    if (group != NULL)
+        put_mark(group);
+}
+
+/* Finding */
+
+struct finding {
+    struct quo_server *server;
+    uint64_t life, digest;
+    size_t head_len;
+    bool marked;
+    enum quo_status status;
+};
+
+static bool visit_mark(void *context, struct quo_slice key, struct quo_slice value)
+{
+    struct finding *finding = context;
+    finding->marked = key.len == MARK_LEN && value.len == MARK_VALUE_LEN;
+    if (finding->marked) {
+        finding->life = quo_get_u64(value.data);
+        finding->digest = quo_get_u64(value.data + 8);
+    }
+    return false;
+}
+
+/* Returns how many bytes a tree takes; 0 when it is none, SIZE_MAX when out of memory. */
+static size_t decode_tree(struct quo_trees *trees, struct quo_forest *forest,
+                          struct quo_slice bytes)
+{
+    if (bytes.len < 9 || bytes.data[0] < 1 || bytes.data[0] > QUO_REPLICAS_MAX ||
+        forest->trees[bytes.data[0] - 1] != NULL)
+        return 0;
+    uint64_t pages = quo_get_u64(bytes.data + 1);
+    size_t len = 9;
+    if ((bytes.len - len) / PAGE_LEN < (size_t)__builtin_popcountll(pages))
+        return 0;
+    struct quo_tree *tree = calloc(1, sizeof *tree);
+    if (tree == NULL)
+        return SIZE_MAX;
+    forest->trees[bytes.data[0] - 1] = tree;
+    for (uint32_t branch = 0; branch < QUO_TREE_BRANCHES; branch++) {
+        if ((pages >> branch & 1) == 0)
+            continue;
+        tree->leaves[branch] = calloc(QUO_TREE_LEAVES, sizeof(uint64_t));
+        if (tree->leaves[branch] == NULL)
+            return SIZE_MAX;
+        trees->pages++;
+        for (uint32_t leaf = 0; leaf < QUO_TREE_LEAVES; leaf++, len += 8)
+            quo_tree_toggle(tree, branch * QUO_TREE_LEAVES + leaf, quo_get_u64(bytes.data + len));
+    }
+    return len;
+}
+
+static bool visit(void *context, struct quo_slice key, struct quo_slice value)
+{
+    struct finding *finding = context;
+    struct quo_trees *trees = finding->server->background->trees;
+    if (key.len != KEY_LEN || value.len < finding->head_len ||
+        quo_get_u64(value.data) != finding->life)
+        return true;
+    uint32_t partition = quo_get_u16(key.data + PREFIX_LEN);
+    if (partition >= finding->server->partition_count)
+        return true;
+    struct quo_forest *forest = &trees->partitions[partition];
+    size_t at = finding->head_len, len = 1;
+    while (at < value.len && len != 0) {
+        len = decode_tree(trees, forest, quo_slice(value.data + at, value.len - at));
+        if (len == SIZE_MAX) {
+            finding->status = QUO_NO_MEMORY;
+            return false;
+        }
+        at += len;
+    }
+    if (at != value.len) {
+        quo_trees_clear(trees, forest);
+        return true;
+    }
+    forest->state = QUO_FOREST_READY;
+    forest->gone = quo_get_u64(value.data + 8);
+    forest->gone_ms = quo_get_u64(value.data + 16);
+    forest->merging = quo_get_u64(value.data + 24);
+    forest->is_saved = finding->head_len == HEAD_LEN;
+    if (forest->is_saved)
+        forest->since = quo_get_u64(value.data + 32);
+    return true;
+}
+
+enum quo_status quo_saved_read(struct quo_server *server)
+{
+    struct quo_trees *trees = server->background->trees;
+    struct finding finding = {.server = server, .status = QUO_OK};
+    enum quo_status status = quo_tasks_read(server, MARK, visit_mark, &finding);
+    const bool is_ours = finding.marked && finding.digest == digest_of(server, FORMAT);
+    const bool is_earlier = finding.marked && finding.digest == digest_of(server, EARLIER_FORMAT);
+    finding.head_len = is_ours ? HEAD_LEN : EARLIER_HEAD_LEN;
+    if (status == QUO_OK && (is_ours || is_earlier))
+        status = quo_tasks_read(server, PREFIX, visit, &finding);
+    if (status == QUO_OK)
+        status = finding.status;
+    if (is_ours)
+        trees->saved.life = finding.life;
+    trees->saved.is_marked = is_ours;
+    trees->saved.lags = is_earlier;
+    return status == QUO_OK ? quo_journal_replay(server) : status;
+}
