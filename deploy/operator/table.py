@@ -417,7 +417,8 @@ class Table:
         if not AMOUNT.fullmatch(text) or abs(int(text)) > AMOUNT_MAX:
             raise self._wrong(line, f"{quoted(text)} is no whole number, and others cannot be "
                               "added",
-                              "write amounts in the smallest unit, such as cents")
+                              "write amounts as digits in the smallest unit, such as cents, with - "
+                              "before negative ones")
         return int(text)
 
     def check(self) -> Content:
