@@ -345,7 +345,8 @@ cases:
     steps:
     - {stop: [node-1]}
     - {threads: 20, steps: [{add: [social, $k, 1]}]}
-    - {counter: [social, $k], gives: 20}
+    - {batch: [!each [20, {op: add, ns: social, key: $k, by: 1}]], gives: !each [20, {status: 204}]}
+    - {counter: [social, $k], gives: 40}
 
   strong writes after eventual ones:
     # The key no longer knows of earlier writes then, and refuses an Idempotency-Key.

@@ -152,7 +152,7 @@ class Call {
     constructor(options, names, timeout) {
         this.options = optionsOf(options, [...names, 'signal', 'onReceipt']);
         const { signal, onReceipt, idempotencyKey } = this.options;
-        need('signal', signal, !signal || signal.addEventListener, 'an AbortSignal');
+        need('signal', signal, signal === undefined || signal.addEventListener, 'an AbortSignal');
         need('onReceipt', onReceipt, onReceipt === undefined || typeof onReceipt === 'function',
             'a function');
         this.timeout = timeoutOf(this.options.timeout ?? timeout);
@@ -253,10 +253,15 @@ class Line {
         }
         this.doubt ??= isSentTwice ? 'unknown' : null;
         const hasKey = 'idempotency-key' in this.members;
-        if (failure.slug === 'history-lost' && hasKey && !this.doubt && !this.isKeyGiven) {
-            delete this.members['idempotency-key'];
-            this.isOnce = true;
-            return true;
+        if (hasKey && !this.doubt && !this.isKeyGiven) {
+            // As for a single write, in #adapt().
+            if (failure.slug === 'history-lost') {
+                delete this.members['idempotency-key'];
+                this.isOnce = true;
+                return true;
+            }
+            if (failure.slug === 'quorum-unavailable' && this.members.op === 'add' && !IS_BROWSER)
+                this.members['idempotency-key'] = newKey();
         }
         if ((answer.outcome ?? 'not-applied') !== 'not-applied' && this.doubt !== 'applied')
             this.doubt = answer.outcome;

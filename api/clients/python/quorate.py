@@ -564,10 +564,14 @@ class _Line:
                 answer["outcome"] = "not-applied"
             return _is_passing(answer["status"], slug)
         self.doubt = self.doubt or ("unknown" if is_sent_twice else None)
-        if slug == "history-lost" and not self.doubt and not self.is_key_given and \
-                self.members.pop("idempotency-key", None):
-            self.is_once = True
-            return True
+        if "idempotency-key" in self.members and not self.doubt and not self.is_key_given:
+            # As for a single write, in _run().
+            if slug == "history-lost":
+                del self.members["idempotency-key"]
+                self.is_once = True
+                return True
+            if slug == "quorum-unavailable" and self.members.get("op") == "add":
+                self.members["idempotency-key"] = _new_key()
         if answer.get("outcome", "not-applied") != "not-applied" and self.doubt != "applied":
             self.doubt = answer["outcome"]
         if slug not in DECISIONS or "idempotency-key" not in self.members:
