@@ -54,7 +54,8 @@ void quo_reclaim_note_deleted(struct quo_reclaim *reclaim, enum quo_family famil
 {
     const bool is_data = family == QUO_FAMILY_DATA;
 
-    if (reclaim->accounts == NULL)
+    /* META is small, and so often written that RocksDB compacts it anyway. */
+    if (reclaim->accounts == NULL || family == QUO_FAMILY_META)
         return;
     if (is_data)
         atomic_fetch_add(&reclaim->total, bytes);

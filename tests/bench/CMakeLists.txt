@@ -28,6 +28,9 @@ if(NOT QUO_SANITIZE)
     add_test(NAME bench.row
         COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run --seconds 1 --rounds 1
             --keys 1000 --peers= "--only=^quorate: strong GET$" --folder ${CMAKE_BINARY_DIR})
-    set_tests_properties(bench.row PROPERTIES LABELS slow TIMEOUT 900
+    add_test(NAME bench.large
+        COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run --large --sizes 500 1000
+            --size small --only reads restore --folder ${CMAKE_BINARY_DIR})
+    set_tests_properties(bench.row bench.large PROPERTIES LABELS slow TIMEOUT 900
         ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1;QUORATE_NO_INSTALL=1")
 endif()

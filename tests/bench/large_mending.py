@@ -45,8 +45,8 @@ def wait_until(condition: typing.Callable[[], bool], what: str) -> None:
 
 
 def settle(site: Site) -> None:
-    wait_until(lambda: site.owes_nothing() and not site.metric("quorate_node_partitions_not_voting"),
-               "all replicas are equal and vote")
+    wait_until(lambda: site.owes_nothing() and
+               not site.metric("quorate_node_partitions_not_voting"), "all replicas are equal and vote")
 
 
 def miss(site: Site, count: int) -> float:
