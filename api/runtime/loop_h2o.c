@@ -75,12 +75,13 @@ static struct quo_loop *loop_of(struct quo_env *env)
     return QUO_CONTAINER_OF(env, struct quo_loop, env);
 }
 
-/* The first to ask in a turn asks after the poll has returned. */
+/* The first to ask in a turn asks after the poll has returned. CLOCK_MONOTONIC would stand still
+ * while the machine is suspended, and old proofs and promises would seem fresh after that. */
 static uint64_t env_mono_us(struct quo_env *env)
 {
     struct quo_loop *loop = loop_of(env);
     if (!loop->mono_known) {
-        loop->mono_us = clock_us(CLOCK_MONOTONIC);
+        loop->mono_us = clock_us(CLOCK_BOOTTIME);
         loop->mono_known = true;
     }
     return loop->mono_us;
@@ -337,7 +338,7 @@ static int wait_for(const struct quo_loop *loop, int max_wait_ms)
         earliest = QUO_MIN(earliest, timed->deadline(timed));
     if (earliest == UINT64_MAX)
         return max_wait_ms;
-    uint64_t now = clock_us(CLOCK_MONOTONIC);
+    uint64_t now = clock_us(CLOCK_BOOTTIME);
     uint64_t wait_us = earliest > now ? earliest - now : 0;
     uint64_t wait_ms = wait_us / 1000 + (wait_us % 1000 != 0);
     return wait_ms < (uint64_t)max_wait_ms ? (int)wait_ms : max_wait_ms;
