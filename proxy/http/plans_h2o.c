@@ -111,6 +111,7 @@ static void refuse_plan(struct work *work)
         [QUO_PLAN_NO_ROOM] = QUO_PROBLEM_TOO_LITTLE_ROOM,
         [QUO_PLAN_NO_QUORUM] = QUO_PROBLEM_TOO_FEW_REPLICAS,
         [QUO_PLAN_OLD_RELEASE] = QUO_PROBLEM_RELEASE_TOO_OLD,
+        [QUO_PLAN_SILENT_NODE] = QUO_PROBLEM_NODE_UNREACHABLE,
         [QUO_PLAN_INVALID] = QUO_PROBLEM_BAD_BODY,
     };
     struct quo_problem problem;
@@ -122,6 +123,10 @@ static void refuse_plan(struct work *work)
                              ? "Correct what the detail names. quorate namespace list shows what "
                                "there is."
                              : "Correct what the detail names. quorate status lists the nodes.";
+    }
+    if (work->fault == QUO_PLAN_SILENT_NODE) {
+        problem.title = "A node does not answer";
+        problem.advice = "Start the node, or replace it if it is lost, and try again.";
     }
     if (work->fault == QUO_PLAN_TOO_FEW)
         problem.advice = "Add a node first, or put a new one in its place: quorate replace.";
@@ -353,9 +358,10 @@ static void check_releases(struct work *work)
 
     for (uint32_t i = 0; i < work->next->node_count; i++)
         known[i] = find_release(work, work->next->nodes[i].replica);
-    if (!quo_releases_understand(&(*work->http->options.snapshot)->map, work->next, known,
-                                 work->why, sizeof work->why))
-        work->fault = QUO_PLAN_OLD_RELEASE;
+    const enum quo_plan_fault fault = quo_releases_check(
+        &(*work->http->options.snapshot)->map, work->next, known, work->why, sizeof work->why);
+    if (fault != QUO_PLAN_FINE)
+        work->fault = fault;
 }
 
 static void check_room(struct work *work, struct quo_plan_size *size)

@@ -45,6 +45,7 @@ enum quo_plan_fault {
     QUO_PLAN_NO_ROOM,      /* a disk is too small for what would come to it */
     QUO_PLAN_NO_QUORUM,    /* too few replicas answer for what was completed to be surely there */
     QUO_PLAN_OLD_RELEASE,  /* somebody would not understand the map */
+    QUO_PLAN_SILENT_NODE,  /* a node cannot be asked whether it would */
     QUO_PLAN_INVALID,      /* the map would not be valid */
 };
 

@@ -66,8 +66,8 @@ static const char *find_news(const struct quo_map *map, const struct quo_map *ne
     return found;
 }
 
-bool quo_releases_understand(const struct quo_map *map, const struct quo_map *next,
-                             const uint64_t *known, char *why, size_t why_size)
+enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct quo_map *next,
+                                       const uint64_t *known, char *why, size_t why_size)
 {
     bool is_first;
     const char *what = find_news(map, next, &is_first);
@@ -75,8 +75,10 @@ bool quo_releases_understand(const struct quo_map *map, const struct quo_map *ne
     for (uint32_t i = 0; i < next->node_count && what != NULL; i++) {
         const char *name = next->nodes[i].name;
         if (known[i] == QUO_GAUGE_UNKNOWN && is_first)
-            snprintf(why, why_size, "%s does not answer, and may be of a release without %s.", name,
-                     what);
+            snprintf(why, why_size,
+                     "%s does not answer. Before the cluster uses %s for the first time, each node "
+                     "must confirm that its release supports them.",
+                     name, what);
         else if (known[i] == QUO_RELEASE_SAYS_NOTHING)
             snprintf(why, why_size, "%s is of a release without %s.", name, what);
         else if (known[i] < QUO_PROTOCOL_ZONES)
@@ -86,7 +88,7 @@ bool quo_releases_understand(const struct quo_map *map, const struct quo_map *ne
                      name, what, name);
         else
             continue;
-        return false;
+        return known[i] == QUO_GAUGE_UNKNOWN ? QUO_PLAN_SILENT_NODE : QUO_PLAN_OLD_RELEASE;
     }
-    return true;
+    return QUO_PLAN_FINE;
 }

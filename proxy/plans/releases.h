@@ -4,7 +4,7 @@
 #ifndef QUORATE_PLANS_RELEASES_H
 #define QUORATE_PLANS_RELEASES_H
 
-#include "quorate/cluster.h"
+#include "proxy/plans/change.h"
 #include "quorate/gauge.h"
 
 /* Of a node that answers, and whose release does not say what its peers know. */
@@ -15,9 +15,8 @@
 uint64_t quo_release_known(uint64_t oldest_peer, uint64_t takes_writes);
 
 /* `map`: in force; `next`: with which the plan begins; `known`: of each node of `next`, as above.
- * Returns false with a sentence in `why` that names a node where an older release is to be found.
- */
-bool quo_releases_understand(const struct quo_map *map, const struct quo_map *next,
-                             const uint64_t *known, char *why, size_t why_size);
+ * Returns FINE; or OLD_RELEASE or SILENT_NODE, with a sentence in `why` that names the node. */
+enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct quo_map *next,
+                                       const uint64_t *known, char *why, size_t why_size);
 
 #endif

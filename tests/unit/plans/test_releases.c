@@ -14,6 +14,7 @@
 
 static struct quo_map map, next;
 static uint64_t known[3];
+static enum quo_plan_fault fault;
 static char why[256];
 
 static void name_zones(struct quo_map *of)
@@ -37,7 +38,8 @@ static int setup(void **state)
 
 static bool is_understood(void)
 {
-    return quo_releases_understand(&map, &next, known, why, sizeof why);
+    fault = quo_releases_check(&map, &next, known, why, sizeof why);
+    return fault == QUO_PLAN_FINE;
 }
 
 static void a_map_without_zones_is_for_all(void **state)
@@ -71,6 +73,7 @@ static void who_is_away_holds_up_the_first_zones_alone(void **state)
     name_zones(&next);
     known[2] = quo_release_known(QUO_GAUGE_UNKNOWN, QUO_GAUGE_UNKNOWN);
     assert_false(is_understood());
+    assert_int_equal(fault, QUO_PLAN_SILENT_NODE);
     assert_non_null(strstr(why, "node-3 does not answer"));
     name_zones(&map);
     assert_false(is_understood());
