@@ -90,6 +90,7 @@ static void read_certificate(const struct quo_program *program)
         .key = settings->tls_key,
         .client_ca = settings->tls_client_ca,
         .clients_optional = strcmp(settings->tls_clients, "optional") == 0,
+        .http1_only = !settings->http2,
         .on_end = quo_secure_on_end,
         .on_refusal = quo_tls_send_alert,
         .on_client = quo_secure_on_client,

@@ -200,6 +200,7 @@ static bool build_http(struct worker *worker)
         .request_timeout_ms = (uint32_t)settings->request_timeout * 1000,
         .write_timeout_ms = (uint32_t)settings->write_timeout * 1000,
         .access_log = settings->access_log,
+        .http1_only = !settings->http2,
         .slow_us = settings->slow_request * 1000,
     };
 
@@ -417,6 +418,13 @@ static void on_shared(void *context)
     pthread_mutex_unlock(&progress.mutex);
 }
 
+static void on_current(void *context)
+{
+    (void)context;
+    if (atomic_load(&common->shared.current_epoch) == 0)
+        atomic_store(&common->shared.current_epoch, workers[0].snapshot->map.epoch);
+}
+
 static void keep_map(void)
 {
     struct worker *worker = &workers[0];
@@ -430,6 +438,7 @@ static void keep_map(void)
         .object = quo_proxy_object_to_map,
         .on_file_judged = on_file_judged,
         .on_shared = on_shared,
+        .on_current = on_current,
     };
 
     quo_map_keeper_open(&keeper, &options);

@@ -22,8 +22,9 @@ struct quo_map_keeper_options {
     const char *(*object)(void *context, const struct quo_map *newer, char *out, size_t size);
     /* The map file that was read last has been looked at. May be NULL. */
     void (*on_file_judged)(void *context);
-    /* As quo_map_sharing_options has it. */
+    /* As quo_map_sharing_options has them. */
     void (*on_shared)(void *context);
+    void (*on_current)(void *context);
     void *context;
 };
 

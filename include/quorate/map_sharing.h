@@ -30,6 +30,9 @@ struct quo_map_sharing_options {
     /* Some node has the newest map in force, word for word, or most nodes have taken it up. May be
      * NULL. */
     void (*on_shared)(void *context);
+    /* At least half of the nodes have said that they have no newer map that could be followed, so
+     * no newer one is in force. Called again and again. May be NULL. */
+    void (*on_current)(void *context);
     void *context;
 };
 

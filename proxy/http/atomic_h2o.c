@@ -278,6 +278,7 @@ void quo_atomic_begin(struct quo_http_exchange *exchange, const struct quo_http_
     const bool is_fine = parse_lines(exchange, input, &lines, &line, &problem);
     exchange->reads_lines = false;
     if (!is_fine) {
+        quo_http_doubt_namespace(exchange->http, &problem);
         refuse_line(exchange, &problem, line);
     } else if (quo_method_is_write(lines.wishes[0]->method) &&
                !quo_service_writes_several(exchange->http->options.service)) {

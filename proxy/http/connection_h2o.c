@@ -40,7 +40,7 @@ static void on_close(void *data)
         h2o_linklist_unlink(&connection->attended);
     quo_count(&http->stats.closed, 1);
     if (connection->guard != NULL)
-        http->body_bytes -= connection->guard->body_bytes;
+        http->body_bytes -= quo_guard_held(connection->guard);
     quo_http_release(http, connection->held);
     free(connection->guard);
     quo_credential_free(connection);
@@ -101,7 +101,7 @@ static enum quo_http_version version_of(const struct quo_connection *connection)
         return QUO_HTTP_UNKNOWN;
     if (connection->secure != NULL)
         return quo_secure_version(connection);
-    if (memcmp(input->bytes, PREFACE_START, known) != 0)
+    if (connection->http->options.http1_only || memcmp(input->bytes, PREFACE_START, known) != 0)
         return QUO_HTTP_1;
     return known == PREFACE_START_LEN ? QUO_HTTP_2 : QUO_HTTP_UNKNOWN;
 }
@@ -236,7 +236,7 @@ uint64_t quo_connection_sweep(struct quo_connection *connection, uint64_t now_us
     }
     if (connection->version == QUO_HTTP_2) {
         sweep_http2(connection, now_us);
-        return connection->guard->body_bytes + held;
+        return quo_guard_held(connection->guard) + held;
     }
     if (connection->open > 0)
         return 0;

@@ -160,6 +160,7 @@ static void dispatch(struct quo_http_exchange *exchange, const struct quo_http_r
         !quo_access_admits(exchange, input, understood ? wish : NULL, &problem)) {
         quo_http_exchange_refuse(exchange, &problem, 0);
     } else if (!understood) {
+        quo_http_doubt_namespace(http, &problem);
         quo_http_exchange_refuse(
             exchange, &problem, problem.type == QUO_PROBLEM_METHOD_NOT_ALLOWED ? wish->allowed : 0);
     } else if (wish->method == QUO_METHOD_OPTIONS) {

@@ -265,6 +265,25 @@ struct quo_answer_facts quo_http_exchange_facts(const struct quo_http_exchange *
     };
 }
 
+bool quo_http_knows_map(const struct quo_http *http)
+{
+    const uint32_t epoch = atomic_load(&http->options.shared->current_epoch);
+
+    return epoch != 0 && http->options.map->epoch >= epoch;
+}
+
+void quo_http_doubt_namespace(const struct quo_http *http, struct quo_problem *problem)
+{
+    if (problem->type != QUO_PROBLEM_NAMESPACE_NOT_FOUND || quo_http_knows_map(http))
+        return;
+    quo_problem_set(problem, QUO_PROBLEM_MAP_OUTDATED,
+                    "This proxy's cluster map has no such namespace, but since its start too few "
+                    "nodes have answered to tell whether there is a newer map.");
+    problem->title = "This proxy's cluster map may be older than the nodes'";
+    problem->advice = "Check the name of the namespace, and retry. Operators: make sure that this "
+                      "proxy can reach the nodes.";
+}
+
 void quo_http_exchange_refuse(struct quo_http_exchange *exchange, const struct quo_problem *problem,
                               uint32_t allowed)
 {

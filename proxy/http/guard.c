@@ -10,6 +10,9 @@ enum frame_type {
 
 #define FLAG_END_STREAM 0x1u
 #define FLAG_END_HEADERS 0x4u
+#define FLAG_PADDED 0x8u
+#define FLAG_PRIORITY 0x20u
+#define PRIORITY_LEN 5u
 #define PREFACE_LEN 24u
 
 const char *quo_flood_name(enum quo_flood flood)
@@ -121,12 +124,26 @@ static enum quo_flood on_block(struct quo_guard *guard, uint8_t flags, uint32_t 
 {
     guard->block_bytes += len;
     guard->block_frames++;
+    guard->in_block = true;
+    guard->is_padded = (flags & FLAG_PADDED) != 0;
+    guard->priority = (flags & FLAG_PRIORITY) != 0 ? PRIORITY_LEN : 0;
+    guard->padding = 0;
     if (guard->block_bytes > QUO_GUARD_BLOCK_MAX ||
         guard->block_frames > QUO_GUARD_BLOCK_FRAMES_MAX)
         return QUO_FLOOD_HEADERS;
-    if ((flags & FLAG_END_HEADERS) != 0)
-        guard->block_bytes = guard->block_frames = 0;
     return QUO_FLOOD_NONE;
+}
+
+static enum quo_flood end_block(struct quo_guard *guard)
+{
+    const uint32_t cost = 2 * guard->block_bytes + QUO_GUARD_FIELD_COST * guard->block.fields;
+    const uint32_t counted = cost - QUO_MIN(cost, QUO_GUARD_HEAD_SMALL);
+
+    guard->block_bytes = guard->block_frames = 0;
+    guard->block = (struct quo_hpack_count){0};
+    guard->head_bytes += counted;
+    guard->largest = QUO_MAX(guard->largest, counted);
+    return guard->head_bytes > QUO_GUARD_HEADS_MAX ? QUO_FLOOD_HEADERS : QUO_FLOOD_NONE;
 }
 
 static enum quo_flood on_frame(struct quo_guard *guard, bool deaf)
@@ -138,6 +155,7 @@ static enum quo_flood on_frame(struct quo_guard *guard, bool deaf)
     enum quo_flood flood;
 
     guard->payload = len;
+    guard->in_block = false;
     guard->deaf = deaf ? guard->deaf + 1 : 0;
     if (guard->deaf > QUO_GUARD_DEAF_MAX)
         return QUO_FLOOD_DEAF;
@@ -148,7 +166,7 @@ static enum quo_flood on_frame(struct quo_guard *guard, bool deaf)
         flood = on_headers(guard, id, flags);
         return flood != QUO_FLOOD_NONE ? flood : on_block(guard, flags, len);
     case FRAME_CONTINUATION:
-        return on_block(guard, flags, len);
+        return on_block(guard, 0, len); /* these flags mean nothing there */
     case FRAME_RST_STREAM:
         return on_reset(guard, id);
     case FRAME_WINDOW_UPDATE:
@@ -168,34 +186,68 @@ static uint32_t take(struct quo_slice *bytes, uint32_t want)
     return len;
 }
 
+/* Takes what has come of the current frame's payload, which may have no bytes at all. */
+static enum quo_flood take_payload(struct quo_guard *guard, struct quo_slice *bytes)
+{
+    struct quo_slice piece = *bytes;
+
+    piece.len = take(bytes, guard->payload);
+    guard->payload -= (uint32_t)piece.len;
+    if (!guard->in_block)
+        return QUO_FLOOD_NONE;
+    if (guard->is_padded && piece.len > 0) {
+        guard->is_padded = false;
+        guard->padding = piece.data[0];
+        take(&piece, 1);
+    }
+    guard->priority = (uint8_t)(guard->priority - take(&piece, guard->priority));
+    if (guard->padding > guard->payload)
+        piece.len -= QUO_MIN(piece.len, (size_t)(guard->padding - guard->payload));
+    quo_hpack_count(&guard->block, piece);
+    if (guard->block.fields > QUO_GUARD_FIELDS_MAX)
+        return QUO_FLOOD_HEADERS;
+    if (guard->payload > 0 || (guard->head[4] & FLAG_END_HEADERS) == 0)
+        return QUO_FLOOD_NONE;
+    return end_block(guard);
+}
+
+static enum quo_flood take_head(struct quo_guard *guard, struct quo_slice *bytes, bool deaf)
+{
+    const uint8_t *from = bytes->data;
+    const uint32_t len = take(bytes, (uint32_t)(sizeof guard->head - guard->head_len));
+
+    memcpy(guard->head + guard->head_len, from, len);
+    guard->head_len = (uint8_t)(guard->head_len + len);
+    if (guard->head_len < sizeof guard->head)
+        return QUO_FLOOD_NONE;
+    guard->head_len = 0;
+    const enum quo_flood flood = on_frame(guard, deaf);
+    return flood != QUO_FLOOD_NONE ? flood : take_payload(guard, bytes);
+}
+
 enum quo_flood quo_guard_feed(struct quo_guard *guard, struct quo_slice bytes, bool deaf,
                               uint64_t mono_us)
 {
-    decay(guard, mono_us);
-    while (bytes.len > 0) {
-        const uint8_t *from = bytes.data;
-        enum quo_flood flood;
-        uint32_t len;
+    enum quo_flood flood = QUO_FLOOD_NONE;
 
-        if (guard->preface > 0) {
+    decay(guard, mono_us);
+    while (bytes.len > 0 && flood == QUO_FLOOD_NONE) {
+        if (guard->preface > 0)
             guard->preface -= take(&bytes, guard->preface);
-            continue;
-        }
-        if (guard->payload > 0) {
-            guard->payload -= take(&bytes, guard->payload);
-            continue;
-        }
-        len = take(&bytes, (uint32_t)(sizeof guard->head - guard->head_len));
-        memcpy(guard->head + guard->head_len, from, len);
-        guard->head_len = (uint8_t)(guard->head_len + len);
-        if (guard->head_len < sizeof guard->head)
-            break;
-        guard->head_len = 0;
-        flood = on_frame(guard, deaf);
-        if (flood != QUO_FLOOD_NONE)
-            return flood;
+        else if (guard->payload > 0)
+            flood = take_payload(guard, &bytes);
+        else
+            flood = take_head(guard, &bytes, deaf);
     }
-    return QUO_FLOOD_NONE;
+    return flood;
+}
+
+/* Each may have a block of trailers, too. */
+void quo_guard_open(struct quo_guard *guard, uint32_t requests)
+{
+    guard->head_bytes = (uint32_t)QUO_MIN(guard->head_bytes, 2ull * requests * guard->largest);
+    if (guard->head_bytes == 0)
+        guard->largest = 0;
 }
 
 void quo_guard_refused(struct quo_guard *guard, uint32_t stream)

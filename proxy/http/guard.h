@@ -1,24 +1,26 @@
 /* Watches the frames of one HTTP/2 connection for floods that the HTTP library does not notice:
  * rapid reset (CVE-2023-44487), resets provoked from our side (CVE-2025-8671), CONTINUATION without
  * end (CVE-2024-27983 and others), PING, SETTINGS, PRIORITY and empty-DATA floods (CVE-2019-9511 to
- * 9518), and request bodies that are begun and never finished.
+ * 9518), request bodies that are begun and never finished, and header fields that take one byte to
+ * send and a hundred to keep (CVE-2026-54340).
  *
- * It reads frame headers only (RFC 9113 section 4.1), before the library sees the bytes, and keeps
- * counts that decay; over a limit it names the flood and the connection is to be closed.
+ * It reads frame headers (RFC 9113 section 4.1) and counts header fields before the library sees
+ * the bytes, and keeps counts that decay; over a limit it names the flood and the connection is to
+ * be closed.
  *
  * Pure: time is an argument.
  */
 #ifndef QUORATE_HTTP_GUARD_H
 #define QUORATE_HTTP_GUARD_H
 
-#include "quorate/base.h"
+#include "proxy/http/syntax/hpack.h"
 #include "quorate/limits.h"
 
 /* QUO_FLOOD(NAME, name, text) */
 #define QUO_FLOODS(QUO_FLOOD)                                                                      \
     QUO_FLOOD(RESETS, resets, "requests cancelled before they were answered")                      \
     QUO_FLOOD(CONTROL, control, "frames that ask for nothing")                                     \
-    QUO_FLOOD(HEADERS, headers, "a header block that is too long")                                 \
+    QUO_FLOOD(HEADERS, headers, "header blocks that are too large")                                \
     QUO_FLOOD(BODIES, bodies, "unfinished request bodies")                                         \
     QUO_FLOOD(DEAF, deaf, "frames sent while our answers are not read")
 
@@ -42,6 +44,13 @@ const char *quo_flood_name(enum quo_flood flood);
 #define QUO_GUARD_UNKNOWN_WEIGHT 50u     /* of a frame of unknown type among them */
 #define QUO_GUARD_BLOCK_MAX (64u * 1024) /* bytes of one header block, compressed */
 #define QUO_GUARD_BLOCK_FRAMES_MAX 32u   /* frames of one header block */
+/* Fields of one header block. Up to so many, a request with too many gets an answer. */
+#define QUO_GUARD_FIELDS_MAX (4u * QUO_HTTP_HEADER_COUNT_MAX)
+/* What the library keeps of a block, bytes: so many for each field, and two for each byte. */
+#define QUO_GUARD_FIELD_COST 128u
+#define QUO_GUARD_HEAD_SMALL (16u * 1024) /* so much of that is not counted */
+/* The rest, of all requests of one connection: enough if each has the most that is allowed. */
+#define QUO_GUARD_HEADS_MAX (48u * 1024 * 1024)
 #define QUO_GUARD_BODIES_MAX                                                                       \
     (128ull * 1024 * 1024)        /* unfinished bodies of one connection, bytes                    \
                                    */
@@ -61,6 +70,14 @@ struct quo_guard {
 
     uint32_t block_bytes; /* of the header block under way */
     uint32_t block_frames;
+    struct quo_hpack_count block;
+    /* Of the current frame's payload, if it belongs to a block. */
+    bool in_block, is_padded;
+    uint8_t priority; /* bytes before the fields that are still to come */
+    uint8_t padding;  /* bytes after them */
+
+    uint32_t head_bytes; /* that blocks may still take beyond QUO_GUARD_HEAD_SMALL each */
+    uint32_t largest;    /* likewise, of one block */
 
     uint64_t second;    /* the current one */
     uint32_t resets;    /* in it */
@@ -86,6 +103,14 @@ void quo_guard_init(struct quo_guard *guard);
  * since the last call. */
 enum quo_flood quo_guard_feed(struct quo_guard *guard, struct quo_slice bytes, bool deaf,
                               uint64_t mono_us);
+
+/* Bytes of unfinished bodies and large header blocks that the connection makes us keep. */
+static inline uint64_t quo_guard_held(const struct quo_guard *guard)
+{
+    return guard->body_bytes + guard->head_bytes;
+}
+/* Only so many requests are left: the header blocks of all others are gone. */
+void quo_guard_open(struct quo_guard *guard, uint32_t requests);
 
 /* A request was answered before its body had come, which is dropped from now on and holds nothing.
  */

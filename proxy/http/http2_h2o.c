@@ -30,6 +30,25 @@ static h2o_http2_conn_t *conn_of(const struct quo_connection *connection)
 
 /* The guard */
 
+/* The library makes megabytes of a Cache-Digest, before anybody has looked at the request. Nothing
+ * here uses that field, and no browser sends it. */
+__attribute__((constructor)) static void refuse_cache_digests(void)
+{
+    H2O_TOKEN_CACHE_DIGEST->http2_should_reject = 1;
+}
+
+/* Tells the guard how many requests the library still keeps. */
+static void count_open(struct quo_connection *connection, const h2o_http2_conn_t *conn)
+{
+    struct quo_guard *guard = connection->guard;
+
+    if (conn == NULL || guard->head_bytes == 0)
+        return;
+    connection->http->body_bytes -= quo_guard_held(guard);
+    quo_guard_open(guard, conn->streams->size);
+    connection->http->body_bytes += quo_guard_held(guard);
+}
+
 /* Shows new bytes to the guard, and keeps the sum of all connections. */
 static enum quo_flood watch(struct quo_connection *connection, struct quo_slice bytes)
 {
@@ -40,12 +59,12 @@ static enum quo_flood watch(struct quo_connection *connection, struct quo_slice 
     enum quo_flood flood;
 
     connection->bytes_written = socket->bytes_written;
-    http->body_bytes -= guard->body_bytes;
+    http->body_bytes -= quo_guard_held(guard);
     flood = quo_guard_feed(guard, bytes, deaf, quo_mono_us(http->env));
-    http->body_bytes += guard->body_bytes;
+    http->body_bytes += quo_guard_held(guard);
     if (flood == QUO_FLOOD_NONE && http->body_bytes > QUO_HTTP_INPUT_MAX &&
-        guard->body_bytes > QUO_HTTP_INPUT_LARGE)
-        flood = QUO_FLOOD_BODIES;
+        quo_guard_held(guard) > QUO_HTTP_INPUT_LARGE)
+        flood = guard->body_bytes > guard->head_bytes ? QUO_FLOOD_BODIES : QUO_FLOOD_HEADERS;
     return flood;
 }
 
@@ -252,6 +271,7 @@ static void on_read(h2o_socket_t *socket, const char *err)
         /* What came before it was given up must not take effect any more. */
         err = h2o_socket_error_closed;
     } else if (socket->bytes_read > 0) {
+        count_open(connection, socket->data);
         enum quo_flood flood =
             watch(connection,
                   quo_slice(input->bytes + input->size - socket->bytes_read, socket->bytes_read));
@@ -330,6 +350,7 @@ void quo_http2_end_turn(struct quo_http *http)
         if (!put_guard_back(connection))
             continue;
         conn = conn_of(connection);
+        count_open(connection, conn);
         if (conn != NULL && (connection->held > 0 || connection->guard->stream_count > 0))
             look_at_bodies(connection, conn);
         h2o_linklist_unlink(&connection->attended);

@@ -57,6 +57,9 @@ static void answer_ready(struct quo_http *http, bool needs_quorum,
     quo_http_look(http);
     if (atomic_load(&http->options.shared->stopping))
         quo_text_add(text, "not ready: stopping\n");
+    else if (quo_http_lacking(http->options.sources) == 0 && !quo_http_knows_map(http) &&
+             quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US)
+        quo_text_add(text, "not ready: asking the nodes for their cluster map\n");
     else
         ready = quo_http_readiness(http->options.sources, http->options.map,
                                    needs_quorum || is_connecting(http), http->access == NULL,

@@ -29,6 +29,8 @@ struct quo_http_shared {
     _Atomic bool stopping;
     /* Every partition has had a quorum since the start. */
     _Atomic bool complete;
+    /* Of the first map of which the nodes have said that it is the newest; 0: they have not yet. */
+    _Atomic uint32_t current_epoch;
     struct quo_sights sights;
     struct quo_node_gauges gauges;
     /* When /readyz said "ready" last, and when it last did so for somebody who asks regularly; mono
@@ -65,8 +67,9 @@ struct quo_http_options {
     uint32_t idle_timeout_ms;          /* without any request */
     uint32_t request_timeout_ms;       /* for a request, or a TLS handshake, to arrive whole */
     uint32_t write_timeout_ms;         /* for a response to be taken */
-    bool access_log;                   /* a line per response */
-    uint64_t slow_us;                  /* a line for responses that take longer; 0: none */
+    bool http1_only;
+    bool access_log;  /* a line per response */
+    uint64_t slow_us; /* a line for responses that take longer; 0: none */
 };
 
 /* Starts to serve in the next turn. Returns NULL when out of memory. The server lives as long as

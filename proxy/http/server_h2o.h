@@ -169,7 +169,7 @@ struct quo_http {
     h2o_socket_cb library_read; /* the library's reader of HTTP/2 */
     h2o_linklist_t unsent; /* exchanges answered and not yet taken by the client, oldest first */
     h2o_mem_recycle_t exchanges;
-    uint64_t body_bytes;          /* unfinished bodies of all HTTP/2 connections */
+    uint64_t body_bytes;          /* quo_guard_held() of all HTTP/2 connections */
     uint64_t flood_logged_us;     /* floods are logged once a second at most */
     uint64_t handshake_logged_us; /* so are handshakes that failed */
     uint64_t handshakes_unlogged; /* since then */
@@ -350,6 +350,10 @@ struct quo_answer_facts quo_http_exchange_facts(const struct quo_http_exchange *
 void quo_http_exchange_respond(struct quo_http_exchange *exchange);
 void quo_http_exchange_refuse(struct quo_http_exchange *exchange, const struct quo_problem *problem,
                               uint32_t allowed);
+/* Whether the nodes have said, since the start, that the map of this loop is not out of date. */
+bool quo_http_knows_map(const struct quo_http *http);
+/* Until then a namespace that the map lacks may exist: turns the problem into one that says so. */
+void quo_http_doubt_namespace(const struct quo_http *http, struct quo_problem *problem);
 /* Begins a response of which http->answer is the head; the generator's maker sends the body. */
 void quo_http_exchange_start(struct quo_http_exchange *exchange, h2o_generator_t *generator);
 /* Whether the log may show what requests were for. */

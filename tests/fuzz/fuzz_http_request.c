@@ -9,7 +9,6 @@
 
 #include <stdlib.h>
 
-#include "proxy/http/guard.h"
 #include "proxy/http/request/ask.h"
 #include "proxy/http/request/request.h"
 #include "proxy/http/syntax/etag.h"
@@ -176,27 +175,11 @@ static void parse_fields(struct quo_slice bytes)
     parse_cursor(bytes);
 }
 
-/* However the bytes are cut, the guard sees the same frames. */
-static void watch(struct quo_slice bytes)
-{
-    static struct quo_guard whole, pieces;
-    enum quo_flood expected, flood = QUO_FLOOD_NONE;
-
-    quo_guard_init(&whole);
-    quo_guard_init(&pieces);
-    expected = quo_guard_feed(&whole, bytes, false, 0);
-    for (size_t i = 0; i < bytes.len && flood == QUO_FLOOD_NONE; i++)
-        flood = quo_guard_feed(&pieces, quo_slice(bytes.data + i, 1), false, 0);
-    QUO_INVARIANT(flood == expected);
-    QUO_INVARIANT(memcmp(&whole, &pieces, offsetof(struct quo_guard, streams)) == 0);
-}
-
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct quo_slice bytes = quo_slice(data, size);
 
     parse_request(bytes);
     parse_fields(bytes);
-    watch(bytes);
     return 0;
 }

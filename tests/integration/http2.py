@@ -13,9 +13,9 @@ def frame(kind, flags, stream, payload=b""):
         ">I", stream) + payload
 
 
-def _text(text):
+def text(string):
     """A string literal without Huffman coding."""
-    data = text.encode()
+    data = string.encode()
     if len(data) < 127:
         return bytes([len(data)]) + data
     rest, out = len(data) - 127, [127]
@@ -29,7 +29,7 @@ def headers(stream, method, path, flags=END_STREAM | END_HEADERS, more=()):
     fields = [(":method", method), (":scheme", "http"), (":authority", "test"), (":path", path),
               *more]
     # 0x10: a literal that is never indexed, with a literal name.
-    block = b"".join(b"\x10" + _text(name) + _text(value) for name, value in fields)
+    block = b"".join(b"\x10" + text(name) + text(value) for name, value in fields)
     return frame(HEADERS, flags, stream, block)
 
 

@@ -52,9 +52,17 @@ class Namespaces(unittest.TestCase):
         self.assertEqual(client.get("tea", "level=strong&timeout=20s", namespace="shop").body, b"1")
 
     def restart_with_the_old_file(self) -> None:
-        for process in (self.cluster.nodes[0], self.cluster.proxies[1]):
-            process.terminate()
-            process.start()
+        node, proxy = self.cluster.nodes[0], self.cluster.proxies[1]
+        node.terminate()
+        node.start()
+        proxy.terminate()
+        with self.cluster.paused():
+            proxy.start(wait=False)
+            wait_until(lambda: proxy.get("/livez")[0] == 200, 30, "the proxy listens")
+            # Its file lacks the namespace, and no node has said whether that is the newest map.
+            self.assertEqual(self.cluster.client(1).get("tea", namespace="shop").slug,
+                             "map-outdated")
+        proxy.wait_ready()
         wait_until(lambda: self.cluster.reaches_all(1), 30, "all are back")
 
     def test_what_cannot_be_is_refused_before_anything_happens(self) -> None:

@@ -202,6 +202,20 @@ class MainJob(TlsTest, test_main_job.Values):
         self.client = self.secure_client()
 
 
+class WithoutHttp2(TlsTest):
+    settings = "loops = 1; http2 = false;"
+
+    def test_it_is_not_agreed_upon(self):
+        context = self.certificates.context(("h2", "http/1.1"))
+        with self.connect(context=context) as s:
+            self.assertEqual(s.selected_alpn_protocol(), "http/1.1")
+        self.assert_serves(context)
+
+    def test_its_preface_is_answered_in_http_1(self):
+        with http2.connect(self.proxy.http_port) as s:
+            self.assertEqual(s.recv(9), b"HTTP/1.1 ")
+
+
 class Handshakes(TlsTest):
     def test_protocols_are_agreed_upon(self):
         for offered, agreed in ((("h2", "http/1.1"), "h2"), (("http/1.1", "h2"), "h2"),

@@ -89,6 +89,14 @@ static void judge_file(struct quo_task *task)
         keeper->options.on_file_judged(keeper->options.context);
 }
 
+static void on_current(void *context)
+{
+    const struct quo_map_keeper *keeper = context;
+
+    if (keeper->options.on_current != NULL)
+        keeper->options.on_current(keeper->options.context);
+}
+
 void quo_map_keeper_open(struct quo_map_keeper *keeper,
                          const struct quo_map_keeper_options *options)
 {
@@ -100,6 +108,7 @@ void quo_map_keeper_open(struct quo_map_keeper *keeper,
         .newest = options->newest,
         .on_map = judge,
         .on_shared = on_shared,
+        .on_current = on_current,
         .context = keeper,
     };
 

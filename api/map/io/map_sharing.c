@@ -238,16 +238,36 @@ static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, struct quo
         ask(sharing, node, true);
 }
 
+/* Nodes that do not know of maps that change have no newer one. */
+static void tell_current(const struct quo_map_sharing *sharing)
+{
+    const struct quo_map *map = sharing->options.map;
+    const uint32_t epoch = QUO_MAX(epoch_of(sharing), sharing->refused);
+    uint32_t count = 0, agreeing = 0;
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const uint32_t has = sharing->nodes[i].has;
+
+        count += map->nodes[i].port != 0;
+        agreeing += sharing->nodes[i].deaf || (has != 0 && has <= epoch);
+    }
+    if (2 * agreeing >= count && sharing->options.on_current != NULL)
+        sharing->options.on_current(sharing->options.context);
+}
+
 static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
     struct quo_map_sharing *sharing = receiver;
 
-    if (frame->id < QUO_MAP_SHARING_ID)
+    if (frame->id < QUO_MAP_SHARING_ID) {
         sharing->of_nodes.events->on_frame(sharing->of_nodes.receiver, peer, frame);
-    else if (frame->type == QUO_MESSAGE_MAPPED)
+        return;
+    }
+    if (frame->type == QUO_MESSAGE_MAPPED)
         on_mapped(sharing, (uint32_t)peer, frame->body);
     else
         sharing->nodes[peer].deaf = true;
+    tell_current(sharing);
 }
 
 static void on_up(void *receiver, uint64_t peer)

@@ -270,6 +270,45 @@ static void frames_may_come_in_any_pieces(void **state)
     }
 }
 
+/* A frame of so many fields of one byte, with padding and a priority that look like fields too. */
+static enum quo_flood feed_fields(uint8_t type, uint8_t flags, uint32_t stream, uint32_t fields)
+{
+    static uint8_t frame[9 + 6 + 2 * QUO_GUARD_FIELDS_MAX + 255];
+    const uint32_t len = type == HEADERS ? 6 + fields + 0x82 : fields;
+
+    memset(frame, 0x82, sizeof frame);
+    make_head(frame, type, flags | 0x28, stream, len);
+    return quo_guard_feed(&guard, quo_slice(frame, 9 + len), false, 0);
+}
+
+static void fields_are_counted_as_they_arrive(void **state)
+{
+    (void)state;
+    assert_int_equal(feed_fields(HEADERS, END_HEADERS, 1, QUO_GUARD_FIELDS_MAX), QUO_FLOOD_NONE);
+    assert_int_equal(feed_fields(HEADERS, 0, 3, QUO_GUARD_FIELDS_MAX - 1), QUO_FLOOD_NONE);
+    assert_int_equal(feed_fields(CONTINUATION, 0, 3, 1), QUO_FLOOD_NONE);
+    assert_int_equal(feed_fields(CONTINUATION, 0, 3, 1), QUO_FLOOD_HEADERS);
+}
+
+static void large_blocks_are_summed_while_their_requests_last(void **state)
+{
+    enum quo_flood flood = QUO_FLOOD_NONE;
+    uint32_t stream = 1;
+
+    (void)state;
+    for (; stream < 10000; stream += 2) {
+        quo_guard_open(&guard, 1);
+        assert_int_equal(
+            feed_fields(HEADERS, END_STREAM | END_HEADERS, stream, QUO_GUARD_FIELDS_MAX),
+            QUO_FLOOD_NONE);
+    }
+    quo_guard_open(&guard, 0);
+    assert_int_equal(quo_guard_held(&guard), 0);
+    for (; stream < 20000 && flood == QUO_FLOOD_NONE; stream += 2)
+        flood = feed_fields(HEADERS, END_STREAM | END_HEADERS, stream, QUO_GUARD_FIELDS_MAX);
+    assert_int_equal(flood, QUO_FLOOD_HEADERS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -284,6 +323,8 @@ int main(void)
         cmocka_unit_test_setup(clients_that_do_not_read_may_not_go_on_for_ever, begin),
         cmocka_unit_test_setup(refused_bodies_hold_nothing, begin),
         cmocka_unit_test_setup(frames_may_come_in_any_pieces, begin),
+        cmocka_unit_test_setup(fields_are_counted_as_they_arrive, begin),
+        cmocka_unit_test_setup(large_blocks_are_summed_while_their_requests_last, begin),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

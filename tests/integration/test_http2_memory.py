@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+# labels: integration plain
+"""Header fields take a byte to send over HTTP/2. A proxy with little memory outlives any number."""
+import base64
+import pathlib
+import re
+import resource
+import struct
+import unittest
+
+import http2
+from cluster import ClusterTest
+
+ROOM = 96 << 20
+CONTINUATION, STREAMS, FRAME_MAX = 0x9, 256, 16384
+REQUEST = b"\x82\x86\x84"  # GET http /, from the static table
+NO_WINDOW = http2.frame(http2.SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
+
+
+def block(stream, fields, flags=0):
+    first, *rest = (fields[at:at + FRAME_MAX] for at in range(0, len(fields), FRAME_MAX))
+    ends = [0] * len(rest) + [http2.END_HEADERS]
+    return http2.frame(http2.HEADERS, flags | ends[0], stream, first) + b"".join(
+        http2.frame(CONTINUATION, end, stream, piece) for piece, end in zip(rest, ends[1:]))
+
+
+class LittleMemory(ClusterTest):
+    options = {"nodes": 1}
+
+    def setUp(self):
+        super().setUp()
+        self.proxy = self.cluster.proxies[0]
+        status = pathlib.Path(f"/proc/{self.proxy.pid}/status").read_text()
+        used = int(re.search(r"VmData:\s+(\d+) kB", status)[1]) << 10
+        limits = used + ROOM, resource.RLIM_INFINITY
+        resource.prlimit(self.proxy.pid, resource.RLIMIT_DATA, limits)
+
+    def outlives(self, requests):
+        """Returns whether the connection is still served after these."""
+        with http2.connect(self.proxy.http_port, 60) as s:
+            try:
+                s.sendall(NO_WINDOW + b"".join(requests) + http2.frame(http2.PING, 0, 0, bytes(8)))
+                is_served = any(kind == http2.PING for kind, _, _, _ in http2.frames(s))
+            except ConnectionError:
+                is_served = False
+            self.assertEqual(self.client.put(self.prefix, b"value").status, 204)
+        return is_served
+
+    def test_requests_of_nothing_but_fields(self):
+        fields = REQUEST + b"\x90" * 65000
+        self.assertFalse(self.outlives(block(2 * i + 1, fields) for i in range(STREAMS)))
+        self.assertIn("kind=headers", self.proxy.log())
+
+    def test_cache_digests(self):
+        digest = base64.urlsafe_b64encode(b"\xf8\x3f" + b"\xff" * 2998).decode()
+        first = b"\x40" + http2.text("cache-digest") + http2.text(digest)
+        self.assertFalse(self.outlives(block(2 * i + 1, REQUEST + first + b"\xbe" * 300)
+                                       for i in range(STREAMS)))
+
+    def test_the_largest_blocks_and_trailers_of_clients_that_read_nothing(self):
+        fields = b"\x90" * 390 + b"\x00" + http2.text("x") + http2.text("v" * 64000)
+        self.assertFalse(self.outlives(
+            block(2 * i + 1, REQUEST + fields) + block(2 * i + 1, fields, http2.END_STREAM)
+            for i in range(STREAMS)))
+
+    def test_the_largest_requests_that_are_allowed_are_served(self):
+        fields = REQUEST + (b"\x00" + http2.text("x") + http2.text("v" * 320)) * 100
+        self.assertTrue(self.outlives(block(2 * i + 1, fields) for i in range(STREAMS)))
+
+
+if __name__ == "__main__":
+    unittest.main()
