@@ -4185,8 +4185,8 @@ components:
           minimum: 0
         value:
           description: |
-            With `counter-bound`, what the counter has; with `numbers=text` as text. Missing if the answer repeats the
-            refusal of an earlier attempt.
+            With `counter-bound`, what the counter was when it refused the addition, also in a repeated answer; with
+            `numbers=text` as text.
           type: [integer, string]
           format: int64
         operation:

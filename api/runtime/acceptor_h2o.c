@@ -306,19 +306,28 @@ static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, u
     quo_link_seal(&connection->link, type, id);
 }
 
-bool quo_acceptor_any_proxy(struct quo_transport *transport, uint64_t *ret_peer)
+static bool find_proxy(struct quo_acceptor *acceptor, uint32_t protocol, uint64_t *ret_peer)
 {
-    struct quo_acceptor *acceptor = QUO_CONTAINER_OF(transport, struct quo_acceptor, transport);
     for (uint32_t i = 1; i <= QUO_NODE_CONNS_MAX; i++) {
         uint32_t slot = (acceptor->last_proxy + i) % QUO_NODE_CONNS_MAX;
         const struct connection *connection = acceptor->slots[slot];
-        if (connection == NULL || !connection->is_up || connection->replica != 0)
+        if (connection == NULL || !connection->is_up || connection->replica != 0 ||
+            connection->newest < protocol)
             continue;
         acceptor->last_proxy = slot;
         *ret_peer = connection->peer;
         return true;
     }
     return false;
+}
+
+/* A proxy of a release without intents could not settle a key that has one. */
+bool quo_acceptor_any_proxy(struct quo_transport *transport, uint64_t *ret_peer)
+{
+    struct quo_acceptor *acceptor = QUO_CONTAINER_OF(transport, struct quo_acceptor, transport);
+
+    return find_proxy(acceptor, QUO_PROTOCOL_INTENTS, ret_peer) ||
+           find_proxy(acceptor, 0, ret_peer);
 }
 
 bool quo_acceptor_is_node(struct quo_transport *transport, uint64_t peer)

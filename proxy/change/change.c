@@ -50,6 +50,34 @@ static bool is_another_request(const struct quo_write *change, const struct quo_
            entry->digest != change->digest;
 }
 
+/* Whether the entry was made for this very request: by one of its own ballots, which some replica
+ * had accepted, or by somebody who fenced it on its way. */
+static bool is_of_this_request(const struct quo_changing *a, const struct quo_ring_entry *entry)
+{
+    const struct quo_change_context *context = a->context;
+    const struct quo_part *part = a->change->part;
+
+    if (a->change->type == QUO_CHANGE_RESOLVE && part == NULL)
+        return false;
+    if (!quo_opid_is_keyed(&a->change->opid))
+        return true;
+    if (entry->code == QUO_CHANGE_FENCED && part != NULL)
+        return entry->at.hlc > part->from;
+    return context->sent && quo_version_compare(entry->at, context->first) >= 0 &&
+           !QUO_MUTANT(OWN_BALLOT_REPLAYED) &&
+           (context->sent_elsewhere || entry->at.node == context->first.node ||
+            entry->at.node == context->ballot.node);
+}
+
+/* Who resolves does not know what the operation was; but only a counter has bounds. Of an operation
+ * that an operator says took effect, nothing else is known. */
+static bool tells_counter(const struct quo_write *change, const struct quo_ring_entry *entry)
+{
+    if (entry->code != QUO_CHANGE_DONE)
+        return entry->code == QUO_CHANGE_BOUND;
+    return change->part != NULL ? entry->digest != 0 : change->type == QUO_CHANGE_ADD;
+}
+
 enum quo_decision quo_changing_replay(const struct quo_changing *a,
                                       const struct quo_ring_entry *entry)
 {
@@ -62,17 +90,14 @@ enum quo_decision quo_changing_replay(const struct quo_changing *a,
         a->result->line = entry->digest & QUO_PART_LINES;
     if (entry->code == QUO_CHANGE_DONE)
         a->result->changed = entry->at;
-    /* What found itself without a key is no second request; but what refused it then need not be
-     * there any more. */
-    a->result->replayed = a->change->type == QUO_CHANGE_RESOLVE ||
-                          quo_opid_is_keyed(&a->change->opid) || entry->code != QUO_CHANGE_DONE;
-    /* Who resolves does not know what the operation was; but only a counter has bounds. */
-    a->result->has_counter = entry->code == QUO_CHANGE_BOUND ||
-                             (a->change->type == QUO_CHANGE_ADD && entry->code == QUO_CHANGE_DONE);
-    a->result->counter = a->result->has_counter ? entry->result : 0;
-    /* The counter that refused then need not be the one that is there now. */
-    if (entry->code == QUO_CHANGE_BOUND)
+    else if (quo_version_compare(a->identity->changed, entry->at) > 0)
         a->result->changed = QUO_VERSION_NONE;
+    a->result->replayed = !is_of_this_request(a, entry);
+    a->result->has_counter = tells_counter(a->change, entry);
+    a->result->counter = a->result->has_counter ? entry->result : 0;
+    if (a->change->type == QUO_CHANGE_RESOLVE && entry->code == QUO_CHANGE_DONE &&
+        QUO_MUTANT(CARRIED_SUM_LOST))
+        a->result->counter = 0;
     return QUO_DECISION_FOUND;
 }
 
@@ -144,7 +169,8 @@ static bool seeks_decision(const struct quo_changing *a)
            (a->change->type == QUO_CHANGE_RESOLVE && quo_opid_is_several(&a->change->opid));
 }
 
-/* Whether notes may know what the ring does not. */
+/* Whether notes may know what the ring does not. The decision on several keys counts beyond the
+ * retention, in a note as in the ring. */
 static bool has_to_recall(const struct quo_changing *a)
 {
     struct quo_version from;
@@ -155,7 +181,7 @@ static bool has_to_recall(const struct quo_changing *a)
         return true;
     return quo_opid_is_keyed(&a->change->opid) &&
            quo_ring_has_notes(a->identity->ring, a->identity->keyed_from, &from) &&
-           (!sees_earlier_requests(a) || may_be_hidden(a));
+           (!sees_earlier_requests(a) || may_be_hidden(a) || decides(a));
 }
 
 /* Entries with a key must leave the ring, or it would be full one day. Only what is chosen may: any
@@ -217,6 +243,8 @@ static enum quo_decision fence(const struct quo_changing *a, enum quo_change_cod
 
     if (QUO_MUTANT(FENCE_NOT_WRITTEN) || (part != NULL && QUO_MUTANT(INTENT_UNFENCED)))
         return quo_changing_decline(a, code);
+    a->result->has_counter = code == QUO_CHANGE_BOUND;
+    a->result->counter = part != NULL ? part->counter : 0;
     if (!quo_changing_remember(a, code, made))
         return quo_changing_decline(a, QUO_CHANGE_RING_FULL);
     QUO_PROBE(FENCED);
@@ -313,6 +341,17 @@ static enum quo_decision apply(const struct quo_changing *a, struct quo_record *
     return decide(a, made);
 }
 
+/* A record that claims the whole past of its key may have been made after an earlier one was
+ * collected. Only the floor tells, and a warm start and a lookup do not see that. */
+static void remember_floor(struct quo_record *record, struct quo_version floor)
+{
+    if (!quo_version_is_none(record->keyed_from) || QUO_MUTANT(FLOOR_FORGOTTEN) ||
+        quo_version_compare(floor, record->version) >= 0)
+        return;
+    record->keyed_from = floor;
+    record->hist_from = quo_version_max(record->hist_from, floor);
+}
+
 enum quo_decision quo_change_apply(struct quo_changer *changer, const struct quo_write *change,
                                    const struct quo_record *base,
                                    const struct quo_change_context *context,
@@ -324,6 +363,7 @@ enum quo_decision quo_change_apply(struct quo_changer *changer, const struct quo
     free(changer->document);
     changer->document = NULL;
     quo_change_identity(base, context->ballot, &identity);
+    remember_floor(&identity, context->floor);
     *ret_record = identity;
     *ret = (struct quo_change_result){.changed = identity.changed};
 

@@ -62,8 +62,7 @@ struct quo_write {
 };
 
 /* The ttl for a record whose value changed at `changed_ms`: up to the very moment that was asked
- * for, or else counted from `from_ms`. One that is over already ends at once. Requires a ttl, and a
- * from_ms that is not before changed_ms. */
+ * for, or else counted from `from_ms`. One that is over already ends at once. Requires a ttl. */
 static inline uint64_t quo_write_life_ms(const struct quo_write *write, uint64_t from_ms,
                                          uint64_t changed_ms)
 {
@@ -77,6 +76,7 @@ struct quo_change_context {
     uint64_t now_ms; /* the wall clock; what has expired by then, or by the ballot, is absent */
     struct quo_version first; /* the first ballot of this attempt */
     bool sent;                /* an ACC of this attempt may have left already */
+    bool sent_elsewhere;      /* by another proposer, whose ballots are not known here */
     /* The operation has gone from proposer to proposer. With a key another may be at it, too.
      * Without one nobody else is; but whoever handed it on may have given it up since, and somebody
      * may have fenced it. */
@@ -91,12 +91,13 @@ struct quo_change_context {
 
 struct quo_change_result {
     enum quo_change_code code;
-    bool replayed; /* an earlier attempt, or with RESOLVE the operation itself, was found */
-    bool has_counter;
-    int64_t counter;            /* ADD: after it, or of BOUND the value found, which refused */
-    struct quo_version changed; /* what the answer names: of a change that took effect its own; none
-                                   of a bound that an earlier attempt met */
-    uint8_t line;               /* of a part that decides: as struct quo_part has it */
+    bool replayed;    /* another request has decided the operation, or RESOLVE found it decided */
+    bool has_counter; /* of a part that took effect: its entry says what it made, whatever it is */
+    int64_t counter;  /* ADD: after it, or of BOUND the value found, which refused */
+    /* What the answer names: the version that the change made, or that of the value which refused
+     * it. None: the first is forgotten, or the second has been replaced since. */
+    struct quo_version changed;
+    uint8_t line; /* of a part that decides: as struct quo_part has it */
 };
 
 struct quo_changer;
@@ -118,6 +119,10 @@ enum quo_decision quo_change_apply(struct quo_changer *changer, const struct quo
 /* The identity alone, for reads and moves. As above. */
 void quo_change_identity(const struct quo_record *base, struct quo_version ballot,
                          struct quo_record *ret_record);
+
+/* In the place of the moment of submission: so long ago that a key which does not remember the
+ * operation proves nothing. Every answer that says how a keyed operation was decided has it. */
+#define QUO_SINCE_EVER 1u
 
 /* What is known of an operation that was submitted at hlc `since`. */
 enum quo_operation_state {

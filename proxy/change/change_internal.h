@@ -31,6 +31,8 @@ struct quo_changing {
 
 /* Makes the record that the change leads to. With any code but DONE its value is the one found. */
 enum quo_change_code quo_changing_value(const struct quo_changing *a, struct quo_record *made);
+/* The ttl of a value that has this version. Requires a change with a ttl. */
+uint64_t quo_changing_life_ms(const struct quo_changing *a, struct quo_version changed);
 
 /* change.c */
 

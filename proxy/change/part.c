@@ -56,7 +56,8 @@ static enum quo_change_code set_intent(const struct quo_changing *a,
 }
 
 /* Another attempt, perhaps through another proxy, has come so far already. From here on both may
- * rely on the intent, and neither may remove it. */
+ * rely on the intent, and neither may remove it. If that attempt has lost its first intent, the
+ * value gets the end that the other values of this attempt have. */
 enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record *made)
 {
     static const struct quo_opid nobody;
@@ -67,7 +68,11 @@ enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record
     if (intent.digest != a->change->digest)
         return quo_changing_decline(a, QUO_CHANGE_KEY_REUSED);
     a->result->code = QUO_CHANGE_DONE;
-    if (quo_opid_equal(&intent.attempt, &part->attempt) || quo_opid_equal(&intent.attempt, &nobody))
+    const uint64_t ttl_ms = intent.next.ttl_ms;
+    if (ttl_ms != 0 && a->change->ttl_ms != 0)
+        intent.next.ttl_ms = quo_changing_life_ms(a, intent.next.version);
+    if (intent.next.ttl_ms == ttl_ms && (quo_opid_equal(&intent.attempt, &part->attempt) ||
+                                         quo_opid_equal(&intent.attempt, &nobody)))
         return QUO_DECISION_FOUND;
     intent.attempt = QUO_MUTANT(INTENT_UNSHARED) ? part->attempt : nobody;
     const enum quo_change_code code = set_intent(a, &intent, made);
@@ -153,22 +158,38 @@ static bool is_meant(const struct quo_part *part, const struct quo_intent *inten
     return quo_version_equal(intent->next.version, part->set);
 }
 
+/* Somebody has carried the intent out before. What that made is in the ring, or in a note, or else
+ * forgotten: the value that is there now may be anybody's. */
+static enum quo_decision find_carried(const struct quo_changing *a)
+{
+    const struct quo_notes *notes = &a->context->notes;
+    struct quo_ring_entry entry;
+    struct quo_version from;
+
+    if (quo_ring_find(a->identity->ring, &a->change->opid, &entry))
+        return quo_changing_replay(a, &entry);
+    if (QUO_MUTANT(CARRIED_UNRECALLED))
+        return QUO_DECISION_KEEP;
+    if (notes->recall == QUO_RECALL_FOUND)
+        return quo_changing_replay(a, &notes->entry);
+    if (notes->recall == QUO_RECALL_NOT_ASKED &&
+        quo_ring_has_notes(a->identity->ring, a->identity->keyed_from, &from))
+        return QUO_DECISION_RECALL;
+    a->result->changed = QUO_VERSION_NONE;
+    return QUO_DECISION_KEEP;
+}
+
 enum quo_decision quo_part_settle(const struct quo_changing *a, struct quo_record *made)
 {
-    const struct quo_opid *opid = &a->change->opid;
     const struct quo_part *part = a->change->part;
-    struct quo_ring_entry entry;
     struct quo_intent intent;
-    const bool has_intent = quo_intent_find(a->identity, opid, &intent);
+    const bool has_intent = quo_intent_find(a->identity, &a->change->opid, &intent);
 
     a->result->code = QUO_CHANGE_DONE;
     if (part->type == QUO_PART_DROP)
         return has_intent && is_meant(part, &intent) ? drop_intent(made) : QUO_DECISION_KEEP;
     if (has_intent && quo_part_counts(intent.next.version, part->decided))
         return carry_out_intent(a, &intent, made);
-    if (has_intent)
-        return drop_intent(made);
-    /* Somebody else has carried it out. */
-    return quo_ring_find(a->identity->ring, opid, &entry) ? quo_changing_replay(a, &entry)
-                                                          : QUO_DECISION_KEEP;
+    const enum quo_decision found = find_carried(a);
+    return has_intent && found != QUO_DECISION_RECALL ? drop_intent(made) : found;
 }

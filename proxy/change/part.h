@@ -17,7 +17,8 @@ enum quo_part_type {
     /* Of the last key: the change is made or refused like any other, and decides for all. */
     QUO_PART_DECIDE,
     /* The following are changes of type RESOLVE.
-     * Of the last key: decides that the operation fails with `code`, unless it was decided. */
+     * Of the last key: decides that the operation fails with `code`, unless it was decided. After
+     * that, of the key whose conditions do not hold: remembers it there too. */
     QUO_PART_REFUSE,
     QUO_PART_CARRY, /* the operation took effect: carries its intent out */
     QUO_PART_DROP,  /* it never will: removes it */
@@ -26,7 +27,9 @@ enum quo_part_type {
 struct quo_part {
     enum quo_part_type type;
     struct quo_opid attempt; /* HOLD; DROP without `set` */
-    /* DROP: the version of the intent; another one is left alone. None: that of this attempt. */
+    /* DROP: the version of the intent; another one is left alone. None: that of this attempt.
+     * HOLD, DECIDE: that of the first key's intent, from which the ttl of every line counts, so
+     * that the values end together. None: this is the first key. */
     struct quo_version set;
     struct quo_version decided; /* CARRY: when the operation took effect */
     /* DECIDE, REFUSE: hlc of the first intent. It was not decided before that. */
@@ -34,7 +37,8 @@ struct quo_part {
     uint32_t ns; /* HOLD: of the key that decides */
     struct quo_slice key;
     enum quo_change_code code; /* REFUSE */
-    uint8_t line; /* DECIDE, REFUSE: whose conditions do not hold if it fails, from 1; 0: none */
+    uint8_t line;    /* DECIDE, REFUSE: whose conditions do not hold if it fails, from 1; 0: none */
+    int64_t counter; /* REFUSE with BOUND: the value that refused */
 };
 
 /* Whether an intent is to be carried out that has this version, of an operation that took effect at

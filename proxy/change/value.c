@@ -6,16 +6,27 @@
 
 /* A ballot may be older than the operation, and a value that its reservation had outlived would be
  * gone at once: the time counts from the operation. */
+uint64_t quo_changing_life_ms(const struct quo_changing *a, struct quo_version changed)
+{
+    const struct quo_part *part = a->change->part;
+    const uint64_t changed_ms = quo_version_ms(changed);
+    uint64_t from_ms = changed_ms;
+
+    if (part != NULL && !quo_version_is_none(part->set))
+        from_ms = quo_version_ms(part->set);
+    else if (part == NULL && !QUO_MUTANT(TTL_OF_BALLOT))
+        from_ms = QUO_MAX(a->context->now_ms, changed_ms);
+    return quo_write_life_ms(a->change, from_ms, changed_ms);
+}
+
 static void limit_life(const struct quo_changing *a, struct quo_record *made)
 {
     const struct quo_write *change = a->change;
     const uint64_t ballot_ms = quo_version_ms(a->context->ballot);
-    const uint64_t from_ms =
-        QUO_MUTANT(TTL_OF_BALLOT) ? ballot_ms : QUO_MAX(a->context->now_ms, ballot_ms);
     uint64_t until_ms = UINT64_MAX;
 
     if (change->ttl_ms != 0)
-        until_ms = ballot_ms + quo_write_life_ms(change, from_ms, ballot_ms);
+        until_ms = ballot_ms + quo_changing_life_ms(a, a->context->ballot);
     else if (change->type != QUO_CHANGE_PUT && !a->is_expired)
         until_ms = quo_record_expires_ms(a->identity);
     made->flags &= (uint8_t)~QUO_RECORD_EXPIRES;

@@ -137,6 +137,22 @@ static bool has_failed(const struct quo_rmw *rmw)
     }
 }
 
+/* Whether a read has settled on less than its session may have seen: the promises need not include
+ * the replica that has more. */
+static bool lacks_session(const struct quo_rmw *rmw)
+{
+    const struct quo_freshness *fresh = &rmw->options.fresh;
+    const struct quo_version newest = rmw->promises.newest;
+    const struct quo_version changed =
+        quo_version_is_none(newest) ? newest : rmw->fetch.kept_changed;
+
+    if (rmw->options.purpose != QUO_RMW_READ || rmw->options.want.fallback != QUO_LEVEL_SESSION ||
+        has_failed(rmw))
+        return false;
+    return quo_version_compare(changed, fresh->least) < 0 ||
+           (fresh->low_weak != 0 && changed.hlc <= fresh->low_weak);
+}
+
 static void step_rmw(struct quo_coordinator *c, const struct quo_event *event,
                      struct quo_effects *effects)
 {
@@ -147,8 +163,9 @@ static void step_rmw(struct quo_coordinator *c, const struct quo_event *event,
         return;
     }
     quo_rmw_step(&c->rmw, event, effects);
-    if (is_in_time && !was_answered && c->rmw.answered && has_failed(&c->rmw) &&
-        may_fall_back(&c->rmw))
+    if (was_answered || !c->rmw.answered)
+        return;
+    if ((is_in_time && has_failed(&c->rmw) && may_fall_back(&c->rmw)) || lacks_session(&c->rmw))
         fall_back(c, event->now_us, effects);
 }
 

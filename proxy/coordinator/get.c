@@ -23,10 +23,14 @@ static bool is_bounded(const struct quo_get *get)
     return get->options.want.level == QUO_LEVEL_BOUNDED;
 }
 
-/* Whether the replies, at level session, are older than what the session has seen. */
+/* Whether the replies are older than what the session has seen, and that counts. A write that has
+ * fallen back to level session may be on one replica, which even a strong read can miss. */
 static bool lacks_session(const struct quo_get *get)
 {
-    return get->options.want.level == QUO_LEVEL_SESSION && !quo_get_is_fresh(get);
+    const struct quo_consistency *want = &get->options.want;
+    const bool is_held = want->fallback == QUO_LEVEL_SESSION && !QUO_MUTANT(ELSE_SESSION_UNHELD);
+
+    return (want->level == QUO_LEVEL_SESSION || is_held) && !quo_get_is_fresh(get);
 }
 
 /* Whether a weaker answer will do, and nobody has asked for it yet. */

@@ -49,16 +49,22 @@ static void undo_intents(struct quo_several *several, enum quo_several_ending en
         add_effect(several, QUO_SEVERAL_DROP, i, effects);
 }
 
+static void refuse_at(struct quo_several *several, uint8_t key, struct quo_several_effects *effects)
+{
+    struct quo_several_effect *effect = add_effect(several, QUO_SEVERAL_REFUSE, key, effects);
+
+    effect->code = several->code;
+    effect->line = several->line;
+    effect->from = several->from;
+}
+
 static void decide_refusal(struct quo_several *several, uint8_t code, uint8_t line,
                            struct quo_several_effects *effects)
 {
-    struct quo_several_effect *effect =
-        add_effect(several, QUO_SEVERAL_REFUSE, last_of(several), effects);
-
     several->phase = QUO_SEVERAL_REFUSING;
-    effect->code = code;
-    effect->line = line;
-    effect->from = several->from;
+    several->code = code;
+    several->line = line;
+    refuse_at(several, last_of(several), effects);
 }
 
 static void write_last_key(struct quo_several *several, struct quo_several_effects *effects)
@@ -69,6 +75,7 @@ static void write_last_key(struct quo_several *several, struct quo_several_effec
     several->phase = QUO_SEVERAL_DECIDING;
     effect->from = several->from;
     effect->above = several->above;
+    effect->set = several->set[0];
 }
 
 static void on_held(struct quo_several *several, const struct quo_several_event *event,
@@ -78,7 +85,7 @@ static void on_held(struct quo_several *several, const struct quo_several_event 
     several->from = QUO_MIN(several->from, event->at.hlc);
     several->above = QUO_MAX(several->above, event->at.hlc);
     if (several->held < last_of(several))
-        add_effect(several, QUO_SEVERAL_HOLD, several->held, effects);
+        add_effect(several, QUO_SEVERAL_HOLD, several->held, effects)->set = several->set[0];
     else
         write_last_key(several, effects);
 }
@@ -122,14 +129,30 @@ static void on_done(struct quo_several *several, struct quo_version at,
         carry_out_key(several, key, effects);
 }
 
+static void answer_refusal(struct quo_several *several, struct quo_several_effects *effects)
+{
+    struct quo_several_effect *effect =
+        answer_client(several, several->is_lost ? QUO_SEVERAL_LOST : QUO_SEVERAL_REFUSED,
+                      last_of(several), effects);
+
+    effect->code = several->code;
+    effect->line = several->line;
+}
+
 static void on_failed(struct quo_several *several, const struct quo_several_event *event,
                       struct quo_several_effects *effects)
 {
-    struct quo_several_effect *effect = answer_client(
-        several, several->is_lost ? QUO_SEVERAL_LOST : QUO_SEVERAL_REFUSED, event->key, effects);
+    const bool is_as_asked =
+        several->line != 0 && event->line == several->line && event->code == several->code;
 
-    effect->code = event->code;
-    effect->line = event->line;
+    several->code = event->code;
+    several->line = event->line;
+    if (is_as_asked) {
+        several->phase = QUO_SEVERAL_REMEMBERING;
+        refuse_at(several, several->held, effects);
+    } else {
+        answer_refusal(several, effects);
+    }
     drop_held(several, effects);
 }
 
@@ -185,6 +208,10 @@ void quo_several_step(struct quo_several *several, const struct quo_several_even
     case QUO_SEVERAL_DECIDING:
     case QUO_SEVERAL_REFUSING:
         on_decided(several, event, effects);
+        break;
+    case QUO_SEVERAL_REMEMBERING:
+        if (event->key == several->held)
+            answer_refusal(several, effects);
         break;
     case QUO_SEVERAL_CARRYING:
         on_carried(several, event, effects);

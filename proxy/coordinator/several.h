@@ -6,6 +6,9 @@
  *     │ refused          │ failed                │
  *     └─▶ REFUSE there ──┴───────────────────────┴─▶ answer, DROP what is held
  *
+ * A refusal is answered with the id of the line that caused it. So before the answer, a second
+ * REFUSE has the key of that line remember what the last key has decided.
+ *
  * If a step fails without any effect, nothing is decided: what this attempt holds is removed, and
  * the request can be sent again. If it is not known what became of DECIDE, nothing more is done
  * here: a proxy that meets an intent settles it.
@@ -19,12 +22,12 @@
 #include "quorate/version.h"
 
 enum quo_several_step {
-    QUO_SEVERAL_HOLD = 1,
-    QUO_SEVERAL_DECIDE, /* above `above`; with `from` */
-    QUO_SEVERAL_REFUSE, /* with `code`, `line` and `from` */
-    QUO_SEVERAL_CARRY,  /* with `decided` */
-    QUO_SEVERAL_DROP,   /* with `set`; none: what this attempt has set, if anything */
-    QUO_SEVERAL_ANSWER, /* comes exactly once, with `ending` */
+    QUO_SEVERAL_HOLD = 1, /* with the first key's `set`, unless it is that key */
+    QUO_SEVERAL_DECIDE,   /* above `above`; with `from` and the first key's `set` */
+    QUO_SEVERAL_REFUSE,   /* with `code`, `line` and `from` */
+    QUO_SEVERAL_CARRY,    /* with `decided` */
+    QUO_SEVERAL_DROP,     /* with `set`; none: what this attempt has set, if anything */
+    QUO_SEVERAL_ANSWER,   /* comes exactly once, with `ending` */
 };
 
 enum quo_several_ending {
@@ -68,6 +71,7 @@ enum quo_several_phase {
     QUO_SEVERAL_HOLDING = 1,
     QUO_SEVERAL_DECIDING,
     QUO_SEVERAL_REFUSING,
+    QUO_SEVERAL_REMEMBERING, /* the refusal, at the key that caused it */
     QUO_SEVERAL_CARRYING,
     QUO_SEVERAL_TIDYING, /* after the answer */
 };
@@ -78,7 +82,8 @@ struct quo_several {
     uint8_t waiting; /* for answers to steps */
     uint8_t held;    /* keys, from the first on */
     bool is_lost;
-    uint16_t late; /* a bit for each key that could not be carried in time */
+    uint8_t code, line; /* with which the key after the held ones has refused; line 0: none has */
+    uint16_t late;      /* a bit for each key that could not be carried in time */
     uint64_t from, above;
     struct quo_version decided;
     struct quo_version set[QUO_SEVERAL_MAX];

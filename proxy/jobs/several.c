@@ -34,6 +34,7 @@ struct several {
     struct quo_several_turn turn;
     struct quo_sleeper sleeper; /* until its turn comes, or its time is over */
     uint32_t depth;             /* of steps that ended at once within others */
+    int64_t counter;            /* that has refused a line */
     bool is_answered;
 };
 
@@ -73,17 +74,31 @@ static uint8_t refused_line(struct several *s, const struct quo_several_effect *
         effect->line > 0 && effect->line <= s->lines.count ? (uint8_t)(effect->line - 1) : home;
     struct quo_several_line *refused = &s->lines.list[line];
     const struct quo_response *decided = &s->lines.list[home].response;
-    const bool is_ours = refused->response.verdict == QUO_VERDICT_DECLINED &&
-                         (uint8_t)refused->response.change.code == effect->code &&
-                         !decided->change.replayed;
+    const struct quo_change_result *change = &refused->response.change;
+    const bool is_the_same = refused->response.verdict == QUO_VERDICT_DECLINED &&
+                             (uint8_t)change->code == effect->code &&
+                             change->counter == decided->change.counter;
 
-    if (line == home || is_ours)
+    if (line == home || is_the_same)
         return line;
     refused->response = *decided;
     refused->response.record = (struct quo_record){.flags = 0};
-    refused->response.change.replayed = true;
-    refused->response.change.changed = QUO_VERSION_NONE;
+    refused->response.receipt.version = refused->response.change.changed = QUO_VERSION_NONE;
     return line;
+}
+
+/* The decision is one for all lines, whichever step has answered for each. */
+static void share_decision(struct several *s)
+{
+    struct quo_change_result *decided = &line_of(s, s->lines.count - 1)->response.change;
+
+    /* An operator has said that it took effect, and that made no value. */
+    if (decided->code == QUO_CHANGE_DONE && decided->replayed && !decided->has_counter)
+        decided->changed = QUO_VERSION_NONE;
+    for (uint8_t i = 0; i < s->lines.count; i++) {
+        s->lines.list[i].response.change.replayed = decided->replayed;
+        s->lines.list[i].response.since = QUO_SINCE_EVER;
+    }
 }
 
 /* The operation is looked up at the key that decides. */
@@ -93,13 +108,17 @@ static void hide_operation(struct quo_response *response)
     response->opid = (struct quo_opid){{0}};
 }
 
-static uint8_t explain_refusal(struct several *s, const struct quo_several_effect *effect)
+static uint8_t explain_ending(struct several *s, const struct quo_several_effect *effect)
 {
     const uint8_t line = s->order[effect->key];
     struct quo_response *response = &s->lines.list[line].response;
 
     switch (effect->ending) {
+    case QUO_SEVERAL_WRITTEN:
+        share_decision(s);
+        break;
     case QUO_SEVERAL_REFUSED:
+        share_decision(s);
         return refused_line(s, effect);
     case QUO_SEVERAL_UNDONE:
         if (response->outcome != QUO_NOT_APPLIED) {
@@ -110,6 +129,7 @@ static uint8_t explain_refusal(struct several *s, const struct quo_several_effec
             hide_operation(response);
         break;
     case QUO_SEVERAL_LATE:
+        share_decision(s);
         response->verdict = QUO_VERDICT_TIMEOUT;
         response->outcome = QUO_APPLIED;
         break;
@@ -117,7 +137,6 @@ static uint8_t explain_refusal(struct several *s, const struct quo_several_effec
         response->verdict = QUO_VERDICT_DECLINED;
         response->change.code = QUO_CHANGE_HISTORY_LOST;
         break;
-    case QUO_SEVERAL_WRITTEN:
     case QUO_SEVERAL_UNKNOWN:
         break;
     }
@@ -128,7 +147,7 @@ static void deliver_answer(struct several *s, const struct quo_several_effect *e
 {
     const struct quo_several_answer answer = {
         .ending = effect->ending,
-        .line = explain_refusal(s, effect),
+        .line = explain_ending(s, effect),
         .count = s->lines.count,
         .responses = s->lines.responses,
     };
@@ -154,6 +173,7 @@ static void on_step(void *context, const struct quo_response *response)
     case QUO_SEVERAL_HOLD:
         event = quo_several_held(response);
         event.line = (uint8_t)(s->order[step->key] + 1);
+        s->counter = response->change.code == QUO_CHANGE_BOUND ? response->change.counter : 0;
         break;
     case QUO_SEVERAL_DECIDE:
     case QUO_SEVERAL_REFUSE:
@@ -166,10 +186,10 @@ static void on_step(void *context, const struct quo_response *response)
         break;
     }
     event.key = step->key;
-    if (!s->is_answered)
+    if (!s->is_answered && s->course.phase != QUO_SEVERAL_REMEMBERING)
         quo_several_keep(&s->job, line_of(s, step->key), response);
     /* Nothing more is done to the key that decides. */
-    if (step->type == QUO_SEVERAL_DECIDE || step->type == QUO_SEVERAL_REFUSE)
+    if (step->key == s->lines.count - 1)
         quo_turns_free_last_key(&s->job.service->turns, &s->turn);
     quo_several_step(&s->course, &event, &effects);
     perform_effects(s, &effects);
@@ -205,7 +225,17 @@ static struct quo_part part_of(const struct several *s, const struct quo_several
         .key = s->lines.list[home].request.key,
         .code = (enum quo_change_code)effect->code,
         .line = decides ? (uint8_t)(home + 1) : effect->line,
+        .counter = s->counter,
     };
+}
+
+/* Every ttl counts from the first intent, so no promise from before now may set that. */
+static uint64_t first_above(struct several *s)
+{
+    for (uint8_t i = 0; i < s->lines.count; i++)
+        if (s->lines.list[i].request.write.ttl_ms != 0)
+            return quo_now_ms(s->job.service) << 16;
+    return 0;
 }
 
 static void submit_step(struct several *s, const struct quo_several_effect *effect)
@@ -226,7 +256,7 @@ static void submit_step(struct several *s, const struct quo_several_effect *effe
     request.write.opid = s->opid;
     request.write.digest = s->digest;
     request.write.part = &part;
-    request.above = effect->above;
+    request.above = is_change && effect->key == 0 ? first_above(s) : effect->above;
     request.consistency.timeout_ms = s->is_answered ? TIDY_TIMEOUT_MS : quo_job_left_ms(&s->job);
     const enum quo_status status =
         quo_service_submit(s->job.service, &request, on_step, step, &ticket);

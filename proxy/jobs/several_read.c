@@ -99,6 +99,8 @@ static void take_response(struct reading *r, uint8_t number, const struct quo_re
     struct quo_several_line *line = &r->lines.list[number];
     const struct quo_version version = response->record.version;
 
+    /* A value that expires keeps its version. */
+    r->has_changed |= response->verdict != line->response.verdict && r->looks > 1;
     quo_several_keep(&r->job, line, response);
     if (line->response.verdict != QUO_VERDICT_FOUND &&
         line->response.verdict != QUO_VERDICT_ABSENT) {

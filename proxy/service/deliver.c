@@ -3,16 +3,19 @@
 #include "proxy/service/forward/handed.h"
 #include "quorate/testpoints.h"
 
+static bool is_decided(const struct quo_response *response)
+{
+    return response->verdict == QUO_VERDICT_WRITTEN || response->verdict == QUO_VERDICT_DECLINED;
+}
+
 static void count_change(struct quo_service *service, const struct quo_op *op,
                          const struct quo_response *response)
 {
     struct quo_service_stats *stats = &service->stats;
-    bool is_decided =
-        response->verdict == QUO_VERDICT_WRITTEN || response->verdict == QUO_VERDICT_DECLINED;
 
     if (response->verdict == QUO_VERDICT_DECLINED)
         quo_count(&stats->declined, 1);
-    if (op->is_warm && !op->has_prepared && is_decided)
+    if (op->is_warm && !op->has_prepared && is_decided(response))
         quo_count(&stats->warm_hits, 1);
     if (op->is_started)
         quo_count(&stats->preemptions, op->coordinator.rmw.preempted);
@@ -147,7 +150,7 @@ static uint64_t submission(struct quo_service *service, const struct quo_op *op)
     if (op->type == QUO_REQUEST_RESOLVE)
         return op->write.since;
     if (service->heard_us == 0)
-        return 1;
+        return QUO_SINCE_EVER;
     const uint64_t elapsed_us = quo_mono_us(service->env) - service->heard_us;
     const uint64_t latest_ms = service->heard_ms + elapsed_us / 1000 + QUO_SKEW_MAX_MS;
     return QUO_MIN(op->write.since, latest_ms << 16);
@@ -171,6 +174,10 @@ static void fill_change(struct quo_service *service, const struct quo_op *op,
         response->verdict = QUO_VERDICT_DECLINED;
         response->outcome = QUO_NOT_APPLIED;
     }
+    /* Whichever request hears the decision, it gets the same link. */
+    if (is_decided(response) && op->type != QUO_REQUEST_RESOLVE &&
+        quo_opid_is_keyed(&op->write.opid) && op->result.code < QUO_CHANGE_STORED_COUNT)
+        response->since = QUO_SINCE_EVER;
 }
 
 /* The first of the operations that the record remembers makes room for the next one. */

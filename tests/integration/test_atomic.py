@@ -9,7 +9,8 @@ import time
 import unittest
 import uuid
 
-from cluster import ClusterTest, Threads, wait_until
+from client import new_key
+from cluster import ClusterTest, Threads, in_threads, wait_until
 from test_batch import LINES
 
 ACCOUNTS, START = 4, 100
@@ -139,6 +140,94 @@ class Atomic(AtomicTest):
 
 
 Atomic.options = {"proxies": 2}
+
+
+class Repeated(AtomicTest):
+    """Every answer to a request says what the first one said."""
+
+    options = {"proxies": 2, "proxy_settings": "loops = 2;", "timeout_ms": 20000}
+
+    def setUp(self):
+        super().setUp()
+        self.a, self.b, self.c = (self.prefix + name for name in "abc")
+        self.key, self.other = str(uuid.uuid4()), self.cluster.client(1, namespace="bank")
+
+    def push_into_notes(self):
+        for _ in range(70):
+            for key in self.a, self.b, self.c:
+                self.assertEqual(self.client.put(key, b"1000", headers=new_key()).status, 204)
+
+    def state(self, key, name):
+        told = self.client.request("GET", f"{self.target(key)}/operations/{name}").json
+        return told["state"], told.get("etag"), told.get("value")
+
+    def test_sums_etags_and_ids(self):
+        lines = [add(self.a, 70), {"op": "put", "ns": "bank", "key": self.b, "value": "mine"},
+                 add(self.c, 30)]
+        first = [{**one, "consistency-receipt": None} for one in self.done(*lines, key=self.key)]
+        self.assertEqual([one.get("document") for one in first],
+                         [{"value": 70}, None, {"value": 30}])
+        self.assertEqual([one for one in first if "idempotent-replayed" in one], [])
+        for meanwhile in (lambda: None), self.push_into_notes:
+            meanwhile()
+            again = self.done(*lines, key=self.key, client=self.other)
+            for line, one, expected in zip(lines, again, first):
+                self.assertEqual({**one, "consistency-receipt": None},
+                                 {**expected, "idempotent-replayed": "?1"})
+                self.assertEqual(self.state(line["key"], one["operation-id"]),
+                                 ("applied", one["etag"], None))
+
+    def test_a_refusal(self):
+        self.client.put(self.b, b"30")
+        lines = [add(self.a, 25), add(self.b, -50, min=0), add(self.c, 25)]
+        first = self.refused(412, "counter-bound", *lines, key=self.key, line=2)
+        self.assertIsNone(first.headers["Idempotent-Replayed"])
+        name = first.headers["Operation-Id"]
+        for meanwhile in (lambda: None), self.push_into_notes:
+            meanwhile()
+            self.assertEqual(self.state(self.b, name), ("not-applied", None, 30))
+            again = self.refused(412, "counter-bound", *lines, key=self.key, line=2,
+                                 client=self.other)
+            self.assertEqual((again.problem["value"], again.headers["Operation-Id"],
+                              again.headers["Idempotent-Replayed"]), (30, name, "?1"))
+        # It is over, although the keys that it did not get to know nothing of it.
+        self.assertEqual(self.state(self.a, name), ("unknown", None, None))
+
+    def test_a_write_of_one_key(self):
+        names = new_key(), new_key()
+
+        def answers(client):
+            both = client.add(self.a, 5, headers=names[0]), client.add(self.a, -9, min=0,
+                                                                       headers=names[1])
+            return [(one.status, one.json["value"], one.headers["Operation-Id"]) for one in both]
+
+        first = answers(self.client)
+        self.assertEqual([one[:2] for one in first], [(200, 5), (412, 5)])
+        self.assertEqual(answers(self.other), first)
+        self.push_into_notes()
+        self.assertEqual(answers(self.other), first)
+
+    def test_first_attempts_that_preempt_each_other(self):
+        sums = []
+
+        def pay(number):
+            client = self.cluster.client(number % 2, namespace="bank")
+            for _ in range(30):
+                answers = self.done(add(self.a, 1), add(self.b, 1), client=client)
+                alone = client.add(self.a, 1, headers=new_key())
+                self.assertEqual([one for one in answers if "idempotent-replayed" in one], [])
+                self.assertIsNone(alone.headers["Idempotent-Replayed"])
+                sums.extend((answers[0]["document"]["value"], alone.json["value"]))
+
+        in_threads(pay, 4)
+        self.assertEqual(sorted(sums), list(range(1, 241)))
+
+    def test_values_end_together(self):
+        self.done(*({"op": "put", "ns": "bank", "key": f"{self.prefix}{i}", "value": "1",
+                     "ttl": "1h"} for i in range(15)), add(self.prefix + "sum", 1, ttl="1h"))
+        page = self.client.request("GET", f"/v1/kv/bank?prefix={self.prefix}&values=1").json
+        ends = [one["expires"] for one in page["keys"]]
+        self.assertEqual(ends, [ends[0]] * 16)
 
 
 class Killed(AtomicTest):

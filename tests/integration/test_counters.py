@@ -83,8 +83,7 @@ class Counters(ClusterTest):
                 source, target = chance.sample(accounts, 2)
                 taken = client.add(source, -amount, "timeout=20s", headers=new_key(), min=0)
                 if taken.status == 412:
-                    # One that was sent again, by a client or a proxy, does not say the value.
-                    if taken.problem.get("value", 0) - amount >= 0:
+                    if taken.problem["value"] - amount >= 0:
                         problems.append(taken)
                     continue
                 given = client.add(target, amount, "timeout=20s", headers=new_key())

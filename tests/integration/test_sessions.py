@@ -311,6 +311,10 @@ class Faults(unittest.TestCase):
             answer = wait_until(lambda: self.unsatisfied(session), 30, "the others are back")
             self.assertEqual(answer.problem["outcome"], "not-applied")
             self.assertTrue(answer.headers["Retry-After"])
+            # Nor by a strong read that would take level session instead.
+            wait_until(lambda: session.get("other", "level=strong").status == 404, 30, "a quorum")
+            self.assertEqual(session.get("key", "level=strong&else=session").slug,
+                             "session-unsatisfied")
             plain = cluster.client(namespace=NAMESPACE).get("key", "level=eventual")
             self.assertEqual(plain.body, b"old")
             cluster.nodes[0].start()

@@ -21,12 +21,13 @@ void quo_answer_added(const struct quo_answer_case *of, struct quo_answer *ret)
 
     quo_answer_begin_data(ret, 200, of);
     quo_answer_add_replayed(ret, response);
-    if (response->is_consensus) {
+    if (response->change.has_counter) {
         quo_answer_add_change(ret, response);
         add_value(of, ret, response->change.counter);
         return;
     }
-    /* What the others have added is not known here. */
+    /* In kind crdt, what the others have added is not known here. And the key of a line may have
+     * forgotten an atomic batch that is sent again. */
     ret->status = 204;
     ret->has_length = false;
 }

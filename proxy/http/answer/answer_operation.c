@@ -40,6 +40,11 @@ static struct story tell_read(const struct quo_answer_case *of)
         return tell_blind(record, operation->id.version);
     ret.state = quo_change_state(record, &operation->id.opid, operation->id.since,
                                  operation->ns->retention_s, &entry);
+    /* Only a key that stays held keeps a write open for so long. */
+    if (ret.state == QUO_OPERATION_IN_FLIGHT && operation->id.is_old &&
+        (record == NULL || (record->flags & QUO_RECORD_INTENT) == 0 ||
+         operation->id.since == QUO_SINCE_EVER))
+        ret.state = QUO_OPERATION_EXPIRED;
     ret.has_code = ret.state == QUO_OPERATION_APPLIED || ret.state == QUO_OPERATION_NOT_APPLIED;
     ret.code = entry.code;
     ret.changed = entry.at;

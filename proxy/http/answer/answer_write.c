@@ -85,6 +85,10 @@ static void describe_condition(const struct quo_answer_case *of, struct quo_prob
         quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
                         "An earlier attempt with this Idempotency-Key found that the key did not "
                         "meet the condition.");
+    else if (quo_version_is_none(of->response->change.changed) &&
+             (value != NULL || of->operation->condition == QUO_CONDITION_ABSENT))
+        quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
+                        "The key did not meet the condition, and has been written since.");
     else if (of->operation->condition == QUO_CONDITION_ABSENT)
         quo_problem_set(
             ret, QUO_PROBLEM_PRECONDITION_FAILED,
@@ -102,15 +106,15 @@ static void describe_bound(const struct quo_answer_case *of, struct quo_problem 
     const struct quo_change_result *change = &of->response->change;
 
     /* The counter may have changed since the first attempt. */
-    if (change->replayed) {
+    if (change->replayed)
         quo_problem_set(ret, QUO_PROBLEM_COUNTER_BOUND,
                         "An earlier attempt with this Idempotency-Key was refused: the counter was "
                         "%" PRId64 " then, and the sum would have left its bounds.",
                         change->counter);
-        return;
-    }
-    quo_problem_set(ret, QUO_PROBLEM_COUNTER_BOUND,
-                    "The counter is %" PRId64 "; the sum would leave its bounds.", change->counter);
+    else
+        quo_problem_set(ret, QUO_PROBLEM_COUNTER_BOUND,
+                        "The counter is %" PRId64 "; the sum would leave its bounds.",
+                        change->counter);
     ret->has_value = change->has_counter;
     ret->value = change->counter;
     ret->value_is_text = of->operation->numbers_are_text;

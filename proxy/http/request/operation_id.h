@@ -15,6 +15,7 @@ struct quo_operation_id {
     struct quo_version version; /* of a blind write */
     struct quo_opid opid;       /* of any other */
     uint64_t since;
+    bool is_old; /* of one that is asked for: its entry, note or record may be collected by now */
 };
 
 #define QUO_OPERATION_ID_MAX 48u

@@ -69,7 +69,8 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
 
 /* Passes on the moment at which a value is to end, if one was given, and how long it is there from
  * `now_ms` on; one that is over already ends at once. Returns false, with a BAD_QUERY problem, for
- * one too far ahead. Requires a wish that was read. */
+ * one too far ahead. Also notes whether an operation that is asked for is old. Requires a wish
+ * that was read. */
 bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem *problem);
 
 /* What to submit for a wish of data. `body` and the wish are borrowed by the result. */

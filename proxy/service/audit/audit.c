@@ -146,7 +146,8 @@ static bool shows_value(const struct quo_op *op, const struct quo_outcome *outco
 {
     return outcome->verdict == QUO_VERDICT_FOUND ||
            (response->verdict == QUO_VERDICT_WRITTEN && op->type != QUO_REQUEST_DELETE &&
-            op->type != QUO_REQUEST_RESOLVE && !op->is_part && !response->change.replayed);
+            op->type != QUO_REQUEST_RESOLVE && !op->is_part && !response->change.replayed &&
+            quo_version_equal(response->change.changed, response->record.changed));
 }
 
 static void audit_version(struct quo_service *service, const struct quo_op *op,

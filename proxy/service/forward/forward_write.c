@@ -65,6 +65,7 @@ struct quo_msg_forward_part quo_forward_part_message(const struct quo_part *part
         .attempt_high = quo_get_u64(part->attempt.bytes),
         .attempt_low = quo_get_u64(part->attempt.bytes + 8),
         .from = part->from,
+        .counter = (uint64_t)part->counter,
         .set = part->set,
         .decided = part->decided,
         .key = part->key,
@@ -84,6 +85,7 @@ struct quo_part quo_forward_read_part(const struct quo_msg_forward_part *message
         message->key,
         (enum quo_change_code)message->code,
         message->line,
+        (int64_t)message->counter,
     };
 
     quo_put_u64(ret.attempt.bytes, message->attempt_high);

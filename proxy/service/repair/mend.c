@@ -5,6 +5,7 @@
 #include "proxy/change/intent.h"
 #include "proxy/service/name.h"
 #include "proxy/service/service.h"
+#include "proxy/service/several/decided.h"
 #include "proxy/service/state.h"
 
 struct quo_mend {
@@ -48,17 +49,47 @@ static bool is_abandoned(const struct quo_service *service, const struct quo_rec
            quo_version_ms(intent.next.version) + QUO_INTENT_ASK_MS / 2 < quo_now_ms(service);
 }
 
-static void ended(void *context, const struct quo_response *response)
+static void submit_read(struct quo_mend *mend, enum quo_request_type type, quo_answer_fn *answer)
+{
+    struct quo_request request = {
+        .type = type,
+        .ns = mend->ns,
+        .key = quo_slice(mend->key, mend->key_len),
+        .consistency = quo_several_consistency(mend->ns, QUO_TIMEOUT_DEFAULT_MS),
+    };
+    quo_ticket ticket;
+
+    if (type == QUO_REQUEST_GET) {
+        request.consistency.level = QUO_LEVEL_QUORUM;
+        request.consistency.strong = false;
+    }
+    if (quo_service_submit(mend->service, &request, answer, mend, &ticket) != QUO_OK)
+        end(&mend->service->mends, mend);
+}
+
+static void on_shown(void *context, const struct quo_response *response)
 {
     struct quo_mend *mend = context;
     struct quo_service *service = mend->service;
 
-    if (response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT)
-        quo_count(&service->stats.mends, 1);
     if (is_abandoned(service, &response->record))
         quo_settle_want_later(service, mend->ns, quo_slice(mend->key, mend->key_len),
                               &response->record);
     end(&service->mends, mend);
+}
+
+/* While a release without intents is connected, nodes accept no record that has one, not even
+ * again. Reading it is enough to have the intent settled. */
+static void ended(void *context, const struct quo_response *response)
+{
+    struct quo_mend *mend = context;
+
+    if (response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT)
+        quo_count(&mend->service->stats.mends, 1);
+    if (response->refusal == QUO_BAD_KIND)
+        submit_read(mend, QUO_REQUEST_GET, on_shown);
+    else
+        on_shown(mend, response);
 }
 
 static struct quo_mend *make(struct quo_service *service, const struct quo_namespace *ns,
@@ -95,7 +126,6 @@ static bool begin(struct quo_service *service, uint32_t ns, struct quo_slice key
 void quo_mend_take(struct quo_service *service, const struct quo_frame *frame)
 {
     struct quo_msg_mend message;
-    quo_ticket ticket;
 
     if (quo_msg_mend_decode(frame->body, &message) != QUO_OK || message.key.len == 0)
         return;
@@ -103,19 +133,7 @@ void quo_mend_take(struct quo_service *service, const struct quo_frame *frame)
     if (ns == NULL || (ns->kind != QUO_KIND_CAS && ns->kind != QUO_KIND_MIXED) ||
         !begin(service, message.ns, message.key))
         return;
-    struct quo_request request = {
-        .type = QUO_REQUEST_SETTLE,
-        .ns = ns,
-        .key = message.key,
-        .consistency = {.level = QUO_LEVEL_STRONG,
-                        .strong = true,
-                        .n = ns->n,
-                        .r = ns->rs,
-                        .w = ns->ws,
-                        .dw = ns->ws,
-                        .timeout_ms = QUO_TIMEOUT_DEFAULT_MS},
-    };
     struct quo_mend *mend = make(service, ns, message.key);
-    if (mend != NULL && quo_service_submit(service, &request, ended, mend, &ticket) != QUO_OK)
-        end(&service->mends, mend);
+    if (mend != NULL)
+        submit_read(mend, QUO_REQUEST_SETTLE, ended);
 }

@@ -298,6 +298,93 @@ static void a_note_is_the_same_for_everybody(void **state)
     assert_int_equal(quo_note_decode(&record, &opid, &got), QUO_MALFORMED);
 }
 
+/* The first record was collected, and a warm start sees no floor. */
+static void a_record_made_above_a_floor_does_not_claim_what_is_below(void **state)
+{
+    struct world *w = *state;
+    const struct quo_write anew = add_of(2, 900000);
+    const struct quo_write ask = {
+        .type = QUO_CHANGE_RESOLVE, .opid = keyed(1), .since = hlc_at(1000)};
+
+    w->context.floor = at(2000);
+    assert_int_equal(decide(w, &anew, 900000), QUO_DECISION_WRITE);
+    w->context.floor = QUO_VERSION_NONE;
+    assert_int_equal(decide(w, &ask, 900001), QUO_DECISION_UNPROVABLE);
+}
+
+static struct quo_write step_of(const struct quo_part *part, uint64_t ms)
+{
+    struct quo_write step = add_of(1, ms);
+
+    quo_opid_make_several(&step.opid);
+    step.type = part->type <= QUO_PART_DECIDE ? QUO_CHANGE_ADD : QUO_CHANGE_RESOLVE;
+    step.digest = 0x100;
+    step.by = 70;
+    step.part = part;
+    return step;
+}
+
+/* Adds 70 as a line of a batch, at 2 ms, and then has others push that out of the ring. */
+static void carry_and_bury(struct world *w, const struct quo_write *carry)
+{
+    const struct quo_part holds = {.type = QUO_PART_HOLD, .key = quo_slice_of("z")};
+    const struct quo_write hold = step_of(&holds, 1);
+
+    assert_int_equal(decide(w, &hold, 1), QUO_DECISION_WRITE);
+    assert_int_equal(decide(w, carry, 2), QUO_DECISION_WRITE);
+    for (unsigned i = 10; i < 10 + 3 * MAX; i++) {
+        const struct quo_write other = add_of(i, i);
+        assert_int_equal(decide(w, &other, i), QUO_DECISION_WRITE);
+    }
+}
+
+static void a_line_is_answered_from_its_note_or_not_at_all(void **state)
+{
+    struct world *w = *state;
+    const struct quo_part carries = {.type = QUO_PART_CARRY, .decided = {hlc_at(1) + 1, 7}};
+    const struct quo_write carry = step_of(&carries, 2);
+
+    carry_and_bury(w, &carry);
+    assert_int_equal(decide(w, &carry, 100), QUO_DECISION_FOUND);
+    assert_true(w->result.has_counter && w->result.counter == 70);
+    assert_true(quo_version_equal(w->result.changed, at(2)));
+    w->noted = 0;
+    assert_int_equal(decide(w, &carry, 101), QUO_DECISION_KEEP);
+    assert_true(w->result.code == QUO_CHANGE_DONE && !w->result.has_counter);
+    assert_true(quo_version_is_none(w->result.changed));
+}
+
+static void a_noted_decision_counts_beyond_the_retention(void **state)
+{
+    struct world *w = *state;
+    const uint64_t later_ms = 3 * RETENTION_S * 1000;
+    const struct quo_part carries = {.type = QUO_PART_CARRY, .decided = {hlc_at(1) + 1, 7}};
+    const struct quo_part decides = {.type = QUO_PART_DECIDE, .from = hlc_at(later_ms)};
+    const struct quo_write carry = step_of(&carries, 2), again = step_of(&decides, later_ms);
+
+    carry_and_bury(w, &carry);
+    assert_int_equal(decide(w, &again, later_ms), QUO_DECISION_FOUND);
+}
+
+/* The attempt that set the intent has lost that of the first key, and another has set a new one. */
+static void a_shared_intent_ends_with_the_first_key(void **state)
+{
+    struct world *w = *state;
+    struct quo_part part = {
+        .type = QUO_PART_HOLD, .attempt = {{1}}, .set = at(100), .key = quo_slice_of("z")};
+    struct quo_write hold = step_of(&part, 200);
+
+    hold.ttl_ms = 5000;
+    assert_int_equal(decide(w, &hold, 200), QUO_DECISION_WRITE);
+    part.attempt.bytes[0] = 2;
+    part.set = at(900);
+    assert_int_equal(decide(w, &hold, 1000), QUO_DECISION_WRITE);
+    part = (struct quo_part){.type = QUO_PART_CARRY, .decided = at(1100)};
+    const struct quo_write carry = step_of(&part, 1200);
+    assert_int_equal(decide(w, &carry, 1200), QUO_DECISION_WRITE);
+    assert_int_equal(quo_record_expires_ms(&w->record), START_MS + 900 + 5000);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -310,6 +397,13 @@ int main(void)
                                         tear_down),
         cmocka_unit_test_setup_teardown(old_proxies_lose_no_operation, set_up, tear_down),
         cmocka_unit_test(a_note_is_the_same_for_everybody),
+        cmocka_unit_test_setup_teardown(a_record_made_above_a_floor_does_not_claim_what_is_below,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(a_line_is_answered_from_its_note_or_not_at_all, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_noted_decision_counts_beyond_the_retention, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(a_shared_intent_ends_with_the_first_key, set_up, tear_down),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -144,7 +144,7 @@ static void counters_are_told(void **state)
     assert_int_equal(answer.status, 412);
     assert_true(body_has("An earlier attempt"));
     assert_true(body_has("the counter was -1 then"));
-    assert_false(body_has("\"value\""));
+    assert_true(body_has("\"value\":-1"));
 }
 
 static void failed_conditions_show_what_is_there(void **state)

@@ -1,5 +1,6 @@
 /* A key that a write of several keys holds: other writes begin when it is released, or when nobody
  * releases it. */
+#include "proxy/jobs/several.h"
 #include "tests/unit/service/world.h"
 
 static struct world w;
@@ -129,6 +130,53 @@ static void a_release_that_failed_is_tried_again_when_nodes_ask_again(void **sta
     assert_int_equal(WORLD_COUNTED(&w, 0, settled), 1);
 }
 
+static void a_key_is_released_while_nodes_refuse_intents(void **state)
+{
+    (void)state;
+    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    w.refuses_intents = true;
+    world_pass(&w, QUO_INTENT_ASK_MS);
+    world_send_mend(&w, w.map.namespaces[0].id, quo_slice_of("k"));
+    world_pass(&w, QUO_INTENT_ASK_MS);
+    assert_int_equal(WORLD_COUNTED(&w, 0, settled), 1);
+}
+
+static void keep_verdicts(void *context, const struct quo_several_answer *answer)
+{
+    enum quo_verdict *verdicts = context;
+
+    assert_int_equal(answer->ending, QUO_SEVERAL_WRITTEN);
+    for (uint8_t i = 0; i < answer->count; i++)
+        verdicts[i] = answer->responses[i]->verdict;
+}
+
+/* At whichever frame of the read the two values expire. */
+static void values_that_end_together_are_read_all_or_none(void **state)
+{
+    (void)state;
+    for (int frames = 0; frames < 20; frames++) {
+        struct quo_request lines[2];
+        const struct quo_several_request read = {.lines = lines, .count = 2, .timeout_ms = 5000};
+        enum quo_verdict verdicts[2] = {0};
+        struct quo_job *job;
+
+        for (int i = 0; i < 2; i++) {
+            struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, i ? "a" : "b", "one");
+            put.write.ttl_ms = 100;
+            world_do(&w, 0, &put, &answers[0]);
+            lines[i] = world_request(&w, 0, QUO_REQUEST_GET, i ? "a" : "b", NULL);
+        }
+        assert_int_equal(
+            quo_service_read_several(w.services[0].service, &read, keep_verdicts, verdicts, &job),
+            QUO_OK);
+        for (int i = 0; i < frames && w.count > 0; i++)
+            world_deliver(&w, 0);
+        world_skip(&w, 200);
+        world_run(&w);
+        assert_true(verdicts[0] != 0 && verdicts[0] == verdicts[1]);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -138,6 +186,10 @@ int main(void)
         cmocka_unit_test_setup_teardown(a_write_that_gives_up_holds_up_nobody, setup, teardown),
         cmocka_unit_test_setup_teardown(a_release_that_failed_is_tried_again_when_nodes_ask_again,
                                         setup, teardown),
+        cmocka_unit_test_setup_teardown(a_key_is_released_while_nodes_refuse_intents, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(values_that_end_together_are_read_all_or_none, setup,
+                                        teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

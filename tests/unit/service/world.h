@@ -51,6 +51,7 @@ struct world {
     int accepting; /* the loop of a proxy that others' connections come to */
     struct replica replicas[WORLD_REPLICAS];
     struct world_service services[WORLD_SERVICES];
+    bool refuses_intents;                    /* as nodes do while an older release is connected */
     enum quo_status refuse_seat;             /* what reserve returns for every seat */
     struct quo_audit_options audit;          /* of services that are started from now on */
     struct world_frame frames[WORLD_FRAMES]; /* under way, in the order in which they were sent */
@@ -180,6 +181,15 @@ static inline void world_set_epoch(struct world *w, uint32_t epoch)
         w->replicas[i].epoch = epoch;
 }
 
+static inline bool world_brings_intent(const struct quo_frame *frame)
+{
+    struct quo_msg_acc acc;
+    struct quo_record record;
+
+    return frame->type == QUO_MESSAGE_ACC && quo_msg_acc_decode(frame->body, &acc) == QUO_OK &&
+           quo_record_decode(acc.record, &record) == QUO_OK && record.intent.len > 0;
+}
+
 static inline void world_answer(struct world *w, const struct world_frame *to)
 {
     struct replica *replica = &w->replicas[-1 - to->to];
@@ -191,6 +201,8 @@ static inline void world_answer(struct world *w, const struct world_frame *to)
 
     *nacks -= is_nacked;
     replica->refusal = is_nacked ? QUO_NACK : refusal;
+    if (w->refuses_intents && world_brings_intent(&asked))
+        replica->refusal = QUO_BAD_KIND;
     replica->now_ms = w->wall_ms;
     const struct quo_frame answer = replica_answer(replica, &asked);
     replica->refusal = refusal;
