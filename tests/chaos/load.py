@@ -13,6 +13,7 @@ import time
 
 import resolve
 from merged_counters import MergedCounters
+from repeats import Repeats
 from timelines import Timelines
 from transfers import Transfers
 from wire import Connections, Refused, body_of, now_us, value_of
@@ -147,7 +148,9 @@ class Client:
                 break
             self.wander()
             await asyncio.sleep(story.pause())
-        return await story.end(proxy is None)
+        record = await story.end(proxy is None)
+        await self.load.repeats.follow(self, story)
+        return record
 
 
 class Story:
@@ -160,6 +163,7 @@ class Story:
         self.maybe = False  # a request may have taken effect, or may yet
         self.links = []  # to the operation, as answers gave them
         self.race = None  # who resolves it meanwhile
+        self.began, self.requests, self.answer = time.monotonic(), 0, None  # the last one
         self.full = False
         self.tally = load.tallies[wish.key.workload]
 
@@ -168,7 +172,8 @@ class Story:
         load, wish = self.load, self.wish
         if self.record is None:
             self.record = load.begin(self.process, wish, call)
-        self.full = False
+        self.full, self.answer = False, answer
+        self.requests += 1
         self.tally["requests"] += wish.is_write()
         if answer is None:
             self.maybe = True
@@ -261,7 +266,7 @@ class Load:
         self.unresolved = []  # (wish, record, link)
         self.disks_lost_us = []  # when: Membership
         self.timelines, self.merged = Timelines(self), MergedCounters(self)
-        self.transfers = Transfers(self)
+        self.transfers, self.repeats = Transfers(self), Repeats(self)
         self.next_id = 1
         self.refused = 0
         self.outcomes = {}  # (op, outcome) -> count
@@ -358,12 +363,11 @@ class Load:
         return None
 
     def take_refusal(self, record, wish, answer):
-        """What was there instead of what a condition wanted. A replay does not tell."""
-        if answer.header(b"idempotent-replayed") is not None:
-            return
+        """What was there instead of what a condition wanted. A later answer tells that only of a
+        counter."""
         if wish.op == "add":
             record["seen"] = answer.problem()["value"]
-        else:
+        elif not answer.header(b"idempotent-replayed") and b"written since" not in answer.body:
             record["seen"] = None if answer.problem() else value_of(answer.body)
             if answer.problem() and answer.etag():
                 self.problems.append(f"a 412 of {wish.key.name} without the value: {answer.body!r}")

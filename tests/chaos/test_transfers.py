@@ -14,10 +14,10 @@ class FakeCluster:
     """One that does what it is asked, but for one `fault`."""
 
     def __init__(self):
-        self.balances, self.done, self.fault = {}, {}, None
+        self.balances, self.done, self.answers, self.fault = {}, {}, {}, None
         self.proxy, self.connections = 0, self
         self.load = types.SimpleNamespace(
-            random=random.Random(1), problems=[], outcomes={}, proxies=["a", "b"],
+            random=random.Random(1), problems=[], outcomes={}, proxies=["a", "b"], retention=20,
             client=lambda: self, fresh=lambda: str(len(self.done) + 1))
         self.transfers = Transfers(self.load)
         self.bank = self.transfers.fresh(0)
@@ -31,10 +31,15 @@ class FakeCluster:
         if name is None:
             answers = [{"value": str(self.balances.get(line["key"], 0))} for line in lines]
         else:
-            answers = [{}, {}]
-            status = self.move(name, *lines)
+            is_new, status = name not in self.done, self.move(name, *lines)
             if status != 200:
                 return Answer(status, b"", b'{"type":"/problems/counter-bound"}')
+            answers = [{"operation-id": name, "etag": f"{len(self.done):04}",
+                        "document": {"value": self.balances.get(line["key"], 0)}} for line in lines]
+            if self.fault == "first sum" and is_new:
+                answers[0]["document"]["value"] = 0
+            if self.fault != "present":
+                answers = self.answers.setdefault(name, answers)
         return Answer(200, b"", b"\n".join(json.dumps(one).encode() for one in [*answers, {}]))
 
     def move(self, name, payer, payee):
@@ -77,6 +82,12 @@ class TransferTest(unittest.TestCase):
 
     def test_a_limit_is_ignored(self):
         self.expect("bound", f"below its limit, {-DEBT_MAX}")
+
+    def test_a_repeated_answer_shows_the_present(self):
+        self.expect("present", "and then")
+
+    def test_a_sum_is_not_that_of_the_history(self):
+        self.expect("first sum", "the transfers until then make")
 
     def test_answers_contradict_each_other(self):
         self.expect("forgotten", "was said to be done, and to have failed")

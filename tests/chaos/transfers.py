@@ -16,7 +16,7 @@ TRY_SECONDS = 17  # for which a transfer is sent again while faults go on
 AT_ONCE = 2  # banks of a group
 SECONDS, MILLISECONDS = 3.0, 1500
 HASTY_SHARE, HASTY_SECONDS = 0.1, 0.02  # of the requests: their answer is not waited for
-AGAIN_SHARE = 0.1  # of the transfers: sent once more when they are decided
+AGAIN_SHARE = 0.2  # of the transfers: they, or an earlier one, are sent once more when decided
 SETTLED_SECONDS = 10  # after all faults
 CLIENTS_AT_END = 24
 # What a request is refused for that is sent again.
@@ -24,11 +24,12 @@ PASSING = {"too-many-idempotency-keys", "too-many-in-flight", "contention"}
 
 
 class Transfer:
-    """`is_done` is None until it is decided."""
+    """`is_done` is None until it is decided, `statement` until an answer has told all of it."""
 
     def __init__(self, name, payer, payee, by):
         self.name, self.payer, self.payee, self.by = name, payer, payee, by
-        self.is_done = None
+        self.is_done = self.statement = None
+        self.began, self.requests = time.monotonic(), 0
 
 
 class Bank:
@@ -52,6 +53,33 @@ class Bank:
         if min(balances) < -DEBT_MAX:
             return f"an account of {self.name} is below its limit, {-DEBT_MAX}: {balances}"
         return None
+
+    def judge_sums(self):
+        """What is wrong with the answers, once all are there: in the order of their ETags, each sum
+        follows from the one before it."""
+        lines = sorted((etag, account, by, value) for one in self.transfers
+                       if isinstance(one.statement, list)
+                       for account, by, (_, etag, value)
+                       in zip((one.payer, one.payee), (-one.by, one.by), one.statement))
+        balances = dict.fromkeys(self.accounts, 0)
+        for etag, account, by, value in lines:
+            balances[account] += by
+            if value != balances[account]:
+                return (f"{account} was said to be {value} at {etag}, and the transfers until then "
+                        f"make {balances[account]}")
+        return None
+
+
+def statement(answer):
+    """What every answer to a transfer must say alike; None if this one does not tell."""
+    if answer.status == 200:
+        return [(line["operation-id"], line["etag"], line["document"]["value"])
+                for line in map(json.loads, answer.body.splitlines()[:-1])]
+    if answer.status == 412 or answer.slug() == "operation-fenced":
+        problem = answer.problem()
+        return answer.header(b"operation-id"), answer.slug(), problem.get("line"), \
+            problem.get("value")
+    return None
 
 
 def judge_answer(answer):
@@ -88,7 +116,8 @@ class Transfers(Collected):
             return None
 
     async def attempt(self, client, bank, transfer):
-        """One request for it. Returns whether that has decided it."""
+        """One request for it. Returns whether that has told all of the decision."""
+        transfer.requests += 1
         answer = await self.send(client, [
             {"op": "add", "key": transfer.payer, "by": -transfer.by, "min": -DEBT_MAX},
             {"op": "add", "key": transfer.payee, "by": transfer.by}], transfer.name)
@@ -105,7 +134,14 @@ class Transfers(Collected):
             self.load.problems.append(f"the transfer {transfer.name} of {bank.name} was said to be "
                                       f"done, and to have failed: {answer.status} {answer.body}")
         transfer.is_done = is_done
-        return True
+        said = statement(answer)
+        if transfer.requests == 1 and b"idempotent-replayed" in answer.head.lower() + answer.body:
+            self.complain(f"{transfer.name} of {bank.name} was sent once, and called a repetition")
+        if said and transfer.statement not in (None, said):
+            self.complain(f"{transfer.name} of {bank.name} was answered {transfer.statement}, and "
+                          f"then {said}")
+        transfer.statement = transfer.statement or said
+        return said is not None
 
     async def decide(self, client, bank, transfer, seconds):
         """Sends it, through changing proxies, until it is known what became of it."""
@@ -125,8 +161,11 @@ class Transfers(Collected):
         self.count("write", "unknown" if transfer.is_done is None else
                    "ok" if transfer.is_done else "failed")
         if transfer.is_done is not None and self.load.random.random() < AGAIN_SHARE:
+            # The entries of the oldest one that is surely remembered may have become notes.
+            since = time.monotonic() - self.load.retention / 2
+            oldest = next((one for one in bank.transfers if one.began > since), transfer)
             client.wander()
-            await self.attempt(client, bank, transfer)
+            await self.attempt(client, bank, self.load.random.choice((transfer, oldest)))
 
     async def audit(self, client, bank, proxy=None):
         """The balances as of one moment, None if there was no answer."""
@@ -190,12 +229,13 @@ class Transfers(Collected):
         """Every transfer is decided, and counts once or never, whoever is asked."""
         async def judge(client, bank):
             for transfer in bank.transfers:
-                if transfer.is_done is None:
+                if transfer.statement is None:
                     await self.decide(client, bank, transfer, 20)
-                if transfer.is_done is None:
+                if transfer.statement is None:
                     self.load.problems.append(f"after everything was healed, {transfer.name} of "
                                               f"{bank.name} comes to no end")
                     return
+            self.complain(bank.judge_sums())
             for proxy in range(len(self.load.proxies)):
                 found = await self.insist(bank.name, self.audit, client, bank, proxy)
                 if found is not None and found != bank.expected():

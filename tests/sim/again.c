@@ -31,6 +31,21 @@ static void judge_agreement(struct sim *sim, const struct sim_op *first,
         disagree(sim, first, "with two versions");
     else if (ok && told->has_value && !seen->is_untold && seen->value != told->value)
         disagree(sim, first, "with two sums");
+    else if (seen->type == QUO_HISTORY_ADD && told->saw && seen->saw && seen->seen != told->seen)
+        disagree(sim, first, "with two counters that refused it");
+}
+
+/* Of a request that is no resolver's, and is told the decision. */
+static void judge_repetition(struct sim *sim, struct sim_op *first, const struct sim_op *op)
+{
+    if (op->told.is_replayed && first->tries == 0)
+        disagree(sim, first, "so the answer says, though it was sent once");
+    if (!op->told.is_replayed && first->is_decided && op->call > first->seen.ret)
+        disagree(sim, first, "and the second answer does not say so");
+    if (first->decided_since == 0)
+        first->decided_since = op->told.since;
+    if (first->decided_since != op->told.since)
+        disagree(sim, first, "with two operation ids");
 }
 
 static void decide(struct sim *sim, struct sim_op *first, const struct sim_told *told)
@@ -77,6 +92,8 @@ static void end_read(struct sim *sim, struct sim_op *op)
 static void end_write(struct sim *sim, struct sim_op *first, const struct sim_op *op)
 {
     const struct sim_told *told = &op->told;
+    if (told->is_decided && op->type != QUO_REQUEST_RESOLVE)
+        judge_repetition(sim, first, op);
     if (told->is_decided && first->is_decided) {
         judge_agreement(sim, first, told);
         if (told->has_value && first->seen.is_untold) {

@@ -220,10 +220,9 @@ static bool is_judged_by(const struct claim *c)
 {
     const struct quo_response *response = c->response;
     struct quo_ring_entry entry;
-    if (response->change.replayed)
-        return false;
-    return !quo_ring_find(response->record.ring, &response->opid, &entry) ||
-           quo_version_equal(entry.at, response->record.version);
+    if (!quo_ring_find(response->record.ring, &response->opid, &entry))
+        return !quo_opid_is_keyed(&response->opid);
+    return !response->change.replayed && quo_version_equal(entry.at, response->record.version);
 }
 
 /* What made it fail, as the counter says or the record. */
@@ -319,6 +318,8 @@ void sim_oracle_answer(struct sim *sim, struct sim_op *op, const struct quo_resp
     const struct quo_receipt *r = &response->receipt;
     note_answer(&c);
     judge_punctuality(&c);
+    op->told.is_replayed = response->change.replayed;
+    op->told.since = response->since;
     /* Its turn never came: it has met no epoch. */
     bool is_unbegun = op->is_consensus && r->epoch == 0 && r->replies == 0 && r->acks == 0;
     if (is_unbegun && response->verdict >= QUO_VERDICT_UNAVAILABLE) {

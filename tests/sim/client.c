@@ -208,13 +208,13 @@ static void judge_by_claim(struct sim *sim, struct sim_op *op, const struct quo_
     const bool is_reached = response->verdict == QUO_VERDICT_FOUND ||
                             response->verdict == QUO_VERDICT_ABSENT ||
                             response->verdict == QUO_VERDICT_WRITTEN;
+    op->keeps_session = op->consistency.fallback == QUO_LEVEL_SESSION;
     if (op->consistency.fallback == 0 || !is_reached || level >= op->consistency.level)
         return;
     if (level < op->consistency.fallback)
         sim_accuse(sim, op->seen.key, "operation %llu: level %s, where %s is the least",
                    (unsigned long long)op->seen.id, quo_level_name(level),
                    quo_level_name(op->consistency.fallback));
-    op->keeps_session = op->consistency.fallback == QUO_LEVEL_SESSION;
     const struct quo_ask ask = {.has_level = true,
                                 .level = level,
                                 .r = -1,

@@ -51,6 +51,10 @@ SPECIAL = {
     "COLLECTED_ONCE": (CAS, 300, 300),
     "INTENT_UNSEEN": (CAS, 300, 300),
     "INTENT_LEFT": (CAS, 300, 300),
+    "CARRIED_UNRECALLED": (CAS, 1000, 1000),
+    "CARRIED_SUM_LOST": (CAS, 300, 300),
+    "OWN_BALLOT_REPLAYED": (CAS, 1000, 1000),
+    "ELSE_SESSION_UNHELD": (LWW, 20000, 20000),
     "HIST_IGNORED": (MIXED, 300, 300),
     "FAILURE_NOT_RECORDED": (CAS, 3000, 3000),
     "FENCE_NOT_WRITTEN": (CAS, 1000, 1000),
@@ -137,7 +141,7 @@ ELSEWHERE = {"EXPIRED_IS_THERE", "EXPIRED_IS_SHOWN", "TTL_OF_BALLOT"}
 ELSEWHERE |= {"BOUND_NOT_PROVEN", "BOUND_IGNORES_VERSION", "FRESH_BY_ONE_PEER",
               "FRESH_ACROSS_EPOCHS", "BOUND_FROM_THE_END"}
 # What harms one history in hundreds of thousands.
-ELSEWHERE |= {"SILENT_VOTES"}
+ELSEWHERE |= {"SILENT_VOTES", "FLOOR_FORGOTTEN"}
 # What several replicas of one partition have to move for: tests/unit/move/mutants.
 ELSEWHERE |= {"ANYBODY_LEAVES_FIRST"}
 # Additions to counters that merge, and appends, that are tried again under their key, which the

@@ -24,6 +24,7 @@
  *   move.c     who changes them: movers, and an operator
  *   zones.c    judges how they spread replicas over zones
  *   transfers.c clients of accounts, whose books must add up
+ *   statements.c  what the answers to their transfers may say
  *   finish.c   heal, then demand progress
  *   idle.c     of keys that nobody touches, too
  *   converge.c and that replicas become equal
@@ -317,6 +318,8 @@ struct sim_told {
     bool saw;
     int64_t seen;
     struct quo_version version;
+    bool is_replayed;
+    uint64_t since; /* the rest of its operation id */
 };
 
 /* A request. A client that gets no answer, or one that does not say what became of its write, may
@@ -341,7 +344,7 @@ struct sim_op {
     struct sim_told told;
     struct quo_version tag;     /* of the STOREs its proxy sent last */
     struct quo_version settled; /* on a write quorum when the request was called */
-    bool keeps_session;         /* it fell back no further than to what its session has seen */
+    bool keeps_session;         /* it may fall back no further than to what its session has seen */
     uint32_t wait_ms;           /* of a read: so long it waits for another value than `expected` */
     uint64_t called_at;         /* likewise: when the proxy got it, virtual time */
 
@@ -357,6 +360,7 @@ struct sim_op {
     uint64_t begun; /* virtual time */
     bool is_open;   /* some request of it may take effect yet, or may have */
     bool is_decided, is_fenced;
+    uint64_t decided_since; /* as told by the first request of it that heard the decision */
     bool is_shared; /* somebody else has sent it as well, who has not the client's session */
 };
 
@@ -410,6 +414,15 @@ struct sim_collection_op {
 
 enum sim_teller_deed { SIM_TRANSFER = 1, SIM_AUDIT, SIM_TOUCH };
 
+/* What an answer says of a transfer that is decided. */
+struct sim_statement {
+    bool is_told;
+    uint8_t code, line;             /* of a refusal */
+    int64_t sums[SIM_ACCOUNTS_MAX]; /* of each line; of a refusal, the balance that refused */
+    struct quo_version tags[SIM_ACCOUNTS_MAX];
+    uint64_t since[SIM_ACCOUNTS_MAX]; /* the rest of their operation ids */
+};
+
 struct sim_transfer {
     uint32_t id; /* its place in `transfers` */
     uint32_t of; /* of a transfer: the first attempt at it; else itself */
@@ -421,6 +434,8 @@ struct sim_transfer {
     int64_t by; /* that each but the first gets */
     uint32_t tries;
     bool is_decided, is_done;        /* of the first attempt: what answers have said */
+    struct sim_statement statement;  /* likewise */
+    bool was_decided;                /* when this attempt was sent */
     int64_t shown[SIM_ACCOUNTS_MAX]; /* by an audit */
 };
 
@@ -897,6 +912,21 @@ uint32_t sim_account_partition(const struct sim *sim, uint32_t account);
 void sim_transfer_judge_answers(struct sim *sim);
 /* Every transfer is decided, and the balances are what these come to. All must be healed. */
 void sim_transfer_finish(struct sim *sim);
+/* What a line of a transfer adds to its account: the first one pays all others. */
+static inline int64_t sim_transfer_by(const struct sim_transfer *transfer, uint32_t line)
+{
+    return line == 0 ? -transfer->by * (int64_t)(transfer->count - 1) : transfer->by;
+}
+
+/* statements.c */
+
+struct quo_several_answer;
+/* Of an answer that says WRITTEN or REFUSED: it says what every other one has said. */
+void sim_statement_judge(struct sim *sim, const struct sim_transfer *op,
+                         const struct quo_several_answer *answer);
+/* Once every transfer has its statement: in the order of their ETags, the sums follow each other.
+ */
+void sim_statements_add_up(struct sim *sim);
 
 /* choose.c */
 void sim_client_next(struct sim *sim, uint32_t client);

@@ -9,6 +9,7 @@
 #define NAMESPACE 1u
 #define DEBT_MAX 20
 #define TRIES_MAX 4u
+#define REPEATED_PERMILLE 200u
 #define DEMAND_TIMEOUT_MS 1000u
 #define DEMAND_TRIES 10u
 #define SETTLED_US (10 * SIM_S)
@@ -68,6 +69,16 @@ static void learn_outcome(struct sim *sim, struct sim_transfer *op, bool is_done
     first->is_done = is_done;
 }
 
+/* Now and then one that is answered is sent again: this one, or an earlier one, whose entries may
+ * have become notes. */
+static void repeat_some(struct sim *sim, const struct sim_transfer *op)
+{
+    const uint32_t earlier = sim->transfers[sim_below(&sim->rng, op->id + 1)].of;
+    const uint32_t of = sim_chance(&sim->rng, 500) ? op->of : earlier;
+    if (sim_chance(&sim->rng, REPEATED_PERMILLE) && sim->transfers[of].deed == SIM_TRANSFER)
+        sim_transfer_again(sim, of);
+}
+
 static void on_written(void *context, const struct quo_several_answer *answer)
 {
     static const char *const endings[] = {"?",           "done",         "done, not all shown",
@@ -82,6 +93,11 @@ static void on_written(void *context, const struct quo_several_answer *answer)
         learn_outcome(sim, op, false);
     else
         sim_transfer_again(sim, op->of);
+    if (answer->ending == QUO_SEVERAL_WRITTEN || answer->ending == QUO_SEVERAL_REFUSED) {
+        if (remembers_keys(sim))
+            sim_statement_judge(sim, op, answer);
+        repeat_some(sim, op);
+    }
     end_op(op, endings[answer->ending]);
 }
 
@@ -141,7 +157,6 @@ static struct quo_request request_of(const struct quo_namespace *ns, uint32_t ac
     };
 }
 
-/* The first account of the list pays all others. */
 static enum quo_status submit_transfer(struct quo_service *service, const struct quo_namespace *ns,
                                        struct sim_transfer *op)
 {
@@ -152,7 +167,7 @@ static enum quo_status submit_transfer(struct quo_service *service, const struct
     struct quo_job *job;
     for (uint32_t i = 0; i < first->count; i++) {
         lines[i] = request_of(ns, first->accounts[i], QUO_REQUEST_ADD, op->timeout_ms);
-        lines[i].write.by = i == 0 ? -first->by * (int64_t)(first->count - 1) : first->by;
+        lines[i].write.by = sim_transfer_by(first, i);
         lines[i].write.has_min = i == 0;
         lines[i].write.min = -DEBT_MAX;
     }
@@ -215,6 +230,7 @@ static struct sim_transfer *start_op(struct sim *sim, enum sim_teller_deed deed,
                                 .proxy_life = sim_proxy(sim, proxy)->incarnation,
                                 .timeout_ms = timeout_ms};
     first_of(sim, op)->tries++;
+    op->was_decided = first_of(sim, op)->is_decided;
     sim_at(sim, sim->now + sim_below(&sim->rng, 100), SIM_EVENT_TRANSFER, sim_proxy(sim, proxy), id,
            NULL);
     return op;
@@ -314,12 +330,12 @@ static const struct sim_transfer *ask_once(struct sim *sim, enum sim_teller_deed
 static void decide_transfer(struct sim *sim, uint32_t of)
 {
     for (uint32_t try = 0; try < DEMAND_TRIES && !sim_failed(sim); try++) {
-        if (sim->transfers[of].is_decided || ask_once(sim, SIM_TRANSFER, of) == NULL)
+        if (sim->transfers[of].statement.is_told || ask_once(sim, SIM_TRANSFER, of) == NULL)
             return;
-        if (!sim->transfers[of].is_decided)
+        if (!sim->transfers[of].statement.is_told)
             sim_advance(sim, sim->now + 200 * SIM_MS);
     }
-    if (!sim->transfers[of].is_decided)
+    if (!sim->transfers[of].statement.is_told)
         sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX,
                     "transfer %u comes to no end though all is healed", of);
 }
@@ -344,7 +360,7 @@ static void judge_balances(struct sim *sim, const struct sim_transfer *audit)
         if (op->deed != SIM_TRANSFER || op->of != op->id || !op->is_done)
             continue;
         for (uint32_t k = 0; k < op->count; k++)
-            balances[op->accounts[k]] += k == 0 ? -op->by * (int64_t)(op->count - 1) : op->by;
+            balances[op->accounts[k]] += sim_transfer_by(op, k);
     }
     for (uint32_t i = 0; i < sim->swarm.accounts; i++)
         if (balances[i] != audit->shown[i])
@@ -406,4 +422,6 @@ void sim_transfer_finish(struct sim *sim)
     const struct sim_transfer *audit = sim_failed(sim) ? NULL : audit_all(sim);
     if (audit != NULL && !sim_failed(sim))
         judge_balances(sim, audit);
+    if (audit != NULL && !sim_failed(sim))
+        sim_statements_add_up(sim);
 }
