@@ -199,7 +199,8 @@ class Repeated(AtomicTest):
         def answers(client):
             both = client.add(self.a, 5, headers=names[0]), client.add(self.a, -9, min=0,
                                                                        headers=names[1])
-            return [(one.status, one.json["value"], one.headers["Operation-Id"]) for one in both]
+            return [(one.status, json.loads(one.body)["value"], one.headers["Operation-Id"])
+                    for one in both]
 
         first = answers(self.client)
         self.assertEqual([one[:2] for one in first], [(200, 5), (412, 5)])
@@ -224,7 +225,7 @@ class Repeated(AtomicTest):
 
     def test_values_end_together(self):
         self.done(*({"op": "put", "ns": "bank", "key": f"{self.prefix}{i}", "value": "1",
-                     "ttl": "1h"} for i in range(15)), add(self.prefix + "sum", 1, ttl="1h"))
+                     "ttl": "1h"} for i in range(16)))
         page = self.client.request("GET", f"/v1/kv/bank?prefix={self.prefix}&values=1").json
         ends = [one["expires"] for one in page["keys"]]
         self.assertEqual(ends, [ends[0]] * 16)

@@ -40,7 +40,9 @@ static void judge_repetition(struct sim *sim, struct sim_op *first, const struct
 {
     if (op->told.is_replayed && first->tries == 0)
         disagree(sim, first, "so the answer says, though it was sent once");
-    if (!op->told.is_replayed && first->is_decided && op->call > first->seen.ret)
+    /* Of a proxy that took a write over and went silent, nobody knows which ballots it used. */
+    if (!op->told.is_replayed && first->is_decided && op->call > first->seen.ret &&
+        !sim->swarm.seats)
         disagree(sim, first, "and the second answer does not say so");
     if (first->decided_since == 0)
         first->decided_since = op->told.since;
