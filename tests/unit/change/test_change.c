@@ -91,7 +91,7 @@ static void assert_same_record(const struct quo_record *a, const struct quo_reco
 }
 
 /* Applies the change at `ms`, and keeps the record made if `expected` is WRITE. Of anything else
- * the record made must be the one found. */
+ * the record made must be the one found, which claims no history below the floor. */
 static void apply(struct world *w, uint64_t ms, const struct quo_write *change,
                   enum quo_decision expected, enum quo_change_code code)
 {
@@ -111,6 +111,10 @@ static void apply(struct world *w, uint64_t ms, const struct quo_write *change,
         return;
     }
     quo_change_identity(base, at(ms), &identity);
+    if (quo_version_is_none(identity.keyed_from)) {
+        identity.keyed_from = w->context.floor;
+        identity.hist_from = quo_version_max(identity.hist_from, w->context.floor);
+    }
     assert_same_record(&made, &identity);
 }
 
@@ -464,7 +468,7 @@ static void records_failures_of_keys(void **state)
     other = add_of(unkeyed(2), 3);
     apply(w, 40, &other, QUO_DECISION_WRITE, QUO_CHANGE_DONE);
     apply(w, 50, &put, QUO_DECISION_FOUND, QUO_CHANGE_CONDITION);
-    assert_changed(w, 40);
+    assert_true(quo_version_is_none(w->result.changed)); /* what refused it has been replaced */
     assert_true(w->result.replayed);
     apply(w, 50, &add, QUO_DECISION_FOUND, QUO_CHANGE_BOUND);
     assert_true(w->result.has_counter);

@@ -32,20 +32,21 @@ static void make_head(uint8_t *out, uint8_t type, uint8_t flags, uint32_t stream
     quo_put_u32(out + 5, stream);
 }
 
-/* A whole frame with a payload of zeros. */
+/* A whole frame, with a payload that has no header field. */
 static enum quo_flood feed_as(uint8_t type, uint8_t flags, uint32_t stream, uint32_t len, bool deaf,
                               uint64_t now)
 {
-    static const uint8_t zeros[65536];
+    static uint8_t filling[65536];
     uint8_t head[9];
     enum quo_flood flood;
 
+    memset(filling, 0x20, QUO_MIN(len, (uint32_t)sizeof filling));
     make_head(head, type, flags, stream, len);
     flood = quo_guard_feed(&guard, quo_slice(head, sizeof head), deaf, now);
     while (len > 0 && flood == QUO_FLOOD_NONE) {
-        uint32_t piece = QUO_MIN(len, (uint32_t)sizeof zeros);
+        uint32_t piece = QUO_MIN(len, (uint32_t)sizeof filling);
 
-        flood = quo_guard_feed(&guard, quo_slice(zeros, piece), deaf, now);
+        flood = quo_guard_feed(&guard, quo_slice(filling, piece), deaf, now);
         len -= piece;
     }
     return flood;
