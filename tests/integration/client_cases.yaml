@@ -504,6 +504,15 @@ cases:
     - {stop: *nodes}
     - {get: [bank, $k], timeout: 1, raises: NotApplied, error: {slug: quorum-unavailable, remedy: !matches nodes}}
 
+  a session begins without replicas:
+    # Else one key that cannot be read would hold up all lines of a new client's batch.
+    steps:
+    - {pause: *nodes}
+    - {batch: [[{op: add, ns: bank, key: $k, by: 1}]], gives: [{status: 200}], begin: batch}
+    - {until: quo_http_batch_lines_total}
+    - {resume: *nodes}
+    - {end: $batch}
+
   what is unknown can be continued:
     steps:
     - {add: [bank, $k, 1]}

@@ -18,7 +18,8 @@ class OldTests(unittest.TestCase):
             folder = pathlib.Path(temporary)
             call("git", "-C", ROOT, "archive", "--output", folder / "old.tar", THIRD, "tests")
             call("tar", "-xf", folder / "old.tar", "-C", folder)
-            (folder / "api").symlink_to(ROOT / "api")
+            for part in ("api", "deploy"):
+                (folder / part).symlink_to(ROOT / part)
             call(folder / "tests" / "support" / "with_clock", sys.executable,
                  folder / "tests" / "integration" / name)
 

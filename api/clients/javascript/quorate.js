@@ -673,6 +673,7 @@ export class Quorate {
      *   namespace  of a request that takes a level and session tokens
      *   ask        the level and its parameters, as in a query
      *   isTimed    it takes a timeout, although it has no namespace
+     *   isForToken any answer with a session token will do
      *   wait       for a change, in seconds */
 
     #begin(options, names) {
@@ -899,7 +900,7 @@ export class Quorate {
             if (itsId !== id && itsId?.startsWith(REQUEST_ID))
                 throw new Error('the answer belongs to another request');
             this.#learn(tokens, [answer.headers.get('Session-Token')].filter(Boolean));
-            if (isDone(answer))
+            if (isDone(answer) || (request.isForToken && answer.headers.has('Session-Token')))
                 return answer;
             error = failureOf(request, answer);
         } catch (cause) {
@@ -966,7 +967,7 @@ export class Quorate {
     }
 
     /* Only with a token do answers bring the next one, so the first request is preceded by a read
-     * that begins the session, and brings no value. */
+     * that begins the session, and brings no value. It need not reach a replica. */
     async #joinSession(namespace, key, parts, call) {
         if (this.#lostSession)
             await this.#namespace(namespace, call);
@@ -978,7 +979,8 @@ export class Quorate {
         if (this.#tokens.length > 0 || !(typeof key === 'string' || key instanceof Uint8Array))
             return;
         await this.#run({ method: 'GET', path: `/v1/kv/${encode(namespace)}/${encode(key)}`,
-            headers: { 'If-None-Match': '*' }, namespace, ask: { level: 'session' } }, call)
+            headers: { 'If-None-Match': '*' }, namespace, isForToken: true,
+            ask: { level: 'session', timeout: 1000 } }, call)
             .catch((error) => {
                 if (!(error instanceof NotApplied) || PASSING.has(error.status))
                     throw error;

@@ -281,7 +281,8 @@ class _Answer:
 @dataclasses.dataclass(frozen=True)
 class _Request:
     """`namespace`: of a request that takes a level and session tokens. `is_timed`: it takes a
-    timeout all the same. `wait`: for a change, in seconds."""
+    timeout all the same. `wait`: for a change, in seconds. `is_for_token`: any answer with a
+    session token will do."""
 
     method: str
     path: str
@@ -293,6 +294,7 @@ class _Request:
     is_write: bool = False
     is_timed: bool = False
     wait: int = 0
+    is_for_token: bool = False
 
     def attempt(self, left: float) -> Tuple[str, float]:
         """The target of an attempt, and how long the proxy may be silent, if the call has `left`
@@ -1201,7 +1203,7 @@ class Quorate:
                                    "unknown" if request.is_write else "not-applied")
         else:
             self._learn(tokens, answer.headers.get_all("Session-Token") or [])
-            if _is_done(answer):
+            if _is_done(answer) or request.is_for_token and "Session-Token" in answer.headers:
                 return answer
             failure = _failure(request, answer)
         if failure.status in PASSING and failure.status != 429 and self._current == place:
@@ -1232,7 +1234,7 @@ class Quorate:
     def _join_session(self, namespace: str, key: object, parts: Iterable[Union[_Request, _Line]],
                       call: _Call) -> None:
         """Only with a token do answers bring the next one, so the first request is preceded by a
-        read that begins the session, and brings no value."""
+        read that begins the session, and brings no value. It need not reach a replica."""
         lost = self._lost_session
         if lost:
             self._namespace(namespace, call)
@@ -1243,7 +1245,8 @@ class Quorate:
             try:
                 self._run(_Request("GET", f"/v1/kv/{_quoted(namespace)}/{_quoted(key)}",
                                    headers={"If-None-Match": "*"}, namespace=namespace,
-                                   ask={"level": "session"}), call)
+                                   ask={"level": "session", "timeout": "1000"}, is_for_token=True),
+                          call)
             except NotApplied as error:
                 if error.status in PASSING:
                     raise
