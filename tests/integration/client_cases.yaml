@@ -152,11 +152,11 @@ outages:
       done: [{elements: [social, $k], gives: [a]}]
     batch:
       call: {batch: [&pay [{op: add, ns: bank, key: $k, by: 5}, {op: add, ns: bank, key: "${k}b", by: -5}]],
-             gives: [{document: {value: 5}}, {document: {value: -5}}]}
+             gives: &paid [{document: {value: 5}}, {document: {value: -5}}]}
       not-applied: [*absent]
       done: [*five]
     transfer:
-      call: {transfer: [*pay], gives: [{outcome: applied}, {outcome: applied}]}
+      call: {transfer: [*pay], gives: *paid}
       not-applied: [*absent]
       done: [*five, {counter: [bank, "${k}b"], gives: -5}]
 
