@@ -32,15 +32,17 @@ void quo_keyed_put(struct quo_group *group, uint32_t partition)
 {
     const struct quo_former *former = &group->server->background->moves.formers[partition];
     uint8_t key[KEY_LEN], value[8 + 8 * QUO_REPLICAS_MAX];
+    const uint8_t n = former->n;
     if (former->since_ms == 0)
         return;
+    QUO_INVARIANT(n <= QUO_REPLICAS_MAX);
     memcpy(key, PREFIX, PREFIX_LEN);
     quo_put_u16(key + PREFIX_LEN, (uint16_t)partition);
     quo_put_u64(value, former->since_ms);
-    for (uint8_t i = 0; i < former->n; i++)
+    for (uint8_t i = 0; i < n; i++)
         quo_put_u64(value + 8 + 8 * i, former->replicas[i]);
     quo_group_put(group, QUO_FAMILY_META, quo_slice(key, sizeof key),
-                  quo_slice(value, 8 + 8 * (size_t)former->n));
+                  quo_slice(value, 8 + 8 * (size_t)n));
 }
 
 static bool visit(void *context, struct quo_slice key, struct quo_slice value)
