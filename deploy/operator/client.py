@@ -158,7 +158,7 @@ class Client:
             raise Misuse(f"the URL is {printable(url)}, it should be like {URL}")
         self.url = url.rstrip("/")
         self.headers = headers or {}
-        self._tls, self._timeout = tls, timeout
+        self._tls, self.timeout = tls, timeout
         self._path = parts.path.rstrip("/")
         self._has_answered = False
         self._connection: http.client.HTTPConnection
@@ -170,7 +170,7 @@ class Client:
 
     def again(self, url: Optional[str] = None) -> "Client":
         """Another connection, to the same proxy or to another one."""
-        return Client(url or self.url, self.headers, self._tls, self._timeout)
+        return Client(url or self.url, self.headers, self._tls, self.timeout)
 
     @classmethod
     def of(cls, args: argparse.Namespace) -> "Client":
@@ -204,14 +204,14 @@ class Client:
 
     def try_connect(self) -> Optional[Failure]:
         """Returns why it cannot be used."""
-        self._connection.timeout = min(self._timeout, CONNECT_SECONDS)
+        self._connection.timeout = min(self.timeout, CONNECT_SECONDS)
         try:
             self._connection.connect()
         except OSError as error:
             return self._unreachable(error)
         finally:
             self._connection.close()
-            self._connection.timeout = self._timeout
+            self._connection.timeout = self.timeout
         return None
 
     def open(self, method: str, path: str, body: Body = None,
@@ -246,14 +246,14 @@ class Client:
 
     def get(self, path: str) -> Any:
         """The JSON document at a path."""
-        return self._read(path, self.open("GET", path))
+        return self.document(path, self.open("GET", path))
 
     def send(self, method: str, path: str, document: Any = None) -> Any:
         """Sends a JSON document, or nothing, and returns the one that answers it."""
         if document is None:
-            return self._read(path, self.open(method, path, b""))
-        return self._read(path, self.open(method, path, json.dumps(document).encode(),
-                                          {"Content-Type": "application/json"}))
+            return self.document(path, self.open(method, path, b""))
+        return self.document(path, self.open(method, path, json.dumps(document).encode(),
+                                             {"Content-Type": "application/json"}))
 
     def _send(self, method: str, path: str, body: Body,
               headers: Optional[Dict[str, str]]) -> http.client.HTTPResponse:
@@ -263,17 +263,20 @@ class Client:
         self._has_answered = True
         return answer
 
-    def _read(self, path: str, answer: http.client.HTTPResponse) -> Any:
+    def document(self, path: str, answer: http.client.HTTPResponse) -> Any:
         text = answer.read()
         try:
             members = json.loads(text or "{}")
         except ValueError:
             members = None
         if not isinstance(members, dict):
-            raise NoProxy(f"{self.url}{path} answered no JSON object; is a proxy of Quorate there?")
+            raise self.no_proxy(path, "no JSON object")
         document = Document(members)
         document.where = self.url + path
         return document
+
+    def no_proxy(self, path: str, what: str) -> NoProxy:
+        return NoProxy(f"{self.url}{path} answered {what}; is a proxy of Quorate there?")
 
     def _refusal(self, path: str, answer: http.client.HTTPResponse) -> Refused:
         kind, text, problem = answer.headers.get_content_type(), "", None

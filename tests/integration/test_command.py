@@ -102,7 +102,8 @@ class Command(unittest.TestCase):
             "namespace set cache --timeout-ms 900", "import default {}/lines", "key default/a",
             "release bank/a", "export default", "backup {}/backup", "restore {}/backup",
             "add node-9=127.0.0.1:{port}", "remove node-9", "replace node-9 new=127.0.0.1:{port}",
-            "weights node-1=50", "zones a=node-1", "replicas 3", "recover", "cancel 7")]
+            "weights node-1=50", "zones a=node-1", "replicas 3", "recover", "cancel 7",
+            "put default/a b", "get default/a", "ls", "watch default/a --limit 1", "del default/a")]
         listed = re.findall(r"(?m)^    ([a-z]+)  ", self.run_it("--help").stdout)
         self.assertEqual(set(listed) - {"try"}, {words[0] for words in commands})
         quickstart = Quickstart(self)

@@ -1,0 +1,352 @@
+"""quorate get, put, del, ls and watch: keys and their values, from the terminal."""
+import argparse
+import base64
+import datetime
+import http.client
+import math
+import os
+import secrets
+import sys
+import urllib.parse
+from itertools import islice
+from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Tuple
+
+from backup import choose, connect
+from client import Client, Failure, Misuse, NoProxy, Refused, printable
+from connections import PASSING, Connections
+from key import path_of
+from lines import Item
+from namespaces import LEVELS
+from progress import Progress
+from records import dump, moment, now, text_or_base64
+from rules import VALUE_MAX
+from sending import Sender
+
+PAGE_KEYS = 1000
+WAIT_SECONDS = 50  # less than load balancers allow
+OPTIONS: Dict[str, Dict[str, Any]] = {
+    "--prefix": {"action": "store_true", "help": "all keys that begin with KEY"},
+    "--level": {"choices": LEVELS, "metavar": "LEVEL",
+                "help": f"{', '.join(LEVELS)}; default: that of the namespace"},
+    "--max-stale": {"metavar": "DURATION", "help": "for level bounded, such as 500ms"},
+    "--if-match": {"metavar": "ETAG", "help": "only if the key still has this ETag"},
+    "--limit": {"metavar": "NUMBER", "type": int, "help": "stop after this many lines"},
+    "--json": {"action": "store_true", "help": "print a line of JSON for each key, with its ETag"},
+    "--receipt": {"action": "store_true", "help": "print the receipts on standard error"},
+}
+
+
+class Key(NamedTuple):
+    """`facts`: members for --json; none if the key was deleted. `value`: None if not read."""
+
+    name: bytes
+    facts: Dict[str, Any]
+    value: Optional[bytes] = None
+
+
+def register(subparsers) -> None:
+    def add(name: str, run: Callable[[Client, argparse.Namespace], int], text: str, more: str,
+            options: str, **argument: str) -> argparse.ArgumentParser:
+        parser = subparsers.add_parser(name, help=text,
+                                       description=f"{text[0].upper()}{text[1:]}. {more}")
+        parser.add_argument("name", **{"metavar": "NAMESPACE/KEY", **argument})
+        for option in f"{options} --level --receipt".split():
+            parser.add_argument(option, **OPTIONS[option])
+        parser.set_defaults(run=run)
+        return parser
+
+    add("get", run_get, "print the value of a key", "Files and pipes get its bytes unchanged. "
+        "Exit status: 1 if there is no such key.", "--prefix --max-stale --json")
+    put = add("put", run_put, "write a key", "The value is VALUE, a file, or standard input.",
+              "--if-match --json")
+    put.add_argument("value", metavar="VALUE", nargs="?")
+    put.add_argument("--file", help="read the value from this file")
+    put.add_argument("--if-absent", action="store_true", help="only if the key has no value")
+    put.add_argument("--ttl", metavar="DURATION", help="let the value expire, such as after 30s")
+    put.add_argument("--content-type", metavar="TYPE", help="such as application/json")
+    add("del", run_del, "delete a key", "With --prefix the keys are not deleted atomically.",
+        "--prefix --if-match")
+    add("ls", run_ls, "list keys, sorted", "Without an argument it lists the namespaces.",
+        "--limit --json", metavar="NAMESPACE/PREFIX", nargs="?")
+    add("watch", run_watch, "print a key, and again whenever it changes",
+        "It shows the newest state, not every step, and outlasts outages. With --prefix it follows "
+        f"up to {PAGE_KEYS} keys.", "--prefix --max-stale --limit --json")
+
+
+# Requests
+
+def split_prefix(name: str) -> Tuple[str, bytes]:
+    namespace, _, prefix = name.partition("/")
+    if not namespace:
+        raise Misuse(f"{printable(name)!r} is no NAMESPACE/PREFIX, such as default/user/")
+    return namespace, os.fsencode(prefix)
+
+
+def ask(client: Client, args: argparse.Namespace, method: str, path: str,
+        body: Optional[bytes] = None, headers: Optional[Dict[str, str]] = None,
+        **query: Any) -> http.client.HTTPResponse:
+    """With what the options say of the level."""
+    query.update({"level": args.level, "max-stale": getattr(args, "max_stale", None)})
+    text = urllib.parse.urlencode({name: one for name, one in query.items() if one is not None})
+    answer = client.open(method, f"{path}?{text}", body, headers)
+    if answer.status != 304:
+        receipt = answer.headers["Consistency-Receipt"]
+        if not receipt:
+            raise client.no_proxy(path, "without a receipt")
+        if args.receipt:
+            print(printable(receipt), file=sys.stderr)
+    return answer
+
+
+def key_of_answer(name: bytes, answer: http.client.HTTPResponse) -> Key:
+    value = answer.read()
+    facts = {"etag": answer.headers["ETag"], "size": len(value),
+             "content-type": answer.headers["Content-Type"]}
+    if answer.headers["Quorate-Ttl"]:
+        left = datetime.timedelta(seconds=float(answer.headers["Quorate-Ttl"]))
+        facts["expires"] = moment(now() + left)
+    return Key(name, facts, value)
+
+
+def read_key(client: Client, args: argparse.Namespace, name: bytes, tag: Optional[str] = None,
+             wait: Optional[str] = None) -> Optional[Key]:
+    """None: it still has the tag."""
+    path = path_of(f"{split_prefix(args.name)[0]}/{os.fsdecode(name)}")
+    try:
+        answer = ask(client, args, "GET", path, None, {"If-None-Match": tag} if tag else {},
+                     wait=wait)
+    except Refused as refused:
+        if refused.kind != "key-not-found":
+            raise
+        return Key(name, {})
+    key = key_of_answer(name, answer)
+    return None if answer.status == 304 else key
+
+
+def read_page(client: Client, args: argparse.Namespace, tag: Optional[str] = None, **query: Any) \
+        -> Tuple[Optional[Dict[str, Any]], str]:
+    """And its ETag. None: it still has the tag."""
+    namespace, prefix = split_prefix(args.name)
+    path = f"/v1/kv/{urllib.parse.quote(os.fsencode(namespace), safe='')}"
+    answer = ask(client, args, "GET", path, None, {"If-None-Match": tag} if tag else {},
+                 **{"prefix": prefix, "order": "key", "limit": PAGE_KEYS, **query})
+    page = client.document(path, answer)
+    return None if answer.status == 304 else page, answer.headers["ETag"]
+
+
+def key_of_item(client: Client, args: argparse.Namespace, item: Dict[str, Any],
+                needs_value: bool) -> Key:
+    name = base64.b64decode(item["key-base64"])
+    if needs_value and "value" not in item:  # too long for a page
+        return read_key(client, args, name) or Key(name, {})
+    facts = {one: item[one] for one in ("etag", "size", "content-type", "expires") if one in item}
+    decode: Callable[[str], bytes] = str.encode
+    if item.get("encoding") == "base64":
+        decode = base64.b64decode
+    return Key(name, facts, decode(item["value"]) if needs_value else None)
+
+
+def list_keys(client: Client, args: argparse.Namespace, with_values: bool = False,
+              limit: Optional[int] = None) -> Iterator[Key]:
+    page: Optional[Dict[str, Any]] = {"cursor": ""}
+    while page and page["cursor"] is not None:
+        page, _ = read_page(client, args, cursor=page["cursor"],
+                            limit=min(limit or PAGE_KEYS, PAGE_KEYS),
+                            values="bytes" if with_values else None)
+        keys = (key_of_item(client, args, item, with_values) for item in (page or {})["keys"])
+        yield from (key for key in keys if key.facts)
+
+
+def change_key(client: Client, args: argparse.Namespace, method: str, body: Optional[bytes],
+               headers: Dict[str, str], **query: Any) -> http.client.HTTPResponse:
+    if args.if_match is not None:
+        # Shells take away the quotation marks of a tag that was pasted.
+        tag = args.if_match.strip('"')
+        if not (tag.isascii() and tag.isalnum()) and args.if_match != "*":
+            raise Misuse(f"--if-match is {args.if_match!r}; it should be an ETag as get --json "
+                         "prints it, or *")
+        headers["If-Match"] = "*" if tag == "*" else f'"{tag}"'
+    path = path_of(args.name)
+    try:
+        return ask(client, args, method, path, body, headers, **query)
+    except Refused as refused:
+        if refused.kind != "idempotency-key-required":
+            raise
+    return ask(client, args, method, path, body,
+               {**headers, "Idempotency-Key": f'"{secrets.token_hex(16)}"'}, **query)
+
+
+# Output
+
+def escaped(raw: bytes) -> str:
+    return printable(raw.decode(errors="backslashreplace"))
+
+
+def show(args: argparse.Namespace, key: Key, op: str = "") -> None:
+    """In one line. Only JSON tells an escape from the text of one."""
+    namespace = split_prefix(args.name)[0]
+    if args.json:
+        value = {} if key.value is None else text_or_base64(key.value, "value", "base64")
+        line = dump({**({"op": op} if op else {}), "ns": namespace,
+                     **text_or_base64(key.name, "key", "key-base64"), **key.facts, **value})
+    else:
+        line = "\t".join([*([op] if op else []), f"{namespace}/{escaped(key.name)}",
+                          *([] if key.value is None else [escaped(key.value)])])
+    sys.stdout.buffer.write(f"{line}\n".encode())
+
+
+def read_limit(args: argparse.Namespace) -> Optional[int]:
+    limit: Optional[int] = args.limit
+    if limit is not None and limit < 1:
+        raise Misuse(f"--limit is {limit}; it should be 1 or more")
+    return limit
+
+
+# Commands
+
+def run_get(client: Client, args: argparse.Namespace) -> int:
+    if args.prefix:
+        for key in list_keys(client, args, with_values=True):
+            show(args, key)
+        return 0
+    key = key_of_answer(split_prefix(args.name)[1], ask(client, args, "GET", path_of(args.name)))
+    value = key.value or b""
+    if args.json:
+        show(args, key)
+    elif sys.stdout.isatty():  # which a value must not steer
+        for line in value.removesuffix(b"\n").split(b"\n"):
+            print("\t".join(map(escaped, line.split(b"\t"))))
+    else:
+        sys.stdout.buffer.write(value)
+    return 0
+
+
+def read_value(args: argparse.Namespace) -> bytes:
+    if args.value is not None and args.file is not None:
+        raise Misuse("give either VALUE or --file, not both")
+    if args.value is not None:
+        return os.fsencode(args.value)
+    if args.file is None and sys.stdin.isatty():
+        raise Misuse("there is no value: give it after the key, with --file, or through a pipe")
+    with sys.stdin.buffer if args.file is None else open(args.file, "rb") as file:
+        value: bytes = file.read(VALUE_MAX + 1)
+    if len(value) > VALUE_MAX:
+        raise Failure(f"the value is longer than {VALUE_MAX} bytes, which no namespace takes")
+    return value
+
+
+def run_put(client: Client, args: argparse.Namespace) -> int:
+    path_of(args.name)  # before standard input is waited for
+    headers = {"If-None-Match": "*"} if args.if_absent else {}
+    if args.content_type is not None:
+        if not (args.content_type and args.content_type.isascii()
+                and args.content_type.isprintable()):
+            raise Misuse(f"--content-type is {args.content_type!r}; it should be like text/plain")
+        headers["Content-Type"] = args.content_type
+    answer = change_key(client, args, "PUT", read_value(args), headers, ttl=args.ttl)
+    if args.json:
+        show(args, Key(split_prefix(args.name)[1], {"etag": answer.headers["ETag"]}))
+    return 0
+
+
+def run_del(client: Client, args: argparse.Namespace) -> int:
+    if not args.prefix:
+        change_key(client, args, "DELETE", None, {})
+        return 0
+    name, prefix = split_prefix(args.name)
+    if not prefix:
+        raise Misuse(f"the prefix is empty, which would delete all of {printable(name)}")
+    if args.if_match is not None or args.receipt:
+        raise Misuse("--if-match and --receipt are for one key, not for --prefix")
+    namespace, = choose(client.get("/v1/namespaces")["namespaces"], [name], "the cluster")
+    # The level is that of the deletes. The keys are listed so that no completed write is missed.
+    listing = argparse.Namespace(name=args.name, level="all" if args.level == "all" else "quorum",
+                                 receipt=False)
+    level = args.level or namespace["write"]
+
+    def deletes() -> Iterator[Item]:
+        for number, key in enumerate(list_keys(client, listing), 1):
+            item = Item(op="delete", level=level, **text_or_base64(key.name, "key", "key-base64"))
+            item.line, item.size = number, len(key.name)
+            yield item
+    progress = Progress()
+    try:
+        with progress, connect(client, args) as connections:
+            progress.begin(printable(args.name))
+            Sender(connections, namespace, progress, f"ls {printable(args.name)}").send(deletes())
+    finally:
+        print(f"{progress.lines:,} {'key' if progress.lines == 1 else 'keys'} deleted")
+    return 0
+
+
+def run_ls(client: Client, args: argparse.Namespace) -> int:
+    limit = read_limit(args)
+    if args.name is None:
+        for namespace in client.get("/v1/namespaces")["namespaces"][:limit]:
+            print(dump(namespace) if args.json else f"{printable(namespace['name'])}/")
+        return 0
+    for key in islice(list_keys(client, args, limit=limit), limit):
+        show(args, key)
+    return 0
+
+
+class Watcher:
+    """Knows the ETags of what was shown, so any proxy can answer the next request."""
+
+    def __init__(self, args: argparse.Namespace) -> None:
+        self.args = args
+        self._tags: Dict[bytes, str] = {}
+        self._page_tag: Optional[str] = None
+        self._is_failing = False
+
+    def changes(self, connections: Connections) -> Iterator[Key]:
+        while True:
+            for key in connections.call(self._look):
+                if key.facts.get("etag") != self._tags.pop(key.name, None):
+                    yield key
+                if key.facts:
+                    self._tags[key.name] = key.facts["etag"]
+
+    def _look(self, client: Client) -> List[Key]:
+        wait = f"{math.ceil(1000 * min(client.timeout / 2, WAIT_SECONDS))}ms"
+        try:
+            keys = self._look_at_page(client, wait) if self.args.prefix else \
+                self._look_at_key(client, wait)
+        except Failure as failure:
+            if not self._is_failing and not isinstance(failure, (Misuse, NoProxy)) and \
+                    getattr(failure, "status", 503) in PASSING:
+                print(f"quorate: {str(failure).splitlines()[0]}; trying again", file=sys.stderr)
+            self._is_failing = True
+            raise
+        self._is_failing = False
+        return keys
+
+    def _look_at_key(self, client: Client, wait: str) -> List[Key]:
+        name = split_prefix(self.args.name)[1]
+        key = read_key(client, self.args, name, self._tags.get(name), wait)
+        return [key] if key else []
+
+    def _look_at_page(self, client: Client, wait: str) -> List[Key]:
+        page, tag = read_page(client, self.args, self._page_tag, values="bytes", wait=wait)
+        if page is None:
+            return []
+        if page["cursor"] is not None:
+            raise Misuse(f"the keys that begin with {printable(self.args.name)} do not fit on one "
+                         f"page of {PAGE_KEYS}\n  What to do: watch a longer prefix.")
+        items = {base64.b64decode(item["key-base64"]): item for item in page["keys"]}
+        keys = [Key(name, {}) for name in self._tags if name not in items] + \
+            [key_of_item(client, self.args, item, True) for name, item in items.items()
+             if item["etag"] != self._tags.get(name)]
+        self._page_tag = tag
+        return keys
+
+
+def run_watch(client: Client, args: argparse.Namespace) -> int:
+    limit = read_limit(args)
+    (split_prefix if args.prefix else path_of)(args.name)
+    with connect(client, args) as connections:
+        connections.patience = math.inf
+        for key in islice(Watcher(args).changes(connections), limit):
+            show(args, key, "put" if key.facts else "delete")
+            sys.stdout.flush()
+    return 0

@@ -1,0 +1,141 @@
+#!/usr/bin/env python3
+# labels: integration full plain
+"""quorate get, put, del, ls and watch."""
+import json
+import os
+import subprocess
+import unittest
+
+from client import ROOT
+from cluster import Cluster
+from printed import examples_of
+
+COMMAND = ROOT / "deploy" / "quorate"
+COMPLETE = """. "$1"; COMP_LINE=$2 COMP_POINT=${#2}; read -ra COMP_WORDS <<<"$2"
+COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _quorate "$3"; printf '%s\\n' "${COMPREPLY[@]}" """
+
+
+class Values(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        cls.cluster = cls.enterClassContext(Cluster(nodes=1, replicas=1, namespaces=[
+            {"id": 1, "name": "default", "kind": "mixed"},
+            {"id": 2, "name": "bank", "kind": "cas", "require_idempotency_key": True}]))
+        cls.client = cls.cluster.client()
+        cls.url = f"http://127.0.0.1:{cls.client.port}"
+        cls.environment = {name: text for name, text in os.environ.items() if "QUORATE" not in name}
+        cls.environment["QUORATE_URL"] = cls.url
+
+    def run_it(self, *arguments, status=0, data=b""):
+        run = subprocess.run([COMMAND, *arguments], input=data, capture_output=True, check=False,
+                             env=self.environment)
+        self.assertEqual(run.returncode, status, run.stderr)
+        self.assertNotIn(b"internal error", run.stderr)
+        return run
+
+    def watch(self, *arguments):
+        process = self.enterContext(subprocess.Popen(
+            [COMMAND, "watch", *arguments], env=self.environment, stdout=subprocess.PIPE,
+            stderr=subprocess.PIPE))
+        self.addCleanup(process.kill)
+        return process
+
+    def test_what_the_page_prints(self):
+        page = (ROOT / "deploy" / "docs" / "command.md").read_text(encoding="utf-8")
+        examples = list(examples_of(page.partition("\n## Keys\n")[2].partition("\n## ")[0]))
+        self.assertGreater(len(examples), 3)
+        for example in examples:
+            printed = subprocess.run(example.command, shell=True, cwd=ROOT, check=True, text=True,
+                                     env=self.environment, stdout=subprocess.PIPE).stdout
+            self.assertEqual(printed.rstrip("\n"), example.output)
+
+    def test_bytes_stay_as_they_are(self):
+        key, value = b"bytes/\xff %2F+?\x1b", bytes(range(256)) * 300
+        file = self.cluster.folder / "value"
+        file.write_bytes(value)
+        self.run_it("put", b"default/" + key, "--file", file, "--content-type", "image/x")
+        answer = self.client.get(key)
+        self.assertEqual((answer.body, answer.headers["Content-Type"]), (value, "image/x"))
+        run = self.run_it("get", b"default/" + key, "--receipt", "--level", "all")
+        self.assertEqual((run.stdout, run.stderr[:10]), (value, b"level=all,"))
+        self.assertEqual(json.loads(self.run_it("get", b"default/" + key, "--json").stdout),
+                         json.loads(self.run_it("get", "--prefix", "default/by", "--json").stdout))
+        self.assertEqual(self.run_it("ls", "default/bytes/").stdout,
+                         b"default/bytes/\\xff %2F+?\\x1b\n")
+
+    def test_a_terminal_is_not_steered(self):
+        self.client.put("terminal", b"a\x1b[2J\tb\n")
+        screen, terminal = os.openpty()
+        self.addCleanup(os.close, screen)
+        self.addCleanup(os.close, terminal)
+        subprocess.run([COMMAND, "get", "default/terminal"], stdout=terminal, check=True,
+                       env=self.environment)
+        self.assertEqual(os.read(screen, 100), b"a\\x1b[2J\tb\r\n")
+
+    def test_conditions(self):
+        """In a namespace that needs an Idempotency-Key."""
+        tag = json.loads(self.run_it("put", "bank/a", "1", "--if-absent", "--json").stdout)["etag"]
+        self.assertIn(b"412", self.run_it("put", "bank/a", "2", "--if-absent", status=1).stderr)
+        self.run_it("put", "bank/a", "", "--if-match", tag.strip('"'), data=b"not this")
+        self.assertIn(b"412", self.run_it("del", "bank/a", "--if-match", tag, status=1).stderr)
+        self.assertEqual(self.client.get("a", namespace="bank").body, b"")
+        self.run_it("del", "bank/a")
+        self.assertIn(b"key-not-found", self.run_it("get", "bank/a", status=1).stderr)
+
+    def test_what_cannot_be_meant_changes_nothing(self):
+        self.client.put("kept", b"1")
+        for words in (["put", "default/kept", "2", "--if-match", ""], ["put", "default", "2"],
+                      ["put", "default/kept", "2", "--file", "x"], ["del", "--prefix", "default/"],
+                      ["del", "--prefix", "default/k", "--if-match", "*"], ["ls", "--limit", "0"]):
+            self.run_it(*words, status=2)
+        self.run_it("put", "default/kept", "2", "--ttl", "", status=1)
+        self.assertEqual(self.client.get("kept").body, b"1")
+
+    def test_more_keys_than_a_page_holds(self):
+        keys = [f"many/{number:04}" for number in range(1001)]
+        lines = [json.dumps({"op": "put", "ns": "default", "key": key}) for key in [*keys, "many"]]
+        self.client.request("POST", "/v1/batch", body="\n".join(lines).encode(),
+                            headers={"Content-Type": "application/x-ndjson"})
+        self.assertEqual(self.run_it("ls", "default/many/").stdout.decode().split(),
+                         [f"default/{key}" for key in keys])
+        self.assertIn(b"watch a longer prefix",
+                      self.run_it("watch", "--prefix", "default/many/", status=2).stderr)
+        self.assertEqual(self.run_it("del", "--prefix", "default/many/").stdout,
+                         b"1,001 keys deleted\n")
+        self.assertEqual(self.run_it("ls", "default/many").stdout, b"default/many\n")
+
+    def test_watching_outlasts_the_proxy(self):
+        self.client.put("w/a", b"1\n")
+        one = self.watch("default/w/a", "--limit", "3")
+        every = self.watch("--prefix", "default/w/")
+
+        def expect(line, *watchers):
+            for watcher in watchers:
+                self.assertEqual(watcher.stdout.readline(), line)
+        expect(b"put\tdefault/w/a\t1\\n\n", one, every)
+        self.client.put("w/b", b"2")
+        expect(b"put\tdefault/w/b\t2\n", every)
+        self.cluster.proxies[0].kill()
+        self.assertIn(b"trying again", one.stderr.readline())
+        self.cluster.proxies[0].start()
+        self.cluster.wait_for_links()
+        self.client.close()
+        self.client.delete("w/a")
+        expect(b"delete\tdefault/w/a\n", one, every)
+        self.client.put("w/a", b"3")
+        expect(b"put\tdefault/w/a\t3\n", one, every)
+        self.assertEqual(one.wait(), 0)
+
+    def test_completion(self):
+        self.client.put("tab/a b", b"")
+        for typed, offered in (("get de", "default/\n"), ("del --prefix default/tab",
+                                                          "default/tab/a\\ b\n")):
+            run = subprocess.run(
+                ["bash", "-c", COMPLETE, "bash", ROOT / "deploy" / "completion.bash",
+                 f"quorate --url {self.url} {typed}", COMMAND], stdout=subprocess.PIPE, text=True,
+                check=True, env={**self.environment, "QUORATE_URL": f"{self.url}/nothing"})
+            self.assertEqual(run.stdout, offered)
+
+
+if __name__ == "__main__":
+    unittest.main()
