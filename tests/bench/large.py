@@ -20,22 +20,13 @@ import typing
 import large_mending
 import machine
 from goals import Goal, judge
-from large_site import Site, proc_number
+from large_site import Site, proc_number, wait_for
 from systems import ROOT, prepare
 
 Figures = dict[str, float]
-HOUR = 3600
 SHORT_GRACE = "delete_grace_ms = 2000; allow_short_delete_grace = true; collect_every_ms = 2000;\n"
 SPACE_SECONDS = 300  # after the collection
 NODE_MIB = 320  # as deploy/docs/sizing.md says
-
-
-def wait_for(condition: typing.Callable[[], object], what: str, seconds: float = HOUR) -> None:
-    """Looks seldom, since looking costs the nodes something too."""
-    deadline = time.monotonic() + seconds
-    while not condition():
-        assert time.monotonic() < deadline, f"not within {seconds:g} s: {what}"
-        time.sleep(1)
 
 
 def wait_for_rest(site: Site) -> None:
@@ -101,8 +92,7 @@ def measure_expiry(site: Site) -> Figures:
         node.config.write_text(node.config.read_text() + SHORT_GRACE)
     for node in site.nodes:
         node.start(wait=False)
-    for node in site.nodes:
-        node.wait_ready()
+    wait_for(lambda: all(node.is_ready() for node in site.nodes), "the nodes are ready")
     site.wait_for_links()
     wait_for(lambda: site.metric("quorate_node_collected_total") >= count * len(site.nodes),
              "expired keys are collected")

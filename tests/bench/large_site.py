@@ -14,11 +14,13 @@ import re
 import shutil
 import subprocess
 import threading
+import time
 import typing
 
 import machine
 from systems import ROOT, quorate_cluster
 
+HOUR = 3600
 LINES = 2000  # of one batch
 STREAMS = 8  # batches under way at once
 NAMESPACES = [{"id": number, "name": name, "kind": kind, "timeout_ms": 30000}
@@ -61,6 +63,14 @@ class Usage:
 
     def __sub__(self, earlier: "Usage") -> "Usage":
         return Usage(self.seconds - earlier.seconds, self.read - earlier.read)
+
+
+def wait_for(condition: typing.Callable[[], object], what: str, seconds: float = HOUR) -> None:
+    """Looks seldom, since looking costs the nodes something too."""
+    deadline = time.monotonic() + seconds
+    while not condition():
+        assert time.monotonic() < deadline, f"not within {seconds:g} s: {what}"
+        time.sleep(1)
 
 
 def proc_number(process: Process, file: str, name: str) -> int:
@@ -110,9 +120,11 @@ class Site(quorate_cluster.Cluster):
         can be left over here, so the first start need not wait for those."""
         for node in self.nodes:
             node.environment["QUORATE_NODE_VOTE_WAIT_MS"] = "1000"
-        super().start()
-        for node in self.nodes:
+            node.start(wait=False)
             del node.environment["QUORATE_NODE_VOTE_WAIT_MS"]
+        wait_for(lambda: all(node.is_ready() for node in self.nodes), "the nodes are ready")
+        self.proxies[0].start()
+        self.wait_for_links()
         return self
 
     def keep(self, folder: pathlib.Path) -> None:
