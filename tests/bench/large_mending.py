@@ -13,6 +13,7 @@ FEW = 100  # writes that a short outage misses
 MANY_IN = 5  # a long one misses a write for so many keys
 RATE = 1000  # requests a second, half of them writes
 SLICE_SECONDS = 3  # of which a p99 is taken
+QUIET_BYTES = 200000
 PATIENCE_SECONDS = 3600
 
 
@@ -45,8 +46,18 @@ def wait_until(condition: typing.Callable[[], bool], what: str) -> None:
 
 
 def settle(site: Site) -> None:
-    wait_until(lambda: site.owes_nothing() and
-               not site.metric("quorate_node_partitions_not_voting"), "all replicas are equal and vote")
+    wait_until(lambda: not site.metric("quorate_node_partitions_not_voting"), "all replicas vote")
+    wait_until(site.owes_nothing, "all replicas are equal")
+
+
+def wait_quiet(site: Site) -> None:
+    """What compactions read would count as a cost of mending."""
+    def is_quiet() -> bool:
+        before = site.usage(site.nodes)
+        time.sleep(3)
+        return (site.usage(site.nodes) - before).read < QUIET_BYTES
+
+    wait_until(is_quiet, "the nodes read nothing by themselves")
 
 
 def miss(site: Site, count: int) -> float:
@@ -73,10 +84,11 @@ def come_back(site: Site, node: Process) -> dict[str, float]:
 
 
 def short_outages(site: Site, node: Process) -> dict[str, float]:
-    figures = {}
+    figures: dict[str, float] = {}
     for name, end in (("stop", node.terminate), ("kill", node.kill)):
         miss(site, FEW)  # so that the crash is not that of a node that has written nothing
         settle(site)
+        wait_quiet(site)
         end()
         miss(site, FEW)
         figures |= {f"{name}_{what}": value for what, value in come_back(site, node).items()}
