@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+# labels: integration night
+"""Three machines are set up with the packages of the last release, and upgraded to these as
+deploy/docs/install.md says, while a client on each of them writes."""
+import itertools
+import pathlib
+import unittest
+
+import first_release
+import test_three_machines
+from cluster import BIN, wait_until
+from first_release import THIRD, call
+from machines import why_impossible
+from own_network import INSIDE, run_inside
+from test_three_machines import PAGE, commands_of, make_packages
+
+URL = "http://127.0.0.1:8080/v1/kv/default"
+# A line for each write: its key, and the status; 000 if no proxy answered.
+WRITER = f"""systemd-run --unit writer sh -c 'n=0; while n=$$((n + 1)); do
+    key=$$(hostname)-$$n
+    curl -s -o /dev/null -X PUT -d $$key -w "$$key %{{http_code}}\\n" {URL}/$$key?timeout=30s
+    sleep 0.1
+done >/root/written'"""
+
+
+@unittest.skipIf(INSIDE, "this is where the machines are")
+class Outside(unittest.TestCase):
+    def test_in_a_network_of_their_own(self):
+        why = why_impossible() or first_release.why_impossible(THIRD)
+        if why:
+            self.skipTest(why)
+        first_release.build(THIRD)
+        run_inside(self, __file__, "ip link set lo up\n")
+
+
+class Upgrade(test_three_machines.Page):
+    def make_releases(self, release: pathlib.Path) -> None:
+        old = first_release.build(THIRD)
+        make_packages(old / "sources", old, self.first_release)
+        release.rename(self.next_release)
+
+    def written(self, number):
+        """[key, status] of each."""
+        return [line.split() for line in self.type(number, "cat written").split("\n")[:-1]]
+
+    def await_writes(self):
+        for number, before in [(number, len(self.written(number))) for number in range(3)]:
+            wait_until(lambda: [status for _, status in self.written(number)[before:]]
+                       .count("204") >= 5, 60, "writes go on")
+
+    def test_every_command(self):
+        self.lay_packages(self.first_release)
+        next(step for step in self.follow_page() if step[0].startswith("5."))
+        self.assertIn("librocksdb", self.type(0, "dpkg-query -W -f '${Depends}' quorate-node"))
+        self.machines.at_once([0, 1, 2], lambda number: self.type(
+            number, f"rm quorate-*.deb; touch written; {WRITER}"))
+        self.lay_packages(self.next_release)
+        upgrade, = (command for heading, _, command in commands_of(PAGE.read_text())
+                    if heading.endswith("Upgrade"))
+        for number in range(3):
+            self.await_writes()
+            self.type(number, upgrade)
+        self.await_writes()
+        build = call(BIN / "quorate-node", "--version").split()[-1]
+        for number in range(3):
+            self.type(number, "systemctl stop writer")
+            self.assertIn(f'build="{build}"', self.type(number, "curl 127.0.0.1:8080/metrics"))
+            self.type(number, "grep -q /usr/lib/quorate-node/librocksdb "
+                              "/proc/$(systemctl show --value -p MainPID quorate-node)/maps")
+            self.assert_only_its_own_restart_was_noticed(number)
+
+    def assert_only_its_own_restart_was_noticed(self, number):
+        written = self.written(number)
+        phases = [is_good for is_good, _ in itertools.groupby(written, lambda row: row[1] == "204")]
+        self.assertIn(phases, ([True], [True, False, True]), written)
+        keys = [key for key, status in written if status == "204"]
+        found = self.type(0, f"curl -w '\\n' '{URL}/{{{','.join(keys)}}}?level=all'")
+        self.assertEqual(found.split(), keys)
+        print(f"node-{number + 1}: {len(keys)} of {len(written)} writes succeeded")
+
+
+if __name__ == "__main__":
+    unittest.main()
