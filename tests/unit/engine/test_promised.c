@@ -1,19 +1,22 @@
 /* How often the engine goes through promises in their order, which costs tens of milliseconds. */
 #include <dlfcn.h>
+#include <sched.h>
 #include <stdatomic.h>
+#include <unistd.h>
 
 #include "tests/conformance/engine_fixture.h"
 
 static atomic_int iterators;
 
-/* RocksDB's own, counted. */
+/* RocksDB's own, counted in the threads of the store. */
 void *rocksdb_create_iterator_cf(void *db, const void *options, void *family);
 void *rocksdb_create_iterator_cf(void *db, const void *options, void *family)
 {
     void *(*own)(void *, const void *, void *) =
         (void *(*)(void *, const void *, void *))(uintptr_t)dlsym(RTLD_NEXT, __func__);
 
-    atomic_fetch_add(&iterators, 1);
+    if (gettid() != getpid())
+        atomic_fetch_add(&iterators, 1);
     return own(db, options, family);
 }
 
@@ -53,8 +56,12 @@ static void test_promises_are_gone_through_only_where_there_are_some(void **stat
     (void)state;
     scratch_make(&scratch);
     pump_init(&pump);
+    atomic_store(&iterators, 0);
     struct quo_store *store = must_open_rocksdb(&pump, scratch.store, 1u << 20);
-    /* By then those of former lives were sought. */
+    /* A thread of the store seeks those of former lives, whenever its turn comes. That iterator is
+     * the first, and must not be counted for a range. */
+    while (atomic_load(&iterators) == 0)
+        sched_yield();
     assert_int_equal(read_promises(&pump, store, WITHOUT, &count), 0);
     assert_int_equal(read_promises(&pump, store, WITHOUT, &count), 0);
     assert_int_equal(count, 0);

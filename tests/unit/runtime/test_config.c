@@ -6,6 +6,7 @@
 #include <cmocka.h>
 
 #include <fcntl.h>
+#include <libconfig.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/mman.h>
@@ -344,7 +345,9 @@ static void syntax_errors_are_explained(void **state)
     expect_refused("listen = { port = 1; ) ;", 1, name);
     expect_refused("name = ( \"a\" ];", 1,
                    "syntax error: a bracket is closed by one of another kind");
+#if LIBCONFIG_VER_MAJOR == 1 && LIBCONFIG_VER_MINOR < 7 /* later releases allow such a comma */
     expect_refused("name = ( \"a\", );", 1, "syntax error: nothing stands behind the last comma");
+#endif
     expect_refused("name = [ {} ];", 1,
                    "syntax error: groups and lists stand in ( ... ), and [ ... ] has texts or "
                    "numbers only");
