@@ -181,6 +181,10 @@ class FirstRelease(unittest.TestCase):
                    "all nodes are back")
 
 
+class SecondRelease(FirstRelease):
+    archive = GOLDEN / "second_release.tar.xz"
+
+
 class ThirdRelease(FirstRelease):
     archive = GOLDEN / "third_release.tar.xz"
 
