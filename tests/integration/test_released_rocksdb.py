@@ -1,0 +1,45 @@
+#!/usr/bin/env python3
+# labels: integration night clock
+"""The RocksDB that releases are built with (deploy/fetch-rocksdb) passes the suites of the engine
+and opens the data of all releases. What it has stored, the RocksDB of this system opens as well."""
+import pathlib
+import re
+import shutil
+import tempfile
+import unittest
+
+import test_first_release
+from cluster import BIN, ROOT
+from first_release import PROGRAMS, call, compile_in
+
+SUITES = r"conformance\.\w+|unit\.engine\.\w+"
+WHOLE_PROGRAMS = r"integration\.(first_release|main_job|damage|archive)"
+BUILD = BIN / "released-rocksdb"
+
+
+def setUpModule():
+    if not shutil.which("micromamba"):
+        raise unittest.SkipTest("micromamba is not installed, so conda-forge's RocksDB is not here")
+    prefix = call(ROOT / "deploy" / "fetch-rocksdb", BIN.parent).strip()
+    suites = re.findall(rf"(?m)#\d+: ({SUITES})$", call("ctest", "--test-dir", BIN, "-N"))
+    assert suites
+    compile_in(BUILD, ROOT, ["-Wno-dev", f"-DCMAKE_PREFIX_PATH={prefix}"],
+               (*PROGRAMS, "test-clock", *suites))
+    assert f"{prefix}/lib/librocksdb" in call("ldd", BUILD / "quorate-node")
+
+
+class Suites(unittest.TestCase):
+    def test_all_that_meet_the_engine(self):
+        print(call("ctest", "--test-dir", BUILD, "--output-on-failure", "--no-tests=error",
+                   "-R", r"^(conformance\.|unit\.engine\.)|" + WHOLE_PROGRAMS + "$"))
+
+
+class WayBack(test_first_release.FirstRelease):
+    def setUp(self):
+        self.archive = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "data.tar.xz")
+        test_first_release.make(self.archive, BUILD)
+        super().setUp()
+
+
+if __name__ == "__main__":
+    unittest.main()
