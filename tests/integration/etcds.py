@@ -69,7 +69,8 @@ class Etcd:
         arguments = [f"--{name}={value}" for name, value in settings.items()]
         if by_file:
             path = self.folder / f"{settings['name']}.json"
-            path.write_text(json.dumps(settings))
+            # As etcd 3.4 has it when a file does not say; later releases turn the gateway on.
+            path.write_text(json.dumps({**settings, "enable-grpc-gateway": False}))
             arguments = ["--config-file", str(path)]
         with open(self.folder / f"{settings['name']}.log", "ab") as log:
             self.processes[number] = process = subprocess.Popen(
