@@ -238,7 +238,8 @@ bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem
 {
     const uint64_t expires_ms = wish->ask.expires_ms;
 
-    if (wish->route == QUO_ROUTE_OPERATION && !wish->operation.is_blind)
+    if (wish->route == QUO_ROUTE_OPERATION && wish->method != QUO_METHOD_OPTIONS &&
+        !wish->operation.is_blind)
         wish->operation.is_old =
             (wish->operation.since >> 16) + 2 * quo_ring_keyed_ms(wish->ns->retention_s) < now_ms;
     if (expires_ms == 0)
