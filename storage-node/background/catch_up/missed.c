@@ -100,6 +100,7 @@ static void on_written(struct quo_server *server, struct quo_question *question,
         quo_count(&server->stats.differences, 1);
         quo_count(&server->stats.mends_pulled, 1);
     } else if (reply->status == QUO_NACK && is_below_horizon(server, slot, reply)) {
+        quo_count(&server->stats.differences, 1);
         quo_mend_ask_proxy(server, quo_get_u32(key.data + 2), user_key_of(key));
     }
     free_slot(server, slot);
