@@ -29,6 +29,16 @@ static struct story tell_blind(const struct quo_record *record, struct quo_versi
     return ret;
 }
 
+/* Of a write that the record does not show: whether it can no longer be under way. One whose id
+ * came with its decision may have gone with its record, or be a batch that another key refused.
+ * Only a key that stays held keeps an old one open. */
+static bool is_long_over(const struct quo_operation_id *id, const struct quo_record *record)
+{
+    if (id->since == QUO_SINCE_EVER)
+        return record == NULL || quo_opid_is_several(&id->opid);
+    return id->is_old && (record == NULL || (record->flags & QUO_RECORD_INTENT) == 0);
+}
+
 static struct story tell_read(const struct quo_answer_case *of)
 {
     const struct quo_operation *operation = of->operation;
@@ -40,10 +50,7 @@ static struct story tell_read(const struct quo_answer_case *of)
         return tell_blind(record, operation->id.version);
     ret.state = quo_change_state(record, &operation->id.opid, operation->id.since,
                                  operation->ns->retention_s, &entry);
-    /* Only a key that stays held keeps a write open for so long. */
-    if (ret.state == QUO_OPERATION_IN_FLIGHT && operation->id.is_old &&
-        (record == NULL || (record->flags & QUO_RECORD_INTENT) == 0 ||
-         operation->id.since == QUO_SINCE_EVER))
+    if (ret.state == QUO_OPERATION_IN_FLIGHT && is_long_over(&operation->id, record))
         ret.state = QUO_OPERATION_EXPIRED;
     ret.has_code = ret.state == QUO_OPERATION_APPLIED || ret.state == QUO_OPERATION_NOT_APPLIED;
     ret.code = entry.code;
