@@ -166,6 +166,8 @@ static bool find_numbers(struct quo_slice block, const char *name, size_t count,
     size_t at = 0, matched = 0; /* bytes of the name that the last key begins with */
     uint64_t shared, own, value_len;
 
+    if (block.data == NULL)
+        return false;
     while (read_varint(block, &at, &shared) && read_varint(block, &at, &own) &&
            read_varint(block, &at, &value_len) && own <= block.len - at &&
            value_len <= block.len - at - own) {
