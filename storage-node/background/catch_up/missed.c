@@ -380,7 +380,7 @@ static void free_missed(struct quo_server *server)
     struct quo_missed *missed = &server->background->missed;
     quo_missed_answers_free(server);
     for (size_t i = 0; i < QUO_MISSED_LANES; i++)
-        drop_page(server, &missed->lanes[i]);
+        free(missed->lanes[i].page);
     free(missed->wanted);
     free(missed->recent);
     free(missed->recent_lens);
