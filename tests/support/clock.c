@@ -251,6 +251,10 @@ static bool is_clock_of_time(clockid_t clock)
 
 static int64_t now(clockid_t clock)
 {
+    /* Timers go by this one. Only one reading of one clock stands exactly still, and never goes
+     * back when a thread loses its processor between two of them. */
+    if (page != NULL && clock == CLOCK_BOOTTIME)
+        clock = CLOCK_MONOTONIC;
     int64_t machine = machine_ns(clock);
     if (page == NULL || !is_clock_of_time(clock))
         return machine;
