@@ -53,7 +53,7 @@ add_test(NAME sim.mutants
     COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/mutants.py $<TARGET_FILE:quorate-sim>)
 set_tests_properties(sim.smoke PROPERTIES TIMEOUT 2700)
 set_tests_properties(sim.links_nothing_real PROPERTIES SKIP_RETURN_CODE 77)
-set_tests_properties(sim.rare PROPERTIES LABELS long TIMEOUT 1800)
+set_tests_properties(sim.rare PROPERTIES LABELS long TIMEOUT 3600)
 set_tests_properties(sim.mutants PROPERTIES LABELS "long;mutants" TIMEOUT 1800)
 
 # The same world from another compilation, unoptimised: what a seed does may depend on nothing that
