@@ -150,4 +150,12 @@ static uint64_t first_expiry(const struct quo_server *server)
     return deadline;
 }
 
-const struct quo_node_task quo_ask_task = {.turn = end_expired, .deadline = first_expiry};
+/* Before any task is freed: ending a question writes to its neighbours, which are other tasks'. */
+static void end_questions(struct quo_server *server)
+{
+    while (server->background->questions != NULL)
+        quo_ask_end(server, server->background->questions);
+}
+
+const struct quo_node_task quo_ask_task = {
+    .free = end_questions, .turn = end_expired, .deadline = first_expiry};
