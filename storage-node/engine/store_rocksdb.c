@@ -49,7 +49,8 @@ static const char corrupt_advice[] =
 const char *__tsan_default_suppressions(void);
 const char *__tsan_default_suppressions(void)
 {
-    return "called_from_lib:librocksdb.so\n";
+    /* RocksDB also passes zstd's contexts from thread to thread. */
+    return "called_from_lib:librocksdb.so\ncalled_from_lib:libzstd.so\n";
 }
 #endif
 
