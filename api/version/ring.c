@@ -156,9 +156,9 @@ static enum class class_of(const uint8_t *entry) {
     return entry[AT_CODE] == QUO_CHANGE_FENCED ? FENCE : UNKEYED;
 }
 
-static bool is_several(const uint8_t *entry)
+static bool is_atomic(const uint8_t *entry)
 {
-    return quo_get_u32(entry + AT_OPID) == QUO_OPID_SEVERAL && !QUO_MUTANT(DECISION_FORGOTTEN);
+    return quo_get_u32(entry + AT_OPID) == QUO_OPID_ATOMIC && !QUO_MUTANT(DECISION_FORGOTTEN);
 }
 
 /* How old keyed entries are when nobody asks for them any more. */
@@ -166,7 +166,7 @@ static uint64_t asked_for_ms(const uint8_t *entry, uint32_t retention_s)
 {
     const uint64_t keyed_ms = QUO_MAX(quo_ring_keyed_ms(retention_s), retention_s * UINT64_C(2000));
 
-    return is_several(entry) ? QUO_MAX(keyed_ms, QUO_DECISION_KEPT_MS) : keyed_ms;
+    return is_atomic(entry) ? QUO_MAX(keyed_ms, QUO_DECISION_KEPT_MS) : keyed_ms;
 }
 
 /* What an append decides by, and how far it has come. */
@@ -195,7 +195,7 @@ static bool leave_out(const struct append *a, enum class class, const uint8_t *e
     case UNKEYED:
         return age_ms > QUO_RING_UNKEYED_MS || a->unkeyed > a->unkeyed_max;
     case KEYED:
-        if (is_several(entry) && age_ms <= QUO_DECISION_KEPT_MS)
+        if (is_atomic(entry) && age_ms <= QUO_DECISION_KEPT_MS)
             return false;
         return age_ms > a->keyed_age_max_ms &&
                (a->lasting > QUO_RING_KEYED_MAX || age_ms > 2 * a->retention_ms);

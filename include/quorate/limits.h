@@ -194,7 +194,7 @@
            */
 #define QUO_FRESH_STALE_MIN_MS 1000u /* ...for bounds that are not shorter */
 #define QUO_ATTEMPTS_MAX 64u         /* restarts of one operation's protocol before it gives up */
-#define QUO_SEVERAL_MAX 16u       /* keys that are written all or none, or read as of one moment */
+#define QUO_ATOMIC_MAX 16u        /* keys that are written all or none, or read as of one moment */
 #define QUO_OVERTAKEN_MAX 8u      /* how often such a write lets later ones have its keys first */
 #define QUO_HELD_TIMES_MAX 1000u  /* looks at a key that a write of several keys holds */
 #define QUO_HELD_UNIT_US 1000u    /* between them, at first */

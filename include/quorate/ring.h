@@ -43,14 +43,14 @@ struct quo_opid quo_opid_make(uint64_t hlc, uint64_t random);
 /* Of a write of several keys: what its Idempotency-Key is named by, made known as such by its first
  * bytes. It is another operation than a write of one key with that Idempotency-Key, and remembered
  * for QUO_DECISION_KEPT_MS at least: until then each of its keys can learn what was decided. */
-#define QUO_OPID_SEVERAL 0xa7517e4bu
-static inline bool quo_opid_is_several(const struct quo_opid *opid)
+#define QUO_OPID_ATOMIC 0xa7517e4bu
+static inline bool quo_opid_is_atomic(const struct quo_opid *opid)
 {
-    return quo_get_u32(opid->bytes) == QUO_OPID_SEVERAL;
+    return quo_get_u32(opid->bytes) == QUO_OPID_ATOMIC;
 }
-static inline void quo_opid_make_several(struct quo_opid *opid)
+static inline void quo_opid_make_atomic(struct quo_opid *opid)
 {
-    quo_put_u32(opid->bytes, QUO_OPID_SEVERAL);
+    quo_put_u32(opid->bytes, QUO_OPID_ATOMIC);
 }
 
 /* How an operation was decided. Stored: values never change their meaning. */

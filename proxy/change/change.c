@@ -166,7 +166,7 @@ static bool decides(const struct quo_changing *a)
 static bool seeks_decision(const struct quo_changing *a)
 {
     return decides(a) ||
-           (a->change->type == QUO_CHANGE_RESOLVE && quo_opid_is_several(&a->change->opid));
+           (a->change->type == QUO_CHANGE_RESOLVE && quo_opid_is_atomic(&a->change->opid));
 }
 
 /* Whether notes may know what the ring does not. The decision on several keys counts beyond the

@@ -18,7 +18,7 @@
 #include "quorate/ring.h"
 
 struct quo_intent {
-    struct quo_opid opid; /* of the operation; quo_opid_is_several */
+    struct quo_opid opid; /* of the operation; quo_opid_is_atomic */
     /* That has set it, and may remove it undecided; all zero: several attempts rely on it. */
     struct quo_opid attempt;
     uint64_t digest;

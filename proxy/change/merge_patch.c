@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
-#include "proxy/change/json.h"
-#include "proxy/change/json_object.h"
+#include "proxy/text/json/json.h"
+#include "proxy/text/json/object.h"
 
 /* Recursion below is as deep as documents are nested, QUO_JSON_DEPTH_MAX at most. */
 static struct quo_json merge(struct quo_json target, struct quo_json patch);

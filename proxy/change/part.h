@@ -1,5 +1,5 @@
 /* What a change does differently because it is part of a write of several keys (intent.h). Its
- * operation id is quo_opid_is_several, and the digest that of the whole request, whose low bits
+ * operation id is quo_opid_is_atomic, and the digest that of the whole request, whose low bits
  * (QUO_PART_LINES) are 0: in the ring they name the line that was refused.
  */
 #ifndef QUORATE_PROXY_PART_H
@@ -8,7 +8,7 @@
 #include "quorate/ring.h"
 #include "quorate/testpoints.h"
 
-#define QUO_PART_LINES 31u /* mask; QUO_SEVERAL_MAX fits */
+#define QUO_PART_LINES 31u /* mask; QUO_ATOMIC_MAX fits */
 
 enum quo_part_type {
     /* Of all keys but the last: if its conditions hold the change becomes an intent. If not,

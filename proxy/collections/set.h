@@ -1,62 +1,69 @@
-/* The records of a set: a dot for each clock by which an element was added.
- *
- *   be16 length | name | be16 length | element | dot: be64 0 | be64 node of the clock
- *
- * An observed-remove set (Shapiro et al., 2011; with one dot a writer as by Bieniusa et al., 2012):
- * an element is there as long as one of its dots is. To add it again is to write the same dot anew.
- * To remove an element is to delete the dots that were seen of it, in the versions that were seen:
- * what was added at the same time has another dot or a newer version, and stays.
- *
- * Older releases made a new dot for each addition: the version of its record.
- *
- * Pure.
- */
+/* Sets: adding elements to them, removing elements, and listing them
+ * (api/protocol/collections.md, "Sets"). */
 #ifndef QUORATE_COLLECTIONS_SET_H
 #define QUORATE_COLLECTIONS_SET_H
 
-#include "quorate/collection.h"
-#include "quorate/status.h"
-#include "quorate/version.h"
+#include "proxy/collections/rules/set.h"
+#include "proxy/service/jobs.h"
 
-#define QUO_ELEMENT_KEY_MAX                                                                        \
-    (2u + QUO_COLLECTION_NAME_MAX + 2u + QUO_ELEMENT_MAX + QUO_VERSION_SIZE + 1u)
+struct quo_set_change_request {
+    bool is_remove;
+    const struct quo_namespace *ns;     /* of kind crdt, of the service's map */
+    struct quo_slice name;              /* 1 to QUO_COLLECTION_NAME_MAX bytes; copied, as are all */
+    struct quo_slice elements;          /* each be16 length (1 to QUO_ELEMENT_MAX) | element */
+    uint32_t count;                     /* of them, 1 to QUO_ELEMENTS_MAX */
+    struct quo_consistency consistency; /* of a write; a removal sees as much as it writes */
+    uint64_t above;                     /* hlc: as of struct quo_request */
+};
 
-/* All of these require a name of 1 to QUO_COLLECTION_NAME_MAX bytes and an element of 1 to
- * QUO_ELEMENT_MAX, and return a length. */
+struct quo_set_changed {
+    /* As of one blind write: WRITTEN if all were; the receipt counts what is true of each. */
+    const struct quo_response *response;
+    uint32_t count; /* elements added, or removed that were there */
+};
+typedef void quo_set_changed_fn(void *context, const struct quo_set_changed *answer);
 
-/* What the keys of all dots of an element begin with; the dot follows. */
-size_t quo_element_prefix(struct quo_slice name, struct quo_slice element,
-                          uint8_t out[QUO_ELEMENT_KEY_MAX]);
-/* What follows the keys of all its dots, and nothing else's. */
-size_t quo_element_bound(struct quo_slice name, struct quo_slice element,
-                         uint8_t out[QUO_ELEMENT_KEY_MAX]);
-size_t quo_dot_key(struct quo_slice name, struct quo_slice element, struct quo_version dot,
-                   uint8_t out[QUO_ELEMENT_KEY_MAX]);
+/* As quo_service_submit, of a job. */
+enum quo_status quo_service_set_change(struct quo_service *service,
+                                       const struct quo_set_change_request *request,
+                                       quo_set_changed_fn *answer, void *context,
+                                       struct quo_job **ret_job);
 
-/* Puts the dot where quo_dot_key writes it. Requires a key of that function and its length. */
-void quo_dot_key_set(uint8_t *key, size_t len, struct quo_version dot);
+struct quo_set_list_request {
+    const struct quo_namespace *ns;
+    struct quo_slice name;
+    struct quo_slice element; /* not empty: whether this one is there */
+    struct quo_slice after;   /* else: those behind a key with this tail; empty: from the first */
+    uint32_t limit;           /* 1 to QUO_SCAN_COUNT_MAX */
+    struct quo_consistency consistency; /* of quo_scan_resolve */
+};
 
-/* The version of a delete that removes what was seen of a dot, and nothing that its clock made
- * later. Replicas refuse what is very old, so it is less than QUO_REMOVAL_AGE_MS before `now_ms`.
- */
-struct quo_version quo_dot_removal(struct quo_version seen, uint64_t now_ms);
+struct quo_set_list {
+    /* FOUND; else UNAVAILABLE, TIMEOUT or REFUSED, and nothing below `receipt` says anything. */
+    enum quo_verdict verdict;
+    enum quo_status refusal;
+    struct quo_receipt receipt;
+    uint64_t elapsed_us;
+    /* Each be16 length | element, in that order. Fewer than `limit` may come although there are
+     * more. Borrowed until the callback returns. */
+    struct quo_slice elements;
+    uint32_t count;
+    struct quo_slice after; /* there may be more behind the key with this tail; empty: no more */
+};
+typedef void quo_set_list_fn(void *context, const struct quo_set_list *answer);
 
-/* Whether the bytes are the key of a dot; then *ret_element borrows from it. */
-bool quo_dot_key_parse(struct quo_slice key, struct quo_slice *ret_element,
-                       struct quo_version *ret_dot);
+enum quo_status quo_service_set_list(struct quo_service *service,
+                                     const struct quo_set_list_request *request,
+                                     quo_set_list_fn *answer, void *context,
+                                     struct quo_job **ret_job);
 
-/* What follows the name in any key above. */
-#define QUO_ELEMENT_TAIL_MAX (2u + QUO_ELEMENT_MAX + QUO_VERSION_SIZE + 1u)
+/* Whether a list, FOUND, is another one than the requester knows. */
+typedef bool quo_set_news_fn(void *context, const struct quo_set_list *list);
 
-/* Where a listing goes on: behind the key with this tail. As text, hexadecimal digits; made for one
- * set, and refused for any other. */
-#define QUO_SET_CURSOR_MAX (8u + 2u * QUO_ELEMENT_TAIL_MAX)
-/* Requires 1 to QUO_ELEMENT_TAIL_MAX bytes. Writes the text and a NUL. Returns its length. */
-size_t quo_set_cursor_format(uint32_t ns, struct quo_slice name, struct quo_slice tail,
-                             char out[QUO_SET_CURSOR_MAX + 1]);
-/* Returns false for anything but what quo_set_cursor_format writes for this set; otherwise the
- * tail's length in *ret_len. */
-bool quo_set_cursor_parse(struct quo_slice text, uint32_t ns, struct quo_slice name,
-                          uint8_t out[QUO_ELEMENT_TAIL_MAX], size_t *ret_len);
+/* Likewise, but answers as quo_service_wait does: when that is news, or when the time is over. */
+enum quo_status quo_service_set_wait(struct quo_service *service,
+                                     const struct quo_set_list_request *request, uint32_t wait_ms,
+                                     quo_set_news_fn *is_news, quo_set_list_fn *answer,
+                                     void *context, quo_ticket *ret_ticket);
 
 #endif

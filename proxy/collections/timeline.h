@@ -1,65 +1,99 @@
-/* The records of a timeline: where each lies, so that one scan reads the newest entries first.
- *
- *   an entry:  be16 length | name | 1 | be64 ~hlc | be64 ~node [| opid]
- *   a claim:   be16 length | name | 2 | opid
- *
- * An entry is named by the version of its record, so no two are ever the same and none is ever
- * written twice. One that was appended with an Idempotency-Key carries the operation as well: every
- * attempt may leave an entry, and the one whose version the operation's claim has is there, the
- * others are not (api/protocol/collections.md, "Timelines").
- *
- * Pure.
+/* Timelines: appending to them, reading them page by page, and single entries of them
+ * (api/protocol/collections.md, "Timelines").
  */
 #ifndef QUORATE_COLLECTIONS_TIMELINE_H
 #define QUORATE_COLLECTIONS_TIMELINE_H
 
-#include "quorate/collection.h"
-#include "quorate/ring.h"
+#include "proxy/collections/rules/timeline.h"
+#include "proxy/service/jobs.h"
 
-/* Names an entry in its timeline. */
-struct quo_entry_id {
-    struct quo_version version;
-    bool is_keyed;        /* it was appended with an Idempotency-Key */
-    struct quo_opid opid; /* then */
+/* Appending */
+
+struct quo_append_request {
+    const struct quo_namespace *ns;     /* of kind crdt, of the service's map */
+    struct quo_slice name;              /* 1 to QUO_COLLECTION_NAME_MAX bytes; copied, as are all */
+    struct quo_consistency consistency; /* of a write */
+    struct quo_slice content_type, value;
+    uint64_t ttl_ms, ends_ms; /* as of struct quo_write */
+    uint64_t above;           /* hlc: as of struct quo_request */
+    bool has_opid;            /* an Idempotency-Key was given: tried again, it is the same entry */
+    struct quo_opid opid;
+    uint64_t digest; /* with it, of what is appended */
 };
 
-/* As text: 32 hexadecimal digits of its version, then if it is keyed 32 of its operation. */
-#define QUO_ENTRY_ID_MAX (2 * QUO_VERSION_TEXT)
-/* Writes the text and a NUL. Returns its length. */
-size_t quo_entry_id_format(const struct quo_entry_id *id, char out[QUO_ENTRY_ID_MAX + 1]);
-/* Returns false, *ret untouched, for anything but what quo_entry_id_format writes. */
-bool quo_entry_id_parse(struct quo_slice text, struct quo_entry_id *ret);
-bool quo_entry_id_equal(const struct quo_entry_id *a, const struct quo_entry_id *b);
+struct quo_append_answer {
+    /* As of a blind write, and DECLINED with KEY_REUSED: the operation has appended something else.
+     */
+    const struct quo_response *response;
+    struct quo_entry_id id; /* its version none: there is no entry, and will be none */
+    bool is_replayed;       /* an earlier attempt has appended it */
+};
+typedef void quo_append_fn(void *context, const struct quo_append_answer *answer);
 
-/* What follows the name in the key of an entry, and how many bytes that are if it is not keyed. */
-#define QUO_ENTRY_MARK 1u
-#define QUO_ENTRY_TAIL (1u + QUO_VERSION_SIZE)
+/* As quo_service_submit, of a job. */
+enum quo_status quo_service_append(struct quo_service *service,
+                                   const struct quo_append_request *request, quo_append_fn *answer,
+                                   void *context, struct quo_job **ret_job);
 
-/* Bytes of any key below. */
-#define QUO_TIMELINE_KEY_MAX (2u + QUO_COLLECTION_NAME_MAX + 1u + QUO_VERSION_SIZE + 17u)
+/* Reading */
 
-/* All of these require a name of 1 to QUO_COLLECTION_NAME_MAX bytes and return a length. */
+struct quo_page_request {
+    const struct quo_namespace *ns;
+    struct quo_slice name;              /* copied */
+    struct quo_version before;          /* entries older than this; none: from the newest */
+    uint32_t limit;                     /* 1 to QUO_SCAN_COUNT_MAX */
+    struct quo_consistency consistency; /* of quo_scan_resolve */
+};
 
-/* What the keys of all entries begin with; their version follows. */
-size_t quo_entry_prefix(struct quo_slice name, uint8_t out[QUO_TIMELINE_KEY_MAX]);
-size_t quo_entry_key(struct quo_slice name, const struct quo_entry_id *id,
-                     uint8_t out[QUO_TIMELINE_KEY_MAX]);
-/* What follows the keys of all entries that are not older than `version`. */
-size_t quo_entry_bound(struct quo_slice name, struct quo_version version,
-                       uint8_t out[QUO_TIMELINE_KEY_MAX]);
-size_t quo_claim_key(struct quo_slice name, const struct quo_opid *opid,
-                     uint8_t out[QUO_TIMELINE_KEY_MAX]);
+struct quo_page_entry {
+    struct quo_entry_id id;
+    uint32_t value_len;
+    struct quo_slice record; /* empty: too long to be shown in a page */
+    uint64_t expires_ms;     /* UINT64_MAX: never */
+};
 
-/* Puts the version where quo_entry_key writes it. Requires a key of that function. */
-void quo_entry_key_set_version(uint8_t *key, struct quo_version version);
+struct quo_page_answer {
+    /* FOUND; else UNAVAILABLE, TIMEOUT or REFUSED, and nothing below `receipt` says anything. */
+    enum quo_verdict verdict;
+    enum quo_status refusal;
+    struct quo_receipt receipt; /* of every step: see quo_scan_answer */
+    uint64_t elapsed_us;
+    /* Newest first; fewer than `limit` may come although there are more. Borrowed until the
+     * callback returns. */
+    const struct quo_page_entry *entries;
+    uint32_t count;
+    struct quo_version before; /* there may be entries older than this; none: there are none */
+    struct quo_version sealed; /* no entry at or below it will yet turn up */
+};
+typedef void quo_page_fn(void *context, const struct quo_page_answer *answer);
 
-/* Returns false, *ret untouched, unless the bytes are the key of an entry. */
-bool quo_entry_key_parse(struct quo_slice key, struct quo_entry_id *ret);
+enum quo_status quo_service_page(struct quo_service *service,
+                                 const struct quo_page_request *request, quo_page_fn *answer,
+                                 void *context, struct quo_job **ret_job);
 
-/* The value of a claim: the digest of what was appended. */
-#define QUO_CLAIM_SIZE 8u
-void quo_claim_encode(uint64_t digest, uint8_t out[QUO_CLAIM_SIZE]);
-/* Returns false, *ret untouched, unless quo_claim_encode wrote it. */
-bool quo_claim_decode(struct quo_slice value, uint64_t *ret);
+/* Whether a page, FOUND, is another one than the requester knows. */
+typedef bool quo_page_news_fn(void *context, const struct quo_page_answer *page);
+
+/* Likewise, but answers as quo_service_wait does: when that is news, or when the time is over. */
+enum quo_status quo_service_page_wait(struct quo_service *service,
+                                      const struct quo_page_request *request, uint32_t wait_ms,
+                                      quo_page_news_fn *is_news, quo_page_fn *answer, void *context,
+                                      quo_ticket *ret_ticket);
+
+/* One entry */
+
+struct quo_entry_request {
+    bool is_delete;
+    const struct quo_namespace *ns;
+    struct quo_slice name;              /* copied */
+    struct quo_entry_id id;             /* any of its operation's, if it is keyed */
+    struct quo_consistency consistency; /* of quo_scan_resolve; of a write */
+    uint64_t above;                     /* of a delete: hlc */
+};
+
+/* Answered as GET and as DELETE are. */
+enum quo_status quo_service_entry(struct quo_service *service,
+                                  const struct quo_entry_request *request, quo_answer_fn *answer,
+                                  void *context, struct quo_job **ret_job);
 
 #endif

@@ -4,7 +4,7 @@
 
 #include "proxy/http/request/authorization.h"
 #include "proxy/http/server_h2o.h"
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/percent.h"
 #include "quorate/log.h"
 #include "quorate/sha256.h"
 

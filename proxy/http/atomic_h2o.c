@@ -1,12 +1,12 @@
 /* POST /v1/batch?atomic=1: the lines are read as those of any batch, but all are one operation. */
 #include <stdlib.h>
 
+#include "proxy/atomic/atomic.h"
 #include "proxy/http/answer/batch_answer.h"
 #include "proxy/http/request/body/atomic.h"
 #include "proxy/http/request/body/batch_body.h"
 #include "proxy/http/request/body/batch_line.h"
 #include "proxy/http/server_h2o.h"
-#include "proxy/jobs/several.h"
 
 /* While the request is read. */
 struct line {
@@ -17,20 +17,19 @@ struct line {
 struct lines {
     size_t count; /* one more than there may be: there are too many */
     struct line *list;
-    const struct quo_wish *wishes[QUO_SEVERAL_MAX + 1];
+    const struct quo_wish *wishes[QUO_ATOMIC_MAX + 1];
 };
 
 /* In the request's pool, until the answer. */
 struct kept {
     size_t count;
-    struct quo_operation operations[QUO_SEVERAL_MAX];
+    struct quo_operation operations[QUO_ATOMIC_MAX];
 };
 
 /* ---- the answer ---- */
 
 /* As of a batch whose lines all have succeeded. */
-static void answer_lines(struct quo_http_exchange *exchange,
-                         const struct quo_several_answer *answer)
+static void answer_lines(struct quo_http_exchange *exchange, const struct quo_atomic_answer *answer)
 {
     const struct quo_answer_facts facts = quo_http_exchange_facts(exchange);
     const struct kept *kept = exchange->kept;
@@ -83,7 +82,7 @@ static void answer_too_old(struct quo_http_exchange *exchange)
 }
 
 static void answer_failure(struct quo_http_exchange *exchange,
-                           const struct quo_several_answer *answer)
+                           const struct quo_atomic_answer *answer)
 {
     const struct quo_response *response = answer->responses[answer->line];
     const struct kept *kept = exchange->kept;
@@ -102,25 +101,25 @@ static void answer_failure(struct quo_http_exchange *exchange,
     quo_http_exchange_respond(exchange);
 }
 
-static void on_written(void *context, const struct quo_several_answer *answer)
+static void on_written(void *context, const struct quo_atomic_answer *answer)
 {
     struct quo_http_exchange *exchange = context;
 
     if (!quo_http_exchange_resume(exchange))
         return;
     quo_http_exchange_note(exchange, &answer->responses[answer->line]->receipt);
-    if (answer->ending == QUO_SEVERAL_WRITTEN)
+    if (answer->ending == QUO_ATOMIC_WRITTEN)
         answer_lines(exchange, answer);
     else
         answer_failure(exchange, answer);
 }
 
-static void on_read(void *context, const struct quo_several_answer *answer)
+static void on_read(void *context, const struct quo_atomic_answer *answer)
 {
     struct quo_http_exchange *exchange = context;
     struct quo_problem problem;
 
-    if (answer->ending != QUO_SEVERAL_LATE) {
+    if (answer->ending != QUO_ATOMIC_LATE) {
         on_written(context, answer);
         return;
     }
@@ -197,13 +196,13 @@ static bool parse_lines(struct quo_http_exchange *exchange, const struct quo_htt
     *ret_line = 0;
     if (!quo_batch_body_check(input, true, &rest, problem))
         return false;
-    while (lines->count <= QUO_SEVERAL_MAX && quo_batch_take_line(&rest, &text)) {
+    while (lines->count <= QUO_ATOMIC_MAX && quo_batch_take_line(&rest, &text)) {
         struct line *line = &lines->list[lines->count];
 
         line->text = (struct quo_batch_line){.members = NULL};
         lines->wishes[lines->count++] = &line->wish;
         *ret_line = (uint32_t)lines->count;
-        if (lines->count <= QUO_SEVERAL_MAX && !parse_line(exchange, input, text, line, problem))
+        if (lines->count <= QUO_ATOMIC_MAX && !parse_line(exchange, input, text, line, problem))
             return false;
     }
     return quo_atomic_check(lines->wishes, lines->count, ret_line, problem);
@@ -227,7 +226,7 @@ static void keep_operations(struct quo_http_exchange *exchange, const struct lin
         const struct quo_wish *wish = lines->wishes[i];
 
         kept->operations[i] = quo_operation_of(wish);
-        kept->operations[i].consistency = quo_atomic_consistency(wish, 0);
+        kept->operations[i].consistency = quo_atomic_request_consistency(wish, 0);
         kept->operations[i].key =
             quo_http_exchange_keep(exchange->request, quo_slice(wish->key, wish->key_len));
     }
@@ -238,8 +237,8 @@ static void submit_lines(struct quo_http_exchange *exchange, const struct lines 
                          uint32_t timeout_ms)
 {
     const bool is_write = quo_method_is_write(lines->wishes[0]->method);
-    struct quo_request requests[QUO_SEVERAL_MAX];
-    struct quo_several_request request = {
+    struct quo_request requests[QUO_ATOMIC_MAX];
+    struct quo_atomic_request request = {
         .lines = requests, .count = (uint8_t)lines->count, .timeout_ms = timeout_ms};
     struct quo_job *job = NULL;
 
@@ -247,25 +246,25 @@ static void submit_lines(struct quo_http_exchange *exchange, const struct lines 
         const struct quo_wish *wish = lines->wishes[i];
 
         requests[i] = quo_wish_submission(wish, lines->list[i].text.request.body);
-        requests[i].consistency = quo_atomic_consistency(wish, timeout_ms);
+        requests[i].consistency = quo_atomic_request_consistency(wish, timeout_ms);
     }
     if (is_write) {
         request.opid = requests[0].write.opid;
-        quo_opid_make_several(&request.opid);
+        quo_opid_make_atomic(&request.opid);
         request.digest = quo_atomic_digest(lines->wishes, lines->count);
     }
     quo_http_exchange_wait(exchange);
     struct quo_service *service = exchange->http->options.service;
     const enum quo_status status =
-        is_write ? quo_service_write_several(service, &request, on_written, exchange, &job)
-                 : quo_service_read_several(service, &request, on_read, exchange, &job);
+        is_write ? quo_service_write_atomic(service, &request, on_written, exchange, &job)
+                 : quo_service_read_atomic(service, &request, on_read, exchange, &job);
     quo_http_exchange_begun(exchange, status, job, 0);
 }
 
 void quo_atomic_begin(struct quo_http_exchange *exchange, const struct quo_http_request *input,
                       uint32_t timeout_ms)
 {
-    struct lines lines = {.list = malloc((QUO_SEVERAL_MAX + 1) * sizeof *lines.list)};
+    struct lines lines = {.list = malloc((QUO_ATOMIC_MAX + 1) * sizeof *lines.list)};
     struct quo_problem problem;
     uint32_t line = 0;
 
@@ -281,7 +280,7 @@ void quo_atomic_begin(struct quo_http_exchange *exchange, const struct quo_http_
         quo_http_doubt_namespace(exchange->http, &problem);
         refuse_line(exchange, &problem, line);
     } else if (quo_method_is_write(lines.wishes[0]->method) &&
-               !quo_service_writes_several(exchange->http->options.service)) {
+               !quo_service_writes_atomic(exchange->http->options.service)) {
         answer_too_old(exchange);
     } else if (quo_http_exchange_has_room(exchange)) {
         keep_operations(exchange, &lines);

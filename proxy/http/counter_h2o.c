@@ -1,6 +1,6 @@
 /* Reads of counters of kind crdt, which are the sum of their slots. */
+#include "proxy/collections/sum.h"
 #include "proxy/http/server_h2o.h"
-#include "proxy/jobs/sum.h"
 
 static void on_sum(void *context, const struct quo_sum_answer *found)
 {

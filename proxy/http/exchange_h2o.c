@@ -5,7 +5,7 @@
 #include "proxy/http/request/origins.h"
 #include "proxy/http/request/session.h"
 #include "proxy/http/server_h2o.h"
-#include "proxy/http/syntax/digits.h"
+#include "proxy/text/digits.h"
 #include "quorate/log.h"
 
 h2o_generator_t quo_http_exchange_generator = {NULL, NULL};

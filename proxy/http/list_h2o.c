@@ -1,6 +1,6 @@
 #include "proxy/http/answer/answer_list.h"
 #include "proxy/http/server_h2o.h"
-#include "proxy/jobs/names.h"
+#include "proxy/listing/names.h"
 
 static void on_answer(void *context, const struct quo_list_answer *list)
 {

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "proxy/http/syntax/base64.h"
+#include "proxy/text/base64.h"
 #include "quorate/sha256.h"
 
 /* The page is one document, and its parts follow each other in the program. The assembler looks for

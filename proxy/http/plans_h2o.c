@@ -3,16 +3,16 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proxy/cluster/inquiry.h"
+#include "proxy/cluster/rules/releases.h"
+#include "proxy/cluster/safety.h"
+#include "proxy/cluster/sample.h"
 #include "proxy/http/answer/answer_parts.h"
 #include "proxy/http/answer/plan_answer.h"
 #include "proxy/http/request/body/json_type.h"
 #include "proxy/http/request/body/plan_body.h"
 #include "proxy/http/server_h2o.h"
 #include "proxy/http/view.h"
-#include "proxy/plans/inquiry.h"
-#include "proxy/plans/releases.h"
-#include "proxy/plans/safety.h"
-#include "proxy/plans/sample.h"
 #include "quorate/greeting.h"
 
 #define PATH "/v1/cluster/plans/"

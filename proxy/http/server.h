@@ -7,10 +7,10 @@
 #define QUORATE_HTTP_SERVER_H
 
 #include "proxy/access/access.h"
+#include "proxy/cluster/update.h"
 #include "proxy/http/gauges.h"
 #include "proxy/http/stats.h"
 #include "proxy/http/view.h"
-#include "proxy/plans/update.h"
 #include "proxy/session/token.h"
 #include "quorate/listen.h"
 #include "quorate/loop.h"

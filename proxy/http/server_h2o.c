@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "proxy/http/readiness.h"
-#include "proxy/http/syntax/digits.h"
+#include "proxy/text/digits.h"
 #include "quorate/log.h"
 
 /* Read buffers kept for requests under way; the library keeps 16 and asks malloc for the others. */

@@ -1,7 +1,7 @@
 #include "proxy/service/drive.h"
 
-#include "proxy/collections/set.h"
-#include "proxy/collections/timeline.h"
+#include "proxy/collections/rules/set.h"
+#include "proxy/collections/rules/timeline.h"
 #include "proxy/service/addition.h"
 #include "proxy/service/apply.h"
 #include "proxy/service/deliver.h"

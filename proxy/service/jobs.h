@@ -20,7 +20,7 @@ struct quo_job {
 
 struct quo_jobs {
     struct quo_job *first;
-    struct quo_shared_list *shared_lists; /* of them, for proxy/jobs/list_shared.c */
+    struct quo_shared_list *shared_lists; /* of them, for proxy/listing/shared.c */
     uint32_t count;
     size_t bytes;
 };

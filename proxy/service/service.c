@@ -57,7 +57,7 @@ struct quo_service *quo_service_new(const struct quo_service_options *options)
     return service;
 }
 
-bool quo_service_writes_several(const struct quo_service *service)
+bool quo_service_writes_atomic(const struct quo_service *service)
 {
     return service->oldest_node == NULL ||
            service->oldest_node(service->transport) >= QUO_PROTOCOL_INTENTS;

@@ -192,7 +192,7 @@ uint64_t quo_service_deadline(const struct quo_service *service);
 void quo_service_expire(struct quo_service *service, uint64_t mono_us);
 
 /* Whether all nodes that are connected know writes of several keys. */
-bool quo_service_writes_several(const struct quo_service *service);
+bool quo_service_writes_atomic(const struct quo_service *service);
 
 /* Whether a strong operation on every partition of every namespace could succeed now. */
 bool quo_service_ready(const struct quo_service *service, struct quo_shortage *ret);
@@ -227,8 +227,8 @@ struct quo_service_stats {
     _Atomic uint64_t mends;   /* keys settled because a node asked */
     _Atomic uint64_t settled; /* intents settled that others had left */
     /* Requests of several keys: written, refused by a condition, failed; read as of one moment. */
-    _Atomic uint64_t several_written, several_refused, several_failed, several_read;
-    _Atomic uint64_t several_looks;     /* of the latter, times that all their keys were read */
+    _Atomic uint64_t atomic_written, atomic_refused, atomic_failed, atomic_read;
+    _Atomic uint64_t atomic_looks;      /* of the latter, times that all their keys were read */
     _Atomic uint64_t waits, waits_told; /* reads that wait; times that they were told of a change */
     _Atomic uint64_t bounded_alone;     /* bounded reads that needed no quorum for their proof */
     _Atomic uint64_t fresh_asked;       /* FRESH requests */

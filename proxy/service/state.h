@@ -9,6 +9,9 @@
 #include "proxy/service/contended.h"
 #include "proxy/service/deadlines.h"
 #include "proxy/service/forward/warm.h"
+#include "proxy/service/intents/settle.h"
+#include "proxy/service/intents/sleep.h"
+#include "proxy/service/intents/turns.h"
 #include "proxy/service/jobs.h"
 #include "proxy/service/nodes/behind.h"
 #include "proxy/service/queue.h"
@@ -18,9 +21,6 @@
 #include "proxy/service/routes.h"
 #include "proxy/service/scan/scans.h"
 #include "proxy/service/scan/surveys.h"
-#include "proxy/service/several/settle.h"
-#include "proxy/service/several/sleep.h"
-#include "proxy/service/several/turns.h"
 #include "proxy/service/wait/waits.h"
 
 #define QUO_SEATS_MAX (QUO_LOOPS_MAX + QUO_PROXIES_MAX)
@@ -53,7 +53,7 @@ struct quo_service {
     struct quo_repairs repairs;
     struct quo_mends mends;
     struct quo_settles settles;
-    struct quo_several_turns turns;
+    struct quo_atomic_turns turns;
     struct quo_sleepers sleepers;
     struct quo_hinter hints;
     struct quo_bounds bounds;

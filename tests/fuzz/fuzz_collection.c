@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
-#include "proxy/collections/set.h"
-#include "proxy/collections/timeline.h"
+#include "proxy/collections/rules/set.h"
+#include "proxy/collections/rules/timeline.h"
 #include "proxy/http/request/body/set_body.h"
 
 static void try_id(struct quo_slice bytes)

@@ -4,8 +4,8 @@
  */
 #include "tests/fuzz/fuzz.h"
 
-#include "proxy/change/utf8.h"
 #include "proxy/http/request/body/json_body.h"
+#include "proxy/text/utf8.h"
 
 static int on_string(void *context, const unsigned char *text, size_t len)
 {

@@ -53,12 +53,13 @@ OWNERS = {
 }
 # Folders that hold decisions only: no port, no clock, no memory of their own.
 PURE = {"quo_base", "quo_version", "quo_map", "quo_rpc", "quo_access", "quo_session",
-        "quo_collections",
+        "quo_collection_rules",
         "quo_coordinator", "quo_replica", "quo_antientropy", "quo_handoff", "quo_gc",
         "quo_lives"}
 # Folders that decide as those do, but over documents: memory and the parser, still no port.
-THINKERS = {"quo_change"}
-DRIVERS = {"quo_service", "quo_jobs", "quo_server", "quo_background"}
+THINKERS = {"quo_text", "quo_change"}
+DRIVERS = {"quo_service", "quo_collections", "quo_listing", "quo_atomic", "quo_server",
+           "quo_background"}
 PURE_SYSTEM = {"inttypes.h", "limits.h", "stdarg.h", "stdatomic.h", "stdbool.h", "stddef.h",
                "stdint.h", "stdio.h", "string.h", "xxhash.h"}
 # What else a thinker may include, by the start of the name.

@@ -1,8 +1,8 @@
 /* Clients of a timeline, a set and a counter that merges: what they do, and what they are shown.
  * Many of their reads wait for a change. collections_verdict.c judges them. */
-#include "proxy/jobs/set.h"
-#include "proxy/jobs/sum.h"
-#include "proxy/jobs/timeline.h"
+#include "proxy/collections/set.h"
+#include "proxy/collections/sum.h"
+#include "proxy/collections/timeline.h"
 #include "sim.h"
 
 #define NAMESPACE 1u

@@ -44,7 +44,7 @@
 #include "../support/checker/history.h"
 #include "../support/checker/linear.h"
 #include "nemesis.h"
-#include "proxy/move/move.h"
+#include "proxy/cluster/rules/move.h"
 #include "proxy/service/service.h"
 #include "proxy/session/token.h"
 #include "quorate/moving.h"
@@ -429,7 +429,7 @@ struct sim_transfer {
     enum sim_teller_deed deed;
     uint32_t proxy, proxy_life, timeout_ms;
     bool is_submitted, is_answered;
-    uint8_t ending; /* enum quo_several_ending */
+    uint8_t ending; /* enum quo_atomic_ending */
     uint32_t count, accounts[SIM_ACCOUNTS_MAX];
     int64_t by; /* that each but the first gets */
     uint32_t tries;
@@ -920,10 +920,10 @@ static inline int64_t sim_transfer_by(const struct sim_transfer *transfer, uint3
 
 /* statements.c */
 
-struct quo_several_answer;
+struct quo_atomic_answer;
 /* Of an answer that says WRITTEN or REFUSED: it says what every other one has said. */
 void sim_statement_judge(struct sim *sim, const struct sim_transfer *op,
-                         const struct quo_several_answer *answer);
+                         const struct quo_atomic_answer *answer);
 /* Once every transfer has its statement: in the order of their ETags, the sums follow each other.
  */
 void sim_statements_add_up(struct sim *sim);

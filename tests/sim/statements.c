@@ -1,6 +1,6 @@
 /* What the answers to a transfer may say: each the same, member by member, and all together what
  * has happened to the accounts. */
-#include "proxy/jobs/several.h"
+#include "proxy/atomic/atomic.h"
 #include "sim.h"
 
 static void accuse_transfer(struct sim *sim, const struct sim_transfer *op, const char *what)
@@ -20,9 +20,9 @@ static void judge_repetition(struct sim *sim, const struct sim_transfer *op,
 }
 
 static struct sim_statement read_statement(struct sim *sim, const struct sim_transfer *op,
-                                           const struct quo_several_answer *answer)
+                                           const struct quo_atomic_answer *answer)
 {
-    const bool is_refused = answer->ending == QUO_SEVERAL_REFUSED;
+    const bool is_refused = answer->ending == QUO_ATOMIC_REFUSED;
     struct sim_statement ret = {.is_told = true, .line = is_refused ? answer->line : 0};
 
     for (uint8_t i = 0; i < answer->count; i++) {
@@ -41,7 +41,7 @@ static struct sim_statement read_statement(struct sim *sim, const struct sim_tra
 }
 
 void sim_statement_judge(struct sim *sim, const struct sim_transfer *op,
-                         const struct quo_several_answer *answer)
+                         const struct quo_atomic_answer *answer)
 {
     struct sim_statement *first = &sim->transfers[op->of].statement;
     const struct sim_statement now = read_statement(sim, op, answer);

@@ -2,7 +2,7 @@
  * What fails is sent again under its Idempotency-Key, through any proxy, perhaps while the first
  * attempt is still under way. The accounts begin empty, and each may be in debt by no more than a
  * limit. */
-#include "proxy/jobs/several.h"
+#include "proxy/atomic/atomic.h"
 #include "quorate/note.h"
 #include "sim.h"
 
@@ -79,7 +79,7 @@ static void repeat_some(struct sim *sim, const struct sim_transfer *op)
         sim_transfer_again(sim, of);
 }
 
-static void on_written(void *context, const struct quo_several_answer *answer)
+static void on_written(void *context, const struct quo_atomic_answer *answer)
 {
     static const char *const endings[] = {"?",           "done",         "done, not all shown",
                                           "refused",     "nothing done", "perhaps done",
@@ -87,13 +87,13 @@ static void on_written(void *context, const struct quo_several_answer *answer)
     struct sim_transfer *op = context;
     struct sim *sim = sim_world;
     op->ending = answer->ending;
-    if (answer->ending == QUO_SEVERAL_WRITTEN || answer->ending == QUO_SEVERAL_LATE)
+    if (answer->ending == QUO_ATOMIC_WRITTEN || answer->ending == QUO_ATOMIC_LATE)
         learn_outcome(sim, op, true);
-    else if (answer->ending == QUO_SEVERAL_REFUSED)
+    else if (answer->ending == QUO_ATOMIC_REFUSED)
         learn_outcome(sim, op, false);
     else
         sim_transfer_again(sim, op->of);
-    if (answer->ending == QUO_SEVERAL_WRITTEN || answer->ending == QUO_SEVERAL_REFUSED) {
+    if (answer->ending == QUO_ATOMIC_WRITTEN || answer->ending == QUO_ATOMIC_REFUSED) {
         if (remembers_keys(sim))
             sim_statement_judge(sim, op, answer);
         repeat_some(sim, op);
@@ -101,13 +101,13 @@ static void on_written(void *context, const struct quo_several_answer *answer)
     end_op(op, endings[answer->ending]);
 }
 
-static void on_read(void *context, const struct quo_several_answer *answer)
+static void on_read(void *context, const struct quo_atomic_answer *answer)
 {
     struct sim_transfer *op = context;
     struct sim *sim = sim_world;
     int64_t total = 0, value;
     op->ending = answer->ending;
-    if (answer->ending != QUO_SEVERAL_WRITTEN) {
+    if (answer->ending != QUO_ATOMIC_WRITTEN) {
         end_op(op, "failed");
         return;
     }
@@ -133,8 +133,7 @@ static void on_read(void *context, const struct quo_several_answer *answer)
 static void on_touched(void *context, const struct quo_response *response)
 {
     struct sim_transfer *op = context;
-    op->ending =
-        response->verdict == QUO_VERDICT_WRITTEN ? QUO_SEVERAL_WRITTEN : QUO_SEVERAL_UNDONE;
+    op->ending = response->verdict == QUO_VERDICT_WRITTEN ? QUO_ATOMIC_WRITTEN : QUO_ATOMIC_UNDONE;
     end_op(op, "touched");
 }
 
@@ -162,7 +161,7 @@ static enum quo_status submit_transfer(struct quo_service *service, const struct
 {
     const struct sim_transfer *first = first_of(sim_world, op);
     struct quo_request lines[SIM_ACCOUNTS_MAX];
-    struct quo_several_request request = {
+    struct quo_atomic_request request = {
         .lines = lines, .count = (uint8_t)first->count, .timeout_ms = op->timeout_ms};
     struct quo_job *job;
     for (uint32_t i = 0; i < first->count; i++) {
@@ -172,21 +171,21 @@ static enum quo_status submit_transfer(struct quo_service *service, const struct
         lines[i].write.min = -DEBT_MAX;
     }
     quo_put_u64(request.opid.bytes + 8, first->id + 1);
-    quo_opid_make_several(&request.opid);
+    quo_opid_make_atomic(&request.opid);
     request.digest = (uint64_t)(first->id + 1) << 8;
-    return quo_service_write_several(service, &request, on_written, op, &job);
+    return quo_service_write_atomic(service, &request, on_written, op, &job);
 }
 
 static enum quo_status submit_audit(struct quo_service *service, const struct quo_namespace *ns,
                                     struct sim_transfer *op)
 {
     struct quo_request lines[SIM_ACCOUNTS_MAX];
-    const struct quo_several_request request = {
+    const struct quo_atomic_request request = {
         .lines = lines, .count = (uint8_t)sim_world->swarm.accounts, .timeout_ms = op->timeout_ms};
     struct quo_job *job;
     for (uint32_t i = 0; i < request.count; i++)
         lines[i] = request_of(ns, i, QUO_REQUEST_GET, op->timeout_ms);
-    return quo_service_read_several(service, &request, on_read, op, &job);
+    return quo_service_read_atomic(service, &request, on_read, op, &job);
 }
 
 /* A write of one account, which leaves its balance as it is. */
@@ -344,7 +343,7 @@ static const struct sim_transfer *audit_all(struct sim *sim)
 {
     for (uint32_t try = 0; try < DEMAND_TRIES && !sim_failed(sim); try++) {
         const struct sim_transfer *op = ask_once(sim, SIM_AUDIT, SIM_TRANSFERS_MAX);
-        if (op == NULL || op->ending == QUO_SEVERAL_WRITTEN)
+        if (op == NULL || op->ending == QUO_ATOMIC_WRITTEN)
             return op;
         sim_advance(sim, sim->now + 200 * SIM_MS);
     }

@@ -10,7 +10,7 @@
 #include "api/runtime/config/scan.h"
 #include "api/runtime/read_file.h"
 #include "proxy/access/file/access_parts.h"
-#include "proxy/change/utf8.h"
+#include "proxy/text/utf8.h"
 #include "quorate/sha256.h"
 
 /* Identities */

@@ -10,8 +10,8 @@
 #include "proxy/http/answer/value_json.h"
 #include "proxy/http/request/ask.h"
 #include "proxy/http/request/collection_request.h"
-#include "proxy/http/syntax/moment.h"
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/moment.h"
+#include "proxy/text/percent.h"
 
 /* Of every path: what stands round the names, each byte of the name escaped, and the query. */
 #define PATH_MAX_BYTES                                                                             \

@@ -3,9 +3,9 @@
 #ifndef QUORATE_HTTP_ANSWER_COLLECTION_H
 #define QUORATE_HTTP_ANSWER_COLLECTION_H
 
+#include "proxy/collections/set.h"
+#include "proxy/collections/timeline.h"
 #include "proxy/http/answer/answer.h"
-#include "proxy/jobs/set.h"
-#include "proxy/jobs/timeline.h"
 
 /* What was asked for. */
 struct quo_collection_case {

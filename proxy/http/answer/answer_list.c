@@ -7,9 +7,9 @@
 #include "proxy/http/answer/page_tag.h"
 #include "proxy/http/answer/value_json.h"
 #include "proxy/http/request/ask.h"
-#include "proxy/http/syntax/base64.h"
 #include "proxy/http/syntax/etag.h"
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/base64.h"
+#include "proxy/text/percent.h"
 
 #define RELATION ">; rel=\"next\""
 

@@ -13,7 +13,7 @@
 #define QUORATE_HTTP_ANSWER_LIST_H
 
 #include "proxy/http/answer/answer.h"
-#include "proxy/jobs/list.h"
+#include "proxy/listing/list.h"
 #include "quorate/metrics.h"
 
 /* Makes the answer; its body and Link are in `text`, which outlives it. */

@@ -35,7 +35,7 @@ static struct story tell_blind(const struct quo_record *record, struct quo_versi
 static bool is_long_over(const struct quo_operation_id *id, const struct quo_record *record)
 {
     if (id->since == QUO_SINCE_EVER)
-        return record == NULL || quo_opid_is_several(&id->opid);
+        return record == NULL || quo_opid_is_atomic(&id->opid);
     return id->is_old && (record == NULL || (record->flags & QUO_RECORD_INTENT) == 0);
 }
 

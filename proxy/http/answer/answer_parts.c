@@ -1,7 +1,7 @@
 #include "proxy/http/answer/answer_parts.h"
 
-#include "proxy/http/syntax/digits.h"
 #include "proxy/http/syntax/etag.h"
+#include "proxy/text/digits.h"
 
 #define TIMING_MAX 96u
 #define RELATION ">; rel=\"/rels/operation\""

@@ -3,8 +3,8 @@
 #include <stdlib.h>
 #include <yajl/yajl_gen.h>
 
-#include "proxy/change/utf8.h"
-#include "proxy/http/syntax/base64.h"
+#include "proxy/text/base64.h"
+#include "proxy/text/utf8.h"
 
 /* What an answer says of its own request, connection or body is no part of a line. */
 static const char *const left_out[] = {

@@ -7,9 +7,9 @@
 
 #include "proxy/change/intent.h"
 #include "proxy/coordinator/query.h"
-#include "proxy/http/syntax/digits.h"
 #include "proxy/http/syntax/etag.h"
-#include "proxy/http/syntax/moment.h"
+#include "proxy/text/digits.h"
+#include "proxy/text/moment.h"
 
 enum state {
     STATE_NEWEST,

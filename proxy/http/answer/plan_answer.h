@@ -2,8 +2,8 @@
 #ifndef QUORATE_HTTP_PLAN_ANSWER_H
 #define QUORATE_HTTP_PLAN_ANSWER_H
 
-#include "proxy/move/move.h"
-#include "proxy/plans/change.h"
+#include "proxy/cluster/rules/move.h"
+#include "proxy/cluster/rules/plan.h"
 #include "quorate/cluster_state.h"
 #include "quorate/metrics.h"
 

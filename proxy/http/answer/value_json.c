@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
-#include "proxy/change/json_text.h"
 #include "proxy/change/merge_patch.h"
-#include "proxy/change/utf8.h"
-#include "proxy/http/syntax/base64.h"
 #include "proxy/http/syntax/headers.h"
-#include "proxy/http/syntax/moment.h"
+#include "proxy/text/base64.h"
+#include "proxy/text/json/text.h"
+#include "proxy/text/moment.h"
+#include "proxy/text/utf8.h"
 #include "quorate/collection.h"
 
 #define ANY_TYPE "application/octet-stream"

@@ -3,8 +3,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "proxy/http/syntax/moment.h"
 #include "proxy/http/syntax/sf.h"
+#include "proxy/text/moment.h"
 
 #define VALUE_MAX 36u        /* bytes of a parameter's value: all that mean something are shorter */
 #define COUNT_MAX 999999999u /* of replicas: whatever is above is none */

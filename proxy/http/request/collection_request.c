@@ -7,7 +7,7 @@
 #include "proxy/http/request/kinds.h"
 #include "proxy/http/request/paging.h"
 #include "proxy/http/request/request_parts.h"
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/percent.h"
 
 enum quo_collection quo_route_collection(enum quo_route route)
 {

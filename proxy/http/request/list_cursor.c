@@ -1,6 +1,6 @@
 #include "proxy/http/request/list_cursor.h"
 
-#include "proxy/http/syntax/base64.h"
+#include "proxy/text/base64.h"
 
 /* Inlined so that this object needs no symbol of a library. */
 #define XXH_INLINE_ALL

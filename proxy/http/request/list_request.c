@@ -7,7 +7,7 @@
 #include "proxy/http/request/kinds.h"
 #include "proxy/http/request/paging.h"
 #include "proxy/http/request/request_parts.h"
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/percent.h"
 
 #define PARAMETERS                                                                                 \
     (QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(PREFIX) |                \

@@ -1,6 +1,6 @@
 #include "proxy/http/request/operation_id.h"
 
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/percent.h"
 
 #define OPID_TEXT 32u
 #define SINCE_TEXT 16u

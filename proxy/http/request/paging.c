@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/percent.h"
 
 #define LIMIT_DIGITS_MAX 32u
 

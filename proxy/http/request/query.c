@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/percent.h"
 
 #define LIST_MAX 256u /* of all names, with what stands between them */
 

@@ -2,7 +2,6 @@
 
 #include <inttypes.h>
 
-#include "proxy/change/json_text.h"
 #include "proxy/http/request/ask.h"
 #include "proxy/http/request/body/body.h"
 #include "proxy/http/request/cluster_request.h"
@@ -14,7 +13,8 @@
 #include "proxy/http/request/method_advice.h"
 #include "proxy/http/request/preferences.h"
 #include "proxy/http/request/request_parts.h"
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/json/text.h"
+#include "proxy/text/percent.h"
 
 static bool check_headers_size(const struct quo_http_request *request, struct quo_problem *problem)
 {
@@ -195,7 +195,7 @@ static bool parse_operation(struct quo_slice id, struct quo_wish *ret, struct qu
                         quo_problem_quote(id, quoted));
         return false;
     }
-    if (ret->write.by != 0 && !quo_opid_is_several(&ret->operation.opid)) {
+    if (ret->write.by != 0 && !quo_opid_is_atomic(&ret->operation.opid)) {
         quo_problem_set(problem, QUO_PROBLEM_BAD_QUERY,
                         "This write is no atomic batch: only of these can be said what they came "
                         "to. Leave out as.");

@@ -3,8 +3,8 @@
 #ifndef QUORATE_HTTP_REQUEST_H
 #define QUORATE_HTTP_REQUEST_H
 
-#include "proxy/collections/set.h"
-#include "proxy/collections/timeline.h"
+#include "proxy/collections/rules/set.h"
+#include "proxy/collections/rules/timeline.h"
 #include "proxy/http/request/body/counter_body.h"
 #include "proxy/http/request/conditions.h"
 #include "proxy/http/request/list_cursor.h"

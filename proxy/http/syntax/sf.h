@@ -6,7 +6,7 @@
 #ifndef QUORATE_HTTP_SF_H
 #define QUORATE_HTTP_SF_H
 
-#include "proxy/http/syntax/digits.h"
+#include "proxy/text/digits.h"
 
 #define QUO_SF_PARAMETERS_MAX 16u
 

@@ -3,9 +3,9 @@
 #include <stdlib.h>
 
 #include "proxy/change/intent.h"
+#include "proxy/service/intents/decided.h"
 #include "proxy/service/name.h"
 #include "proxy/service/service.h"
-#include "proxy/service/several/decided.h"
 #include "proxy/service/state.h"
 
 struct quo_mend {
@@ -55,7 +55,7 @@ static void submit_read(struct quo_mend *mend, enum quo_request_type type, quo_a
         .type = type,
         .ns = mend->ns,
         .key = quo_slice(mend->key, mend->key_len),
-        .consistency = quo_several_consistency(mend->ns, QUO_TIMEOUT_DEFAULT_MS),
+        .consistency = quo_atomic_consistency(mend->ns, QUO_TIMEOUT_DEFAULT_MS),
     };
     quo_ticket ticket;
 

@@ -4,7 +4,8 @@
  * when the next one begins. Before each read they are asked to tell of the next change, on the
  * connections that the read uses, so a change is in what is read or is told.
  *
- * What is read is its owner's affair: wait.c for a key, proxy/jobs/wait.h for all that jobs read.
+ * What is read is its owner's affair: wait.c for a key, proxy/service/wait/job_wait.h for all that
+ * jobs read.
  */
 #ifndef QUORATE_SERVICE_WAITS_H
 #define QUORATE_SERVICE_WAITS_H

@@ -8,8 +8,8 @@
 
 #include <stdio.h>
 
-#include "proxy/change/json_text.h"
-#include "proxy/change/utf8.h"
+#include "proxy/text/json/text.h"
+#include "proxy/text/utf8.h"
 
 static void what_is_text_passes(void **state)
 {

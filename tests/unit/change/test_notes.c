@@ -316,7 +316,7 @@ static struct quo_write step_of(const struct quo_part *part, uint64_t ms)
 {
     struct quo_write step = add_of(1, ms);
 
-    quo_opid_make_several(&step.opid);
+    quo_opid_make_atomic(&step.opid);
     step.type = part->type <= QUO_PART_DECIDE ? QUO_CHANGE_ADD : QUO_CHANGE_RESOLVE;
     step.digest = 0x100;
     step.by = 70;

@@ -30,7 +30,7 @@ static int set_up(void **state)
     assert_non_null(changer);
     record = (struct quo_record){.version = {hlc_at(0), 1}, .changed = {hlc_at(0), 1}};
     opid = quo_opid_of_key(quo_slice_of("t-17"));
-    quo_opid_make_several(&opid);
+    quo_opid_make_atomic(&opid);
     return 0;
 }
 

@@ -9,8 +9,8 @@
 
 #include <cmocka.h>
 
-#include "proxy/collections/set.h"
-#include "proxy/collections/timeline.h"
+#include "proxy/collections/rules/set.h"
+#include "proxy/collections/rules/timeline.h"
 
 #define RECORDS 160
 #define ELEMENTS 5

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/collections/set.h"
+#include "proxy/collections/rules/set.h"
 
 static int compare(struct quo_slice a, struct quo_slice b)
 {

@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/collections/timeline.h"
+#include "proxy/collections/rules/timeline.h"
 
 static const struct quo_opid opid = {{0x80, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}};
 

@@ -7,8 +7,8 @@
 
 #include <cmocka.h>
 
-#include "proxy/change/utf8.h"
 #include "proxy/http/answer/answer_collection.h"
+#include "proxy/text/utf8.h"
 
 #define ID "0000000000000a000000000000000b00"
 

@@ -14,7 +14,7 @@
 #include "proxy/http/request/body/set_body.h"
 #include "proxy/http/request/idempotency.h"
 #include "proxy/http/request/route.h"
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/percent.h"
 
 static struct quo_batch_line line;
 static struct quo_problem problem;

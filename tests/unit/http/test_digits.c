@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/http/syntax/digits.h"
+#include "proxy/text/digits.h"
 #include "quorate/version.h"
 
 static const uint64_t numbers[] = {

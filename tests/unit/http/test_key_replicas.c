@@ -193,7 +193,7 @@ static void who_holds_the_key_is_named(void **state)
     (void)state;
     map.namespaces[0] = (struct quo_namespace){.id = 2, .name = "bank"};
     map.namespace_count = 1;
-    quo_opid_make_several(&intent.opid);
+    quo_opid_make_atomic(&intent.opid);
     assert_true(quo_intent_size(&intent) <= sizeof bytes);
     quo_intent_encode(&intent, bytes);
     record.flags = QUO_RECORD_INTENT;

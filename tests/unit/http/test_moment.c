@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/http/syntax/moment.h"
+#include "proxy/text/moment.h"
 
 static void a_moment_and_its_text(void **state)
 {

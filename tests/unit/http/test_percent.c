@@ -7,7 +7,7 @@
 
 #include <stdio.h>
 
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/percent.h"
 
 static void what_is_escaped_comes_back(void **state)
 {

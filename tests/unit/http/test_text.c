@@ -6,8 +6,8 @@
 
 #include <cmocka.h>
 
-#include "proxy/change/utf8.h"
-#include "proxy/http/syntax/base64.h"
+#include "proxy/text/base64.h"
+#include "proxy/text/utf8.h"
 
 static void base64_is_that_of_the_rfc(void **state)
 {

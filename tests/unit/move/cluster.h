@@ -11,7 +11,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/move/move.h"
+#include "proxy/cluster/rules/move.h"
 #include "quorate/moving.h"
 #include "tests/support/small_map.h"
 

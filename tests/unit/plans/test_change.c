@@ -8,8 +8,8 @@
 #include <cmocka.h>
 
 #include "api/map/zone_loss.h"
-#include "proxy/plans/change.h"
-#include "proxy/plans/sample.h"
+#include "proxy/cluster/rules/plan.h"
+#include "proxy/cluster/sample.h"
 #include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"
 

@@ -1,5 +1,5 @@
 /* Whether etcd serves the proxy, as its calls end: what is logged, and when a change is tried. */
-#include "proxy/plans/etcd/condition.h"
+#include "proxy/cluster/state/etcd/condition.h"
 
 #include <setjmp.h>
 #include <stdarg.h>

@@ -1,7 +1,7 @@
 /* What etcd does that other places of the cluster's state do not: answers that are lost, tokens
  * that are void, endpoints that are away. What it has in common with them is in test_state.c. */
-#include "proxy/plans/etcd/etcd.h"
-#include "proxy/plans/etcd/message.h"
+#include "proxy/cluster/state/etcd/etcd.h"
+#include "proxy/cluster/state/etcd/message.h"
 #include "quorate/loop.h"
 #include "tests/unit/plans/fake_etcd.h"
 

@@ -1,6 +1,6 @@
 /* Changes of the map, and who carries out a plan: over a state in memory, and nodes that say
  * nothing of moves. */
-#include "proxy/plans/mover.h"
+#include "proxy/cluster/mover.h"
 #include "tests/unit/plans/fake_state.h"
 #include "tests/unit/service/world.h"
 

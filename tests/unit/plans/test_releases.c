@@ -7,7 +7,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/plans/releases.h"
+#include "proxy/cluster/rules/releases.h"
 #include "quorate/own_namespace.h"
 #include "quorate/rpc.h"
 #include "tests/support/small_map.h"

@@ -1,6 +1,6 @@
 /* What every place keeps that the state of a cluster may be kept in: one suite for all. */
-#include "proxy/plans/etcd/etcd.h"
-#include "proxy/plans/handover.h"
+#include "proxy/cluster/state/etcd/etcd.h"
+#include "proxy/cluster/state/handover.h"
 #include "quorate/loop.h"
 #include "tests/unit/plans/fake_etcd.h"
 #include "tests/unit/plans/fake_state.h"

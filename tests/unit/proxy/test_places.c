@@ -5,7 +5,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/places.h"
+#include "proxy/program/places.h"
 #include "quorate/limits.h"
 
 static void enough_for_all(void **state)

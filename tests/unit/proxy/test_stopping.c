@@ -6,7 +6,7 @@
 
 #include <cmocka.h>
 
-#include "proxy/stopping.h"
+#include "proxy/program/stopping.h"
 
 enum { CHECKS = 3, TIME_MS = CHECKS * QUO_STOPPING_CHECK_MS };
 

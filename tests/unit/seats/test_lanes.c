@@ -11,7 +11,7 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
-#include "proxy/seats/seats.h"
+#include "proxy/proposers/seats.h"
 #include "quorate/loop.h"
 
 /* Mailboxes by hand */

@@ -12,7 +12,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "proxy/seats/seats.h"
+#include "proxy/proposers/seats.h"
 #include "quorate/listen.h"
 #include "quorate/loop.h"
 #include "tests/unit/port.h"

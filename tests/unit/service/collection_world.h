@@ -4,8 +4,8 @@
 #ifndef QUORATE_TESTS_SERVICE_COLLECTION_WORLD_H
 #define QUORATE_TESTS_SERVICE_COLLECTION_WORLD_H
 
-#include "proxy/jobs/set.h"
-#include "proxy/jobs/timeline.h"
+#include "proxy/collections/set.h"
+#include "proxy/collections/timeline.h"
 #include "tests/unit/service/world.h"
 
 #define CW_PROXIES 2

@@ -1,6 +1,6 @@
 /* Timelines, sets and counters that are waited for: whom the proxy asks to tell of what, and when
  * it answers. */
-#include "proxy/jobs/sum.h"
+#include "proxy/collections/sum.h"
 #include "tests/unit/service/collection_world.h"
 
 #define WAIT_MS 60000u

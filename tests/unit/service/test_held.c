@@ -1,6 +1,6 @@
 /* A key that a write of several keys holds: other writes begin when it is released, or when nobody
  * releases it. */
-#include "proxy/jobs/several.h"
+#include "proxy/atomic/atomic.h"
 #include "tests/unit/service/world.h"
 
 static struct world w;
@@ -32,7 +32,7 @@ static void run_step(enum quo_request_type type, enum quo_part_type part_type)
 
     step.write.has_opid = true;
     step.write.opid = quo_opid_of_key(quo_slice_of("transfer"));
-    quo_opid_make_several(&step.write.opid);
+    quo_opid_make_atomic(&step.write.opid);
     step.write.digest = 0x100;
     step.write.since = w.wall_ms << 16;
     step.write.part = &part;
@@ -141,11 +141,11 @@ static void a_key_is_released_while_nodes_refuse_intents(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, settled), 1);
 }
 
-static void keep_verdicts(void *context, const struct quo_several_answer *answer)
+static void keep_verdicts(void *context, const struct quo_atomic_answer *answer)
 {
     enum quo_verdict *verdicts = context;
 
-    assert_int_equal(answer->ending, QUO_SEVERAL_WRITTEN);
+    assert_int_equal(answer->ending, QUO_ATOMIC_WRITTEN);
     for (uint8_t i = 0; i < answer->count; i++)
         verdicts[i] = answer->responses[i]->verdict;
 }
@@ -156,7 +156,7 @@ static void values_that_end_together_are_read_all_or_none(void **state)
     (void)state;
     for (int frames = 0; frames < 20; frames++) {
         struct quo_request lines[2];
-        const struct quo_several_request read = {.lines = lines, .count = 2, .timeout_ms = 5000};
+        const struct quo_atomic_request read = {.lines = lines, .count = 2, .timeout_ms = 5000};
         enum quo_verdict verdicts[2] = {0};
         struct quo_job *job;
 
@@ -167,7 +167,7 @@ static void values_that_end_together_are_read_all_or_none(void **state)
             lines[i] = world_request(&w, 0, QUO_REQUEST_GET, i ? "a" : "b", NULL);
         }
         assert_int_equal(
-            quo_service_read_several(w.services[0].service, &read, keep_verdicts, verdicts, &job),
+            quo_service_read_atomic(w.services[0].service, &read, keep_verdicts, verdicts, &job),
             QUO_OK);
         for (int i = 0; i < frames && w.count > 0; i++)
             world_deliver(&w, 0);

@@ -1,7 +1,7 @@
 /* Listings: partition after partition, in pages. */
 #include <stdio.h>
 
-#include "proxy/jobs/list.h"
+#include "proxy/listing/list.h"
 #include "tests/unit/service/scan_nodes.h"
 
 enum { LWW = 1, PARTITIONS = 64, KEYS_MAX = 200 };

@@ -1,7 +1,7 @@
 /* Every allocation of the jobs of timelines and sets fails once: nothing leaks, nobody is answered
  * twice or never, and afterwards everything works.
  */
-#include "proxy/jobs/sum.h"
+#include "proxy/collections/sum.h"
 #include "tests/unit/heap.h"
 #include "tests/unit/service/collection_world.h"
 

@@ -4,7 +4,7 @@
  */
 #include <stdio.h>
 
-#include "proxy/jobs/list.h"
+#include "proxy/listing/list.h"
 #include "tests/unit/heap.h"
 #include "tests/unit/service/scan_nodes.h"
 

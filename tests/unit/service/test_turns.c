@@ -6,27 +6,27 @@
 
 #include <cmocka.h>
 
-#include "proxy/service/several/turns.h"
+#include "proxy/service/intents/turns.h"
 
-static struct quo_several_turns turns;
-static struct quo_several_turn list[20];
+static struct quo_atomic_turns turns;
+static struct quo_atomic_turn list[20];
 static int come[20], come_count;
 
-static void note_come(struct quo_several_turn *turn)
+static void note_come(struct quo_atomic_turn *turn)
 {
     come[come_count++] = (int)(turn - list);
 }
 
 static void join_turns(int at, uint64_t first, uint64_t second)
 {
-    list[at] = (struct quo_several_turn){.count = 2, .keys = {first, second}, .come = note_come};
+    list[at] = (struct quo_atomic_turn){.count = 2, .keys = {first, second}, .come = note_come};
     quo_turns_join(&turns, &list[at]);
 }
 
 static int begin(void **state)
 {
     (void)state;
-    turns = (struct quo_several_turns){0};
+    turns = (struct quo_atomic_turns){0};
     come_count = 0;
     return 0;
 }

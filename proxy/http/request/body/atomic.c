@@ -71,11 +71,11 @@ bool quo_atomic_check(const struct quo_wish *const *wishes, size_t count, uint32
                       struct quo_problem *problem)
 {
     *ret_line = 0;
-    if (count < 2 || count > QUO_SEVERAL_MAX) {
+    if (count < 2 || count > QUO_ATOMIC_MAX) {
         quo_problem_set(problem, QUO_PROBLEM_BAD_BODY,
-                        "An atomic batch has 2 to %u lines; this one has %zu%s.", QUO_SEVERAL_MAX,
-                        QUO_MIN(count, QUO_SEVERAL_MAX + 1u),
-                        count > QUO_SEVERAL_MAX ? " or more" : "");
+                        "An atomic batch has 2 to %u lines; this one has %zu%s.", QUO_ATOMIC_MAX,
+                        QUO_MIN(count, QUO_ATOMIC_MAX + 1u),
+                        count > QUO_ATOMIC_MAX ? " or more" : "");
         return false;
     }
     for (size_t i = 1; i < count; i++) {
@@ -96,7 +96,8 @@ bool quo_atomic_check(const struct quo_wish *const *wishes, size_t count, uint32
     return true;
 }
 
-struct quo_consistency quo_atomic_consistency(const struct quo_wish *wish, uint32_t timeout_ms)
+struct quo_consistency quo_atomic_request_consistency(const struct quo_wish *wish,
+                                                      uint32_t timeout_ms)
 {
     const struct quo_ask ask = {
         .has_level = true,

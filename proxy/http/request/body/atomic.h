@@ -11,14 +11,15 @@
 bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo_wish *wish,
                            struct quo_problem *problem);
 
-/* Whether the lines go together: 2 to QUO_SEVERAL_MAX of different keys, all reads or all writes.
+/* Whether the lines go together: 2 to QUO_ATOMIC_MAX of different keys, all reads or all writes.
  * *ret_line: the one that the problem is about, from 1; 0: all. */
 bool quo_atomic_check(const struct quo_wish *const *wishes, size_t count, uint32_t *ret_line,
                       struct quo_problem *problem);
 
 /* What the lines need of their namespaces: level strong, or more where it is asked for.
  * `timeout_ms` 0: that of the namespace. */
-struct quo_consistency quo_atomic_consistency(const struct quo_wish *wish, uint32_t timeout_ms);
+struct quo_consistency quo_atomic_request_consistency(const struct quo_wish *wish,
+                                                      uint32_t timeout_ms);
 
 /* Of writes whose lines were read with the Idempotency-Key of the batch: a digest of all of them,
  * without the bits of QUO_PART_LINES. */

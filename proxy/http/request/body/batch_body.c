@@ -1,7 +1,7 @@
 #include "proxy/http/request/body/batch_body.h"
 
-#include "proxy/change/json_text.h"
 #include "proxy/http/request/body/json_type.h"
+#include "proxy/text/json/text.h"
 
 static bool is_blank(uint8_t c)
 {

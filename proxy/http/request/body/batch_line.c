@@ -5,8 +5,8 @@
 
 #include "proxy/change/counter.h"
 #include "proxy/http/request/body/batch_json.h"
-#include "proxy/http/syntax/base64.h"
-#include "proxy/http/syntax/percent.h"
+#include "proxy/text/base64.h"
+#include "proxy/text/percent.h"
 
 #define TARGET_ROOM 64u /* of a target, what no member brings */
 

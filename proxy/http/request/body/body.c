@@ -1,10 +1,10 @@
 #include "proxy/http/request/body/body.h"
 
-#include "proxy/change/json_text.h"
 #include "proxy/change/merge_patch.h"
-#include "proxy/change/utf8.h"
 #include "proxy/http/request/body/json_body.h"
 #include "proxy/http/request/body/json_type.h"
+#include "proxy/text/json/text.h"
+#include "proxy/text/utf8.h"
 
 static bool is_field_text(struct quo_slice text)
 {

@@ -1,6 +1,6 @@
 #include "proxy/http/request/body/json_body.h"
 
-#include "proxy/change/json_text.h"
+#include "proxy/text/json/text.h"
 
 bool quo_json_body_check(struct quo_slice text, const char *what, struct quo_problem *problem)
 {

@@ -7,8 +7,8 @@
 
 #include <yajl/yajl_tree.h>
 
+#include "proxy/cluster/rules/namespace_wish.h"
 #include "proxy/http/request/problem.h"
-#include "proxy/plans/namespace_wish.h"
 
 /* Returns false with a BAD_BODY problem. What numbers and levels say together is judged by
  * quo_namespace_change. */

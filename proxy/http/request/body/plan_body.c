@@ -5,10 +5,10 @@
 #include <yajl/yajl_tree.h>
 
 #include "api/map/names.h"
-#include "proxy/change/json_text.h"
 #include "proxy/http/request/body/json_body.h"
 #include "proxy/http/request/body/namespace_body.h"
-#include "proxy/http/syntax/base64.h"
+#include "proxy/text/base64.h"
+#include "proxy/text/json/text.h"
 
 struct reader {
     struct quo_plan_wish *wish;

@@ -16,8 +16,8 @@
 #ifndef QUORATE_HTTP_PLAN_BODY_H
 #define QUORATE_HTTP_PLAN_BODY_H
 
+#include "proxy/cluster/rules/plan.h"
 #include "proxy/http/request/problem.h"
-#include "proxy/plans/change.h"
 
 #define QUO_PLAN_BODY_MAX 4096u
 

@@ -4,7 +4,7 @@
 #include "tests/unit/service/fake.h"
 #include "tests/unit/xorshift.h"
 
-#include "proxy/jobs/list.h"
+#include "proxy/listing/list.h"
 #include "quorate/scan.h"
 #include "quorate/testpoints.h"
 

@@ -1,6 +1,6 @@
 /* The names of timelines and sets, while each write reaches two replicas of three: those are listed
  * of which a read would show something, whichever replicas are asked. */
-#include "proxy/jobs/names.h"
+#include "proxy/listing/names.h"
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 #include "tests/support/seeds.h"

@@ -7,7 +7,7 @@
  * The same histories must show that something is wrong when one rule is switched off.
  */
 #include "proxy/change/intent.h"
-#include "proxy/service/several/decided.h"
+#include "proxy/service/intents/decided.h"
 #include "quorate/testpoints.h"
 #include "tests/support/seeds.h"
 #include "tests/unit/service/mutants/whole_keys.h"
@@ -37,11 +37,11 @@ struct transfer {
 struct attempt {
     bool is_live;
     struct transfer *transfer;
-    struct quo_several course;
+    struct quo_atomic course;
     struct quo_opid name;
     int64_t skew_ms;
     uint8_t pending;
-    struct quo_several_effect steps[QUO_SEVERAL_MAX];
+    struct quo_atomic_effect steps[QUO_ATOMIC_MAX];
 };
 
 struct settler {
@@ -91,7 +91,7 @@ static void make_transfer(unsigned number)
     }
     transfer->is_bounded = has_chance(40);
     quo_put_u64(transfer->opid.bytes + 8, number + 1);
-    quo_opid_make_several(&transfer->opid);
+    quo_opid_make_atomic(&transfer->opid);
 }
 
 static struct quo_write write_of(const struct attempt *attempt, uint8_t place,
@@ -126,13 +126,13 @@ static unsigned times_changed(const struct transfer *transfer, uint8_t place)
     return moved % least == 0 ? moved / least : 99;
 }
 
-static void on_answer(const struct attempt *attempt, const struct quo_several_effect *effect)
+static void on_answer(const struct attempt *attempt, const struct quo_atomic_effect *effect)
 {
     struct transfer *transfer = attempt->transfer;
 
-    if (effect->ending == QUO_SEVERAL_REFUSED)
+    if (effect->ending == QUO_ATOMIC_REFUSED)
         transfer->refused = true;
-    if (effect->ending != QUO_SEVERAL_WRITTEN)
+    if (effect->ending != QUO_ATOMIC_WRITTEN)
         return;
     transfer->written = true;
     for (uint8_t place = 0; place < transfer->count; place++)
@@ -140,37 +140,37 @@ static void on_answer(const struct attempt *attempt, const struct quo_several_ef
             h.trouble = "a transfer was acknowledged that a key does not show";
 }
 
-static void take_effects(struct attempt *attempt, const struct quo_several_effects *effects)
+static void take_effects(struct attempt *attempt, const struct quo_atomic_effects *effects)
 {
     for (uint8_t i = 0; i < effects->count; i++) {
-        if (effects->list[i].step == QUO_SEVERAL_ANSWER)
+        if (effects->list[i].step == QUO_ATOMIC_ANSWER)
             on_answer(attempt, &effects->list[i]);
         else
             attempt->steps[attempt->pending++] = effects->list[i];
     }
-    attempt->is_live = !quo_several_is_over(&attempt->course);
+    attempt->is_live = !quo_atomic_is_over(&attempt->course);
 }
 
 static void begin_attempt(struct attempt *attempt)
 {
-    struct quo_several_effects effects;
+    struct quo_atomic_effects effects;
 
     *attempt = (struct attempt){.is_live = true,
                                 .transfer = &h.transfers[pick_below(TRANSFERS)],
                                 .name = quo_opid_make(store.now_ms << 16, xorshift(&store.chance)),
                                 .skew_ms = (int64_t)pick_below(2000) - 1000};
-    quo_several_start(&attempt->course, attempt->transfer->count, (store.now_ms - 1000) << 16,
-                      &effects);
+    quo_atomic_start(&attempt->course, attempt->transfer->count, (store.now_ms - 1000) << 16,
+                     &effects);
     take_effects(attempt, &effects);
 }
 
 static struct quo_part part_of(const struct attempt *attempt,
-                               const struct quo_several_effect *effect)
+                               const struct quo_atomic_effect *effect)
 {
     static const enum quo_part_type types[] = {
-        [QUO_SEVERAL_HOLD] = QUO_PART_HOLD,     [QUO_SEVERAL_DECIDE] = QUO_PART_DECIDE,
-        [QUO_SEVERAL_REFUSE] = QUO_PART_REFUSE, [QUO_SEVERAL_CARRY] = QUO_PART_CARRY,
-        [QUO_SEVERAL_DROP] = QUO_PART_DROP,
+        [QUO_ATOMIC_HOLD] = QUO_PART_HOLD,     [QUO_ATOMIC_DECIDE] = QUO_PART_DECIDE,
+        [QUO_ATOMIC_REFUSE] = QUO_PART_REFUSE, [QUO_ATOMIC_CARRY] = QUO_PART_CARRY,
+        [QUO_ATOMIC_DROP] = QUO_PART_DROP,
     };
 
     return (struct quo_part){
@@ -191,12 +191,12 @@ static void begin_settler(unsigned key);
 static void step_attempt(struct attempt *attempt)
 {
     const uint8_t i = (uint8_t)pick_below(attempt->pending);
-    const struct quo_several_effect effect = attempt->steps[i];
+    const struct quo_atomic_effect effect = attempt->steps[i];
     const struct quo_part part = part_of(attempt, &effect);
     const struct quo_write write = write_of(attempt, effect.key, &part);
     const unsigned key = attempt->transfer->key[effect.key];
-    struct quo_several_effects effects;
-    struct quo_several_event event;
+    struct quo_atomic_effects effects;
+    struct quo_atomic_event event;
     struct quo_response response;
 
     if (!change_key(key, &write, effect.above, attempt->skew_ms, draw_fate(), &response)) {
@@ -205,16 +205,15 @@ static void step_attempt(struct attempt *attempt)
         return;
     }
     attempt->steps[i] = attempt->steps[--attempt->pending];
-    if (effect.step == QUO_SEVERAL_HOLD)
-        event = quo_several_held(&response);
-    else if (effect.step == QUO_SEVERAL_DECIDE || effect.step == QUO_SEVERAL_REFUSE)
-        event = quo_several_decided(&response);
+    if (effect.step == QUO_ATOMIC_HOLD)
+        event = quo_atomic_held(&response);
+    else if (effect.step == QUO_ATOMIC_DECIDE || effect.step == QUO_ATOMIC_REFUSE)
+        event = quo_atomic_decided(&response);
     else
-        event = (struct quo_several_event){.result = response.verdict == QUO_VERDICT_WRITTEN
-                                                         ? QUO_SEVERAL_DONE
-                                                         : QUO_SEVERAL_OPEN};
+        event = (struct quo_atomic_event){
+            .result = response.verdict == QUO_VERDICT_WRITTEN ? QUO_ATOMIC_DONE : QUO_ATOMIC_OPEN};
     event.key = effect.key;
-    quo_several_step(&attempt->course, &event, &effects);
+    quo_atomic_step(&attempt->course, &event, &effects);
     take_effects(attempt, &effects);
 }
 
@@ -252,10 +251,10 @@ static void step_settler(struct settler *settler, enum fate fate)
     settler->is_live = change_key(key, &write, 0, 0, fate, &response) && decides;
     if (!settler->is_live)
         return;
-    const struct quo_several_event event = quo_several_decided(&response);
-    if (event.result == QUO_SEVERAL_DONE)
+    const struct quo_atomic_event event = quo_atomic_decided(&response);
+    if (event.result == QUO_ATOMIC_DONE)
         settler->part = (struct quo_part){.type = QUO_PART_CARRY, .decided = event.at};
-    else if (event.result == QUO_SEVERAL_FAILED)
+    else if (event.result == QUO_ATOMIC_FAILED)
         settler->part =
             (struct quo_part){.type = QUO_PART_DROP, .set = settler->intent.next.version};
     else

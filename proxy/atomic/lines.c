@@ -1,0 +1,109 @@
+#include "proxy/atomic/lines.h"
+
+#include <stdlib.h>
+
+#include "proxy/service/state.h"
+
+static size_t size_of(const struct quo_request *request)
+{
+    return request->key.len + request->write.content_type.len + request->write.value.len;
+}
+
+size_t quo_atomic_lines_size(const struct quo_atomic_request *request)
+{
+    size_t size = request->count * sizeof(struct quo_atomic_line);
+
+    for (uint8_t i = 0; i < request->count; i++)
+        size += size_of(&request->lines[i]);
+    return size;
+}
+
+static struct quo_slice copy_bytes(struct quo_slice from, uint8_t **at)
+{
+    const struct quo_slice ret = quo_slice(*at, from.len);
+
+    if (from.len > 0)
+        memcpy(*at, from.data, from.len);
+    *at += from.len;
+    return ret;
+}
+
+enum quo_status quo_atomic_lines_copy(const struct quo_atomic_request *request,
+                                      struct quo_atomic_lines *ret)
+{
+    struct quo_atomic_line *list = calloc(1, quo_atomic_lines_size(request));
+
+    if (list == NULL)
+        return QUO_NO_MEMORY;
+    uint8_t *at = (uint8_t *)(list + request->count);
+    *ret = (struct quo_atomic_lines){.count = request->count, .list = list};
+    for (uint8_t i = 0; i < request->count; i++) {
+        struct quo_request *line = &list[i].request;
+
+        *line = request->lines[i];
+        line->key = copy_bytes(line->key, &at);
+        line->write.content_type = copy_bytes(line->write.content_type, &at);
+        line->write.value = copy_bytes(line->write.value, &at);
+        ret->responses[i] = &list[i].response;
+    }
+    return QUO_OK;
+}
+
+void quo_atomic_lines_free(struct quo_atomic_lines *lines)
+{
+    for (uint8_t i = 0; i < lines->count; i++)
+        free(lines->list[i].kept);
+    free(lines->list);
+    lines->list = NULL;
+    lines->count = 0;
+}
+
+/* Room that was there for the last response does for this one if it is large enough. */
+static bool make_room(struct quo_job *job, struct quo_atomic_line *line, size_t size)
+{
+    if (size <= line->kept_size)
+        return true;
+    if (!quo_job_hold(job, size - line->kept_size))
+        return false;
+    void *kept = realloc(line->kept, size);
+    if (kept == NULL)
+        return false;
+    line->kept = kept;
+    line->kept_size = size;
+    return true;
+}
+
+void quo_atomic_keep(struct quo_job *job, struct quo_atomic_line *line,
+                     const struct quo_response *response)
+{
+    const struct quo_record *record = &response->record;
+    struct quo_record *ours = &line->response.record;
+
+    line->response = *response;
+    ours->ring = ours->intent = quo_slice(NULL, 0);
+    ours->flags &= (uint8_t)~QUO_RECORD_INTENT;
+    if (record->content_type.len + record->value.len == 0)
+        return;
+    if (!make_room(job, line, record->content_type.len + record->value.len)) {
+        line->response.verdict = QUO_VERDICT_REFUSED;
+        line->response.refusal = QUO_NO_MEMORY;
+        return;
+    }
+    uint8_t *at = line->kept;
+    ours->content_type = copy_bytes(record->content_type, &at);
+    ours->value = copy_bytes(record->value, &at);
+}
+
+void quo_atomic_keep_failure(const struct quo_job *job, struct quo_atomic_line *line,
+                             enum quo_verdict verdict, enum quo_status refusal)
+{
+    const struct quo_consistency *want = &line->request.consistency;
+
+    line->response = (struct quo_response){
+        .verdict = verdict,
+        .outcome = QUO_NOT_APPLIED,
+        .refusal = refusal,
+        .receipt = {.level = want->level, .n = want->n, .need = want->r},
+        .elapsed_us = quo_job_elapsed_us(job),
+    };
+}

@@ -1,0 +1,170 @@
+/* Several keys as of one moment: all are read, and when the last answer is there, all are read once
+ * more. A version of a key never returns. So if no key shows another one, all were there together
+ * between the two looks; and if none has an intent, no write of several keys was half done then.
+ * Otherwise the second look is the first one of the next attempt. */
+#include <stdlib.h>
+
+#include "proxy/atomic/lines.h"
+#include "proxy/change/intent.h"
+#include "proxy/service/state.h"
+#include "quorate/testpoints.h"
+
+/* Before the next look, if a key is held. */
+#define PAUSE_US 1000u
+
+struct reading {
+    struct quo_job job;
+    quo_atomic_fn *answer;
+    void *context;
+    struct quo_atomic_lines lines;
+    struct quo_sleeper sleeper;
+    struct read {
+        struct reading *reading;
+        uint8_t line;
+    } reads[QUO_ATOMIC_MAX];
+    uint32_t looks;
+    uint8_t waiting;
+    bool has_changed, is_held; /* in this look */
+    int failed;                /* the first line whose read failed; -1: none */
+};
+
+static void release(struct quo_job *job)
+{
+    struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
+
+    quo_atomic_lines_free(&r->lines);
+    free(r);
+}
+
+static void finish_reading(struct reading *r, enum quo_atomic_ending ending, uint8_t line)
+{
+    struct quo_service_stats *stats = &r->job.service->stats;
+    const struct quo_atomic_answer answer = {
+        .ending = ending, .line = line, .count = r->lines.count, .responses = r->lines.responses};
+
+    quo_count(ending == QUO_ATOMIC_WRITTEN ? &stats->atomic_read : &stats->atomic_failed, 1);
+    quo_count(&stats->atomic_looks, r->looks);
+    if (quo_job_answers(&r->job))
+        r->answer(r->context, &answer);
+    quo_job_end(&r->job);
+}
+
+static void look_at_keys(struct reading *r);
+
+static void wake_reading(struct quo_sleeper *sleeper)
+{
+    look_at_keys(QUO_CONTAINER_OF(sleeper, struct reading, sleeper));
+}
+
+static void end_look(struct reading *r)
+{
+    struct quo_service *service = r->job.service;
+    const uint64_t now_us = quo_mono_us(service->env);
+    const bool is_compared = r->looks > 1 || QUO_MUTANT(COLLECTED_ONCE);
+
+    if (r->failed >= 0)
+        finish_reading(r, QUO_ATOMIC_UNDONE, (uint8_t)r->failed);
+    else if (is_compared && !r->has_changed && !r->is_held)
+        finish_reading(r, QUO_ATOMIC_WRITTEN, 0);
+    else if (now_us >= r->job.deadline_us)
+        finish_reading(r, QUO_ATOMIC_LATE, 0);
+    else if (r->is_held)
+        quo_sleeper_add(&service->sleepers, &r->sleeper,
+                        QUO_MIN(now_us + PAUSE_US, r->job.deadline_us), wake_reading);
+    else
+        look_at_keys(r);
+}
+
+/* An intent that stays for long is abandoned. */
+static void meet_intent(struct reading *r, struct quo_atomic_line *line,
+                        const struct quo_response *response)
+{
+    struct quo_service *service = r->job.service;
+    const uint64_t now_us = quo_mono_us(service->env);
+    struct quo_intent intent;
+
+    if (!quo_intent_of(&response->record, &intent) || QUO_MUTANT(INTENT_UNSEEN))
+        return;
+    r->is_held = true;
+    if (!quo_version_equal(line->held, intent.next.version)) {
+        line->held = intent.next.version;
+        line->held_us = now_us;
+    } else if (now_us - line->held_us >= quo_settle_patience_us(service)) {
+        quo_settle_want(service, line->request.ns, line->request.key, &response->record);
+    }
+}
+
+static void take_response(struct reading *r, uint8_t number, const struct quo_response *response)
+{
+    struct quo_atomic_line *line = &r->lines.list[number];
+    const struct quo_version version = response->record.version;
+
+    /* A value that expires keeps its version. */
+    r->has_changed |= response->verdict != line->response.verdict && r->looks > 1;
+    quo_atomic_keep(&r->job, line, response);
+    if (line->response.verdict != QUO_VERDICT_FOUND &&
+        line->response.verdict != QUO_VERDICT_ABSENT) {
+        r->failed = r->failed < 0 ? number : r->failed;
+        return;
+    }
+    r->has_changed |= !quo_version_equal(version, line->seen) && !QUO_MUTANT(COLLECTED_ONCE);
+    line->seen = version;
+    meet_intent(r, line, response);
+}
+
+static void on_read(void *context, const struct quo_response *response)
+{
+    const struct read *read = context;
+    struct reading *r = read->reading;
+
+    take_response(r, read->line, response);
+    if (--r->waiting == 0)
+        end_look(r);
+}
+
+static void look_at_keys(struct reading *r)
+{
+    r->looks++;
+    r->has_changed = r->is_held = false;
+    /* One more than there are, so that no answer that comes at once ends the look. */
+    r->waiting = r->lines.count + 1;
+    for (uint8_t i = 0; i < r->lines.count; i++) {
+        struct quo_atomic_line *line = &r->lines.list[i];
+        quo_ticket ticket;
+
+        line->request.consistency.timeout_ms = quo_job_left_ms(&r->job);
+        r->reads[i] = (struct read){r, i};
+        const enum quo_status status =
+            quo_service_submit(r->job.service, &line->request, on_read, &r->reads[i], &ticket);
+        if (status == QUO_OK)
+            continue;
+        quo_atomic_keep_failure(&r->job, line, QUO_VERDICT_REFUSED, status);
+        r->failed = r->failed < 0 ? i : r->failed;
+        r->waiting--;
+    }
+    if (--r->waiting == 0)
+        end_look(r);
+}
+
+enum quo_status quo_service_read_atomic(struct quo_service *service,
+                                        const struct quo_atomic_request *request,
+                                        quo_atomic_fn *answer, void *context,
+                                        struct quo_job **ret_job)
+{
+    struct quo_job *job = NULL;
+    enum quo_status status = quo_job_new(service, sizeof(struct reading),
+                                         quo_atomic_lines_size(request), request->timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
+    job->release = release;
+    r->answer = answer;
+    r->context = context;
+    r->failed = -1;
+    quo_job_begin(job, ret_job);
+    status = quo_atomic_lines_copy(request, &r->lines);
+    if (status == QUO_OK)
+        look_at_keys(r);
+    return quo_job_begun(ret_job, status);
+}

@@ -1,0 +1,378 @@
+/* The driver of a write of several keys: proxy/coordinator/atomic.h says which step comes next,
+ * and each step is an operation of the service. */
+#include "proxy/atomic/atomic.h"
+
+#include <stdlib.h>
+
+#include "proxy/atomic/lines.h"
+#include "proxy/service/intents/decided.h"
+#include "proxy/service/state.h"
+#include "quorate/testpoints.h"
+
+/* For steps that nobody waits for. */
+#define TIDY_TIMEOUT_MS QUO_TIMEOUT_DEFAULT_MS
+
+struct several;
+
+/* A step on a key; the last one may have further ones, one after the other. */
+struct step {
+    struct several *several;
+    uint8_t key; /* its place in the order of keys */
+    enum quo_atomic_step type;
+};
+
+struct several {
+    struct quo_job job;
+    quo_atomic_fn *answer;
+    void *context;
+    struct quo_atomic course;
+    struct quo_opid opid, attempt;
+    uint64_t digest;
+    struct quo_atomic_lines lines;
+    uint8_t order[QUO_ATOMIC_MAX]; /* lines, by their keys */
+    struct step steps[QUO_ATOMIC_MAX];
+    struct quo_atomic_turn turn;
+    struct quo_sleeper sleeper; /* until its turn comes, or its time is over */
+    uint32_t depth;             /* of steps that ended at once within others */
+    int64_t counter;            /* that has refused a line */
+    bool is_answered;
+};
+
+static struct quo_atomic_line *line_of(struct several *s, uint8_t key)
+{
+    return &s->lines.list[s->order[key]];
+}
+
+static void release(struct quo_job *job)
+{
+    struct several *s = QUO_CONTAINER_OF(job, struct several, job);
+
+    quo_atomic_lines_free(&s->lines);
+    free(s);
+}
+
+/* ---- the answer ---- */
+
+static void count_ending(struct several *s, enum quo_atomic_ending ending)
+{
+    struct quo_service_stats *stats = &s->job.service->stats;
+
+    if (ending == QUO_ATOMIC_WRITTEN)
+        quo_count(&stats->atomic_written, 1);
+    else if (ending == QUO_ATOMIC_REFUSED)
+        quo_count(&stats->atomic_refused, 1);
+    else
+        quo_count(&stats->atomic_failed, 1);
+}
+
+/* The line that was refused. If another attempt has found that out, the answer of the deciding key
+ * says what is known of it. */
+static uint8_t refused_line(struct several *s, const struct quo_atomic_effect *effect)
+{
+    const uint8_t home = s->order[s->lines.count - 1];
+    const uint8_t line =
+        effect->line > 0 && effect->line <= s->lines.count ? (uint8_t)(effect->line - 1) : home;
+    struct quo_atomic_line *refused = &s->lines.list[line];
+    const struct quo_response *decided = &s->lines.list[home].response;
+    const struct quo_change_result *change = &refused->response.change;
+    const bool is_the_same = refused->response.verdict == QUO_VERDICT_DECLINED &&
+                             (uint8_t)change->code == effect->code &&
+                             change->counter == decided->change.counter;
+
+    if (line == home || is_the_same)
+        return line;
+    refused->response = *decided;
+    refused->response.record = (struct quo_record){.flags = 0};
+    refused->response.receipt.version = refused->response.change.changed = QUO_VERSION_NONE;
+    return line;
+}
+
+/* The decision is one for all lines, whichever step has answered for each. */
+static void share_decision(struct several *s)
+{
+    struct quo_change_result *decided = &line_of(s, s->lines.count - 1)->response.change;
+
+    /* An operator has said that it took effect, and that made no value. */
+    if (decided->code == QUO_CHANGE_DONE && decided->replayed && !decided->has_counter)
+        decided->changed = QUO_VERSION_NONE;
+    for (uint8_t i = 0; i < s->lines.count; i++) {
+        s->lines.list[i].response.change.replayed = decided->replayed;
+        s->lines.list[i].response.since = QUO_SINCE_EVER;
+    }
+}
+
+/* The operation is looked up at the key that decides. */
+static void hide_operation(struct quo_response *response)
+{
+    response->is_consensus = false;
+    response->opid = (struct quo_opid){{0}};
+}
+
+static uint8_t explain_ending(struct several *s, const struct quo_atomic_effect *effect)
+{
+    const uint8_t line = s->order[effect->key];
+    struct quo_response *response = &s->lines.list[line].response;
+
+    switch (effect->ending) {
+    case QUO_ATOMIC_WRITTEN:
+        share_decision(s);
+        break;
+    case QUO_ATOMIC_REFUSED:
+        share_decision(s);
+        return refused_line(s, effect);
+    case QUO_ATOMIC_UNDONE:
+        if (response->outcome != QUO_NOT_APPLIED) {
+            response->verdict = QUO_VERDICT_TIMEOUT;
+            response->outcome = QUO_NOT_APPLIED;
+        }
+        if (response->verdict != QUO_VERDICT_DECLINED)
+            hide_operation(response);
+        break;
+    case QUO_ATOMIC_LATE:
+        share_decision(s);
+        response->verdict = QUO_VERDICT_TIMEOUT;
+        response->outcome = QUO_APPLIED;
+        break;
+    case QUO_ATOMIC_LOST:
+        response->verdict = QUO_VERDICT_DECLINED;
+        response->change.code = QUO_CHANGE_HISTORY_LOST;
+        break;
+    case QUO_ATOMIC_UNKNOWN:
+        break;
+    }
+    return line;
+}
+
+static void deliver_answer(struct several *s, const struct quo_atomic_effect *effect)
+{
+    const struct quo_atomic_answer answer = {
+        .ending = effect->ending,
+        .line = explain_ending(s, effect),
+        .count = s->lines.count,
+        .responses = s->lines.responses,
+    };
+
+    count_ending(s, effect->ending);
+    s->is_answered = true;
+    if (quo_job_answers(&s->job))
+        s->answer(s->context, &answer);
+}
+
+/* ---- steps ---- */
+
+static void perform_effects(struct several *s, const struct quo_atomic_effects *effects);
+
+static void on_step(void *context, const struct quo_response *response)
+{
+    const struct step *step = context;
+    struct several *s = step->several;
+    struct quo_atomic_effects effects;
+    struct quo_atomic_event event;
+
+    switch (step->type) {
+    case QUO_ATOMIC_HOLD:
+        event = quo_atomic_held(response);
+        event.line = (uint8_t)(s->order[step->key] + 1);
+        s->counter = response->change.code == QUO_CHANGE_BOUND ? response->change.counter : 0;
+        break;
+    case QUO_ATOMIC_DECIDE:
+    case QUO_ATOMIC_REFUSE:
+        event = quo_atomic_decided(response);
+        break;
+    default:
+        event = (struct quo_atomic_event){
+            .result = response->verdict == QUO_VERDICT_WRITTEN ? QUO_ATOMIC_DONE : QUO_ATOMIC_OPEN};
+        break;
+    }
+    event.key = step->key;
+    if (!s->is_answered && s->course.phase != QUO_ATOMIC_REMEMBERING)
+        quo_atomic_keep(&s->job, line_of(s, step->key), response);
+    /* Nothing more is done to the key that decides. */
+    if (step->key == s->lines.count - 1)
+        quo_turns_free_last_key(&s->job.service->turns, &s->turn);
+    quo_atomic_step(&s->course, &event, &effects);
+    perform_effects(s, &effects);
+}
+
+/* It could not be begun. */
+static void fail_step(struct step *step, enum quo_status status)
+{
+    struct quo_response response = {
+        .verdict = QUO_VERDICT_REFUSED, .outcome = QUO_NOT_APPLIED, .refusal = status};
+
+    response.receipt.level = QUO_LEVEL_STRONG;
+    on_step(step, &response);
+}
+
+static struct quo_part part_of(const struct several *s, const struct quo_atomic_effect *effect)
+{
+    static const enum quo_part_type types[] = {
+        [QUO_ATOMIC_HOLD] = QUO_PART_HOLD,     [QUO_ATOMIC_DECIDE] = QUO_PART_DECIDE,
+        [QUO_ATOMIC_REFUSE] = QUO_PART_REFUSE, [QUO_ATOMIC_CARRY] = QUO_PART_CARRY,
+        [QUO_ATOMIC_DROP] = QUO_PART_DROP,
+    };
+    const uint8_t home = s->order[s->lines.count - 1];
+    const bool decides = effect->step == QUO_ATOMIC_DECIDE;
+
+    return (struct quo_part){
+        .type = types[effect->step],
+        .attempt = s->attempt,
+        .set = effect->set,
+        .decided = effect->decided,
+        .from = effect->from,
+        .ns = s->lines.list[home].request.ns->id,
+        .key = s->lines.list[home].request.key,
+        .code = (enum quo_change_code)effect->code,
+        .line = decides ? (uint8_t)(home + 1) : effect->line,
+        .counter = s->counter,
+    };
+}
+
+/* Every ttl counts from the first intent, so no promise from before now may set that. */
+static uint64_t first_above(struct several *s)
+{
+    for (uint8_t i = 0; i < s->lines.count; i++)
+        if (s->lines.list[i].request.write.ttl_ms != 0)
+            return quo_now_ms(s->job.service) << 16;
+    return 0;
+}
+
+static void submit_step(struct several *s, const struct quo_atomic_effect *effect)
+{
+    struct step *step = &s->steps[effect->key];
+    struct quo_request request = line_of(s, effect->key)->request;
+    const struct quo_part part = part_of(s, effect);
+    const bool is_change = effect->step == QUO_ATOMIC_HOLD || effect->step == QUO_ATOMIC_DECIDE;
+    quo_ticket ticket;
+
+    *step = (struct step){s, effect->key, effect->step};
+    if (!is_change) {
+        request.type = QUO_REQUEST_RESOLVE;
+        request.write =
+            (struct quo_write){.since = QUO_MAX(effect->from, s->course.set[effect->key].hlc)};
+    }
+    request.write.has_opid = true;
+    request.write.opid = s->opid;
+    request.write.digest = s->digest;
+    request.write.part = &part;
+    request.above = is_change && effect->key == 0 ? first_above(s) : effect->above;
+    request.consistency.timeout_ms = s->is_answered ? TIDY_TIMEOUT_MS : quo_job_left_ms(&s->job);
+    const enum quo_status status =
+        quo_service_submit(s->job.service, &request, on_step, step, &ticket);
+    if (status != QUO_OK)
+        fail_step(step, status);
+}
+
+/* Some steps end at once, and bring others: the job ends with the outermost. */
+static void perform_effects(struct several *s, const struct quo_atomic_effects *effects)
+{
+    s->depth++;
+    for (uint8_t i = 0; i < effects->count; i++) {
+        if (effects->list[i].step == QUO_ATOMIC_ANSWER)
+            deliver_answer(s, &effects->list[i]);
+        else
+            submit_step(s, &effects->list[i]);
+    }
+    s->depth--;
+    if (s->depth > 0 || !quo_atomic_is_over(&s->course))
+        return;
+    quo_turns_leave(&s->job.service->turns, &s->turn);
+    quo_job_end(&s->job);
+}
+
+/* ---- its turn ---- */
+
+static void begin_course(struct quo_atomic_turn *turn)
+{
+    struct several *s = QUO_CONTAINER_OF(turn, struct several, turn);
+    struct quo_service *service = s->job.service;
+    struct quo_atomic_effects effects;
+
+    quo_sleep_end(&service->sleepers, &s->sleeper);
+    quo_atomic_start(&s->course, s->lines.count, quo_tick(service, QUO_VERSION_NONE).hlc, &effects);
+    perform_effects(s, &effects);
+}
+
+static void give_up_waiting(struct quo_sleeper *sleeper)
+{
+    struct several *s = QUO_CONTAINER_OF(sleeper, struct several, sleeper);
+    const struct quo_atomic_effect effect = {.step = QUO_ATOMIC_ANSWER,
+                                             .ending = QUO_ATOMIC_UNDONE};
+
+    quo_atomic_keep_failure(&s->job, line_of(s, 0), QUO_VERDICT_TIMEOUT, QUO_OK);
+    deliver_answer(s, &effect);
+    quo_turns_leave(&s->job.service->turns, &s->turn);
+    quo_job_end(&s->job);
+}
+
+static int compare_keys(const struct quo_request *a, const struct quo_request *b)
+{
+    const size_t len = QUO_MIN(a->key.len, b->key.len);
+
+    if (a->ns->id != b->ns->id)
+        return a->ns->id < b->ns->id ? -1 : 1;
+    const int order = memcmp(a->key.data, b->key.data, len);
+    if (order != 0)
+        return order;
+    return a->key.len < b->key.len ? -1 : a->key.len > b->key.len;
+}
+
+/* All take keys in this order, so that none waits for another that waits for it. */
+static void put_in_order(struct several *s)
+{
+    for (uint8_t i = 0; i < s->lines.count; i++) {
+        uint8_t at = i;
+
+        for (; at > 0; at--) {
+            const int order =
+                compare_keys(&s->lines.list[s->order[at - 1]].request, &s->lines.list[i].request);
+            QUO_REQUIRE(order != 0);
+            if (order < 0)
+                break;
+            s->order[at] = s->order[at - 1];
+        }
+        s->order[at] = i;
+    }
+}
+
+static void join_turns(struct several *s)
+{
+    struct quo_service *service = s->job.service;
+
+    s->turn.count = s->lines.count;
+    s->turn.come = begin_course;
+    for (uint8_t i = 0; i < s->lines.count; i++) {
+        const struct quo_request *request = &line_of(s, i)->request;
+        s->turn.keys[i] = quo_name_of(service->name_seed, request->ns->id, request->key).hash;
+    }
+    quo_sleeper_add(&service->sleepers, &s->sleeper, s->job.deadline_us, give_up_waiting);
+    quo_turns_join(&service->turns, &s->turn);
+}
+
+enum quo_status quo_service_write_atomic(struct quo_service *service,
+                                         const struct quo_atomic_request *request,
+                                         quo_atomic_fn *answer, void *context,
+                                         struct quo_job **ret_job)
+{
+    struct quo_job *job = NULL;
+    enum quo_status status = quo_job_new(service, sizeof(struct several),
+                                         quo_atomic_lines_size(request), request->timeout_ms, &job);
+
+    QUO_REQUIRE(quo_opid_is_atomic(&request->opid) && (request->digest & QUO_PART_LINES) == 0);
+    if (status != QUO_OK)
+        return status;
+    struct several *s = QUO_CONTAINER_OF(job, struct several, job);
+    job->release = release;
+    s->answer = answer;
+    s->context = context;
+    s->opid = request->opid;
+    s->digest = request->digest;
+    s->attempt = quo_opid_make(quo_tick(service, QUO_VERSION_NONE).hlc, quo_random(service->env));
+    quo_job_begin(job, ret_job);
+    status = quo_atomic_lines_copy(request, &s->lines);
+    if (status == QUO_OK) {
+        put_in_order(s);
+        join_turns(s);
+    }
+    return quo_job_begun(ret_job, status);
+}

@@ -1,0 +1,171 @@
+#include "proxy/cluster/inquiry.h"
+
+#include <stdlib.h>
+
+#include "proxy/service/scan/survey.h"
+
+#define TIMEOUT_MS 1000u
+#define ROUNDS_MAX 64u
+
+static void ask_moves(struct quo_inquiry *inquiry);
+
+static void end(struct quo_inquiry *inquiry)
+{
+    inquiry->ticket = 0;
+    inquiry->done(inquiry->context);
+}
+
+static void keep_items(struct quo_inquiry_node *node, struct quo_slice items)
+{
+    uint8_t *all = realloc(node->items, node->len + items.len + 1);
+
+    if (all == NULL)
+        return;
+    if (items.len > 0)
+        memcpy(all + node->len, items.data, items.len);
+    node->items = all;
+    node->len += items.len;
+}
+
+/* Hints */
+
+static void on_debts(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_inquiry *inquiry = context;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct quo_msg_debts debts;
+        struct quo_inquiry_node *node = &inquiry->nodes[answers[i].node];
+        node->owes = !answers[i].is_there ||
+                     quo_msg_debts_decode(answers[i].body, &debts) != QUO_OK ||
+                     debts.status != QUO_OK || debts.hints.len > 0;
+    }
+    end(inquiry);
+}
+
+static void ask_debts(struct quo_inquiry *inquiry)
+{
+    const struct quo_map *map = inquiry->map;
+    const struct quo_msg_debt message = {0};
+    uint8_t body[8];
+    uint32_t nodes[QUO_NODES_MAX];
+    struct quo_survey_question question = {
+        .type = QUO_MESSAGE_DEBT,
+        .answer_type = QUO_MESSAGE_DEBTS,
+        .body = quo_slice(body, quo_msg_debt_size(&message)),
+        .nodes = nodes,
+        .timeout_ms = TIMEOUT_MS,
+    };
+
+    quo_msg_debt_encode(&message, body);
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0 && map->nodes[i].leaving && inquiry->nodes[i].answers)
+            nodes[question.node_count++] = i;
+    }
+    if (question.node_count == 0 || quo_service_survey(inquiry->service, &question, on_debts,
+                                                       inquiry, &inquiry->ticket) != QUO_OK)
+        end(inquiry);
+}
+
+/* Moves */
+
+static void on_moving(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_inquiry *inquiry = context;
+    uint32_t next = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct quo_msg_moving moving;
+        struct quo_inquiry_node *node = &inquiry->nodes[answers[i].node];
+        node->is_old = answers[i].is_strange;
+        if (!answers[i].is_there || quo_msg_moving_decode(answers[i].body, &moving) != QUO_OK)
+            continue;
+        node->is_starting = moving.status != QUO_OK && moving.epoch == 0;
+        if (node->is_starting)
+            continue;
+        node->answers = moving.status == QUO_OK;
+        node->catches_up = !node->answers;
+        node->epoch = moving.epoch;
+        node->digest = moving.digest;
+        keep_items(node, moving.items);
+        if (moving.next > inquiry->from && (next == 0 || moving.next < next))
+            next = moving.next;
+    }
+    inquiry->from = next;
+    if (next != 0 && ++inquiry->rounds < ROUNDS_MAX)
+        ask_moves(inquiry);
+    else
+        ask_debts(inquiry);
+}
+
+/* Some may tell the rest a second time, which changes nothing. */
+static void ask_moves(struct quo_inquiry *inquiry)
+{
+    const struct quo_map *map = inquiry->map;
+    const struct quo_msg_moves message = {.from = inquiry->from};
+    uint8_t body[4];
+    uint32_t nodes[QUO_NODES_MAX];
+    struct quo_survey_question question = {
+        .type = QUO_MESSAGE_MOVES,
+        .answer_type = QUO_MESSAGE_MOVING,
+        .body = quo_slice(body, quo_msg_moves_size(&message)),
+        .nodes = nodes,
+        .timeout_ms = TIMEOUT_MS,
+    };
+
+    quo_msg_moves_encode(&message, body);
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0)
+            nodes[question.node_count++] = i;
+    }
+    if (quo_service_survey(inquiry->service, &question, on_moving, inquiry, &inquiry->ticket) !=
+        QUO_OK)
+        end(inquiry);
+}
+
+void quo_inquiry_begin(struct quo_inquiry *inquiry, struct quo_service *service,
+                       const struct quo_map *map, void (*done)(void *context), void *context)
+{
+    quo_inquiry_free(inquiry);
+    inquiry->service = service;
+    inquiry->map = map;
+    inquiry->done = done;
+    inquiry->context = context;
+    inquiry->from = inquiry->rounds = 0;
+    ask_moves(inquiry);
+}
+
+void quo_inquiry_free(struct quo_inquiry *inquiry)
+{
+    if (inquiry->ticket != 0)
+        quo_service_survey_abandon(inquiry->service, inquiry->ticket);
+    inquiry->ticket = 0;
+    for (uint32_t i = 0; i < QUO_NODES_MAX; i++) {
+        free(inquiry->nodes[i].items);
+        inquiry->nodes[i] = (struct quo_inquiry_node){0};
+    }
+}
+
+/* The newest map whose entries the node has; one that has another map of this epoch has none. */
+static uint32_t epoch_of(const struct quo_inquiry_node *node, const struct quo_map *newest)
+{
+    return node->epoch == newest->epoch && node->digest != newest->entries_digest ? 0 : node->epoch;
+}
+
+void quo_inquiry_report(const struct quo_inquiry *inquiry, const struct quo_map *newest,
+                        struct quo_move_reports *reports)
+{
+    for (uint32_t i = 0; i < newest->node_count; i++) {
+        const uint64_t replica = newest->nodes[i].replica;
+        const int at = quo_map_node(inquiry->map, replica);
+        const struct quo_inquiry_node *node = at >= 0 ? &inquiry->nodes[at] : NULL;
+        reports->nodes[i] = (struct quo_move_node){0};
+        if (node == NULL || (!node->answers && !node->catches_up))
+            continue;
+        reports->nodes[i].answers = node->answers;
+        reports->nodes[i].owes = node->owes;
+        /* A node that says what cannot be is taken at the rest of its word. */
+        (void)quo_move_hear(reports, newest, replica, epoch_of(node, newest),
+                            quo_slice(node->items, node->len));
+    }
+}

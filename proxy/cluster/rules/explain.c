@@ -1,0 +1,78 @@
+#include "proxy/cluster/rules/partition.h"
+
+struct list {
+    struct quo_move_wait *waits;
+    uint32_t count, max;
+};
+
+static void add(struct list *list, const struct quo_move_wait *wait)
+{
+    if (list->count < list->max)
+        list->waits[list->count] = *wait;
+    list->count++;
+}
+
+static uint64_t records_of(const struct quo_move_reports *reports, const struct quo_entry *entry,
+                           uint32_t partition)
+{
+    const struct quo_move_heard *heard = quo_move_heard_of(reports, partition);
+    uint64_t records = 0;
+
+    for (uint8_t i = 0; heard != NULL && i < heard->count; i++) {
+        const struct quo_move_item *item = &heard->items[i];
+        for (uint8_t place = 0; place < entry->n_next; place++) {
+            if (quo_move_comes(entry, place) && entry->next[place] == item->replica)
+                records += item->records;
+        }
+    }
+    return records;
+}
+
+static void explain_partitions(const struct quo_map *map, struct quo_move_reports *reports,
+                               bool moving, struct quo_move_progress *progress, struct list *list)
+{
+    const struct quo_move_quorums quorums = quo_move_quorums_of(map);
+    struct quo_entry next;
+    struct quo_move_wait wait;
+
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        const struct quo_entry *entry = &map->entries[i];
+        if ((entry->state != QUO_ENTRY_NORMAL) != moving || quo_move_is_settled(map, reports, i))
+            continue;
+        progress->left++;
+        progress->moving += moving;
+        progress->records += records_of(reports, entry, i);
+        /* A plan that has just begun moves its first ones in a moment. */
+        if (quo_move_decide(map, reports, &quorums, i, &next, &wait))
+            wait.cause =
+                moving || progress->moving == 0 ? QUO_MOVE_FOR_NOTHING : QUO_MOVE_FOR_ITS_TURN;
+        if (wait.cause != QUO_MOVE_FOR_NOTHING)
+            add(list, &wait);
+    }
+}
+
+static void explain_nodes(const struct quo_map *map, const struct quo_move_reports *reports,
+                          struct list *list)
+{
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        struct quo_move_wait wait = {.replica = map->nodes[i].replica};
+        if (!map->nodes[i].leaving || quo_move_may_leave(map, reports, i))
+            continue;
+        wait.cause = reports->nodes[i].answers ? QUO_MOVE_FOR_HINTS : QUO_MOVE_FOR_LEAVING;
+        add(list, &wait);
+    }
+}
+
+uint32_t quo_move_explain(const struct quo_map *map, struct quo_move_reports *reports,
+                          struct quo_move_progress *ret_progress, struct quo_move_wait *ret,
+                          uint32_t max)
+{
+    struct list list = {.waits = ret, .max = max};
+
+    *ret_progress = (struct quo_move_progress){0};
+    explain_partitions(map, reports, true, ret_progress, &list);
+    explain_partitions(map, reports, false, ret_progress, &list);
+    if (ret_progress->left == 0 && map->plan.id != 0)
+        explain_nodes(map, reports, &list);
+    return list.count;
+}

@@ -1,0 +1,406 @@
+#include "proxy/cluster/rules/partition.h"
+
+#include "quorate/moving.h"
+#include "quorate/testpoints.h"
+
+struct quo_move_quorums quo_move_quorums_of(const struct quo_map *map)
+{
+    struct quo_move_quorums quorums = {0};
+
+    memset(quorums.least, UINT8_MAX, sizeof quorums.least);
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        const struct quo_namespace *ns = &map->namespaces[i];
+        quorums.most[ns->n] = QUO_MAX(quorums.most[ns->n], QUO_MAX(ns->rs, ns->ws));
+        quorums.least[ns->n] = QUO_MIN(quorums.least[ns->n], QUO_MIN(ns->rs, ns->ws));
+    }
+    return quorums;
+}
+
+bool quo_move_was_settled(const struct quo_map *map, const struct quo_move_reports *reports,
+                          uint32_t partition)
+{
+    return reports->plan == map->plan.id &&
+           (reports->settled[partition / 8] >> partition % 8 & 1) != 0;
+}
+
+bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *reports,
+                         uint32_t partition)
+{
+    const struct quo_entry *entry = &map->entries[partition];
+    struct quo_entry target;
+
+    if (entry->state != QUO_ENTRY_NORMAL)
+        return false;
+    if (map->plan.id == 0 || quo_move_was_settled(map, reports, partition))
+        return true;
+    quo_map_target(map, partition, &target);
+    if (!quo_entry_same_replicas(entry, &target))
+        return false;
+    if (reports->plan != map->plan.id) {
+        memset(reports->settled, 0, sizeof reports->settled);
+        reports->plan = map->plan.id;
+    }
+    reports->settled[partition / 8] |= (uint8_t)(1u << partition % 8);
+    return true;
+}
+
+/* ---- nodes ---- */
+
+static struct quo_move_node node_of(const struct quo_map *map,
+                                    const struct quo_move_reports *reports, uint64_t replica)
+{
+    const int node = quo_map_node(map, replica);
+
+    return node >= 0 ? reports->nodes[node] : (struct quo_move_node){.silent = true};
+}
+
+/* Whether it is time to go on without the replica. */
+static bool is_silent(const struct quo_map *map, const struct quo_move_reports *reports,
+                      uint64_t replica)
+{
+    const struct quo_move_node node = node_of(map, reports, replica);
+
+    return !node.answers && node.silent;
+}
+
+static bool wait_for(struct quo_move_wait *ret, enum quo_move_cause cause, uint64_t replica,
+                     uint64_t other)
+{
+    ret->cause = cause;
+    ret->replica = replica;
+    ret->other = other;
+    return false;
+}
+
+/* ---- who leaves silently ---- */
+
+static const struct quo_move_item *item_of(const struct quo_move_heard *heard, uint64_t replica)
+{
+    for (uint8_t i = 0; heard != NULL && i < heard->count; i++) {
+        if (heard->items[i].replica == replica)
+            return &heard->items[i];
+    }
+    return NULL;
+}
+
+/* Whether the member has this entry on its disk, or one that came after it. */
+static bool has_adopted(const struct quo_move_heard *heard, const struct quo_entry *entry,
+                        uint64_t replica)
+{
+    const struct quo_move_item *item = item_of(heard, replica);
+
+    return item != NULL && item->epoch >= entry->epoch;
+}
+
+/* Whether old replicas that the next entry is without can be done without. Enough must be left for
+ * each strong quorum, since only that many are sure to have what was completed; and those who know
+ * nothing of the entry must be too few to serve anybody. */
+static bool can_spare(const struct quo_map *map, const struct quo_move_heard *heard,
+                      const struct quo_move_quorums *quorums, const struct quo_entry *gone,
+                      struct quo_move_wait *wait)
+{
+    uint8_t left = 0, unaware = 0;
+    uint64_t last = 0;
+
+    for (uint8_t n = 1; n <= gone->n; n++) {
+        const uint64_t replica = gone->replicas[n - 1];
+        if (gone->next[n - 1] == replica)
+            left++;
+        else
+            last = replica;
+        unaware += gone->next[n - 1] != replica && !has_adopted(heard, gone, replica);
+        if (left < quorums->most[n] && !map->plan.accept_loss)
+            return wait_for(wait, QUO_MOVE_FOR_QUORUM, last, 0);
+        if (unaware > 0 && unaware >= quorums->least[n] && !map->plan.destroyed)
+            return wait_for(wait, QUO_MOVE_FOR_DESTRUCTION, last, 0);
+    }
+    return true;
+}
+
+/* ---- from rest ---- */
+
+/* All who are in the next list answer. And who comes has heard how the partition rests: it would
+ * take a move that begins for one that goes on, and keep what it got from that. */
+static bool can_begin(const struct quo_map *map, const struct quo_move_reports *reports,
+                      uint32_t partition, const struct quo_entry *next, struct quo_move_wait *wait)
+{
+    for (uint8_t i = 0; i < next->n_next; i++) {
+        const struct quo_move_node node = node_of(map, reports, next->next[i]);
+        const bool comes = quo_move_comes(next, i);
+        if (!node.answers)
+            return wait_for(wait, comes ? QUO_MOVE_FOR_COMING : QUO_MOVE_FOR_STAYING, next->next[i],
+                            0);
+        if (comes && node.epoch < map->entries[partition].epoch)
+            return wait_for(wait, QUO_MOVE_FOR_ADOPTION, next->next[i], 0);
+    }
+    return true;
+}
+
+/* How many pairs of the replicas are of one zone: the fewer, the better they are spread. */
+static uint32_t count_pairs(const struct quo_map *map, const uint64_t *replicas, uint8_t n)
+{
+    const struct quo_node_info *nodes[QUO_REPLICAS_MAX];
+    uint32_t pairs = 0;
+
+    for (uint8_t i = 0; i < n; i++) {
+        const int node = quo_map_node(map, replicas[i]);
+        nodes[i] = node >= 0 ? &map->nodes[node] : NULL;
+        for (uint8_t other = 0; other < i; other++)
+            pairs +=
+                nodes[i] != NULL && nodes[other] != NULL && quo_same_zone(nodes[i], nodes[other]);
+    }
+    return pairs;
+}
+
+/* Returns the place of the replica that is replaced first: one after which no zone has more of them
+ * than before, if there is one. A zone that is lost meanwhile takes no quorum along. */
+static uint8_t choose_leaver(const struct quo_map *map, const struct quo_entry *entry,
+                             const struct quo_entry *target)
+{
+    const uint32_t pairs = count_pairs(map, entry->replicas, entry->n);
+    uint8_t first = entry->n;
+
+    for (uint8_t i = 0; i < entry->n; i++) {
+        uint64_t replicas[QUO_REPLICAS_MAX];
+        if (target->replicas[i] == entry->replicas[i])
+            continue;
+        memcpy(replicas, entry->replicas, sizeof replicas);
+        replicas[i] = target->replicas[i];
+        if (QUO_MUTANT(ANYBODY_LEAVES_FIRST) || count_pairs(map, replicas, entry->n) <= pairs)
+            return i;
+        first = QUO_MIN(first, i);
+    }
+    return first;
+}
+
+/* Others come behind the replicas that are there, or the last ones go: so namespaces with fewer
+ * replicas keep theirs, and nothing is copied for them. Nobody moves up in the same step, since who
+ * was one of the last may have nothing of the namespaces whose replica he becomes. */
+static void resize(const struct quo_entry *target, struct quo_entry *ret)
+{
+    ret->n_next = target->n;
+    for (uint8_t i = 0; i < QUO_REPLICAS_MAX; i++) {
+        if (i >= QUO_MIN(ret->n, target->n) || QUO_MUTANT(LAST_MOVES_UP))
+            ret->next[i] = i < target->n ? target->replicas[i] : 0;
+    }
+}
+
+/* Replaces all who have fallen silent at once. Returns whether there is any. */
+static bool leave_silent(const struct quo_map *map, const struct quo_move_reports *reports,
+                         const struct quo_entry *target, struct quo_entry *ret)
+{
+    for (uint8_t i = 0; i < ret->n; i++) {
+        if (target->replicas[i] == ret->replicas[i] || !is_silent(map, reports, ret->replicas[i]))
+            continue;
+        ret->state = QUO_ENTRY_GONE;
+        ret->next[i] = target->replicas[i];
+    }
+    return ret->state == QUO_ENTRY_GONE;
+}
+
+/* Replicas that are too many go first, which waits for nobody. Then those leave who have fallen
+ * silent, together. Then more replicas come, and at last others leave, one by one. */
+static bool begin(const struct quo_map *map, const struct quo_move_reports *reports,
+                  const struct quo_move_quorums *quorums, uint32_t partition, struct quo_entry *ret,
+                  struct quo_move_wait *wait)
+{
+    struct quo_entry target;
+
+    quo_map_target(map, partition, &target);
+    *ret = map->entries[partition];
+    ret->epoch = UINT32_MAX; /* nobody has it yet */
+    ret->state = QUO_ENTRY_JOINT;
+    ret->n_next = ret->n;
+    memcpy(ret->next, ret->replicas, sizeof ret->next);
+    if (target.n < ret->n) {
+        resize(&target, ret);
+        return true;
+    }
+    if (leave_silent(map, reports, &target, ret))
+        return can_spare(map, NULL, quorums, ret, wait) &&
+               can_begin(map, reports, partition, ret, wait);
+    if (target.n > ret->n) {
+        resize(&target, ret);
+        return can_begin(map, reports, partition, ret, wait);
+    }
+    const uint8_t leaver = choose_leaver(map, ret, &target);
+    QUO_INVARIANT(leaver < ret->n);
+    if (!node_of(map, reports, ret->replicas[leaver]).answers)
+        return wait_for(wait, QUO_MOVE_FOR_LEAVING, ret->replicas[leaver], 0);
+    ret->next[leaver] = target.replicas[leaver];
+    return can_begin(map, reports, partition, ret, wait);
+}
+
+/* ---- under way ---- */
+
+/* Whether every change that the entry makes is still wanted. */
+static bool is_wanted(const struct quo_map *map, uint32_t partition)
+{
+    const struct quo_entry *entry = &map->entries[partition];
+    struct quo_entry target;
+
+    if (map->plan.id == 0)
+        return false;
+    quo_map_target(map, partition, &target);
+    if (entry->n_next != entry->n && entry->n_next != target.n)
+        return false;
+    for (uint8_t i = 0; i < entry->n_next; i++) {
+        if (quo_move_comes(entry, i) &&
+            (!quo_entry_has(&target, entry->next[i]) ||
+             (i < entry->n && quo_entry_has(&target, entry->replicas[i]))))
+            return false;
+    }
+    return true;
+}
+
+static uint64_t first_of(const struct quo_entry *entry, uint16_t members)
+{
+    uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
+    const uint8_t count = quo_entry_members(entry, replicas);
+
+    for (uint8_t i = 0; i < count; i++) {
+        if ((members >> i & 1) != 0)
+            return replicas[i];
+    }
+    return 0;
+}
+
+static enum quo_move_cause role_of(const struct quo_entry *entry, uint64_t replica)
+{
+    for (uint8_t i = 0; i < entry->n_next; i++) {
+        if (entry->next[i] == replica)
+            return quo_move_comes(entry, i) ? QUO_MOVE_FOR_COMING : QUO_MOVE_FOR_STAYING;
+    }
+    return QUO_MOVE_FOR_LEAVING;
+}
+
+/* Whether the move must wait for nothing that this old replica has or lacks. */
+static bool is_excused(const struct quo_map *map, const struct quo_move_reports *reports,
+                       const struct quo_entry *entry, uint64_t replica)
+{
+    if (QUO_MUTANT(STAYER_NOT_TOLD) && role_of(entry, replica) == QUO_MOVE_FOR_STAYING)
+        return !node_of(map, reports, replica).answers;
+    if (QUO_MUTANT(OLD_EPOCH_SERVES))
+        return !has_adopted(quo_move_heard_of(reports, (uint32_t)(entry - map->entries)), entry,
+                            replica);
+    return !quo_entry_votes(entry, replica);
+}
+
+/* Whether only those are missing that a test, with a rule switched off, does without. */
+static bool is_lax(const struct quo_map *map, const struct quo_move_reports *reports,
+                   const struct quo_entry *entry, const struct quo_move_item *item)
+{
+    if (!QUO_MUTANT(STAYER_NOT_TOLD) && !QUO_MUTANT(OLD_EPOCH_SERVES))
+        return false;
+    uint16_t waits = item->waits;
+    for (uint8_t i = 0; i < entry->n; i++) {
+        if (is_excused(map, reports, entry, entry->replicas[i]))
+            waits &= (uint16_t) ~(1u << i);
+    }
+    return waits == 0;
+}
+
+/* Whether who comes was found equal with each old replica that votes, under this very entry. */
+static bool is_ready(const struct quo_map *map, const struct quo_move_reports *reports,
+                     const struct quo_entry *entry, const struct quo_move_item *item)
+{
+    if (item->epoch != entry->epoch || item->stage < QUO_MOVING_FILLING)
+        return false;
+    return item->stage == QUO_MOVING_READY || is_lax(map, reports, entry, item);
+}
+
+/* Whether all who vote have this very entry on disk, and who comes is ready under it. If replicas
+ * that no namespace uses only go, every key keeps its own, and nobody has to know of it. */
+static bool is_complete(const struct quo_map *map, const struct quo_move_reports *reports,
+                        uint32_t partition, struct quo_move_wait *wait)
+{
+    const struct quo_entry *entry = &map->entries[partition];
+    const struct quo_move_heard *heard = quo_move_heard_of(reports, partition);
+    uint64_t members[QUO_ENTRY_MEMBERS_MAX];
+    const uint8_t count = quo_entry_members(entry, members);
+
+    if (entry->n_next < entry->n)
+        return true;
+    for (uint8_t i = 0; i < count; i++) {
+        if (has_adopted(heard, entry, members[i]) ||
+            (i < entry->n && is_excused(map, reports, entry, members[i])))
+            continue;
+        const bool answers = node_of(map, reports, members[i]).answers;
+        return wait_for(wait, answers ? QUO_MOVE_FOR_ADOPTION : role_of(entry, members[i]),
+                        members[i], 0);
+    }
+    for (uint8_t i = 0; i < entry->n_next; i++) {
+        const struct quo_move_item *item = item_of(heard, entry->next[i]);
+        if (!quo_move_comes(entry, i) || is_ready(map, reports, entry, item))
+            continue;
+        return wait_for(
+            wait, item->stage == QUO_MOVING_EMPTYING ? QUO_MOVE_FOR_EMPTYING : QUO_MOVE_FOR_FILLING,
+            entry->next[i], first_of(entry, item->waits));
+    }
+    return true;
+}
+
+static void rest(struct quo_entry *entry, bool moved)
+{
+    if (moved) {
+        entry->n = entry->n_next;
+        memcpy(entry->replicas, entry->next, sizeof entry->replicas);
+    }
+    memset(entry->next, 0, sizeof entry->next);
+    entry->n_next = 0;
+    entry->state = QUO_ENTRY_NORMAL;
+}
+
+/* Whoever is waited for has to answer. A partition that would wait for a silent one goes back to
+ * where it was, since it would keep others from moving, and begins anew when that one answers. */
+static bool go_on(const struct quo_map *map, const struct quo_move_reports *reports,
+                  const struct quo_move_quorums *quorums, uint32_t partition, struct quo_entry *ret,
+                  struct quo_move_wait *wait)
+{
+    const struct quo_move_heard *heard = quo_move_heard_of(reports, partition);
+    bool leaver_is_silent = false;
+
+    *ret = map->entries[partition];
+    if (!is_wanted(map, partition)) {
+        QUO_PROBE(MOVE_CANCELLED);
+        rest(ret, false);
+        return true;
+    }
+    if (is_complete(map, reports, partition, wait) &&
+        (ret->state == QUO_ENTRY_JOINT || can_spare(map, heard, quorums, ret, wait))) {
+        if (ret->state == QUO_ENTRY_GONE)
+            QUO_PROBE(MOVE_WITHOUT_GONE);
+        if (ret->n_next > ret->n)
+            QUO_PROBE(MORE_REPLICAS);
+        if (ret->n_next < ret->n)
+            QUO_PROBE(FEWER_REPLICAS);
+        rest(ret, true);
+        return true;
+    }
+    for (uint8_t i = 0; i < ret->n_next; i++) {
+        if (is_silent(map, reports, ret->next[i])) {
+            QUO_PROBE(MOVE_TAKEN_BACK);
+            rest(ret, false);
+            return true;
+        }
+        leaver_is_silent |=
+            i < ret->n && quo_move_comes(ret, i) && is_silent(map, reports, ret->replicas[i]);
+    }
+    if (ret->state == QUO_ENTRY_GONE || !leaver_is_silent)
+        return false;
+    QUO_PROBE(MOVE_LEAVER_SILENT);
+    ret->state = QUO_ENTRY_GONE;
+    if (!can_spare(map, NULL, quorums, ret, wait))
+        rest(ret, false);
+    return true;
+}
+
+bool quo_move_decide(const struct quo_map *map, const struct quo_move_reports *reports,
+                     const struct quo_move_quorums *quorums, uint32_t partition,
+                     struct quo_entry *ret, struct quo_move_wait *ret_wait)
+{
+    *ret_wait = (struct quo_move_wait){.partition = partition};
+    return map->entries[partition].state == QUO_ENTRY_NORMAL
+               ? begin(map, reports, quorums, partition, ret, ret_wait)
+               : go_on(map, reports, quorums, partition, ret, ret_wait);
+}

@@ -1,0 +1,470 @@
+#include "proxy/cluster/rules/plan.h"
+
+#include <stdio.h>
+#include <time.h>
+
+#include "api/map/entry_text.h"
+#include "quorate/own_namespace.h"
+
+#define WEIGHT_DEFAULT 100u
+/* Bytes of a map's text that are not of partitions, and that it may grow by while they move. */
+#define OTHER_TEXT_MAX (512u * 1024)
+
+struct draft {
+    struct quo_map *map;
+    char *why;
+    size_t why_size;
+};
+
+#define REFUSE(draft, fault, ...) (snprintf((draft)->why, (draft)->why_size, __VA_ARGS__), fault)
+
+static struct quo_node_info *find_node(struct quo_map *map, const char *name)
+{
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (strcmp(map->nodes[i].name, name) == 0)
+            return &map->nodes[i];
+    }
+    return NULL;
+}
+
+static enum quo_plan_fault add_node(struct draft *draft, const struct quo_plan_change *change,
+                                    uint64_t seat, uint32_t weight)
+{
+    struct quo_map *map = draft->map;
+    struct quo_node_info node = change->node;
+    const int known = quo_map_node(map, node.replica);
+
+    if (known >= 0 && map->nodes[known].port != 0) /* the same wish was carried out before */
+        return REFUSE(
+            draft, QUO_PLAN_INVALID, "The node at %s port %u is in the cluster already, as %s.%s",
+            node.host, (unsigned)node.port, map->nodes[known].name,
+            change->type == QUO_PLAN_REPLACE && strcmp(map->nodes[known].name, change->name) != 0
+                ? " If the other one is to go, remove it."
+                : "");
+    if (find_node(map, node.name) != NULL)
+        return REFUSE(draft, QUO_PLAN_INVALID,
+                      "There is a node %s already; give the one that comes another name.",
+                      node.name);
+    if (map->node_count == QUO_NODES_MAX)
+        return REFUSE(draft, QUO_PLAN_INVALID, "There are %u nodes, which is the most.",
+                      QUO_NODES_MAX);
+    node.seat = seat;
+    node.leaving = false;
+    node.weight = node.weight != 0 ? node.weight : weight;
+    map->nodes[map->node_count++] = node;
+    return QUO_PLAN_FINE;
+}
+
+static bool is_taken(const struct quo_map *map, uint64_t seat)
+{
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const struct quo_node_info *node = &map->nodes[i];
+        if ((node->seat != 0 ? node->seat : node->replica) == seat)
+            return true;
+    }
+    return false;
+}
+
+/* A seat of its own, which is its id, unless it comes back and somebody has taken its place. */
+static uint64_t find_seat(const struct quo_map *map, uint64_t replica)
+{
+    uint64_t seat = replica;
+
+    while (seat == 0 || is_taken(map, seat))
+        seat++;
+    return seat != replica ? seat : 0;
+}
+
+static enum quo_plan_fault replace_node(struct draft *draft, const struct quo_plan_change *change,
+                                        struct quo_node_info *old)
+{
+    struct quo_plan_change in_zone = *change;
+
+    if (old->leaving)
+        return REFUSE(draft, QUO_PLAN_INVALID, "%s is leaving already.", old->name);
+    if (in_zone.node.zone[0] == '\0')
+        memcpy(in_zone.node.zone, old->zone, sizeof old->zone);
+    old->leaving = true;
+    return add_node(draft, &in_zone, old->seat != 0 ? old->seat : old->replica, old->weight);
+}
+
+/* Whether a partition is still to come to the node. */
+static bool gets_something(const struct quo_map *map, uint64_t replica)
+{
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        const struct quo_entry *entry = &map->entries[i];
+        struct quo_entry target;
+        quo_map_target(map, i, &target);
+        for (uint8_t at = 0; at < target.n; at++) {
+            if (target.replicas[at] == replica &&
+                (at >= entry->n || entry->replicas[at] != replica))
+                return true;
+        }
+    }
+    return false;
+}
+
+static bool is_under_way(struct quo_map *map, const struct quo_plan_change *change)
+{
+    const struct quo_node_info *old = find_node(map, change->name);
+    const struct quo_node_info *new = find_node(map, change->node.name);
+    const bool comes = new != NULL && !new->leaving &&
+                       (change->node.replica == 0 || change->node.replica == new->replica);
+
+    switch (change->type) {
+    case QUO_PLAN_REPLACE:
+        return comes && old != NULL && old->leaving &&
+               new->seat == (old->seat != 0 ? old->seat : old->replica);
+    case QUO_PLAN_ADD:
+        return comes && gets_something(map, new->replica);
+    case QUO_PLAN_REMOVE:
+        return old != NULL && old->leaving;
+    case QUO_PLAN_WEIGH:
+        return old != NULL && old->weight == change->weight;
+    case QUO_PLAN_NAME_ZONE:
+        return old != NULL && strcmp(old->zone, change->node.zone) == 0;
+    }
+    QUO_UNREACHABLE();
+}
+
+static enum quo_plan_fault refuse_name(struct draft *draft, const char *name)
+{
+    char time[QUO_PLAN_TIME_SIZE];
+
+    for (uint32_t i = 0; i < draft->map->removed_count; i++) {
+        if (strcmp(draft->map->removed[i].name, name) != 0)
+            continue;
+        quo_plan_write_time(draft->map->removed[i].time_s, time);
+        return REFUSE(draft, QUO_PLAN_NO_NODE, "The cluster has no node %s: it was removed at %s.",
+                      name, time);
+    }
+    return REFUSE(draft, QUO_PLAN_NO_NODE, "The cluster has no node %s.", name);
+}
+
+/* Who says the same once more, after Ctrl-C or when the answer was lost, joins the plan that came
+ * of it. By then it may be certain that the nodes that go are destroyed. */
+static enum quo_plan_fault join_plan(struct draft *draft, const struct quo_plan_wish *wish)
+{
+    struct quo_map *map = draft->map;
+
+    for (uint32_t i = 0; i < wish->count; i++) {
+        const struct quo_plan_change *change = &wish->changes[i];
+        if (change->type != QUO_PLAN_ADD && find_node(map, change->name) == NULL)
+            return refuse_name(draft, change->name);
+        if (!is_under_way(map, change))
+            return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
+    }
+    if (wish->replicas != 0 && wish->replicas != quo_map_planned_replicas(map))
+        return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
+    if (wish->accept_loss && !map->plan.accept_loss)
+        return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way, and may lose nothing.",
+                      (unsigned)map->plan.id);
+    if (wish->destroyed && !map->plan.destroyed) {
+        map->plan.destroyed = true;
+        map->epoch++;
+    }
+    return QUO_PLAN_FINE;
+}
+
+static enum quo_plan_fault make_change(struct draft *draft, const struct quo_plan_change *change)
+{
+    struct quo_node_info *node = NULL;
+
+    if (change->type != QUO_PLAN_ADD) {
+        node = find_node(draft->map, change->name);
+        if (node == NULL)
+            return refuse_name(draft, change->name);
+    }
+    switch (change->type) {
+    case QUO_PLAN_REPLACE:
+        return replace_node(draft, change, node);
+    case QUO_PLAN_ADD:
+        return add_node(draft, change, find_seat(draft->map, change->node.replica), WEIGHT_DEFAULT);
+    case QUO_PLAN_REMOVE:
+        node->leaving = true;
+        return QUO_PLAN_FINE;
+    case QUO_PLAN_WEIGH:
+        node->weight = change->weight;
+        return QUO_PLAN_FINE;
+    case QUO_PLAN_NAME_ZONE:
+        memcpy(node->zone, change->node.zone, sizeof node->zone);
+        return QUO_PLAN_FINE;
+    }
+    QUO_UNREACHABLE();
+}
+
+/* With so many the cluster has begun: they keep its own state from the first plan on. */
+static uint8_t count_first_replicas(const struct quo_map *map)
+{
+    const struct quo_namespace *own = quo_map_cluster_namespace(map);
+
+    return own != NULL ? own->n : map->replicas;
+}
+
+/* Until the plan has ended, every partition has the smaller number of replicas for certain. */
+static enum quo_plan_fault change_replicas(struct draft *draft, uint8_t replicas)
+{
+    struct quo_map *map = draft->map;
+    const uint8_t first = count_first_replicas(map);
+
+    if (replicas < first)
+        return REFUSE(draft, QUO_PLAN_INVALID,
+                      "A cluster cannot have fewer replicas than it began with, here %u: it keeps "
+                      "its own state in them.",
+                      (unsigned)first);
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        const struct quo_namespace *ns = &map->namespaces[i];
+        if (ns->n > replicas)
+            return REFUSE(draft, QUO_PLAN_INVALID,
+                          "Namespace %s has %u replicas. Before the cluster can have %u, copy its "
+                          "keys to another namespace, and remove this one from the map file.",
+                          ns->name, (unsigned)ns->n, (unsigned)replicas);
+    }
+    if (replicas > map->replicas)
+        map->plan.replicas = replicas;
+    else
+        map->replicas = replicas;
+    return QUO_PLAN_FINE;
+}
+
+static uint32_t count_staying(const struct quo_map *map)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < map->node_count; i++)
+        count += !map->nodes[i].leaving;
+    return count;
+}
+
+static enum quo_plan_fault check_count(struct draft *draft)
+{
+    const unsigned staying = count_staying(draft->map);
+    const unsigned replicas = quo_map_planned_replicas(draft->map);
+
+    if (staying >= replicas)
+        return QUO_PLAN_FINE;
+    if (draft->map->plan.replicas != 0)
+        return REFUSE(draft, QUO_PLAN_TOO_FEW, "%u replicas need %u nodes, and there are %u.",
+                      replicas, replicas, staying);
+    if (staying >= QUO_MAX(count_first_replicas(draft->map), quo_plan_used_replicas(draft->map)))
+        return REFUSE(
+            draft, QUO_PLAN_TOO_FEW,
+            "Of the nodes %u would be left, and there are %u replicas. No namespace needs "
+            "so many: quorate replicas %u",
+            staying, replicas, staying);
+    return REFUSE(draft, QUO_PLAN_TOO_FEW,
+                  "Of the nodes %u would be left, and each key has %u replicas.", staying,
+                  replicas);
+}
+
+/* A node that leaves may stay after all, if the plan is cancelled: so it needs a zone, too. */
+static enum quo_plan_fault check_zones(struct draft *draft, uint32_t known)
+{
+    const struct quo_map *map = draft->map;
+    const char *zone = "";
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (zone[0] == '\0')
+            zone = map->nodes[i].zone;
+    }
+    for (uint32_t i = 0; i < map->node_count && zone[0] != '\0'; i++) {
+        const struct quo_node_info *node = &map->nodes[i];
+        if (node->zone[0] != '\0')
+            continue;
+        if (i >= known)
+            return REFUSE(draft, QUO_PLAN_INVALID,
+                          "The cluster has zones. Say in which one %s is: quorate add "
+                          "%s=HOST:PORT,zone=%s",
+                          node->name, node->name, zone);
+        return REFUSE(draft, QUO_PLAN_INVALID,
+                      "%s would have no zone, and others have one. Name the zones of all nodes: "
+                      "quorate zones %s=%s ...",
+                      node->name, zone, node->name);
+    }
+    return QUO_PLAN_FINE;
+}
+
+/* Who only takes another's place, as heavy as that one and in its zone, changes nobody's share. */
+static bool changes_shares(struct quo_map *map, const struct quo_plan_wish *wish)
+{
+    for (uint32_t i = 0; i < wish->count; i++) {
+        const struct quo_plan_change *change = &wish->changes[i];
+        const struct quo_node_info *old = find_node(map, change->name);
+        if (change->type != QUO_PLAN_REPLACE ||
+            (change->node.weight != 0 && change->node.weight != old->weight) ||
+            (change->node.zone[0] != '\0' && strcmp(change->node.zone, old->zone) != 0))
+            return true;
+    }
+    return false;
+}
+
+/* Whether those who read maps will take this one: it names partitions that move twice. */
+static bool fits_map_file(const struct quo_map *map)
+{
+    char text[QUO_ENTRY_TEXT_MAX];
+    size_t size = OTHER_TEXT_MAX;
+
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        quo_entry_write(&map->entries[i], map, text);
+        size += strlen(text) + strlen("\"\", ");
+        if (quo_wanted_write(map, i, text))
+            size += strlen(text) + strlen("\"\", ");
+    }
+    return size <= QUO_MAP_FILE_MAX;
+}
+
+static enum quo_plan_fault change_namespace(struct draft *draft, const struct quo_map *map,
+                                            const struct quo_namespace_wish *wish)
+{
+    bool changes = false;
+
+    if (map->plan.id != 0)
+        return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
+    switch (quo_namespace_change(draft->map, wish, map->epoch + 1, &changes, draft->why,
+                                 draft->why_size)) {
+    case QUO_OK:
+        draft->map->epoch += changes;
+        return QUO_PLAN_FINE;
+    case QUO_NOT_FOUND:
+        return QUO_PLAN_NO_NAMESPACE;
+    default:
+        return QUO_PLAN_INVALID;
+    }
+}
+
+enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_wish *wish,
+                                   struct quo_map *next, char *why, size_t why_size)
+{
+    struct draft draft = {next, why, why_size};
+    enum quo_plan_fault fault = QUO_PLAN_FINE;
+    char trouble[256];
+
+    quo_map_copy(next, map);
+    if (wish->ns.verb != QUO_NAMESPACE_KEEP)
+        return change_namespace(&draft, map, &wish->ns);
+    if (map->plan.id != 0)
+        return join_plan(&draft, wish);
+    for (uint32_t i = 0; i < wish->count && fault == QUO_PLAN_FINE; i++)
+        fault = make_change(&draft, &wish->changes[i]);
+    if (fault == QUO_PLAN_FINE)
+        fault = check_zones(&draft, map->node_count);
+    if (fault == QUO_PLAN_FINE && wish->replicas != 0)
+        fault = change_replicas(&draft, wish->replicas);
+    if (fault == QUO_PLAN_FINE)
+        fault = check_count(&draft);
+    if (fault != QUO_PLAN_FINE)
+        return fault;
+    next->epoch = map->epoch + 1;
+    next->plan.id = next->epoch;
+    next->plan.destroyed = wish->destroyed;
+    next->plan.accept_loss = wish->accept_loss;
+    next->entries_digest = quo_map_digest_entries(next);
+    if (quo_map_check(next, trouble, sizeof trouble) != QUO_OK)
+        return REFUSE(&draft, QUO_PLAN_INVALID, "The cluster map would not be valid: %s.", trouble);
+    quo_map_want(next, changes_shares(next, wish));
+    if (!fits_map_file(next))
+        return REFUSE(&draft, QUO_PLAN_INVALID,
+                      "So much would move that the cluster map would be too large; change fewer "
+                      "nodes at once, or add one replica at a time.");
+    return QUO_PLAN_FINE;
+}
+
+/* Nodes that have left */
+
+void quo_plan_write_time(uint64_t time_s, char out[QUO_PLAN_TIME_SIZE])
+{
+    const time_t moment = (time_t)time_s;
+    struct tm utc;
+
+    gmtime_r(&moment, &utc);
+    strftime(out, QUO_PLAN_TIME_SIZE, "%Y-%m-%dT%H:%M:%SZ", &utc);
+}
+
+/* One that came back and left again is there once. */
+static void drop_removed(struct quo_map *map, uint32_t at)
+{
+    map->removed_count--;
+    memmove(&map->removed[at], &map->removed[at + 1],
+            (map->removed_count - at) * sizeof *map->removed);
+}
+
+void quo_plan_note_removed(const struct quo_map *map, struct quo_map *next, uint64_t wall_ms)
+{
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (quo_map_node(next, map->nodes[i].replica) >= 0)
+            continue;
+        for (uint32_t at = next->removed_count; at-- > 0;) {
+            if (strcmp(next->removed[at].name, map->nodes[i].name) == 0)
+                drop_removed(next, at);
+        }
+        if (next->removed_count == QUO_REMOVED_MAX)
+            drop_removed(next, 0);
+        struct quo_removed_node *removed = &next->removed[next->removed_count++];
+        *removed = (struct quo_removed_node){.time_s = wall_ms / 1000};
+        memcpy(removed->name, map->nodes[i].name, sizeof removed->name);
+        memcpy(removed->zone, map->nodes[i].zone, sizeof removed->zone);
+    }
+}
+
+/* Stopping */
+
+static bool holds_something(const struct quo_map *map, uint64_t replica)
+{
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        const struct quo_entry *entry = &map->entries[i];
+        for (uint8_t at = 0; at < entry->n; at++) {
+            if (entry->replicas[at] == replica)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Partitions that have got more replicas, or have not given any up yet, keep them until the next
+ * plan. */
+static uint8_t count_fewest_replicas(const struct quo_map *map)
+{
+    uint8_t fewest = QUO_REPLICAS_MAX;
+
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        const struct quo_entry *entry = &map->entries[i];
+        fewest = QUO_MIN(fewest, entry->n);
+        if (entry->state != QUO_ENTRY_NORMAL)
+            fewest = QUO_MIN(fewest, entry->n_next);
+    }
+    return fewest;
+}
+
+/* Whoever has partitions stays, at a seat of its own; whoever has none goes. */
+bool quo_plan_stop(const struct quo_map *map, uint32_t id, struct quo_map *next)
+{
+    uint32_t staying = 0;
+
+    if (map->plan.id == 0 || map->plan.id != id)
+        return false;
+    quo_map_copy(next, map);
+    next->replicas = count_fewest_replicas(map);
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        struct quo_node_info *node = &next->nodes[i];
+        node->leaving = !holds_something(map, node->replica);
+        staying += !node->leaving;
+    }
+    for (uint32_t i = 0; i < next->node_count && staying < next->replicas; i++) {
+        staying += next->nodes[i].leaving;
+        next->nodes[i].leaving = false;
+    }
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        for (uint32_t at = 0; at < next->node_count; at++) {
+            if (at != i && !next->nodes[at].leaving && !next->nodes[i].leaving &&
+                next->nodes[i].seat != 0 &&
+                (next->nodes[at].replica == next->nodes[i].seat ||
+                 next->nodes[at].seat == next->nodes[i].seat))
+                next->nodes[i].seat = 0;
+        }
+    }
+    next->plan = (struct quo_map_plan){0};
+    next->cancelled = id;
+    next->epoch = map->epoch + 1;
+    next->entries_digest = quo_map_digest_entries(next);
+    return true;
+}

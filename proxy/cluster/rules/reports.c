@@ -1,0 +1,79 @@
+#include "proxy/cluster/rules/partition.h"
+#include "quorate/moving.h"
+
+const struct quo_move_heard *quo_move_heard_of(const struct quo_move_reports *reports,
+                                               uint32_t partition)
+{
+    for (uint32_t i = 0; i < QUO_MOVES_MAX; i++) {
+        if (reports->heard[i].count > 0 && reports->heard[i].partition == partition)
+            return &reports->heard[i];
+    }
+    return NULL;
+}
+
+/* Where to keep what is heard of a partition: its place, or that of one that is at rest again. */
+static struct quo_move_heard *place_for(struct quo_move_reports *reports, const struct quo_map *map,
+                                        uint32_t partition)
+{
+    struct quo_move_heard *free = NULL;
+
+    for (uint32_t i = 0; i < QUO_MOVES_MAX; i++) {
+        struct quo_move_heard *heard = &reports->heard[i];
+        if (heard->count > 0 && heard->partition == partition)
+            return heard;
+        if (free == NULL && (heard->count == 0 || heard->partition >= map->partition_count ||
+                             map->entries[heard->partition].state == QUO_ENTRY_NORMAL))
+            free = heard;
+    }
+    if (free != NULL)
+        *free = (struct quo_move_heard){.partition = partition};
+    return free;
+}
+
+static void keep(struct quo_move_heard *heard, const struct quo_entry *entry, uint64_t replica,
+                 const struct quo_moving *moving)
+{
+    uint8_t at = 0;
+
+    while (at < heard->count && heard->items[at].replica != replica)
+        at++;
+    /* Members of earlier entries make room for those of this one. */
+    for (uint8_t i = 0; i < heard->count && at == QUO_ENTRY_MEMBERS_MAX; i++) {
+        if (!quo_entry_has(entry, heard->items[i].replica))
+            at = i;
+    }
+    if (at == QUO_ENTRY_MEMBERS_MAX)
+        return;
+    struct quo_move_item *item = &heard->items[at];
+    /* An answer that was overtaken says less than what is known. */
+    if (at < heard->count && item->replica == replica && item->epoch > moving->epoch)
+        return;
+    *item = (struct quo_move_item){.replica = replica,
+                                   .records = moving->records,
+                                   .epoch = moving->epoch,
+                                   .waits = moving->waits,
+                                   .stage = moving->stage};
+    heard->count = QUO_MAX(heard->count, (uint8_t)(at + 1));
+}
+
+enum quo_status quo_move_hear(struct quo_move_reports *reports, const struct quo_map *map,
+                              uint64_t replica, uint32_t epoch, struct quo_slice items)
+{
+    const int node = quo_map_node(map, replica);
+    struct quo_moving moving;
+    size_t at = 0;
+
+    if (node >= 0)
+        reports->nodes[node].epoch = epoch;
+    while (quo_moving_next(items, &at, &moving)) {
+        if (moving.partition >= map->partition_count)
+            return QUO_MALFORMED;
+        const struct quo_entry *entry = &map->entries[moving.partition];
+        if (entry->state == QUO_ENTRY_NORMAL || !quo_entry_has(entry, replica))
+            continue;
+        struct quo_move_heard *heard = place_for(reports, map, moving.partition);
+        if (heard != NULL)
+            keep(heard, entry, replica, &moving);
+    }
+    return at == items.len ? QUO_OK : QUO_MALFORMED;
+}

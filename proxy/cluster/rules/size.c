@@ -1,0 +1,182 @@
+/* What a plan moves, and whether nodes have room for it. */
+#include <stdio.h>
+
+#include "proxy/cluster/rules/plan.h"
+#include "quorate/own_namespace.h"
+
+uint8_t quo_plan_used_replicas(const struct quo_map *map)
+{
+    const struct quo_namespace *own = quo_map_cluster_namespace(map);
+    uint8_t used = 0;
+
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        if (&map->namespaces[i] != own)
+            used = QUO_MAX(used, map->namespaces[i].n);
+    }
+    return used;
+}
+
+/* The most replicas that a strong operation needs, of some namespace that uses the first `n`. */
+static uint8_t largest_quorum(const struct quo_map *map, uint8_t n)
+{
+    uint8_t quorum = 0;
+
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        const struct quo_namespace *ns = &map->namespaces[i];
+        if (ns->n == n)
+            quorum = QUO_MAX(quorum, QUO_MAX(ns->rs, ns->ws));
+    }
+    return quorum;
+}
+
+struct measure {
+    const struct quo_map *map;
+    const bool *up;
+    uint8_t used; /* replicas with keys */
+    uint8_t quorums[QUO_REPLICAS_MAX + 1];
+    bool missing[QUO_NODES_MAX]; /* of partitions that lack a quorum */
+    uint32_t lacking;
+};
+
+static void measure_quorums(struct measure *m, const struct quo_entry *entry)
+{
+    uint8_t answer = 0;
+
+    for (uint8_t n = 1; n <= entry->n; n++) {
+        const int node = quo_map_node(m->map, entry->replicas[n - 1]);
+        answer += node >= 0 && m->up[node];
+        if (answer >= m->quorums[n])
+            continue;
+        m->lacking++;
+        for (uint8_t i = 0; i < n; i++) {
+            const int other = quo_map_node(m->map, entry->replicas[i]);
+            if (other >= 0)
+                m->missing[other] |= !m->up[other];
+        }
+        return;
+    }
+}
+
+/* The index of the node in this place of the list; -1: there is none. */
+static int node_at(const struct quo_map *map, const struct quo_entry *entry, uint8_t place)
+{
+    return place < entry->n ? quo_map_node(map, entry->replicas[place]) : -1;
+}
+
+static void measure_partition(struct measure *m, uint32_t partition, struct quo_plan_size *ret)
+{
+    const struct quo_entry *entry = &m->map->entries[partition];
+    struct quo_entry target;
+    uint8_t answer = 0;
+    bool moves = false;
+
+    quo_map_target(m->map, partition, &target);
+    for (uint8_t i = 0; i < entry->n || i < target.n; i++) {
+        const int from = node_at(m->map, entry, i), to = node_at(m->map, &target, i);
+        answer += from >= 0 && m->up[from] && i < m->map->replicas;
+        if (to >= 0)
+            ret->holds[to]++;
+        if (from == to)
+            continue;
+        moves = true;
+        if (from >= 0)
+            ret->gives[from]++;
+        if (to >= 0) {
+            ret->gets[to]++;
+            ret->copies[to] += i < m->used;
+        }
+    }
+    if (!moves)
+        return;
+    ret->moving++;
+    ret->fewest = QUO_MIN(ret->fewest, answer);
+    measure_quorums(m, entry);
+}
+
+enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,
+                                     struct quo_plan_size *ret, char *why, size_t why_size)
+{
+    struct measure m = {.map = next, .up = up, .used = quo_plan_used_replicas(next)};
+    size_t at;
+
+    *ret = (struct quo_plan_size){.fewest = next->replicas};
+    for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++)
+        m.quorums[n] = largest_quorum(next, n);
+    for (uint32_t i = 0; i < next->partition_count; i++)
+        measure_partition(&m, i, ret);
+    ret->lacking = m.lacking;
+    if (m.lacking == 0 || next->plan.accept_loss)
+        return QUO_PLAN_FINE;
+    at = (size_t)snprintf(why, why_size,
+                          "%u partitions have fewer replicas left than hold every completed write. "
+                          "These nodes have no vote yet, or do not answer:",
+                          (unsigned)m.lacking);
+    for (uint32_t i = 0; i < next->node_count && at < why_size; i++) {
+        if (m.missing[i])
+            at += (size_t)snprintf(why + at, why_size - at, " %s", next->nodes[i].name);
+    }
+    if (at < why_size)
+        snprintf(why + at, why_size - at, ".");
+    return QUO_PLAN_NO_QUORUM;
+}
+
+/* Room */
+
+static void write_bytes(uint64_t bytes, char out[32])
+{
+    static const char *const units[] = {"B", "kB", "MB", "GB", "TB"};
+    double value = (double)bytes;
+    size_t unit = 0;
+
+    for (; value >= 1000 && unit + 1 < QUO_COUNT(units); unit++)
+        value /= 1000;
+    snprintf(out, 32, "%.*f %s", unit > 2 ? 1 : 0, value, units[unit]);
+}
+
+/* Those of which a node has keys. */
+static void count_partitions(const struct quo_map *map, uint32_t ret_held[QUO_NODES_MAX])
+{
+    const uint8_t used = quo_plan_used_replicas(map);
+
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        for (uint8_t at = 0; at < map->entries[i].n && at < used; at++) {
+            const int node = quo_map_node(map, map->entries[i].replicas[at]);
+            if (node >= 0)
+                ret_held[node]++;
+        }
+    }
+}
+
+enum quo_plan_fault quo_plan_check_room(const struct quo_map *next, struct quo_plan_size *size,
+                                        const struct quo_plan_disk *disks, char *why,
+                                        size_t why_size)
+{
+    uint32_t held[QUO_NODES_MAX] = {0};
+    uint64_t bytes = 0, partitions = 0;
+
+    count_partitions(next, held);
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        if (held[i] == 0 || disks[i].held == UINT64_MAX)
+            continue;
+        bytes += disks[i].held;
+        partitions += held[i];
+    }
+    size->each = partitions > 0 ? bytes / partitions : 0;
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        /* Tables that are being merged are there twice for a while. */
+        const uint64_t needed = size->each * size->copies[i] / 10 * 11;
+        /* Who comes deletes what it has from an earlier time. */
+        const uint64_t old = held[i] == 0 && disks[i].held != UINT64_MAX ? disks[i].held : 0;
+        char has[32], needs[32];
+        if (disks[i].room == UINT64_MAX || disks[i].room + old >= needed)
+            continue;
+        write_bytes(disks[i].room + old, has);
+        write_bytes(needed, needs);
+        snprintf(why, why_size,
+                 "%s has room for %s on its disk, and needs %s for the %u partitions that it would "
+                 "get.",
+                 next->nodes[i].name, has, needs, (unsigned)size->copies[i]);
+        return QUO_PLAN_NO_ROOM;
+    }
+    return QUO_PLAN_FINE;
+}

@@ -1,0 +1,168 @@
+#include "proxy/cluster/rules/partition.h"
+
+/* Partitions that one step looks at: finding out whether one can move takes microseconds where
+ * nodes are many, and other work of the loop waits meanwhile. */
+#define LOOKS_MAX 4096u
+
+/* One step for all partitions. */
+struct round {
+    const struct quo_map *map;
+    struct quo_move_reports *reports;
+    struct quo_map *next;
+    struct quo_move_quorums quorums;
+    bool has_changed;
+    uint32_t moving, unsettled;
+    uint32_t looks;                 /* at partitions that rest and may not be where they should */
+    uint16_t coming[QUO_NODES_MAX]; /* partitions that move to a node, by its index */
+};
+
+static void change(struct round *round, uint32_t partition, const struct quo_entry *entry)
+{
+    if (!round->has_changed) {
+        quo_map_copy(round->next, round->map);
+        round->next->epoch = round->map->epoch + 1;
+        round->has_changed = true;
+    }
+    round->next->entries[partition] = *entry;
+    round->next->entries[partition].epoch = round->next->epoch;
+}
+
+/* Whether those who come have room for one partition more; then it counts. */
+static bool has_room(struct round *round, const struct quo_entry *entry)
+{
+    if (round->moving >= QUO_MOVES_MAX)
+        return false;
+    for (uint8_t i = 0; i < entry->n_next; i++) {
+        const int node = quo_move_comes(entry, i) ? quo_map_node(round->map, entry->next[i]) : -1;
+        if (node >= 0 && round->coming[node] >= QUO_MOVES_NODE_MAX)
+            return false;
+    }
+    return true;
+}
+
+static void count_moving(struct round *round, const struct quo_entry *entry)
+{
+    round->moving += entry->state != QUO_ENTRY_NORMAL;
+    for (uint8_t i = 0; i < entry->n_next; i++) {
+        const int node = quo_move_comes(entry, i) ? quo_map_node(round->map, entry->next[i]) : -1;
+        if (node >= 0)
+            round->coming[node]++;
+    }
+}
+
+static void go_on(struct round *round)
+{
+    struct quo_entry next;
+    struct quo_move_wait wait;
+
+    for (uint32_t i = 0; i < round->map->partition_count; i++) {
+        const struct quo_entry *entry = &round->map->entries[i];
+        if (entry->state == QUO_ENTRY_NORMAL)
+            continue;
+        round->unsettled++;
+        if (quo_move_decide(round->map, round->reports, &round->quorums, i, &next, &wait)) {
+            change(round, i, &next);
+            entry = &next;
+        }
+        count_moving(round, entry);
+    }
+}
+
+static bool has_silent(const struct round *round, const struct quo_entry *entry)
+{
+    for (uint8_t i = 0; i < entry->n; i++) {
+        const int node = quo_map_node(round->map, entry->replicas[i]);
+        if (node < 0 || round->reports->nodes[node].silent)
+            return true;
+    }
+    return false;
+}
+
+/* Begins with a partition if it should have other replicas and there is room. */
+static void consider(struct round *round, uint32_t partition)
+{
+    struct quo_entry next;
+    struct quo_move_wait wait;
+
+    round->looks++;
+    if (quo_move_is_settled(round->map, round->reports, partition))
+        return;
+    round->unsettled++;
+    if (!quo_move_decide(round->map, round->reports, &round->quorums, partition, &next, &wait) ||
+        !has_room(round, &next))
+        return;
+    change(round, partition, &next);
+    count_moving(round, &next);
+}
+
+/* Partitions with a silent replica go before the others: they are nearer to a loss. */
+static void begin(struct round *round, bool silent)
+{
+    for (uint32_t i = 0; i < round->map->partition_count; i++) {
+        const struct quo_entry *entry = &round->map->entries[i];
+        if (entry->state != QUO_ENTRY_NORMAL ||
+            quo_move_was_settled(round->map, round->reports, i) ||
+            has_silent(round, entry) != silent)
+            continue;
+        if (round->moving >= QUO_MOVES_MAX || round->looks >= LOOKS_MAX) {
+            round->unsettled++;
+            return;
+        }
+        consider(round, i);
+    }
+}
+
+bool quo_move_may_leave(const struct quo_map *map, const struct quo_move_reports *reports,
+                        uint32_t node)
+{
+    const struct quo_move_node *its = &reports->nodes[node];
+
+    return map->nodes[node].leaving && (its->answers ? !its->owes : its->silent);
+}
+
+/* All partitions are where they should be: who leaves has nothing left. */
+static enum quo_move_step end_plan(struct round *round)
+{
+    const struct quo_map *map = round->map;
+    struct quo_map *next = round->next;
+    uint32_t count = 0, leaving = 0;
+
+    quo_map_copy(next, map);
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (quo_move_may_leave(map, round->reports, i))
+            continue;
+        leaving += map->nodes[i].leaving;
+        next->nodes[count++] = map->nodes[i];
+    }
+    if (leaving > 0 && count == map->node_count)
+        return QUO_MOVE_WAIT;
+    next->epoch = map->epoch + 1;
+    next->node_count = count;
+    memset(next->wanted, 0, map->partition_count * sizeof *next->wanted); /* nodes have moved up */
+    if (leaving == 0) {
+        next->replicas = quo_map_planned_replicas(map);
+        next->plan = (struct quo_map_plan){0};
+    }
+    return QUO_MOVE_PUBLISH;
+}
+
+enum quo_move_step quo_move_step(const struct quo_map *map, struct quo_move_reports *reports,
+                                 struct quo_map *next)
+{
+    struct round round = {
+        .map = map, .reports = reports, .next = next, .quorums = quo_move_quorums_of(map)};
+
+    go_on(&round);
+    if (map->plan.id != 0) {
+        begin(&round, true);
+        begin(&round, false);
+    }
+    enum quo_move_step step = QUO_MOVE_PUBLISH;
+    if (!round.has_changed && round.unsettled > 0)
+        step = QUO_MOVE_WAIT;
+    else if (!round.has_changed)
+        step = map->plan.id != 0 ? end_plan(&round) : QUO_MOVE_DONE;
+    if (step == QUO_MOVE_PUBLISH)
+        next->entries_digest = quo_map_digest_entries(next);
+    return step;
+}

@@ -1,0 +1,141 @@
+#include "proxy/cluster/safety.h"
+
+#include <stdio.h>
+
+#include "proxy/cluster/rules/plan.h"
+#include "proxy/service/scan/survey.h"
+
+#define TIMEOUT_MS 1000u
+
+/* Namespaces with the same quorums are equally safe: the first one is asked about. */
+static bool is_first_alike(const struct quo_map *map, uint32_t at)
+{
+    for (uint32_t i = 0; i < at; i++) {
+        if (map->namespaces[i].n == map->namespaces[at].n &&
+            map->namespaces[i].rs == map->namespaces[at].rs)
+            return false;
+    }
+    return true;
+}
+
+static void on_freshness(void *context, const struct quo_survey_answer *answers, uint32_t count);
+
+/* Returns false if there is nothing to ask: enough replicas answer, or none. */
+static bool ask(struct quo_safety *safety)
+{
+    const struct quo_map *map = safety->map;
+    const struct quo_namespace *ns = &map->namespaces[safety->ns];
+    const struct quo_entry *held =
+        quo_service_replicas(safety->service, (uint16_t)safety->partition);
+    const struct quo_service_stats *stats = quo_service_stats(safety->service);
+    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_ENTRY_SIZE_MAX + 16];
+    uint32_t nodes[QUO_REPLICAS_MAX];
+    const struct quo_msg_fresh message = {
+        .partition = (uint16_t)safety->partition,
+        .entry = quo_slice(entry, quo_entry_size(held)),
+        .ns = ns->id,
+    };
+    struct quo_survey_question question = {
+        .type = QUO_MESSAGE_FRESH,
+        .answer_type = QUO_MESSAGE_FRESHNESS,
+        .body = quo_slice(body, quo_msg_fresh_size(&message)),
+        .nodes = nodes,
+        .timeout_ms = TIMEOUT_MS,
+    };
+    quo_ticket ticket;
+
+    for (int i = 0; i < QUO_MIN(ns->n, held->n); i++) {
+        const int node = quo_map_node(map, held->replicas[i]);
+        if (node >= 0 && quo_counted(&stats->node_up[node]) != 0)
+            nodes[question.node_count++] = (uint32_t)node;
+    }
+    if (question.node_count == 0 || question.node_count >= QUO_MAX(ns->rs, ns->ws))
+        return false;
+    QUO_INVARIANT(question.body.len <= sizeof body);
+    quo_entry_encode(held, entry);
+    quo_msg_fresh_encode(&message, body);
+    for (uint32_t i = 0; i < question.node_count; i++)
+        safety->nodes[nodes[i]].counts = true;
+    if (quo_service_survey(safety->service, &question, on_freshness, safety, &ticket) == QUO_OK)
+        return ticket != 0;
+    for (uint32_t i = 0; i < question.node_count; i++)
+        safety->nodes[nodes[i]].age_ms = QUO_SAFETY_UNKNOWN;
+    return false;
+}
+
+static bool is_lost(const struct quo_safety *safety, uint32_t partition)
+{
+    const struct quo_entry *held = quo_service_replicas(safety->service, (uint16_t)partition);
+    const struct quo_service_stats *stats = quo_service_stats(safety->service);
+
+    for (uint8_t i = 0; i < held->n; i++) {
+        const int node = quo_map_node(safety->map, held->replicas[i]);
+        if (node >= 0 && quo_counted(&stats->node_up[node]) != 0)
+            return false;
+    }
+    return true;
+}
+
+static void go_on(struct quo_safety *safety)
+{
+    const struct quo_map *map = safety->map;
+
+    while (safety->partition < map->partition_count) {
+        safety->is_asking = true;
+        const bool waits = is_first_alike(map, safety->ns) && ask(safety);
+        safety->is_asking = false;
+        if (++safety->ns == map->namespace_count) {
+            safety->ns = 0;
+            safety->partition++;
+        }
+        if (waits)
+            return;
+    }
+    safety->done(safety->context);
+}
+
+static void on_freshness(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_safety *safety = context;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct quo_safety_node *node = &safety->nodes[answers[i].node];
+        struct quo_msg_freshness says;
+        const bool knows = answers[i].is_there &&
+                           quo_msg_freshness_decode(answers[i].body, &says) == QUO_OK &&
+                           says.status == QUO_OK;
+        node->age_ms = QUO_MAX(node->age_ms, knows ? says.age_ms : QUO_SAFETY_UNKNOWN);
+    }
+    if (!safety->is_asking)
+        go_on(safety);
+}
+
+void quo_safety_begin(struct quo_safety *safety, struct quo_service *service,
+                      const struct quo_map *map, void (*done)(void *context), void *context)
+{
+    *safety = (struct quo_safety){.service = service, .map = map, .done = done, .context = context};
+    for (uint32_t i = 0; i < map->partition_count; i++)
+        safety->lost += is_lost(safety, i);
+    go_on(safety);
+}
+
+void quo_safety_describe(const struct quo_safety *safety, uint64_t now_ms, char *out, size_t size)
+{
+    size_t at = strlen(out);
+
+    for (uint32_t i = 0; i < safety->map->node_count && at < size; i++) {
+        const struct quo_safety_node *node = &safety->nodes[i];
+        char text[QUO_PLAN_TIME_SIZE];
+        if (!node->counts)
+            continue;
+        quo_plan_write_time((now_ms - node->age_ms) / 1000, text);
+        if (node->age_ms == QUO_SAFETY_UNKNOWN)
+            at += (size_t)snprintf(out + at, size - at, " %s cannot tell how much it has.",
+                                   safety->map->nodes[i].name);
+        else
+            at += (size_t)snprintf(out + at, size - at, " %s has all that was completed before %s.",
+                                   safety->map->nodes[i].name, text);
+    }
+    if (safety->lost > 0 && at < size)
+        snprintf(out + at, size - at, " Nothing is left of %u partitions.", (unsigned)safety->lost);
+}

@@ -1,0 +1,112 @@
+#include "proxy/cluster/sample.h"
+
+#include "proxy/service/scan/survey.h"
+
+#define TIMEOUT_MS 3000u
+#define LEAST_S 2u /* for all to learn of the plan, and of its end */
+
+static void finish_one(struct quo_sample *sample)
+{
+    if (--sample->waiting == 0)
+        sample->done(sample->context);
+}
+
+static void on_digested(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_sample *sample = context;
+    struct quo_msg_digested digested;
+
+    if (count == 1 && answers[0].is_there &&
+        quo_msg_digested_decode(answers[0].body, &digested) == QUO_OK &&
+        digested.status == QUO_OK) {
+        sample->count++;
+        sample->bytes += digested.bytes;
+    }
+    finish_one(sample);
+}
+
+/* Asks the first replica that answers at all. */
+static void measure(struct quo_sample *sample, struct quo_service *service,
+                    const struct quo_map *map, uint32_t partition)
+{
+    const struct quo_entry *held = quo_service_replicas(service, (uint16_t)partition);
+    const struct quo_service_stats *stats = quo_service_stats(service);
+    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_ENTRY_SIZE_MAX + 16];
+    const struct quo_msg_digest message = {
+        .partition = (uint16_t)partition,
+        .entry = quo_slice(entry, quo_entry_size(held)),
+        .replicas = held->n,
+    };
+    uint32_t node = 0;
+    struct quo_survey_question question = {
+        .type = QUO_MESSAGE_DIGEST,
+        .answer_type = QUO_MESSAGE_DIGESTED,
+        .body = quo_slice(body, quo_msg_digest_size(&message)),
+        .node_count = 1,
+        .nodes = &node,
+        .timeout_ms = TIMEOUT_MS,
+    };
+    quo_ticket ticket;
+
+    QUO_INVARIANT(question.body.len <= sizeof body);
+    quo_entry_encode(held, entry);
+    quo_msg_digest_encode(&message, body);
+    for (uint8_t i = 0; i < held->n; i++) {
+        const int at = quo_map_node(map, held->replicas[i]);
+        if (at < 0 || quo_counted(&stats->node_up[at]) == 0)
+            continue;
+        node = (uint32_t)at;
+        sample->waiting++;
+        if (quo_service_survey(service, &question, on_digested, sample, &ticket) != QUO_OK)
+            finish_one(sample);
+        return;
+    }
+}
+
+/* Whether keys of the partition are copied. */
+static bool is_copied(const struct quo_map *next, uint32_t partition, uint8_t used)
+{
+    const struct quo_entry *entry = &next->entries[partition];
+    struct quo_entry target;
+
+    quo_map_target(next, partition, &target);
+    return memcmp(entry->replicas, target.replicas, used * sizeof *entry->replicas) != 0;
+}
+
+void quo_sample_begin(struct quo_sample *sample, struct quo_service *service,
+                      const struct quo_map *map, const struct quo_map *next,
+                      void (*done)(void *context), void *context)
+{
+    const uint32_t stride = QUO_MAX(next->partition_count / QUO_SAMPLES_MAX, 1u);
+    const uint8_t used = quo_plan_used_replicas(next);
+
+    *sample = (struct quo_sample){.done = done, .context = context, .waiting = 1};
+    for (uint32_t from = 0; from < next->partition_count; from += stride) {
+        uint32_t partition = from;
+        while (partition < from + stride && !is_copied(next, partition, used))
+            partition++;
+        if (partition < from + stride)
+            measure(sample, service, map, partition);
+    }
+    finish_one(sample);
+}
+
+void quo_sample_estimate(const struct quo_sample *sample, uint32_t nodes,
+                         struct quo_plan_size *size)
+{
+    /* Nodes do not count the latest writes, and the sample may miss a few large values. */
+    const uint64_t each =
+        QUO_MAX(sample->count > 0 ? sample->bytes / sample->count : 0, size->each);
+    uint32_t most = 0, most_copies = 0, all = 0;
+
+    for (uint32_t i = 0; i < nodes; i++) {
+        most = QUO_MAX(most, size->gets[i]);
+        most_copies = QUO_MAX(most_copies, size->copies[i]);
+        all += size->copies[i];
+    }
+    size->is_sampled = sample->count > 0 || size->each > 0 || all == 0;
+    size->bytes = each * all;
+    /* Those that come to a node at once take a step together, after a second at the latest. */
+    size->seconds =
+        QUO_MAX(each * most_copies / QUO_FILL_RATE, most / QUO_MOVES_NODE_MAX) + LEAST_S;
+}

@@ -1,0 +1,395 @@
+#include "proxy/cluster/state/etcd/etcd.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <time.h>
+
+#include "proxy/cluster/state/etcd/client.h"
+#include "proxy/cluster/state/etcd/condition.h"
+#include "proxy/cluster/state/etcd/message.h"
+#include "quorate/limits.h"
+#include "quorate/log.h"
+
+#define CALL_US 6000000u /* after which no further endpoint is asked */
+/* No value ever has this revision, so what names it is never done. */
+#define REVISION_OF_NONE ((uint64_t)INT64_MAX)
+
+/* Belongs to the loop, to the thread while it is queued and served, and to the loop again. */
+struct call {
+    struct quo_task task;
+    struct call *next;
+    struct quo_mailbox *mailbox;
+    enum quo_state_key key;
+    bool is_cas;
+    uint64_t revision;
+    uint8_t *bytes;
+    size_t len;
+    uint64_t until_us;
+    quo_state_fn *done;
+    void *context;
+    enum quo_state_result result;
+    struct quo_etcd_value value;
+};
+
+struct quo_etcd {
+    uint64_t cluster;
+    pthread_t thread;
+    struct quo_etcd_client *client; /* the thread's own */
+    pthread_mutex_t mutex;          /* of everything below */
+    pthread_cond_t changed;
+    struct quo_etcd_condition condition;
+    struct call *first, **last;
+    uint32_t waiting;
+    bool ends;
+};
+
+static uint64_t now_us(void)
+{
+    struct timespec now;
+
+    clock_gettime(CLOCK_BOOTTIME, &now);
+    return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
+}
+
+/* One call */
+
+static bool is_ours(const struct call *call)
+{
+    return call->value.revision != 0 && call->value.len == call->len &&
+           memcmp(call->value.bytes, call->bytes, call->len) == 0;
+}
+
+/* `is_unsure`: what endpoints did that were asked before. */
+static bool take_answer(struct call *call, const char *text, bool is_unsure)
+{
+    if (!call->is_cas) {
+        call->result = QUO_STATE_DONE;
+        return quo_etcd_read_get(text, &call->value);
+    }
+    if (!quo_etcd_read_cas(text, &call->value))
+        return false;
+    if (call->value.is_put || (is_unsure && is_ours(call)))
+        call->result = QUO_STATE_DONE;
+    else
+        call->result = is_unsure ? QUO_STATE_UNKNOWN : QUO_STATE_CHANGED;
+    return true;
+}
+
+static void write_key(const struct quo_etcd *etcd, enum quo_state_key key, char out[64])
+{
+    static const char *const names[] = {
+        [QUO_STATE_MAP] = "map", [QUO_STATE_MOVER] = "mover", [QUO_STATE_ID] = "id"};
+
+    snprintf(out, 64, "/quorate/%016" PRIx64 "/%s", etcd->cluster, names[key]);
+}
+
+static enum quo_etcd_reply ask(struct quo_etcd *etcd, const struct call *call,
+                               struct quo_text *answer)
+{
+    struct quo_text question = {0};
+    enum quo_etcd_reply reply;
+    char key[64];
+
+    write_key(etcd, call->key, key);
+    if (call->is_cas)
+        quo_etcd_write_cas(quo_slice_of(key), call->revision, quo_slice(call->bytes, call->len),
+                           &question);
+    else
+        quo_etcd_write_get(quo_slice_of(key), &question);
+    reply =
+        quo_etcd_client_ask(etcd->client, call->is_cas ? "kv/txn" : "kv/range", &question, answer);
+    quo_text_free(&question);
+    return reply;
+}
+
+/* What an endpoint has said is worth more than that another one is silent. */
+static void note_failure(const struct quo_etcd *etcd, bool is_garbled, struct quo_etcd_end *end,
+                         char why[QUO_ETCD_ERROR_MAX])
+{
+    const bool was_answered = quo_etcd_client_was_answered(etcd->client);
+
+    if (end->was_answered && !was_answered)
+        return;
+    end->was_answered = was_answered;
+    snprintf(why, QUO_ETCD_ERROR_MAX, "%s",
+             is_garbled ? "its answer cannot be understood" : quo_etcd_client_why(etcd->client));
+}
+
+/* Asks one endpoint after the other until one does the call. Returns the worst that the others have
+ * said. */
+static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct call *call,
+                                   struct quo_etcd_end *end, char why[QUO_ETCD_ERROR_MAX])
+{
+    enum quo_etcd_reply worst = QUO_ETCD_NONE;
+
+    *end = (struct quo_etcd_end){.change_size = call->is_cas ? call->len + 1 : 0, .why = why};
+    for (uint32_t i = 0; i < quo_etcd_client_count(etcd->client); i++) {
+        struct quo_text answer = {0};
+        enum quo_etcd_reply reply;
+
+        if (i > 0 && now_us() >= call->until_us)
+            break;
+        reply = ask(etcd, call, &answer);
+        end->is_good =
+            reply == QUO_ETCD_GOOD && take_answer(call, answer.data, worst >= QUO_ETCD_DECIDED);
+        quo_text_free(&answer);
+        if (end->is_good)
+            break;
+        note_failure(etcd, reply == QUO_ETCD_GOOD, end, why);
+        worst = QUO_MAX(worst, reply == QUO_ETCD_GOOD ? QUO_ETCD_LOST : reply);
+        quo_etcd_client_choose_next(etcd->client);
+    }
+    return worst;
+}
+
+/* After a change that was done or not: the value says which. */
+static enum quo_state_result look(struct quo_etcd *etcd, struct call *call)
+{
+    struct call read = {.key = call->key, .until_us = now_us() + CALL_US};
+    char why[QUO_ETCD_ERROR_MAX];
+    struct quo_etcd_end end;
+
+    ask_all(etcd, &read, &end, why);
+    call->value = read.value;
+    if (end.is_good && is_ours(call))
+        return QUO_STATE_DONE;
+    /* With another revision somebody else has changed it, perhaps after this change was done. */
+    return end.is_good && call->value.revision == call->revision ? QUO_STATE_AWAY
+                                                                 : QUO_STATE_UNKNOWN;
+}
+
+/* Where it fails, `why` says why, and the end points to that. */
+static struct quo_etcd_end serve(struct quo_etcd *etcd, struct call *call,
+                                 char why[QUO_ETCD_ERROR_MAX])
+{
+    struct quo_etcd_end end;
+    const enum quo_etcd_reply worst = ask_all(etcd, call, &end, why);
+
+    if (end.is_good)
+        return end;
+    if (!call->is_cas || worst < QUO_ETCD_DECIDED)
+        call->result = QUO_STATE_AWAY;
+    else
+        call->result = worst == QUO_ETCD_DECIDED ? look(etcd, call) : QUO_STATE_UNKNOWN;
+    return end;
+}
+
+/* The thread */
+
+static void note(struct quo_etcd *etcd, const struct quo_etcd_end *end)
+{
+    char quoted[2 * QUO_ETCD_ERROR_MAX];
+    enum quo_etcd_news news;
+
+    pthread_mutex_lock(&etcd->mutex);
+    news = quo_etcd_condition_hear(&etcd->condition, end, now_us());
+    pthread_mutex_unlock(&etcd->mutex);
+    if (news == QUO_ETCD_IS_BACK)
+        quo_log(QUO_LOG_INFO, "etcd.back", "endpoint=%s", quo_etcd_client_endpoint(etcd->client));
+    else if (news != QUO_ETCD_NO_NEWS)
+        quo_log(QUO_LOG_WARN, news == QUO_ETCD_IS_AWAY ? "etcd.away" : "etcd.takes_no_changes",
+                "why=%s wait=\"changes of the cluster\""
+                " do=\"see to etcd; reads and writes of data go on\"",
+                quo_log_quote(quo_slice_of(end->why), quoted, sizeof quoted));
+}
+
+/* Has etcd judge a change that it will not make: whether there is room for it, and whether this
+ * user may. */
+static void try_change(struct quo_etcd *etcd)
+{
+    struct call call = {.key = QUO_STATE_MAP, .is_cas = true, .revision = REVISION_OF_NONE};
+    char why[QUO_ETCD_ERROR_MAX];
+    struct quo_etcd_end end;
+
+    pthread_mutex_lock(&etcd->mutex);
+    call.len = quo_etcd_condition_wants(&etcd->condition, now_us());
+    pthread_mutex_unlock(&etcd->mutex);
+    if (call.len == 0 || (call.bytes = calloc(1, call.len)) == NULL)
+        return;
+    call.until_us = now_us() + CALL_US;
+    end = serve(etcd, &call, why);
+    note(etcd, &end);
+    free(call.bytes);
+    free(call.value.bytes);
+}
+
+/* Returns NULL at the end. */
+static struct call *take_call(struct quo_etcd *etcd)
+{
+    pthread_mutex_lock(&etcd->mutex);
+    while (etcd->first == NULL && !etcd->ends)
+        pthread_cond_wait(&etcd->changed, &etcd->mutex);
+    struct call *call = etcd->first;
+    if (call != NULL) {
+        etcd->first = call->next;
+        if (etcd->first == NULL)
+            etcd->last = &etcd->first;
+        etcd->waiting--;
+    }
+    pthread_mutex_unlock(&etcd->mutex);
+    return call;
+}
+
+static void *run(void *context)
+{
+    struct quo_etcd *etcd = context;
+    char why[QUO_ETCD_ERROR_MAX];
+    struct call *call;
+
+    while ((call = take_call(etcd)) != NULL) {
+        if (now_us() < call->until_us) {
+            const struct quo_etcd_end end = serve(etcd, call, why);
+            note(etcd, &end);
+        }
+        call->mailbox->ops->post(call->mailbox, &call->task);
+        try_change(etcd);
+    }
+    return NULL;
+}
+
+/* The loops */
+
+static void free_call(struct call *call)
+{
+    free(call->bytes);
+    free(call->value.bytes);
+    free(call);
+}
+
+static void answer_call(struct quo_task *task)
+{
+    struct call *call = QUO_CONTAINER_OF(task, struct call, task);
+    struct quo_state_answer said = {.result = call->result};
+
+    if (call->result == QUO_STATE_DONE) {
+        said.version.hlc = call->value.revision;
+        if (!call->is_cas)
+            said.bytes = quo_slice(call->value.bytes, call->value.len);
+    }
+    call->done(call->context, &said);
+    free_call(call);
+}
+
+static bool enqueue(struct quo_etcd *etcd, struct call *call)
+{
+    pthread_mutex_lock(&etcd->mutex);
+    const bool has_room = etcd->waiting < QUO_ETCD_CALLS_MAX;
+    if (has_room) {
+        etcd->waiting++;
+        *etcd->last = call;
+        etcd->last = &call->next;
+        pthread_cond_signal(&etcd->changed);
+    }
+    pthread_mutex_unlock(&etcd->mutex);
+    return has_room;
+}
+
+static void submit(struct quo_cluster_state *state, const struct call *wanted,
+                   struct quo_slice bytes)
+{
+    struct quo_etcd_state *own = QUO_CONTAINER_OF(state, struct quo_etcd_state, state);
+    const struct quo_state_answer away = {.result = QUO_STATE_AWAY};
+    struct call *call = malloc(sizeof *call);
+
+    if (call != NULL) {
+        *call = *wanted;
+        call->task.run = answer_call;
+        call->mailbox = own->mailbox;
+        call->until_us = now_us() + CALL_US;
+        call->result = QUO_STATE_AWAY;
+        call->len = bytes.len;
+        call->bytes = malloc(bytes.len + 1);
+        if (call->bytes != NULL && bytes.len > 0)
+            memcpy(call->bytes, bytes.data, bytes.len);
+        if (call->bytes != NULL && enqueue(own->etcd, call))
+            return;
+        free_call(call);
+    }
+    wanted->done(wanted->context, &away);
+}
+
+static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
+                void *context)
+{
+    const struct call call = {.key = key, .done = done, .context = context};
+
+    submit(state, &call, quo_slice(NULL, 0));
+}
+
+static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct quo_version version,
+                struct quo_slice bytes, quo_state_fn *done, void *context)
+{
+    const struct call call = {
+        .key = key, .is_cas = true, .revision = version.hlc, .done = done, .context = context};
+
+    submit(state, &call, bytes);
+}
+
+static void describe_trouble(struct quo_cluster_state *state, struct quo_state_trouble *ret)
+{
+    struct quo_etcd *etcd = QUO_CONTAINER_OF(state, struct quo_etcd_state, state)->etcd;
+
+    pthread_mutex_lock(&etcd->mutex);
+    quo_etcd_condition_describe(&etcd->condition, now_us(), ret);
+    pthread_mutex_unlock(&etcd->mutex);
+}
+
+void quo_etcd_state_init(struct quo_etcd_state *state, struct quo_etcd *etcd,
+                         struct quo_mailbox *mailbox)
+{
+    static const struct quo_cluster_state_ops ops = {
+        .get = get, .cas = cas, .describe_trouble = describe_trouble};
+
+    *state = (struct quo_etcd_state){
+        .state = {.ops = &ops, .service = "etcd"}, .etcd = etcd, .mailbox = mailbox};
+}
+
+/* Beginning and end */
+
+static void free_etcd(struct quo_etcd *etcd)
+{
+    quo_etcd_client_free(etcd->client);
+    pthread_cond_destroy(&etcd->changed);
+    pthread_mutex_destroy(&etcd->mutex);
+    free(etcd);
+}
+
+enum quo_status quo_etcd_new(const struct quo_etcd_options *options, struct quo_etcd **ret,
+                             char *why, size_t why_size)
+{
+    struct quo_etcd *etcd = calloc(1, sizeof *etcd);
+    enum quo_status status;
+
+    snprintf(why, why_size, "cannot be used: out of memory");
+    if (etcd == NULL)
+        return QUO_NO_MEMORY;
+    etcd->cluster = options->cluster;
+    etcd->last = &etcd->first;
+    pthread_mutex_init(&etcd->mutex, NULL);
+    pthread_cond_init(&etcd->changed, NULL);
+    status = quo_etcd_client_new(options, &etcd->client, why, why_size);
+    if (status == QUO_OK && pthread_create(&etcd->thread, NULL, run, etcd) == 0) {
+        *ret = etcd;
+        return QUO_OK;
+    }
+    if (status == QUO_OK) {
+        snprintf(why, why_size, "cannot be used: no thread can be started");
+        status = QUO_NO_MEMORY;
+    }
+    free_etcd(etcd);
+    return status;
+}
+
+void quo_etcd_free(struct quo_etcd *etcd)
+{
+    if (etcd == NULL)
+        return;
+    pthread_mutex_lock(&etcd->mutex);
+    etcd->ends = true;
+    pthread_cond_signal(&etcd->changed);
+    pthread_mutex_unlock(&etcd->mutex);
+    pthread_join(etcd->thread, NULL);
+    free_etcd(etcd);
+}

@@ -1,0 +1,194 @@
+#include "proxy/cluster/state/etcd/message.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <yajl/yajl_gen.h>
+#include <yajl/yajl_tree.h>
+
+#include "proxy/text/base64.h"
+
+/* Questions */
+
+static void add_base64(struct quo_slice bytes, struct quo_text *text)
+{
+    char *encoded = malloc(QUO_BASE64_SIZE(bytes.len) + 1);
+
+    if (encoded == NULL)
+        text->failed = true;
+    else
+        quo_text_append(text, encoded, quo_base64_encode(bytes, encoded));
+    free(encoded);
+}
+
+void quo_etcd_write_get(struct quo_slice key, struct quo_text *text)
+{
+    quo_text_add(text, "{\"key\":\"");
+    add_base64(key, text);
+    quo_text_add(text, "\"}");
+}
+
+void quo_etcd_write_cas(struct quo_slice key, uint64_t revision, struct quo_slice bytes,
+                        struct quo_text *text)
+{
+    quo_text_add(text, "{\"compare\":[{\"target\":\"MOD\",\"result\":\"EQUAL\",\"key\":\"");
+    add_base64(key, text);
+    quo_text_add(text,
+                 "\",\"mod_revision\":\"%" PRIu64 "\"}],\"success\":[{\"request_put\":", revision);
+    quo_text_add(text, "{\"key\":\"");
+    add_base64(key, text);
+    quo_text_add(text, "\",\"value\":\"");
+    add_base64(bytes, text);
+    quo_text_add(text, "\"}}],\"failure\":[{\"request_range\":");
+    quo_etcd_write_get(key, text);
+    quo_text_add(text, "}]}");
+}
+
+static void print(void *context, const char *bytes, size_t len)
+{
+    quo_text_append(context, bytes, len);
+}
+
+static void put_text(yajl_gen gen, struct quo_slice text)
+{
+    yajl_gen_string(gen, text.data, text.len);
+}
+
+void quo_etcd_write_login(struct quo_slice user, struct quo_slice password, struct quo_text *text)
+{
+    yajl_gen gen = yajl_gen_alloc(NULL);
+
+    if (gen == NULL) {
+        text->failed = true;
+        return;
+    }
+    yajl_gen_config(gen, yajl_gen_print_callback, print, text);
+    yajl_gen_map_open(gen);
+    put_text(gen, quo_slice_of("name"));
+    put_text(gen, user);
+    put_text(gen, quo_slice_of("password"));
+    put_text(gen, password);
+    yajl_gen_map_close(gen);
+    yajl_gen_free(gen);
+}
+
+/* Answers */
+
+static yajl_val find(yajl_val in, const char *name, yajl_type type)
+{
+    const char *path[] = {name, NULL};
+
+    return in != NULL ? yajl_tree_get(in, path, type) : NULL;
+}
+
+static const char *find_text(yajl_val in, const char *name)
+{
+    return YAJL_GET_STRING(find(in, name, yajl_t_string));
+}
+
+static yajl_val first_of(yajl_val in, const char *name)
+{
+    yajl_val list = find(in, name, yajl_t_array);
+
+    return list != NULL && list->u.array.len > 0 ? list->u.array.values[0] : NULL;
+}
+
+/* Of what etcd has changed last: never 0. */
+static bool read_revision(yajl_val in, const char *name, uint64_t *ret)
+{
+    const char *text = find_text(in, name);
+    char *end;
+
+    if (text == NULL || text[0] < '0' || text[0] > '9')
+        return false;
+    errno = 0;
+    *ret = strtoull(text, &end, 10);
+    return errno == 0 && *end == '\0' && *ret != 0;
+}
+
+/* Of the answer to a range that holds one key at most. */
+static bool read_range(yajl_val range, struct quo_etcd_value *ret)
+{
+    yajl_val found = first_of(range, "kvs");
+    const char *value = find_text(found, "value");
+    struct quo_etcd_value read = {0};
+
+    if (found != NULL) {
+        const struct quo_slice text = quo_slice_of(value != NULL ? value : "");
+        if (!read_revision(found, "mod_revision", &read.revision))
+            return false;
+        read.bytes = malloc(text.len + 1);
+        if (read.bytes == NULL || !quo_base64_decode(text, read.bytes, &read.len)) {
+            free(read.bytes);
+            return false;
+        }
+    }
+    *ret = read;
+    return true;
+}
+
+static yajl_val parse(const char *text)
+{
+    yajl_val document = yajl_tree_parse(text, NULL, 0);
+
+    if (document != NULL && YAJL_IS_OBJECT(document))
+        return document;
+    yajl_tree_free(document);
+    return NULL;
+}
+
+bool quo_etcd_read_get(const char *text, struct quo_etcd_value *ret)
+{
+    yajl_val document = parse(text);
+    /* Every answer has a header: something else than etcd may have answered. */
+    const bool is_good =
+        find(document, "header", yajl_t_object) != NULL && read_range(document, ret);
+
+    yajl_tree_free(document);
+    return is_good;
+}
+
+bool quo_etcd_read_cas(const char *text, struct quo_etcd_value *ret)
+{
+    yajl_val document = parse(text);
+    yajl_val header = find(document, "header", yajl_t_object);
+    struct quo_etcd_value put = {.is_put = true};
+    bool is_good;
+
+    if (YAJL_IS_TRUE(find(document, "succeeded", yajl_t_any))) {
+        is_good = read_revision(header, "revision", &put.revision);
+        if (is_good)
+            *ret = put;
+    } else {
+        yajl_val range = find(first_of(document, "responses"), "response_range", yajl_t_object);
+        is_good = header != NULL && range != NULL && read_range(range, ret);
+    }
+    yajl_tree_free(document);
+    return is_good;
+}
+
+bool quo_etcd_read_login(const char *text, char ret_token[QUO_ETCD_TOKEN_MAX])
+{
+    yajl_val document = parse(text);
+    const char *token = find_text(document, "token");
+    /* It becomes a line of a header. */
+    const bool is_good = token != NULL && token[0] != '\0' && strlen(token) < QUO_ETCD_TOKEN_MAX &&
+                         strpbrk(token, "\r\n") == NULL;
+
+    if (is_good)
+        memcpy(ret_token, token, strlen(token) + 1);
+    yajl_tree_free(document);
+    return is_good;
+}
+
+void quo_etcd_read_error(const char *text, char *ret, size_t size)
+{
+    yajl_val document = parse(text);
+    const char *error = find_text(document, "error");
+
+    if (error == NULL) /* from 3.6 on */
+        error = find_text(document, "message");
+    snprintf(ret, size, "%s", error != NULL ? error : "");
+    yajl_tree_free(document);
+}

@@ -1,0 +1,243 @@
+#include "proxy/cluster/state/handover.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "quorate/map_snapshot.h"
+
+#define ROUNDS_MAX 4u
+
+/* A read of the map that comes after a look at what the nodes have. */
+struct call {
+    struct quo_handover *handover;
+    quo_state_fn *done;
+    void *context;
+    struct quo_version version; /* of the nodes' value */
+    uint8_t *text;              /* the map that they have... */
+    size_t len;
+    uint32_t epoch; /* ...and its epoch */
+    uint32_t rounds;
+};
+
+static void look(struct call *call);
+static void learn_id(struct call *call);
+
+/* From here on the service has the last word. */
+static void read_service(struct call *call)
+{
+    const struct call last = *call;
+    struct quo_cluster_state *service = last.handover->service;
+
+    last.handover->checked_us = quo_mono_us(last.handover->nodes->env);
+    free(last.text);
+    free(call);
+    service->ops->get(service, QUO_STATE_MAP, last.done, last.context);
+}
+
+static void give_up(struct call *call)
+{
+    const struct call last = *call;
+
+    free(last.text);
+    free(call);
+    last.done(last.context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
+}
+
+static void look_again(struct call *call)
+{
+    free(call->text);
+    call->text = NULL;
+    if (++call->rounds < ROUNDS_MAX)
+        look(call);
+    else
+        give_up(call);
+}
+
+static void on_marked(void *context, const struct quo_state_answer *answer)
+{
+    if (answer->result == QUO_STATE_DONE)
+        read_service(context);
+    else
+        look_again(context);
+}
+
+static void mark(struct call *call)
+{
+    struct quo_cluster_state *nodes = &call->handover->nodes->state;
+
+    nodes->ops->cas(nodes, QUO_STATE_MAP, call->version, quo_slice_of(call->handover->nodes->mark),
+                    on_marked, call);
+}
+
+static void on_copied(void *context, const struct quo_state_answer *answer)
+{
+    if (answer->result == QUO_STATE_DONE)
+        mark(context);
+    else
+        look_again(context);
+}
+
+/* Returns 0 if it is no map. */
+static uint32_t epoch_of(struct quo_slice text)
+{
+    struct quo_map_snapshot *snapshot;
+    char why[256];
+
+    if (text.len == 0 || quo_map_snapshot_parse(text, &snapshot, why, sizeof why) != QUO_OK)
+        return 0;
+    const uint32_t epoch = snapshot->map.epoch;
+    quo_map_snapshot_release(snapshot);
+    return epoch;
+}
+
+static void on_service_read(void *context, const struct quo_state_answer *answer)
+{
+    struct call *call = context;
+    struct quo_cluster_state *service = call->handover->service;
+
+    if (answer->result != QUO_STATE_DONE)
+        give_up(call);
+    else if (epoch_of(answer->bytes) >= call->epoch)
+        mark(call);
+    else
+        service->ops->cas(service, QUO_STATE_MAP, answer->version, quo_slice(call->text, call->len),
+                          on_copied, call);
+}
+
+static void take_over(struct call *call, struct quo_slice text)
+{
+    struct quo_cluster_state *service = call->handover->service;
+
+    call->epoch = epoch_of(text);
+    call->text = malloc(text.len);
+    call->len = text.len;
+    if (call->text == NULL || call->epoch == 0) {
+        give_up(call);
+        return;
+    }
+    memcpy(call->text, text.data, text.len);
+    service->ops->get(service, QUO_STATE_MAP, on_service_read, call);
+}
+
+static void on_nodes_read(void *context, const struct quo_state_answer *answer)
+{
+    struct call *call = context;
+
+    call->version = answer->version;
+    if (quo_state_is_elsewhere(&call->handover->nodes->state))
+        give_up(call);
+    else if (answer->result != QUO_STATE_DONE) /* marked, or nobody can change it either */
+        read_service(call);
+    else if (answer->bytes.len == 0)
+        mark(call);
+    else
+        take_over(call, answer->bytes);
+}
+
+static void look(struct call *call)
+{
+    struct quo_cluster_state *nodes = &call->handover->nodes->state;
+
+    nodes->ops->get(nodes, QUO_STATE_MAP, on_nodes_read, call);
+}
+
+/* Which service this is */
+
+static void on_id_drawn(void *context, const struct quo_state_answer *answer)
+{
+    struct call *call = context;
+
+    if (answer->result == QUO_STATE_AWAY || ++call->rounds == ROUNDS_MAX)
+        give_up(call);
+    else
+        learn_id(call);
+}
+
+static void on_id_read(void *context, const struct quo_state_answer *answer)
+{
+    struct call *call = context;
+    struct quo_handover *handover = call->handover;
+    struct quo_cluster_state *service = handover->service;
+    char id[17];
+
+    if (answer->result != QUO_STATE_DONE) {
+        give_up(call);
+    } else if (answer->bytes.len == 0) {
+        snprintf(id, sizeof id, "%016" PRIx64, quo_random(handover->nodes->env));
+        service->ops->cas(service, QUO_STATE_ID, answer->version, quo_slice_of(id), on_id_drawn,
+                          call);
+    } else {
+        snprintf(handover->nodes->mark, sizeof handover->nodes->mark, QUO_STATE_ELSEWHERE "%.*s",
+                 (int)QUO_MIN(answer->bytes.len, sizeof id - 1), (const char *)answer->bytes.data);
+        look(call);
+    }
+}
+
+static void learn_id(struct call *call)
+{
+    struct quo_cluster_state *service = call->handover->service;
+
+    service->ops->get(service, QUO_STATE_ID, on_id_read, call);
+}
+
+static bool is_elsewhere(struct quo_cluster_state *state)
+{
+    return quo_state_is_elsewhere(
+        &QUO_CONTAINER_OF(state, struct quo_handover, state)->nodes->state);
+}
+
+static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
+                void *context)
+{
+    struct quo_handover *handover = QUO_CONTAINER_OF(state, struct quo_handover, state);
+    const uint64_t now_us = quo_mono_us(handover->nodes->env);
+    struct call *call;
+
+    if (key != QUO_STATE_MAP && is_elsewhere(state)) {
+        done(context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
+        return;
+    }
+    if (key != QUO_STATE_MAP || quo_map_cluster_namespace(handover->nodes->map) == NULL ||
+        (handover->checked_us != 0 &&
+         now_us - handover->checked_us < QUO_STATE_RENEW_MS * UINT64_C(1000))) {
+        handover->service->ops->get(handover->service, key, done, context);
+        return;
+    }
+    call = calloc(1, sizeof *call);
+    if (call == NULL) {
+        done(context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
+        return;
+    }
+    *call = (struct call){.handover = handover, .done = done, .context = context};
+    if (strcmp(handover->nodes->mark, QUO_STATE_ELSEWHERE) == 0)
+        learn_id(call);
+    else
+        look(call);
+}
+
+static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct quo_version version,
+                struct quo_slice bytes, quo_state_fn *done, void *context)
+{
+    struct quo_handover *handover = QUO_CONTAINER_OF(state, struct quo_handover, state);
+
+    handover->service->ops->cas(handover->service, key, version, bytes, done, context);
+}
+
+static void describe_trouble(struct quo_cluster_state *state, struct quo_state_trouble *ret)
+{
+    struct quo_handover *handover = QUO_CONTAINER_OF(state, struct quo_handover, state);
+
+    handover->service->ops->describe_trouble(handover->service, ret);
+}
+
+void quo_handover_init(struct quo_handover *handover, struct quo_cluster_state *service,
+                       struct quo_embedded_state *nodes)
+{
+    static const struct quo_cluster_state_ops ops = {
+        .get = get, .cas = cas, .describe_trouble = describe_trouble, .is_elsewhere = is_elsewhere};
+
+    snprintf(nodes->mark, sizeof nodes->mark, QUO_STATE_ELSEWHERE); /* the id is still to be read */
+    *handover = (struct quo_handover){
+        .state = {.ops = &ops, .service = service->service}, .service = service, .nodes = nodes};
+}

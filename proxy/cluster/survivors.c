@@ -1,0 +1,196 @@
+#include "proxy/cluster/survivors.h"
+
+#include <stdlib.h>
+
+#include "proxy/service/scan/survey.h"
+
+#define TIMEOUT_MS 3000u
+
+struct call {
+    struct quo_survivors *survivors;
+    quo_state_fn *done;
+    void *context;
+    uint32_t judge; /* of a cas: the node that decides */
+    uint32_t epoch;
+    uint8_t *text; /* the next map */
+    size_t len;
+};
+
+static void answer(struct call *call, const struct quo_state_answer *answer)
+{
+    const struct call last = *call;
+
+    free(call);
+    last.done(last.context, answer);
+    free(last.text);
+}
+
+static void fail(struct call *call, enum quo_state_result result)
+{
+    answer(call, &(struct quo_state_answer){.result = result});
+}
+
+/* Asks nodes for a map above the epoch, or brings them the text of that one. */
+static enum quo_status ask(struct call *call, const uint32_t *nodes, uint32_t count, uint32_t epoch,
+                           struct quo_slice text, quo_survey_fn *done)
+{
+    const struct quo_msg_map message = {.epoch = epoch, .text = text};
+    const size_t len = quo_msg_map_size(&message);
+    uint8_t *body = malloc(len);
+    const struct quo_survey_question question = {
+        .type = QUO_MESSAGE_MAP,
+        .answer_type = QUO_MESSAGE_MAPPED,
+        .body = quo_slice(body, len),
+        .node_count = count,
+        .nodes = nodes,
+        .timeout_ms = TIMEOUT_MS,
+    };
+    quo_ticket ticket;
+
+    if (body == NULL)
+        return QUO_NO_MEMORY;
+    quo_msg_map_encode(&message, body);
+    const enum quo_status status =
+        quo_service_survey(call->survivors->service, &question, done, call, &ticket);
+    free(body);
+    return status;
+}
+
+/* Reading */
+
+static void on_maps(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct call *call = context;
+    const struct quo_map_snapshot *own = *call->survivors->newest;
+    struct quo_state_answer newest = {.result = QUO_STATE_AWAY, .bytes = own->text};
+    uint32_t epoch = own->map.epoch;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct quo_msg_mapped mapped;
+        if (!answers[i].is_there || quo_msg_mapped_decode(answers[i].body, &mapped) != QUO_OK)
+            continue;
+        newest.result = QUO_STATE_DONE;
+        if (mapped.epoch > epoch && mapped.text.len > 0) {
+            epoch = mapped.epoch;
+            newest.bytes = mapped.text;
+        }
+    }
+    newest.version.hlc = epoch;
+    answer(call, &newest);
+}
+
+static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
+                void *context)
+{
+    struct quo_survivors *survivors = QUO_CONTAINER_OF(state, struct quo_survivors, state);
+    const struct quo_map *map = survivors->map;
+    const uint32_t epoch = (*survivors->newest)->map.epoch;
+    struct call *call = calloc(1, sizeof *call);
+    uint32_t nodes[QUO_NODES_MAX], count = 0;
+
+    QUO_REQUIRE(key == QUO_STATE_MAP);
+    if (call == NULL) {
+        done(context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
+        return;
+    }
+    *call = (struct call){.survivors = survivors, .done = done, .context = context};
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0)
+            nodes[count++] = i;
+    }
+    if (count == 0 || ask(call, nodes, count, epoch, quo_slice(NULL, 0), on_maps) != QUO_OK)
+        fail(call, QUO_STATE_AWAY);
+}
+
+/* Changing */
+
+/* The node has a map of this epoch. Another proxy may have brought another one a moment before. */
+static void on_read_back(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct call *call = context;
+    struct quo_msg_mapped mapped;
+
+    if (count != 1 || !answers[0].is_there ||
+        quo_msg_mapped_decode(answers[0].body, &mapped) != QUO_OK)
+        fail(call, QUO_STATE_UNKNOWN);
+    else if (!quo_slice_equal(mapped.text, quo_slice(call->text, call->len)))
+        fail(call, QUO_STATE_CHANGED);
+    else
+        answer(call, &(struct quo_state_answer){.result = QUO_STATE_DONE,
+                                                .version = {.hlc = call->epoch}});
+}
+
+static void on_brought(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct call *call = context;
+
+    if (count != 1 || !answers[0].is_there)
+        fail(call, QUO_STATE_UNKNOWN);
+    else if (ask(call, &call->judge, 1, call->epoch - 1, quo_slice(NULL, 0), on_read_back) !=
+             QUO_OK)
+        fail(call, QUO_STATE_UNKNOWN);
+}
+
+/* A plan that is cancelled takes its marks back, also of who is lost. */
+static bool is_given_up(const struct quo_map *newest, const struct quo_node_info *node)
+{
+    const int at = quo_map_node(newest, node->replica);
+
+    return node->leaving || (newest->plan.accept_loss && at >= 0 && newest->nodes[at].leaving);
+}
+
+/* Every proxy finds the same one in a map, and finds it again in those that follow. */
+static bool find_judge(struct call *call)
+{
+    const struct quo_map *own = call->survivors->map;
+    struct quo_map_snapshot *next;
+    char why[256];
+    int judge = -1;
+
+    if (quo_map_snapshot_parse(quo_slice(call->text, call->len), &next, why, sizeof why) != QUO_OK)
+        return false;
+    for (uint32_t i = 0; i < next->map.node_count; i++) {
+        if (!is_given_up(&(*call->survivors->newest)->map, &next->map.nodes[i])) {
+            judge = quo_map_node(own, next->map.nodes[i].replica);
+            break;
+        }
+    }
+    call->epoch = next->map.epoch;
+    quo_map_snapshot_release(next);
+    call->judge = (uint32_t)judge;
+    return judge >= 0 && own->nodes[judge].port != 0;
+}
+
+static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct quo_version version,
+                struct quo_slice bytes, quo_state_fn *done, void *context)
+{
+    struct quo_survivors *survivors = QUO_CONTAINER_OF(state, struct quo_survivors, state);
+    struct call *call = calloc(1, sizeof *call);
+    uint8_t *text = malloc(bytes.len);
+
+    (void)version; /* the epoch of the next map, which follows from it, says the same */
+    QUO_REQUIRE(key == QUO_STATE_MAP);
+    if (call == NULL || text == NULL) {
+        free(call);
+        free(text);
+        done(context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
+        return;
+    }
+    memcpy(text, bytes.data, bytes.len);
+    *call = (struct call){
+        .survivors = survivors, .done = done, .context = context, .text = text, .len = bytes.len};
+    if (!find_judge(call) ||
+        ask(call, &call->judge, 1, call->epoch, quo_slice(text, bytes.len), on_brought) != QUO_OK)
+        fail(call, QUO_STATE_AWAY);
+}
+
+void quo_survivors_init(struct quo_survivors *survivors, struct quo_service *service,
+                        const struct quo_map *map, struct quo_map_snapshot *const *newest)
+{
+    static const struct quo_cluster_state_ops ops = {.get = get, .cas = cas};
+
+    survivors->state.ops = &ops;
+    survivors->service = service;
+    survivors->map = map;
+    survivors->newest = newest;
+}

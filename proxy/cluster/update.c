@@ -1,0 +1,368 @@
+#include "proxy/cluster/update.h"
+
+#include <stdlib.h>
+
+#include "proxy/cluster/rules/plan.h"
+#include "proxy/service/scan/survey.h"
+#include "quorate/collection.h"
+#include "quorate/map_file.h"
+#include "quorate/own_namespace.h"
+
+#define ATTEMPTS_MAX 8u
+#define TELL_MS 1000u    /* for which nodes are awaited that a map was sent to */
+#define LOOK_US 50000u   /* how often a map is looked for that this proxy waits for */
+#define LOOK_MAX 200u    /* looks */
+#define TIMEOUT_MS 3000u /* of an operation on the state */
+#define RETENTION_S 600u
+/* Between the epochs of the newest map that is left and the one that goes on from there: more than
+ * anybody can have published who is lost or cut off. */
+#define EPOCH_GAP 10000u
+
+struct quo_update {
+    struct quo_update *next;
+    struct quo_updates *updates;
+    struct quo_cluster_state *state; /* the one that has the last word */
+    bool is_alone;
+    quo_update_decide_fn *decide;
+    quo_updated_fn *done;
+    void *context;
+    enum quo_update_result result;
+    struct quo_version version; /* of the value that the decision was made on */
+    struct quo_text text;       /* the next map */
+    uint32_t epoch;
+    uint32_t attempts;
+    uint32_t looks;
+    bool was_prepared; /* for a first change, by this one */
+    bool is_unsure;    /* a change that was sent may still take effect, or have done so */
+    uint64_t look_us;
+};
+
+static void read_state(struct quo_update *update);
+
+static void end(struct quo_update *update, enum quo_update_result result)
+{
+    const struct quo_update last = *update;
+
+    quo_text_free(&update->text);
+    free(update);
+    last.done(last.context, result, last.epoch);
+}
+
+static void give_up(struct quo_update *update)
+{
+    end(update, update->is_unsure ? QUO_UPDATE_UNKNOWN : QUO_UPDATE_AWAY);
+}
+
+/* Telling nodes */
+
+static void on_told(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_update *update = context;
+
+    (void)answers, (void)count;
+    end(update, update->result);
+}
+
+/* Whoever is not reached asks others for the newest map when it is back. */
+static enum quo_status tell(struct quo_update *update, struct quo_slice text, quo_survey_fn *done)
+{
+    const struct quo_map *map = update->updates->map;
+    const struct quo_msg_map message = {.epoch = update->epoch, .text = text};
+    const size_t len = quo_msg_map_size(&message);
+    uint8_t *body = malloc(len);
+    uint32_t nodes[QUO_NODES_MAX];
+    struct quo_survey_question question = {
+        .type = QUO_MESSAGE_MAP,
+        .answer_type = QUO_MESSAGE_MAPPED,
+        .body = quo_slice(body, len),
+        .nodes = nodes,
+        .timeout_ms = TELL_MS,
+    };
+    quo_ticket ticket;
+
+    if (body == NULL)
+        return QUO_NO_MEMORY;
+    quo_msg_map_encode(&message, body);
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0)
+            nodes[question.node_count++] = i;
+    }
+    const enum quo_status status =
+        quo_service_survey(update->updates->service, &question, done, update, &ticket);
+    free(body);
+    return status;
+}
+
+static void publish(struct quo_update *update, enum quo_update_result result, struct quo_slice text)
+{
+    update->result = result;
+    if (tell(update, text, on_told) != QUO_OK)
+        end(update, result);
+}
+
+/* The first change of a cluster */
+
+/* Every proxy would make the same map of the same one: nobody needs to be first. */
+static void add_namespace(struct quo_map *map)
+{
+    const uint8_t quorum = (uint8_t)(map->replicas / 2 + 1);
+    struct quo_namespace ns = {
+        .id = QUO_NAMESPACE_ID_MAX,
+        .name = QUO_CLUSTER_NAMESPACE,
+        .kind = QUO_KIND_CAS,
+        .n = map->replicas,
+        .rs = quorum,
+        .ws = quorum,
+        .read_level = QUO_LEVEL_STRONG,
+        .write_level = QUO_LEVEL_STRONG,
+        .timeout_ms = TIMEOUT_MS,
+        .value_max = QUO_VALUE_MAX,
+        .retention_s = RETENTION_S,
+    };
+
+    while (quo_map_namespace_by_id(map, ns.id) != NULL)
+        ns.id--;
+    map->namespaces[map->namespace_count++] = ns;
+}
+
+static void look_again(struct quo_update *update, uint64_t mono_us)
+{
+    struct quo_updates *updates = update->updates;
+
+    update->look_us = mono_us + LOOK_US;
+    update->next = updates->waiting;
+    updates->waiting = update;
+}
+
+static void on_prepared(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_update *update = context;
+
+    (void)answers, (void)count;
+    update->was_prepared = true;
+    look_again(update, quo_mono_us(update->updates->env));
+}
+
+static void prepare(struct quo_update *update)
+{
+    const struct quo_map *newest = &(*update->updates->newest)->map;
+    struct quo_map *next = quo_map_new();
+
+    if (next == NULL || newest->namespace_count == QUO_NAMESPACES_MAX) {
+        quo_map_free(next);
+        end(update, QUO_UPDATE_AWAY);
+        return;
+    }
+    quo_map_copy(next, newest);
+    add_namespace(next);
+    update->epoch = ++next->epoch;
+    quo_map_write(next, &update->text);
+    quo_map_free(next);
+    const struct quo_slice text = quo_slice(update->text.data, update->text.size);
+    if (update->text.failed || tell(update, text, on_prepared) != QUO_OK)
+        end(update, QUO_UPDATE_AWAY);
+}
+
+uint64_t quo_updates_deadline(const struct quo_updates *updates)
+{
+    uint64_t deadline = UINT64_MAX;
+
+    for (const struct quo_update *update = updates->waiting; update != NULL; update = update->next)
+        deadline = QUO_MIN(deadline, update->look_us);
+    return deadline;
+}
+
+void quo_updates_expire(struct quo_updates *updates, uint64_t mono_us)
+{
+    struct quo_update *update = updates->waiting;
+
+    updates->waiting = NULL;
+    while (update != NULL) {
+        struct quo_update *next = update->next;
+        if (quo_updates_keep_map(updates))
+            read_state(update);
+        else if (++update->looks == LOOK_MAX)
+            give_up(update);
+        else
+            look_again(update, mono_us);
+        update = next;
+    }
+}
+
+/* Changing */
+
+static void on_changed(void *context, const struct quo_state_answer *answer)
+{
+    struct quo_update *update = context;
+
+    /* A later one that was refused says nothing of an earlier one that may be on its way. */
+    update->is_unsure = update->is_unsure || answer->result == QUO_STATE_UNKNOWN;
+    if (answer->result == QUO_STATE_DONE)
+        publish(update, QUO_UPDATE_DONE, quo_slice(update->text.data, update->text.size));
+    else if (answer->result == QUO_STATE_AWAY || ++update->attempts == ATTEMPTS_MAX)
+        give_up(update);
+    else
+        read_state(update);
+}
+
+static struct quo_cluster_state *choose_state(const struct quo_updates *updates, bool accepts_loss)
+{
+    return accepts_loss && updates->survivors != NULL ? updates->survivors : updates->state;
+}
+
+/* Returns false if another state has the last word on what follows this map; then it is asked. */
+static bool has_last_word(struct quo_update *update, const struct quo_map *map)
+{
+    struct quo_cluster_state *state =
+        choose_state(update->updates, map->plan.accept_loss || update->is_alone);
+
+    if (update->state == state)
+        return true;
+    update->state = state;
+    if (++update->attempts < ATTEMPTS_MAX)
+        read_state(update);
+    else
+        give_up(update);
+    return false;
+}
+
+/* The first map without the state. Partitions have not moved with it yet, so only its plan has its
+ * epoch. */
+static void leave_gap(struct quo_map *next)
+{
+    if (quo_map_cluster_namespace(next) == NULL && next->namespace_count < QUO_NAMESPACES_MAX)
+        add_namespace(next);
+    next->epoch += QUO_MIN(EPOCH_GAP, UINT32_MAX - next->epoch);
+    next->plan.id = next->epoch;
+}
+
+/* The newest map is the one that is kept, unless an operator has brought a newer file since. `kept`
+ * is NULL when there is none. */
+static void decide(struct quo_update *update, const struct quo_map *kept, struct quo_slice text)
+{
+    struct quo_updates *updates = update->updates;
+    const struct quo_map *own = &(*updates->newest)->map;
+    const struct quo_map *map = kept != NULL && kept->epoch >= own->epoch ? kept : own;
+
+    if (!has_last_word(update, map))
+        return;
+    struct quo_map *next = quo_map_new();
+    update->epoch = map->epoch;
+    if (next == NULL) {
+        give_up(update);
+        return;
+    }
+    if (!update->decide(update->context, map, next)) {
+        quo_map_free(next);
+        if (map->epoch > own->epoch) /* who has changed it may not have told anybody */
+            publish(update, QUO_UPDATE_NOTHING, text);
+        else
+            end(update, QUO_UPDATE_NOTHING);
+        return;
+    }
+    if (update->is_alone)
+        leave_gap(next);
+    quo_plan_note_removed(map, next, quo_wall_ms(updates->env));
+    quo_text_free(&update->text);
+    update->text = (struct quo_text){0};
+    quo_map_write(next, &update->text);
+    update->epoch = next->epoch;
+    quo_map_free(next);
+    if (update->text.failed)
+        give_up(update);
+    else
+        update->state->ops->cas(update->state, QUO_STATE_MAP, update->version,
+                                quo_slice(update->text.data, update->text.size), on_changed,
+                                update);
+}
+
+/* After a change of which nobody knows whether it took effect, it is seen here that it did. */
+static bool is_ours(const struct quo_update *update, struct quo_slice bytes)
+{
+    return update->attempts > 0 && bytes.len > 0 &&
+           quo_slice_equal(bytes, quo_slice(update->text.data, update->text.size));
+}
+
+/* Returns the map that is kept, which the caller holds; NULL if it cannot be read. Mostly it is the
+ * one that this proxy follows, and who moves partitions looks several times a second. */
+static struct quo_map_snapshot *read_kept(const struct quo_update *update, struct quo_slice text)
+{
+    struct quo_map_snapshot *newest = *update->updates->newest, *kept;
+    char why[256];
+
+    if (quo_slice_equal(text, newest->text))
+        return quo_map_snapshot_hold(newest);
+    return quo_map_snapshot_parse(text, &kept, why, sizeof why) == QUO_OK ? kept : NULL;
+}
+
+static void on_read(void *context, const struct quo_state_answer *answer)
+{
+    struct quo_update *update = context;
+    struct quo_map_snapshot *kept = NULL;
+
+    if (answer->result != QUO_STATE_DONE) {
+        /* Loops and proxies learn of the new namespace one after the other. */
+        if (update->was_prepared && ++update->attempts < ATTEMPTS_MAX)
+            look_again(update, quo_mono_us(update->updates->env));
+        else
+            give_up(update);
+        return;
+    }
+    if (is_ours(update, answer->bytes)) {
+        publish(update, QUO_UPDATE_DONE, answer->bytes);
+        return;
+    }
+    update->version = answer->version;
+    if (answer->bytes.len > 0 && (kept = read_kept(update, answer->bytes)) == NULL) {
+        give_up(update);
+        return;
+    }
+    decide(update, kept != NULL ? &kept->map : NULL, answer->bytes);
+    quo_map_snapshot_release(kept);
+}
+
+static void read_state(struct quo_update *update)
+{
+    update->state->ops->get(update->state, QUO_STATE_MAP, on_read, update);
+}
+
+bool quo_updates_keep_map(const struct quo_updates *updates)
+{
+    return updates->state->service != NULL || quo_map_cluster_namespace(updates->map) != NULL;
+}
+
+static void begin(struct quo_updates *updates, bool is_alone, quo_update_decide_fn *decide_fn,
+                  quo_updated_fn *done, void *context)
+{
+    const bool accepts_loss = (*updates->newest)->map.plan.accept_loss;
+    struct quo_update *update = calloc(1, sizeof *update);
+
+    if (update == NULL) {
+        done(context, QUO_UPDATE_AWAY, 0);
+        return;
+    }
+    *update = (struct quo_update){
+        .updates = updates,
+        .state = choose_state(updates, is_alone || accepts_loss),
+        .is_alone = is_alone,
+        .decide = decide_fn,
+        .done = done,
+        .context = context,
+    };
+    if (is_alone || quo_updates_keep_map(updates))
+        read_state(update);
+    else
+        prepare(update);
+}
+
+void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide_fn,
+                      quo_updated_fn *done, void *context)
+{
+    begin(updates, false, decide_fn, done, context);
+}
+
+void quo_update_begin_alone(struct quo_updates *updates, quo_update_decide_fn *decide_fn,
+                            quo_updated_fn *done, void *context)
+{
+    begin(updates, true, decide_fn, done, context);
+}

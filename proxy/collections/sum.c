@@ -1,0 +1,127 @@
+/* The slots of a counter are scanned, page after page, and added up. */
+#include "proxy/collections/sum.h"
+
+#include <stdlib.h>
+
+#include "proxy/service/state.h"
+
+#define RECORD_MAX (QUO_SLOT_VALUE_MAX + 64u) /* of a slot, encoded */
+#define KEY_MAX (2 + QUO_COLLECTION_NAME_MAX + QUO_SLOT_KEY_SUFFIX)
+
+struct summing {
+    struct quo_job job;
+    quo_sum_fn *answer;
+    void *context;
+    const struct quo_namespace *ns;
+    uint16_t partition;
+    struct quo_consistency want;
+    bool has_any; /* slots were seen */
+    struct quo_response response;
+    struct quo_sum_answer found;
+    size_t prefix_len, after_len;
+    uint8_t prefix[2 + QUO_COLLECTION_NAME_MAX];
+    uint8_t after[KEY_MAX];
+};
+
+static void release(struct quo_job *job)
+{
+    free(QUO_CONTAINER_OF(job, struct summing, job));
+}
+
+static void finish(struct summing *s, enum quo_verdict verdict, enum quo_status refusal)
+{
+    quo_job_fail(&s->response, verdict, QUO_NOT_APPLIED, refusal);
+    s->response.receipt.level = s->want.level;
+    s->response.elapsed_us = quo_job_elapsed_us(&s->job);
+    s->found.response = &s->response;
+    if (quo_job_answers(&s->job))
+        s->answer(s->context, &s->found);
+    quo_job_end(&s->job);
+}
+
+/* Returns false if there is something that is no slot. */
+static bool take_slots(struct summing *s, const struct quo_scan_answer *page)
+{
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct quo_scan_item *item = &page->items[i];
+        struct quo_record record;
+        struct quo_slot slot;
+
+        if (item->key.len != s->prefix_len + QUO_SLOT_KEY_SUFFIX || item->record.len == 0 ||
+            quo_record_decode(item->record, &record) != QUO_OK ||
+            quo_slot_decode(record.value, &slot) != QUO_OK)
+            return false;
+        quo_slot_sum_add(&s->found.sum, quo_slot_value(&slot));
+        s->found.newest = QUO_MAX(s->found.newest, item->version.hlc);
+        s->has_any = true;
+    }
+    return !page->more || page->upto.len <= KEY_MAX;
+}
+
+static enum quo_status scan(struct summing *s);
+
+static void on_scan(void *context, const struct quo_scan_answer *page)
+{
+    struct summing *s = context;
+
+    if (page->verdict != QUO_VERDICT_FOUND) {
+        s->response.receipt = page->receipt;
+        finish(s, page->verdict, page->refusal);
+        return;
+    }
+    quo_job_then(&s->response.receipt, &page->receipt);
+    quo_job_lower(&s->want, &page->receipt);
+    if (!take_slots(s, page)) {
+        finish(s, QUO_VERDICT_REFUSED, QUO_CORRUPT);
+        return;
+    }
+    if (page->more) {
+        s->after_len = page->upto.len;
+        memcpy(s->after, page->upto.data, page->upto.len);
+        const enum quo_status status = scan(s);
+        if (status != QUO_OK)
+            finish(s, QUO_VERDICT_REFUSED, status);
+        return;
+    }
+    finish(s, s->has_any ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT, QUO_OK);
+}
+
+static enum quo_status scan(struct summing *s)
+{
+    struct quo_scan_request request = {
+        .ns = s->ns,
+        .collection = QUO_COLLECTION_COUNTER,
+        .partition = s->partition,
+        .prefix = quo_slice(s->prefix, s->prefix_len),
+        .after = quo_slice(s->after, s->after_len),
+        .limit = QUO_SCAN_COUNT_MAX,
+        .value_max = RECORD_MAX,
+        .consistency = s->want,
+    };
+    quo_ticket ticket;
+
+    request.consistency.timeout_ms = quo_job_left_ms(&s->job);
+    return quo_service_scan(s->job.service, &request, on_scan, s, &ticket);
+}
+
+enum quo_status quo_service_sum(struct quo_service *service, const struct quo_sum_request *request,
+                                quo_sum_fn *answer, void *context, struct quo_job **ret_job)
+{
+    const uint32_t id = quo_collection_ns(request->ns->id, QUO_COLLECTION_COUNTER);
+    struct quo_job *job = NULL;
+    const enum quo_status status =
+        quo_job_new(service, sizeof(struct summing), 0, request->consistency.timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct summing *s = QUO_CONTAINER_OF(job, struct summing, job);
+    job->release = release;
+    s->answer = answer;
+    s->context = context;
+    s->ns = request->ns;
+    s->want = request->consistency;
+    s->prefix_len = quo_collection_prefix(request->name, s->prefix);
+    s->partition = quo_map_partition(service->map, id, quo_slice(s->prefix, s->prefix_len));
+    quo_job_begin(job, ret_job);
+    return quo_job_begun(ret_job, scan(s));
+}

@@ -1,0 +1,73 @@
+/* Listing the keys of a namespace, partition after partition, each in the order of its keys.
+ */
+#ifndef QUORATE_LISTING_LIST_H
+#define QUORATE_LISTING_LIST_H
+
+#include "proxy/service/jobs.h"
+
+struct quo_list_request {
+    const struct quo_namespace *ns; /* of the service's map */
+    /* Of a sorted listing: not of keys but of the names of these, which need another look where
+     * `is_open`. */
+    enum quo_collection collection;
+    struct quo_slice prefix; /* of the keys; at most QUO_KEY_MAX bytes; copied */
+    uint16_t partition;      /* the first one */
+    uint32_t end;            /* the partition before which it stops; 0: after the last one */
+    struct quo_slice after;  /* in it, keys after this one; empty: from the first; copied;
+                                else it begins with the prefix */
+    uint32_t limit;          /* 1 to QUO_SCAN_COUNT_MAX */
+    struct quo_consistency consistency; /* of quo_scan_resolve */
+};
+
+struct quo_listed_key {
+    struct quo_slice key;
+    struct quo_version changed; /* its ETag */
+    uint32_t value_len;
+    uint64_t expires_ms;     /* UINT64_MAX: never */
+    struct quo_slice record; /* if it was asked for and is not too long; else empty */
+    /* Of a name: the nodes do not agree on a record that shows it, or have not found one. */
+    bool is_open;
+};
+
+struct quo_list_answer {
+    /* FOUND; else UNAVAILABLE, TIMEOUT or REFUSED, and nothing below `receipt` says anything. */
+    enum quo_verdict verdict;
+    enum quo_status refusal;
+    struct quo_receipt receipt; /* what is true of each partition that was walked */
+    uint64_t elapsed_us;
+    /* Fewer than `limit`, even none, may come although there are more: a request does only so much
+     * work. Borrowed until the callback returns, as is `after`. */
+    const struct quo_listed_key *keys;
+    uint32_t count;
+    struct quo_version newest; /* of the keys' versions */
+    bool more;                 /* go on with `partition`, unless `is_sorted`, and `after` */
+    bool is_sorted;            /* the keys come in the order of their bytes, whatever partition */
+    uint16_t partition;
+    struct quo_slice after;
+};
+typedef void quo_list_fn(void *context, const struct quo_list_answer *answer);
+
+/* As quo_service_submit, of a job. Records of up to `value_max` bytes are shown. */
+enum quo_status quo_service_list(struct quo_service *service,
+                                 const struct quo_list_request *request, uint32_t value_max,
+                                 quo_list_fn *answer, void *context, struct quo_job **ret_job);
+
+/* Lists in the order of the keys' bytes; `partition` and `end` mean nothing.
+ * Each node is asked once for all that it holds. Nodes of earlier releases do not
+ * understand that: then it is UNAVAILABLE.
+ */
+enum quo_status quo_service_list_sorted(struct quo_service *service,
+                                        const struct quo_list_request *request, uint32_t value_max,
+                                        quo_list_fn *answer, void *context,
+                                        struct quo_job **ret_job);
+
+/* Whether a listing, FOUND, is another one than the requester knows. */
+typedef bool quo_list_news_fn(void *context, const struct quo_list_answer *list);
+
+/* Likewise, but answers as quo_service_wait does: when that is news, or when the time is over. */
+enum quo_status quo_service_list_wait(struct quo_service *service,
+                                      const struct quo_list_request *request, uint32_t value_max,
+                                      uint32_t wait_ms, quo_list_news_fn *is_news,
+                                      quo_list_fn *answer, void *context, quo_ticket *ret_ticket);
+
+#endif

@@ -1,0 +1,319 @@
+/* The names of timelines, sets and counters: a listing, and another look at each name of which that
+ * does not say whether it is there.
+ *
+ * Nodes show a record for each name. If all who were asked show the same one, neither deleted nor
+ * expired, then a read of the collection finds it as well. Otherwise, and where it is an entry that
+ * counts only if it was claimed, the collection is read. */
+#include "proxy/listing/names.h"
+
+#include <stdlib.h>
+
+#include "proxy/change/counter.h"
+#include "proxy/collections/rules/timeline.h"
+#include "proxy/listing/presence.h"
+#include "proxy/service/state.h"
+#include "quorate/testpoints.h"
+
+/* Bytes of a counter's record that come with the listing. Few had so many writes of late that
+ * theirs is longer; those are read by themselves. */
+#define COUNTER_RECORD_MAX 512u
+
+struct names;
+
+struct candidate {
+    struct names *names;
+    struct quo_slice name;
+    bool is_open;             /* whether it is there has to be looked up */
+    enum quo_verdict verdict; /* FOUND, ABSENT, or why it is not known */
+    enum quo_status refusal;
+};
+
+struct block {
+    struct block *next;
+    uint8_t bytes[];
+};
+
+struct names {
+    struct quo_job job;
+    quo_list_fn *answer;
+    void *context;
+    struct quo_list_request request; /* of the next listing */
+    uint32_t limit, count, rounds;
+    struct quo_listed_key *keys; /* [limit] */
+    struct block *blocks;        /* that they are in */
+
+    struct candidate *candidates; /* of the listing under way */
+    uint32_t candidate_count, next, pending;
+    bool is_asking;
+
+    struct quo_receipt receipt, looks; /* of all steps so far; of the looks under way */
+    struct quo_version newest;
+    bool more;         /* there may be names after `after` */
+    bool is_last_page; /* nothing follows the listing under way */
+    size_t upto_len;
+    uint8_t prefix[QUO_KEY_MAX], after[QUO_KEY_MAX]; /* of the request */
+    uint8_t upto[QUO_KEY_MAX];                       /* where the listing under way ends */
+};
+
+static void release(struct quo_job *job)
+{
+    struct names *n = QUO_CONTAINER_OF(job, struct names, job);
+
+    while (n->blocks != NULL) {
+        struct block *block = n->blocks;
+        n->blocks = block->next;
+        free(block);
+    }
+    free(n->candidates);
+    free(n->keys);
+    free(n);
+}
+
+/* What came before a step that went wrong is an answer. */
+static void finish(struct names *n, enum quo_verdict verdict, enum quo_status refusal)
+{
+    const bool has_begun = n->rounds > 0 || n->count > 0;
+    const struct quo_list_answer answer = {
+        .verdict = has_begun ? QUO_VERDICT_FOUND : verdict,
+        .refusal = has_begun ? QUO_OK : refusal,
+        .receipt = n->receipt,
+        .elapsed_us = quo_job_elapsed_us(&n->job),
+        .keys = n->keys,
+        .count = n->count,
+        .newest = n->newest,
+        .more = n->more,
+        .is_sorted = true,
+        .after = n->request.after,
+    };
+
+    if (quo_job_answers(&n->job))
+        n->answer(n->context, &answer);
+    quo_job_end(&n->job);
+}
+
+static void stand_after(struct names *n, struct quo_slice name)
+{
+    if (name.len > 0)
+        memcpy(n->after, name.data, name.len);
+    n->request.after = quo_slice(n->after, name.len);
+}
+
+/* Taking a listing */
+
+static bool is_plain(const struct names *n)
+{
+    return n->request.collection == QUO_COLLECTION_NONE;
+}
+
+/* Returns false for a key whose value is no counter. */
+static bool judge_value(const struct quo_listed_key *key, bool *ret_is_open)
+{
+    struct quo_record record;
+    int64_t value;
+
+    *ret_is_open = key->record.len == 0;
+    if (key->value_len == 0 || key->value_len > QUO_COUNTER_TEXT)
+        return false;
+    return *ret_is_open || (quo_record_decode(key->record, &record) == QUO_OK &&
+                            quo_counter_parse(record.value, &value));
+}
+
+static bool is_maybe_unclaimed(const struct names *n, const struct quo_listed_key *key)
+{
+    return n->request.collection == QUO_COLLECTION_TIMELINE && key->value_len > QUO_ENTRY_TAIL;
+}
+
+static void take_key(struct names *n, const struct quo_listed_key *key, uint8_t **out)
+{
+    bool is_open = (key->is_open && !QUO_MUTANT(NAME_OF_ONE_REPLICA)) || is_maybe_unclaimed(n, key);
+
+    if (is_plain(n) && !judge_value(key, &is_open))
+        return;
+    memcpy(*out, key->key.data, key->key.len);
+    n->candidates[n->candidate_count++] = (struct candidate){
+        .names = n,
+        .name = quo_slice(*out, key->key.len),
+        .is_open = is_open,
+        .verdict = QUO_VERDICT_FOUND,
+    };
+    *out += key->key.len;
+}
+
+/* Returns false when out of memory. */
+static bool take_list(struct names *n, const struct quo_list_answer *list)
+{
+    size_t size = sizeof(struct block);
+
+    for (uint32_t i = 0; i < list->count; i++)
+        size += list->keys[i].key.len;
+    struct block *block = quo_job_hold(&n->job, size) ? malloc(size) : NULL;
+    if (block == NULL)
+        return false;
+    block->next = n->blocks;
+    n->blocks = block;
+    uint8_t *out = block->bytes;
+    n->candidate_count = n->next = 0;
+    for (uint32_t i = 0; i < list->count; i++)
+        take_key(n, &list->keys[i], &out);
+    n->newest = quo_version_max(n->newest, list->newest);
+    n->is_last_page = !list->more;
+    n->upto_len = list->after.len;
+    if (list->after.len > 0)
+        memcpy(n->upto, list->after.data, list->after.len);
+    return true;
+}
+
+/* Looking again */
+
+static void look(struct names *n);
+
+static void on_presence(void *context, const struct quo_presence *found)
+{
+    struct candidate *candidate = context;
+    struct names *n = candidate->names;
+
+    candidate->verdict = found->verdict;
+    candidate->refusal = found->refusal;
+    if (found->verdict == QUO_VERDICT_FOUND || found->verdict == QUO_VERDICT_ABSENT)
+        quo_job_beside(&n->looks, &found->receipt);
+    n->pending--;
+    if (!n->is_asking)
+        look(n);
+}
+
+static void look_at(struct candidate *candidate)
+{
+    struct names *n = candidate->names;
+    struct quo_presence_request request = {
+        .ns = n->request.ns,
+        .collection = n->request.collection,
+        .name = candidate->name,
+        .consistency = n->request.consistency,
+    };
+    struct quo_job *job;
+
+    request.consistency.timeout_ms = quo_job_left_ms(&n->job);
+    n->pending++;
+    const enum quo_status status =
+        quo_service_presence(n->job.service, &request, on_presence, candidate, &job);
+    if (status != QUO_OK) {
+        n->pending--;
+        candidate->verdict = QUO_VERDICT_REFUSED;
+        candidate->refusal = status;
+    }
+}
+
+static void judge(struct names *n);
+
+static void look(struct names *n)
+{
+    n->is_asking = true;
+    while (n->next < n->candidate_count && n->pending < QUO_LIST_WINDOW) {
+        struct candidate *candidate = &n->candidates[n->next++];
+        if (candidate->is_open)
+            look_at(candidate);
+    }
+    n->is_asking = false;
+    if (n->pending == 0)
+        judge(n);
+}
+
+/* Going on */
+
+static enum quo_status list(struct names *n);
+
+/* Whoever waits may go on by himself; half the time is left for the next round to end in. */
+static bool has_done_enough(const struct names *n)
+{
+    return !n->more || n->count == n->limit || !n->job.is_wanted ||
+           n->rounds >= QUO_SCAN_ROUNDS_MAX ||
+           quo_job_elapsed_us(&n->job) >= n->request.consistency.timeout_ms * UINT64_C(500);
+}
+
+/* All that is to be known of the listing is. */
+static void judge(struct names *n)
+{
+    if (n->looks.n != 0)
+        quo_job_then(&n->receipt, &n->looks);
+    n->looks = (struct quo_receipt){.n = 0};
+    n->more = true;
+    for (uint32_t i = 0; i < n->candidate_count; i++) {
+        const struct candidate *candidate = &n->candidates[i];
+        if (candidate->verdict != QUO_VERDICT_FOUND && candidate->verdict != QUO_VERDICT_ABSENT) {
+            finish(n, candidate->verdict, candidate->refusal);
+            return;
+        }
+        if (candidate->verdict == QUO_VERDICT_FOUND && n->count == n->limit) {
+            finish(n, QUO_VERDICT_FOUND, QUO_OK);
+            return;
+        }
+        if (candidate->verdict == QUO_VERDICT_FOUND)
+            n->keys[n->count++] = (struct quo_listed_key){.key = candidate->name};
+        stand_after(n, candidate->name);
+    }
+    n->more = !n->is_last_page;
+    stand_after(n, quo_slice(n->upto, n->upto_len));
+    n->rounds++;
+    /* Once the next listing has begun it may be over, and all this with it. */
+    if (has_done_enough(n) || list(n) != QUO_OK)
+        finish(n, QUO_VERDICT_FOUND, QUO_OK);
+}
+
+static void on_list(void *context, const struct quo_list_answer *answer)
+{
+    struct names *n = context;
+
+    if (answer->verdict == QUO_VERDICT_FOUND || n->rounds == 0)
+        quo_job_then(&n->receipt, &answer->receipt);
+    if (answer->verdict != QUO_VERDICT_FOUND) {
+        n->more = true;
+        finish(n, answer->verdict, answer->refusal);
+    } else if (!take_list(n, answer)) {
+        n->more = true;
+        finish(n, QUO_VERDICT_REFUSED, QUO_BUSY);
+    } else {
+        look(n);
+    }
+}
+
+static enum quo_status list(struct names *n)
+{
+    struct quo_list_request request = n->request;
+    struct quo_job *job;
+
+    /* Of keys most may be no counters. */
+    request.limit = is_plain(n) ? QUO_SCAN_COUNT_MAX : n->limit - n->count;
+    request.consistency.timeout_ms = quo_job_left_ms(&n->job);
+    return quo_service_list_sorted(n->job.service, &request, is_plain(n) ? COUNTER_RECORD_MAX : 0,
+                                   on_list, n, &job);
+}
+
+enum quo_status quo_service_names(struct quo_service *service,
+                                  const struct quo_list_request *request, quo_list_fn *answer,
+                                  void *context, struct quo_job **ret_job)
+{
+    struct quo_job *job = NULL;
+    enum quo_status status = quo_job_new(service, sizeof(struct names),
+                                         request->limit * sizeof(struct quo_listed_key) +
+                                             QUO_SCAN_COUNT_MAX * sizeof(struct candidate),
+                                         request->consistency.timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct names *n = QUO_CONTAINER_OF(job, struct names, job);
+    job->release = release;
+    n->answer = answer;
+    n->context = context;
+    n->request = *request;
+    n->limit = request->limit;
+    if (request->prefix.len > 0)
+        memcpy(n->prefix, request->prefix.data, request->prefix.len);
+    n->request.prefix = quo_slice(n->prefix, request->prefix.len);
+    stand_after(n, request->after);
+    n->candidates = calloc(QUO_SCAN_COUNT_MAX, sizeof *n->candidates);
+    n->keys = calloc(n->limit, sizeof *n->keys);
+    quo_job_begin(job, ret_job);
+    if (n->candidates == NULL || n->keys == NULL)
+        return quo_job_begun(ret_job, QUO_NO_MEMORY);
+    return quo_job_begun(ret_job, list(n));
+}

@@ -1,0 +1,153 @@
+#include "proxy/listing/nodes.h"
+
+#include "proxy/service/drive.h"
+#include "quorate/testpoints.h"
+
+/* Of more, all are asked: to find out which could be left out costs more. */
+#define CHOOSE_NODES_MAX 8u
+
+/* The replicas of a partition that are among the nodes. */
+static quo_members members_among(const struct quo_service *service, const struct quo_plan *plan,
+                                 const bool *nodes)
+{
+    quo_members ret = 0;
+
+    for (uint8_t i = 0; i < plan->count; i++) {
+        const int node = quo_liveness_find(&service->liveness, plan->replica[i]);
+        if (node >= 0 && nodes[node])
+            ret |= QUO_MEMBER(i);
+    }
+    return ret;
+}
+
+uint8_t quo_list_count_least(const struct quo_service *service, const struct quo_namespace *ns,
+                             uint8_t r, const bool *nodes)
+{
+    uint8_t least = UINT8_MAX;
+    struct quo_plan plan;
+
+    for (uint32_t p = 0; p < service->map->partition_count; p++) {
+        quo_plan_init(&plan, quo_routes_entry(&service->routes, (uint16_t)p), ns);
+        const quo_members members = members_among(service, &plan, nodes);
+        if (quo_tally_would_win(plan.sets, members, r) != QUO_VOTE_WON &&
+            !QUO_MUTANT(LIST_WITHOUT_QUORUM))
+            return 0;
+        least = QUO_MIN(least, quo_members_count(members));
+    }
+    return least;
+}
+
+void quo_list_note_shortage(struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
+                            const bool *nodes, bool have_answered, struct quo_receipt *receipt)
+{
+    struct quo_plan plan;
+    quo_members members;
+    uint32_t p = 0;
+
+    do {
+        quo_drive_plan(service, (uint16_t)p, ns, &plan);
+        members = members_among(service, &plan, nodes);
+    } while (quo_tally_would_win(plan.sets, members, r) == QUO_VOTE_WON &&
+             ++p < service->map->partition_count);
+    receipt->replies = 0;
+    for (uint8_t i = 0; i < plan.count && have_answered; i++) {
+        if (quo_members_has(members, i))
+            quo_plan_answered(&plan, i, receipt);
+    }
+    quo_liveness_note_missing(&service->liveness, &plan, receipt);
+}
+
+/* Whether a listing does without `node` rather than without `other`. */
+static bool is_worse(const struct quo_liveness *liveness, uint32_t node, uint32_t other)
+{
+    const struct quo_peer *peers = liveness->peers;
+
+    if (peers[node].behind != peers[other].behind)
+        return peers[node].behind;
+    if (liveness->near[node] != liveness->near[other])
+        return liveness->near[other];
+    return peers[node].latency_us > peers[other].latency_us;
+}
+
+/* Leaves out whom it can: those that have not caught up, then those of other zones, and of each the
+ * slowest first. */
+static void leave_out(const struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
+                      bool *nodes)
+{
+    bool is_needed[QUO_NODES_MAX] = {false};
+
+    for (;;) {
+        uint32_t worst = QUO_NODES_MAX;
+        for (uint32_t i = 0; i < service->map->node_count; i++) {
+            if (nodes[i] && !is_needed[i] &&
+                (worst == QUO_NODES_MAX || is_worse(&service->liveness, i, worst)))
+                worst = i;
+        }
+        if (worst == QUO_NODES_MAX)
+            return;
+        nodes[worst] = false;
+        is_needed[worst] = quo_list_count_least(service, ns, r, nodes) == 0;
+        nodes[worst] = is_needed[worst];
+    }
+}
+
+/* Where each zone has a replica of every key, the own one is enough for a weak listing, however
+ * many nodes there are: leaves out all others then. Returns how many nodes there are to choose
+ * from. */
+static uint32_t keep_near(const struct quo_service *service, const struct quo_namespace *ns,
+                          uint8_t r, bool *nodes)
+{
+    const struct quo_liveness *liveness = &service->liveness;
+    bool near[QUO_NODES_MAX] = {false};
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < service->map->node_count; i++) {
+        near[i] = nodes[i] && liveness->near[i] && !liveness->peers[i].behind;
+        count += near[i];
+    }
+    if (count == 0 || quo_list_count_least(service, ns, r, near) == 0)
+        return service->map->node_count;
+    memcpy(nodes, near, sizeof near);
+    return count;
+}
+
+bool quo_list_choose_nodes(const struct quo_service *service, const struct quo_namespace *ns,
+                           uint8_t r, bool is_wide, bool *nodes)
+{
+    for (uint32_t i = 0; i < service->map->node_count; i++)
+        nodes[i] = service->liveness.peers[i].up;
+    if (quo_list_count_least(service, ns, r, nodes) == 0)
+        return false;
+    if (!is_wide && keep_near(service, ns, r, nodes) <= CHOOSE_NODES_MAX)
+        leave_out(service, ns, r, nodes);
+    return true;
+}
+
+uint64_t quo_list_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
+                                 uint32_t node)
+{
+    const uint64_t replica = service->map->nodes[node].replica;
+    uint64_t digest = 0;
+
+    for (uint32_t p = 0; p < service->map->partition_count; p++) {
+        const struct quo_entry *entry = quo_routes_entry(&service->routes, (uint16_t)p);
+        if (quo_entry_holds(entry, replica, ns->n))
+            digest = quo_entry_digest(digest, (uint16_t)p, entry);
+    }
+    return digest;
+}
+
+void quo_list_learn_entries(struct quo_service *service, struct quo_slice entries)
+{
+
+    for (size_t at = 0; at < entries.len;) {
+        const size_t size = entries.data[at++];
+        if (size < 2 || size > entries.len - at)
+            return;
+        const uint16_t partition = quo_get_u16(entries.data + at);
+        if (partition < service->map->partition_count)
+            quo_routes_learn(&service->routes, &service->liveness, partition,
+                             quo_slice(entries.data + at + 2, size - 2));
+        at += size;
+    }
+}

@@ -1,0 +1,161 @@
+/* Reads a collection until anything of it is found. */
+#include "proxy/listing/presence.h"
+
+#include <stdlib.h>
+
+#include "proxy/change/counter.h"
+#include "proxy/collections/timeline.h"
+#include "proxy/service/state.h"
+
+struct presence {
+    struct quo_job job;
+    quo_presence_fn *answer;
+    void *context;
+    struct quo_presence_request request;
+    struct quo_presence found;
+    struct quo_version before; /* of a timeline: how far it was read */
+    size_t after_len;          /* of a set or counter, likewise */
+    uint8_t after[QUO_KEY_MAX];
+    uint8_t name[QUO_KEY_MAX];
+};
+
+static void release(struct quo_job *job)
+{
+    free(QUO_CONTAINER_OF(job, struct presence, job));
+}
+
+static void finish(struct presence *p, enum quo_verdict verdict, enum quo_status refusal)
+{
+    p->found.verdict = verdict;
+    p->found.refusal = refusal;
+    if (quo_job_answers(&p->job))
+        p->answer(p->context, &p->found);
+    quo_job_end(&p->job);
+}
+
+static enum quo_status read_on(struct presence *p);
+
+/* After a part of the collection. */
+static void go_on(struct presence *p, bool has_any, bool more)
+{
+    const enum quo_status status = !has_any && more ? read_on(p) : QUO_OK;
+
+    if (status != QUO_OK)
+        finish(p, QUO_VERDICT_REFUSED, status);
+    else if (has_any || !more)
+        finish(p, has_any ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT, QUO_OK);
+}
+
+static void on_page(void *context, const struct quo_page_answer *page)
+{
+    struct presence *p = context;
+
+    quo_job_then(&p->found.receipt, &page->receipt);
+    p->before = page->before;
+    if (page->verdict == QUO_VERDICT_FOUND)
+        go_on(p, page->count > 0, !quo_version_is_none(page->before));
+    else
+        finish(p, page->verdict, page->refusal);
+}
+
+static void on_scan(void *context, const struct quo_scan_answer *page)
+{
+    struct presence *p = context;
+
+    quo_job_then(&p->found.receipt, &page->receipt);
+    if (page->verdict != QUO_VERDICT_FOUND) {
+        finish(p, page->verdict, page->refusal);
+        return;
+    }
+    p->after_len = page->more ? page->upto.len : 0;
+    if (page->more)
+        memcpy(p->after, page->upto.data, page->upto.len);
+    go_on(p, page->count > 0, page->more);
+}
+
+static void on_value(void *context, const struct quo_response *response)
+{
+    struct presence *p = context;
+    enum quo_verdict verdict = response->verdict;
+    int64_t value;
+
+    p->found.receipt = response->receipt;
+    if (verdict == QUO_VERDICT_FOUND && !quo_counter_parse(response->record.value, &value))
+        verdict = QUO_VERDICT_ABSENT;
+    finish(p, verdict, response->refusal);
+}
+
+static enum quo_status read_timeline(struct presence *p, const struct quo_consistency *want)
+{
+    const struct quo_page_request request = {
+        .ns = p->request.ns,
+        .name = p->request.name,
+        .before = p->before,
+        .limit = 1,
+        .consistency = *want,
+    };
+    struct quo_job *job;
+
+    return quo_service_page(p->job.service, &request, on_page, p, &job);
+}
+
+static enum quo_status read_value(struct presence *p, const struct quo_consistency *want)
+{
+    const struct quo_request request = {
+        .type = QUO_REQUEST_GET,
+        .ns = p->request.ns,
+        .key = p->request.name,
+        .consistency = *want,
+    };
+    quo_ticket ticket;
+
+    return quo_service_submit(p->job.service, &request, on_value, p, &ticket);
+}
+
+static enum quo_status read_on(struct presence *p)
+{
+    const struct quo_presence_request *of = &p->request;
+    uint8_t bytes[2 + QUO_COLLECTION_NAME_MAX];
+    struct quo_consistency want = of->consistency;
+    quo_ticket ticket;
+
+    want.timeout_ms = quo_job_left_ms(&p->job);
+    if (of->collection == QUO_COLLECTION_NONE)
+        return read_value(p, &want);
+    if (of->collection == QUO_COLLECTION_TIMELINE)
+        return read_timeline(p, &want);
+    const struct quo_slice prefix = quo_slice(bytes, quo_collection_prefix(of->name, bytes));
+    const struct quo_scan_request request = {
+        .ns = of->ns,
+        .collection = of->collection,
+        .partition = quo_map_partition(p->job.service->map,
+                                       quo_collection_ns(of->ns->id, of->collection), prefix),
+        .prefix = prefix,
+        .after = quo_slice(p->after, p->after_len),
+        .limit = 1,
+        .consistency = want,
+    };
+    return quo_service_scan(p->job.service, &request, on_scan, p, &ticket);
+}
+
+enum quo_status quo_service_presence(struct quo_service *service,
+                                     const struct quo_presence_request *request,
+                                     quo_presence_fn *answer, void *context,
+                                     struct quo_job **ret_job)
+{
+    struct quo_job *job = NULL;
+    enum quo_status status =
+        quo_job_new(service, sizeof(struct presence), 0, request->consistency.timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct presence *p = QUO_CONTAINER_OF(job, struct presence, job);
+    job->release = release;
+    p->answer = answer;
+    p->context = context;
+    p->request = *request;
+    memcpy(p->name, request->name.data, request->name.len);
+    p->request.name = quo_slice(p->name, request->name.len);
+    quo_job_begin(job, ret_job);
+    return quo_job_begun(ret_job, read_on(p));
+}

@@ -1,0 +1,762 @@
+/* Lists the keys of a namespace in the order of their bytes.
+ *
+ * Each node that is asked shows the first keys of all partitions that it holds (LIST), or the first
+ * names of timelines, counters or sets (NAMES). As few nodes are asked as hold every partition in a
+ * quorum (list_nodes.h); if one of them does not answer, all are. What they show is merged as in a
+ * scan: the newest version of each key, and nothing past the end of a page that stops before the
+ * others.
+ *
+ * Nodes leave out deleted keys, so a page costs what it shows. A key that some replicas show and
+ * others do not may be deleted there: it is read by itself. Where those are many, or a read does
+ * not say what was shown, the nodes are asked again and show what is deleted. */
+#include <stdlib.h>
+
+#include "proxy/collections/rules/timeline.h"
+#include "proxy/listing/list.h"
+#include "proxy/listing/nodes.h"
+#include "proxy/service/scan/survey.h"
+#include "proxy/service/state.h"
+#include "quorate/testpoints.h"
+
+struct block {
+    struct block *next;
+    uint8_t bytes[];
+};
+
+/* What a node shows. */
+struct page {
+    struct quo_slice items;
+    struct quo_slice last; /* key; of a page with `more` */
+    size_t at;             /* of the next item */
+    bool is_there, more, has_item;
+    struct quo_scan_item item;
+};
+
+struct sorted_list;
+
+/* A key that is read by itself. */
+struct look {
+    struct sorted_list *list;
+    struct quo_listed_key *key;
+};
+
+/* How far the listing has come. */
+struct stand {
+    struct quo_receipt receipt;
+    struct quo_version newest;
+    uint32_t count;
+    bool has_moved; /* `after` is not the request's any more */
+    size_t after_len;
+    uint8_t after[QUO_KEY_MAX];
+};
+
+struct sorted_list {
+    struct quo_job job;
+    quo_list_fn *answer;
+    void *context;
+    const struct quo_namespace *ns;
+    enum quo_collection collection;
+    struct quo_consistency want;
+    uint32_t limit, value_max, rounds;
+    struct stand now, before; /* the round under way */
+    bool is_wide;             /* it asks all nodes */
+    bool shows_deleted;       /* they show deleted keys, too */
+    bool more;
+    enum quo_status refusal;     /* by a node in this round; OK: nobody's */
+    struct page *pages;          /* by node of the map */
+    struct quo_listed_key *keys; /* [limit] */
+    struct block *blocks;        /* that they are in */
+    struct look looks[QUO_LIST_READS_MAX];
+    uint32_t look_count, looks_pending;
+    bool is_looking, looks_failed;
+    uint8_t look_trips;
+    size_t prefix_len;
+    uint8_t prefix[QUO_KEY_MAX];
+};
+
+static void release(struct quo_job *job)
+{
+    struct sorted_list *l = QUO_CONTAINER_OF(job, struct sorted_list, job);
+
+    while (l->blocks != NULL) {
+        struct block *block = l->blocks;
+        l->blocks = block->next;
+        free(block);
+    }
+    free(l->pages);
+    free(l->keys);
+    free(l);
+}
+
+static void finish(struct sorted_list *l, enum quo_verdict verdict, enum quo_status refusal)
+{
+    l->now.receipt.took_us = quo_job_elapsed_us(&l->job);
+    const struct quo_list_answer answer = {
+        .verdict = l->now.has_moved ? QUO_VERDICT_FOUND : verdict,
+        .refusal = l->now.has_moved ? QUO_OK : refusal,
+        .receipt = l->now.receipt,
+        .elapsed_us = l->now.receipt.took_us,
+        .keys = l->keys,
+        .count = l->now.count,
+        .newest = l->now.newest,
+        .more = l->more,
+        .is_sorted = true,
+        .after = quo_slice(l->now.after, l->now.after_len),
+    };
+
+    if (quo_job_answers(&l->job))
+        l->answer(l->context, &answer);
+    quo_job_end(&l->job);
+}
+
+/* The nodes are too few. What was found before is an answer all the same. */
+static void fail(struct sorted_list *l, const bool *nodes, bool have_answered)
+{
+    const bool is_late = quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(1000);
+    struct quo_receipt failed = {
+        .level = l->want.level,
+        .n = l->want.n,
+        .need = l->want.r,
+        .round_trips = l->now.receipt.round_trips,
+        .epoch = l->now.receipt.epoch,
+    };
+
+    quo_list_note_shortage(l->job.service, l->ns, l->want.r, nodes, have_answered, &failed);
+    if (l->now.has_moved)
+        quo_receipt_miss(&l->now.receipt, &failed);
+    else
+        l->now.receipt = failed;
+    if (have_answered && l->refusal != QUO_OK)
+        finish(l, QUO_VERDICT_REFUSED, l->refusal);
+    else
+        finish(l, is_late ? QUO_VERDICT_TIMEOUT : QUO_VERDICT_UNAVAILABLE, QUO_OK);
+}
+
+/* Has it be content with one reply for each partition, if the requester is. Returns whether that is
+ * new. */
+static bool fall_back(struct sorted_list *l)
+{
+    if (l->want.fallback == 0)
+        return false;
+    l->want.level = l->now.receipt.level = QUO_LEVEL_EVENTUAL;
+    l->want.r = l->now.receipt.need = 1;
+    l->want.fallback = 0;
+    return true;
+}
+
+/* Asking */
+
+/* Deleted keys may come as well: the longer they are the only ones, the more are asked for. */
+static uint16_t count_wanted(const struct sorted_list *l)
+{
+    return (uint16_t)QUO_MIN((l->limit - l->now.count) << QUO_MIN(l->rounds, 10u),
+                             QUO_SCAN_COUNT_MAX);
+}
+
+/* Writes what LIST says of the entries, and whether deleted keys may be left out. Returns its
+ * length. */
+static size_t put_digests(const struct sorted_list *l, const uint32_t *nodes, uint32_t count,
+                          uint8_t *out)
+{
+    if (!l->shows_deleted) {
+        quo_put_u64(out, 0);
+        quo_put_u64(out + 8, quo_now_ms(l->job.service));
+        out += 16;
+    }
+    for (uint32_t i = 0; i < count; i++, out += 16) {
+        quo_put_u64(out, l->job.service->map->nodes[nodes[i]].replica);
+        quo_put_u64(out + 8, quo_list_digest_entries(l->job.service, l->ns, nodes[i]));
+    }
+    return (count + !l->shows_deleted) * (size_t)16;
+}
+
+static void on_survey(void *context, const struct quo_survey_answer *answers, uint32_t count);
+
+/* Makes the question for keys, to be freed; NULL when out of memory. */
+static uint8_t *ask_for_keys(const struct sorted_list *l, struct quo_slice entries, size_t *ret_len)
+{
+    const struct quo_msg_list message = {
+        .ns = l->ns->id,
+        .kind = (uint8_t)l->ns->kind,
+        .entries = entries,
+        .value_max = l->value_max,
+        .count_max = count_wanted(l),
+        .prefix = quo_slice(l->prefix, l->prefix_len),
+        .after = quo_slice(l->now.after, l->now.after_len),
+    };
+    uint8_t *body = malloc(quo_msg_list_size(&message));
+
+    *ret_len = quo_msg_list_size(&message);
+    if (body != NULL)
+        quo_msg_list_encode(&message, body);
+    return body;
+}
+
+/* Likewise, for names. */
+static uint8_t *ask_for_names(const struct sorted_list *l, struct quo_slice entries,
+                              size_t *ret_len)
+{
+    const struct quo_msg_names message = {
+        .ns = quo_collection_ns(l->ns->id, l->collection),
+        .kind = (uint8_t)l->ns->kind,
+        .entries = entries,
+        .count_max = count_wanted(l),
+        .mark = l->collection == QUO_COLLECTION_TIMELINE ? QUO_ENTRY_MARK : 0,
+        .prefix = quo_slice(l->prefix, l->prefix_len),
+        .after = quo_slice(l->now.after, l->now.after_len),
+    };
+    uint8_t *body = malloc(quo_msg_names_size(&message));
+
+    *ret_len = quo_msg_names_size(&message);
+    if (body != NULL)
+        quo_msg_names_encode(&message, body);
+    return body;
+}
+
+/* How long it tries for the level asked for, of a listing that may fall back. */
+static uint32_t within_left_ms(const struct sorted_list *l)
+{
+    const uint64_t gone_ms = quo_job_elapsed_us(&l->job) / 1000;
+
+    return gone_ms < l->want.within_ms ? l->want.within_ms - (uint32_t)gone_ms : 0;
+}
+
+/* How long to wait for the nodes. */
+static uint32_t patience_ms(const struct sorted_list *l)
+{
+    const uint32_t left_ms = quo_job_left_ms(&l->job), half_ms = (left_ms + 1) / 2;
+
+    if (l->want.fallback != 0)
+        return QUO_MIN(within_left_ms(l), half_ms);
+    /* Time is left to ask the others. */
+    return l->is_wide ? left_ms : half_ms;
+}
+
+static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint32_t count)
+{
+    const bool is_of_keys = l->collection == QUO_COLLECTION_NONE;
+    uint8_t digests[QUO_NODES_MAX * 16];
+    struct quo_slice entries = quo_slice(digests, put_digests(l, nodes, count, digests));
+    const uint32_t timeout_ms = patience_ms(l);
+    /* So that nodes stop when nobody waits any more. */
+    if (entries.len < sizeof digests) {
+        quo_put_u32(digests + entries.len, timeout_ms);
+        entries.len += sizeof timeout_ms;
+    }
+    size_t len;
+    uint8_t *body = is_of_keys ? ask_for_keys(l, entries, &len) : ask_for_names(l, entries, &len);
+    quo_ticket ticket;
+
+    if (body == NULL)
+        return QUO_NO_MEMORY;
+    const struct quo_survey_question question = {
+        .type = is_of_keys ? QUO_MESSAGE_LIST : QUO_MESSAGE_NAMES,
+        .answer_type = QUO_MESSAGE_LISTED,
+        .body = quo_slice(body, len),
+        .node_count = count,
+        .nodes = nodes,
+        .timeout_ms = timeout_ms,
+    };
+    const enum quo_status status =
+        quo_service_survey(l->job.service, &question, on_survey, l, &ticket);
+    free(body);
+    return status;
+}
+
+/* Begins a round. The job may be over afterwards, but not if this fails. */
+static enum quo_status ask(struct sorted_list *l)
+{
+    const uint32_t node_count = l->job.service->map->node_count;
+    bool is_asked[QUO_NODES_MAX] = {false};
+    uint32_t nodes[QUO_NODES_MAX], count = 0;
+
+    if (!quo_list_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked) &&
+        (!fall_back(l) ||
+         !quo_list_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked))) {
+        fail(l, is_asked, false);
+        return QUO_OK;
+    }
+    for (uint32_t i = 0; i < node_count; i++) {
+        if (is_asked[i])
+            nodes[count++] = i;
+    }
+    l->shows_deleted |= count == QUO_NODES_MAX; /* there is no room to say otherwise */
+    return survey(l, nodes, count);
+}
+
+static void ask_again(struct sorted_list *l)
+{
+    const enum quo_status status = ask(l);
+
+    if (status != QUO_OK)
+        finish(l, QUO_VERDICT_REFUSED, status);
+}
+
+/* What the nodes say */
+
+static void next_item(struct page *page)
+{
+    page->has_item = quo_scan_item_next(page->items, &page->at, &page->item);
+}
+
+static struct quo_slice last_key(struct quo_slice items)
+{
+    struct quo_scan_item item = {.key = {.len = 0}};
+    size_t at = 0;
+
+    while (quo_scan_item_next(items, &at, &item))
+        ;
+    return item.key;
+}
+
+static void take_page(struct sorted_list *l, const struct quo_survey_answer *answer)
+{
+    struct page *page = &l->pages[answer->node];
+    struct quo_msg_listed message;
+
+    *page = (struct page){.is_there = false};
+    if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK)
+        return;
+    if (message.status == QUO_WRONG_EPOCH)
+        quo_list_learn_entries(l->job.service, message.entries);
+    else if (quo_status_on_wire(message.status) && message.status != QUO_OK)
+        l->refusal = (enum quo_status)message.status;
+    if (message.status != QUO_OK || (message.more != 0 && message.items.len == 0) ||
+        !quo_scan_items_check(message.items, quo_slice(l->prefix, l->prefix_len),
+                              quo_slice(l->now.after, l->now.after_len)))
+        return;
+    page->is_there = true;
+    page->items = message.items;
+    page->more = message.more != 0;
+    next_item(page);
+    if (page->more)
+        page->last = last_key(message.items);
+}
+
+/* Merging */
+
+/* Up to where all pages are known; empty: to the end. */
+static struct quo_slice find_end(const struct sorted_list *l)
+{
+    struct quo_slice end = {NULL, 0};
+
+    for (uint32_t i = 0; i < l->job.service->map->node_count; i++) {
+        const struct page *page = &l->pages[i];
+        if (page->is_there && page->more &&
+            (end.len == 0 || quo_scan_key_compare(page->last, end) < 0))
+            end = page->last;
+    }
+    return end;
+}
+
+/* The newest item of the smallest key that any page shows next. Returns false at the end. */
+static bool find_next(const struct sorted_list *l, struct quo_scan_item *ret)
+{
+    bool found = false;
+
+    for (uint32_t i = 0; i < l->job.service->map->node_count; i++) {
+        const struct page *page = &l->pages[i];
+        const int order = !page->has_item ? 1
+                          : !found        ? -1
+                                          : quo_scan_key_compare(page->item.key, ret->key);
+        if (order < 0 || (order == 0 && quo_version_compare(page->item.version, ret->version) > 0))
+            *ret = page->item;
+        found = found || page->has_item;
+    }
+    return found;
+}
+
+/* Which replicas of the key's partition answered, show the key, and show this item. */
+struct shown {
+    struct quo_plan plan;
+    uint16_t partition;
+    quo_members there, showing, holders;
+};
+
+static uint16_t partition_of(const struct sorted_list *l, struct quo_slice key)
+{
+    const struct quo_map *map = l->job.service->map;
+    uint8_t prefix[2 + QUO_COLLECTION_NAME_MAX];
+
+    if (l->collection == QUO_COLLECTION_NONE)
+        return quo_map_partition(map, l->ns->id, key);
+    return quo_map_partition(map, quo_collection_ns(l->ns->id, l->collection),
+                             quo_slice(prefix, quo_collection_prefix(key, prefix)));
+}
+
+/* Moves past the key on all pages. */
+static void pass(struct sorted_list *l, const struct quo_scan_item *item, struct shown *ret)
+{
+    const struct quo_service *service = l->job.service;
+
+    ret->partition = partition_of(l, item->key);
+    quo_plan_init(&ret->plan, quo_routes_entry(&service->routes, ret->partition), l->ns);
+    ret->there = ret->showing = ret->holders = 0;
+    for (uint8_t i = 0; i < ret->plan.count; i++) {
+        const int node = quo_liveness_find(&service->liveness, ret->plan.replica[i]);
+        const struct page *page = node >= 0 ? &l->pages[node] : NULL;
+        if (page == NULL || !page->is_there)
+            continue;
+        ret->there |= QUO_MEMBER(i);
+        if (!page->has_item || !quo_slice_equal(page->item.key, item->key))
+            continue;
+        ret->showing |= QUO_MEMBER(i);
+        if (quo_version_equal(page->item.version, item->version))
+            ret->holders |= QUO_MEMBER(i);
+    }
+    const struct quo_slice key = item->key;
+    for (uint32_t i = 0; i < service->map->node_count; i++) {
+        if (l->pages[i].has_item && quo_slice_equal(l->pages[i].item.key, key))
+            next_item(&l->pages[i]);
+    }
+}
+
+/* The receipt claims of the whole page what holds of each key. */
+static void note_holders(struct sorted_list *l, const struct shown *shown)
+{
+    struct quo_receipt *receipt = &l->now.receipt;
+
+    receipt->acks = receipt->disk = QUO_MIN(receipt->acks, quo_members_count(shown->holders));
+    receipt->stable &=
+        quo_tally_would_win(shown->plan.sets, shown->holders, shown->plan.ws) == QUO_VOTE_WON;
+}
+
+static struct quo_slice copy(struct block *block, size_t *at, struct quo_slice bytes)
+{
+    uint8_t *out = block->bytes + *at;
+
+    if (bytes.len > 0)
+        memcpy(out, bytes.data, bytes.len);
+    *at += bytes.len;
+    return quo_slice(out, bytes.len);
+}
+
+static void stand_after(struct sorted_list *l, struct quo_slice key)
+{
+    memcpy(l->now.after, key.data, key.len);
+    l->now.after_len = key.len;
+    l->now.has_moved = true;
+}
+
+/* Whether the item says what a read of its key would. */
+static bool is_certain(const struct sorted_list *l, const struct shown *shown, bool is_live)
+{
+    if (l->collection != QUO_COLLECTION_NONE)
+        return is_live && shown->holders == shown->there;
+    return !is_live || l->shows_deleted || shown->showing == shown->there ||
+           QUO_MUTANT(KEY_OF_ONE_REPLICA);
+}
+
+/* Its replicas differ, and not in that one of them has dropped a delete. */
+static void repair(struct sorted_list *l, const struct shown *shown, struct quo_slice key)
+{
+    struct quo_service *service = l->job.service;
+
+    if (l->collection != QUO_COLLECTION_NONE || shown->holders == shown->there)
+        return;
+    quo_count(&service->stats.scan_differences, 1);
+    quo_scan_repair_key(service, l->ns, QUO_COLLECTION_NONE, shown->partition, key);
+}
+
+/* Takes the keys that all pages speak of, as many as are wanted. `block` has room for them. */
+static void merge(struct sorted_list *l, struct block *block)
+{
+    struct quo_service *service = l->job.service;
+    const uint64_t now_ms = quo_now_ms(service);
+    const struct quo_slice end = find_end(l);
+    struct quo_scan_item item = {.flags = 0};
+    struct shown shown;
+    size_t at = 0;
+
+    l->more = end.len > 0;
+    while (find_next(l, &item) && (end.len == 0 || quo_scan_key_compare(item.key, end) <= 0)) {
+        if (l->now.count == l->limit) {
+            l->more = true;
+            return;
+        }
+        pass(l, &item, &shown);
+        quo_hlc_observe(&service->clock, item.version.hlc, quo_wall_ms(service->env));
+        l->now.newest = quo_version_max(l->now.newest, item.version);
+        stand_after(l, item.key);
+        const bool is_live = quo_scan_item_is_live(&item, now_ms);
+        const bool is_open = !is_certain(l, &shown, is_live);
+        if (!is_live && !is_open)
+            continue;
+        if (!is_open)
+            note_holders(l, &shown);
+        repair(l, &shown, item.key);
+        struct quo_listed_key *key = &l->keys[l->now.count++];
+        *key = (struct quo_listed_key){
+            .changed = item.changed,
+            .value_len = item.value_len,
+            .expires_ms = item.expires_ms,
+            .is_open = is_open,
+        };
+        key->key = copy(block, &at, item.key);
+        key->record = copy(block, &at, item.record);
+    }
+}
+
+static struct block *make_block(struct sorted_list *l)
+{
+    size_t size = sizeof(struct block);
+
+    for (uint32_t i = 0; i < l->job.service->map->node_count; i++)
+        size += l->pages[i].is_there ? l->pages[i].items.len : 0;
+    struct block *block = quo_job_hold(&l->job, size) ? malloc(size) : NULL;
+    if (block != NULL) {
+        block->next = l->blocks;
+        l->blocks = block;
+    }
+    return block;
+}
+
+/* Rounds */
+
+/* Whose answer that was taken came last before `turn`; NULL: nobody's. */
+static const struct quo_survey_answer *find_last(const struct sorted_list *l,
+                                                 const struct quo_survey_answer *answers,
+                                                 uint32_t count, uint32_t turn)
+{
+    const struct quo_survey_answer *last = NULL;
+
+    for (uint32_t i = 0; i < count; i++) {
+        if (l->pages[answers[i].node].is_there && answers[i].turn < turn &&
+            (last == NULL || answers[i].turn > last->turn))
+            last = &answers[i];
+    }
+    return last;
+}
+
+/* Names as many nodes as there are replies, and those that did not answer. */
+static void name_nodes(struct sorted_list *l, const struct quo_survey_answer *answers,
+                       uint32_t count)
+{
+    const struct quo_service *service = l->job.service;
+    struct quo_receipt *receipt = &l->now.receipt;
+    const struct quo_survey_answer *last;
+    uint8_t left = receipt->replies, missing = 0;
+
+    for (uint32_t turn = UINT32_MAX;
+         left > 0 && (last = find_last(l, answers, count, turn)) != NULL; turn = last->turn) {
+        receipt->peer[--left] = (uint16_t)last->node;
+        receipt->answered[left] = service->map->nodes[last->node].replica;
+    }
+    for (uint32_t i = 0; i < count && missing < QUO_MEMBERS_MAX; i++) {
+        if (answers[i].is_there)
+            continue;
+        receipt->is_down[missing] = !service->liveness.peers[answers[i].node].up;
+        receipt->missing[missing++] = (uint16_t)answers[i].node;
+        receipt->missing_count = missing;
+    }
+}
+
+/* Marks in `nodes` who has answered. Returns whether each partition was shown by a quorum of its
+ * own. */
+static bool note_round(struct sorted_list *l, const struct quo_survey_answer *answers,
+                       uint32_t count, bool *nodes)
+{
+    const struct quo_service *service = l->job.service;
+    struct quo_receipt *receipt = &l->now.receipt;
+
+    for (uint32_t i = 0; i < service->map->node_count; i++)
+        nodes[i] = l->pages[i].is_there;
+    const uint8_t least = quo_list_count_least(l->job.service, l->ns, l->want.r, nodes);
+    quo_receipt_count(&receipt->round_trips, 1);
+    if (least > 0)
+        receipt->replies = least;
+    name_nodes(l, answers, count);
+    return least > 0;
+}
+
+/* Whoever waits may go on by himself; half the time is left for the next round to end in. */
+static bool has_done_enough(const struct sorted_list *l)
+{
+    return !l->more || l->now.count == l->limit || !l->job.is_wanted ||
+           l->rounds >= QUO_SCAN_ROUNDS_MAX ||
+           quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(500);
+}
+
+static void go_on(struct sorted_list *l)
+{
+    l->rounds++;
+    if (has_done_enough(l))
+        finish(l, QUO_VERDICT_FOUND, QUO_OK);
+    else
+        ask_again(l);
+}
+
+/* Keys that not all replicas show */
+
+/* Leaves out those that were found to be deleted. */
+static void drop_deleted(struct sorted_list *l)
+{
+    uint32_t kept = l->before.count;
+
+    for (uint32_t i = kept; i < l->now.count; i++) {
+        if (!l->keys[i].is_open)
+            l->keys[kept++] = l->keys[i];
+    }
+    l->now.count = kept;
+}
+
+/* All of them were looked at. */
+static void judge(struct sorted_list *l)
+{
+    if (l->looks_failed) {
+        l->now = l->before;
+        l->shows_deleted = true;
+        ask_again(l);
+        return;
+    }
+    quo_receipt_count(&l->now.receipt.round_trips, l->look_trips);
+    drop_deleted(l);
+    go_on(l);
+}
+
+static void on_look(void *context, const struct quo_response *response)
+{
+    const struct look *look = context;
+    struct sorted_list *l = look->list;
+    struct quo_receipt *receipt = &l->now.receipt;
+    const bool is_there = response->verdict == QUO_VERDICT_FOUND &&
+                          quo_version_equal(response->record.changed, look->key->changed);
+
+    if (is_there) {
+        look->key->is_open = false;
+        receipt->acks = QUO_MIN(receipt->acks, response->receipt.acks);
+        receipt->disk = QUO_MIN(receipt->disk, response->receipt.disk);
+        receipt->stable &= response->receipt.stable;
+    }
+    l->look_trips = QUO_MAX(l->look_trips, response->receipt.round_trips);
+    /* What was written since is shown by who is asked again. */
+    l->looks_failed |= !is_there && response->verdict != QUO_VERDICT_ABSENT;
+    l->looks_pending--;
+    if (l->looks_pending == 0 && !l->is_looking)
+        judge(l);
+}
+
+static void look_at(struct sorted_list *l, struct look *look)
+{
+    struct quo_request request = {
+        .type = QUO_REQUEST_GET,
+        .ns = l->ns,
+        .key = look->key->key,
+        .consistency = l->want,
+    };
+    quo_ticket ticket;
+
+    /* Time is left to ask the nodes again. */
+    request.consistency.timeout_ms =
+        QUO_MAX((quo_job_left_ms(&l->job) + 1) / 2, QUO_TIMEOUT_MIN_MS);
+    l->looks_pending++;
+    if (quo_service_submit(l->job.service, &request, on_look, look, &ticket) != QUO_OK) {
+        l->looks_pending--;
+        l->looks_failed = true;
+    }
+}
+
+/* Looks at the keys of the round that are open, if there are any. */
+static void look(struct sorted_list *l)
+{
+    l->look_count = 0;
+    l->looks_failed = false;
+    l->look_trips = 0;
+    for (uint32_t i = l->before.count; i < l->now.count && !l->looks_failed; i++) {
+        if (!l->keys[i].is_open)
+            continue;
+        l->looks_failed = l->look_count == QUO_LIST_READS_MAX;
+        if (!l->looks_failed)
+            l->looks[l->look_count++] = (struct look){l, &l->keys[i]};
+    }
+    l->is_looking = true;
+    for (uint32_t i = 0; i < l->look_count && !l->looks_failed; i++)
+        look_at(l, &l->looks[i]);
+    l->is_looking = false;
+    if (l->looks_pending == 0)
+        judge(l);
+}
+
+static void on_survey(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct sorted_list *l = context;
+    bool nodes[QUO_NODES_MAX] = {false};
+
+    l->refusal = QUO_OK;
+    memset(l->pages, 0, l->job.service->map->node_count * sizeof *l->pages);
+    for (uint32_t i = 0; i < count; i++)
+        take_page(l, &answers[i]);
+    bool is_enough = note_round(l, answers, count, nodes);
+    if (!is_enough && (l->is_wide || within_left_ms(l) == 0) && fall_back(l)) {
+        l->now.receipt.round_trips--; /* it is the same round */
+        is_enough = note_round(l, answers, count, nodes);
+    }
+    if (!is_enough) {
+        l->more = true;
+        if (l->is_wide) {
+            fail(l, nodes, true);
+            return;
+        }
+        l->is_wide = true;
+        ask_again(l);
+        return;
+    }
+    struct block *block = make_block(l);
+    if (block == NULL) {
+        l->more = true;
+        finish(l, QUO_VERDICT_REFUSED, QUO_BUSY);
+        return;
+    }
+    l->before = l->now;
+    merge(l, block);
+    if (l->collection == QUO_COLLECTION_NONE)
+        look(l);
+    else
+        go_on(l);
+}
+
+/* Interface */
+
+enum quo_status quo_service_list_sorted(struct quo_service *service,
+                                        const struct quo_list_request *request, uint32_t value_max,
+                                        quo_list_fn *answer, void *context,
+                                        struct quo_job **ret_job)
+{
+    struct quo_job *job = NULL;
+    enum quo_status status =
+        quo_job_new(service, sizeof(struct sorted_list), 0, request->consistency.timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct sorted_list *l = QUO_CONTAINER_OF(job, struct sorted_list, job);
+    job->release = release;
+    l->answer = answer;
+    l->context = context;
+    l->ns = request->ns;
+    l->collection = request->collection;
+    l->want = request->consistency;
+    l->limit = request->limit;
+    l->value_max = value_max;
+    l->shows_deleted = l->collection != QUO_COLLECTION_NONE;
+    l->now.receipt = (struct quo_receipt){
+        .level = l->want.level,
+        .n = l->want.n,
+        .need = l->want.r,
+        .acks = l->want.r,
+        .disk = l->want.r,
+        .epoch = service->map->epoch,
+        .stable = l->want.r >= l->ns->ws,
+    };
+    l->prefix_len = request->prefix.len;
+    if (request->prefix.len > 0)
+        memcpy(l->prefix, request->prefix.data, request->prefix.len);
+    l->now.after_len = request->after.len;
+    if (request->after.len > 0)
+        memcpy(l->now.after, request->after.data, request->after.len);
+    l->pages = calloc(service->map->node_count, sizeof *l->pages);
+    l->keys = calloc(l->limit, sizeof *l->keys);
+    quo_job_begin(job, ret_job);
+    if (l->pages == NULL || l->keys == NULL)
+        return quo_job_begun(ret_job, QUO_NO_MEMORY);
+    return quo_job_begun(ret_job, ask(l));
+}

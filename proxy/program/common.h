@@ -1,0 +1,35 @@
+/* What all loops of the proxy have in common. The main thread fills it before they start. */
+#ifndef QUORATE_PROGRAM_COMMON_H
+#define QUORATE_PROGRAM_COMMON_H
+
+#include "proxy/cluster/state/etcd/etcd.h"
+#include "proxy/http/request/origins.h"
+#include "proxy/http/server.h"
+#include "proxy/program/places.h"
+#include "quorate/listen.h"
+
+struct quo_proxy_common {
+    struct quo_http_sources sources;
+    struct quo_http_shared shared;
+    struct quo_node_clocks node_clocks;
+    struct quo_map_snapshot *map; /* of the start */
+    uint32_t own;                 /* of the map's proxies the one that this is; UINT32_MAX: none */
+    struct quo_tls *tls;          /* NULL: no HTTPS */
+    struct quo_member_tls *links; /* TLS with nodes and other proxies; NULL: none */
+    struct quo_etcd *etcd;        /* keeps the cluster's state; NULL: nodes do */
+    struct quo_access *access;    /* who may do what; NULL: everybody everything */
+    struct quo_token_secret secret; /* of the session tokens */
+    struct quo_origins origins;
+    struct quo_places places; /* for clients */
+    /* Each loop's own. */
+    struct quo_listeners listeners[QUO_LOOPS_MAX], tls_listeners[QUO_LOOPS_MAX];
+    struct quo_listeners peers_listeners[QUO_LOOPS_MAX]; /* of this proxy's name */
+};
+
+/* Whether the map lists this proxy, so that others hand it their writes. */
+static inline bool quo_proxy_is_named(const struct quo_proxy_common *common)
+{
+    return common->own != UINT32_MAX;
+}
+
+#endif

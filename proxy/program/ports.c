@@ -1,0 +1,111 @@
+#include "proxy/program/ports.h"
+
+#include "proxy/program/settings.h"
+#include "quorate/exposure.h"
+#include "quorate/log.h"
+
+#define WHY_MAX 1024u
+/* Bytes of a client that wait in the kernel: an event loop reads them all at once. */
+#define AHEAD_MAX (2 * 1024 * 1024)
+
+static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
+
+/* Returns the port; 0, and no listeners, if it is not wanted. */
+static uint16_t listen_for_clients(bool wanted, const char *host, uint64_t port_wanted,
+                                   uint32_t loops, struct quo_listeners listeners[QUO_LOOPS_MAX])
+{
+    char why[WHY_MAX];
+    uint16_t port = 0;
+
+    if (wanted &&
+        quo_listen(host, (uint16_t)port_wanted, loops, listeners, &port, why, sizeof why) != QUO_OK)
+        quo_fail("cannot listen on %s", why);
+    for (uint32_t i = 0; i < loops; i++)
+        quo_listeners_limit_ahead(&listeners[i], AHEAD_MAX);
+    return port;
+}
+
+static const char *tls_host(void)
+{
+    return settings->tls_host[0] != '\0' ? settings->tls_host : settings->listen_host;
+}
+
+static const char *peers_host(const struct quo_proxy_common *common)
+{
+    return settings->peers_host[0] != '\0' ? settings->peers_host
+                                           : common->map->map.proxies[common->own].host;
+}
+
+static uint16_t listen_for_proxies(struct quo_proxy_common *common)
+{
+    const uint16_t wanted = settings->peers_port != 0 ? (uint16_t)settings->peers_port
+                                                      : common->map->map.proxies[common->own].port;
+    char why[WHY_MAX];
+    uint16_t port;
+
+    if (quo_listen(peers_host(common), wanted, common->sources.loops, common->peers_listeners,
+                   &port, why, sizeof why) != QUO_OK)
+        quo_fail("cannot listen for other proxies on %s", why);
+    return port;
+}
+
+static void warn_of_strangers(const char *event, const char *host, uint16_t port, const char *text)
+{
+    char quoted[320];
+
+    quo_log(QUO_LOG_WARN, event, "host=%s port=%u %s",
+            quo_log_quote(quo_slice_of(host), quoted, sizeof quoted), (unsigned)port, text);
+}
+
+/* What strangers can do does not keep the proxy from starting: a firewall may keep them away. */
+static void look_for_strangers(struct quo_proxy_common *common, const struct quo_proxy_ports *ports)
+{
+    struct quo_http_open *open = &common->sources.open;
+    const bool plain = quo_listeners_are_public(&common->listeners[0]);
+    const bool secure = quo_listeners_are_public(&common->tls_listeners[0]);
+
+    open->access_open =
+        common->access == NULL && (plain || (secure && settings->tls_client_ca[0] == '\0'));
+    open->access_readable = common->access != NULL && plain;
+    open->cluster_open = quo_listeners_are_public(&common->peers_listeners[0]) &&
+                         (common->links == NULL || quo_member_tls_takes_plain(common->links));
+    if (open->access_open)
+        warn_of_strangers("access.open", plain ? settings->listen_host : tls_host(),
+                          plain ? ports->plain : ports->secure,
+                          "why=\"anybody who reaches this port can read and write everything\" "
+                          "do=\"set access, or block the port with a firewall\"");
+    if (open->access_readable)
+        warn_of_strangers("access.readable", settings->listen_host, ports->plain,
+                          "why=\"clients send tokens over plain HTTP, where others can read them\" "
+                          "do=\"serve HTTPS only, or block the port with a firewall\"");
+    if (open->cluster_open)
+        warn_of_strangers("cluster.open", peers_host(common), ports->peers,
+                          "why=\"anybody who reaches this port can read and change everything\" "
+                          "do=\"set cluster.tls to only, or let only proxies reach the port\"");
+}
+
+void quo_proxy_check_hosts(const struct quo_program *program, const struct quo_proxy_common *common)
+{
+    if (settings->listen_plain || (common->tls != NULL && settings->tls_host[0] == '\0'))
+        quo_program_check_host(program, "listen.host", settings->listen_host);
+    if (common->tls != NULL && settings->tls_host[0] != '\0')
+        quo_program_check_host(program, "tls.host", settings->tls_host);
+    if (quo_proxy_is_named(common) && settings->peers_host[0] != '\0')
+        quo_program_check_host(program, "peers.host", settings->peers_host);
+}
+
+struct quo_proxy_ports quo_proxy_listen(struct quo_proxy_common *common)
+{
+    const uint32_t loops = common->sources.loops;
+    struct quo_proxy_ports ports = {
+        .plain = listen_for_clients(settings->listen_plain, settings->listen_host,
+                                    settings->listen_port, loops, common->listeners),
+        .secure = listen_for_clients(common->tls != NULL, tls_host(), settings->tls_port, loops,
+                                     common->tls_listeners),
+    };
+
+    if (quo_proxy_is_named(common))
+        ports.peers = listen_for_proxies(common);
+    look_for_strangers(common, &ports);
+    return ports;
+}

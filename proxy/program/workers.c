@@ -1,0 +1,595 @@
+#include "proxy/program/workers.h"
+
+#include <pthread.h>
+
+#include "proxy/cluster/mover.h"
+#include "proxy/cluster/state/handover.h"
+#include "proxy/cluster/survivors.h"
+#include "proxy/program/audit_log.h"
+#include "proxy/program/newest_map.h"
+#include "proxy/program/own_zone.h"
+#include "proxy/program/settings.h"
+#include "proxy/proposers/seats.h"
+#include "quorate/map_keeper.h"
+#include "quorate/program.h"
+
+#define DRAIN_CHECK_US 20000u
+
+static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
+
+/* How far all loops have come together. */
+enum stage {
+    STAGE_LOOPS, /* each makes its loop, which then has a mailbox */
+    STAGE_PARTS, /* each makes everything else */
+    STAGE_SERVE,
+};
+
+/* What the loops and the main thread tell each other. */
+static struct {
+    pthread_mutex_t mutex;
+    pthread_cond_t changed;
+    enum stage stage;
+    uint32_t arrived; /* loops that have done the stage's work */
+    bool failed;      /* one of them could not */
+    uint32_t drained; /* loops without connections and operations */
+    uint32_t judging; /* loops that judge by the newest access file */
+    uint32_t judged;  /* map files that the first loop has judged */
+} progress = {.mutex = PTHREAD_MUTEX_INITIALIZER};
+
+/* One loop with all that belongs to it; everything is made and used in its thread. */
+struct worker {
+    pthread_t thread;
+    struct quo_loop *loop;
+    struct quo_map *map;               /* as this loop follows it */
+    struct quo_map_snapshot *snapshot; /* the newest that it has followed */
+    struct quo_map_inbox maps;         /* newer ones */
+    struct quo_peers *nodes;
+    struct quo_peers *proxies;         /* NULL: there are no others */
+    struct quo_acceptor *acceptor;     /* NULL: this is none of the map's */
+    struct quo_seats_transport *seats; /* NULL: this loop is alone */
+    struct quo_service *service;
+    struct quo_audit_log audit_log;
+    struct quo_embedded_state embedded_state; /* of the cluster: in its nodes, ... */
+    struct quo_handover handover;             /* ... from which it is taken over, ... */
+    struct quo_survivors survivors;           /* ... there without a quorum, ... */
+    struct quo_etcd_state etcd_state;         /* ... or in etcd */
+    struct quo_updates updates;               /* of its map */
+    struct quo_updates nodes_updates;         /* likewise, whatever keeps the state */
+    struct quo_timed updates_timer;
+    struct quo_http *http;
+    struct quo_turn_hook turn;
+    struct quo_timed service_timer;
+    struct quo_timed drain_timer;
+    struct quo_task drain;
+    struct quo_task take_access;
+    uint64_t drain_check_us; /* UINT64_MAX while not draining, or done */
+};
+
+static struct quo_proxy_common *common;
+static struct worker workers[QUO_LOOPS_MAX];
+static struct quo_lanes *lanes;               /* NULL: one loop */
+static struct quo_map_snapshot *newest_map;   /* changed under progress.mutex once loops run */
+static struct quo_map_snapshot *map_in_force; /* likewise: the last that nodes had; NULL: none */
+static struct quo_mover mover;                /* likewise */
+static struct quo_map_keeper keeper;          /* the first loop's, which learns for all */
+static struct quo_twice_told told;            /* of nodes and other proxies that are away */
+
+/* Of a loop: its work of this stage is done, or failed. */
+static void arrive(bool well)
+{
+    pthread_mutex_lock(&progress.mutex);
+    progress.arrived++;
+    progress.failed = progress.failed || !well;
+    pthread_cond_broadcast(&progress.changed);
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+/* Of a loop. */
+static void await_stage(enum stage stage)
+{
+    pthread_mutex_lock(&progress.mutex);
+    while (progress.stage != stage)
+        pthread_cond_wait(&progress.changed, &progress.mutex);
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+/* Of the main thread. */
+static void await_arrivals(void)
+{
+    bool failed;
+
+    pthread_mutex_lock(&progress.mutex);
+    while (progress.arrived < common->sources.loops)
+        pthread_cond_wait(&progress.changed, &progress.mutex);
+    failed = progress.failed;
+    pthread_mutex_unlock(&progress.mutex);
+    if (failed)
+        quo_fail("out of memory or descriptors");
+}
+
+/* Of the main thread. */
+static void enter(enum stage stage)
+{
+    pthread_mutex_lock(&progress.mutex);
+    progress.arrived = 0;
+    progress.stage = stage;
+    pthread_cond_broadcast(&progress.changed);
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+static void end_turn(struct quo_turn_hook *hook)
+{
+    quo_lanes_end_turn(lanes, (uint32_t)(QUO_CONTAINER_OF(hook, struct worker, turn) - workers));
+}
+
+static uint64_t service_deadline(struct quo_timed *timed)
+{
+    return quo_service_deadline(QUO_CONTAINER_OF(timed, struct worker, service_timer)->service);
+}
+
+static void service_expire(struct quo_timed *timed, uint64_t mono_us)
+{
+    quo_service_expire(QUO_CONTAINER_OF(timed, struct worker, service_timer)->service, mono_us);
+}
+
+static uint64_t drain_deadline(struct quo_timed *timed)
+{
+    return QUO_CONTAINER_OF(timed, struct worker, drain_timer)->drain_check_us;
+}
+
+static bool is_drained(const struct worker *worker)
+{
+    return quo_http_drained(worker->http) && quo_service_in_flight(worker->service) == 0 &&
+           (worker->acceptor == NULL || !quo_acceptor_busy(worker->acceptor));
+}
+
+static void drain_expire(struct quo_timed *timed, uint64_t mono_us)
+{
+    struct worker *worker = QUO_CONTAINER_OF(timed, struct worker, drain_timer);
+
+    worker->drain_check_us = mono_us + DRAIN_CHECK_US;
+    if (!is_drained(worker))
+        return;
+    worker->drain_check_us = UINT64_MAX;
+    pthread_mutex_lock(&progress.mutex);
+    progress.drained++;
+    pthread_cond_broadcast(&progress.changed);
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+static void drain(struct quo_task *task)
+{
+    struct worker *worker = QUO_CONTAINER_OF(task, struct worker, drain);
+
+    quo_http_drain(worker->http);
+    if (worker->acceptor != NULL)
+        quo_acceptor_close_listeners(worker->acceptor);
+    if (worker->seats != NULL)
+        quo_seats_drain(worker->seats);
+    worker->drain_check_us = 0;
+}
+
+static uint32_t share_of_connections(uint32_t loops)
+{
+    return (uint32_t)((common->places.connections + loops - 1) / loops);
+}
+
+static bool build_http(struct worker *worker)
+{
+    struct quo_http_options options = {
+        .loop = worker->loop,
+        .service = worker->service,
+        .nodes = worker->nodes,
+        .map = worker->map,
+        .snapshot = &worker->snapshot,
+        .updates = &worker->updates,
+        .nodes_updates = &worker->nodes_updates,
+        .links = common->links,
+        .sources = &common->sources,
+        .secret = &common->secret,
+        .origins = common->origins.count > 0 ? &common->origins : NULL,
+        .listeners = common->listeners[worker - workers],
+        .tls_listeners = common->tls_listeners[worker - workers],
+        .tls = common->tls,
+        .access = common->access,
+        .shared = &common->shared,
+        .connections_max = share_of_connections(common->sources.loops),
+        .extras_max = common->places.extras,
+        .lingering_max = common->places.lingering,
+        .idle_timeout_ms = (uint32_t)settings->idle_timeout * 1000,
+        .request_timeout_ms = (uint32_t)settings->request_timeout * 1000,
+        .write_timeout_ms = (uint32_t)settings->write_timeout * 1000,
+        .access_log = settings->access_log,
+        .http1_only = !settings->http2,
+        .slow_us = settings->slow_request * 1000,
+    };
+
+    worker->http = quo_http_new(&options);
+    return worker->http != NULL;
+}
+
+/* The ways to and from the map's other proxies. */
+static bool build_peers(struct worker *worker)
+{
+    const struct quo_peers_options proxies = {
+        .loop = worker->loop,
+        .tls = common->links,
+        .map = worker->map,
+        .proxies = true,
+        .own = common->own,
+        .told = &told,
+    };
+    const struct quo_acceptor_options acceptor = {
+        .loop = worker->loop,
+        .listeners = common->peers_listeners[worker - workers],
+        .tls = common->links,
+        .cluster = worker->map->cluster,
+        .epoch = worker->map->epoch,
+    };
+
+    if (worker->map->proxy_count > (quo_proxy_is_named(common) ? 1 : 0)) {
+        worker->proxies = quo_peers_new(&proxies);
+        if (worker->proxies == NULL)
+            return false;
+    }
+    if (quo_proxy_is_named(common)) {
+        worker->acceptor = quo_acceptor_new(&acceptor);
+        if (worker->acceptor == NULL)
+            return false;
+    }
+    return true;
+}
+
+static bool build_seats(struct worker *worker, uint32_t index)
+{
+    struct quo_seats_options options = {.loops = common->sources.loops};
+
+    if (!build_peers(worker))
+        return false;
+    if (worker->proxies != NULL)
+        options.proxies = quo_peers_transport(worker->proxies);
+    if (worker->acceptor != NULL)
+        options.acceptor = quo_acceptor_transport(worker->acceptor);
+    if (lanes != NULL) {
+        options.lanes = quo_lanes_transport(lanes, index);
+        worker->turn.run = end_turn;
+        quo_loop_add_turn_hook(worker->loop, &worker->turn);
+    }
+    if (options.lanes == NULL && options.proxies == NULL && options.acceptor == NULL)
+        return true;
+    worker->seats = quo_seats_new(&options);
+    return worker->seats != NULL;
+}
+
+static bool build_service(struct worker *worker, uint32_t index)
+{
+    const struct quo_peers_options nodes = {
+        .loop = worker->loop,
+        .tls = common->links,
+        .map = worker->map,
+        .told = &told,
+    };
+    struct quo_service_options options = {
+        .env = quo_loop_env(worker->loop),
+        .map = worker->map,
+        .hedge_percent = (uint32_t)settings->hedge_percent,
+        .hedge_min_us = settings->hedge_min,
+        .node_clocks = &common->node_clocks,
+        .zone = settings->zone,
+        .asks_behind = true,
+        .seats = {.loops = common->sources.loops, .loop = index, .proxy = common->own},
+        .audit = {.report = quo_audit_log, .context = &worker->audit_log},
+    };
+
+    worker->audit_log = (struct quo_audit_log){.map = worker->map, .env = options.env};
+    worker->nodes = quo_peers_new(&nodes);
+    if (worker->nodes == NULL)
+        return false;
+    options.transport = quo_peers_transport(worker->nodes);
+    options.oldest_node = quo_peers_oldest;
+    if (worker->seats != NULL)
+        options.seats.transport = quo_seats_transport_of(worker->seats);
+    worker->service = quo_service_new(&options);
+    if (worker->service == NULL)
+        return false;
+    worker->service_timer.deadline = service_deadline;
+    worker->service_timer.expire = service_expire;
+    quo_loop_add_timed(worker->loop, &worker->service_timer);
+    return true;
+}
+
+static uint64_t updates_deadline(struct quo_timed *timed)
+{
+    struct worker *worker = QUO_CONTAINER_OF(timed, struct worker, updates_timer);
+
+    return QUO_MIN(quo_updates_deadline(&worker->updates),
+                   quo_updates_deadline(&worker->nodes_updates));
+}
+
+static void updates_expire(struct quo_timed *timed, uint64_t mono_us)
+{
+    struct worker *worker = QUO_CONTAINER_OF(timed, struct worker, updates_timer);
+
+    quo_updates_expire(&worker->updates, mono_us);
+    quo_updates_expire(&worker->nodes_updates, mono_us);
+}
+
+static uint64_t mover_deadline(struct quo_timed *timed)
+{
+    (void)timed;
+    return quo_mover_deadline(&mover);
+}
+
+static void mover_expire(struct quo_timed *timed, uint64_t mono_us)
+{
+    (void)timed;
+    quo_mover_expire(&mover, mono_us);
+}
+
+/* Each loop can change the cluster map; the first one also carries out plans. */
+static void build_updates(struct worker *worker)
+{
+    static struct quo_timed mover_timer = {.deadline = mover_deadline, .expire = mover_expire};
+    static _Atomic uint64_t elsewhere_until_ms;
+
+    quo_embedded_state_init(&worker->embedded_state, quo_loop_env(worker->loop), worker->service,
+                            worker->map, &elsewhere_until_ms);
+    if (common->etcd != NULL) {
+        quo_etcd_state_init(&worker->etcd_state, common->etcd, quo_loop_mailbox(worker->loop));
+        quo_handover_init(&worker->handover, &worker->etcd_state.state, &worker->embedded_state);
+    }
+    quo_survivors_init(&worker->survivors, worker->service, worker->map, &worker->snapshot);
+    worker->updates = (struct quo_updates){
+        .env = quo_loop_env(worker->loop),
+        .service = worker->service,
+        .state = common->etcd != NULL ? &worker->handover.state : &worker->embedded_state.state,
+        .survivors = common->etcd != NULL ? NULL : &worker->survivors.state,
+        .map = worker->map,
+        .newest = &worker->snapshot,
+    };
+    worker->nodes_updates = worker->updates;
+    worker->nodes_updates.state = &worker->embedded_state.state;
+    worker->updates_timer.deadline = updates_deadline;
+    worker->updates_timer.expire = updates_expire;
+    quo_loop_add_timed(worker->loop, &worker->updates_timer);
+    if (worker != &workers[0])
+        return;
+    mover.updates = &worker->updates;
+    quo_loop_add_timed(worker->loop, &mover_timer);
+}
+
+/* Between any two events of this loop. Only the list of proxies stays as it was at the start. */
+static void follow_map(struct worker *worker, struct quo_map_snapshot *newer)
+{
+    const uint32_t known = worker->map->node_count;
+
+    quo_map_snapshot_follow(worker->map, &worker->snapshot, newer);
+    quo_map_defer_moves(worker->map, known);
+    quo_peers_follow_map(worker->nodes);
+    quo_service_follow_map(worker->service);
+    if (worker->acceptor != NULL)
+        quo_acceptor_set_epoch(worker->acceptor, worker->map->epoch);
+    if (worker == &workers[0])
+        quo_proxy_check_zone(worker->map);
+}
+
+static void take_map(struct quo_task *task)
+{
+    struct worker *worker = QUO_CONTAINER_OF(task, struct worker, maps.task);
+    struct quo_map_snapshot *newer = quo_map_inbox_take(&worker->maps);
+
+    follow_map(worker, newer);
+    quo_map_snapshot_release(newer);
+}
+
+/* From the first loop, which follows at once: the next map is held against this one. */
+static void hand_out_map(void *context, struct quo_map_snapshot *newer)
+{
+    (void)context;
+    pthread_mutex_lock(&progress.mutex);
+    quo_map_snapshot_release(newest_map);
+    newest_map = quo_map_snapshot_hold(newer);
+    pthread_mutex_unlock(&progress.mutex);
+    follow_map(&workers[0], newer);
+    for (uint32_t i = 1; i < common->sources.loops; i++)
+        quo_map_inbox_post(&workers[i].maps, quo_map_snapshot_hold(newer));
+}
+
+static void on_file_judged(void *context)
+{
+    (void)context;
+    pthread_mutex_lock(&progress.mutex);
+    progress.judged++;
+    pthread_cond_broadcast(&progress.changed);
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+/* Nodes have the map of the first loop. */
+static void on_shared(void *context)
+{
+    struct quo_map_snapshot *map = workers[0].snapshot;
+
+    (void)context;
+    pthread_mutex_lock(&progress.mutex);
+    if (map_in_force != map) {
+        quo_map_snapshot_release(map_in_force);
+        map_in_force = quo_map_snapshot_hold(map);
+    }
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+static void on_current(void *context)
+{
+    (void)context;
+    if (atomic_load(&common->shared.current_epoch) == 0)
+        atomic_store(&common->shared.current_epoch, workers[0].snapshot->map.epoch);
+}
+
+static void keep_map(void)
+{
+    struct worker *worker = &workers[0];
+    const struct quo_map_keeper_options options = {
+        .loop = worker->loop,
+        .path = settings->map,
+        .nodes = quo_peers_transport(worker->nodes),
+        .map = worker->map,
+        .newest = &worker->snapshot,
+        .follow = hand_out_map,
+        .object = quo_proxy_object_to_map,
+        .on_file_judged = on_file_judged,
+        .on_shared = on_shared,
+        .on_current = on_current,
+    };
+
+    quo_map_keeper_open(&keeper, &options);
+}
+
+static bool build(struct worker *worker)
+{
+    const uint32_t index = (uint32_t)(worker - workers);
+
+    worker->snapshot = quo_map_snapshot_hold(newest_map);
+    worker->map = quo_map_snapshot_copy(newest_map);
+    worker->maps.task.run = take_map;
+    worker->maps.mailbox = quo_loop_mailbox(worker->loop);
+    if (worker->map == NULL)
+        return false;
+    if (!build_seats(worker, index) || !build_service(worker, index))
+        return false;
+    build_updates(worker);
+    if (!build_http(worker))
+        return false;
+    if (index == 0) {
+        quo_proxy_check_zone(worker->map);
+        keep_map();
+    }
+    worker->drain.run = drain;
+    worker->drain_check_us = UINT64_MAX;
+    worker->drain_timer.deadline = drain_deadline;
+    worker->drain_timer.expire = drain_expire;
+    quo_loop_add_timed(worker->loop, &worker->drain_timer);
+    common->sources.at[index].service = quo_service_stats(worker->service);
+    common->sources.at[index].net = quo_peers_stats(worker->nodes);
+    common->sources.at[index].http = quo_http_stats(worker->http);
+    return true;
+}
+
+static void *run_worker(void *context)
+{
+    struct worker *worker = context;
+
+    worker->loop = quo_loop_new();
+    arrive(worker->loop != NULL);
+    await_stage(STAGE_PARTS);
+    arrive(build(worker));
+    await_stage(STAGE_SERVE);
+    quo_loop_run(worker->loop);
+    return NULL;
+}
+
+static void make_lanes(void)
+{
+    struct quo_mailbox *mailboxes[QUO_LOOPS_MAX];
+
+    if (common->sources.loops == 1)
+        return;
+    for (uint32_t i = 0; i < common->sources.loops; i++)
+        mailboxes[i] = quo_loop_mailbox(workers[i].loop);
+    lanes = quo_lanes_new(mailboxes, common->sources.loops);
+    if (lanes == NULL)
+        quo_fail("out of memory");
+}
+
+/* No loop runs before all are complete: from then on they may hand each other frames. */
+void quo_workers_start(struct quo_proxy_common *of_all)
+{
+    common = of_all;
+    newest_map = quo_map_snapshot_hold(common->map);
+    for (uint32_t i = 0; i < common->sources.loops; i++) {
+        if (pthread_create(&workers[i].thread, NULL, run_worker, &workers[i]) != 0)
+            quo_fail("cannot start a thread");
+    }
+    await_arrivals();
+    make_lanes();
+    enter(STAGE_PARTS);
+    await_arrivals();
+    enter(STAGE_SERVE);
+}
+
+static void take_access(struct quo_task *task)
+{
+    quo_http_set_access(QUO_CONTAINER_OF(task, struct worker, take_access)->http, common->access);
+    pthread_mutex_lock(&progress.mutex);
+    progress.judging++;
+    pthread_cond_broadcast(&progress.changed);
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+void quo_workers_set_access(struct quo_access *access)
+{
+    common->access = access;
+    progress.judging = 0;
+    for (uint32_t i = 0; i < common->sources.loops; i++) {
+        struct quo_mailbox *mailbox = quo_loop_mailbox(workers[i].loop);
+
+        workers[i].take_access.run = take_access;
+        mailbox->ops->post(mailbox, &workers[i].take_access);
+    }
+    pthread_mutex_lock(&progress.mutex);
+    while (progress.judging < common->sources.loops)
+        pthread_cond_wait(&progress.changed, &progress.mutex);
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+void quo_workers_read_map_file(void)
+{
+    pthread_mutex_lock(&progress.mutex);
+    const uint32_t judged = progress.judged;
+    pthread_mutex_unlock(&progress.mutex);
+    if (!quo_map_keeper_read_file(&keeper))
+        return;
+    pthread_mutex_lock(&progress.mutex);
+    while (progress.judged == judged)
+        pthread_cond_wait(&progress.changed, &progress.mutex);
+    pthread_mutex_unlock(&progress.mutex);
+}
+
+bool quo_workers_drained(void)
+{
+    bool all;
+
+    pthread_mutex_lock(&progress.mutex);
+    all = progress.drained == common->sources.loops;
+    pthread_mutex_unlock(&progress.mutex);
+    return all;
+}
+
+void quo_workers_drain(void)
+{
+    for (uint32_t i = 0; i < common->sources.loops; i++) {
+        struct quo_mailbox *mailbox = quo_loop_mailbox(workers[i].loop);
+
+        mailbox->ops->post(mailbox, &workers[i].drain);
+    }
+}
+
+struct quo_map_snapshot *quo_workers_map(void)
+{
+    struct quo_map_snapshot *snapshot;
+
+    pthread_mutex_lock(&progress.mutex);
+    snapshot = quo_map_snapshot_hold(newest_map);
+    pthread_mutex_unlock(&progress.mutex);
+    return snapshot;
+}
+
+struct quo_map_snapshot *quo_workers_map_in_force(void)
+{
+    struct quo_map_snapshot *snapshot = NULL;
+
+    pthread_mutex_lock(&progress.mutex);
+    if (map_in_force != NULL)
+        snapshot = quo_map_snapshot_hold(map_in_force);
+    pthread_mutex_unlock(&progress.mutex);
+    return snapshot;
+}

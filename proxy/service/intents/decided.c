@@ -1,0 +1,54 @@
+#include "proxy/service/intents/decided.h"
+
+#include "proxy/change/intent.h"
+
+static struct quo_atomic_event event_of_undecided(const struct quo_response *response)
+{
+    return (struct quo_atomic_event){.result = response->outcome == QUO_UNKNOWN ? QUO_ATOMIC_MAYBE
+                                                                                : QUO_ATOMIC_OPEN};
+}
+
+/* Where the Idempotency-Key belongs to another request, this one can never be decided. */
+static bool is_final(enum quo_change_code code)
+{
+    return code < QUO_CHANGE_STORED_COUNT || code == QUO_CHANGE_KEY_REUSED;
+}
+
+struct quo_atomic_event quo_atomic_decided(const struct quo_response *response)
+{
+    const struct quo_change_result *change = &response->change;
+
+    if (response->verdict == QUO_VERDICT_WRITTEN)
+        return (struct quo_atomic_event){.result = QUO_ATOMIC_DONE, .at = change->changed};
+    if (response->verdict == QUO_VERDICT_DECLINED && is_final(change->code))
+        return (struct quo_atomic_event){
+            .result = QUO_ATOMIC_FAILED, .code = (uint8_t)change->code, .line = change->line};
+    return event_of_undecided(response);
+}
+
+struct quo_atomic_event quo_atomic_held(const struct quo_response *response)
+{
+    const struct quo_change_result *change = &response->change;
+    struct quo_intent intent;
+
+    if (response->verdict == QUO_VERDICT_WRITTEN) {
+        if (quo_intent_find(&response->record, &response->opid, &intent))
+            return (struct quo_atomic_event){.result = QUO_ATOMIC_HELD, .at = intent.next.version};
+        return (struct quo_atomic_event){.result = QUO_ATOMIC_DONE};
+    }
+    if (response->verdict == QUO_VERDICT_DECLINED && change->code < QUO_CHANGE_STORED_COUNT)
+        return (struct quo_atomic_event){.result = QUO_ATOMIC_FAILED,
+                                         .code = (uint8_t)change->code};
+    return event_of_undecided(response);
+}
+
+struct quo_consistency quo_atomic_consistency(const struct quo_namespace *ns, uint32_t timeout_ms)
+{
+    return (struct quo_consistency){.level = QUO_LEVEL_STRONG,
+                                    .strong = true,
+                                    .n = ns->n,
+                                    .r = ns->rs,
+                                    .w = ns->ws,
+                                    .dw = ns->ws,
+                                    .timeout_ms = timeout_ms};
+}

@@ -1,0 +1,208 @@
+#include "proxy/service/intents/settle.h"
+
+#include <stdlib.h>
+
+#include "proxy/change/intent.h"
+#include "proxy/service/intents/decided.h"
+#include "proxy/service/state.h"
+#include "quorate/testpoints.h"
+
+/* After a pause of the machine the patience can be minutes. Whatever is put off by it must be over
+ * when the nodes ask again, or the key would stay held all that time. */
+#define PUT_OFF_MAX_US (QUO_INTENT_ASK_MS * UINT64_C(1000) / 2)
+
+struct quo_settle {
+    struct quo_sleeper sleeper;
+    struct quo_settle *next, *previous; /* of all */
+    struct quo_settle *next_wanted;
+    struct quo_service *service;
+    uint32_t ns;
+    struct quo_slice key;
+    struct quo_intent intent; /* borrows from `bytes` */
+    uint8_t bytes[];
+};
+
+static void end_settle(struct quo_settle *settle)
+{
+    struct quo_settles *settles = &settle->service->settles;
+
+    if (settle->next != NULL)
+        settle->next->previous = settle->previous;
+    if (settle->previous != NULL)
+        settle->previous->next = settle->next;
+    else
+        settles->first = settle->next;
+    settles->count--;
+    free(settle);
+}
+
+/* Returns false if nothing was begun. */
+static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_slice key,
+                        const struct quo_part *part, quo_answer_fn *answer)
+{
+    const struct quo_namespace *ns = quo_map_namespace_by_id(settle->service->map, ns_id);
+    quo_ticket ticket;
+
+    if (ns == NULL || ns->kind != QUO_KIND_CAS)
+        return false;
+    const struct quo_request request = {
+        .type = QUO_REQUEST_RESOLVE,
+        .ns = ns,
+        .key = key,
+        .consistency = quo_atomic_consistency(ns, QUO_TIMEOUT_DEFAULT_MS),
+        .write = {.has_opid = true,
+                  .opid = settle->intent.opid,
+                  .digest = settle->intent.digest,
+                  .since = settle->intent.next.version.hlc,
+                  .part = part},
+    };
+    return quo_service_submit(settle->service, &request, answer, settle, &ticket) == QUO_OK;
+}
+
+static void on_settled(void *context, const struct quo_response *response)
+{
+    struct quo_settle *settle = context;
+
+    if (response->verdict == QUO_VERDICT_WRITTEN) {
+        QUO_PROBE(INTENT_ABANDONED);
+        quo_count(&settle->service->stats.settled, 1);
+    }
+    end_settle(settle);
+}
+
+static void on_decided(void *context, const struct quo_response *response)
+{
+    struct quo_settle *settle = context;
+    const struct quo_atomic_event decided = quo_atomic_decided(response);
+    struct quo_part part = {.type = QUO_PART_CARRY, .decided = decided.at};
+
+    if (decided.result == QUO_ATOMIC_FAILED)
+        part = (struct quo_part){.type = QUO_PART_DROP, .set = settle->intent.next.version};
+    const bool is_decided =
+        decided.result == QUO_ATOMIC_DONE || decided.result == QUO_ATOMIC_FAILED;
+    if (!is_decided || !submit_step(settle, settle->ns, settle->key, &part, on_settled))
+        end_settle(settle);
+}
+
+void quo_settle_begin(struct quo_service *service)
+{
+    struct quo_settle *settle;
+
+    while ((settle = service->settles.wanted) != NULL) {
+        service->settles.wanted = settle->next_wanted;
+        const struct quo_part part = {.type = QUO_PART_REFUSE,
+                                      .from = settle->intent.next.version.hlc,
+                                      .code = QUO_CHANGE_FENCED};
+        if (!submit_step(settle, settle->intent.ns, settle->intent.key, &part, on_decided))
+            end_settle(settle);
+    }
+}
+
+static struct quo_settle *make_settle(struct quo_service *service, uint32_t ns,
+                                      struct quo_slice key, const struct quo_record *record)
+{
+    struct quo_settle *settle = malloc(sizeof *settle + key.len + record->intent.len);
+    struct quo_record copy = {.flags = QUO_RECORD_INTENT};
+
+    if (settle == NULL)
+        return NULL;
+    memset(settle, 0, sizeof *settle);
+    memcpy(settle->bytes, key.data, key.len);
+    memcpy(settle->bytes + key.len, record->intent.data, record->intent.len);
+    settle->service = service;
+    settle->ns = ns;
+    settle->key = quo_slice(settle->bytes, key.len);
+    copy.intent = quo_slice(settle->bytes + key.len, record->intent.len);
+    if (quo_intent_of(&copy, &settle->intent))
+        return settle;
+    free(settle);
+    return NULL;
+}
+
+static void add_wanted(struct quo_settle *settle)
+{
+    struct quo_settles *settles = &settle->service->settles;
+
+    settle->next_wanted = settles->wanted;
+    settles->wanted = settle;
+}
+
+static void end_pause(struct quo_sleeper *sleeper)
+{
+    struct quo_settle *settle = QUO_CONTAINER_OF(sleeper, struct quo_settle, sleeper);
+
+    add_wanted(settle);
+    quo_settle_begin(settle->service);
+}
+
+static void want_settled(struct quo_service *service, uint32_t ns, struct quo_slice key,
+                         const struct quo_record *record, uint64_t pause_us)
+{
+    struct quo_settles *settles = &service->settles;
+    const struct quo_name name = quo_name_of(service->name_seed, ns, key);
+    uint64_t *until_us = &settles->until_us[name.hash % QUO_SETTLE_SLOTS];
+    const uint64_t now_us = quo_mono_us(service->env);
+
+    if ((record->flags & QUO_RECORD_INTENT) == 0 || settles->count >= QUO_SETTLES_MAX ||
+        now_us < *until_us)
+        return;
+    struct quo_settle *settle = make_settle(service, ns, key, record);
+    if (settle == NULL)
+        return;
+    *until_us = now_us + QUO_MIN(quo_settle_patience_us(service), PUT_OFF_MAX_US);
+    settle->next = settles->first;
+    if (settles->first != NULL)
+        settles->first->previous = settle;
+    settles->first = settle;
+    settles->count++;
+    if (pause_us > 0)
+        quo_sleeper_add(&service->sleepers, &settle->sleeper, now_us + pause_us, end_pause);
+    else
+        add_wanted(settle);
+}
+
+void quo_settle_want(struct quo_service *service, const struct quo_namespace *ns,
+                     struct quo_slice key, const struct quo_record *record)
+{
+    want_settled(service, ns->id, key, record, 0);
+}
+
+void quo_settle_want_later(struct quo_service *service, const struct quo_namespace *ns,
+                           struct quo_slice key, const struct quo_record *record)
+{
+    const uint64_t longest_us = QUO_MIN(2 * quo_settle_patience_us(service), PUT_OFF_MAX_US);
+
+    want_settled(service, ns->id, key, record, 1 + quo_random(service->env) % longest_us);
+}
+
+uint64_t quo_settle_patience_us(const struct quo_service *service)
+{
+    return QUO_MAX(QUO_HELD_PATIENCE_MS * UINT64_C(1000),
+                   QUO_HELD_PATIENCE_TRIPS * quo_hedge_typical_us(&service->phases));
+}
+
+void quo_settle_met(struct quo_service *service, struct quo_op *op, const struct quo_record *record)
+{
+    const uint64_t now_us = quo_mono_us(service->env);
+    struct quo_intent intent;
+
+    if (!quo_intent_of(record, &intent))
+        return;
+    if (!quo_version_equal(op->held, intent.next.version)) {
+        op->held = intent.next.version;
+        op->held_us = now_us;
+    } else if (now_us - op->held_us >= op->coordinator.rmw.options.patience_us) {
+        want_settled(service, op->ns, op->part[QUO_OP_KEY], record, 0);
+    }
+}
+
+void quo_settles_free(struct quo_settles *settles)
+{
+    struct quo_settle *next;
+
+    for (struct quo_settle *settle = settles->first; settle != NULL; settle = next) {
+        next = settle->next;
+        free(settle);
+    }
+    *settles = (struct quo_settles){0};
+}

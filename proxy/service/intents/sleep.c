@@ -1,0 +1,57 @@
+#include "proxy/service/intents/sleep.h"
+
+void quo_sleeper_add(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper, uint64_t until_us,
+                     void (*wake)(struct quo_sleeper *sleeper))
+{
+    QUO_REQUIRE(!sleeper->sleeps);
+    sleepers->next_us = sleepers->first != NULL ? QUO_MIN(sleepers->next_us, until_us) : until_us;
+    *sleeper = (struct quo_sleeper){
+        .next = sleepers->first, .sleeps = true, .until_us = until_us, .wake = wake};
+    if (sleepers->first != NULL)
+        sleepers->first->previous = sleeper;
+    sleepers->first = sleeper;
+    sleepers->count++;
+}
+
+void quo_sleep_end(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper)
+{
+    if (!sleeper->sleeps)
+        return;
+    if (sleeper->next != NULL)
+        sleeper->next->previous = sleeper->previous;
+    if (sleeper->previous != NULL)
+        sleeper->previous->next = sleeper->next;
+    else
+        sleepers->first = sleeper->next;
+    sleeper->sleeps = false;
+    sleepers->count--;
+}
+
+uint64_t quo_sleep_deadline(const struct quo_sleepers *sleepers)
+{
+    return sleepers->first != NULL ? sleepers->next_us : UINT64_MAX;
+}
+
+/* One that is due; if none is, it is known when the next one will be. */
+static struct quo_sleeper *find_due(struct quo_sleepers *sleepers, uint64_t mono_us)
+{
+    uint64_t next_us = UINT64_MAX;
+
+    for (struct quo_sleeper *at = sleepers->first; at != NULL; at = at->next) {
+        if (at->until_us <= mono_us)
+            return at;
+        next_us = QUO_MIN(next_us, at->until_us);
+    }
+    sleepers->next_us = next_us;
+    return NULL;
+}
+
+void quo_sleep_expire(struct quo_sleepers *sleepers, uint64_t mono_us)
+{
+    struct quo_sleeper *due;
+
+    while (quo_sleep_deadline(sleepers) <= mono_us && (due = find_due(sleepers, mono_us)) != NULL) {
+        quo_sleep_end(sleepers, due);
+        due->wake(due);
+    }
+}

@@ -1,0 +1,134 @@
+#include "proxy/text/moment.h"
+
+#define DAY_MS UINT64_C(86400000)
+
+static uint32_t days_of_month(uint32_t year, uint32_t month)
+{
+    static const uint8_t days[] = {31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
+    const bool is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+
+    return days[month - 1] + (uint32_t)(month == 2 && is_leap);
+}
+
+/* Days from the beginning of 1970 to that of a year. */
+static uint32_t days_before(uint32_t year)
+{
+    const uint32_t last = year - 1;
+
+    return 365 * last + last / 4 - last / 100 + last / 400 - 719162;
+}
+
+/* A number with leading zeros. */
+static void put(char *out, uint32_t value, size_t digits)
+{
+    while (digits > 0) {
+        out[--digits] = (char)('0' + value % 10);
+        value /= 10;
+    }
+}
+
+void quo_moment_format(uint64_t ms, char out[QUO_MOMENT_SIZE + 1])
+{
+    ms = QUO_MIN(ms, QUO_MOMENT_MAX_MS);
+    const uint32_t in_day = (uint32_t)(ms % DAY_MS);
+    uint32_t days = (uint32_t)(ms / DAY_MS), year = 1970 + days / 366, month = 1;
+
+    while (days_before(year + 1) <= days)
+        year++;
+    days -= days_before(year);
+    while (days >= days_of_month(year, month))
+        days -= days_of_month(year, month++);
+    memcpy(out, "0000-00-00T00:00:00.000Z", QUO_MOMENT_SIZE + 1);
+    put(out, year, 4);
+    put(out + 5, month, 2);
+    put(out + 8, days + 1, 2);
+    put(out + 11, in_day / 3600000, 2);
+    put(out + 14, in_day / 60000 % 60, 2);
+    put(out + 17, in_day / 1000 % 60, 2);
+    put(out + 20, in_day % 1000, 3);
+}
+
+static uint32_t take(const uint8_t *at, size_t digits)
+{
+    uint32_t value = 0;
+
+    for (size_t i = 0; i < digits; i++)
+        value = 10 * value + (uint32_t)(at[i] - '0');
+    return value;
+}
+
+/* Whether the text begins with digits and signs where the form has them. */
+static bool has_form(struct quo_slice text, const char *form)
+{
+    const size_t len = strlen(form);
+
+    for (size_t i = 0; i < len; i++) {
+        const bool is_digit = i < text.len && text.data[i] >= '0' && text.data[i] <= '9';
+        if (form[i] == '0' ? !is_digit : i >= text.len || text.data[i] != (uint8_t)form[i])
+            return false;
+    }
+    return true;
+}
+
+/* Of a fraction of a second milliseconds count. Returns how long it is; 0: there is none. */
+static size_t take_fraction(struct quo_slice text, uint32_t *ret_ms)
+{
+    uint32_t scale = 100;
+    size_t len = 1;
+
+    *ret_ms = 0;
+    if (!has_form(text, ".0"))
+        return 0;
+    for (; len < text.len && text.data[len] >= '0' && text.data[len] <= '9'; len++) {
+        *ret_ms += scale * (uint32_t)(text.data[len] - '0');
+        scale /= 10;
+    }
+    return len;
+}
+
+/* How far a zone is ahead of UTC. Returns false for what is none. */
+static bool parse_zone(struct quo_slice text, int64_t *ret_ms)
+{
+    static const char *const forms[] = {"+00:00", " 00:00", "-00:00"};
+
+    *ret_ms = 0;
+    if (text.len == 1)
+        return text.data[0] == 'Z';
+    for (size_t i = 0; i < QUO_COUNT(forms); i++) {
+        if (text.len != strlen(forms[i]) || !has_form(text, forms[i]))
+            continue;
+        const uint32_t hours = take(text.data + 1, 2), minutes = take(text.data + 4, 2);
+        *ret_ms = (hours * INT64_C(60) + minutes) * (forms[i][0] == '-' ? -60000 : 60000);
+        return hours < 24 && minutes < 60;
+    }
+    return false;
+}
+
+bool quo_moment_parse(struct quo_slice text, uint64_t *ret_ms)
+{
+    static const char form[] = "0000-00-00T00:00:00";
+    uint32_t fraction_ms;
+    int64_t ahead_ms;
+
+    if (!has_form(text, form))
+        return false;
+    struct quo_slice rest = quo_slice(text.data + sizeof form - 1, text.len - (sizeof form - 1));
+    const size_t fraction = take_fraction(rest, &fraction_ms);
+    if (!parse_zone(quo_slice(rest.data + fraction, rest.len - fraction), &ahead_ms))
+        return false;
+    const uint32_t year = take(text.data, 4), month = take(text.data + 5, 2),
+                   day = take(text.data + 8, 2), hour = take(text.data + 11, 2),
+                   minute = take(text.data + 14, 2), second = take(text.data + 17, 2);
+    if (year < 1970 || month < 1 || month > 12 || day < 1 || day > days_of_month(year, month) ||
+        hour > 23 || minute > 59 || second > 59)
+        return false;
+    uint32_t days = days_before(year) + day - 1;
+    for (uint32_t i = 1; i < month; i++)
+        days += days_of_month(year, i);
+    const int64_t ms = (int64_t)(days * DAY_MS) + hour * INT64_C(3600000) +
+                       minute * INT64_C(60000) + second * INT64_C(1000) + fraction_ms - ahead_ms;
+    if (ms < 0)
+        return false;
+    *ret_ms = (uint64_t)ms;
+    return true;
+}
