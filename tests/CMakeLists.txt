@@ -5,6 +5,11 @@ if(QUO_SANITIZE)
     add_compile_definitions(QUO_SANITIZED=1)
 endif()
 
+# TEST() and main() of all tests in C.
+add_library(quo_test STATIC support/test.c)
+target_include_directories(quo_test PUBLIC ${CMAKE_SOURCE_DIR})
+target_link_libraries(quo_test PUBLIC quo_options PkgConfig::CMOCKA)
+
 # quo_tests(folder libs...): every test_*.c there is one cmocka program and one ctest entry.
 function(quo_tests folder)
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)
@@ -14,7 +19,7 @@ function(quo_tests folder)
         string(REGEX REPLACE "^test_" "" short ${name})
         set(target ${prefix}.${short})
         add_executable(${target} ${source})
-        target_link_libraries(${target} PRIVATE ${ARGN} PkgConfig::CMOCKA)
+        target_link_libraries(${target} PRIVATE ${ARGN} quo_test)
         # Only where they are used: a compiler cache serves other checkouts with the rest.
         file(STRINGS ${source} uses_paths REGEX "QUO_(SOURCE|BINARY)_DIR|support/seeds\\.h")
         if(uses_paths)

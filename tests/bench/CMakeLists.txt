@@ -14,7 +14,7 @@ set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-delay
     quorate-bench-bare-h2o PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_executable(bench.answers test_answers.c answers.c)
-target_link_libraries(bench.answers PRIVATE quo_options PkgConfig::CMOCKA)
+target_link_libraries(bench.answers PRIVATE quo_options quo_test)
 add_test(NAME bench.answers COMMAND bench.answers)
 add_test(NAME bench.parts
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py)

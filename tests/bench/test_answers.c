@@ -1,11 +1,5 @@
 #include "answers.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/support/test.h"
 
 static const char *const http_answers[] = {
     "HTTP/1.1 200 OK\r\nContent-Length: 5\r\nA: b\r\n\r\nhello",
@@ -15,9 +9,8 @@ static const char *const http_answers[] = {
 };
 static const int http_statuses[] = {200, 204, 200, 503};
 
-static void an_http_answer_ends_where_it_ends(void **state)
+TEST(an_http_answer_ends_where_it_ends)
 {
-    (void)state;
     for (size_t i = 0; i < sizeof http_answers / sizeof http_answers[0]; i++) {
         char bytes[512];
         size_t size = strlen(http_answers[i]);
@@ -33,9 +26,8 @@ static void an_http_answer_ends_where_it_ends(void **state)
     }
 }
 
-static void what_is_no_http_is_broken(void **state)
+TEST(what_is_no_http_is_broken)
 {
-    (void)state;
     static const char *const texts[] = {
         "SSH-2.0\r\n\r\n",
         "HTTP/1.1 200 OK\r\n\r\n", /* until the connection closes */
@@ -47,9 +39,8 @@ static void what_is_no_http_is_broken(void **state)
     }
 }
 
-static void resp_replies_are_counted(void **state)
+TEST(resp_replies_are_counted)
 {
-    (void)state;
     static const struct {
         const char *text;
         unsigned replies;
@@ -76,14 +67,4 @@ static void resp_replies_are_counted(void **state)
     }
     struct answer answer;
     assert_int_equal(answer_resp("what\r\n", 6, 1, &answer), ANSWER_BROKEN);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_http_answer_ends_where_it_ends),
-        cmocka_unit_test(what_is_no_http_is_broken),
-        cmocka_unit_test(resp_replies_are_counted),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,17 +5,11 @@
 
 #include <ftw.h>
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <time.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
 #include "storage-node/engine/engine.h"
+#include "tests/support/test.h"
 
 #define PATIENCE_S 60
 

@@ -22,6 +22,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static struct quo_identity create(const char *directory)
 {
     struct quo_identity made;
@@ -61,7 +63,7 @@ static void write_file(const struct scratch *s, const char *text, size_t len)
     close(fd);
 }
 
-static void reads_what_it_made(void **state)
+TEST(reads_what_it_made)
 {
     const struct scratch *s = *state;
     struct quo_identity made = create(s->store), found = {0};
@@ -73,7 +75,7 @@ static void reads_what_it_made(void **state)
     assert_int_not_equal(made.replica, 0);
 }
 
-static void makes_one_in_an_empty_directory_only(void **state)
+TEST(makes_one_in_an_empty_directory_only)
 {
     const struct scratch *s = *state;
     struct quo_identity made, again = {0};
@@ -88,7 +90,7 @@ static void makes_one_in_an_empty_directory_only(void **state)
     assert_int_equal(again.replica, made.replica);
 }
 
-static void makes_none_in_a_place_that_is_none(void **state)
+TEST(makes_none_in_a_place_that_is_none)
 {
     const struct scratch *s = *state;
     struct quo_identity made;
@@ -99,7 +101,7 @@ static void makes_none_in_a_place_that_is_none(void **state)
                    "No such file");
 }
 
-static void makes_a_new_one_each_time(void **state)
+TEST(makes_a_new_one_each_time)
 {
     const struct scratch *s = *state;
     char path[128];
@@ -113,7 +115,7 @@ static void makes_a_new_one_each_time(void **state)
     }
 }
 
-static void says_how_to_make_a_missing_one(void **state)
+TEST(says_how_to_make_a_missing_one)
 {
     const struct scratch *s = *state;
     struct quo_identity found;
@@ -126,7 +128,7 @@ static void says_how_to_make_a_missing_one(void **state)
                    "--init");
 }
 
-static void refuses_every_changed_byte(void **state)
+TEST(refuses_every_changed_byte)
 {
     const struct scratch *s = *state;
     struct quo_identity found = {0};
@@ -154,7 +156,7 @@ static void refuses_every_changed_byte(void **state)
     assert_int_equal(quo_identity_read(s->store, &found, why, sizeof(why)), QUO_OK);
 }
 
-static void is_held_once(void **state)
+TEST(is_held_once)
 {
     const struct scratch *s = *state;
     struct quo_identity found;
@@ -173,11 +175,10 @@ static void is_held_once(void **state)
 }
 
 /* RFC 3720, B.4. */
-static void checksums_as_the_standard_says(void **state)
+TEST_WITH(checksums_as_the_standard_says, NULL, NULL)
 {
     uint8_t bytes[32] = {0};
 
-    (void)state;
     assert_int_equal(quo_crc32c(quo_slice_of("123456789")), 0xe3069283u);
     assert_int_equal(quo_crc32c(quo_slice(bytes, 32)), 0x8a9136aau);
     memset(bytes, 0xff, 32);
@@ -186,21 +187,4 @@ static void checksums_as_the_standard_says(void **state)
         bytes[i] = i;
     assert_int_equal(quo_crc32c(quo_slice(bytes, 32)), 0x46dd794eu);
     assert_int_equal(quo_crc32c(quo_slice(NULL, 0)), 0);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(reads_what_it_made),
-        CASE(makes_one_in_an_empty_directory_only),
-        CASE(makes_none_in_a_place_that_is_none),
-        CASE(makes_a_new_one_each_time),
-        CASE(says_how_to_make_a_missing_one),
-        CASE(refuses_every_changed_byte),
-        CASE(is_held_once),
-        cmocka_unit_test(checksums_as_the_standard_says),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

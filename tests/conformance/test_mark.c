@@ -23,6 +23,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void path_of(const struct scratch *s, const char *name, char out[256])
 {
     snprintf(out, 256, "%s/%s", s->store, name);
@@ -82,14 +84,14 @@ static void replace_by_copy(const struct scratch *s)
     assert_int_equal(rename(to, from), 0);
 }
 
-static void is_not_there_at_first(void **state)
+TEST(is_not_there_at_first)
 {
     assert_false(read_mark(*state).is_there);
     write_mark(*state, QUO_LIFE_NONE);
     expect(*state, false, QUO_LIFE_NONE);
 }
 
-static void names_the_last_life(void **state)
+TEST(names_the_last_life)
 {
     write_mark(*state, QUO_LIFE_NONE);
     write_mark(*state, seventh);
@@ -98,7 +100,7 @@ static void names_the_last_life(void **state)
     expect(*state, false, (struct quo_life){8, 9});
 }
 
-static void outlives_moves_and_other_owners(void **state)
+TEST(outlives_moves_and_other_owners)
 {
     struct scratch *s = *state;
     char path[256], moved[256];
@@ -112,7 +114,7 @@ static void outlives_moves_and_other_owners(void **state)
     expect(s, false, seventh);
 }
 
-static void tells_a_copy_until_it_is_written_anew(void **state)
+TEST(tells_a_copy_until_it_is_written_anew)
 {
     write_mark(*state, seventh);
     replace_by_copy(*state);
@@ -121,7 +123,7 @@ static void tells_a_copy_until_it_is_written_anew(void **state)
     expect(*state, false, (struct quo_life){8, 9});
 }
 
-static void takes_a_damaged_one_for_a_copy(void **state)
+TEST(takes_a_damaged_one_for_a_copy)
 {
     char path[256];
     write_mark(*state, seventh);
@@ -132,7 +134,7 @@ static void takes_a_damaged_one_for_a_copy(void **state)
     expect(*state, true, QUO_LIFE_NONE);
 }
 
-static void takes_the_operators_word_once(void **state)
+TEST(takes_the_operators_word_once)
 {
     const struct scratch *s = *state;
     char why[512] = "";
@@ -144,16 +146,4 @@ static void takes_the_operators_word_once(void **state)
     assert_true(quo_mark_loss_accepted(s->store));
     assert_int_equal(quo_mark_accept_loss("/nowhere", why, sizeof why), QUO_IO_ERROR);
     assert_non_null(strstr(why, "/nowhere/ACCEPT-LOSS"));
-}
-
-#define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(is_not_there_at_first),           TEST(names_the_last_life),
-        TEST(outlives_moves_and_other_owners), TEST(tells_a_copy_until_it_is_written_anew),
-        TEST(takes_a_damaged_one_for_a_copy),  TEST(takes_the_operators_word_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

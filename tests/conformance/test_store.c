@@ -81,7 +81,22 @@ static void expect(struct world *w, const char *key, const char *value)
     expect_read(&w->pump, w->store, w->family, quo_slice_of(key), quo_slice_of(value));
 }
 
-static void finds_nothing_in_an_empty_store(void **state)
+#define ON_ENGINE(test, engine)                                                                    \
+    TEST_CASE(#test " (" #engine ")", test, setup, teardown, &engine##_engine)
+#define TEST_ON(test, engine)                                                                      \
+    TEST_BODY(test);                                                                               \
+    ON_ENGINE(test, engine)                                                                        \
+    TEST_BODY(test)
+#define TEST_ON_EACH_ENGINE(test)                                                                  \
+    TEST_BODY(test);                                                                               \
+    ON_ENGINE(test, rocksdb)                                                                       \
+    ON_ENGINE(test, memory)                                                                        \
+    ON_ENGINE(test, null)                                                                          \
+    ON_ENGINE(test, cached_rocksdb)                                                                \
+    ON_ENGINE(test, cached_memory)                                                                 \
+    TEST_BODY(test)
+
+TEST_ON_EACH_ENGINE(finds_nothing_in_an_empty_store)
 {
     struct world *w = *state;
     struct quo_pinned pinned = {0};
@@ -95,7 +110,7 @@ static void finds_nothing_in_an_empty_store(void **state)
     w->store->ops->release(w->store, &pinned);
 }
 
-static void shows_what_was_committed(void **state)
+TEST_ON_EACH_ENGINE(shows_what_was_committed)
 {
     struct world *w = *state;
     struct quo_pinned pinned = {0};
@@ -110,7 +125,7 @@ static void shows_what_was_committed(void **state)
     w->store->ops->release(w->store, &pinned);
 }
 
-static void shows_unsynced_commits_too(void **state)
+TEST_ON_EACH_ENGINE(shows_unsynced_commits_too)
 {
     struct world *w = *state;
     assert_int_equal(
@@ -119,7 +134,7 @@ static void shows_unsynced_commits_too(void **state)
     expect(w, "a", "1");
 }
 
-static void deletes(void **state)
+TEST_ON_EACH_ENGINE(deletes)
 {
     struct world *w = *state;
     struct quo_batch *batch = w->store->ops->batch_new(w->store);
@@ -134,7 +149,7 @@ static void deletes(void **state)
     expect(w, "b", "2");
 }
 
-static void keeps_keys_and_values_of_any_bytes(void **state)
+TEST_ON_EACH_ENGINE(keeps_keys_and_values_of_any_bytes)
 {
     struct world *w = *state;
     static uint8_t big[1u << 20];
@@ -154,7 +169,7 @@ static void keeps_keys_and_values_of_any_bytes(void **state)
     expect_read(&w->pump, w->store, w->family, quo_slice("\xff", 1), zeros);
 }
 
-static void pins_outlive_overwrites(void **state)
+TEST_ON_EACH_ENGINE(pins_outlive_overwrites)
 {
     struct world *w = *state;
     struct quo_pinned pinned = {0}, loaded = {0};
@@ -176,7 +191,7 @@ static void pins_outlive_overwrites(void **state)
     expect_missing(&w->pump, w->store, w->family, quo_slice_of("a"));
 }
 
-static void applies_a_batch_in_its_order(void **state)
+TEST_ON_EACH_ENGINE(applies_a_batch_in_its_order)
 {
     struct world *w = *state;
     struct quo_batch *batch = w->store->ops->batch_new(w->store);
@@ -201,7 +216,7 @@ static void applies_a_batch_in_its_order(void **state)
     w->store->ops->batch_free(w->store, NULL);
 }
 
-static void keeps_families_apart(void **state)
+TEST_ON_EACH_ENGINE(keeps_families_apart)
 {
     struct world *w = *state;
     struct quo_batch *batch = w->store->ops->batch_new(w->store);
@@ -269,7 +284,7 @@ static void chain_done(struct quo_commit *commit)
         c->over = true;
 }
 
-static void commits_follow_each_other(void **state)
+TEST_ON_EACH_ENGINE(commits_follow_each_other)
 {
     struct world *w = *state;
     struct chain c = {.w = w, .commit = {.sync = true, .done = chain_done}};
@@ -343,7 +358,7 @@ static void storm_loaded(struct quo_load *load)
     l->storm->ended++;
 }
 
-static void loads_while_committing(void **state)
+TEST_ON_EACH_ENGINE(loads_while_committing)
 {
     struct world *w = *state;
     struct storm *s = calloc(1, sizeof(*s));
@@ -404,7 +419,7 @@ static void expect_scan(struct world *w, struct quo_slice lo, struct quo_slice h
     assert_string_equal(walk.seen, seen);
 }
 
-static void scans_ranges_in_key_order(void **state)
+TEST_ON_EACH_ENGINE(scans_ranges_in_key_order)
 {
     struct world *w = *state;
     struct quo_slice end = quo_slice("\xff\xff", 2);
@@ -424,13 +439,15 @@ static void scans_ranges_in_key_order(void **state)
 }
 
 /* Whatever they are found by otherwise. */
-static void scans_promises_in_key_order(void **state)
+TEST_BODY(scans_promises_in_key_order)
 {
     struct world *w = *state;
 
     w->family = QUO_FAMILY_PROMISE;
     scans_ranges_in_key_order(state);
 }
+ON_ENGINE(scans_promises_in_key_order, rocksdb)
+ON_ENGINE(scans_promises_in_key_order, memory)
 
 static void range_wait(struct world *w, struct quo_range *range)
 {
@@ -477,7 +494,7 @@ static struct quo_range range_of(const char *lo, const char *hi)
                               .value_max = 100};
 }
 
-static void reads_ranges_off_the_loop(void **state)
+TEST_ON_EACH_ENGINE(reads_ranges_off_the_loop)
 {
     struct world *w = *state;
     struct quo_range range = range_of("a", "z");
@@ -496,7 +513,7 @@ static void reads_ranges_off_the_loop(void **state)
 }
 
 /* A store remembers in which partitions, the first two bytes of a key, it may have promises. */
-static void finds_promises_of_each_partition(void **state)
+TEST_BODY(finds_promises_of_each_partition)
 {
     struct world *w = *state;
     struct quo_range range = range_of("p1", "p2");
@@ -520,8 +537,11 @@ static void finds_promises_of_each_partition(void **state)
     range = range_of("a", "z");
     expect_range(w, &range, "p1-old=1/1 p2-new=2/1 p3-old=3/1 ");
 }
+ON_ENGINE(finds_promises_of_each_partition, rocksdb)
+ON_ENGINE(finds_promises_of_each_partition, memory)
+ON_ENGINE(finds_promises_of_each_partition, cached_rocksdb)
 
-static void ranges_stop_at_their_maxima(void **state)
+TEST_ON_EACH_ENGINE(ranges_stop_at_their_maxima)
 {
     struct world *w = *state;
     struct quo_range range = range_of("a", "z");
@@ -553,7 +573,7 @@ static bool is_new(uint8_t (*keys)[12], const size_t *lens, uint32_t number)
 }
 
 /* Of several runs, in the order of what follows their heads. */
-static void merges_runs(void **state)
+TEST_ON_EACH_ENGINE(merges_runs)
 {
     struct world *w = *state;
     struct quo_range range = {.lo = quo_slice_of("b"),
@@ -601,7 +621,7 @@ static bool is_kept(const struct quo_range_filter *filter, struct quo_slice valu
 }
 
 /* What is not wanted costs no place, and ends the range where there is too much of it. */
-static void passes_over_what_is_not_wanted(void **state)
+TEST_ON_EACH_ENGINE(passes_over_what_is_not_wanted)
 {
     struct world *w = *state;
     struct quo_range_filter filter = {.is_wanted = is_kept, .now_ms = 7, .passed_max = 1000};
@@ -650,7 +670,7 @@ static bool is_looked_at(const struct quo_range_filter *filter, struct quo_slice
 }
 
 /* In each run it goes on behind them. */
-static void does_not_look_into_gaps(void **state)
+TEST_ON_EACH_ENGINE(does_not_look_into_gaps)
 {
     struct world *w = *state;
     const struct quo_range_gap gaps[] = {{quo_slice_of("b"), quo_slice_of("d")},
@@ -676,7 +696,7 @@ static void does_not_look_into_gaps(void **state)
 }
 
 /* Keys of many lengths, whole or cut, from any run: the smallest come, in order. */
-static void merges_like_a_sort(void **state)
+TEST_ON_EACH_ENGINE(merges_like_a_sort)
 {
     struct world *w = *state;
     uint64_t random = 88172645463325252u;
@@ -828,7 +848,7 @@ static void expect_names(struct world *w, struct quo_slice after, struct quo_sli
     w->store->ops->range_release(w->store, &range);
 }
 
-static void shows_each_name_once(void **state)
+TEST_ON_EACH_ENGINE(shows_each_name_once)
 {
     struct world *w = *state;
     uint8_t first[NAME_SIZE], last[NAME_SIZE];
@@ -849,7 +869,7 @@ static void shows_each_name_once(void **state)
 }
 
 /* Reads of both kinds share the pool. */
-static void many_ranges_and_loads_at_once(void **state)
+TEST_ON_EACH_ENGINE(many_ranges_and_loads_at_once)
 {
     struct world *w = *state;
     struct quo_range ranges[8];
@@ -882,7 +902,7 @@ static void many_ranges_and_loads_at_once(void **state)
 
 /* Against a twin that cannot be wrong. */
 #define TWIN_KEYS 64
-static void agrees_with_an_array(void **state)
+TEST_ON_EACH_ENGINE(agrees_with_an_array)
 {
     struct world *w = *state;
     uint32_t twin[TWIN_KEYS] = {0}; /* 0: absent */
@@ -917,7 +937,7 @@ static void agrees_with_an_array(void **state)
     w->store->ops->batch_free(w->store, batch);
 }
 
-static void swallows_all_but_meta(void **state)
+TEST_ON(swallows_all_but_meta, null)
 {
     struct world *w = *state;
     struct walk walk = {.left = -1};
@@ -932,7 +952,7 @@ static void swallows_all_but_meta(void **state)
     assert_string_equal(walk.seen, "");
 }
 
-static void keeps_everything_when_closed_and_opened(void **state)
+TEST_BODY(keeps_everything_when_closed_and_opened)
 {
     struct world *w = *state;
     struct quo_pinned pinned = {0};
@@ -957,10 +977,12 @@ static void keeps_everything_when_closed_and_opened(void **state)
     assert_int_equal(w->store->ops->get(w->store, w->family, quo_slice_of("a"), &pinned), QUO_OK);
     w->store->ops->release(w->store, &pinned);
 }
+ON_ENGINE(keeps_everything_when_closed_and_opened, rocksdb)
+ON_ENGINE(keeps_everything_when_closed_and_opened, cached_rocksdb)
 
 /* RocksDB opens sixteen tables at a start and the others when they are read. Ascending keys keep
  * the table of each start apart. */
-static void reads_tables_that_are_not_open(void **state)
+TEST_BODY(reads_tables_that_are_not_open)
 {
     struct world *w = *state;
     char key[3] = "a0", absent[3] = "a1";
@@ -977,8 +999,10 @@ static void reads_tables_that_are_not_open(void **state)
         expect_missing(&w->pump, w->store, w->family, quo_slice_of(absent));
     }
 }
+ON_ENGINE(reads_tables_that_are_not_open, rocksdb)
+ON_ENGINE(reads_tables_that_are_not_open, cached_rocksdb)
 
-static void refuses_a_second_opener(void **state)
+TEST_ON(refuses_a_second_opener, rocksdb)
 {
     struct world *w = *state;
     struct quo_store *second = NULL;
@@ -991,7 +1015,7 @@ static void refuses_a_second_opener(void **state)
     assert_non_null(strstr(why, "another process"));
 }
 
-static void refuses_a_place_that_is_none(void **state)
+TEST_ON(refuses_a_place_that_is_none, rocksdb)
 {
     struct world *w = *state;
     struct quo_store *second = NULL;
@@ -1003,7 +1027,21 @@ static void refuses_a_place_that_is_none(void **state)
     assert_non_null(strstr(why, "No such file"));
 }
 
-static void fails_on_demand(void **state)
+TEST_ON(reports_figures, rocksdb)
+{
+    struct world *w = *state;
+    struct quo_store_figures figures;
+
+    put(w, "a", "1");
+    quo_store_rocksdb_figures(w->store, &figures);
+    assert_int_equal(figures.commits, 1);
+    assert_int_equal(figures.syncs, 1);
+    assert_int_equal(figures.keys, 1);
+    assert_true(figures.memtable_bytes > 0);
+    assert_string_equal(quo_store_rocksdb_failure(w->store), "");
+}
+
+TEST_ON(fails_on_demand, memory)
 {
     struct world *w = *state;
     struct quo_store_faults *faults;
@@ -1034,67 +1072,4 @@ static void fails_on_demand(void **state)
             put_wait(&w->pump, w->store, D, quo_slice_of("a"), quo_slice_of("5"), true),
             QUO_IO_ERROR);
     expect(w, "a", "4");
-}
-
-static void reports_figures(void **state)
-{
-    struct world *w = *state;
-    struct quo_store_figures figures;
-
-    put(w, "a", "1");
-    quo_store_rocksdb_figures(w->store, &figures);
-    assert_int_equal(figures.commits, 1);
-    assert_int_equal(figures.syncs, 1);
-    assert_int_equal(figures.keys, 1);
-    assert_true(figures.memtable_bytes > 0);
-    assert_string_equal(quo_store_rocksdb_failure(w->store), "");
-}
-
-#define CASE(test, engine)                                                                         \
-    {                                                                                              \
-#test " (" #engine ")", test, setup, teardown, (void *)(uintptr_t)&engine##_engine         \
-    }
-#define EACH_ENGINE(test)                                                                          \
-    CASE(test, rocksdb), CASE(test, memory), CASE(test, null), CASE(test, cached_rocksdb),         \
-        CASE(test, cached_memory)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        EACH_ENGINE(finds_nothing_in_an_empty_store),
-        EACH_ENGINE(shows_what_was_committed),
-        EACH_ENGINE(shows_unsynced_commits_too),
-        EACH_ENGINE(deletes),
-        EACH_ENGINE(keeps_keys_and_values_of_any_bytes),
-        EACH_ENGINE(pins_outlive_overwrites),
-        EACH_ENGINE(applies_a_batch_in_its_order),
-        EACH_ENGINE(keeps_families_apart),
-        EACH_ENGINE(commits_follow_each_other),
-        EACH_ENGINE(loads_while_committing),
-        EACH_ENGINE(scans_ranges_in_key_order),
-        CASE(scans_promises_in_key_order, rocksdb),
-        CASE(scans_promises_in_key_order, memory),
-        EACH_ENGINE(reads_ranges_off_the_loop),
-        CASE(finds_promises_of_each_partition, rocksdb),
-        CASE(finds_promises_of_each_partition, memory),
-        CASE(finds_promises_of_each_partition, cached_rocksdb),
-        EACH_ENGINE(ranges_stop_at_their_maxima),
-        EACH_ENGINE(merges_runs),
-        EACH_ENGINE(passes_over_what_is_not_wanted),
-        EACH_ENGINE(does_not_look_into_gaps),
-        EACH_ENGINE(merges_like_a_sort),
-        EACH_ENGINE(shows_each_name_once),
-        EACH_ENGINE(many_ranges_and_loads_at_once),
-        EACH_ENGINE(agrees_with_an_array),
-        CASE(swallows_all_but_meta, null),
-        CASE(keeps_everything_when_closed_and_opened, rocksdb),
-        CASE(keeps_everything_when_closed_and_opened, cached_rocksdb),
-        CASE(reads_tables_that_are_not_open, rocksdb),
-        CASE(reads_tables_that_are_not_open, cached_rocksdb),
-        CASE(refuses_a_second_opener, rocksdb),
-        CASE(refuses_a_place_that_is_none, rocksdb),
-        CASE(reports_figures, rocksdb),
-        CASE(fails_on_demand, memory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -124,6 +124,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void make_killed_store(struct world *w, uint32_t count, size_t value_len)
 {
     int out;
@@ -233,7 +235,7 @@ static size_t record_at(const struct log *log, int n)
     return at;
 }
 
-static void keeps_what_it_acknowledged(void **state)
+TEST(keeps_what_it_acknowledged)
 {
     struct world *w = *state;
     uint32_t before = 0;
@@ -258,21 +260,21 @@ static void keeps_what_it_acknowledged(void **state)
     }
 }
 
-static void opens_a_sound_log(void **state)
+TEST(opens_a_sound_log)
 {
     make_killed_store(*state, 20, 100);
     assert_int_equal(open_and_count(*state), 20);
     assert_int_equal(open_and_count(*state), 20);
 }
 
-static void opens_a_sound_log_of_many_blocks(void **state)
+TEST(opens_a_sound_log_of_many_blocks)
 {
     make_killed_store(*state, 9, 70001);
     assert_int_equal(open_and_count(*state), 9);
 }
 
 /* Batches end at, around and across the ends of blocks: fragments of every size, 0 too. */
-static void opens_logs_of_awkward_lengths(void **state)
+TEST(opens_logs_of_awkward_lengths)
 {
     struct world *w = *state;
 
@@ -284,7 +286,7 @@ static void opens_logs_of_awkward_lengths(void **state)
     }
 }
 
-static void drops_an_incomplete_end(void **state)
+TEST(drops_an_incomplete_end)
 {
     struct world *w = *state;
     struct log log;
@@ -301,7 +303,7 @@ static void drops_an_incomplete_end(void **state)
     }
 }
 
-static void drops_an_incomplete_batch_of_many_fragments(void **state)
+TEST(drops_an_incomplete_batch_of_many_fragments)
 {
     struct world *w = *state;
     struct log log;
@@ -313,7 +315,7 @@ static void drops_an_incomplete_batch_of_many_fragments(void **state)
 }
 
 /* As if the value of the batch that was being written were part of somebody's log. */
-static void drops_an_incomplete_batch_that_holds_records(void **state)
+TEST(drops_an_incomplete_batch_that_holds_records)
 {
     struct world *w = *state;
     struct log log;
@@ -330,7 +332,7 @@ static void drops_an_incomplete_batch_that_holds_records(void **state)
     assert_int_equal(open_and_count(w), 19);
 }
 
-static void ignores_reserved_space_behind_the_end(void **state)
+TEST(ignores_reserved_space_behind_the_end)
 {
     struct world *w = *state;
     struct log log;
@@ -342,7 +344,7 @@ static void ignores_reserved_space_behind_the_end(void **state)
     assert_int_equal(open_and_count(w), 20);
 }
 
-static void refuses_a_changed_byte(void **state)
+TEST(refuses_a_changed_byte)
 {
     struct world *w = *state;
     struct log log;
@@ -355,7 +357,7 @@ static void refuses_a_changed_byte(void **state)
     expect_refused(w, "a wrong checksum"); /* looking changed nothing */
 }
 
-static void refuses_a_changed_byte_among_many_blocks(void **state)
+TEST(refuses_a_changed_byte_among_many_blocks)
 {
     struct world *w = *state;
     struct log log;
@@ -368,7 +370,7 @@ static void refuses_a_changed_byte_among_many_blocks(void **state)
 }
 
 /* RocksDB alone takes this for the end of the log. */
-static void refuses_a_changed_length(void **state)
+TEST(refuses_a_changed_length)
 {
     struct world *w = *state;
     struct log log;
@@ -380,7 +382,7 @@ static void refuses_a_changed_length(void **state)
     expect_refused(w, "a wrong length");
 }
 
-static void refuses_a_changed_length_in_the_last_batch(void **state)
+TEST(refuses_a_changed_length_in_the_last_batch)
 {
     struct world *w = *state;
     struct log log;
@@ -392,7 +394,7 @@ static void refuses_a_changed_length_in_the_last_batch(void **state)
     expect_refused(w, "a wrong length");
 }
 
-static void refuses_a_changed_byte_in_the_last_batch(void **state)
+TEST(refuses_a_changed_byte_in_the_last_batch)
 {
     struct world *w = *state;
     struct log log;
@@ -433,7 +435,22 @@ static void lose_pages(struct world *w, uint32_t count, size_t value_len, size_t
     write_log(&log, log.len);
 }
 
-static void cuts_off_a_last_batch_that_lacks_pages(void **state)
+/* RocksDB alone skips to the next block. */
+TEST(refuses_zeros_in_the_middle)
+{
+    struct world *w = *state;
+    struct log log;
+    size_t at;
+
+    make_killed_store(w, 20, 100);
+    read_log(w, -1, &log);
+    at = record_at(&log, 10);
+    memset(log.bytes + at, 0, record_at(&log, 12) - at);
+    write_log(&log, log.len);
+    expect_refused(w, "zeros before other records");
+}
+
+TEST(cuts_off_a_last_batch_that_lacks_pages)
 {
     struct world *w = *state;
     const struct {
@@ -450,7 +467,7 @@ static void cuts_off_a_last_batch_that_lacks_pages(void **state)
 }
 
 /* The same pages are damage where a batch follows: that one was begun when they were on disk. */
-static void refuses_lost_pages_before_another_batch(void **state)
+TEST(refuses_lost_pages_before_another_batch)
 {
     struct world *w = *state;
     struct log log;
@@ -466,7 +483,7 @@ static void refuses_lost_pages_before_another_batch(void **state)
 }
 
 /* A value of zeros does not make a changed byte a power cut. */
-static void refuses_a_changed_byte_beside_zeros(void **state)
+TEST(refuses_a_changed_byte_beside_zeros)
 {
     struct world *w = *state;
     struct quo_store *store = must_open_rocksdb(&w->pump, w->scratch.store, SMALL_BUFFER);
@@ -483,23 +500,8 @@ static void refuses_a_changed_byte_beside_zeros(void **state)
     expect_refused(w, "a wrong checksum");
 }
 
-/* RocksDB alone skips to the next block. */
-static void refuses_zeros_in_the_middle(void **state)
-{
-    struct world *w = *state;
-    struct log log;
-    size_t at;
-
-    make_killed_store(w, 20, 100);
-    read_log(w, -1, &log);
-    at = record_at(&log, 10);
-    memset(log.bytes + at, 0, record_at(&log, 12) - at);
-    write_log(&log, log.len);
-    expect_refused(w, "zeros before other records");
-}
-
 /* RocksDB alone does not mind: each record is sound. */
-static void refuses_a_missing_batch(void **state)
+TEST(refuses_a_missing_batch)
 {
     struct world *w = *state;
     struct log log;
@@ -517,7 +519,7 @@ static void refuses_a_missing_batch(void **state)
 /* Enough for the data family to be flushed while the older logs still back the meta family. */
 #define OLDER_LOGS 20, 60000
 
-static void opens_several_logs(void **state)
+TEST(opens_several_logs)
 {
     struct world *w = *state;
     struct log log;
@@ -529,7 +531,7 @@ static void opens_several_logs(void **state)
 }
 
 /* RocksDB's recovery mode alone accepts it: an incomplete end of any log. */
-static void refuses_an_older_log_cut_within_a_batch(void **state)
+TEST(refuses_an_older_log_cut_within_a_batch)
 {
     struct world *w = *state;
     struct log log;
@@ -583,17 +585,17 @@ static void expect_loss_refused(struct world *w, void (*lose)(struct log *log), 
     assert_true(refused);
 }
 
-static void refuses_an_older_log_cut_between_batches(void **state)
+TEST(refuses_an_older_log_cut_between_batches)
 {
     expect_loss_refused(*state, empty_log, "Size mismatch: WAL");
 }
 
-static void refuses_a_missing_older_log(void **state)
+TEST(refuses_a_missing_older_log)
 {
     expect_loss_refused(*state, remove_log, "Missing WAL");
 }
 
-static void refuses_a_changed_byte_in_an_older_log(void **state)
+TEST(refuses_a_changed_byte_in_an_older_log)
 {
     struct world *w = *state;
     struct log log;
@@ -631,7 +633,7 @@ static void damage_largest_table(struct world *w)
 }
 
 /* Reads say so, whichever way they come. */
-static void reports_a_damaged_table(void **state)
+TEST(reports_a_damaged_table)
 {
     struct world *w = *state;
     struct quo_pinned pinned = {0};
@@ -648,37 +650,9 @@ static void reports_a_damaged_table(void **state)
     store->ops->close(store);
 }
 
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
 int main(int count, char **arguments)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(keeps_what_it_acknowledged),
-        CASE(opens_a_sound_log),
-        CASE(opens_a_sound_log_of_many_blocks),
-        CASE(opens_logs_of_awkward_lengths),
-        CASE(drops_an_incomplete_end),
-        CASE(drops_an_incomplete_batch_of_many_fragments),
-        CASE(drops_an_incomplete_batch_that_holds_records),
-        CASE(ignores_reserved_space_behind_the_end),
-        CASE(refuses_a_changed_byte),
-        CASE(refuses_a_changed_byte_among_many_blocks),
-        CASE(refuses_a_changed_length),
-        CASE(refuses_a_changed_length_in_the_last_batch),
-        CASE(refuses_a_changed_byte_in_the_last_batch),
-        CASE(refuses_zeros_in_the_middle),
-        CASE(cuts_off_a_last_batch_that_lacks_pages),
-        CASE(refuses_lost_pages_before_another_batch),
-        CASE(refuses_a_changed_byte_beside_zeros),
-        CASE(refuses_a_missing_batch),
-        CASE(opens_several_logs),
-        CASE(refuses_an_older_log_cut_within_a_batch),
-        CASE(refuses_an_older_log_cut_between_batches),
-        CASE(refuses_a_missing_older_log),
-        CASE(refuses_a_changed_byte_in_an_older_log),
-        CASE(reports_a_damaged_table),
-    };
     if (strcmp(arguments[0], "child") == 0)
         return count == 4 ? child(arguments + 1) : 7;
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return tests_run();
 }

@@ -150,6 +150,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static int is_table(const struct dirent *entry)
 {
     const char *dot = strrchr(entry->d_name, '.');
@@ -202,9 +204,15 @@ static enum quo_status count_records(struct world *w, uint32_t *ret)
     return range.load.status;
 }
 
+#define TEST_ON_OLD_AND_NEW(test)                                                                  \
+    TEST_BODY(test);                                                                               \
+    TEST_CASE(#test, test, setup, teardown, NULL)                                                  \
+    TEST_CASE(#test " (old tables)", test, setup_old, teardown, NULL)                              \
+    TEST_BODY(test)
+
 /* Also where the damage is in the first block of a table, which a scan enters from the one before.
  */
-static void a_scan_is_whole_or_fails(void **state)
+TEST(a_scan_is_whole_or_fails)
 {
     struct world *w = *state;
     char tables[TABLES_MAX][512];
@@ -298,7 +306,7 @@ static off_t size_of(const char *path)
     return size;
 }
 
-static void a_hole_is_told_and_the_rest_is_read(void **state)
+TEST_ON_OLD_AND_NEW(a_hole_is_told_and_the_rest_is_read)
 {
     struct world *w = *state;
     char tables[TABLES_MAX][512];
@@ -351,7 +359,7 @@ static void damage_record(struct world *w, uint32_t number)
 }
 
 /* The second is where a search for the end of the first one's keys looks first. */
-static void holes_are_told_apart(void **state)
+TEST(holes_are_told_apart)
 {
     struct world *w = *state;
     uint32_t found;
@@ -394,7 +402,7 @@ static void damage_two_tables(struct world *w, uint32_t from, uint32_t damaged, 
 
 /* In the younger table the block begins with the record. In the older one it does not for at least
  * one of them: there a scan meets the older table first, and part of its block is hidden. */
-static void holes_over_each_other_are_told(void **state)
+TEST(holes_over_each_other_are_told)
 {
     damage_two_tables(*state, 5000 - 48, 5000, 5000 + 2);
     damage_two_tables(*state, 5101 - 48, 5101, 5101 + 2);
@@ -402,13 +410,13 @@ static void holes_over_each_other_are_told(void **state)
 
 /* In the younger table the record is alone. In the older one it is the last of its block for at
  * least one of them. */
-static void two_blocks_may_end_with_the_same_key(void **state)
+TEST(two_blocks_may_end_with_the_same_key)
 {
     for (uint32_t number = 5000; number < 5800; number += 101)
         damage_two_tables(*state, number, number, number + 1);
 }
 
-static void a_scan_finds_a_hole(void **state)
+TEST(a_scan_finds_a_hole)
 {
     struct world *w = *state;
     char tables[TABLES_MAX][512];
@@ -424,7 +432,7 @@ static void a_scan_finds_a_hole(void **state)
 }
 
 /* The scan fails long before it comes to the keys of that table. */
-static void a_scan_finds_a_hole_at_the_beginning_of_a_table(void **state)
+TEST(a_scan_finds_a_hole_at_the_beginning_of_a_table)
 {
     const uint32_t first = 1u << 20;
     struct world *w = *state;
@@ -442,7 +450,7 @@ static void a_scan_finds_a_hole_at_the_beginning_of_a_table(void **state)
 }
 
 /* The hole is where the block is, and not where the run began. */
-static void a_merge_finds_a_hole(void **state)
+TEST(a_merge_finds_a_hole)
 {
     struct world *w = *state;
     bool done = false;
@@ -499,7 +507,7 @@ static void expect_all_in_the_end(struct world *w)
     assert_int_equal(found, RECORDS);
 }
 
-static void a_compaction_over_damage_stops_no_writes(void **state)
+TEST_ON_OLD_AND_NEW(a_compaction_over_damage_stops_no_writes)
 {
     struct world *w = *state;
     char tables[TABLES_MAX][512];
@@ -525,7 +533,7 @@ static uint64_t blocks_found(struct world *w)
 }
 
 /* The index is the last large thing in a table. */
-static void a_bit_of_an_index_is_set_right(void **state)
+TEST_ON_OLD_AND_NEW(a_bit_of_an_index_is_set_right)
 {
     struct world *w = *state;
     char tables[TABLES_MAX][512];
@@ -542,7 +550,7 @@ static void a_bit_of_an_index_is_set_right(void **state)
 }
 
 /* In every table, also in the newest, whose filter is read when the store is opened. */
-static void a_damaged_filter_loses_nothing(void **state)
+TEST_ON_OLD_AND_NEW(a_damaged_filter_loses_nothing)
 {
     struct world *w = *state;
     char tables[TABLES_MAX][512];
@@ -564,7 +572,7 @@ static void a_damaged_filter_loses_nothing(void **state)
 }
 
 /* Nobody else has what a node keeps of itself. */
-static void a_bit_of_what_only_the_node_has_is_set_right(void **state)
+TEST(a_bit_of_what_only_the_node_has_is_set_right)
 {
     struct world *w = *state;
     uint8_t value[VALUE];
@@ -586,7 +594,7 @@ static void a_bit_of_what_only_the_node_has_is_set_right(void **state)
 }
 
 /* As when memory was wrong and the disk is right. */
-static void a_sound_block_stays(void **state)
+TEST(a_sound_block_stays)
 {
     struct world *w = *state;
     char tables[TABLES_MAX][512];
@@ -606,7 +614,7 @@ static void a_sound_block_stays(void **state)
     assert_int_equal(found, RECORDS);
 }
 
-static void a_table_that_cannot_be_mended_is_named(void **state)
+TEST(a_table_that_cannot_be_mended_is_named)
 {
     struct world *w = *state;
     char tables[TABLES_MAX][512], advice[1024];
@@ -626,7 +634,7 @@ static void a_table_that_cannot_be_mended_is_named(void **state)
     write_all_again(w);
 }
 
-static void a_disk_that_does_not_read_is_named_and_takes_writes(void **state)
+TEST(a_disk_that_does_not_read_is_named_and_takes_writes)
 {
     struct world *w = *state;
     char advice[1024];
@@ -638,33 +646,4 @@ static void a_disk_that_does_not_read_is_named_and_takes_writes(void **state)
     quo_store_rocksdb_advice(w->store, advice, sizeof(advice));
     assert_non_null(strstr(advice, "the disk does not read it"));
     write_all_again(w);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-#define OLD_AND_NEW(test)                                                                          \
-    CASE(test),                                                                                    \
-    {                                                                                              \
-#test " (old tables)", test, setup_old, teardown, NULL                                     \
-    }
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(a_scan_is_whole_or_fails),
-        OLD_AND_NEW(a_hole_is_told_and_the_rest_is_read),
-        CASE(holes_are_told_apart),
-        CASE(holes_over_each_other_are_told),
-        CASE(two_blocks_may_end_with_the_same_key),
-        CASE(a_scan_finds_a_hole),
-        CASE(a_scan_finds_a_hole_at_the_beginning_of_a_table),
-        CASE(a_merge_finds_a_hole),
-        OLD_AND_NEW(a_compaction_over_damage_stops_no_writes),
-        OLD_AND_NEW(a_bit_of_an_index_is_set_right),
-        OLD_AND_NEW(a_damaged_filter_loses_nothing),
-        CASE(a_bit_of_what_only_the_node_has_is_set_right),
-        CASE(a_sound_block_stays),
-        CASE(a_table_that_cannot_be_mended_is_named),
-        CASE(a_disk_that_does_not_read_is_named_and_takes_writes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -40,6 +40,8 @@ static int group_setup(void **state)
     return 0;
 }
 
+AROUND_ALL_TESTS(group_setup, NULL);
+
 static int setup(void **state)
 {
     static struct world world;
@@ -67,6 +69,8 @@ static int teardown(void **state)
     scratch_remove(&w->scratch);
     return 0;
 }
+
+AROUND_EACH_TEST(setup, teardown);
 
 static void filler_path(struct world *w, char path[128])
 {
@@ -164,7 +168,7 @@ static void reopen(struct world *w)
     w->store = must_open_rocksdb(&w->pump, w->scratch.store, WRITE_BUFFER);
 }
 
-static void refuses_while_full_and_comes_back(void **state)
+TEST(refuses_while_full_and_comes_back)
 {
     struct world *w = *state;
 
@@ -184,7 +188,7 @@ static void refuses_while_full_and_comes_back(void **state)
 }
 
 /* Nothing is in memory to be flushed, and so nothing that makes RocksDB begin a fresh log. */
-static void comes_back_when_full_from_the_start(void **state)
+TEST(comes_back_when_full_from_the_start)
 {
     struct world *w = *state;
     struct quo_store_figures figures;
@@ -254,7 +258,7 @@ static void run_child(struct world *w, const char *times)
     close(out[0]);
 }
 
-static void survives_a_kill_while_full(void **state)
+TEST(survives_a_kill_while_full)
 {
     static const char *const times[] = {"1", "2", "3"};
     struct world *w = *state;
@@ -294,7 +298,7 @@ static void resize_disk(struct world *w, const char *size)
 }
 
 /* With a reserve the disk never gets so full that RocksDB itself meets it. */
-static void leaves_a_reserve_free(void **state)
+TEST(leaves_a_reserve_free)
 {
     struct world *w = *state;
     struct statvfs disk;
@@ -328,7 +332,7 @@ static uint32_t taken_after_shrinking(struct world *w, const char *size)
     return taken;
 }
 
-static void looks_at_the_room_seldom_only_while_there_is_plenty(void **state)
+TEST(looks_at_the_room_seldom_only_while_there_is_plenty)
 {
     struct world *w = *state;
 
@@ -341,18 +345,9 @@ static void looks_at_the_room_seldom_only_while_there_is_plenty(void **state)
     expect_what_was_acknowledged(w, w->store);
 }
 
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
 int main(int count, char **arguments)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(refuses_while_full_and_comes_back),
-        CASE(comes_back_when_full_from_the_start),
-        CASE(survives_a_kill_while_full),
-        CASE(leaves_a_reserve_free),
-        CASE(looks_at_the_room_seldom_only_while_there_is_plenty),
-    };
     if (strcmp(arguments[0], "child") == 0)
         return count == 3 ? child(arguments + 1) : 5;
-    return cmocka_run_group_tests(tests, group_setup, NULL);
+    return tests_run();
 }

@@ -74,6 +74,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static enum quo_status write_next(struct world *w)
 {
     static uint8_t value[VALUE];
@@ -121,23 +123,12 @@ static void fills_and_goes_on(struct world *w, const char *part)
     expect_all(w);
 }
 
-static void a_log_without_quota_is_a_full_disk(void **state)
+TEST(a_log_without_quota_is_a_full_disk)
 {
     fills_and_goes_on(*state, ".log");
 }
 
-static void a_table_without_quota_is_a_full_disk(void **state)
+TEST(a_table_without_quota_is_a_full_disk)
 {
     fills_and_goes_on(*state, ".sst");
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(a_log_without_quota_is_a_full_disk),
-        CASE(a_table_without_quota_is_a_full_disk),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -62,6 +62,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 /* With the options as they are now. What was in memory is in a table afterwards. */
 static void open_anew(void)
 {
@@ -154,11 +156,10 @@ static uint64_t bytes_of_a_read(uint32_t count)
 }
 
 /* Index and filter are larger than the cache, as they are of tens of millions of keys. */
-static void a_read_loads_three_blocks_also_of_what_an_earlier_release_wrote(void **state)
+TEST(a_read_loads_three_blocks_also_of_what_an_earlier_release_wrote)
 {
     enum { RECORDS = 60000, GOAL = 3 * 4500 };
 
-    (void)state;
     w.value_len = 100;
     w.options.write_buffer_bytes = 64 * MIB;
     w.options.block_cache_bytes = 32768;
@@ -184,14 +185,13 @@ static void count_done(struct quo_load *load)
     w.store->ops->release(w.store, &load->value);
 }
 
-static void loads_of_one_turn_come_back_together(void **state)
+TEST(loads_of_one_turn_come_back_together)
 {
     enum { LOADS = 20 };
     struct quo_load loads[LOADS];
     uint8_t keys[LOADS][KEY];
     uint32_t done = 0;
 
-    (void)state;
     w.options.has_turns = true;
     w.options.reader_threads = 4;
     open_anew();
@@ -265,13 +265,12 @@ static enum quo_status list_once(void)
     return finish_listing(&listing);
 }
 
-static void a_key_is_read_while_a_range_holds_every_reader(void **state)
+TEST(a_key_is_read_while_a_range_holds_every_reader)
 {
     struct listing listing = {.waits = true};
     struct quo_pinned pinned = {0};
     uint8_t key[KEY];
 
-    (void)state;
     open_anew();
     change_records(PUT, 0, 1);
     start_listing(&listing, 1);
@@ -280,11 +279,10 @@ static void a_key_is_read_while_a_range_holds_every_reader(void **state)
     assert_int_equal(finish_listing(&listing), QUO_OK);
 }
 
-static void an_abandoned_range_stops(void **state)
+TEST(an_abandoned_range_stops)
 {
     struct listing running = {.waits = true}, waiting = {0};
 
-    (void)state;
     w.value_len = 1;
     open_anew();
     change_records(PUT, 0, 10 * PARTITIONS);
@@ -298,12 +296,11 @@ static void an_abandoned_range_stops(void **state)
     assert_int_equal(read_figures().ranges_stopped, 2);
 }
 
-static void a_long_range_gives_way_only_when_another_waits(void **state)
+TEST(a_long_range_gives_way_only_when_another_waits)
 {
     enum { RECORDS = 6400, BUDGET = 1000 };
     struct listing first = {.waits = true}, second = {0};
 
-    (void)state;
     w.value_len = 1;
     w.options.range_steps_max = BUDGET;
     open_anew();
@@ -316,12 +313,11 @@ static void a_long_range_gives_way_only_when_another_waits(void **state)
     assert_int_equal(second.looks, RECORDS);
 }
 
-static void a_page_looks_at_few_entries_that_it_does_not_show(void **state)
+TEST(a_page_looks_at_few_entries_that_it_does_not_show)
 {
     enum { PAGE = 640 };
     struct listing listing = {.wants = true};
 
-    (void)state;
     w.value_len = 1;
     open_anew();
     change_records(PUT, 0, 20 * PAGE);
@@ -341,18 +337,16 @@ static void delete_many(uint32_t count)
     open_anew();
 }
 
-static void a_listing_passes_each_deletion_mark_once(void **state)
+TEST(a_listing_passes_each_deletion_mark_once)
 {
-    (void)state;
     delete_many(1000 * PARTITIONS);
     const uint64_t before = atomic_load(&bytes_read);
     assert_int_equal(list_once(), QUO_OK);
     assert_in_range(atomic_load(&bytes_read) - before, 1, 4 * read_figures().table_bytes);
 }
 
-static void too_many_marks_in_a_row_stop_a_range_and_are_removed(void **state)
+TEST(too_many_marks_in_a_row_stop_a_range_and_are_removed)
 {
-    (void)state;
     delete_many(100 * PARTITIONS);
     w.options.range_steps_max = 10;
     w.options.reclaim_every_ms = 10;
@@ -397,31 +391,27 @@ static void expect_space_back(enum change change, uint32_t count)
         expect_record(number);
 }
 
-static void deleted_records_give_their_space_back(void **state)
+TEST(deleted_records_give_their_space_back)
 {
-    (void)state;
     fill_store(10);
     expect_space_back(DELETE, FILLED);
 }
 
-static void so_do_a_sixth_of_them_under_tombstones(void **state)
+TEST(so_do_a_sixth_of_them_under_tombstones)
 {
-    (void)state;
     fill_store(10);
     expect_space_back(SHRINK, FILLED / 6);
 }
 
-static void so_do_delivered_hints(void **state)
+TEST(so_do_delivered_hints)
 {
-    (void)state;
     w.family = QUO_FAMILY_HINTS;
     fill_store(10);
     expect_space_back(DELETE, FILLED);
 }
 
-static void what_is_deleted_is_remembered_over_a_restart(void **state)
+TEST(what_is_deleted_is_remembered_over_a_restart)
 {
-    (void)state;
     fill_store(3600000);
     change_records(SHRINK, 0, FILLED);
     assert_int_equal(read_figures().outdated_bytes, FILLED * VALUE_MAX);
@@ -429,25 +419,4 @@ static void what_is_deleted_is_remembered_over_a_restart(void **state)
     open_anew();
     WAIT_UNTIL(read_figures().outdated_bytes == 0);
     assert_in_range(bytes_on_disk(), 1, FILLED * VALUE_MAX / 10);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(a_read_loads_three_blocks_also_of_what_an_earlier_release_wrote),
-        CASE(loads_of_one_turn_come_back_together),
-        CASE(a_key_is_read_while_a_range_holds_every_reader),
-        CASE(an_abandoned_range_stops),
-        CASE(a_long_range_gives_way_only_when_another_waits),
-        CASE(a_page_looks_at_few_entries_that_it_does_not_show),
-        CASE(a_listing_passes_each_deletion_mark_once),
-        CASE(too_many_marks_in_a_row_stop_a_range_and_are_removed),
-        CASE(deleted_records_give_their_space_back),
-        CASE(so_do_a_sixth_of_them_under_tombstones),
-        CASE(so_do_delivered_hints),
-        CASE(what_is_deleted_is_remembered_over_a_restart),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

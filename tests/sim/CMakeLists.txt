@@ -9,7 +9,7 @@ add_executable(quorate-check ${checker}/main_check.c)
 target_link_libraries(quorate-check PRIVATE quo_checker quo_version quo_map)
 
 add_executable(sim.checker test_checker.c)
-target_link_libraries(sim.checker PRIVATE quo_checker quo_version quo_map PkgConfig::CMOCKA)
+target_link_libraries(sim.checker PRIVATE quo_checker quo_version quo_map quo_test)
 add_test(NAME check.twin COMMAND sim.checker)
 
 # Known verdicts: one entry a file, so that a wrong one is named.
@@ -34,7 +34,7 @@ add_executable(quorate-sim main.c)
 target_link_libraries(quorate-sim PRIVATE quo_sim)
 
 add_executable(sim.schedules test_schedules.c script.c)
-target_link_libraries(sim.schedules PRIVATE quo_sim PkgConfig::CMOCKA)
+target_link_libraries(sim.schedules PRIVATE quo_sim quo_test)
 add_test(NAME sim.schedules COMMAND sim.schedules)
 
 set(campaign ${CMAKE_CURRENT_SOURCE_DIR}/campaign $<TARGET_FILE:quorate-sim>)

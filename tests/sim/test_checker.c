@@ -1,13 +1,8 @@
 /* The linearizability checker against its twin, on random small histories. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "../support/checker/counter.h"
 #include "../support/checker/linear.h"
 #include "../support/checker/versions.h"
+#include "tests/support/test.h"
 
 static uint64_t seed_state;
 
@@ -76,9 +71,8 @@ static struct quo_history_op random_op(uint32_t id, enum flavour flavour)
     return op;
 }
 
-static void agrees_with_its_twin(void **state)
+TEST(agrees_with_its_twin)
 {
-    (void)state;
     struct quo_linear *linear = quo_linear_new(1 << 20);
     assert_non_null(linear);
     size_t verdicts[FLAVOURS][2] = {{0}};
@@ -138,43 +132,9 @@ static struct quo_history_op *huge_counter(size_t count)
     return ops;
 }
 
-static void counts_huge_histories(void **state)
-{
-    (void)state;
-    enum { ADDS = 100000 };
-    seed_state = 7;
-    struct quo_history_op *ops = huge_counter(ADDS);
-    ops[ADDS - 1] = (struct quo_history_op){.type = QUO_HISTORY_GET,
-                                            .model = QUO_HISTORY_COUNTER,
-                                            .level = QUO_LEVEL_STRONG,
-                                            .outcome = QUO_HISTORY_OK,
-                                            .call = 10 * ADDS + 200,
-                                            .ret = 10 * ADDS + 300};
-    int64_t sure = 0, most = 0;
-    for (size_t i = 0; i + 1 < ADDS; i++) {
-        sure += ops[i].outcome == QUO_HISTORY_OK;
-        most++;
-    }
-    const int64_t good[] = {sure, most}, bad[] = {sure - 1, most + 1};
-    for (int i = 0; i < 2; i++) {
-        ops[ADDS - 1].value = good[i];
-        assert_null(quo_counter_check(ops, ADDS).what);
-        ops[ADDS - 1].value = bad[i];
-        assert_non_null(quo_counter_check(ops, ADDS).what);
-    }
-    ops[ADDS - 1].value = sure;
-    size_t late = ADDS / 2;
-    while (ops[late].outcome != QUO_HISTORY_OK || ops[late - 1].outcome != QUO_HISTORY_OK)
-        late++;
-    ops[late].value--; /* what the one before it came to */
-    assert_string_equal(quo_counter_check(ops, ADDS).what, "two additions count what is one");
-    free(ops);
-}
-
 /* Many additions at once and one get that nothing explains: every sum has to be visited. */
-static void says_undecided_when_memory_runs_out(void **state)
+TEST(says_undecided_when_memory_runs_out)
 {
-    (void)state;
     enum { ADDS = 24 };
     struct quo_history_op ops[ADDS + 1];
     for (uint32_t i = 0; i < ADDS; i++)
@@ -203,9 +163,8 @@ static void says_undecided_when_memory_runs_out(void **state)
 }
 
 /* Puts that are under way for long and seen by nobody do not make it slow. */
-static void a_crowd_of_unseen_puts_is_decided(void **state)
+TEST(a_crowd_of_unseen_puts_is_decided)
 {
-    (void)state;
     enum { PUTS = 60 };
     struct quo_history_op ops[PUTS + 2];
     for (uint32_t i = 0; i < PUTS; i++)
@@ -238,9 +197,8 @@ static void a_crowd_of_unseen_puts_is_decided(void **state)
     quo_linear_free(small);
 }
 
-static void long_histories_are_quick(void **state)
+TEST(long_histories_are_quick)
 {
-    (void)state;
     enum { OPS = 8000 };
     struct quo_history_op *ops = calloc(OPS, sizeof *ops);
     assert_non_null(ops);
@@ -259,14 +217,34 @@ static void long_histories_are_quick(void **state)
     free(ops);
 }
 
-int main(void)
+TEST(counts_huge_histories)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(agrees_with_its_twin),
-        cmocka_unit_test(says_undecided_when_memory_runs_out),
-        cmocka_unit_test(a_crowd_of_unseen_puts_is_decided),
-        cmocka_unit_test(long_histories_are_quick),
-        cmocka_unit_test(counts_huge_histories),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    enum { ADDS = 100000 };
+    seed_state = 7;
+    struct quo_history_op *ops = huge_counter(ADDS);
+    ops[ADDS - 1] = (struct quo_history_op){.type = QUO_HISTORY_GET,
+                                            .model = QUO_HISTORY_COUNTER,
+                                            .level = QUO_LEVEL_STRONG,
+                                            .outcome = QUO_HISTORY_OK,
+                                            .call = 10 * ADDS + 200,
+                                            .ret = 10 * ADDS + 300};
+    int64_t sure = 0, most = 0;
+    for (size_t i = 0; i + 1 < ADDS; i++) {
+        sure += ops[i].outcome == QUO_HISTORY_OK;
+        most++;
+    }
+    const int64_t good[] = {sure, most}, bad[] = {sure - 1, most + 1};
+    for (int i = 0; i < 2; i++) {
+        ops[ADDS - 1].value = good[i];
+        assert_null(quo_counter_check(ops, ADDS).what);
+        ops[ADDS - 1].value = bad[i];
+        assert_non_null(quo_counter_check(ops, ADDS).what);
+    }
+    ops[ADDS - 1].value = sure;
+    size_t late = ADDS / 2;
+    while (ops[late].outcome != QUO_HISTORY_OK || ops[late - 1].outcome != QUO_HISTORY_OK)
+        late++;
+    ops[late].value--; /* what the one before it came to */
+    assert_string_equal(quo_counter_check(ops, ADDS).what, "two additions count what is one");
+    free(ops);
 }

@@ -1,12 +1,7 @@
 /* Schedules that random seeds meet rarely, played message by message: once with the rules as they
  * are, once with the one that they are about switched off. Names as in api/protocol/. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
-
 #include "script.h"
+#include "tests/support/test.h"
 
 #define QUERY QUO_MESSAGE_QUERY
 #define STORE QUO_MESSAGE_STORE
@@ -73,9 +68,8 @@ static enum sim_class superseded_write_back(bool *ret_saw_lost)
     return script_end(&s);
 }
 
-static void t2_superseded_write_back_starts_again(void **state)
+TEST(t2_superseded_write_back_starts_again)
 {
-    (void)state;
     bool saw_lost;
     assert_int_equal(superseded_write_back(&saw_lost), SIM_HELD);
     assert_false(saw_lost);
@@ -107,9 +101,8 @@ static enum sim_class one_reply_is_no_write_quorum(void)
     return script_end(&s);
 }
 
-static void t3_fast_read_needs_a_write_quorum(void **state)
+TEST(t3_fast_read_needs_a_write_quorum)
 {
-    (void)state;
     assert_int_equal(one_reply_is_no_write_quorum(), SIM_HELD);
     quo_mutant_planted = QUO_MUTANT_FAST_READ_RS_ONLY;
     assert_int_equal(one_reply_is_no_write_quorum(), SIM_CONSISTENCY);
@@ -131,46 +124,13 @@ static enum sim_class refused_by_two(enum quo_history_outcome *ret)
     return script_end(&s);
 }
 
-static void t5_refused_put_is_unknown(void **state)
+TEST(t5_refused_put_is_unknown)
 {
-    (void)state;
     enum quo_history_outcome outcome;
     assert_int_equal(refused_by_two(&outcome), SIM_HELD);
     assert_int_equal(outcome, QUO_HISTORY_UNKNOWN);
     quo_mutant_planted = QUO_MUTANT_RETAG_AFTER_NACK;
     assert_int_equal(refused_by_two(&outcome), SIM_CONSISTENCY);
-}
-
-/* One replica's clock is as wrong as the proxy's: it takes the version that the others refuse. */
-static void refused_by_clocks_but_for_one_is_unknown(void **state)
-{
-    (void)state;
-    struct script s = script_begin(world, QUO_KIND_LWW, 2, 2);
-    world->clients_only = false;
-    sim_proxy(world, 0)->wall_offset_ms = HOUR_MS;
-    sim_node(world, s.node[SCRIPT_A])->wall_offset_ms = HOUR_MS;
-    const struct sim_op *put = script_call(&s, 0, QUO_HISTORY_PUT, QUO_LEVEL_STRONG);
-    exchange_all(&s, 0, QUERY);
-    exchange_all(&s, 0, STORE);
-    script_flush(&s, 0);
-    assert_int_equal(put->seen.outcome, QUO_HISTORY_UNKNOWN);
-    assert_int_equal(script_end(&s), SIM_HELD);
-}
-
-/* All refused: another clock is followed, and the put succeeds. */
-static void refused_by_all_clocks_is_tagged_anew(void **state)
-{
-    (void)state;
-    struct script s = script_begin(world, QUO_KIND_LWW, 2, 2);
-    world->clients_only = false;
-    sim_proxy(world, 0)->wall_offset_ms = HOUR_MS;
-    const struct sim_op *put = script_call(&s, 0, QUO_HISTORY_PUT, QUO_LEVEL_STRONG);
-    script_flush(&s, 0);
-    assert_int_equal(put->verdict, QUO_VERDICT_WRITTEN);
-    const struct sim_op *get = script_call(&s, 1, QUO_HISTORY_GET, QUO_LEVEL_STRONG);
-    script_flush(&s, 1);
-    assert_int_equal(get->seen.value, put->seen.value);
-    assert_int_equal(script_end(&s), SIM_HELD);
 }
 
 /* Acknowledged by two, then both crash at once, before they can have synced anything more. */
@@ -200,20 +160,6 @@ static enum sim_class crash_after_ack(int chance)
     script_flush(&s, 1);
     assert_true(get->answered);
     return script_end(&s);
-}
-
-static void acknowledged_survives_a_crash_of_all(void **state)
-{
-    (void)state;
-    int lost = 0;
-    for (int chance = 0; chance < 10; chance++) {
-        quo_mutant_planted = QUO_MUTANT_NONE;
-        assert_int_equal(crash_after_ack(chance), SIM_HELD);
-        quo_mutant_planted = QUO_MUTANT_ACK_BEFORE_SYNC;
-        lost += crash_after_ack(chance) == SIM_CONSISTENCY;
-    }
-    /* What a crash leaves of a commit under way is up to chance. */
-    assert_true(lost > 0);
 }
 
 /* A write that everybody hears of. */
@@ -257,9 +203,8 @@ static enum sim_class failed_after_an_accept(void)
     return script_end(&s);
 }
 
-static void t1_who_has_sent_an_accept_makes_sure(void **state)
+TEST(t1_who_has_sent_an_accept_makes_sure)
 {
-    (void)state;
     assert_int_equal(failed_after_an_accept(), SIM_HELD);
     quo_mutant_planted = QUO_MUTANT_ACCEPT_SKIPPED_AFTER_SENT;
     assert_int_equal(failed_after_an_accept(), SIM_CONSISTENCY);
@@ -302,9 +247,8 @@ static enum sim_class next_promised_by_a_copy(void)
     return script_end(&s);
 }
 
-static void t11_a_copy_promises_nothing(void **state)
+TEST(t11_a_copy_promises_nothing)
 {
-    (void)state;
     assert_int_equal(next_promised_by_a_copy(), SIM_HELD);
     quo_mutant_planted = QUO_MUTANT_NEXT_WITHOUT_STORE;
     assert_int_equal(next_promised_by_a_copy(), SIM_CONSISTENCY);
@@ -329,9 +273,8 @@ static enum sim_class warm_below_a_blind_write(void)
     return script_end(&s);
 }
 
-static void t12_no_warm_start_in_mixed(void **state)
+TEST(t12_no_warm_start_in_mixed)
 {
-    (void)state;
     assert_int_equal(warm_below_a_blind_write(), SIM_HELD);
     quo_mutant_planted = QUO_MUTANT_WARM_IN_MIXED;
     assert_int_equal(warm_below_a_blind_write(), SIM_CONSISTENCY);
@@ -352,9 +295,8 @@ static enum sim_class warm_and_long_gone(void)
     return script_end(&s);
 }
 
-static void t13_a_warm_start_answers_nothing_by_itself(void **state)
+TEST(t13_a_warm_start_answers_nothing_by_itself)
 {
-    (void)state;
     assert_int_equal(warm_and_long_gone(), SIM_HELD);
     quo_mutant_planted = QUO_MUTANT_WARM_ANSWERS;
     assert_int_equal(warm_and_long_gone(), SIM_CONSISTENCY);
@@ -421,9 +363,8 @@ static enum sim_class promised_before_the_move(bool *ret_moved)
     return script_end(&s);
 }
 
-static void t14_a_move_waits_for_all_who_stay(void **state)
+TEST(t14_a_move_waits_for_all_who_stay)
 {
-    (void)state;
     bool moved;
     assert_int_equal(promised_before_the_move(&moved), SIM_HELD);
     assert_false(moved);
@@ -452,14 +393,6 @@ static enum sim_class blind_write_over_a_promise(void)
     assert_int_equal(second->verdict, QUO_VERDICT_WRITTEN);
     assert_true(first->answered);
     return script_end(&s);
-}
-
-static void a_blind_write_takes_no_promise_back(void **state)
-{
-    (void)state;
-    assert_int_equal(blind_write_over_a_promise(), SIM_HELD);
-    quo_mutant_planted = QUO_MUTANT_BLIND_CLEARS_PROMISE;
-    assert_int_equal(blind_write_over_a_promise(), SIM_CONSISTENCY);
 }
 
 /* Answers a write through this proxy, with these nodes alone. */
@@ -510,15 +443,64 @@ static enum sim_class only_one_has_accepted(bool *ret_is_told_done)
     return script_end(&s);
 }
 
-static void t16_only_what_is_chosen_is_noted(void **state)
+TEST(t16_only_what_is_chosen_is_noted)
 {
-    (void)state;
     bool is_told_done;
     assert_int_equal(only_one_has_accepted(&is_told_done), SIM_HELD);
     assert_false(is_told_done);
     quo_mutant_planted = QUO_MUTANT_NOTED_UNCHOSEN;
     assert_int_equal(only_one_has_accepted(&is_told_done), SIM_CONSISTENCY);
     assert_true(is_told_done);
+}
+
+TEST(a_blind_write_takes_no_promise_back)
+{
+    assert_int_equal(blind_write_over_a_promise(), SIM_HELD);
+    quo_mutant_planted = QUO_MUTANT_BLIND_CLEARS_PROMISE;
+    assert_int_equal(blind_write_over_a_promise(), SIM_CONSISTENCY);
+}
+
+/* One replica's clock is as wrong as the proxy's: it takes the version that the others refuse. */
+TEST(refused_by_clocks_but_for_one_is_unknown)
+{
+    struct script s = script_begin(world, QUO_KIND_LWW, 2, 2);
+    world->clients_only = false;
+    sim_proxy(world, 0)->wall_offset_ms = HOUR_MS;
+    sim_node(world, s.node[SCRIPT_A])->wall_offset_ms = HOUR_MS;
+    const struct sim_op *put = script_call(&s, 0, QUO_HISTORY_PUT, QUO_LEVEL_STRONG);
+    exchange_all(&s, 0, QUERY);
+    exchange_all(&s, 0, STORE);
+    script_flush(&s, 0);
+    assert_int_equal(put->seen.outcome, QUO_HISTORY_UNKNOWN);
+    assert_int_equal(script_end(&s), SIM_HELD);
+}
+
+/* All refused: another clock is followed, and the put succeeds. */
+TEST(refused_by_all_clocks_is_tagged_anew)
+{
+    struct script s = script_begin(world, QUO_KIND_LWW, 2, 2);
+    world->clients_only = false;
+    sim_proxy(world, 0)->wall_offset_ms = HOUR_MS;
+    const struct sim_op *put = script_call(&s, 0, QUO_HISTORY_PUT, QUO_LEVEL_STRONG);
+    script_flush(&s, 0);
+    assert_int_equal(put->verdict, QUO_VERDICT_WRITTEN);
+    const struct sim_op *get = script_call(&s, 1, QUO_HISTORY_GET, QUO_LEVEL_STRONG);
+    script_flush(&s, 1);
+    assert_int_equal(get->seen.value, put->seen.value);
+    assert_int_equal(script_end(&s), SIM_HELD);
+}
+
+TEST(acknowledged_survives_a_crash_of_all)
+{
+    int lost = 0;
+    for (int chance = 0; chance < 10; chance++) {
+        quo_mutant_planted = QUO_MUTANT_NONE;
+        assert_int_equal(crash_after_ack(chance), SIM_HELD);
+        quo_mutant_planted = QUO_MUTANT_ACK_BEFORE_SYNC;
+        lost += crash_after_ack(chance) == SIM_CONSISTENCY;
+    }
+    /* What a crash leaves of a commit under way is up to chance. */
+    assert_true(lost > 0);
 }
 
 /* A session writes and asks for no disk. One replica takes it, and crashes as soon as the session
@@ -549,9 +531,8 @@ static bool loses_what_a_session_wrote(int chance)
     return quo_version_compare(left, put->seen.version) < 0;
 }
 
-static void what_a_session_writes_is_on_a_disk(void **state)
+TEST(what_a_session_writes_is_on_a_disk)
 {
-    (void)state;
     bool lost = false;
     for (int chance = 0; chance < 20; chance++)
         assert_false(loses_what_a_session_wrote(chance));
@@ -568,26 +549,12 @@ static int no_mutant(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(no_mutant, NULL);
+
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(t2_superseded_write_back_starts_again, no_mutant),
-        cmocka_unit_test_setup(t3_fast_read_needs_a_write_quorum, no_mutant),
-        cmocka_unit_test_setup(t5_refused_put_is_unknown, no_mutant),
-        cmocka_unit_test_setup(t1_who_has_sent_an_accept_makes_sure, no_mutant),
-        cmocka_unit_test_setup(t11_a_copy_promises_nothing, no_mutant),
-        cmocka_unit_test_setup(t12_no_warm_start_in_mixed, no_mutant),
-        cmocka_unit_test_setup(t13_a_warm_start_answers_nothing_by_itself, no_mutant),
-        cmocka_unit_test_setup(t14_a_move_waits_for_all_who_stay, no_mutant),
-        cmocka_unit_test_setup(t16_only_what_is_chosen_is_noted, no_mutant),
-        cmocka_unit_test_setup(a_blind_write_takes_no_promise_back, no_mutant),
-        cmocka_unit_test_setup(refused_by_clocks_but_for_one_is_unknown, no_mutant),
-        cmocka_unit_test_setup(refused_by_all_clocks_is_tagged_anew, no_mutant),
-        cmocka_unit_test_setup(acknowledged_survives_a_crash_of_all, no_mutant),
-        cmocka_unit_test_setup(what_a_session_writes_is_on_a_disk, no_mutant),
-    };
     world = sim_new();
-    int failed = cmocka_run_group_tests(tests, NULL, NULL);
+    int failed = tests_run();
     sim_free(world);
     return failed;
 }

@@ -4,15 +4,8 @@
 #ifndef QUORATE_TESTS_HEAP_H
 #define QUORATE_TESTS_HEAP_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "quorate/transport.h"
+#include "tests/support/test.h"
 
 static struct {
     bool is_watched;  /* the code under test runs */

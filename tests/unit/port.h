@@ -2,15 +2,10 @@
 #ifndef QUORATE_TESTS_PORT_H
 #define QUORATE_TESTS_PORT_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <sys/socket.h>
+
+#include "tests/support/test.h"
 
 /* Returns a socket that never listens: what does can be bound beside it, also again, and the kernel
  * gives its port to nobody until it is closed. */

@@ -2,14 +2,8 @@
 #ifndef QUORATE_TESTS_ACCESS_FIXTURE_H
 #define QUORATE_TESTS_ACCESS_FIXTURE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/access/access.h"
+#include "tests/support/test.h"
 
 #define GRANT(right_, ns_, prefix_)                                                                \
     {                                                                                              \

@@ -12,6 +12,8 @@ static int setup(void **state)
     return 0;
 }
 
+AROUND_ALL_TESTS(setup, NULL);
+
 /* Expects `refusal`, or with NONE the identity `who`. */
 static void expect(const struct quo_access *access, const struct quo_shown *shown,
                    enum quo_refusal refusal, int who)
@@ -22,9 +24,8 @@ static void expect(const struct quo_access *access, const struct quo_shown *show
     assert_ptr_equal(found, refusal == QUO_REFUSAL_NONE ? &identities[who] : NULL);
 }
 
-static void tokens_are_found(void **state)
+TEST(tokens_are_found)
 {
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(tokens); i++) {
         const struct quo_shown shown = {.sha256 = tokens[i].sha256};
 
@@ -32,11 +33,10 @@ static void tokens_are_found(void **state)
     }
 }
 
-static void an_unknown_token_is_never_anyone(void **state)
+TEST(an_unknown_token_is_never_anyone)
 {
     static const uint8_t unknown[][QUO_SHA256_SIZE] = {{0}, {1, 0, 1}, {2}, {4}, {0xff}};
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(unknown); i++) {
         const struct quo_shown shown = {.sha256 = unknown[i],
                                         .certificate = "shop.test",
@@ -48,11 +48,10 @@ static void an_unknown_token_is_never_anyone(void **state)
     }
 }
 
-static void certificates_count_if_they_are_trusted(void **state)
+TEST(certificates_count_if_they_are_trusted)
 {
     struct quo_shown shown = {.certificate = "ops.test", .is_trusted = true, .has_name = has_name};
 
-    (void)state;
     expect(&closed, &shown, QUO_REFUSAL_NONE, OPS);
     shown.sha256 = tokens[2].sha256;
     expect(&closed, &shown, QUO_REFUSAL_NONE, SHOP);
@@ -62,21 +61,19 @@ static void certificates_count_if_they_are_trusted(void **state)
     expect(&open_table, &shown, QUO_REFUSAL_CERTIFICATE, 0);
 }
 
-static void who_shows_nothing_that_is_known_is_anyone(void **state)
+TEST(who_shows_nothing_that_is_known_is_anyone)
 {
     const struct quo_shown nothing = {.sha256 = NULL};
     const struct quo_shown other = {.certificate = "x", .is_trusted = true, .has_name = has_name};
 
-    (void)state;
     expect(&open_table, &nothing, QUO_REFUSAL_NONE, ANYONE);
     expect(&open_table, &other, QUO_REFUSAL_NONE, ANYONE);
     expect(&closed, &nothing, QUO_REFUSAL_NOTHING_SHOWN, 0);
     expect(&closed, &other, QUO_REFUSAL_CERTIFICATE, 0);
 }
 
-static void rights_are_of_a_namespace_and_a_prefix(void **state)
+TEST(rights_are_of_a_namespace_and_a_prefix)
 {
-    (void)state;
     assert_true(may(SHOP, QUO_RIGHT_WRITE, "default", "shop/x"));
     assert_true(may(SHOP, QUO_RIGHT_WRITE, "default", "shop/"));
     assert_true(may(SHOP, QUO_RIGHT_WRITE, "default", NULL));
@@ -89,11 +86,10 @@ static void rights_are_of_a_namespace_and_a_prefix(void **state)
 }
 
 /* However long they are, and wherever they differ. */
-static void every_letter_of_a_right_counts(void **state)
+TEST(every_letter_of_a_right_counts)
 {
     const char text[] = "abcdefghijklmnopqrstuvwxyz";
 
-    (void)state;
     for (size_t len = 1; len < sizeof text; len++) {
         const struct quo_slice right = {(const uint8_t *)text, len};
         const struct quo_grant grant = {.right = QUO_RIGHT_READ, .ns = right, .prefix = right};
@@ -112,9 +108,8 @@ static void every_letter_of_a_right_counts(void **state)
     }
 }
 
-static void who_writes_reads_and_not_the_other_way(void **state)
+TEST(who_writes_reads_and_not_the_other_way)
 {
-    (void)state;
     assert_true(may(SHOP, QUO_RIGHT_READ, "default", "shop/x"));
     assert_true(may(SHOP, QUO_RIGHT_READ, "social", "x"));
     assert_false(may(SHOP, QUO_RIGHT_WRITE, "social", "x"));
@@ -125,13 +120,12 @@ static void who_writes_reads_and_not_the_other_way(void **state)
     assert_false(quo_identity_has(&identities[SHOP], QUO_RIGHT_WATCH));
 }
 
-static void rights_are_described(void **state)
+TEST(rights_are_described)
 {
     static const struct quo_grant odd = GRANT(READ, "default", "\x01\\\xe4");
     const struct quo_identity identity = {.name = "odd", .grants = &odd, .grant_count = 1};
     char text[80];
 
-    (void)state;
     assert_string_equal(quo_identity_describe(&identities[SHOP], text, sizeof text),
                         "write default/shop/, bank/; read social/");
     assert_string_equal(quo_identity_describe(&identities[OPS], text, sizeof text),
@@ -142,12 +136,11 @@ static void rights_are_described(void **state)
     assert_string_equal(quo_identity_describe(&identities[SHOP], text, 16), "write defaul...");
 }
 
-static void a_rate_is_kept(void **state)
+TEST(a_rate_is_kept)
 {
     _Atomic uint64_t due_ns = 0;
     uint32_t taken = 0;
 
-    (void)state;
     /* As many as it is a second may come at once; then one in each of its steps. */
     for (int i = 0; i < 1000; i++)
         taken += quo_rate_take(&due_ns, 100, 5000000);
@@ -163,27 +156,8 @@ static void a_rate_is_kept(void **state)
     assert_true(quo_rate_take(&due_ns, QUO_ACCESS_RATE_MAX, 3000000));
 }
 
-static void refusals_have_names(void **state)
+TEST(refusals_have_names)
 {
-    (void)state;
     assert_string_equal(quo_refusal_name(QUO_REFUSAL_NOTHING_SHOWN), "nothing-shown");
     assert_string_equal(quo_refusal_name(QUO_REFUSAL_RATE), "rate");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tokens_are_found),
-        cmocka_unit_test(an_unknown_token_is_never_anyone),
-        cmocka_unit_test(certificates_count_if_they_are_trusted),
-        cmocka_unit_test(who_shows_nothing_that_is_known_is_anyone),
-        cmocka_unit_test(rights_are_of_a_namespace_and_a_prefix),
-        cmocka_unit_test(every_letter_of_a_right_counts),
-        cmocka_unit_test(who_writes_reads_and_not_the_other_way),
-        cmocka_unit_test(rights_are_described),
-        cmocka_unit_test(a_rate_is_kept),
-        cmocka_unit_test(refusals_have_names),
-    };
-
-    return cmocka_run_group_tests(tests, setup, NULL);
 }

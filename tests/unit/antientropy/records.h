@@ -2,17 +2,8 @@
 #ifndef QUORATE_TESTS_ANTIENTROPY_RECORDS_H
 #define QUORATE_TESTS_ANTIENTROPY_RECORDS_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
-
 #include "storage-node/antientropy/tree.h"
+#include "tests/support/test.h"
 
 #define LEAVES (QUO_TREE_BRANCHES * QUO_TREE_LEAVES)
 

@@ -139,9 +139,8 @@ static uint32_t reported_count(const struct world *world)
     return count;
 }
 
-static void test_equal_partitions_need_one_message(void **state)
+TEST(test_equal_partitions_need_one_message)
 {
-    (void)state;
     struct world world;
 
     world_init(&world, 1);
@@ -150,9 +149,8 @@ static void test_equal_partitions_need_one_message(void **state)
     world_free(&world);
 }
 
-static void test_one_difference_needs_six(void **state)
+TEST(test_one_difference_needs_six)
 {
-    (void)state;
     struct world world;
 
     world_init(&world, 2);
@@ -166,9 +164,8 @@ static void test_one_difference_needs_six(void **state)
 }
 
 /* Transient ones each in a leaf of its own, so that no leaf differs twice by chance. */
-static void test_what_passes_is_not_reported_and_what_lasts_is(void **state)
+TEST(test_what_passes_is_not_reported_and_what_lasts_is)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(300); seeds_next(&seeds, &seed);) {
         struct world world;
@@ -205,9 +202,8 @@ static void test_what_passes_is_not_reported_and_what_lasts_is(void **state)
 }
 
 /* Hot keys, written again and again: what lasts beside them is found all the same. */
-static void test_what_lasts_is_found_among_hot_keys(void **state)
+TEST(test_what_lasts_is_found_among_hot_keys)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(200); seeds_next(&seeds, &seed);) {
         struct world world;
@@ -223,9 +219,8 @@ static void test_what_lasts_is_found_among_hot_keys(void **state)
     }
 }
 
-static void test_everything_different_is_found_at_once(void **state)
+TEST(test_everything_different_is_found_at_once)
 {
-    (void)state;
     struct world world;
 
     world_init(&world, 5);
@@ -238,9 +233,8 @@ static void test_everything_different_is_found_at_once(void **state)
     world_free(&world);
 }
 
-static void test_a_failure_ends_it_at_any_moment(void **state)
+TEST(test_a_failure_ends_it_at_any_moment)
 {
-    (void)state;
     for (int steps = 0; steps < 8; steps++) {
         struct world world;
 
@@ -261,9 +255,8 @@ static void test_a_failure_ends_it_at_any_moment(void **state)
     }
 }
 
-static void test_the_newer_version_goes_where_it_is_not(void **state)
+TEST(test_the_newer_version_goes_where_it_is_not)
 {
-    (void)state;
     struct quo_version older = {5, 9}, newer = {6, 1};
 
     assert_int_equal(quo_exchange_mend(older, older), QUO_MEND_NOTHING);
@@ -271,18 +264,4 @@ static void test_the_newer_version_goes_where_it_is_not(void **state)
     assert_int_equal(quo_exchange_mend(older, newer), QUO_MEND_PULL);
     assert_int_equal(quo_exchange_mend(older, QUO_VERSION_NONE), QUO_MEND_PUSH);
     assert_int_equal(quo_exchange_mend(QUO_VERSION_NONE, older), QUO_MEND_PULL);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_equal_partitions_need_one_message),
-        cmocka_unit_test(test_one_difference_needs_six),
-        cmocka_unit_test(test_what_passes_is_not_reported_and_what_lasts_is),
-        cmocka_unit_test(test_what_lasts_is_found_among_hot_keys),
-        cmocka_unit_test(test_everything_different_is_found_at_once),
-        cmocka_unit_test(test_a_failure_ends_it_at_any_moment),
-        cmocka_unit_test(test_the_newer_version_goes_where_it_is_not),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

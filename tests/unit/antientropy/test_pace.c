@@ -1,13 +1,7 @@
 /* The pace of mending, and the estimate of its end. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/antientropy/pace.h"
 #include "storage-node/antientropy/progress.h"
+#include "tests/support/test.h"
 
 #define SECOND_US UINT64_C(1000000)
 #define MIB (UINT64_C(1) << 20)
@@ -51,26 +45,23 @@ static struct world make_world(uint64_t rate, uint64_t bearable)
     return w;
 }
 
-static void without_clients_the_setting_is_the_rate(void **state)
+TEST(without_clients_the_setting_is_the_rate)
 {
-    (void)state;
     for (uint64_t rate = MIB; rate <= RATE; rate *= 8) {
         struct world w = make_world(rate, 0);
         assert_in_range(run_world(&w, 5), rate * 99 / 100, rate * 101 / 100);
     }
 }
 
-static void clients_that_notice_nothing_cost_little(void **state)
+TEST(clients_that_notice_nothing_cost_little)
 {
     struct world w = make_world(RATE, 4 * RATE);
-    (void)state;
     assert_in_range(run_world(&w, 20), RATE * 9 / 10, RATE);
 }
 
-static void the_rate_follows_what_clients_bear(void **state)
+TEST(the_rate_follows_what_clients_bear)
 {
     struct world w = make_world(RATE, 12 * MIB);
-    (void)state;
     run_world(&w, 2);
     assert_in_range(run_world(&w, 20), 6 * MIB, 12 * MIB);
     assert_true(w.slow < 20000 / 3);
@@ -79,30 +70,27 @@ static void the_rate_follows_what_clients_bear(void **state)
     assert_true(run_world(&w, 5) > RATE * 9 / 10);
 }
 
-static void mending_never_stops(void **state)
+TEST(mending_never_stops)
 {
     struct world w = make_world(RATE, 1);
-    (void)state;
     run_world(&w, 2);
     assert_in_range(run_world(&w, 20), QUO_PACE_RATE_MIN * 9 / 10, QUO_PACE_RATE_MIN);
 }
 
-static void a_debt_is_waited_for(void **state)
+TEST(a_debt_is_waited_for)
 {
     struct world w = make_world(MIB, 0);
     uint64_t wait_us;
-    (void)state;
     quo_pace_spend(&w.pace, 16 * MIB);
     while ((wait_us = quo_pace_wait_us(&w.pace, w.now_us)) > 0)
         w.now_us += wait_us;
     assert_in_range(w.now_us - SECOND_US, 159 * SECOND_US / 10, 161 * SECOND_US / 10);
 }
 
-static void the_estimate_goes_by_the_speed_of_late(void **state)
+TEST(the_estimate_goes_by_the_speed_of_late)
 {
     struct quo_progress progress = {.count = 0};
     uint64_t s = 0, left = 1000;
-    (void)state;
     assert_int_equal(quo_progress_ms(&progress, 0, 0), 0);
     /* While a node is away nothing gets on, and that time does not count afterwards. */
     for (; s < 100; s++) {
@@ -120,17 +108,4 @@ static void the_estimate_goes_by_the_speed_of_late(void **state)
     for (uint32_t i = 0; i < QUO_PROGRESS_SAMPLES; i++)
         quo_progress_note(&progress, left, s++ * SECOND_US);
     assert_int_equal(quo_progress_ms(&progress, left, s * SECOND_US), UINT64_MAX);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(without_clients_the_setting_is_the_rate),
-        cmocka_unit_test(clients_that_notice_nothing_cost_little),
-        cmocka_unit_test(the_rate_follows_what_clients_bear),
-        cmocka_unit_test(mending_never_stops),
-        cmocka_unit_test(a_debt_is_waited_for),
-        cmocka_unit_test(the_estimate_goes_by_the_speed_of_late),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

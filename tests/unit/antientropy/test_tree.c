@@ -23,9 +23,8 @@ static bool same_tree(const struct quo_tree *a, const struct quo_tree *b)
     return true;
 }
 
-static void test_an_empty_tree_is_zero(void **state)
+TEST(test_an_empty_tree_is_zero)
 {
-    (void)state;
     struct quo_tree tree = {.root = 0};
     uint64_t hashes[64] = {0}, zeros[64] = {0};
 
@@ -37,9 +36,8 @@ static void test_an_empty_tree_is_zero(void **state)
     assert_int_equal(quo_tree_hash(quo_slice_of("k"), QUO_VERSION_NONE, 3), 0);
 }
 
-static void test_a_hash_is_of_key_version_and_flags(void **state)
+TEST(test_a_hash_is_of_key_version_and_flags)
 {
-    (void)state;
     struct quo_version version = {5, 6};
     uint64_t hash = quo_tree_hash(quo_slice_of("key"), version, 1);
 
@@ -51,9 +49,8 @@ static void test_a_hash_is_of_key_version_and_flags(void **state)
 }
 
 /* Two nodes of different builds must agree. */
-static void test_the_hashes_are_what_they_always_were(void **state)
+TEST(test_the_hashes_are_what_they_always_were)
 {
-    (void)state;
     struct quo_slice key = quo_slice("\0\3\0\0\0\1user", 10);
 
     assert_int_equal(quo_tree_leaf(key), 0x3e1);
@@ -61,9 +58,8 @@ static void test_the_hashes_are_what_they_always_were(void **state)
                      UINT64_C(0xd17b845a5ef65a79));
 }
 
-static void test_keys_spread_over_the_leaves(void **state)
+TEST(test_keys_spread_over_the_leaves)
 {
-    (void)state;
     static uint32_t counts[LEAVES];
     const size_t keys = 64u * LEAVES;
 
@@ -92,11 +88,10 @@ static void expect_it_depends_on_what_is_held_alone(uint64_t seed)
     records_free(&records);
 }
 
-static void test_a_tree_depends_on_what_is_held_alone(void **state)
+TEST(test_a_tree_depends_on_what_is_held_alone)
 {
     uint64_t seed;
 
-    (void)state;
     for (struct seeds seeds = seeds_draw(1); seeds_next(&seeds, &seed);)
         expect_it_depends_on_what_is_held_alone(seed);
 }
@@ -148,18 +143,16 @@ static void find_any_single_difference(uint64_t seed)
     records_free(&b);
 }
 
-static void test_any_single_difference_is_found(void **state)
+TEST(test_any_single_difference_is_found)
 {
     uint64_t seed;
 
-    (void)state;
     for (struct seeds seeds = seeds_draw(1); seeds_next(&seeds, &seed);)
         find_any_single_difference(seed);
 }
 
-static void test_trees_add_up_to_that_of_the_union(void **state)
+TEST(test_trees_add_up_to_that_of_the_union)
 {
-    (void)state;
     struct records odd, even, all;
     uint64_t sum[64] = {0}, whole[64] = {0};
 
@@ -184,9 +177,8 @@ static void test_trees_add_up_to_that_of_the_union(void **state)
     records_free(&all);
 }
 
-static void test_a_broken_tree_is_noticed(void **state)
+TEST(test_a_broken_tree_is_noticed)
 {
-    (void)state;
     struct records records;
 
     records_init(&records, 10);
@@ -198,19 +190,4 @@ static void test_a_broken_tree_is_noticed(void **state)
     records.tree.leaves[leaf_of(3) / QUO_TREE_LEAVES][0] ^= 1;
     assert_false(quo_tree_consistent(&records.tree));
     records_free(&records);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_an_empty_tree_is_zero),
-        cmocka_unit_test(test_a_hash_is_of_key_version_and_flags),
-        cmocka_unit_test(test_the_hashes_are_what_they_always_were),
-        cmocka_unit_test(test_keys_spread_over_the_leaves),
-        cmocka_unit_test(test_a_tree_depends_on_what_is_held_alone),
-        cmocka_unit_test(test_any_single_difference_is_found),
-        cmocka_unit_test(test_trees_add_up_to_that_of_the_union),
-        cmocka_unit_test(test_a_broken_tree_is_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "quorate/rpc.h"
+#include "tests/support/test.h"
 
 static uint8_t *make_frame(size_t body_len, size_t *ret_size)
 {
@@ -22,9 +14,8 @@ static uint8_t *make_frame(size_t body_len, size_t *ret_size)
 
 /* What other programs read: the layout and the checksum may never change within a protocol version.
  */
-static void bytes_are_the_golden_ones(void **state)
+TEST(bytes_are_the_golden_ones)
 {
-    (void)state;
     static const uint8_t expected[] = {
         0,    0,    0,    27,               /* length */
         1,    16,   0,    0,                /* protocol version, type, zero */
@@ -40,9 +31,8 @@ static void bytes_are_the_golden_ones(void **state)
 }
 
 /* The sizes lie round those at which the checksum is computed in another way. */
-static void frames_round_trip(void **state)
+TEST(frames_round_trip)
 {
-    (void)state;
     static const size_t sizes[] = {0,   1,    16,   207,  240,   256,
                                    999, 1000, 1001, 4096, 65536, QUO_FRAME_BODY_MAX};
     for (size_t i = 0; i < QUO_COUNT(sizes); i++) {
@@ -59,9 +49,8 @@ static void frames_round_trip(void **state)
     }
 }
 
-static void every_beginning_asks_for_more(void **state)
+TEST(every_beginning_asks_for_more)
 {
-    (void)state;
     size_t size;
     uint8_t *bytes = make_frame(100, &size);
     for (size_t len = 0; len < size; len++) {
@@ -77,9 +66,8 @@ static void every_beginning_asks_for_more(void **state)
     free(bytes);
 }
 
-static void what_follows_is_left_alone(void **state)
+TEST(what_follows_is_left_alone)
 {
-    (void)state;
     size_t size, found;
     uint8_t *bytes = make_frame(10, &size);
     uint8_t two[2 * (QUO_FRAME_HEADER + 10)];
@@ -113,9 +101,8 @@ static void expect_corruptions_refused(size_t body_len, unsigned flip_step)
     free(bytes);
 }
 
-static void every_corrupted_byte_is_noticed(void **state)
+TEST(every_corrupted_byte_is_noticed)
 {
-    (void)state;
     expect_corruptions_refused(60, 1);
     expect_corruptions_refused(2000, 127);
 }
@@ -127,9 +114,8 @@ static enum quo_status judge(const void *bytes, size_t len)
     return quo_frame_next(quo_slice(bytes, len), &frame, &found);
 }
 
-static void strangers_are_refused_at_once(void **state)
+TEST(strangers_are_refused_at_once)
 {
-    (void)state;
     assert_int_equal(judge("GET ", 4), QUO_MALFORMED);
     assert_int_equal(judge("\x16\x03\x01\x02", 4), QUO_MALFORMED); /* TLS */
     assert_int_equal(judge("\0\0\0\x17", 4), QUO_MALFORMED);       /* shorter than a header */
@@ -139,26 +125,11 @@ static void strangers_are_refused_at_once(void **state)
     assert_int_equal(judge(NULL, 0), QUO_MORE);
 }
 
-static void frame_over_the_limit_is_refused_by_its_length(void **state)
+TEST(frame_over_the_limit_is_refused_by_its_length)
 {
-    (void)state;
     uint8_t length[4];
     quo_put_u32(length, QUO_FRAME_MAX);
     assert_int_equal(judge(length, 4), QUO_MORE);
     quo_put_u32(length, QUO_FRAME_MAX + 1);
     assert_int_equal(judge(length, 4), QUO_MALFORMED);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bytes_are_the_golden_ones),
-        cmocka_unit_test(frames_round_trip),
-        cmocka_unit_test(every_beginning_asks_for_more),
-        cmocka_unit_test(what_follows_is_left_alone),
-        cmocka_unit_test(every_corrupted_byte_is_noticed),
-        cmocka_unit_test(strangers_are_refused_at_once),
-        cmocka_unit_test(frame_over_the_limit_is_refused_by_its_length),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

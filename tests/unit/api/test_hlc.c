@@ -1,21 +1,14 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "quorate/base.h"
 #include "quorate/limits.h"
 #include "quorate/version.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 #define NOW UINT64_C(1767225600000) /* any instant */
 
-static void follows_the_wall_clock(void **state)
+TEST(follows_the_wall_clock)
 {
-    (void)state;
     struct quo_hlc clock;
     quo_hlc_init(&clock, 9);
     struct quo_version v = quo_hlc_tick(&clock, QUO_VERSION_NONE, NOW, 0);
@@ -49,18 +42,16 @@ static void rise_under_clock_steps(uint64_t rng)
     }
 }
 
-static void rises_under_clock_steps(void **state)
+TEST(rises_under_clock_steps)
 {
     uint64_t seed;
 
-    (void)state;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);)
         rise_under_clock_steps(seed * UINT64_C(0x9e3779b97f4a7c15) | 1);
 }
 
-static void counter_overflows_into_the_time(void **state)
+TEST(counter_overflows_into_the_time)
 {
-    (void)state;
     struct quo_hlc clock;
     struct quo_version v = QUO_VERSION_NONE;
     quo_hlc_init(&clock, 9);
@@ -69,9 +60,8 @@ static void counter_overflows_into_the_time(void **state)
     assert_int_equal(v.hlc, (NOW + 1) << 16);
 }
 
-static void observe_raises_within_the_skew_limit_only(void **state)
+TEST(observe_raises_within_the_skew_limit_only)
 {
-    (void)state;
     struct quo_hlc clock;
     quo_hlc_init(&clock, 9);
     const uint64_t allowed = (NOW + QUO_SKEW_MAX_MS) << 16 | 0xffff;
@@ -86,9 +76,8 @@ static void observe_raises_within_the_skew_limit_only(void **state)
     assert_int_equal(quo_hlc_tick(&clock, QUO_VERSION_NONE, NOW, 0).hlc, allowed + 1);
 }
 
-static void correction_follows_the_replica(void **state)
+TEST(correction_follows_the_replica)
 {
-    (void)state;
     struct quo_hlc clock;
     quo_hlc_init(&clock, 9);
     const uint64_t wrong = NOW + 3600000;
@@ -103,9 +92,8 @@ static void correction_follows_the_replica(void **state)
 }
 
 /* Who followed clocks that were wrong themselves finds back. */
-static void a_correction_can_end(void **state)
+TEST(a_correction_can_end)
 {
-    (void)state;
     struct quo_hlc clock;
     quo_hlc_init(&clock, 9);
     quo_hlc_correct(&clock, NOW - 3600000, 1000000, 10);
@@ -121,9 +109,8 @@ static void a_correction_can_end(void **state)
 }
 
 /* A correction never lifts a clock that was behind the replica. */
-static void correction_only_lowers_what_was_handed_out(void **state)
+TEST(correction_only_lowers_what_was_handed_out)
 {
-    (void)state;
     struct quo_hlc clock;
     quo_hlc_init(&clock, 9);
     struct quo_version v = quo_hlc_tick(&clock, QUO_VERSION_NONE, NOW - 1000, 0);
@@ -133,9 +120,8 @@ static void correction_only_lowers_what_was_handed_out(void **state)
 }
 
 /* Bytes from outside reach the clock; the ends of the range must not wrap to small versions. */
-static void ends_of_the_range_saturate(void **state)
+TEST(ends_of_the_range_saturate)
 {
-    (void)state;
     struct quo_hlc clock;
     quo_hlc_init(&clock, 9);
     struct quo_version v = quo_hlc_tick(&clock, QUO_VERSION_NONE, UINT64_MAX, 0);
@@ -147,19 +133,4 @@ static void ends_of_the_range_saturate(void **state)
     quo_hlc_correct(&clock, UINT64_MAX, 0, 10);
     v = quo_hlc_tick(&clock, QUO_VERSION_NONE, NOW, UINT64_MAX);
     assert_true(v.hlc >= UINT64_C(0xffffffffffff0000));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(follows_the_wall_clock),
-        cmocka_unit_test(rises_under_clock_steps),
-        cmocka_unit_test(counter_overflows_into_the_time),
-        cmocka_unit_test(observe_raises_within_the_skew_limit_only),
-        cmocka_unit_test(correction_follows_the_replica),
-        cmocka_unit_test(a_correction_can_end),
-        cmocka_unit_test(correction_only_lowers_what_was_handed_out),
-        cmocka_unit_test(ends_of_the_range_saturate),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

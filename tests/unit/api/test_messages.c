@@ -1,14 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "quorate/rpc.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 static uint64_t rng;
@@ -84,9 +76,8 @@ static uint8_t *exact_copy(const uint8_t *bytes, size_t len)
             bytes[at] = kept;                                                                      \
         }                                                                                          \
     }                                                                                              \
-    static void codec_of_##name(void **state)                                                      \
+    TEST(codec_of_##name)                                                                          \
     {                                                                                              \
-        (void)state;                                                                               \
         for (int round = 0; round < 50; round++) {                                                 \
             struct quo_msg_##name m = random_##name(), got;                                        \
             size_t size = quo_msg_##name##_size(&m);                                               \
@@ -122,9 +113,8 @@ static uint8_t *exact_copy(const uint8_t *bytes, size_t len)
         assert_memory_equal(bytes, expected, sizeof expected);                                     \
     } while (0)
 
-static void reply_bytes_are_the_golden_ones(void **state)
+TEST(reply_bytes_are_the_golden_ones)
 {
-    (void)state;
     static const uint8_t expected[] = {
         3,    3,                                                                /* status, flags */
         0,    0,    0,    0,    0,    0,    0,    1,    0, 0, 0, 0, 0, 0, 0, 2, /* version */
@@ -149,9 +139,8 @@ static void reply_bytes_are_the_golden_ones(void **state)
     EXPECT_GOLDEN(reply, reply, expected);
 }
 
-static void prep_bytes_are_the_golden_ones(void **state)
+TEST(prep_bytes_are_the_golden_ones)
 {
-    (void)state;
     static const uint8_t expected[] = {
         0x01, 0x02,                                                             /* partition */
         0x11, 0x12, 0x13, 0x14,                                                 /* ns */
@@ -173,9 +162,8 @@ static void prep_bytes_are_the_golden_ones(void **state)
     EXPECT_GOLDEN(prep, prep, expected);
 }
 
-static void acc_bytes_are_the_golden_ones(void **state)
+TEST(acc_bytes_are_the_golden_ones)
 {
-    (void)state;
     static const uint8_t expected[] = {
         0x01, 0x02,                                                             /* partition */
         0x11, 0x12, 0x13, 0x14,                                                 /* ns */
@@ -197,9 +185,8 @@ static void acc_bytes_are_the_golden_ones(void **state)
     EXPECT_GOLDEN(acc, acc, expected);
 }
 
-static void forward_bytes_are_the_golden_ones(void **state)
+TEST(forward_bytes_are_the_golden_ones)
 {
-    (void)state;
     static const uint8_t expected[] = {
         1,    2,    3,    4,    5,    6,                /* hops, type, flags, condition, level, w */
         0x11, 0x12, 0x13, 0x14,                         /* ns */
@@ -246,9 +233,8 @@ static void forward_bytes_are_the_golden_ones(void **state)
     EXPECT_GOLDEN(forward, forward, expected);
 }
 
-static void forwarded_bytes_are_the_golden_ones(void **state)
+TEST(forwarded_bytes_are_the_golden_ones)
 {
-    (void)state;
     static const uint8_t expected[] = {
         0,    1,    2,    3,    4,    56, /* status, verdict, outcome, refusal, code, flags */
         0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xfe,                         /* counter */
@@ -285,9 +271,8 @@ static void forwarded_bytes_are_the_golden_ones(void **state)
 }
 
 /* On wires out there: these may never change. */
-static void types_keep_their_values(void **state)
+TEST(types_keep_their_values)
 {
-    (void)state;
     assert_int_equal(QUO_MESSAGE_HELLO, 1);
     assert_int_equal(QUO_MESSAGE_GOODBYE, 2);
     assert_int_equal(QUO_MESSAGE_PING, 3);
@@ -302,9 +287,8 @@ static void types_keep_their_values(void **state)
 }
 
 /* A field one byte over its maximum, with all its bytes there. */
-static void fields_over_their_maximum_are_refused(void **state)
+TEST(fields_over_their_maximum_are_refused)
 {
-    (void)state;
     static uint8_t key[QUO_KEY_MAX + 1];
     struct quo_msg_query query = {.key = quo_slice(key, QUO_KEY_MAX)}, got;
     size_t size = quo_msg_query_size(&query), at_length = size - QUO_KEY_MAX - 4;
@@ -318,9 +302,8 @@ static void fields_over_their_maximum_are_refused(void **state)
 }
 
 /* Lengths that would wrap a careless sum. */
-static void huge_lengths_are_refused(void **state)
+TEST(huge_lengths_are_refused)
 {
-    (void)state;
     static const uint32_t lengths[] = {UINT32_MAX, UINT32_MAX - 3, UINT32_C(1) << 31, 256};
     struct quo_msg_goodbye goodbye = {.text = quo_slice_of("bye")}, got;
     uint8_t bytes[8];
@@ -335,25 +318,13 @@ static void huge_lengths_are_refused(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-#define QUO_MESSAGE(NAME, name, type) cmocka_unit_test(codec_of_##name),
-#include "quorate/messages.def"
-        cmocka_unit_test(reply_bytes_are_the_golden_ones),
-        cmocka_unit_test(prep_bytes_are_the_golden_ones),
-        cmocka_unit_test(acc_bytes_are_the_golden_ones),
-        cmocka_unit_test(forward_bytes_are_the_golden_ones),
-        cmocka_unit_test(forwarded_bytes_are_the_golden_ones),
-        cmocka_unit_test(types_keep_their_values),
-        cmocka_unit_test(fields_over_their_maximum_are_refused),
-        cmocka_unit_test(huge_lengths_are_refused),
-    };
     uint64_t seed;
     int failed = 0;
     for (struct seeds seeds = seeds_draw(1); seeds_next(&seeds, &seed);) {
         rng = seed * UINT64_C(0x9e3779b97f4a7c15) | 1;
         for (size_t i = 0; i < sizeof pool; i++)
             pool[i] = (uint8_t)next();
-        failed += cmocka_run_group_tests(tests, NULL, NULL);
+        failed += tests_run();
     }
     return failed;
 }

@@ -1,14 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "quorate/record.h"
 #include "quorate/ring.h"
+#include "tests/support/test.h"
 
 /* On disks out there: these may never change. */
 static const uint8_t golden_blind[] = {
@@ -156,9 +148,8 @@ static void expect_bytes(const struct quo_record *record, const uint8_t *bytes, 
     assert_record_equal(&decoded, record);
 }
 
-static void bytes_are_the_golden_ones(void **state)
+TEST(bytes_are_the_golden_ones)
 {
-    (void)state;
     struct quo_record record = sample();
     expect_bytes(&record, golden, sizeof golden);
     record = blind_sample();
@@ -171,9 +162,8 @@ static void bytes_are_the_golden_ones(void **state)
 
 /* Beside an intent the value knows its length, so that the end of both is noticed, and a reader of
  * the beginning learns it. */
-static void an_intent_follows_the_value(void **state)
+TEST(an_intent_follows_the_value)
 {
-    (void)state;
     const size_t size = sizeof golden_intent, at_value = size - 8;
     struct quo_record record;
     uint8_t bytes[sizeof golden_intent];
@@ -197,9 +187,8 @@ static void an_intent_follows_the_value(void **state)
 }
 
 /* What its maker left in those fields is not looked at, and a reader finds the version there. */
-static void blind_records_have_no_past(void **state)
+TEST(blind_records_have_no_past)
 {
-    (void)state;
     struct quo_record record = sample(), decoded;
     uint8_t bytes[sizeof golden];
     const struct quo_record blind = blind_sample();
@@ -224,9 +213,8 @@ static void make_ring(uint8_t *out, size_t count)
     }
 }
 
-static void every_ring_size_round_trips(void **state)
+TEST(every_ring_size_round_trips)
 {
-    (void)state;
     static uint8_t ring[QUO_RING_BYTES_MAX], bytes[QUO_RECORD_OVERHEAD_MAX];
     static char type[QUO_CONTENT_TYPE_MAX];
     memset(type, 't', sizeof type);
@@ -259,9 +247,8 @@ static void expect_beginnings_refused(const uint8_t *bytes, size_t at_value)
     }
 }
 
-static void missing_bytes_are_refused(void **state)
+TEST(missing_bytes_are_refused)
 {
-    (void)state;
     expect_beginnings_refused(golden, AT_VALUE);
     expect_beginnings_refused(golden_blind, sizeof golden_blind - 5);
     expect_beginnings_refused(golden_expires, sizeof golden_expires - 5);
@@ -282,9 +269,8 @@ static void expect_malformed_byte(size_t at, uint8_t value)
     expect_malformed(at, &value, 1);
 }
 
-static void nonsense_is_refused(void **state)
+TEST(nonsense_is_refused)
 {
-    (void)state;
     static const uint8_t none[QUO_VERSION_SIZE];
     expect_malformed_byte(0, 0);
     expect_malformed_byte(0, 1); /* the format before this one */
@@ -307,9 +293,8 @@ static void nonsense_is_refused(void **state)
 }
 
 /* Everything that a record tells of its past lies in it: at its version is the most. */
-static void nothing_is_above_the_version(void **state)
+TEST(nothing_is_above_the_version)
 {
-    (void)state;
     static const size_t places[] = {AT_CHANGED, AT_HIST_FROM, AT_RING + 16};
     for (size_t i = 0; i < QUO_COUNT(places); i++) {
         uint8_t bytes[sizeof golden];
@@ -324,10 +309,9 @@ static void nothing_is_above_the_version(void **state)
 }
 
 /* Of the entries the last is the newest. */
-static void no_entry_is_above_the_version(void **state)
+TEST(no_entry_is_above_the_version)
 {
-    (void)state;
-    uint8_t ring[3 * QUO_RING_ENTRY_SIZE], bytes[512];
+    uint8_t ring[3 * QUO_RING_ENTRY_SIZE] = {0}, bytes[512];
     struct quo_record record = {.ring = quo_slice(ring, sizeof ring)}, decoded;
     make_ring(ring, 3);
     for (uint64_t i = 1; i <= 3; i++) {
@@ -338,9 +322,8 @@ static void no_entry_is_above_the_version(void **state)
     }
 }
 
-static void keyed_from_is_at_most_hist_from(void **state)
+TEST(keyed_from_is_at_most_hist_from)
 {
-    (void)state;
     uint8_t bytes[sizeof golden];
     struct quo_record decoded;
     memcpy(bytes, golden, sizeof golden);
@@ -351,9 +334,8 @@ static void keyed_from_is_at_most_hist_from(void **state)
 }
 
 /* The count has room for more than a ring does. */
-static void rings_are_limited(void **state)
+TEST(rings_are_limited)
 {
-    (void)state;
     static uint8_t ring[QUO_RING_BYTES_MAX + QUO_RING_ENTRY_SIZE];
     static uint8_t bytes[2 * QUO_RECORD_OVERHEAD_MAX];
     struct quo_record record = sample(), decoded;
@@ -371,9 +353,8 @@ static void rings_are_limited(void **state)
                      QUO_MALFORMED);
 }
 
-static void tombstones_have_no_value(void **state)
+TEST(tombstones_have_no_value)
 {
-    (void)state;
     struct quo_record records[] = {sample(), blind_sample(), sample()};
     records[2].changed = QUO_VERSION_NONE; /* it never was, and that was decided */
     for (size_t i = 0; i < QUO_COUNT(records); i++) {
@@ -390,9 +371,8 @@ static void tombstones_have_no_value(void **state)
     }
 }
 
-static void value_is_limited(void **state)
+TEST(value_is_limited)
 {
-    (void)state;
     uint8_t *value = calloc(1, QUO_VALUE_MAX);
     struct quo_record records[] = {sample(), blind_sample()}, decoded;
     assert_non_null(value);
@@ -428,17 +408,15 @@ static void change_every_byte(const uint8_t *good, size_t size)
 }
 
 /* Whatever is accepted is what its own encoding says: no two byte strings mean one record. */
-static void single_byte_changes_are_refused_or_kept(void **state)
+TEST(single_byte_changes_are_refused_or_kept)
 {
-    (void)state;
     change_every_byte(golden, sizeof golden);
     change_every_byte(golden_blind, sizeof golden_blind);
     change_every_byte(golden_expires, sizeof golden_expires);
 }
 
-static void version_can_be_set_in_the_bytes(void **state)
+TEST(version_can_be_set_in_the_bytes)
 {
-    (void)state;
     struct quo_record record = blind_sample(), decoded;
     uint8_t bytes[sizeof golden_blind];
     quo_record_encode(&record, bytes);
@@ -449,9 +427,8 @@ static void version_can_be_set_in_the_bytes(void **state)
     assert_record_equal(&decoded, &record);
 }
 
-static void peek_reads_version_and_flags(void **state)
+TEST(peek_reads_version_and_flags)
 {
-    (void)state;
     struct quo_version version = QUO_VERSION_NONE;
     uint8_t flags = 99;
     for (size_t len = 0; len < AT_CHANGED; len++)
@@ -477,9 +454,8 @@ static enum quo_status decode_ttl(uint64_t ttl_ms, uint8_t flags)
     return quo_record_decode(quo_slice(bytes, size), &decoded);
 }
 
-static void ttls_are_limited(void **state)
+TEST(ttls_are_limited)
 {
-    (void)state;
     const uint8_t flags = QUO_RECORD_EXPIRES | QUO_RECORD_BLIND;
 
     assert_int_equal(decode_ttl(0, flags), QUO_MALFORMED);
@@ -489,9 +465,8 @@ static void ttls_are_limited(void **state)
     assert_int_equal(decode_ttl(1, flags | QUO_RECORD_TOMBSTONE), QUO_MALFORMED);
 }
 
-static void values_expire_a_ttl_after_they_changed(void **state)
+TEST(values_expire_a_ttl_after_they_changed)
 {
-    (void)state;
     struct quo_record record = blind_sample();
     record.version = record.changed = (struct quo_version){UINT64_C(1000) << 16 | 7, 1};
     assert_true(quo_record_expires_ms(&record) == UINT64_MAX);
@@ -511,9 +486,8 @@ static void values_expire_a_ttl_after_they_changed(void **state)
     assert_true(quo_record_expired(&record, 0));
 }
 
-static void expired_records_are_seen_as_tombstones(void **state)
+TEST(expired_records_are_seen_as_tombstones)
 {
-    (void)state;
     struct quo_record record = sample(), decoded;
     uint8_t bytes[sizeof golden + 8];
     record.flags |= QUO_RECORD_EXPIRES;
@@ -542,9 +516,8 @@ static void expect_expiry(const struct quo_record *record, size_t head)
     assert_true(peeked == quo_record_expires_ms(record));
 }
 
-static void expiry_is_read_from_the_head(void **state)
+TEST(expiry_is_read_from_the_head)
 {
-    (void)state;
     struct quo_record records[] = {blind_sample(), sample(), expiring_sample(), sample()};
     records[3].flags |= QUO_RECORD_EXPIRES;
     records[3].ttl_ms = 12345;
@@ -552,30 +525,4 @@ static void expiry_is_read_from_the_head(void **state)
     expect_expiry(&records[1], AT_CHANGED);
     expect_expiry(&records[2], AT_CHANGED + 8);
     expect_expiry(&records[3], QUO_RECORD_EXPIRY_HEAD);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bytes_are_the_golden_ones),
-        cmocka_unit_test(an_intent_follows_the_value),
-        cmocka_unit_test(blind_records_have_no_past),
-        cmocka_unit_test(every_ring_size_round_trips),
-        cmocka_unit_test(missing_bytes_are_refused),
-        cmocka_unit_test(nonsense_is_refused),
-        cmocka_unit_test(nothing_is_above_the_version),
-        cmocka_unit_test(no_entry_is_above_the_version),
-        cmocka_unit_test(keyed_from_is_at_most_hist_from),
-        cmocka_unit_test(rings_are_limited),
-        cmocka_unit_test(tombstones_have_no_value),
-        cmocka_unit_test(value_is_limited),
-        cmocka_unit_test(single_byte_changes_are_refused_or_kept),
-        cmocka_unit_test(version_can_be_set_in_the_bytes),
-        cmocka_unit_test(peek_reads_version_and_flags),
-        cmocka_unit_test(ttls_are_limited),
-        cmocka_unit_test(values_expire_a_ttl_after_they_changed),
-        cmocka_unit_test(expired_records_are_seen_as_tombstones),
-        cmocka_unit_test(expiry_is_read_from_the_head),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "quorate/ring.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 #define UNKEYED_AGE_MAX_MS QUO_RING_UNKEYED_MS
@@ -92,9 +84,8 @@ static enum quo_status append(struct lineage *l, struct quo_ring_entry entry, ui
 }
 
 /* In records out there: this may never change. */
-static void bytes_are_the_golden_ones(void **state)
+TEST(bytes_are_the_golden_ones)
 {
-    (void)state;
     static const uint8_t golden[QUO_RING_ENTRY_SIZE] = {
         '0',  '1',  '2',  '3',  '4',  '5',  '6',  '7',  /* operation id */
         '8',  '9',  'a',  'b',  'c',  'd',  'e',  'f',  /* */
@@ -125,9 +116,8 @@ static void bytes_are_the_golden_ones(void **state)
     assert_entry_equal(&got, &entry);
 }
 
-static void codes_keep_their_values(void **state)
+TEST(codes_keep_their_values)
 {
-    (void)state;
     assert_int_equal(QUO_CHANGE_DONE, 0);
     assert_int_equal(QUO_CHANGE_CONDITION, 1);
     assert_int_equal(QUO_CHANGE_BOUND, 2);
@@ -137,9 +127,8 @@ static void codes_keep_their_values(void **state)
     assert_int_equal(QUO_CHANGE_FENCED, 6);
 }
 
-static void ids_tell_what_made_them(void **state)
+TEST(ids_tell_what_made_them)
 {
-    (void)state;
     /* The hash of XXH3_128 in its canonical form, its first bit set. */
     static const struct {
         const char *key;
@@ -168,9 +157,8 @@ static void ids_tell_what_made_them(void **state)
     assert_false(quo_opid_is_keyed(&opid));
 }
 
-static void ids_differ_by_any_byte(void **state)
+TEST(ids_differ_by_any_byte)
 {
-    (void)state;
     struct quo_opid one = quo_opid_make(77, 88);
     for (size_t i = 0; i < sizeof one.bytes; i++) {
         struct quo_opid other = one;
@@ -198,9 +186,8 @@ static void expect_malformed(size_t at, uint8_t value)
     assert_int_equal(quo_ring_check(quo_slice(bytes, sizeof bytes)), QUO_MALFORMED);
 }
 
-static void nonsense_is_refused(void **state)
+TEST(nonsense_is_refused)
 {
-    (void)state;
     const size_t at = QUO_RING_ENTRY_SIZE; /* the second */
     uint8_t bytes[3 * QUO_RING_ENTRY_SIZE];
 
@@ -223,9 +210,8 @@ static void nonsense_is_refused(void **state)
     assert_int_equal(quo_ring_check(quo_slice(bytes, sizeof bytes)), QUO_MALFORMED);
 }
 
-static void rings_are_limited(void **state)
+TEST(rings_are_limited)
 {
-    (void)state;
     static uint8_t bytes[QUO_RING_BYTES_MAX + QUO_RING_ENTRY_SIZE];
     for (uint32_t i = 0; i <= QUO_RING_MAX; i++)
         quo_put_u32(bytes + i * QUO_RING_ENTRY_SIZE + 16, i + 1);
@@ -233,9 +219,8 @@ static void rings_are_limited(void **state)
     assert_int_equal(quo_ring_check(quo_slice(bytes, sizeof bytes)), QUO_MALFORMED);
 }
 
-static void find_takes_the_whole_id(void **state)
+TEST(find_takes_the_whole_id)
 {
-    (void)state;
     uint8_t bytes[3 * QUO_RING_ENTRY_SIZE];
     make_three(bytes);
     const struct quo_slice ring = quo_slice(bytes, sizeof bytes);
@@ -255,9 +240,8 @@ static void find_takes_the_whole_id(void **state)
     }
 }
 
-static void completeness_has_an_edge(void **state)
+TEST(completeness_has_an_edge)
 {
-    (void)state;
     const struct quo_version from = {(START_MS << 16) + 65535, UINT64_MAX};
     assert_false(quo_ring_complete_keyed(from, START_MS + MARGIN_MS, 0));
     assert_true(quo_ring_complete_keyed(from, START_MS + MARGIN_MS + 1, 0));
@@ -274,9 +258,8 @@ static void completeness_has_an_edge(void **state)
 
 /* Each kind has an age of its own, kept to the millisecond; what leaves is what the watermarks rise
  * to. */
-static void ages_have_edges(void **state)
+TEST(ages_have_edges)
 {
-    (void)state;
     static const struct {
         bool keyed;
         uint32_t retention_s;
@@ -303,9 +286,8 @@ static void ages_have_edges(void **state)
 }
 
 /* However many operations follow; and a fence of one without a key moves no keyed_from. */
-static void fences_stay_for_a_while(void **state)
+TEST(fences_stay_for_a_while)
 {
-    (void)state;
     struct lineage l = {.turn = 0};
     struct quo_ring_entry fence = entry_number(1, false, START_MS), got;
     fence.code = QUO_CHANGE_FENCED;
@@ -321,9 +303,8 @@ static void fences_stay_for_a_while(void **state)
     assert_true(quo_version_is_none(l.past.keyed_from));
 }
 
-static void who_looks_for_a_fence_must_come_in_time(void **state)
+TEST(who_looks_for_a_fence_must_come_in_time)
 {
-    (void)state;
     const uint64_t since = START_MS << 16;
     const struct quo_version last = at_ms(START_MS + QUO_RING_FENCE_MS);
     const struct quo_version below = {since - 1, UINT64_MAX}, at = {since, 0};
@@ -334,9 +315,8 @@ static void who_looks_for_a_fence_must_come_in_time(void **state)
     assert_false(quo_ring_shows_fence(at, last, since));
 }
 
-static void of_the_unkeyed_the_last_sixteen_stay(void **state)
+TEST(of_the_unkeyed_the_last_sixteen_stay)
 {
-    (void)state;
     struct lineage l = {.turn = 0};
     struct quo_ring_entry got;
     const struct quo_ring_entry keyed = entry_number(1000, true, START_MS);
@@ -353,9 +333,8 @@ static void of_the_unkeyed_the_last_sixteen_stay(void **state)
 }
 
 /* Another proposer may have stood still meanwhile, and look for its own. */
-static void of_several_proposers_more_stay(void **state)
+TEST(of_several_proposers_more_stay)
 {
-    (void)state;
     struct lineage l = {.turn = 0};
 
     for (uint64_t i = 1; i <= 2 * QUO_RING_UNKEYED_SHARED_MAX; i++) {
@@ -379,9 +358,8 @@ static void fill_with_keyed(struct lineage *l, uint32_t retention_s)
 }
 
 /* A keyed operation may be refused for want of room, an unkeyed one never is. */
-static void full_rings_refuse_the_keyed_only(void **state)
+TEST(full_rings_refuse_the_keyed_only)
 {
-    (void)state;
     struct lineage l = {.turn = 0};
     const uint64_t early = START_MS + 600 * 1000 + AGE_MARGIN_MS;
     fill_with_keyed(&l, 600);
@@ -405,9 +383,8 @@ static void full_rings_refuse_the_keyed_only(void **state)
 }
 
 /* A blind write left nothing to look at; the past that begins there says so ever after. */
-static void watermarks_never_fall(void **state)
+TEST(watermarks_never_fall)
 {
-    (void)state;
     struct lineage l = {.past = {.hist_from = at_ms(START_MS), .keyed_from = at_ms(START_MS - 1)}};
     for (uint64_t i = 1; i <= QUO_RING_UNKEYED_MAX; i++) {
         assert_int_equal(append(&l, entry_number(i, false, START_MS + i), 600), QUO_OK);
@@ -582,9 +559,8 @@ static void grow(struct history *h, struct lineage *l, size_t appends, unsigned 
 }
 
 /* Whatever is appended when: each operation is found, or cannot be said to be absent. */
-static void nothing_is_forgotten_unnoticed(void **state)
+TEST(nothing_is_forgotten_unnoticed)
 {
-    (void)state;
     static const uint32_t retentions[] = {QUO_RETENTION_MIN_S, 9, 600, QUO_RETENTION_MAX_S};
     static const unsigned keyed[] = {0, 50, 97, 100};
     static struct history h;
@@ -602,27 +578,4 @@ static void nothing_is_forgotten_unnoticed(void **state)
         h.born = l.past;
         grow(&h, &l, HISTORY_MAX, keyed[seed / QUO_COUNT(retentions) % QUO_COUNT(keyed)]);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bytes_are_the_golden_ones),
-        cmocka_unit_test(codes_keep_their_values),
-        cmocka_unit_test(ids_tell_what_made_them),
-        cmocka_unit_test(ids_differ_by_any_byte),
-        cmocka_unit_test(nonsense_is_refused),
-        cmocka_unit_test(rings_are_limited),
-        cmocka_unit_test(find_takes_the_whole_id),
-        cmocka_unit_test(completeness_has_an_edge),
-        cmocka_unit_test(ages_have_edges),
-        cmocka_unit_test(fences_stay_for_a_while),
-        cmocka_unit_test(who_looks_for_a_fence_must_come_in_time),
-        cmocka_unit_test(of_the_unkeyed_the_last_sixteen_stay),
-        cmocka_unit_test(of_several_proposers_more_stay),
-        cmocka_unit_test(full_rings_refuse_the_keyed_only),
-        cmocka_unit_test(watermarks_never_fall),
-        cmocka_unit_test(nothing_is_forgotten_unnoticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

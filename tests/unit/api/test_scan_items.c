@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "quorate/scan.h"
+#include "tests/support/test.h"
 
 static uint8_t bytes[4096];
 static size_t len;
@@ -58,9 +50,10 @@ static int setup(void **state)
     return 0;
 }
 
-static void survives_its_encoding(void **state)
+AROUND_EACH_TEST(setup, NULL);
+
+TEST(survives_its_encoding)
 {
-    (void)state;
     struct quo_record record = {
         .flags = QUO_RECORD_EXPIRES,
         .version = {50u << 16, 1},
@@ -93,9 +86,8 @@ static void survives_its_encoding(void **state)
     assert_true(check("", ""));
 }
 
-static void is_live_until_it_expires(void **state)
+TEST(is_live_until_it_expires)
 {
-    (void)state;
     struct quo_scan_item item = {.version = {50u << 16, 1}, .expires_ms = UINT64_MAX};
     assert_true(quo_scan_item_is_live(&item, UINT64_MAX - 1));
     item.expires_ms = 1000;
@@ -108,9 +100,8 @@ static void is_live_until_it_expires(void **state)
     assert_false(quo_scan_item_is_live(&item, 0));
 }
 
-static void cut_bytes_are_refused(void **state)
+TEST(cut_bytes_are_refused)
 {
-    (void)state;
     struct quo_scan_item item = item_of("key", blind(9), true);
     add(&item);
     const size_t whole = len;
@@ -122,9 +113,8 @@ static void cut_bytes_are_refused(void **state)
     assert_false(check("", ""));
 }
 
-static void keys_are_in_order_and_asked_for(void **state)
+TEST(keys_are_in_order_and_asked_for)
 {
-    (void)state;
     struct quo_scan_item first = item_of("ka", blind(9), false);
     struct quo_scan_item second = item_of("kb", blind(9), false);
     add(&first);
@@ -154,9 +144,8 @@ static void refused(struct quo_scan_item item)
     assert_false(check("", ""));
 }
 
-static void items_say_what_their_record_says(void **state)
+TEST(items_say_what_their_record_says)
 {
-    (void)state;
     const struct quo_scan_item good = item_of("key", blind(9), true);
     struct quo_scan_item item;
     add(&good);
@@ -185,9 +174,8 @@ static void items_say_what_their_record_says(void **state)
     refused(item);
 }
 
-static void any_bytes_are_read_safely(void **state)
+TEST(any_bytes_are_read_safely)
 {
-    (void)state;
     uint64_t chance = 1;
     for (int i = 0; i < 20000; i++) {
         len = 0;
@@ -202,19 +190,4 @@ static void any_bytes_are_read_safely(void **state)
         }
         check("", "");
     }
-}
-
-#define TEST(name) cmocka_unit_test_setup(name, setup)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(survives_its_encoding),
-        TEST(is_live_until_it_expires),
-        TEST(cut_bytes_are_refused),
-        TEST(keys_are_in_order_and_asked_for),
-        TEST(items_say_what_their_record_says),
-        TEST(any_bytes_are_read_safely),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "quorate/slot.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 __extension__ typedef __int128 wide;
@@ -70,9 +62,8 @@ static void assert_round_trip(const struct quo_slot *slot)
     free(bytes);
 }
 
-static void test_round_trip(void **state)
+TEST(test_round_trip)
 {
-    (void)state;
     uint8_t ring[2 * QUO_RING_ENTRY_SIZE];
     struct quo_slot slot = {0};
 
@@ -86,9 +77,8 @@ static void test_round_trip(void **state)
     assert_round_trip(&slot);
 }
 
-static void test_the_bytes(void **state)
+TEST(test_the_bytes)
 {
-    (void)state;
     static const uint8_t bytes[QUO_SLOT_HEADER] = {1, 0, 0, 0, 0, 0, 0, 1, 2, 0, 0,
                                                    0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0,
                                                    0, 0, 4, 0, 0, 0, 0, 0, 0, 0, 5};
@@ -114,10 +104,9 @@ static void assert_refused(const struct quo_slot *slot)
     assert_int_equal(quo_slot_decode(quo_slice(bytes, quo_slot_size(slot)), &got), QUO_MALFORMED);
 }
 
-static void test_what_is_no_slot(void **state)
+TEST(test_what_is_no_slot)
 {
-    (void)state;
-    uint8_t ring[2 * QUO_RING_ENTRY_SIZE], format[QUO_SLOT_HEADER] = {2};
+    uint8_t ring[2 * QUO_RING_ENTRY_SIZE] = {0}, format[QUO_SLOT_HEADER] = {2};
     struct quo_slot slot = {.ring = quo_slice(ring, sizeof ring)};
 
     assert_int_equal(quo_slot_decode(quo_slice(format, sizeof format), &slot), QUO_MALFORMED);
@@ -137,9 +126,8 @@ static void test_what_is_no_slot(void **state)
     assert_refused(&slot);
 }
 
-static void test_additions_against_a_wide_twin(void **state)
+TEST(test_additions_against_a_wide_twin)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(2000); seeds_next(&seeds, &seed);) {
         rng = seed * UINT64_C(0x9e3779b97f4a7c15) | 1;
@@ -165,9 +153,8 @@ static void test_additions_against_a_wide_twin(void **state)
 }
 
 /* What a slot holds grows only, so that of two copies the newer one is all there is to merging. */
-static void test_a_slot_only_grows(void **state)
+TEST(test_a_slot_only_grows)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(100); seeds_next(&seeds, &seed);) {
         struct quo_slot slot = {0};
@@ -181,9 +168,8 @@ static void test_a_slot_only_grows(void **state)
     }
 }
 
-static void test_sums_against_a_wide_twin(void **state)
+TEST(test_sums_against_a_wide_twin)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(20000); seeds_next(&seeds, &seed);) {
         rng = seed * UINT64_C(0x9e3779b97f4a7c15) | 1;
@@ -200,17 +186,4 @@ static void test_sums_against_a_wide_twin(void **state)
         assert_int_equal(quo_slot_sum_value(&sum, &got), fits);
         assert_true(fits ? (wide)got == twin : got == 12345);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_round_trip),
-        cmocka_unit_test(test_the_bytes),
-        cmocka_unit_test(test_what_is_no_slot),
-        cmocka_unit_test(test_additions_against_a_wide_twin),
-        cmocka_unit_test(test_a_slot_only_grows),
-        cmocka_unit_test(test_sums_against_a_wide_twin),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

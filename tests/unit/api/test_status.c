@@ -1,10 +1,3 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <ctype.h>
 #include <signal.h>
 #include <sys/wait.h>
@@ -12,10 +5,10 @@
 
 #include "quorate/base.h"
 #include "quorate/status.h"
+#include "tests/support/test.h"
 
-static void names_follow_the_table(void **state)
+TEST(names_follow_the_table)
 {
-    (void)state;
     static const struct {
         enum quo_status status;
         const char *name, *text;
@@ -33,16 +26,14 @@ static void names_follow_the_table(void **state)
     }
 }
 
-static void values_outside_the_table_are_unknown(void **state)
+TEST(values_outside_the_table_are_unknown)
 {
-    (void)state;
     assert_string_equal(quo_status_name((enum quo_status)31), "unknown");
     assert_string_equal(quo_status_text((enum quo_status)255), "unknown status");
 }
 
-static void only_replica_codes_go_on_the_wire(void **state)
+TEST(only_replica_codes_go_on_the_wire)
 {
-    (void)state;
     assert_true(quo_status_on_wire(QUO_OK));
     assert_true(quo_status_on_wire(QUO_HISTORY_LOST));
     assert_false(quo_status_on_wire(QUO_HISTORY_LOST + 1));
@@ -52,9 +43,8 @@ static void only_replica_codes_go_on_the_wire(void **state)
 }
 
 /* A broken check must say where it stands, in one line, and abort. */
-static void broken_check_reports_and_aborts(void **state)
+TEST(broken_check_reports_and_aborts)
 {
-    (void)state;
     int ends[2];
     assert_int_equal(pipe(ends), 0);
     pid_t child = fork();
@@ -78,15 +68,4 @@ static void broken_check_reports_and_aborts(void **state)
     assert_non_null(strstr(text, "test_status.c:"));
     assert_non_null(strstr(text, ": precondition failed: 1 + 1 == 3\n"));
     assert_ptr_equal(strchr(text, '\n'), text + len - 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(names_follow_the_table),
-        cmocka_unit_test(values_outside_the_table_are_unknown),
-        cmocka_unit_test(only_replica_codes_go_on_the_wire),
-        cmocka_unit_test(broken_check_reports_and_aborts),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,18 +1,11 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "quorate/base.h"
 #include "quorate/version.h"
+#include "tests/support/test.h"
 
 static const struct quo_version sample = {0x0123456789abcdef, 0xfedcba9876543210};
 
-static void order_is_hlc_then_node(void **state)
+TEST(order_is_hlc_then_node)
 {
-    (void)state;
     static const struct quo_version rising[] = {
         {0, 0}, {0, 1}, {0, UINT64_MAX}, {1, 0}, {1, 1}, {UINT64_MAX, 0}, {UINT64_MAX, UINT64_MAX},
     };
@@ -29,9 +22,8 @@ static void order_is_hlc_then_node(void **state)
 }
 
 /* The bytes are compared by RocksDB and by other programs. */
-static void bytes_are_big_endian(void **state)
+TEST(bytes_are_big_endian)
 {
-    (void)state;
     static const uint8_t expected[QUO_VERSION_SIZE] = {0x01, 0x23, 0x45, 0x67, 0x89, 0xab,
                                                        0xcd, 0xef, 0xfe, 0xdc, 0xba, 0x98,
                                                        0x76, 0x54, 0x32, 0x10};
@@ -41,9 +33,8 @@ static void bytes_are_big_endian(void **state)
     assert_true(quo_version_equal(quo_version_decode(bytes), sample));
 }
 
-static void text_round_trips(void **state)
+TEST(text_round_trips)
 {
-    (void)state;
     char text[QUO_VERSION_TEXT + 1];
     struct quo_version parsed = QUO_VERSION_NONE;
     quo_version_format(sample, text);
@@ -54,9 +45,8 @@ static void text_round_trips(void **state)
     assert_true(quo_version_equal(parsed, sample));
 }
 
-static void other_text_is_refused(void **state)
+TEST(other_text_is_refused)
 {
-    (void)state;
     struct quo_version parsed = sample;
     char text[QUO_VERSION_TEXT + 2] = "0123456789abcdeffedcba98765432100";
     assert_false(quo_version_parse(text, 31, &parsed));
@@ -74,21 +64,8 @@ static void other_text_is_refused(void **state)
     assert_true(quo_version_equal(parsed, sample));
 }
 
-static void physical_part_is_milliseconds(void **state)
+TEST(physical_part_is_milliseconds)
 {
-    (void)state;
     assert_int_equal(quo_version_ms((struct quo_version){UINT64_C(1767225600000) << 16 | 7, 1}),
                      1767225600000);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(order_is_hlc_then_node),
-        cmocka_unit_test(bytes_are_big_endian),
-        cmocka_unit_test(text_round_trips),
-        cmocka_unit_test(other_text_is_refused),
-        cmocka_unit_test(physical_part_is_milliseconds),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,6 @@
 /* Each rule of a change, one by one. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "proxy/change/change.h"
+#include "tests/support/test.h"
 
 enum { RETENTION_S = 100 };
 #define MARGIN_MS (2 * QUO_SKEW_MAX_MS)
@@ -63,6 +55,8 @@ static int tear_down(void **state)
     free(w);
     return 0;
 }
+
+AROUND_EACH_TEST(set_up, tear_down);
 
 /* The record as the next one to come finds it. */
 static void keep(struct world *w, const struct quo_record *made)
@@ -173,7 +167,7 @@ static void blind_write(struct world *w, uint64_t ms, const char *value)
                 .flags = QUO_RECORD_BLIND, .version = at(ms), .value = quo_slice_of(value)});
 }
 
-static void makes_identities(void **state)
+TEST(makes_identities)
 {
     struct world *w = *state;
     struct quo_record made;
@@ -201,7 +195,7 @@ static void makes_identities(void **state)
     assert_true(quo_version_equal(made.changed, at(1000000)));
 }
 
-static void puts_and_deletes(void **state)
+TEST(puts_and_deletes)
 {
     struct world *w = *state;
     struct quo_write put = put_of(unkeyed(1), "one"), delete = delete_of(unkeyed(2));
@@ -225,7 +219,7 @@ static void puts_and_deletes(void **state)
     assert_changed(w, 30);
 }
 
-static void deletes_what_never_was(void **state)
+TEST(deletes_what_never_was)
 {
     struct world *w = *state;
     struct quo_write delete = delete_of(unkeyed(1));
@@ -235,7 +229,7 @@ static void deletes_what_never_was(void **state)
     assert_true(quo_version_equal(w->record.changed, at(10)));
 }
 
-static void refuses_large_values(void **state)
+TEST(refuses_large_values)
 {
     struct world *w = *state;
     struct quo_write put = put_of(unkeyed(1), "12345");
@@ -257,7 +251,7 @@ static void refuses_large_values(void **state)
     assert_holds(w, "text/plain", "99999");
 }
 
-static void looks_at_conditions(void **state)
+TEST(looks_at_conditions)
 {
     struct world *w = *state;
     struct quo_write put = put_of(unkeyed(1), "v");
@@ -316,7 +310,7 @@ static void looks_at_conditions(void **state)
     apply(w, 62, &put, QUO_DECISION_WRITE, QUO_CHANGE_DONE);
 }
 
-static void counts(void **state)
+TEST(counts)
 {
     struct world *w = *state;
     struct quo_write add = add_of(unkeyed(1), 5);
@@ -367,7 +361,7 @@ static void counts(void **state)
     assert_holds(w, "application/json", "-1");
 }
 
-static void patches(void **state)
+TEST(patches)
 {
     struct world *w = *state;
     struct quo_write patch = patch_of(unkeyed(1), "{\"a\":1,\"b\":null}");
@@ -401,7 +395,7 @@ static void patches(void **state)
     apply(w, 100, &patch, QUO_DECISION_KEEP, QUO_CHANGE_NOT_JSON);
 }
 
-static void finds_itself(void **state)
+TEST(finds_itself)
 {
     struct world *w = *state;
     struct quo_write add = add_of(unkeyed(1), 5), other = add_of(unkeyed(2), 1);
@@ -421,7 +415,7 @@ static void finds_itself(void **state)
     assert_false(w->result.has_counter);
 }
 
-static void replays_keys(void **state)
+TEST(replays_keys)
 {
     struct world *w = *state;
     struct quo_write add = add_of(keyed("k"), 5), other = add_of(unkeyed(2), 1);
@@ -442,7 +436,7 @@ static void replays_keys(void **state)
 }
 
 /* Every failure of a keyed operation is decided once and for all. */
-static void records_failures_of_keys(void **state)
+TEST(records_failures_of_keys)
 {
     struct world *w = *state;
     struct quo_write put = put_of(keyed("condition"), "v");
@@ -502,7 +496,7 @@ static void fills_the_ring_with_keys(struct world *w, uint64_t ms, unsigned from
     }
 }
 
-static void stops_at_a_full_ring(void **state)
+TEST(stops_at_a_full_ring)
 {
     struct world *w = *state;
     struct quo_write add = add_of(keyed("one more"), 1);
@@ -529,7 +523,7 @@ static void stops_at_a_full_ring(void **state)
 }
 
 /* An attempt that may have taken effect must see far enough back to tell. */
-static void admits_ignorance(void **state)
+TEST(admits_ignorance)
 {
     struct world *w = *state;
     struct quo_write add = add_of(unkeyed(1), 1);
@@ -563,7 +557,7 @@ static void admits_ignorance(void **state)
     apply(w, 80, &add, QUO_DECISION_WRITE, QUO_CHANGE_DONE);
 }
 
-static void unkeyed_history_does_not_wait_for_keys(void **state)
+TEST(unkeyed_history_does_not_wait_for_keys)
 {
     struct world *w = *state;
 
@@ -582,7 +576,7 @@ static void unkeyed_history_does_not_wait_for_keys(void **state)
 }
 
 /* With a key another proposer may be at it: what is not recorded here, it may decide otherwise. */
-static void shared_keys_need_their_history(void **state)
+TEST(shared_keys_need_their_history)
 {
     struct world *w = *state;
     struct quo_write put = put_of(keyed("k"), "w");
@@ -598,7 +592,7 @@ static void shared_keys_need_their_history(void **state)
 }
 
 /* Without one it may have been fenced since it was handed on. A blind write forgets fences... */
-static void handed_operations_must_see_their_fence(void **state)
+TEST(handed_operations_must_see_their_fence)
 {
     struct world *w = *state;
     struct quo_write put = put_of(unkeyed(2), "w");
@@ -622,7 +616,7 @@ static void handed_operations_must_see_their_fence(void **state)
 }
 
 /* However many operations follow, whoever was handed one that was given up finds its fence. */
-static void fences_outlive_the_operations_around_them(void **state)
+TEST(fences_outlive_the_operations_around_them)
 {
     struct world *w = *state;
     struct quo_write put = put_of(unkeyed(1), "late");
@@ -638,7 +632,7 @@ static void fences_outlive_the_operations_around_them(void **state)
     apply(w, 9 + QUO_RING_FENCE_MS, &put, QUO_DECISION_FOUND, QUO_CHANGE_FENCED);
 }
 
-static void keys_need_their_history(void **state)
+TEST(keys_need_their_history)
 {
     struct world *w = *state;
     const uint64_t lost = 20, seen = lost + RETENTION_S * 1000 + MARGIN_MS + 1;
@@ -671,7 +665,7 @@ static void keys_need_their_history(void **state)
     apply(w, seen + 20 + MARGIN_MS, &add, QUO_DECISION_WRITE, QUO_CHANGE_DONE);
 }
 
-static void resolves_what_was_decided(void **state)
+TEST(resolves_what_was_decided)
 {
     struct world *w = *state;
     struct quo_write add = add_of(unkeyed(1), 5), put = put_of(keyed("k"), "v");
@@ -698,7 +692,7 @@ static void resolves_what_was_decided(void **state)
     assert_int_equal(w->result.counter, 5);
 }
 
-static void fences_what_was_not(void **state)
+TEST(fences_what_was_not)
 {
     struct world *w = *state;
     struct quo_write add = add_of(unkeyed(1), 5), put = put_of(keyed("k"), "v");
@@ -725,7 +719,7 @@ static void fences_what_was_not(void **state)
     assert_changed(w, 30);
 }
 
-static void resolves_only_what_it_sees(void **state)
+TEST(resolves_only_what_it_sees)
 {
     struct world *w = *state;
     struct quo_write resolve = resolve_of(unkeyed(1), 20);
@@ -753,7 +747,7 @@ static enum quo_operation_state state_of(const struct world *w, struct quo_opid 
                             ret);
 }
 
-static void tells_the_state(void **state)
+TEST(tells_the_state)
 {
     struct world *w = *state;
     struct quo_ring_entry entry = {0};
@@ -781,33 +775,4 @@ static void tells_the_state(void **state)
                      QUO_OPERATION_EXPIRED);
     assert_int_equal(state_of(w, keyed("k"), 41 + MARGIN_MS + RETENTION_S * 1000, &entry),
                      QUO_OPERATION_IN_FLIGHT);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(makes_identities, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(puts_and_deletes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(deletes_what_never_was, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(refuses_large_values, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(looks_at_conditions, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(counts, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(patches, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(finds_itself, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(replays_keys, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(records_failures_of_keys, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(stops_at_a_full_ring, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(admits_ignorance, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(unkeyed_history_does_not_wait_for_keys, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(shared_keys_need_their_history, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(handed_operations_must_see_their_fence, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(fences_outlive_the_operations_around_them, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(keys_need_their_history, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(resolves_what_was_decided, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(fences_what_was_not, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(resolves_only_what_it_sees, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(tells_the_state, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/change/counter.h"
+#include "tests/support/test.h"
 
 static const struct {
     const char *text;
@@ -20,9 +14,8 @@ static const struct {
     {"-9223372036854775808", INT64_MIN},
 };
 
-static void reads_and_writes(void **state)
+TEST(reads_and_writes)
 {
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(written); i++) {
         int64_t value = 42;
         assert_true(quo_counter_parse(quo_slice_of(written[i].text), &value));
@@ -33,7 +26,7 @@ static void reads_and_writes(void **state)
     }
 }
 
-static void refuses_the_rest(void **state)
+TEST(refuses_the_rest)
 {
     static const char *const texts[] = {
         "",
@@ -66,7 +59,6 @@ static void refuses_the_rest(void **state)
         "99999999999999999999999999999999999999999",
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(texts); i++) {
         int64_t value = 42;
         assert_false(quo_counter_parse(quo_slice_of(texts[i]), &value));
@@ -75,13 +67,4 @@ static void refuses_the_rest(void **state)
     int64_t value = 42;
     assert_false(quo_counter_parse(quo_slice("1\0", 2), &value));
     assert_false(quo_counter_parse(quo_slice(NULL, 0), &value));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(reads_and_writes),
-        cmocka_unit_test(refuses_the_rest),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

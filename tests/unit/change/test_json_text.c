@@ -1,17 +1,9 @@
 /* What may stand in the strings of a JSON text. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "proxy/text/json/text.h"
 #include "proxy/text/utf8.h"
+#include "tests/support/test.h"
 
-static void what_is_text_passes(void **state)
+TEST(what_is_text_passes)
 {
     static const char *const texts[] = {
         "",
@@ -29,14 +21,13 @@ static void what_is_text_passes(void **state)
     };
     struct quo_json_fault fault;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(texts); i++) {
         if (!quo_json_text_check(quo_slice_of(texts[i]), &fault))
             fail_msg("%s: %zu %s", texts[i], fault.at, fault.what);
     }
 }
 
-static void what_is_none_is_found(void **state)
+TEST(what_is_none_is_found)
 {
     static const struct {
         const char *text, *what, *name;
@@ -60,7 +51,6 @@ static void what_is_none_is_found(void **state)
     };
     struct quo_json_fault fault;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (quo_json_text_check(quo_slice_of(rows[i].text), &fault))
             fail_msg("passed: %s", rows[i].text);
@@ -74,13 +64,12 @@ static void what_is_none_is_found(void **state)
 }
 
 /* Every number as "\uXXXX", alone and before each kind of neighbour. */
-static void only_pairs_of_surrogates_pass(void **state)
+TEST(only_pairs_of_surrogates_pass)
 {
     static const unsigned neighbours[] = {0x41, 0xd800, 0xdbff, 0xdc00, 0xdfff, 0xe000};
     struct quo_json_fault fault;
     char text[32];
 
-    (void)state;
     for (unsigned unit = 0; unit <= 0xffff; unit++) {
         for (size_t i = 0; i < QUO_COUNT(neighbours); i++) {
             const unsigned next = neighbours[i];
@@ -97,11 +86,10 @@ static void only_pairs_of_surrogates_pass(void **state)
     }
 }
 
-static void any_bytes_become_text(void **state)
+TEST(any_bytes_become_text)
 {
     char out[16];
 
-    (void)state;
     assert_int_equal(quo_utf8_of_any(quo_slice_of("caf\xc3\xa9"), out), 5);
     assert_memory_equal(out, "caf\xc3\xa9", 5);
     assert_int_equal(quo_utf8_of_any(quo_slice_of("caf\xe9"), out), 5);
@@ -109,15 +97,4 @@ static void any_bytes_become_text(void **state)
     assert_int_equal(quo_utf8_of_any(quo_slice("\x80\xff\x7f", 3), out), 5);
     assert_memory_equal(out, "\xc2\x80\xc3\xbf\x7f", 5);
     assert_int_equal(quo_utf8_of_any(quo_slice(NULL, 0), out), 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_text_passes),
-        cmocka_unit_test(what_is_none_is_found),
-        cmocka_unit_test(only_pairs_of_surrogates_pass),
-        cmocka_unit_test(any_bytes_become_text),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

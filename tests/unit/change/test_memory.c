@@ -50,11 +50,10 @@ static int fail_each(struct quo_slice target, struct quo_slice patch)
 }
 
 /* So many sizes that every kind of node comes to be the one for which there is no room. */
-static void patches_say_so(void **state)
+TEST(patches_say_so)
 {
     static char a[8192], b[8192];
 
-    (void)state;
     for (unsigned count = 1; count <= 200; count++) {
         const int one = fail_each(object_of(count, 'a', a), quo_slice_of("{}"));
         const int both = fail_each(object_of(count, 'a', a), object_of(count, 'b', b));
@@ -65,7 +64,7 @@ static void patches_say_so(void **state)
     heap_fail(0);
 }
 
-static void nothing_is_decided_without_memory(void **state)
+TEST(nothing_is_decided_without_memory)
 {
     const struct quo_write patch = {.type = QUO_CHANGE_PATCH,
                                     .opid = quo_opid_of_key(quo_slice_of("k")),
@@ -76,7 +75,6 @@ static void nothing_is_decided_without_memory(void **state)
     struct quo_record made;
     int failures = 0;
 
-    (void)state;
     heap_fail(1);
     assert_null(quo_changer_new());
     heap_fail(0);
@@ -100,9 +98,5 @@ static void nothing_is_decided_without_memory(void **state)
 int main(void)
 {
     heap.is_watched = true;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(patches_say_so),
-        cmocka_unit_test(nothing_is_decided_without_memory),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return tests_run();
 }

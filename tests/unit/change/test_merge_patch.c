@@ -1,14 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "proxy/change/merge_patch.h"
+#include "tests/support/test.h"
 
 static void assert_merges(const char *target, const char *patch, const char *expected)
 {
@@ -25,7 +16,7 @@ static void assert_merges(const char *target, const char *patch, const char *exp
 }
 
 /* RFC 7396, appendix A, all of it. */
-static void merges_as_the_rfc_shows(void **state)
+TEST(merges_as_the_rfc_shows)
 {
     static const char *const examples[][3] = {
         {"{\"a\":\"b\"}", "{\"a\":\"c\"}", "{\"a\":\"c\"}"},
@@ -45,15 +36,13 @@ static void merges_as_the_rfc_shows(void **state)
         {"{}", "{\"a\":{\"bb\":{\"ccc\":null}}}", "{\"a\":{\"bb\":{}}}"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(examples); i++)
         assert_merges(examples[i][0], examples[i][1], examples[i][2]);
 }
 
 /* RFC 7396, section 3. */
-static void merges_the_rfc_article(void **state)
+TEST(merges_the_rfc_article)
 {
-    (void)state;
     assert_merges("{\n  \"title\": \"Goodbye!\",\n  \"author\" : {\n    \"givenName\" : \"John\",\n"
                   "    \"familyName\" : \"Doe\"\n  },\n"
                   "  \"tags\":[ \"example\", \"sample\" ],\n"
@@ -64,9 +53,8 @@ static void merges_the_rfc_article(void **state)
                   ",\"content\":\"This will be unchanged\",\"phoneNumber\":\"+01-123-456-7890\"}");
 }
 
-static void keeps_what_was_written(void **state)
+TEST(keeps_what_was_written)
 {
-    (void)state;
     /* An absent document. */
     assert_merges("", "{\"a\":1,\"b\":null}", "{\"a\":1}");
     assert_merges("", "5", "5");
@@ -87,18 +75,16 @@ static void keeps_what_was_written(void **state)
     assert_merges("{}", "{\"a\":[null,{\"b\":null}]}", "{\"a\":[null,{\"b\":null}]}");
 }
 
-static void compares_names_by_their_characters(void **state)
+TEST(compares_names_by_their_characters)
 {
-    (void)state;
     assert_merges("{\"a\":1}", "{\"\\u0061\":2}", "{\"a\":2}");
     assert_merges("{\"a\\u0000b\":1,\"a\":2}", "{\"a\\u0000\":3,\"a\\u0000b\":null}",
                   "{\"a\":2,\"a\\u0000\":3}");
     assert_merges("{\"\":1,\"ab\":2,\"a\":3}", "{\"a\":4,\"\":5}", "{\"\":5,\"ab\":2,\"a\":4}");
 }
 
-static void takes_the_last_of_a_name(void **state)
+TEST(takes_the_last_of_a_name)
 {
-    (void)state;
     assert_merges("{\"a\":1,\"b\":2,\"a\":3}", "{}", "{\"a\":3,\"b\":2}");
     assert_merges("{\"a\":1}", "{\"a\":null,\"a\":2}", "{\"a\":2}");
     assert_merges("{\"a\":1}", "{\"a\":2,\"a\":null}", "{}");
@@ -123,7 +109,7 @@ static void assert_malformed(struct quo_slice text, const char *where)
     assert_null(out);
 }
 
-static void refuses_what_is_not_json(void **state)
+TEST(refuses_what_is_not_json)
 {
     static const char *const texts[][2] = {
         {"", "premature EOF"},
@@ -176,7 +162,6 @@ static void refuses_what_is_not_json(void **state)
         {"[{\"\\ud800\":1}]", "surrogate"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(texts); i++)
         assert_malformed(quo_slice_of(texts[i][0]), texts[i][1]);
     assert_malformed(quo_slice("{}\0", 3), "at byte");
@@ -208,7 +193,7 @@ static struct quo_slice nested(const char *open, const char *value, const char *
     return quo_slice(out, len);
 }
 
-static void looks_only_so_deep(void **state)
+TEST(looks_only_so_deep)
 {
     static const char *const shapes[][3] = {
         {"[", "", "]"}, {"{\"a\":", "{}", "}"}, {"[{\"a\":", "1", "}]"}};
@@ -216,7 +201,6 @@ static void looks_only_so_deep(void **state)
                                      QUO_JSON_DEPTH_MAX / 2};
     static char text[4096];
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(shapes); i++) {
         const char *const *shape = shapes[i];
         struct quo_slice in = nested(shape[0], shape[1], shape[2], deepest[i], text);
@@ -233,14 +217,13 @@ static void looks_only_so_deep(void **state)
     assert_malformed(quo_slice(text, sizeof text), "too deep");
 }
 
-static void makes_nothing_too_large(void **state)
+TEST(makes_nothing_too_large)
 {
     const struct quo_slice target = quo_slice_of(" { \"a\" : 1 } ");
     const struct quo_slice patch = quo_slice_of("{\"b\":2}");
     char *out = NULL;
     size_t len = 0;
 
-    (void)state;
     assert_int_equal(quo_merge_patch(target, patch, 12, &out, &len), QUO_TOO_LARGE);
     assert_null(out);
     assert_int_equal(quo_merge_patch(target, patch, 13, &out, &len), QUO_OK);
@@ -249,12 +232,11 @@ static void makes_nothing_too_large(void **state)
 }
 
 /* Tokens that outgrow the parser's buffers, also such as the text's end cuts off. */
-static void takes_long_tokens(void **state)
+TEST(takes_long_tokens)
 {
     enum { SIZE = 200000 };
     static char text[SIZE + 1], patch[SIZE + 8];
 
-    (void)state;
     for (size_t len = 8; len <= SIZE; len = len * 3 / 2) {
         char *out = NULL;
         size_t out_len = 0;
@@ -279,13 +261,12 @@ static void takes_long_tokens(void **state)
 }
 
 /* Objects with very many members, in an order that is bad for simple sorting. */
-static void merges_large_objects(void **state)
+TEST(merges_large_objects)
 {
     enum { MEMBERS = 50000, SIZE = 24 * MEMBERS };
     char *target = malloc(SIZE), *patch = malloc(SIZE), *out = NULL;
     size_t target_len = 0, patch_len = 0, len = 0;
 
-    (void)state;
     assert_true(target != NULL && patch != NULL);
     for (unsigned i = 0; i < MEMBERS; i++) {
         const char before = i == 0 ? '{' : ',';
@@ -322,13 +303,12 @@ static struct quo_slice members_of(size_t count, char first, char *out)
     return quo_slice(out, len);
 }
 
-static void counts_members(void **state)
+TEST(counts_members)
 {
     enum { SIZE = 16 * (QUO_JSON_MEMBERS_MAX + 1) };
     char *a = malloc(SIZE), *b = malloc(SIZE), *out = NULL;
     size_t len = 0;
 
-    (void)state;
     assert_true(a != NULL && b != NULL);
     assert_malformed(members_of(QUO_JSON_MEMBERS_MAX + 1, 'a', a), "too many members");
     const struct quo_slice full = members_of(QUO_JSON_MEMBERS_MAX, 'a', a);
@@ -342,22 +322,4 @@ static void counts_members(void **state)
     assert_null(out);
     free(b);
     free(a);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(merges_as_the_rfc_shows),
-        cmocka_unit_test(merges_the_rfc_article),
-        cmocka_unit_test(keeps_what_was_written),
-        cmocka_unit_test(compares_names_by_their_characters),
-        cmocka_unit_test(takes_the_last_of_a_name),
-        cmocka_unit_test(refuses_what_is_not_json),
-        cmocka_unit_test(looks_only_so_deep),
-        cmocka_unit_test(makes_nothing_too_large),
-        cmocka_unit_test(takes_long_tokens),
-        cmocka_unit_test(merges_large_objects),
-        cmocka_unit_test(counts_members),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,8 @@
 /* Merge patches of random documents against the pseudo-code of RFC 7396, section 2, done on plain
  * arrays without a thought for speed. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "proxy/change/merge_patch.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 enum { DOCUMENTS = 40000, NODES = 4096, MEMBERS = 12, TEXT = 65536, DEPTH = 4 };
@@ -186,11 +178,10 @@ static struct node *merge(struct node *target, const struct node *patch)
     return target;
 }
 
-static void agrees_with_the_twin(void **state)
+TEST(agrees_with_the_twin)
 {
     static char target[TEXT], patch[TEXT], expected[TEXT];
 
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(DOCUMENTS); seeds_next(&seeds, &seed);) {
         chance = seed * UINT64_C(0x9e3779b97f4a7c15) | 1;
@@ -210,12 +201,4 @@ static void agrees_with_the_twin(void **state)
                      patch, (int)len, text, (int)expected_len, expected);
         free(text);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(agrees_with_the_twin),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,8 @@
 /* A key that gets more operations with a key than its record has room for: what the change asks to
  * be noted and recalled, and what the ring keeps of it. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "proxy/change/change.h"
 #include "quorate/note.h"
+#include "tests/support/test.h"
 
 enum { RETENTION_S = 100, MAX = 6 };
 #define START_MS 1700000000000u
@@ -63,6 +55,8 @@ static int tear_down(void **state)
     free(w);
     return 0;
 }
+
+AROUND_EACH_TEST(set_up, tear_down);
 
 static struct quo_write add_of(unsigned number, uint64_t ms)
 {
@@ -140,7 +134,7 @@ static size_t keyed_count(const struct world *w)
     return quo_ring_count(w->record.ring);
 }
 
-static void every_operation_is_found_whatever_their_number(void **state)
+TEST(every_operation_is_found_whatever_their_number)
 {
     enum { OPERATIONS = 900 };
     struct world *w = *state;
@@ -167,7 +161,7 @@ static void every_operation_is_found_whatever_their_number(void **state)
     assert_int_equal(w->result.code, QUO_CHANGE_KEY_REUSED);
 }
 
-static void resolving_finds_notes_and_fences_what_has_none(void **state)
+TEST(resolving_finds_notes_and_fences_what_has_none)
 {
     struct world *w = *state;
     struct quo_ring_entry entry;
@@ -191,7 +185,7 @@ static void resolving_finds_notes_and_fences_what_has_none(void **state)
     assert_false(quo_change_may_be_noted(&w->record, &unknown, hlc_at(50), RETENTION_S));
 }
 
-static void who_cannot_ask_does_nothing(void **state)
+TEST(who_cannot_ask_does_nothing)
 {
     struct world *w = *state;
     struct quo_record made;
@@ -206,7 +200,7 @@ static void who_cannot_ask_does_nothing(void **state)
     assert_int_equal(w->result.code, QUO_CHANGE_HISTORY_LOST);
 }
 
-static void without_notes_the_ring_grows_until_it_is_full(void **state)
+TEST(without_notes_the_ring_grows_until_it_is_full)
 {
     struct world *w = *state;
     struct quo_record made;
@@ -241,7 +235,7 @@ static void without_notes_the_ring_grows_until_it_is_full(void **state)
 }
 
 /* A proxy of an older release takes what stands for the noted ones for an entry like any other. */
-static void old_proxies_lose_no_operation(void **state)
+TEST(old_proxies_lose_no_operation)
 {
     struct world *w = *state;
     const uint64_t later = RETENTION_S * UINT64_C(3000);
@@ -264,7 +258,7 @@ static void old_proxies_lose_no_operation(void **state)
     assert_false(quo_ring_has_notes(made.ring, made.keyed_from, &from));
 }
 
-static void a_note_is_the_same_for_everybody(void **state)
+TEST_WITH(a_note_is_the_same_for_everybody, NULL, NULL)
 {
     static const uint8_t golden[QUO_NOTE_RECORD_SIZE] = {
         2,    6,                                     /* format, blind and expiring */
@@ -283,7 +277,6 @@ static void a_note_is_the_same_for_everybody(void **state)
     struct quo_record record;
     struct quo_ring_entry got;
 
-    (void)state;
     quo_note_encode(&entry, bytes);
     assert_memory_equal(bytes, golden, sizeof golden);
     assert_int_equal(quo_record_decode(quo_slice(bytes, sizeof bytes), &record), QUO_OK);
@@ -299,7 +292,7 @@ static void a_note_is_the_same_for_everybody(void **state)
 }
 
 /* The first record was collected, and a warm start sees no floor. */
-static void a_record_made_above_a_floor_does_not_claim_what_is_below(void **state)
+TEST(a_record_made_above_a_floor_does_not_claim_what_is_below)
 {
     struct world *w = *state;
     const struct quo_write anew = add_of(2, 900000);
@@ -338,7 +331,7 @@ static void carry_and_bury(struct world *w, const struct quo_write *carry)
     }
 }
 
-static void a_line_is_answered_from_its_note_or_not_at_all(void **state)
+TEST(a_line_is_answered_from_its_note_or_not_at_all)
 {
     struct world *w = *state;
     const struct quo_part carries = {.type = QUO_PART_CARRY, .decided = {hlc_at(1) + 1, 7}};
@@ -354,7 +347,7 @@ static void a_line_is_answered_from_its_note_or_not_at_all(void **state)
     assert_true(quo_version_is_none(w->result.changed));
 }
 
-static void a_noted_decision_counts_beyond_the_retention(void **state)
+TEST(a_noted_decision_counts_beyond_the_retention)
 {
     struct world *w = *state;
     const uint64_t later_ms = 3 * RETENTION_S * 1000;
@@ -367,7 +360,7 @@ static void a_noted_decision_counts_beyond_the_retention(void **state)
 }
 
 /* The attempt that set the intent has lost that of the first key, and another has set a new one. */
-static void a_shared_intent_ends_with_the_first_key(void **state)
+TEST(a_shared_intent_ends_with_the_first_key)
 {
     struct world *w = *state;
     struct quo_part part = {
@@ -383,27 +376,4 @@ static void a_shared_intent_ends_with_the_first_key(void **state)
     const struct quo_write carry = step_of(&part, 1200);
     assert_int_equal(decide(w, &carry, 1200), QUO_DECISION_WRITE);
     assert_int_equal(quo_record_expires_ms(&w->record), START_MS + 900 + 5000);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(every_operation_is_found_whatever_their_number, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(resolving_finds_notes_and_fences_what_has_none, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(who_cannot_ask_does_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(without_notes_the_ring_grows_until_it_is_full, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(old_proxies_lose_no_operation, set_up, tear_down),
-        cmocka_unit_test(a_note_is_the_same_for_everybody),
-        cmocka_unit_test_setup_teardown(a_record_made_above_a_floor_does_not_claim_what_is_below,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_line_is_answered_from_its_note_or_not_at_all, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_noted_decision_counts_beyond_the_retention, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_shared_intent_ends_with_the_first_key, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

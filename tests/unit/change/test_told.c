@@ -1,13 +1,7 @@
 /* A write of several keys of which nobody knows any more whether it took effect: somebody says it,
  * at the key that decides, and a proxy that settles the other keys goes by that. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/change/change.h"
+#include "tests/support/test.h"
 
 #define START_MS UINT64_C(1700000000000)
 #define HOUR_MS UINT64_C(3600000)
@@ -40,6 +34,8 @@ static int tear_down(void **state)
     quo_changer_free(changer);
     return 0;
 }
+
+AROUND_EACH_TEST(set_up, tear_down);
 
 static enum quo_decision apply_change(const struct quo_write *change, uint64_t hours)
 {
@@ -86,9 +82,8 @@ static enum quo_decision ask_for_decision(uint64_t hours)
     return apply_change(&change, hours);
 }
 
-static void what_is_said_decides_when_nobody_knows(void **state)
+TEST(what_is_said_decides_when_nobody_knows)
 {
-    (void)state;
     assert_int_equal(ask_for_decision(48), QUO_DECISION_UNPROVABLE);
     assert_int_equal(resolve_transfer(0, 48), QUO_DECISION_UNPROVABLE);
     assert_int_equal(resolve_transfer(1, 49), QUO_DECISION_WRITE);
@@ -98,31 +93,18 @@ static void what_is_said_decides_when_nobody_knows(void **state)
     assert_true(quo_part_counts((struct quo_version){hlc_at(1), 1}, result.changed));
 }
 
-static void it_can_be_said_that_nothing_happened(void **state)
+TEST(it_can_be_said_that_nothing_happened)
 {
-    (void)state;
     assert_int_equal(resolve_transfer(-1, 49), QUO_DECISION_WRITE);
     assert_int_equal(result.code, QUO_CHANGE_FENCED);
     assert_int_equal(ask_for_decision(50), QUO_DECISION_FOUND);
     assert_int_equal(result.code, QUO_CHANGE_FENCED);
 }
 
-static void what_is_known_is_true_whatever_is_said(void **state)
+TEST(what_is_known_is_true_whatever_is_said)
 {
-    (void)state;
     assert_int_equal(resolve_transfer(1, 2), QUO_DECISION_WRITE);
     assert_int_equal(result.code, QUO_CHANGE_FENCED);
     assert_int_equal(resolve_transfer(1, 3), QUO_DECISION_FOUND);
     assert_int_equal(result.code, QUO_CHANGE_FENCED);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(what_is_said_decides_when_nobody_knows, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(it_can_be_said_that_nothing_happened, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_is_known_is_true_whatever_is_said, set_up, tear_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,9 @@
 /* A timeline and a set are what is left when replicas are merged, key by key, the newest version of
  * each: in whatever order that is done, and however often, against a twin that only counts dots.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/collections/rules/set.h"
 #include "proxy/collections/rules/timeline.h"
+#include "tests/support/test.h"
 
 #define RECORDS 160
 #define ELEMENTS 5
@@ -238,23 +231,12 @@ static void run(bool is_set)
     }
 }
 
-static void sets_merge(void **state)
+TEST(sets_merge)
 {
-    (void)state;
     run(true);
 }
 
-static void timelines_merge(void **state)
+TEST(timelines_merge)
 {
-    (void)state;
     run(false);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sets_merge),
-        cmocka_unit_test(timelines_merge),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/collections/rules/set.h"
+#include "tests/support/test.h"
 
 static int compare(struct quo_slice a, struct quo_slice b)
 {
@@ -14,11 +8,10 @@ static int compare(struct quo_slice a, struct quo_slice b)
     return order != 0 ? order : a.len < b.len ? -1 : a.len > b.len;
 }
 
-static void keys_are_the_golden_ones(void **state)
+TEST(keys_are_the_golden_ones)
 {
     static const uint8_t golden[] = "\0\1s\0\3ada\0\0\0\0\0\0\0\5\0\0\0\0\0\0\0\6";
     uint8_t key[QUO_ELEMENT_KEY_MAX];
-    (void)state;
 
     assert_int_equal(
         quo_dot_key(quo_slice_of("s"), quo_slice_of("ada"), (struct quo_version){5, 6}, key),
@@ -26,13 +19,12 @@ static void keys_are_the_golden_ones(void **state)
     assert_memory_equal(key, golden, sizeof golden - 1);
 }
 
-static void dots_of_an_element_follow_each_other(void **state)
+TEST(dots_of_an_element_follow_each_other)
 {
     const struct quo_version low = {0, 1}, high = {UINT64_MAX, UINT64_MAX};
     const char *const elements[] = {"a", "b", "aa", "ab", "aaa"};
     uint8_t a[QUO_ELEMENT_KEY_MAX], b[QUO_ELEMENT_KEY_MAX];
     const struct quo_slice name = quo_slice_of("friends");
-    (void)state;
 
     for (size_t i = 0; i < QUO_COUNT(elements); i++) {
         const struct quo_slice element = quo_slice_of(elements[i]);
@@ -47,13 +39,12 @@ static void dots_of_an_element_follow_each_other(void **state)
     }
 }
 
-static void every_key_is_read_back(void **state)
+TEST(every_key_is_read_back)
 {
     char name[QUO_COLLECTION_NAME_MAX], element[QUO_ELEMENT_MAX];
     uint8_t bytes[QUO_ELEMENT_KEY_MAX];
     struct quo_slice read;
     struct quo_version dot;
-    (void)state;
 
     memset(name, 'n', sizeof name);
     memset(element, 0, sizeof element);
@@ -77,13 +68,12 @@ static void every_key_is_read_back(void **state)
                                    &read, &dot));
 }
 
-static void a_cursor_is_of_its_set(void **state)
+TEST(a_cursor_is_of_its_set)
 {
     uint8_t tail[QUO_ELEMENT_TAIL_MAX], read[QUO_ELEMENT_TAIL_MAX];
     char text[QUO_SET_CURSOR_MAX + 1];
     const struct quo_slice name = quo_slice_of("friends");
     size_t len = 0;
-    (void)state;
 
     for (size_t i = 0; i < sizeof tail; i++)
         tail[i] = (uint8_t)(i * 37);
@@ -109,15 +99,4 @@ static void a_cursor_is_of_its_set(void **state)
     assert_false(quo_set_cursor_parse(quo_slice("", 0), 3, name, read, &len));
     assert_false(quo_set_cursor_parse(quo_slice_of("00000000"), 3, name, read, &len));
     assert_false(quo_set_cursor_parse(quo_slice_of("000000000"), 3, name, read, &len));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(keys_are_the_golden_ones),
-        cmocka_unit_test(dots_of_an_element_follow_each_other),
-        cmocka_unit_test(every_key_is_read_back),
-        cmocka_unit_test(a_cursor_is_of_its_set),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/collections/rules/timeline.h"
+#include "tests/support/test.h"
 
 static const struct quo_opid opid = {{0x80, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}};
 
@@ -21,14 +15,13 @@ static int compare(struct quo_slice a, struct quo_slice b)
     return order != 0 ? order : a.len < b.len ? -1 : a.len > b.len;
 }
 
-static void keys_are_the_golden_ones(void **state)
+TEST(keys_are_the_golden_ones)
 {
     static const uint8_t entry[] = "\0\3ada\1\xfe\xdc\xba\x98\x76\x54\x32\x10"
                                    "\xff\xff\xff\xff\xff\xff\xff\xf8";
     static const uint8_t claim[] = "\0\3ada\2\x80\1\2\3\4\5\6\7\x8\x9\xa\xb\xc\xd\xe\xf";
     struct quo_entry_id id = {.version = {UINT64_C(0x0123456789abcdef), 7}};
     uint8_t key[QUO_TIMELINE_KEY_MAX];
-    (void)state;
 
     assert_int_equal(key_of("ada", &id, key).len, sizeof entry - 1);
     assert_memory_equal(key, entry, sizeof entry - 1);
@@ -41,14 +34,13 @@ static void keys_are_the_golden_ones(void **state)
     assert_memory_equal(key, claim, sizeof claim - 1);
 }
 
-static void newer_entries_come_first(void **state)
+TEST(newer_entries_come_first)
 {
     const struct quo_version versions[] = {
         {UINT64_MAX, UINT64_MAX}, {UINT64_MAX, 0}, {5 << 16, 3}, {5 << 16, 2},
         {1, UINT64_MAX},          {1, 1},
     };
     uint8_t a[QUO_TIMELINE_KEY_MAX], b[QUO_TIMELINE_KEY_MAX], bound[QUO_TIMELINE_KEY_MAX];
-    (void)state;
 
     for (size_t i = 0; i + 1 < QUO_COUNT(versions); i++) {
         struct quo_entry_id newer = {.version = versions[i], .is_keyed = true, .opid = opid};
@@ -63,11 +55,10 @@ static void newer_entries_come_first(void **state)
     }
 }
 
-static void every_key_is_read_back(void **state)
+TEST(every_key_is_read_back)
 {
     char name[QUO_COLLECTION_NAME_MAX];
     uint8_t bytes[QUO_TIMELINE_KEY_MAX];
-    (void)state;
 
     memset(name, 1, sizeof name);
     for (size_t len = 1; len <= sizeof name; len += len < 4 ? 1 : 255) {
@@ -93,12 +84,11 @@ static void every_key_is_read_back(void **state)
     }
 }
 
-static void other_records_are_no_entries(void **state)
+TEST(other_records_are_no_entries)
 {
     uint8_t bytes[QUO_TIMELINE_KEY_MAX];
     struct quo_entry_id read;
     size_t len = quo_claim_key(quo_slice_of("ada"), &opid, bytes);
-    (void)state;
 
     assert_false(quo_entry_key_parse(quo_slice(bytes, len), &read));
     /* The mirror of no version. */
@@ -113,14 +103,13 @@ static void other_records_are_no_entries(void **state)
                                      &read));
 }
 
-static void ids_have_one_text(void **state)
+TEST(ids_have_one_text)
 {
     static const char plain[] = "0123456789abcdef0000000000000007";
     static const char keyed[] = "0123456789abcdef0000000000000007"
                                 "800102030405060708090a0b0c0d0e0f";
     struct quo_entry_id id = {.version = {UINT64_C(0x0123456789abcdef), 7}}, read;
     char text[QUO_ENTRY_ID_MAX + 1];
-    (void)state;
 
     assert_int_equal(quo_entry_id_format(&id, text), 32);
     assert_string_equal(text, plain);
@@ -147,25 +136,14 @@ static void ids_have_one_text(void **state)
         assert_false(quo_entry_id_parse(quo_slice_of(bad[i]), &read));
 }
 
-static void claims_say_what_was_appended(void **state)
+TEST(claims_say_what_was_appended)
 {
     uint8_t value[QUO_CLAIM_SIZE + 1];
     uint64_t digest = 0;
-    (void)state;
 
     quo_claim_encode(UINT64_C(0x1122334455667788), value);
     assert_true(quo_claim_decode(quo_slice(value, QUO_CLAIM_SIZE), &digest));
     assert_true(digest == UINT64_C(0x1122334455667788));
     assert_false(quo_claim_decode(quo_slice(value, QUO_CLAIM_SIZE - 1), &digest));
     assert_false(quo_claim_decode(quo_slice(value, QUO_CLAIM_SIZE + 1), &digest));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(keys_are_the_golden_ones), cmocka_unit_test(newer_entries_come_first),
-        cmocka_unit_test(every_key_is_read_back),   cmocka_unit_test(other_records_are_no_entries),
-        cmocka_unit_test(ids_have_one_text),        cmocka_unit_test(claims_say_what_was_appended),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,7 @@
 /* Protocols that start again and again come to an end. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/coordinator.h"
 #include "quorate/record.h"
+#include "tests/support/test.h"
 
 #define FAR (UINT64_C(1) << 40) /* ahead of every clock here */
 
@@ -79,9 +73,8 @@ static void check_timeout(const struct quo_coordinator *c, enum quo_effectuality
     assert_int_equal(quo_coordinator_outcome(c)->restarts, QUO_ATTEMPTS_MAX);
 }
 
-static void a_read_that_is_always_superseded(void **state)
+TEST(a_read_that_is_always_superseded)
 {
-    (void)state;
     struct quo_coordinator c;
 
     start_get(&c);
@@ -97,9 +90,8 @@ static void a_read_that_is_always_superseded(void **state)
     assert_int_equal(quo_coordinator_outcome(&c)->receipt.round_trips, 195);
 }
 
-static void a_read_that_always_meets_a_newer_epoch(void **state)
+TEST(a_read_that_always_meets_a_newer_epoch)
 {
-    (void)state;
     struct quo_coordinator c;
     struct quo_plan newer;
 
@@ -112,9 +104,8 @@ static void a_read_that_always_meets_a_newer_epoch(void **state)
     check_timeout(&c, QUO_NOT_APPLIED);
 }
 
-static void a_write_that_always_meets_a_newer_epoch(void **state)
+TEST(a_write_that_always_meets_a_newer_epoch)
 {
-    (void)state;
     struct quo_coordinator c;
     struct quo_plan newer;
 
@@ -139,9 +130,8 @@ static void a_write_that_always_meets_a_newer_epoch(void **state)
     check_timeout(&c, QUO_UNKNOWN);
 }
 
-static void a_write_that_every_clock_refuses(void **state)
+TEST(a_write_that_every_clock_refuses)
 {
-    (void)state;
     struct quo_coordinator c;
 
     start_put(&c);
@@ -189,9 +179,8 @@ static void wake(struct quo_coordinator *c)
     quo_coordinator_step(c, &event, &effects);
 }
 
-static void a_consensus_write_that_is_always_preempted(void **state)
+TEST(a_consensus_write_that_is_always_preempted)
 {
-    (void)state;
     struct quo_coordinator c;
 
     start_rmw(&c, 0);
@@ -221,9 +210,8 @@ static void a_consensus_write_that_is_always_preempted(void **state)
     check_timeout(&c, QUO_UNKNOWN);
 }
 
-static void a_consensus_write_that_always_meets_a_newer_epoch(void **state)
+TEST(a_consensus_write_that_always_meets_a_newer_epoch)
 {
-    (void)state;
     struct quo_coordinator c;
     struct quo_plan newer;
 
@@ -237,9 +225,8 @@ static void a_consensus_write_that_always_meets_a_newer_epoch(void **state)
     check_timeout(&c, QUO_NOT_APPLIED);
 }
 
-static void a_consensus_write_that_every_clock_refuses(void **state)
+TEST(a_consensus_write_that_every_clock_refuses)
 {
-    (void)state;
     struct quo_coordinator c;
 
     start_rmw(&c, 0);
@@ -250,18 +237,4 @@ static void a_consensus_write_that_every_clock_refuses(void **state)
         reply(&c, 1, QUO_SKEW, 0, NULL);
     }
     check_timeout(&c, QUO_NOT_APPLIED);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_read_that_is_always_superseded),
-        cmocka_unit_test(a_read_that_always_meets_a_newer_epoch),
-        cmocka_unit_test(a_write_that_always_meets_a_newer_epoch),
-        cmocka_unit_test(a_write_that_every_clock_refuses),
-        cmocka_unit_test(a_consensus_write_that_is_always_preempted),
-        cmocka_unit_test(a_consensus_write_that_always_meets_a_newer_epoch),
-        cmocka_unit_test(a_consensus_write_that_every_clock_refuses),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -5,18 +5,11 @@
  * answered as done must lie on one path through it, an answer must include all that was done before
  * its operation began, and what was said to be nowhere must never be found.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/coordinator.h"
 #include "quorate/record.h"
 #include "storage-node/replica/replica.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 #define REPLICAS_MAX 7
@@ -656,12 +649,11 @@ static void begin(struct world *w, uint64_t seed)
     }
 }
 
-static void what_was_done_stays_done(void **state)
+TEST(what_was_done_stays_done)
 {
     static struct world w;
     int verdicts[8] = {0}, unknown = 0, warm = 0, turned = 0, moves = 0, declined = 0;
 
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(RUNS); seeds_next(&seeds, &seed);) {
         begin(&w, seed);
@@ -688,12 +680,4 @@ static void what_was_done_stays_done(void **state)
     for (int i = QUO_VERDICT_FOUND; i <= QUO_VERDICT_REFUSED; i++)
         assert_true(verdicts[i] > 100);
     assert_true(unknown > 100 && warm > 100 && turned > 100 && moves > 100 && declined > 100);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_was_done_stays_done),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,6 @@
 /* Levels and numbers: every combination for N up to 7 against a twin, and the sentences. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/consistency.h"
+#include "tests/support/test.h"
 
 struct expected {
     bool valid;
@@ -122,9 +115,8 @@ static void check_numbers(const struct quo_namespace *ns, struct quo_ask *ask)
     }
 }
 
-static void every_combination_agrees_with_the_twin(void **state)
+TEST(every_combination_agrees_with_the_twin)
 {
-    (void)state;
     struct quo_namespace ns = {.id = 1, .name = "default", .timeout_ms = 1000};
 
     for (ns.n = 1; ns.n <= QUO_REPLICAS_MAX; ns.n++) {
@@ -172,9 +164,8 @@ static void check_why(struct quo_ask ask, bool write, const char *expected)
 #define LEVEL(l, r_, w_, dw_)                                                                      \
     ((struct quo_ask){.has_level = true, .level = QUO_LEVEL_##l, .r = (r_), .w = (w_), .dw = (dw_)})
 
-static void errors_show_the_arithmetic(void **state)
+TEST(errors_show_the_arithmetic)
 {
-    (void)state;
     check_why(LEVEL(STRONG, 4, -1, -1), false,
               "r=4 is more than the 3 replicas of namespace default");
     check_why(LEVEL(STRONG, 4, -1, -1), true,
@@ -243,9 +234,8 @@ static void expect_fallback(const struct quo_namespace *ns, const struct quo_ask
     assert_int_equal(c.stale_ms, stale_ms);
 }
 
-static void a_weaker_level_may_stand_in(void **state)
+TEST(a_weaker_level_may_stand_in)
 {
-    (void)state;
     struct quo_ask ask = ask_else(QUO_LEVEL_STRONG, QUO_LEVEL_EVENTUAL, 50);
 
     expect_fallback(&default_ns, &ask, QUO_LEVEL_EVENTUAL, 50, 0);
@@ -269,9 +259,8 @@ static void a_weaker_level_may_stand_in(void **state)
 }
 
 /* Who names a level, or numbers, gets that or nothing. */
-static void a_namespace_may_have_one_for_who_says_nothing(void **state)
+TEST(a_namespace_may_have_one_for_who_says_nothing)
 {
-    (void)state;
     struct quo_namespace ns = default_ns;
     struct quo_ask ask = {.r = -1, .w = -1, .dw = -1};
 
@@ -286,9 +275,8 @@ static void a_namespace_may_have_one_for_who_says_nothing(void **state)
     expect_fallback(&ns, &ask, 0, 0, 0);
 }
 
-static void a_sentence_is_cut_to_fit(void **state)
+TEST(a_sentence_is_cut_to_fit)
 {
-    (void)state;
     struct quo_consistency c;
     struct quo_ask ask = {.r = 4, .w = -1, .dw = -1};
     char why[8];
@@ -299,9 +287,8 @@ static void a_sentence_is_cut_to_fit(void **state)
     assert_string_equal(why, "r=4 is ");
 }
 
-static void the_timeout_comes_from_the_request_or_the_namespace(void **state)
+TEST(the_timeout_comes_from_the_request_or_the_namespace)
 {
-    (void)state;
     struct quo_consistency c;
     struct quo_ask ask = {.r = -1, .w = -1, .dw = -1};
 
@@ -313,9 +300,8 @@ static void the_timeout_comes_from_the_request_or_the_namespace(void **state)
 }
 
 /* Such a write is eventual, whatever numbers it names. */
-static void sloppy_is_for_eventual_writes(void **state)
+TEST(sloppy_is_for_eventual_writes)
 {
-    (void)state;
     struct quo_namespace ns = default_ns;
     struct quo_consistency c;
     char why[200];
@@ -349,18 +335,4 @@ static void sloppy_is_for_eventual_writes(void **state)
     assert_int_equal(quo_consistency_resolve(&ns, &ask, true, &c, why, sizeof why), QUO_INVALID);
     assert_string_equal(
         why, "sloppy is for eventual writes, and namespace default, of kind cas, allows none");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_combination_agrees_with_the_twin),
-        cmocka_unit_test(errors_show_the_arithmetic),
-        cmocka_unit_test(a_weaker_level_may_stand_in),
-        cmocka_unit_test(a_namespace_may_have_one_for_who_says_nothing),
-        cmocka_unit_test(a_sentence_is_cut_to_fit),
-        cmocka_unit_test(the_timeout_comes_from_the_request_or_the_namespace),
-        cmocka_unit_test(sloppy_is_for_eventual_writes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,9 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/hedge.h"
 #include "quorate/base.h"
+#include "tests/support/test.h"
 
-static void the_budget_is_a_share_of_the_reads(void **state)
+TEST(the_budget_is_a_share_of_the_reads)
 {
-    (void)state;
     struct quo_hedge hedge;
     int taken = 0;
 
@@ -23,9 +16,8 @@ static void the_budget_is_a_share_of_the_reads(void **state)
     assert_int_equal(taken, 70);
 }
 
-static void a_quiet_time_saves_up_no_more_than_a_burst(void **state)
+TEST(a_quiet_time_saves_up_no_more_than_a_burst)
 {
-    (void)state;
     struct quo_hedge hedge;
     unsigned taken = 0;
 
@@ -37,9 +29,8 @@ static void a_quiet_time_saves_up_no_more_than_a_burst(void **state)
     assert_int_equal(taken, QUO_HEDGE_BURST);
 }
 
-static void nothing_is_earned_without_a_budget(void **state)
+TEST(nothing_is_earned_without_a_budget)
 {
-    (void)state;
     struct quo_hedge hedge;
 
     quo_hedge_init(&hedge, 0, 1000);
@@ -48,9 +39,8 @@ static void nothing_is_earned_without_a_budget(void **state)
     assert_false(quo_hedge_take(&hedge));
 }
 
-static void the_delay_covers_nearly_all_replies(void **state)
+TEST(the_delay_covers_nearly_all_replies)
 {
-    (void)state;
     struct quo_hedge hedge;
     uint32_t random = 1;
     int late = 0;
@@ -69,9 +59,8 @@ static void the_delay_covers_nearly_all_replies(void **state)
     assert_in_range(quo_hedge_delay_us(&hedge), 300, 1200);
 }
 
-static void the_delay_has_a_floor_and_follows_the_latency(void **state)
+TEST(the_delay_has_a_floor_and_follows_the_latency)
 {
-    (void)state;
     struct quo_hedge hedge;
 
     quo_hedge_init(&hedge, 5, 1000);
@@ -84,16 +73,4 @@ static void the_delay_has_a_floor_and_follows_the_latency(void **state)
     /* One stall of an hour does not put hedging out of reach. */
     quo_hedge_observe(&hedge, UINT64_C(3600000000));
     assert_in_range(quo_hedge_delay_us(&hedge), 5000, 2000000);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_budget_is_a_share_of_the_reads),
-        cmocka_unit_test(a_quiet_time_saves_up_no_more_than_a_burst),
-        cmocka_unit_test(nothing_is_earned_without_a_budget),
-        cmocka_unit_test(the_delay_covers_nearly_all_replies),
-        cmocka_unit_test(the_delay_has_a_floor_and_follows_the_latency),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/plan.h"
+#include "tests/support/test.h"
 
 static const struct quo_namespace three = {.kind = QUO_KIND_LWW, .n = 3, .rs = 2, .ws = 2};
 static const struct quo_entry normal = {
@@ -23,9 +17,8 @@ static void check_order(const struct quo_plan *plan, const uint8_t *expected)
         assert_int_equal(plan->order[i], expected[i]);
 }
 
-static void members_are_the_first_n(void **state)
+TEST(members_are_the_first_n)
 {
-    (void)state;
     struct quo_plan plan;
 
     quo_plan_init(&plan, &normal, &three);
@@ -37,9 +30,8 @@ static void members_are_the_first_n(void **state)
     check_order(&plan, (uint8_t[]){0, 1, 2});
 }
 
-static void a_joint_entry_has_two_sets_of_the_union(void **state)
+TEST(a_joint_entry_has_two_sets_of_the_union)
 {
-    (void)state;
     struct quo_plan plan;
 
     quo_plan_init(&plan, &joint, &three);
@@ -50,9 +42,8 @@ static void a_joint_entry_has_two_sets_of_the_union(void **state)
     assert_int_equal(quo_plan_all(&plan), 0xf);
 }
 
-static void the_start_rotates(void **state)
+TEST(the_start_rotates)
 {
-    (void)state;
     struct quo_plan plan;
     struct quo_health health[QUO_MEMBERS_MAX] = {{.up = true, .latency_us = 0},
                                                  {.up = true, .latency_us = 0},
@@ -66,9 +57,8 @@ static void the_start_rotates(void **state)
     assert_int_equal(plan.up, 7);
 }
 
-static void unreachable_and_slow_members_come_last(void **state)
+TEST(unreachable_and_slow_members_come_last)
 {
-    (void)state;
     struct quo_plan plan;
     /* 2 is slow, 0 is down, whatever it was. */
     struct quo_health health[QUO_MEMBERS_MAX] = {{.up = false, .latency_us = 10},
@@ -96,9 +86,8 @@ static void unreachable_and_slow_members_come_last(void **state)
 }
 
 /* One that was late once must not send requests to the one that always is. */
-static void the_slowest_is_the_last_to_be_asked(void **state)
+TEST(the_slowest_is_the_last_to_be_asked)
 {
-    (void)state;
     struct quo_plan plan;
     struct quo_health health[QUO_MEMBERS_MAX] = {{.up = true, .latency_us = 100000},
                                                  {.up = true, .latency_us = 300},
@@ -112,9 +101,8 @@ static void the_slowest_is_the_last_to_be_asked(void **state)
 }
 
 /* Even if it is the fastest, and makes the others look slow. */
-static void who_may_lack_something_comes_behind_all_that_do_not(void **state)
+TEST(who_may_lack_something_comes_behind_all_that_do_not)
 {
-    (void)state;
     struct quo_plan plan;
     struct quo_health health[QUO_MEMBERS_MAX] = {{.up = true, .latency_us = 300, .behind = true},
                                                  {.up = true, .latency_us = 90000},
@@ -136,9 +124,8 @@ static void who_may_lack_something_comes_behind_all_that_do_not(void **state)
     assert_int_equal(plan.behind, 0);
 }
 
-static void the_own_zone_comes_first(void **state)
+TEST(the_own_zone_comes_first)
 {
-    (void)state;
     struct quo_plan plan;
     struct quo_health health[QUO_MEMBERS_MAX] = {{.up = true, .latency_us = 900},
                                                  {.up = true, .latency_us = 700},
@@ -158,18 +145,4 @@ static void the_own_zone_comes_first(void **state)
     health[2] = (struct quo_health){.up = true, .behind = true, .near = true};
     quo_plan_order(&plan, health, 0);
     check_order(&plan, (uint8_t[]){0, 1, 2});
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(members_are_the_first_n),
-        cmocka_unit_test(a_joint_entry_has_two_sets_of_the_union),
-        cmocka_unit_test(the_start_rotates),
-        cmocka_unit_test(unreachable_and_slow_members_come_last),
-        cmocka_unit_test(the_slowest_is_the_last_to_be_asked),
-        cmocka_unit_test(who_may_lack_something_comes_behind_all_that_do_not),
-        cmocka_unit_test(the_own_zone_comes_first),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,7 @@
 /* What a blind write does about members that do not take its record: whom others are asked to stand
  * in for, and when that counts. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/put.h"
+#include "tests/support/test.h"
 
 #define SECOND UINT64_C(1000000)
 enum { A, B, C };
@@ -89,9 +83,8 @@ static void time_passes(uint64_t until_us)
     step(&(struct quo_event){.type = QUO_EVENT_TIMER, .now_us = until_us});
 }
 
-static void who_was_away_is_hinted_in_the_end(void **state)
+TEST(who_was_away_is_hinted_in_the_end)
 {
-    (void)state;
     start(1, false, 0, QUO_MEMBER(A) | QUO_MEMBER(B));
     assert_int_equal(hinted | awaited, 0);
     reply(A, QUO_OK);
@@ -102,9 +95,8 @@ static void who_was_away_is_hinted_in_the_end(void **state)
     assert_true(quo_put_finished(&put));
 }
 
-static void whoever_says_no_for_now_is_hinted(void **state)
+TEST(whoever_says_no_for_now_is_hinted)
 {
-    (void)state;
     static const struct {
         enum quo_status status;
         bool hinted;
@@ -126,9 +118,8 @@ static void whoever_says_no_for_now_is_hinted(void **state)
     }
 }
 
-static void whoever_is_silent_is_hinted_when_time_is_over(void **state)
+TEST(whoever_is_silent_is_hinted_when_time_is_over)
 {
-    (void)state;
     start(1, false, 0, ALL);
     reply(A, QUO_OK);
     fail_member(B);
@@ -144,9 +135,8 @@ static void whoever_is_silent_is_hinted_when_time_is_over(void **state)
     assert_int_equal(hinted, 0);
 }
 
-static void what_may_have_happened_is_hinted_too(void **state)
+TEST(what_may_have_happened_is_hinted_too)
 {
-    (void)state;
     start(2, false, 0, ALL);
     reply(A, QUO_OK);
     reply(B, QUO_BUSY);
@@ -156,9 +146,8 @@ static void what_may_have_happened_is_hinted_too(void **state)
     assert_int_equal(hinted, QUO_MEMBER(B) | QUO_MEMBER(C));
 }
 
-static void what_has_not_happened_never_will(void **state)
+TEST(what_has_not_happened_never_will)
 {
-    (void)state;
     start(2, false, 0, ALL);
     for (uint8_t member = A; member <= C; member++)
         reply(member, QUO_BUSY);
@@ -171,9 +160,8 @@ static void what_has_not_happened_never_will(void **state)
     assert_int_equal(hinted, 0);
 }
 
-static void a_sloppy_write_counts_hints(void **state)
+TEST(a_sloppy_write_counts_hints)
 {
-    (void)state;
     start(2, true, 2, QUO_MEMBER(A));
     assert_int_equal(awaited, QUO_MEMBER(B) | QUO_MEMBER(C));
     reply(A, QUO_OK);
@@ -195,9 +183,8 @@ static void a_sloppy_write_counts_hints(void **state)
     assert_true(quo_put_finished(&put));
 }
 
-static void it_needs_none_if_replicas_answer(void **state)
+TEST(it_needs_none_if_replicas_answer)
 {
-    (void)state;
     start(2, true, 2, ALL);
     reply(A, QUO_OK);
     reply(B, QUO_OK);
@@ -210,9 +197,8 @@ static void it_needs_none_if_replicas_answer(void **state)
     assert_true(quo_put_finished(&put));
 }
 
-static void a_late_replica_is_not_counted_twice(void **state)
+TEST(a_late_replica_is_not_counted_twice)
 {
-    (void)state;
     start(2, true, 2, ALL);
     assert_int_equal(quo_put_deadline(&put), SECOND / 2);
     time_passes(SECOND / 2 - 1);
@@ -233,9 +219,8 @@ static void a_late_replica_is_not_counted_twice(void **state)
     assert_int_equal(hinted, 0);
 }
 
-static void it_fails_without_anybody_to_stand_in(void **state)
+TEST(it_fails_without_anybody_to_stand_in)
 {
-    (void)state;
     /* One may stand in, two are needed. */
     start(3, true, 1, QUO_MEMBER(A));
     assert_true(answered);
@@ -248,9 +233,8 @@ static void it_fails_without_anybody_to_stand_in(void **state)
     assert_int_equal(put.outcome.effect, QUO_UNKNOWN); /* A is still to answer */
 }
 
-static void it_is_not_applied_if_all_refused_for_certain(void **state)
+TEST(it_is_not_applied_if_all_refused_for_certain)
 {
-    (void)state;
     start(1, true, 2, 0);
     assert_int_equal(awaited, ALL);
     hint_ends(QUO_MEMBER(A), QUO_BUSY);
@@ -269,9 +253,8 @@ static void it_is_not_applied_if_all_refused_for_certain(void **state)
     assert_int_equal(put.outcome.effect, QUO_UNKNOWN);
 }
 
-static void kept_hints_make_a_failure_unknown(void **state)
+TEST(kept_hints_make_a_failure_unknown)
 {
-    (void)state;
     start(2, true, 3, ALL);
     reply(A, QUO_BUSY);
     assert_int_equal(awaited, QUO_MEMBER(A));
@@ -283,9 +266,8 @@ static void kept_hints_make_a_failure_unknown(void **state)
     assert_true(quo_put_finished(&put));
 }
 
-static void a_new_epoch_begins_anew(void **state)
+TEST(a_new_epoch_begins_anew)
 {
-    (void)state;
     struct quo_plan newer;
     const struct quo_msg_reply message = {.status = QUO_WRONG_EPOCH};
     start(2, true, 3, QUO_MEMBER(A) | QUO_MEMBER(B));
@@ -309,24 +291,4 @@ static void a_new_epoch_begins_anew(void **state)
     reply(C, QUO_NACK);
     assert_true(answered);
     assert_int_equal(put.outcome.effect, QUO_UNKNOWN);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(who_was_away_is_hinted_in_the_end),
-        cmocka_unit_test(whoever_says_no_for_now_is_hinted),
-        cmocka_unit_test(whoever_is_silent_is_hinted_when_time_is_over),
-        cmocka_unit_test(what_may_have_happened_is_hinted_too),
-        cmocka_unit_test(what_has_not_happened_never_will),
-        cmocka_unit_test(a_sloppy_write_counts_hints),
-        cmocka_unit_test(it_needs_none_if_replicas_answer),
-        cmocka_unit_test(a_late_replica_is_not_counted_twice),
-        cmocka_unit_test(it_fails_without_anybody_to_stand_in),
-        cmocka_unit_test(it_is_not_applied_if_all_refused_for_certain),
-        cmocka_unit_test(kept_hints_make_a_failure_unknown),
-        cmocka_unit_test(a_new_epoch_begins_anew),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/scan.h"
+#include "tests/support/test.h"
 
 static const struct quo_namespace ns = {
     .id = 1,
@@ -40,9 +34,8 @@ static void expect_ask(struct quo_ask ask, const struct quo_namespace *in, enum 
     assert_false(c.strong);
 }
 
-static void levels_mean_numbers(void **state)
+TEST(levels_mean_numbers)
 {
-    (void)state;
     struct quo_ask ask = nothing();
     ask.has_level = true;
     ask.level = QUO_LEVEL_EVENTUAL;
@@ -56,9 +49,8 @@ static void levels_mean_numbers(void **state)
     expect_ask(ask, &ns, QUO_LEVEL_QUORUM, 4);
 }
 
-static void numbers_mean_levels(void **state)
+TEST(numbers_mean_levels)
 {
-    (void)state;
     struct quo_ask ask = nothing();
     ask.r = 2;
     expect_ask(ask, &ns, QUO_LEVEL_EVENTUAL, 2);
@@ -68,9 +60,8 @@ static void numbers_mean_levels(void **state)
     expect_ask(ask, &ns, QUO_LEVEL_QUORUM, 5);
 }
 
-static void namespaces_have_their_say(void **state)
+TEST(namespaces_have_their_say)
 {
-    (void)state;
     static const struct {
         enum quo_level of_ns, level;
         uint8_t r;
@@ -93,9 +84,8 @@ static void namespaces_have_their_say(void **state)
     assert_int_equal(c.timeout_ms, 50);
 }
 
-static void what_has_no_meaning_is_refused(void **state)
+TEST(what_has_no_meaning_is_refused)
 {
-    (void)state;
     struct quo_consistency c;
     struct quo_ask ask = nothing();
     ask.has_level = true;
@@ -142,9 +132,8 @@ static void make_plan(quo_members up, bool is_joint)
     quo_plan_order(&plan, health, 0);
 }
 
-static void asks_as_few_as_it_needs(void **state)
+TEST(asks_as_few_as_it_needs)
 {
-    (void)state;
     make_plan(0x1f, false);
     assert_int_equal(quo_scan_begin(&scan, &plan, 3, 0, 100), 0x07);
     assert_true(quo_scan_answered(&scan, 0));
@@ -159,9 +148,8 @@ static void asks_as_few_as_it_needs(void **state)
     assert_int_equal(quo_tally_vote(&scan.replies), QUO_VOTE_WON);
 }
 
-static void loses_when_too_many_fail(void **state)
+TEST(loses_when_too_many_fail)
 {
-    (void)state;
     make_plan(0x1f, false);
     quo_scan_begin(&scan, &plan, 3, 0, 100);
     assert_int_equal(quo_scan_failed(&scan, 0, QUO_CORRUPT), 0x08);
@@ -173,16 +161,14 @@ static void loses_when_too_many_fail(void **state)
     assert_int_equal(scan.replies.refusal, QUO_CORRUPT);
 }
 
-static void asks_those_who_are_there_first(void **state)
+TEST(asks_those_who_are_there_first)
 {
-    (void)state;
     make_plan(0x1a, false);
     assert_int_equal(quo_scan_begin(&scan, &plan, 2, 0, 100), 0x0a);
 }
 
-static void asks_everybody_who_is_there_when_patience_ends(void **state)
+TEST(asks_everybody_who_is_there_when_patience_ends)
 {
-    (void)state;
     make_plan(0x0f, false);
     assert_int_equal(quo_scan_begin(&scan, &plan, 2, 1000, 100), 0x03);
     assert_int_equal(scan.patience_at, 1100);
@@ -193,9 +179,8 @@ static void asks_everybody_who_is_there_when_patience_ends(void **state)
     assert_int_equal(scan.patience_at, UINT64_MAX);
 }
 
-static void needs_both_sets_during_a_move(void **state)
+TEST(needs_both_sets_during_a_move)
 {
-    (void)state;
     make_plan(0xff, true);
     /* Members 3 and 4 are of both. */
     quo_members asked = quo_scan_begin(&scan, &plan, 3, 0, 100);
@@ -255,9 +240,8 @@ static const char *merged(uint8_t count, const bool more[], bool *ret_more)
     return text;
 }
 
-static void newest_of_each_key(void **state)
+TEST(newest_of_each_key)
 {
-    (void)state;
     bool more;
     page_of(0, "a1 b2 d4");
     page_of(1, "a1 b3 c1");
@@ -266,9 +250,8 @@ static void newest_of_each_key(void **state)
     assert_false(more);
 }
 
-static void ends_with_the_shortest_page(void **state)
+TEST(ends_with_the_shortest_page)
 {
-    (void)state;
     bool more;
     page_of(0, "a1 b2");
     page_of(1, "a1 b2 c1 d1");
@@ -281,9 +264,8 @@ static void ends_with_the_shortest_page(void **state)
     assert_true(more);
 }
 
-static void shows_the_record_that_any_page_shows(void **state)
+TEST(shows_the_record_that_any_page_shows)
 {
-    (void)state;
     uint8_t record[64];
     const struct quo_record r = {.flags = QUO_RECORD_BLIND, .version = {5, 1}};
     struct quo_record read;
@@ -302,23 +284,4 @@ static void shows_the_record_that_any_page_shows(void **state)
     assert_true(quo_scan_merge_next(&merge, &got));
     assert_int_equal(got.record.len, quo_record_size(&r));
     assert_int_equal(merge.behind, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(levels_mean_numbers),
-        cmocka_unit_test(numbers_mean_levels),
-        cmocka_unit_test(namespaces_have_their_say),
-        cmocka_unit_test(what_has_no_meaning_is_refused),
-        cmocka_unit_test(asks_as_few_as_it_needs),
-        cmocka_unit_test(loses_when_too_many_fail),
-        cmocka_unit_test(asks_those_who_are_there_first),
-        cmocka_unit_test(asks_everybody_who_is_there_when_patience_ends),
-        cmocka_unit_test(needs_both_sets_during_a_move),
-        cmocka_unit_test(newest_of_each_key),
-        cmocka_unit_test(ends_with_the_shortest_page),
-        cmocka_unit_test(shows_the_record_that_any_page_shows),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

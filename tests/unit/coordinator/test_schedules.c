@@ -5,18 +5,11 @@
  * strong operations are linearizable if each one's version is at or above every version that a
  * strong operation had completed with before it began, and a write's is above.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/coordinator.h"
 #include "quorate/record.h"
 #include "storage-node/replica/replica.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 #define REPLICAS_MAX 5
@@ -458,12 +451,11 @@ static void begin(struct world *w, uint64_t seed)
     }
 }
 
-static void strong_operations_are_linearizable(void **state)
+TEST(strong_operations_are_linearizable)
 {
     static struct world w;
     int verdicts[8] = {0}, unknown = 0, repairs = 0;
 
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(RUNS); seeds_next(&seeds, &seed);) {
         begin(&w, seed);
@@ -490,12 +482,4 @@ static void strong_operations_are_linearizable(void **state)
     for (int i = QUO_VERDICT_FOUND; i <= QUO_VERDICT_REFUSED; i++)
         assert_true(verdicts[i] > 100);
     assert_true(unknown > 100 && repairs > 100);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(strong_operations_are_linearizable),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

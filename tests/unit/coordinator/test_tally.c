@@ -1,12 +1,6 @@
 /* The tally against a twin that tries every way the votes to come may fall. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/tally.h"
+#include "tests/support/test.h"
 
 static int count(unsigned set, unsigned votes)
 {
@@ -60,9 +54,8 @@ static void check_all_votes(const quo_members sets[2], unsigned members, uint8_t
     }
 }
 
-static void one_set_agrees_with_the_twin(void **state)
+TEST(one_set_agrees_with_the_twin)
 {
-    (void)state;
     for (unsigned n = 1; n <= 5; n++) {
         quo_members sets[2] = {(quo_members)((1u << n) - 1), 0};
         for (uint8_t need = 1; need <= n + 1; need++)
@@ -70,9 +63,8 @@ static void one_set_agrees_with_the_twin(void **state)
     }
 }
 
-static void two_sets_agree_with_the_twin(void **state)
+TEST(two_sets_agree_with_the_twin)
 {
-    (void)state;
     static const quo_members pairs[][2] = {{7, 14}, {7, 56}, {3, 7}, {7, 7}, {1, 30}};
 
     for (size_t i = 0; i < QUO_COUNT(pairs); i++) {
@@ -81,9 +73,8 @@ static void two_sets_agree_with_the_twin(void **state)
     }
 }
 
-static void a_vote_counts_once(void **state)
+TEST(a_vote_counts_once)
 {
-    (void)state;
     struct quo_tally tally;
     const quo_members sets[2] = {7, 0};
 
@@ -100,9 +91,8 @@ static void a_vote_counts_once(void **state)
     assert_int_equal(quo_tally_vote(&tally), QUO_VOTE_LOST);
 }
 
-static void blame_names_what_lost_the_vote(void **state)
+TEST(blame_names_what_lost_the_vote)
 {
-    (void)state;
     struct quo_tally tally;
     const quo_members sets[2] = {7, 0};
 
@@ -118,15 +108,4 @@ static void blame_names_what_lost_the_vote(void **state)
     quo_tally_init(&tally, small, 3);
     assert_int_equal(quo_tally_vote(&tally), QUO_VOTE_LOST);
     assert_int_equal(quo_tally_blame(&tally), QUO_VERDICT_UNAVAILABLE);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_set_agrees_with_the_twin),
-        cmocka_unit_test(two_sets_agree_with_the_twin),
-        cmocka_unit_test(a_vote_counts_once),
-        cmocka_unit_test(blame_names_what_lost_the_vote),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -25,17 +25,9 @@
  *   forwarded VERDICT EFFECT v=N
  *   state         who is awaited, and until when
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/coordinator.h"
 #include "quorate/record.h"
+#include "tests/support/test.h"
 
 #define FOLDER QUO_SOURCE_DIR "/tests/golden/coordinator/"
 #define WORDS_MAX 24
@@ -630,24 +622,34 @@ static void check_script(void **state)
         fail_msg("%s:%zu: expected\n%.200s\ngot\n%.200s", path, line, text + same, now + same);
 }
 
-#define SCRIPT(script)                                                                             \
-    {                                                                                              \
-        .name = script, .test_func = check_script, .initial_state = (void *)(uintptr_t)script      \
-    }
+#define SCRIPT(script) TEST_CASE(script, check_script, NULL, NULL, script)
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        SCRIPT("get_strong"),    SCRIPT("get_weak"),      SCRIPT("get_fetch"),
-        SCRIPT("get_repair"),    SCRIPT("get_session"),   SCRIPT("put_session"),
-        SCRIPT("get_failures"),  SCRIPT("get_epochs"),    SCRIPT("put_strong"),
-        SCRIPT("put_eventual"),  SCRIPT("put_failures"),  SCRIPT("put_skew"),
-        SCRIPT("put_epochs"),    SCRIPT("get_rmw"),       SCRIPT("rmw_cold"),
-        SCRIPT("rmw_warm"),      SCRIPT("rmw_preempted"), SCRIPT("rmw_doubt"),
-        SCRIPT("rmw_held"),      SCRIPT("rmw_keep"),      SCRIPT("rmw_fetch"),
-        SCRIPT("rmw_epochs"),    SCRIPT("rmw_forward"),   SCRIPT("rmw_failures"),
-        SCRIPT("rmw_skew"),      SCRIPT("put_slot"),      SCRIPT("slow"),
-        SCRIPT("get_fall_back"), SCRIPT("put_fall_back"),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
-}
+SCRIPT("get_strong")
+SCRIPT("get_weak")
+SCRIPT("get_fetch")
+SCRIPT("get_repair")
+SCRIPT("get_session")
+SCRIPT("put_session")
+SCRIPT("get_failures")
+SCRIPT("get_epochs")
+SCRIPT("put_strong")
+SCRIPT("put_eventual")
+SCRIPT("put_failures")
+SCRIPT("put_skew")
+SCRIPT("put_epochs")
+SCRIPT("get_rmw")
+SCRIPT("rmw_cold")
+SCRIPT("rmw_warm")
+SCRIPT("rmw_preempted")
+SCRIPT("rmw_doubt")
+SCRIPT("rmw_held")
+SCRIPT("rmw_keep")
+SCRIPT("rmw_fetch")
+SCRIPT("rmw_epochs")
+SCRIPT("rmw_forward")
+SCRIPT("rmw_failures")
+SCRIPT("rmw_skew")
+SCRIPT("put_slot")
+SCRIPT("slow")
+SCRIPT("get_fall_back")
+SCRIPT("put_fall_back")

@@ -1,12 +1,6 @@
 /* The table behind the store that remembers. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
-
 #include "storage-node/engine/cache/cache.h"
+#include "tests/support/test.h"
 
 #define LIMIT (64u * 1024)
 #define D 0
@@ -27,6 +21,8 @@ static int teardown(void **state)
     quo_cache_free(cache);
     return 0;
 }
+
+AROUND_EACH_TEST(setup, teardown);
 
 static struct quo_cache_name numbered(uint8_t *key, uint32_t number)
 {
@@ -60,9 +56,8 @@ static void expect(uint8_t space, const char *key, const char *value)
         assert_true(quo_slice_equal(quo_cached_value(cached), quo_slice_of(value)));
 }
 
-static void finds_what_was_put_last(void **state)
+TEST(finds_what_was_put_last)
 {
-    (void)state;
     put(D, "a", "1");
     put(P, "a", NULL);
     put(D, "", "");
@@ -82,11 +77,10 @@ static void finds_what_was_put_last(void **state)
     assert_int_equal(quo_cache_figures(cache).entries, 0);
 }
 
-static void pinned_bytes_stay(void **state)
+TEST(pinned_bytes_stay)
 {
     struct quo_cached *pinned;
 
-    (void)state;
     put(D, "a", "old");
     pinned = find(D, "a");
     quo_cache_pin(cache, pinned);
@@ -107,14 +101,13 @@ static void pinned_bytes_stay(void **state)
     assert_int_equal(quo_cache_figures(cache).pins, 0);
 }
 
-static void refuses_what_is_too_long(void **state)
+TEST(refuses_what_is_too_long)
 {
     static uint8_t bytes[QUO_CACHE_VALUE_MAX + 1];
     struct quo_slice value = quo_slice(bytes, sizeof(bytes));
     struct quo_cache_name name = quo_cache_name(D, quo_slice_of("k"));
     struct quo_cached *cached;
 
-    (void)state;
     assert_null(quo_cache_make(cache, &name, &value));
     value.len--;
     cached = quo_cache_make(cache, &name, &value);
@@ -126,12 +119,11 @@ static void refuses_what_is_too_long(void **state)
 }
 
 /* Values of many sizes, so that chunks of one size give way to those of another. */
-static void stays_within_its_limit(void **state)
+TEST(stays_within_its_limit)
 {
     static uint8_t bytes[QUO_CACHE_VALUE_MAX];
     uint32_t random = 1, made = 0;
 
-    (void)state;
     for (uint32_t i = 0; i < 20000; i++) {
         uint8_t key[4];
         struct quo_cache_name name = numbered(key, (random = random * 1664525 + 1013904223) >> 20);
@@ -147,11 +139,10 @@ static void stays_within_its_limit(void **state)
 }
 
 /* What is used survives a scan of ten times the cache's size. */
-static void keeps_what_is_used(void **state)
+TEST(keeps_what_is_used)
 {
     uint32_t lost = 0;
 
-    (void)state;
     for (uint32_t i = 0; i < 10000; i++) {
         uint8_t key[4];
         struct quo_cache_name name = numbered(key, i % 2 ? i : i / 2 % 50);
@@ -165,7 +156,7 @@ static void keeps_what_is_used(void **state)
 }
 
 /* When all is pinned there is no room for more, and none is invented. */
-static void gives_up_when_all_is_pinned(void **state)
+TEST(gives_up_when_all_is_pinned)
 {
     struct quo_cached *pinned[2000];
     uint32_t count = 0;
@@ -173,7 +164,6 @@ static void gives_up_when_all_is_pinned(void **state)
     struct quo_slice value = quo_slice_of("v");
     struct quo_cache_name name;
 
-    (void)state;
     for (name = numbered(key, 0); (pinned[count] = quo_cache_make(cache, &name, &value)) != NULL;
          name = numbered(key, ++count)) {
         quo_cache_link(cache, pinned[count]);
@@ -189,11 +179,10 @@ static void gives_up_when_all_is_pinned(void **state)
 }
 
 /* Once it is full, what is replaced makes room for what comes. */
-static void allocates_nothing_in_a_steady_state(void **state)
+TEST(allocates_nothing_in_a_steady_state)
 {
     uint64_t bytes = 0;
 
-    (void)state;
     for (uint32_t i = 0; i < 10000; i++) {
         uint8_t key[4];
         struct quo_cache_name name = numbered(key, i * 7 % 100);
@@ -207,19 +196,8 @@ static void allocates_nothing_in_a_steady_state(void **state)
     assert_int_equal(quo_cache_figures(cache).entries, 100);
 }
 
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        CASE(finds_what_was_put_last),
-        CASE(pinned_bytes_stay),
-        CASE(refuses_what_is_too_long),
-        CASE(stays_within_its_limit),
-        CASE(keeps_what_is_used),
-        CASE(gives_up_when_all_is_pinned),
-        CASE(allocates_nothing_in_a_steady_state),
-    };
     quo_cache_free(NULL);
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return tests_run();
 }

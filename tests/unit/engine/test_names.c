@@ -1,13 +1,7 @@
 /* What it costs to show names: steps of a cursor over records that this test counts. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/engine/names.h"
 #include "storage-node/engine/range.h"
+#include "tests/support/test.h"
 
 enum { RECORDS = 20000, NAMES = 4, LOOKS = 10 };
 
@@ -66,7 +60,7 @@ static bool is_there(const struct quo_range_names *names, struct quo_slice value
     return value.data[0] == 't';
 }
 
-static void a_name_costs_the_same_however_many_records_it_has(void **state)
+TEST(a_name_costs_the_same_however_many_records_it_has)
 {
     const struct quo_range_names names = {.looks_max = LOOKS, .is_there = is_there};
     const struct quo_cursor of = {NULL, seek, next, read_pair};
@@ -79,7 +73,6 @@ static void a_name_costs_the_same_however_many_records_it_has(void **state)
                               .value_max = 100};
     struct quo_merge merge;
 
-    (void)state;
     quo_range_begin(&range);
     assert_true(quo_merge_begin(&merge, &range));
     quo_names_read(&merge, 0, &of);
@@ -87,12 +80,4 @@ static void a_name_costs_the_same_however_many_records_it_has(void **state)
     assert_int_equal(range.count, NAMES);
     assert_in_range(cursor.steps, NAMES, 3 * NAMES + LOOKS);
     quo_range_free(&range);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_name_costs_the_same_however_many_records_it_has),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -46,48 +46,17 @@ static uint32_t read_promises(struct pump *pump, struct quo_store *store, uint8_
     return found;
 }
 
-static void test_promises_are_gone_through_only_where_there_are_some(void **state)
-{
-    enum { WITH = 3, WITHOUT = 4 };
-    struct scratch scratch;
-    struct pump pump;
-    int count;
-
-    (void)state;
-    scratch_make(&scratch);
-    pump_init(&pump);
-    atomic_store(&iterators, 0);
-    struct quo_store *store = must_open_rocksdb(&pump, scratch.store, 1u << 20);
-    /* A thread of the store seeks those of former lives, whenever its turn comes. That iterator is
-     * the first, and must not be counted for a range. */
-    while (atomic_load(&iterators) == 0)
-        sched_yield();
-    assert_int_equal(read_promises(&pump, store, WITHOUT, &count), 0);
-    assert_int_equal(read_promises(&pump, store, WITHOUT, &count), 0);
-    assert_int_equal(count, 0);
-    assert_int_equal(put_wait(&pump, store, QUO_FAMILY_PROMISE, quo_slice("\0\3key", 5),
-                              quo_slice_of("promise"), false),
-                     QUO_OK);
-    assert_int_equal(read_promises(&pump, store, WITH, &count), 1);
-    assert_int_equal(count, 1);
-    assert_int_equal(read_promises(&pump, store, WITHOUT, &count), 0);
-    assert_int_equal(count, 0);
-    store->ops->close(store);
-    scratch_remove(&scratch);
-}
-
 static bool lacks(struct quo_store *store, const char *key)
 {
     return quo_store_lacks(store, QUO_FAMILY_PROMISE, quo_slice(key, 5));
 }
 
-static void test_keys_without_promises_are_known(void **state)
+TEST(test_keys_without_promises_are_known)
 {
     struct scratch scratch;
     struct pump pump;
     int count;
 
-    (void)state;
     scratch_make(&scratch);
     pump_init(&pump);
     for (int life = 0; life < 3; life++) {
@@ -108,11 +77,31 @@ static void test_keys_without_promises_are_known(void **state)
     scratch_remove(&scratch);
 }
 
-int main(void)
+TEST(test_promises_are_gone_through_only_where_there_are_some)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_keys_without_promises_are_known),
-        cmocka_unit_test(test_promises_are_gone_through_only_where_there_are_some),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    enum { WITH = 3, WITHOUT = 4 };
+    struct scratch scratch;
+    struct pump pump;
+    int count;
+
+    scratch_make(&scratch);
+    pump_init(&pump);
+    atomic_store(&iterators, 0);
+    struct quo_store *store = must_open_rocksdb(&pump, scratch.store, 1u << 20);
+    /* A thread of the store seeks those of former lives, whenever its turn comes. That iterator is
+     * the first, and must not be counted for a range. */
+    while (atomic_load(&iterators) == 0)
+        sched_yield();
+    assert_int_equal(read_promises(&pump, store, WITHOUT, &count), 0);
+    assert_int_equal(read_promises(&pump, store, WITHOUT, &count), 0);
+    assert_int_equal(count, 0);
+    assert_int_equal(put_wait(&pump, store, QUO_FAMILY_PROMISE, quo_slice("\0\3key", 5),
+                              quo_slice_of("promise"), false),
+                     QUO_OK);
+    assert_int_equal(read_promises(&pump, store, WITH, &count), 1);
+    assert_int_equal(count, 1);
+    assert_int_equal(read_promises(&pump, store, WITHOUT, &count), 0);
+    assert_int_equal(count, 0);
+    store->ops->close(store);
+    scratch_remove(&scratch);
 }

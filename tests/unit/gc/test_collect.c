@@ -1,12 +1,6 @@
 /* The course of a collection, answer by answer. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/gc/collect.h"
+#include "tests/support/test.h"
 
 enum { GRACE_MS = 100, PAUSE_US = 10, TIMEOUT_US = 1000, SELF = 1 };
 enum { ALL = 7, OTHERS = 5, ITSELF = 2 };
@@ -62,9 +56,8 @@ static enum quo_collect_effect all_ok(struct quo_collect *collect)
     return effect;
 }
 
-static void test_the_stages_in_their_order(void **state)
+TEST(test_the_stages_in_their_order)
 {
-    (void)state;
     struct quo_floors floors = {.gate = {1, 0}};
     enum quo_collect_effect effect;
     struct quo_collect collect = begin(3, &floors, &effect);
@@ -81,9 +74,8 @@ static void test_the_stages_in_their_order(void **state)
     assert_int_equal(all_ok(&collect), QUO_COLLECT_DONE);
 }
 
-static void test_one_replica_is_enough_for_itself(void **state)
+TEST(test_one_replica_is_enough_for_itself)
 {
-    (void)state;
     struct quo_floors floors = {.gate = {1, 0}};
     enum quo_collect_effect effect;
     struct quo_collect collect = begin(1, &floors, &effect);
@@ -94,9 +86,8 @@ static void test_one_replica_is_enough_for_itself(void **state)
     assert_int_equal(effect, QUO_COLLECT_DONE);
 }
 
-static void test_who_is_not_equal_is_asked_again(void **state)
+TEST(test_who_is_not_equal_is_asked_again)
 {
-    (void)state;
     struct quo_floors floors = {.gate = {1, 0}};
     enum quo_collect_effect effect;
     struct quo_collect collect = begin(3, &floors, &effect);
@@ -118,9 +109,8 @@ static void test_who_is_not_equal_is_asked_again(void **state)
     assert_int_equal(quo_collect_deadline(&collect), 1 + TIMEOUT_US);
 }
 
-static void test_it_is_not_waited_for_for_ever(void **state)
+TEST(test_it_is_not_waited_for_for_ever)
 {
-    (void)state;
     struct quo_floors floors = {.gate = {1, 0}};
     enum quo_collect_effect effect;
     struct quo_collect collect = begin(3, &floors, &effect);
@@ -131,9 +121,8 @@ static void test_it_is_not_waited_for_for_ever(void **state)
 }
 
 /* Whatever is not a yes ends it, in every stage; that somebody is busy does but for CONFIRM. */
-static void test_nothing_goes_on_without_one_of_them(void **state)
+TEST(test_nothing_goes_on_without_one_of_them)
 {
-    (void)state;
     static const enum quo_status statuses[] = {QUO_UNAVAILABLE, QUO_NACK, QUO_WRONG_EPOCH,
                                                QUO_READ_ONLY, QUO_BUSY};
     for (int rounds = 0; rounds < 7; rounds++) {
@@ -151,9 +140,8 @@ static void test_nothing_goes_on_without_one_of_them(void **state)
     }
 }
 
-static void test_there_may_be_nothing_to_do(void **state)
+TEST(test_there_may_be_nothing_to_do)
 {
-    (void)state;
     /* It is sealed further than the clocks allow now; or they have not even reached the grace. */
     struct quo_floors floors = {.gate = quo_floor_of_ms(950), .sealed = quo_floor_of_ms(950)};
     enum quo_collect_effect effect;
@@ -167,9 +155,8 @@ static void test_there_may_be_nothing_to_do(void **state)
 
 /* Who finds that it has sealed and not cleared ends what was begun, without asking anybody to
  * confirm what may have been dropped here and not there by now. */
-static void test_what_was_confirmed_is_ended_later(void **state)
+TEST(test_what_was_confirmed_is_ended_later)
 {
-    (void)state;
     struct quo_floors floors = {.gate = {9, 0}, .sealed = {8, 0}, .cleared = {7, 0}};
     enum quo_collect_effect effect;
     struct quo_collect collect = begin(3, &floors, &effect);
@@ -179,18 +166,4 @@ static void test_what_was_confirmed_is_ended_later(void **state)
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_DROP, OTHERS);
     expect_ask(&collect, all_ok(&collect), QUO_FLOOR_DROP, ITSELF);
     assert_int_equal(all_ok(&collect), QUO_COLLECT_DONE);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_stages_in_their_order),
-        cmocka_unit_test(test_one_replica_is_enough_for_itself),
-        cmocka_unit_test(test_who_is_not_equal_is_asked_again),
-        cmocka_unit_test(test_it_is_not_waited_for_for_ever),
-        cmocka_unit_test(test_nothing_goes_on_without_one_of_them),
-        cmocka_unit_test(test_there_may_be_nothing_to_do),
-        cmocka_unit_test(test_what_was_confirmed_is_ended_later),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,6 @@
 /* The rules of the floors, and what a record says of when it is gone. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/gc/floors.h"
+#include "tests/support/test.h"
 
 static struct quo_version at(uint64_t n)
 {
@@ -21,9 +15,8 @@ static void expect(const struct quo_floors *floors, uint64_t gate, uint64_t seal
     assert_int_equal(floors->cleared.hlc, cleared);
 }
 
-static void test_no_stage_is_left_out(void **state)
+TEST(test_no_stage_is_left_out)
 {
-    (void)state;
     struct quo_floors floors = {.gate = at(5)};
     assert_int_equal(quo_floors_take(&floors, QUO_FLOOR_SEAL, at(6)), QUO_NACK);
     assert_int_equal(quo_floors_take(&floors, QUO_FLOOR_CONFIRM, at(6)), QUO_NACK);
@@ -38,9 +31,8 @@ static void test_no_stage_is_left_out(void **state)
     expect(&floors, 6, 6, 6);
 }
 
-static void test_floors_never_fall(void **state)
+TEST(test_floors_never_fall)
 {
-    (void)state;
     struct quo_floors floors = {at(9), at(8), at(7)};
     assert_int_equal(quo_floors_take(&floors, QUO_FLOOR_READY, QUO_VERSION_NONE), QUO_OK);
     assert_int_equal(quo_floors_take(&floors, QUO_FLOOR_GATE, at(5)), QUO_OK);
@@ -49,18 +41,16 @@ static void test_floors_never_fall(void **state)
     expect(&floors, 9, 8, 7);
 }
 
-static void test_other_replicas_have_sealed_nothing(void **state)
+TEST(test_other_replicas_have_sealed_nothing)
 {
-    (void)state;
     struct quo_floors floors = {at(9), at(8), at(7)};
     assert_true(quo_floors_unseal(&floors));
     expect(&floors, 9, 0, 0);
     assert_false(quo_floors_unseal(&floors));
 }
 
-static void test_what_is_stored_is_read_again(void **state)
+TEST(test_what_is_stored_is_read_again)
 {
-    (void)state;
     uint8_t bytes[QUO_FLOORS_SIZE];
     struct quo_floors floors = {{9, 1}, {8, 2}, {7, 3}}, read;
     uint64_t namespaces;
@@ -92,9 +82,8 @@ static struct quo_slice record_of(uint8_t *out, uint8_t flags, uint64_t ms, uint
     return quo_slice(out, quo_record_size(&record));
 }
 
-static void test_a_floor_covers_what_is_gone_by_then(void **state)
+TEST(test_a_floor_covers_what_is_gone_by_then)
 {
-    (void)state;
     uint8_t bytes[256];
     static const struct {
         uint8_t flags;
@@ -120,16 +109,4 @@ static void test_a_floor_covers_what_is_gone_by_then(void **state)
     }
     assert_int_equal(quo_floors_gone_ms(quo_slice(bytes, 3)), UINT64_MAX);
     assert_false(quo_floors_cover(quo_floor_of_ms(2000), quo_slice(bytes, 3)));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_no_stage_is_left_out),
-        cmocka_unit_test(test_floors_never_fall),
-        cmocka_unit_test(test_other_replicas_have_sealed_nothing),
-        cmocka_unit_test(test_what_is_stored_is_read_again),
-        cmocka_unit_test(test_a_floor_covers_what_is_gone_by_then),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,6 @@
 /* How long deletes must be kept, by what the map says. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "storage-node/gc/grace.h"
+#include "tests/support/test.h"
 
 #define HOUR_MS 3600000u
 
@@ -26,19 +18,12 @@ static void expect(enum quo_kind kind, uint32_t retention_s, uint64_t least, uin
     free(map);
 }
 
-static void test_hints_and_retentions(void **state)
+TEST(test_hints_and_retentions)
 {
-    (void)state;
     expect(QUO_KIND_CAS, 600, 3 * HOUR_MS, 24 * HOUR_MS);
     expect(QUO_KIND_CAS, 2 * 3600, 4 * HOUR_MS, 24 * HOUR_MS);
     expect(QUO_KIND_CRDT, 12 * 3600, 24 * HOUR_MS, 27 * HOUR_MS);
     expect(QUO_KIND_CAS, QUO_RETENTION_MAX_S, 14 * 24 * HOUR_MS, 14 * 24 * HOUR_MS + 3 * HOUR_MS);
     /* Nobody sends an Idempotency-Key there. */
     expect(QUO_KIND_LWW, QUO_RETENTION_MAX_S, 3 * HOUR_MS, 24 * HOUR_MS);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_hints_and_retentions)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

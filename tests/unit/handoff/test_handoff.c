@@ -1,12 +1,6 @@
 /* What is decided of hints: their keys, limits, turns, pace and fate. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/handoff/handoff.h"
+#include "tests/support/test.h"
 
 #define NOW_US UINT64_C(50000000)
 #define NOW_MS UINT64_C(1700000000000)
@@ -28,6 +22,8 @@ static int start(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(start, NULL);
+
 static void add(struct quo_handoff_target *target, uint64_t ms)
 {
     quo_handoff_added(target, 100, at_ms(ms, 1));
@@ -44,9 +40,8 @@ static int compare(struct quo_slice a, struct quo_slice b)
     return order != 0 ? order : (int)a.len - (int)b.len;
 }
 
-static void keys_stand_by_target_and_age(void **state)
+TEST(keys_stand_by_target_and_age)
 {
-    (void)state;
     static const uint8_t record[] = {0, 3, 0, 0, 0, 1, 'k', 'e', 'y'};
     static const struct quo_hint_key keys[] = {
         {1, {5, 9}, {record, 9}},          {1, {6, 1}, {record, 6}}, {1, {6, 2}, {record, 9}},
@@ -75,9 +70,8 @@ static void keys_stand_by_target_and_age(void **state)
     assert_true(compare(quo_slice(after, sizeof after), encoded[0]) < 0);
 }
 
-static void short_and_long_keys_are_none(void **state)
+TEST(short_and_long_keys_are_none)
 {
-    (void)state;
     static uint8_t bytes[QUO_HINT_KEY_MAX + 1];
     struct quo_hint_key key;
     const size_t least = QUO_HINT_KEY_PREFIX + QUO_STORAGE_KEY_PREFIX;
@@ -88,9 +82,8 @@ static void short_and_long_keys_are_none(void **state)
     assert_int_equal(quo_hint_key_decode(quo_slice(bytes, sizeof bytes), &key), QUO_MALFORMED);
 }
 
-static void there_are_limits(void **state)
+TEST(there_are_limits)
 {
-    (void)state;
     struct quo_handoff_target *target = quo_handoff_find(&h, 2);
 
     assert_null(quo_handoff_find(&h, 4));
@@ -109,9 +102,8 @@ static void there_are_limits(void **state)
                      QUO_OK);
 }
 
-static void hints_expire_by_the_time_of_their_write(void **state)
+TEST(hints_expire_by_the_time_of_their_write)
 {
-    (void)state;
     struct quo_handoff_target *target = quo_handoff_find(&h, 1);
     const uint64_t oldest = NOW_MS - QUO_HINT_TTL_MS;
 
@@ -136,9 +128,8 @@ static void hints_expire_by_the_time_of_their_write(void **state)
     assert_int_equal(quo_handoff_deadline(&h, NOW_US, NOW_MS), UINT64_MAX);
 }
 
-static void targets_take_turns(void **state)
+TEST(targets_take_turns)
 {
-    (void)state;
     for (uint64_t replica = 1; replica <= 3; replica++)
         add(quo_handoff_find(&h, replica), NOW_MS);
     assert_null(next(NOW_US)); /* nobody is there */
@@ -157,9 +148,8 @@ static void targets_take_turns(void **state)
     assert_null(next(NOW_US));
 }
 
-static void a_round_ends_and_another_begins(void **state)
+TEST(a_round_ends_and_another_begins)
 {
-    (void)state;
     struct quo_handoff_target *target = quo_handoff_find(&h, 1);
 
     add(target, NOW_MS);
@@ -176,9 +166,8 @@ static void a_round_ends_and_another_begins(void **state)
 }
 
 /* Each round that could not deliver everything is followed by a longer pause, until one does. */
-static void failures_make_it_slower(void **state)
+TEST(failures_make_it_slower)
 {
-    (void)state;
     struct quo_handoff_target *target = quo_handoff_find(&h, 1);
     uint64_t now_us = NOW_US, pause_ms = QUO_HINT_PAUSE_MS;
 
@@ -212,9 +201,8 @@ static void failures_make_it_slower(void **state)
     assert_ptr_equal(next(now_us), target);
 }
 
-static void answers_decide(void **state)
+TEST(answers_decide)
 {
-    (void)state;
     static const struct {
         enum quo_status status;
         enum quo_hint_fate fate;
@@ -233,9 +221,8 @@ static void answers_decide(void **state)
         assert_int_equal(quo_hint_fate(rows[i].status), rows[i].fate);
 }
 
-static void the_last_minute_is_counted(void **state)
+TEST(the_last_minute_is_counted)
 {
-    (void)state;
     struct quo_handoff_target *target = quo_handoff_find(&h, 1);
 
     assert_int_equal(quo_handoff_drained(&h, NOW_US), 0);
@@ -253,23 +240,4 @@ static void the_last_minute_is_counted(void **state)
     assert_int_equal(quo_handoff_drained(&h, NOW_US + 200000 * MS), 0);
     quo_handoff_count_delivered(&h, target, NOW_US + 900000 * MS);
     assert_int_equal(quo_handoff_drained(&h, NOW_US + 900000 * MS), 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup(name, start)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(keys_stand_by_target_and_age),
-        TEST(short_and_long_keys_are_none),
-        TEST(there_are_limits),
-        TEST(hints_expire_by_the_time_of_their_write),
-        TEST(targets_take_turns),
-        TEST(a_round_ends_and_another_begins),
-        TEST(failures_make_it_slower),
-        TEST(answers_decide),
-        TEST(the_last_minute_is_counted),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

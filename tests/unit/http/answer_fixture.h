@@ -2,17 +2,8 @@
 #ifndef QUORATE_TESTS_ANSWER_FIXTURE_H
 #define QUORATE_TESTS_ANSWER_FIXTURE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "proxy/http/answer/answer.h"
+#include "tests/support/test.h"
 
 #define TAG "\"0000000000000a000000000000000b00\""
 #define OTHER "\"ffffffffffffffffffffffffffffffff\""

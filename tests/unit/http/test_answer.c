@@ -1,17 +1,12 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
+#include "tests/support/test.h"
 #include "tests/unit/http/answer_fixture.h"
 
-static void a_value_is_given_as_it_was_stored(void **state)
+AROUND_ALL_TESTS(make_map, free_map);
+
+TEST(a_value_is_given_as_it_was_stored)
 {
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     answer_to(operation(QUO_METHOD_GET), res);
     assert_int_equal(answer.status, 200);
     assert_true(answer.has_length);
@@ -30,14 +25,13 @@ static void a_value_is_given_as_it_was_stored(void **state)
     assert_string_equal(header("content-type"), "application/octet-stream");
 }
 
-static void stored_pages_have_no_rights(void **state)
+TEST(stored_pages_have_no_rights)
 {
     static const char *const plain[] = {"", "application/json", "text/plain; charset=utf-8",
                                         "Application/Octet-Stream"};
     static const char *const pages[] = {"text/html",    "image/svg+xml", "application/xhtml+xml",
                                         "text/plainer", "text",          "application/pdf"};
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(plain) + QUO_COUNT(pages); i++) {
         const bool is_page = i >= QUO_COUNT(plain);
         struct quo_response res = response(QUO_VERDICT_FOUND);
@@ -48,9 +42,8 @@ static void stored_pages_have_no_rights(void **state)
     }
 }
 
-static void pages_of_others_read_what_is_shared(void **state)
+TEST(pages_of_others_read_what_is_shared)
 {
-    (void)state;
     answer_to(operation(QUO_METHOD_GET), response(QUO_VERDICT_FOUND));
     quo_answer_share(&answer, quo_slice(NULL, 0));
     assert_string_equal(header("vary"), "consistency, session-token, origin");
@@ -71,11 +64,10 @@ static void pages_of_others_read_what_is_shared(void **state)
     assert_string_equal(header("vary"), "accept, origin");
 }
 
-static void what_a_value_has_to_live_is_told(void **state)
+TEST(what_a_value_has_to_live_is_told)
 {
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     answer_to(operation(QUO_METHOD_GET), res);
     assert_null(header("quorate-ttl"));
     res.left_ms = 1;
@@ -86,21 +78,19 @@ static void what_a_value_has_to_live_is_told(void **state)
     assert_string_equal(header("quorate-ttl"), "315619200.000");
 }
 
-static void a_settled_value_keeps_its_tag(void **state)
+TEST(a_settled_value_keeps_its_tag)
 {
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     res.record.version = (struct quo_version){0xfff00, 1};
     answer_to(operation(QUO_METHOD_GET), res);
     assert_string_equal(header("etag"), TAG);
 }
 
-static void a_write_has_a_tag_and_no_body(void **state)
+TEST(a_write_has_a_tag_and_no_body)
 {
     static const enum quo_method methods[] = {QUO_METHOD_PUT, QUO_METHOD_DELETE};
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(methods); i++) {
         answer_to(operation(methods[i]), response(QUO_VERDICT_WRITTEN));
         assert_int_equal(answer.status, 204);
@@ -112,7 +102,7 @@ static void a_write_has_a_tag_and_no_body(void **state)
     }
 }
 
-static void conditions_of_reads_are_kept(void **state)
+TEST(conditions_of_reads_are_kept)
 {
     static const struct {
         const char *if_match, *if_none_match;
@@ -123,7 +113,6 @@ static void conditions_of_reads_are_kept(void **state)
         {TAG, TAG, 304}, {OTHER, TAG, 412},   {"", OTHER "," TAG, 304},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_operation op = operation(QUO_METHOD_GET);
 
@@ -143,12 +132,11 @@ static void conditions_of_reads_are_kept(void **state)
     }
 }
 
-static void a_weak_tag_is_named_with_its_cause(void **state)
+TEST(a_weak_tag_is_named_with_its_cause)
 {
     struct quo_operation get = operation(QUO_METHOD_GET), put = operation(QUO_METHOD_PUT);
     struct quo_response failed = decided(QUO_CHANGE_CONDITION);
 
-    (void)state;
     get.if_match = quo_slice_of(OTHER ", W/" TAG);
     answer_to(get, response(QUO_VERDICT_FOUND));
     assert_int_equal(answer.status, 412);
@@ -166,12 +154,11 @@ static void a_weak_tag_is_named_with_its_cause(void **state)
     assert_true(body_has("a weak tag"));
 }
 
-static void caches_ask_before_they_show_a_copy(void **state)
+TEST(caches_ask_before_they_show_a_copy)
 {
     static const char vary[] = "consistency, session-token";
     struct quo_problem problem;
 
-    (void)state;
     answer_to(operation(QUO_METHOD_GET), response(QUO_VERDICT_ABSENT));
     assert_string_equal(header("cache-control"), "no-cache");
     assert_string_equal(header("vary"), vary);
@@ -186,11 +173,10 @@ static void caches_ask_before_they_show_a_copy(void **state)
     assert_string_equal(header("cache-control"), "no-cache");
 }
 
-static void absence_is_told_at_its_level(void **state)
+TEST(absence_is_told_at_its_level)
 {
     struct quo_response res = response(QUO_VERDICT_ABSENT);
 
-    (void)state;
     res.receipt.version = QUO_VERSION_NONE;
     answer_to(operation(QUO_METHOD_HEAD), res);
     assert_int_equal(answer.status, 404);
@@ -207,7 +193,7 @@ static const char *words_of(enum quo_status refusal)
     return refusal == QUO_BUSY ? "a limit is reached, or" : quo_status_text(refusal);
 }
 
-static void refusals_have_their_status(void **state)
+TEST(refusals_have_their_status)
 {
     static const struct {
         enum quo_status refusal;
@@ -222,7 +208,6 @@ static void refusals_have_their_status(void **state)
         {QUO_MALFORMED, 500, "internal"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_response res = response(QUO_VERDICT_REFUSED);
 
@@ -245,11 +230,10 @@ static void refusals_have_their_status(void **state)
     }
 }
 
-static void shortages_are_counted(void **state)
+TEST(shortages_are_counted)
 {
     struct quo_response res = response(QUO_VERDICT_UNAVAILABLE);
 
-    (void)state;
     res.receipt.replies = 1;
     answer_to(operation(QUO_METHOD_GET), res);
     assert_int_equal(answer.status, 503);
@@ -270,11 +254,10 @@ static void shortages_are_counted(void **state)
     assert_true(body_has("\"outcome\":\"not-applied\""));
 }
 
-static void missing_nodes_are_named(void **state)
+TEST(missing_nodes_are_named)
 {
     struct quo_response res = response(QUO_VERDICT_UNAVAILABLE);
 
-    (void)state;
     res.receipt.replies = 0;
     res.receipt.missing_count = 3;
     for (uint16_t i = 0; i < 3; i++) {
@@ -299,7 +282,7 @@ static void missing_nodes_are_named(void **state)
     assert_true(body_has("Missing: node-2."));
 }
 
-static void late_answers_lead_somewhere(void **state)
+TEST(late_answers_lead_somewhere)
 {
     static const struct {
         enum quo_route route;
@@ -313,7 +296,6 @@ static void late_answers_lead_somewhere(void **state)
         {QUO_ROUTE_ADD, QUO_METHOD_POST, QUO_UNKNOWN, "If it had an Idempotency-Key"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_operation op = operation(rows[i].method);
         struct quo_response res = response(QUO_VERDICT_TIMEOUT);
@@ -331,11 +313,10 @@ static void late_answers_lead_somewhere(void **state)
     }
 }
 
-static void a_late_read_has_no_operation(void **state)
+TEST(a_late_read_has_no_operation)
 {
     struct quo_response res = response(QUO_VERDICT_TIMEOUT);
 
-    (void)state;
     answer_to(operation(QUO_METHOD_GET), res);
     assert_int_equal(answer.status, 504);
     assert_null(header("link"));
@@ -347,7 +328,7 @@ static void a_late_read_has_no_operation(void **state)
     assert_false(body_has("\"operation\""));
 }
 
-static void receipts_say_what_the_replicas_showed(void **state)
+TEST(receipts_say_what_the_replicas_showed)
 {
     static const char read[] =
         "level=strong, asked=strong, n=3, r=2, replies=2, acks=2, disk=1, rtt=1, "
@@ -362,7 +343,6 @@ static void receipts_say_what_the_replicas_showed(void **state)
     char out[QUO_RECEIPT_MAX];
     size_t len;
 
-    (void)state;
     len = quo_receipt_format(&res, &op.consistency, false, map, out);
     assert_int_equal(len, sizeof read - 1);
     assert_memory_equal(out, read, len);
@@ -373,12 +353,11 @@ static void receipts_say_what_the_replicas_showed(void **state)
     assert_memory_equal(out, write, len);
 }
 
-static void receipts_name_zones_where_there_are_some(void **state)
+TEST(receipts_name_zones_where_there_are_some)
 {
     struct quo_operation op = operation(QUO_METHOD_GET);
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     res.receipt.answered[1] = 13;
     for (uint32_t i = 0; i < 3; i++)
         snprintf(map->nodes[i].zone, sizeof map->nodes[i].zone, "%s", i == 0 ? "a" : "eu-west-1b");
@@ -396,7 +375,7 @@ static void receipts_name_zones_where_there_are_some(void **state)
 }
 
 /* Of the longest names, each in a zone of its own. */
-static void the_names_of_all_members_fit(void **state)
+TEST(the_names_of_all_members_fit)
 {
     struct quo_operation op = operation(QUO_METHOD_PUT);
     struct quo_response res = response(QUO_VERDICT_WRITTEN);
@@ -404,7 +383,6 @@ static void the_names_of_all_members_fit(void **state)
     struct quo_node_info nodes[QUO_MEMBERS_MAX];
     char out[QUO_RECEIPT_MAX];
 
-    (void)state;
     memcpy(nodes, map->nodes, sizeof nodes);
     map->node_count = res.receipt.replies = QUO_MEMBERS_MAX;
     for (uint8_t i = 0; i < QUO_MEMBERS_MAX; i++) {
@@ -422,12 +400,11 @@ static void the_names_of_all_members_fit(void **state)
     map->node_count = count;
 }
 
-static void receipts_tell_that_something_newer_was_there(void **state)
+TEST(receipts_tell_that_something_newer_was_there)
 {
     struct quo_operation op = operation(QUO_METHOD_PUT);
     struct quo_response res = response(QUO_VERDICT_WRITTEN);
 
-    (void)state;
     answer_to(op, res);
     assert_null(strstr(header("consistency-receipt"), "superseded"));
     res.receipt.superseded = true;
@@ -435,12 +412,11 @@ static void receipts_tell_that_something_newer_was_there(void **state)
     assert_non_null(strstr(header("consistency-receipt"), ", superseded, "));
 }
 
-static void receipts_tell_replicas_from_those_who_stand_in(void **state)
+TEST(receipts_tell_replicas_from_those_who_stand_in)
 {
     struct quo_operation op = operation(QUO_METHOD_PUT);
     struct quo_response res = response(QUO_VERDICT_WRITTEN);
 
-    (void)state;
     op.consistency = (struct quo_consistency){
         .level = QUO_LEVEL_EVENTUAL, .sloppy = true, .n = 3, .w = 2, .dw = 2};
     res.receipt.level = QUO_LEVEL_EVENTUAL;
@@ -460,7 +436,7 @@ static void receipts_tell_replicas_from_those_who_stand_in(void **state)
     assert_null(strstr(header("consistency-receipt"), "hints"));
 }
 
-static void the_longest_receipt_fits(void **state)
+TEST(the_longest_receipt_fits)
 {
     struct quo_operation op = operation(QUO_METHOD_GET);
     struct quo_response res = response(QUO_VERDICT_FOUND);
@@ -468,7 +444,6 @@ static void the_longest_receipt_fits(void **state)
     char out[QUO_RECEIPT_MAX], id[QUO_REQUEST_ID_MAX + 1];
     struct quo_answer_facts long_facts = {.request_id = id, .total_us = UINT64_MAX};
 
-    (void)state;
     memset(id, 'i', sizeof id);
     id[QUO_REQUEST_ID_MAX] = 0;
     memset(map->nodes[0].name, 'n', QUO_NAME_MAX);
@@ -501,12 +476,11 @@ static void the_longest_receipt_fits(void **state)
     snprintf(map->nodes[0].name, sizeof map->nodes[0].name, "node-1");
 }
 
-static void who_was_waited_for_is_named(void **state)
+TEST(who_was_waited_for_is_named)
 {
     struct quo_response res = response(QUO_VERDICT_FOUND);
     char names[QUO_WAITED_MAX];
 
-    (void)state;
     res.receipt.answered[1] = 13;
     assert_int_equal(quo_waited_for(&res.receipt, map, names), 6);
     assert_memory_equal(names, "node-3", 6);
@@ -519,11 +493,10 @@ static void who_was_waited_for_is_named(void **state)
     assert_int_equal(quo_waited_for(&res.receipt, map, names), 0);
 }
 
-static void problems_and_options_list_methods(void **state)
+TEST(problems_and_options_list_methods)
 {
     struct quo_problem problem;
 
-    (void)state;
     quo_problem_set(&problem, QUO_PROBLEM_METHOD_NOT_ALLOWED, "x");
     quo_answer_problem(&problem, QUO_METHOD_GET | QUO_METHOD_OPTIONS, &facts, &answer);
     assert_int_equal(answer.status, 405);
@@ -544,35 +517,4 @@ static void problems_and_options_list_methods(void **state)
     assert_null(header("accept-patch"));
     quo_answer_options(QUO_METHOD_PATCH, &facts, &answer);
     assert_string_equal(header("accept-patch"), "application/merge-patch+json");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_value_is_given_as_it_was_stored),
-        cmocka_unit_test(stored_pages_have_no_rights),
-        cmocka_unit_test(pages_of_others_read_what_is_shared),
-        cmocka_unit_test(what_a_value_has_to_live_is_told),
-        cmocka_unit_test(a_settled_value_keeps_its_tag),
-        cmocka_unit_test(a_write_has_a_tag_and_no_body),
-        cmocka_unit_test(conditions_of_reads_are_kept),
-        cmocka_unit_test(a_weak_tag_is_named_with_its_cause),
-        cmocka_unit_test(caches_ask_before_they_show_a_copy),
-        cmocka_unit_test(absence_is_told_at_its_level),
-        cmocka_unit_test(refusals_have_their_status),
-        cmocka_unit_test(shortages_are_counted),
-        cmocka_unit_test(missing_nodes_are_named),
-        cmocka_unit_test(late_answers_lead_somewhere),
-        cmocka_unit_test(a_late_read_has_no_operation),
-        cmocka_unit_test(receipts_say_what_the_replicas_showed),
-        cmocka_unit_test(receipts_name_zones_where_there_are_some),
-        cmocka_unit_test(the_names_of_all_members_fit),
-        cmocka_unit_test(receipts_tell_that_something_newer_was_there),
-        cmocka_unit_test(receipts_tell_replicas_from_those_who_stand_in),
-        cmocka_unit_test(the_longest_receipt_fits),
-        cmocka_unit_test(who_was_waited_for_is_named),
-        cmocka_unit_test(problems_and_options_list_methods),
-    };
-
-    return cmocka_run_group_tests(tests, make_map, free_map);
 }

@@ -1,14 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/answer/answer_collection.h"
 #include "proxy/text/utf8.h"
+#include "tests/support/test.h"
 
 #define ID "0000000000000a000000000000000b00"
 
@@ -39,6 +31,8 @@ static int teardown(void **state)
     free(map);
     return 0;
 }
+
+AROUND_EACH_TEST(setup, teardown);
 
 static void ask(enum quo_route route, enum quo_method method)
 {
@@ -96,11 +90,10 @@ static struct quo_response written(enum quo_verdict verdict, enum quo_effectuali
     };
 }
 
-static void an_append_says_where_its_entry_is(void **state)
+TEST(an_append_says_where_its_entry_is)
 {
     struct quo_response response = written(QUO_VERDICT_WRITTEN, QUO_APPLIED);
     struct quo_append_answer appended = {.response = &response, .id = id};
-    (void)state;
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_POST);
     quo_answer_appended(&of, &appended, &answer);
@@ -114,11 +107,10 @@ static void an_append_says_where_its_entry_is(void **state)
     assert_string_equal(header("idempotent-replayed"), "?1");
 }
 
-static void an_append_that_failed_says_what_is_known(void **state)
+TEST(an_append_that_failed_says_what_is_known)
 {
     struct quo_response response = written(QUO_VERDICT_TIMEOUT, QUO_UNKNOWN);
     struct quo_append_answer appended = {.response = &response, .id = id};
-    (void)state;
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_POST);
     quo_answer_appended(&of, &appended, &answer);
@@ -153,7 +145,7 @@ static struct quo_slice record(const char *type, struct quo_slice value)
     return quo_slice(out, quo_record_size(&made));
 }
 
-static void a_page_shows_values_as_what_they_are(void **state)
+TEST(a_page_shows_values_as_what_they_are)
 {
     const struct quo_page_entry entries[] = {
         {id, 7, record("application/json; charset=utf-8", quo_slice_of("{\"a\":1}")), UINT64_MAX},
@@ -170,7 +162,6 @@ static void a_page_shows_values_as_what_they_are(void **state)
         .sealed = {0x900, 0},
     };
 #define WHEN "\"id\":\"" ID "\",\"time\":\"1970-01-01T00:00:00.000Z\""
-    (void)state;
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_GET);
     quo_answer_timeline(&of, &page, &body, &answer);
@@ -201,7 +192,7 @@ static void a_page_shows_values_as_what_they_are(void **state)
 }
 
 /* Older releases took types, and JSON, that are no UTF-8; a page is for everybody. */
-static void a_page_is_text_whatever_was_stored(void **state)
+TEST(a_page_is_text_whatever_was_stored)
 {
     const struct quo_page_entry entries[] = {
         {id, 1, record("a/b; name=caf\xe9", quo_slice_of("x")), UINT64_MAX},
@@ -213,7 +204,6 @@ static void a_page_is_text_whatever_was_stored(void **state)
     };
     const struct quo_page_answer page = {
         .verdict = QUO_VERDICT_FOUND, .entries = entries, .count = 3, .receipt = {.n = 3}};
-    (void)state;
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_GET);
     quo_answer_timeline(&of, &page, &body, &answer);
@@ -224,7 +214,7 @@ static void a_page_is_text_whatever_was_stored(void **state)
     quo_collection_body_free(&body);
 }
 
-static void a_set_shows_its_elements(void **state)
+TEST(a_set_shows_its_elements)
 {
     struct quo_set_list list = {
         .verdict = QUO_VERDICT_FOUND,
@@ -234,7 +224,6 @@ static void a_set_shows_its_elements(void **state)
         .after = quo_slice("\0\2\xc3\xa9", 4),
     };
     char cursor[QUO_SET_CURSOR_MAX + 1], text[QUO_SET_CURSOR_MAX + 128];
-    (void)state;
 
     ask(QUO_ROUTE_SET, QUO_METHOD_GET);
     quo_answer_set(&of, &list, &body, &answer);
@@ -271,7 +260,7 @@ static struct quo_slice tag_of_timeline(const struct quo_page_answer *page)
     return quo_slice_of(tag);
 }
 
-static void the_tag_of_a_timeline_is_that_of_its_entries(void **state)
+TEST(the_tag_of_a_timeline_is_that_of_its_entries)
 {
     struct quo_page_entry entries[] = {
         {.id = {.version = {7, 1}}, .value_len = 1, .expires_ms = UINT64_MAX},
@@ -282,7 +271,6 @@ static void the_tag_of_a_timeline_is_that_of_its_entries(void **state)
                                    .count = 2,
                                    .receipt = {.n = 3},
                                    .sealed = {3, 3}};
-    (void)state;
 
     ask(QUO_ROUTE_TIMELINE, QUO_METHOD_GET);
     const struct quo_slice tag = tag_of_timeline(&page);
@@ -308,7 +296,7 @@ static void the_tag_of_a_timeline_is_that_of_its_entries(void **state)
     assert_true(quo_answer_timeline_is_news(&operation, &page));
 }
 
-static void the_tag_of_a_set_is_that_of_its_elements(void **state)
+TEST(the_tag_of_a_set_is_that_of_its_elements)
 {
     struct quo_set_list list = {
         .verdict = QUO_VERDICT_FOUND,
@@ -316,7 +304,6 @@ static void the_tag_of_a_set_is_that_of_its_elements(void **state)
         .count = 2,
     };
     char tag[64];
-    (void)state;
 
     ask(QUO_ROUTE_SET, QUO_METHOD_GET);
     quo_answer_set(&of, &list, &body, &answer);
@@ -348,11 +335,10 @@ static void the_tag_of_a_set_is_that_of_its_elements(void **state)
     assert_true(quo_answer_set_is_news(&operation, &list));
 }
 
-static void changes_are_counted(void **state)
+TEST(changes_are_counted)
 {
     struct quo_response response = written(QUO_VERDICT_WRITTEN, QUO_APPLIED);
     const struct quo_set_changed changed = {.response = &response, .count = 3};
-    (void)state;
 
     ask(QUO_ROUTE_SET_ADD, QUO_METHOD_POST);
     quo_answer_set_changed(&of, &changed, &answer);
@@ -368,10 +354,9 @@ static void changes_are_counted(void **state)
     assert_true(body_has("\"do\":\"Send the request again: doing it twice"));
 }
 
-static void an_entry_is_answered_as_a_key_is(void **state)
+TEST(an_entry_is_answered_as_a_key_is)
 {
     struct quo_response response = written(QUO_VERDICT_ABSENT, QUO_NOT_APPLIED);
-    (void)state;
 
     ask(QUO_ROUTE_ENTRY, QUO_METHOD_GET);
     quo_answer_entry(&of, &response, &answer);
@@ -384,21 +369,4 @@ static void an_entry_is_answered_as_a_key_is(void **state)
     quo_answer_entry(&of, &response, &answer);
     assert_int_equal(answer.status, 504);
     assert_string_equal(header("link"), "");
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(an_append_says_where_its_entry_is),
-        TEST(an_append_that_failed_says_what_is_known),
-        TEST(a_page_shows_values_as_what_they_are),
-        TEST(a_page_is_text_whatever_was_stored),
-        TEST(a_set_shows_its_elements),
-        TEST(the_tag_of_a_timeline_is_that_of_its_entries),
-        TEST(the_tag_of_a_set_is_that_of_its_elements),
-        TEST(changes_are_counted),
-        TEST(an_entry_is_answered_as_a_key_is),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
 /* Answers of counters: additions, sums, and what a slot refuses. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
+#include "tests/support/test.h"
 #include "tests/unit/http/answer_fixture.h"
 
 static struct quo_namespace merging;
@@ -21,11 +15,12 @@ static struct quo_operation at(enum quo_route route, enum quo_method method)
     return ret;
 }
 
-static void an_addition_says_no_more_than_that(void **state)
+AROUND_ALL_TESTS(make_map, free_map);
+
+TEST(an_addition_says_no_more_than_that)
 {
     struct quo_response res = response(QUO_VERDICT_WRITTEN);
 
-    (void)state;
     answer_to(at(QUO_ROUTE_ADD, QUO_METHOD_POST), res);
     assert_int_equal(answer.status, 204);
     assert_false(answer.has_length);
@@ -38,7 +33,7 @@ static void an_addition_says_no_more_than_that(void **state)
     assert_string_equal(header("idempotent-replayed"), "?1");
 }
 
-static void what_a_slot_refuses_has_its_problem(void **state)
+TEST(what_a_slot_refuses_has_its_problem)
 {
     static const struct {
         enum quo_status refusal;
@@ -53,7 +48,6 @@ static void what_a_slot_refuses_has_its_problem(void **state)
         {QUO_SKEW, 503, "clock-skew", "\"not-applied\""},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_response res = response(QUO_VERDICT_REFUSED);
 
@@ -66,11 +60,10 @@ static void what_a_slot_refuses_has_its_problem(void **state)
 }
 
 /* Two of three are enough for the level, and yet nobody may add it but one. */
-static void an_addition_names_the_replica_that_it_waits_for(void **state)
+TEST(an_addition_names_the_replica_that_it_waits_for)
 {
     struct quo_response res = response(QUO_VERDICT_UNAVAILABLE);
 
-    (void)state;
     res.receipt.replies = 0;
     res.receipt.missing_count = 3;
     for (uint16_t i = 0; i < 3; i++) {
@@ -89,11 +82,10 @@ static void an_addition_names_the_replica_that_it_waits_for(void **state)
 }
 
 /* Nobody could tell what became of it: the slots know it by its key alone. */
-static void an_unknown_addition_has_no_operation(void **state)
+TEST(an_unknown_addition_has_no_operation)
 {
     struct quo_response res = response(QUO_VERDICT_TIMEOUT);
 
-    (void)state;
     res.outcome = QUO_UNKNOWN;
     answer_to(at(QUO_ROUTE_ADD, QUO_METHOD_POST), res);
     assert_int_equal(answer.status, 504);
@@ -113,12 +105,11 @@ static void sum_to(struct quo_operation op, struct quo_response res, const int64
     quo_answer_sum(&op, &res, &sum, map, &facts, &answer);
 }
 
-static void a_sum_is_a_value(void **state)
+TEST(a_sum_is_a_value)
 {
     static const int64_t some[] = {INT64_MAX, -5, INT64_MIN, 7}, many[] = {INT64_MAX, 1};
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     res.receipt.version = QUO_VERSION_NONE;
     sum_to(at(QUO_ROUTE_COUNTER, QUO_METHOD_GET), res, some, 4);
     assert_int_equal(answer.status, 200);
@@ -150,14 +141,13 @@ static bool is_news(struct quo_operation op, enum quo_verdict verdict, const cha
 }
 
 /* Whatever the parts are that make it. */
-static void the_tag_of_a_sum_is_that_of_its_value(void **state)
+TEST(the_tag_of_a_sum_is_that_of_its_value)
 {
     static const int64_t some[] = {7, -3}, others[] = {4}, more[] = {5};
     struct quo_response res = response(QUO_VERDICT_FOUND);
     struct quo_operation op = at(QUO_ROUTE_COUNTER, QUO_METHOD_GET);
     char tag[QUO_ANSWER_TEXT_MAX + 1];
 
-    (void)state;
     sum_to(op, res, some, 2);
     snprintf(tag, sizeof tag, "%s", header("etag"));
     sum_to(op, res, others, 1);
@@ -178,11 +168,10 @@ static void the_tag_of_a_sum_is_that_of_its_value(void **state)
     assert_true(is_news(op, QUO_VERDICT_FOUND, tag, 4));
 }
 
-static void without_a_sum(void **state)
+TEST(without_a_sum)
 {
     struct quo_response res = response(QUO_VERDICT_ABSENT);
 
-    (void)state;
     res.record = (struct quo_record){0};
     res.receipt.version = QUO_VERSION_NONE;
     sum_to(at(QUO_ROUTE_COUNTER, QUO_METHOD_GET), res, NULL, 0);
@@ -198,12 +187,11 @@ static void without_a_sum(void **state)
     assert_true(body_has("storage-failed"));
 }
 
-static void a_key_can_be_a_counter(void **state)
+TEST(a_key_can_be_a_counter)
 {
     struct quo_operation op = operation(QUO_METHOD_GET);
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     op.route = QUO_ROUTE_COUNTER;
     res.record.value = quo_slice_of("-42");
     answer_to(op, res);
@@ -226,19 +214,4 @@ static void a_key_can_be_a_counter(void **state)
     assert_true(body_has("not-a-counter"));
     answer_to(op, response(QUO_VERDICT_ABSENT));
     assert_int_equal(answer.status, 404);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_addition_says_no_more_than_that),
-        cmocka_unit_test(what_a_slot_refuses_has_its_problem),
-        cmocka_unit_test(an_addition_names_the_replica_that_it_waits_for),
-        cmocka_unit_test(an_unknown_addition_has_no_operation),
-        cmocka_unit_test(a_sum_is_a_value),
-        cmocka_unit_test(the_tag_of_a_sum_is_that_of_its_value),
-        cmocka_unit_test(without_a_sum),
-        cmocka_unit_test(a_key_can_be_a_counter),
-    };
-    return cmocka_run_group_tests(tests, make_map, free_map);
 }

@@ -1,12 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/answer/answer_list.h"
 #include "proxy/http/syntax/etag.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/answer_fixture.h"
 
 static struct quo_text text;
@@ -48,9 +42,10 @@ static void make(struct quo_operation op, struct quo_list_answer list)
     assert_string_equal(header("server-timing"), "total;dur=1234.567, quorum;dur=0.310");
 }
 
-static void pages_are_documents(void **state)
+AROUND_ALL_TESTS(make_map, free_map);
+
+TEST(pages_are_documents)
 {
-    (void)state;
     const struct quo_listed_key keys[] = {
         {.key = quo_slice_of("a/b c"),
          .changed = {0xa00, 0xb00},
@@ -77,50 +72,8 @@ static void pages_are_documents(void **state)
                         "],\"cursor\":null}\n"));
 }
 
-static void names_are_listed_under_what_they_are(void **state)
+TEST(nothing_is_a_page)
 {
-    static const struct quo_listed_key names[] = {{.key = {(const uint8_t *)"a/\xff", 3}}};
-    struct quo_operation op = listing("a/");
-    struct quo_list_answer list = found(names, 1);
-
-    (void)state;
-    op.route = QUO_ROUTE_SETS;
-    op.listed = QUO_COLLECTION_SET;
-    make(op, list);
-    assert_true(body_is("{\"sets\":[{\"name\":\"a%2F%FF\"}],\"cursor\":null}\n"));
-    list.more = list.is_sorted = true;
-    list.after = names[0].key;
-    make(op, list);
-    static const char path[] = "</v1/sets/bank?prefix=a%2F&limit=50&cursor=";
-    assert_memory_equal(header("link"), path, sizeof path - 1);
-}
-
-static void a_page_that_the_client_has_is_not_sent_again(void **state)
-{
-    (void)state;
-    struct quo_listed_key key = {.key = quo_slice_of("a"), .changed = {0xa00, 0xb00}};
-    struct quo_operation op = listing("a");
-    char etag[QUO_ETAG_SIZE];
-
-    make(op, found(&key, 1));
-    memcpy(etag, header("etag"), sizeof etag);
-    op.if_none_match = quo_slice(etag, sizeof etag);
-    struct quo_list_answer list = found(&key, 1);
-    assert_false(quo_answer_list_is_news(&op, &list));
-    make(op, list);
-    assert_int_equal(answer.status, 304);
-    assert_int_equal(answer.body.len, 0);
-    key.changed.hlc++;
-    assert_true(quo_answer_list_is_news(&op, &list));
-    make(op, list);
-    assert_int_equal(answer.status, 200);
-    list.more = true;
-    assert_true(quo_answer_list_is_news(&op, &list));
-}
-
-static void nothing_is_a_page(void **state)
-{
-    (void)state;
     make(listing(""), found(NULL, 0));
     assert_true(body_is("{\"keys\":[],\"cursor\":null}\n"));
 }
@@ -145,9 +98,8 @@ static void expect_link(const char *before, struct quo_slice prefix, uint16_t pa
     assert_true(body_has(cursor));
 }
 
-static void more_is_linked_to(void **state)
+TEST(more_is_linked_to)
 {
-    (void)state;
     struct quo_list_answer list = found(NULL, 0);
     struct quo_operation op = listing("a/");
     list.more = true;
@@ -165,9 +117,8 @@ static void more_is_linked_to(void **state)
                 quo_slice(NULL, 0));
 }
 
-static void the_longest_prefix_has_room(void **state)
+TEST(the_longest_prefix_has_room)
 {
-    (void)state;
     static char prefix[QUO_KEY_MAX + 1];
     memset(prefix, '\xff', QUO_KEY_MAX);
     struct quo_list_answer list = found(NULL, 0);
@@ -183,9 +134,8 @@ static void the_longest_prefix_has_room(void **state)
     assert_true(len > 4 * QUO_KEY_MAX);
 }
 
-static void failures_are_problems(void **state)
+TEST(failures_are_problems)
 {
-    (void)state;
     struct quo_list_answer list = found(NULL, 0);
     list.verdict = QUO_VERDICT_UNAVAILABLE;
     list.receipt.replies = 1;
@@ -204,16 +154,41 @@ static void failures_are_problems(void **state)
     quo_text_free(&text);
 }
 
-int main(void)
+TEST(names_are_listed_under_what_they_are)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pages_are_documents),
-        cmocka_unit_test(nothing_is_a_page),
-        cmocka_unit_test(more_is_linked_to),
-        cmocka_unit_test(the_longest_prefix_has_room),
-        cmocka_unit_test(failures_are_problems),
-        cmocka_unit_test(names_are_listed_under_what_they_are),
-        cmocka_unit_test(a_page_that_the_client_has_is_not_sent_again),
-    };
-    return cmocka_run_group_tests(tests, make_map, free_map);
+    static const struct quo_listed_key names[] = {{.key = {(const uint8_t *)"a/\xff", 3}}};
+    struct quo_operation op = listing("a/");
+    struct quo_list_answer list = found(names, 1);
+
+    op.route = QUO_ROUTE_SETS;
+    op.listed = QUO_COLLECTION_SET;
+    make(op, list);
+    assert_true(body_is("{\"sets\":[{\"name\":\"a%2F%FF\"}],\"cursor\":null}\n"));
+    list.more = list.is_sorted = true;
+    list.after = names[0].key;
+    make(op, list);
+    static const char path[] = "</v1/sets/bank?prefix=a%2F&limit=50&cursor=";
+    assert_memory_equal(header("link"), path, sizeof path - 1);
+}
+
+TEST(a_page_that_the_client_has_is_not_sent_again)
+{
+    struct quo_listed_key key = {.key = quo_slice_of("a"), .changed = {0xa00, 0xb00}};
+    struct quo_operation op = listing("a");
+    char etag[QUO_ETAG_SIZE];
+
+    make(op, found(&key, 1));
+    memcpy(etag, header("etag"), sizeof etag);
+    op.if_none_match = quo_slice(etag, sizeof etag);
+    struct quo_list_answer list = found(&key, 1);
+    assert_false(quo_answer_list_is_news(&op, &list));
+    make(op, list);
+    assert_int_equal(answer.status, 304);
+    assert_int_equal(answer.body.len, 0);
+    key.changed.hlc++;
+    assert_true(quo_answer_list_is_news(&op, &list));
+    make(op, list);
+    assert_int_equal(answer.status, 200);
+    list.more = true;
+    assert_true(quo_answer_list_is_news(&op, &list));
 }

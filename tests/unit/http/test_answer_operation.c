@@ -1,10 +1,4 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
+#include "tests/support/test.h"
 #include "tests/unit/http/answer_fixture.h"
 
 #define BLIND_ID "v0000000000000a000000000000000b00"
@@ -52,11 +46,12 @@ static void assert_answer(const char *id, const char *rest)
     assert_null(header("etag"));
 }
 
-static void what_the_record_remembers_is_told(void **state)
+AROUND_ALL_TESTS(make_map, free_map);
+
+TEST(what_the_record_remembers_is_told)
 {
     struct quo_operation op = asking(OPERATION_ID, QUO_ROUTE_OPERATION);
 
-    (void)state;
     answer_to(op, remembering(QUO_CHANGE_DONE, 0));
     assert_answer(OPERATION_ID, "\"state\":\"applied\",\"code\":\"done\","
                                 "\"etag\":\"\\\"0000000000000a000000000000000b00\\\"\"");
@@ -69,12 +64,11 @@ static void what_the_record_remembers_is_told(void **state)
     assert_answer(OPERATION_ID, "\"state\":\"not-applied\",\"code\":\"operation-fenced\"");
 }
 
-static void what_it_does_not_is_open_or_lost(void **state)
+TEST(what_it_does_not_is_open_or_lost)
 {
     struct quo_operation op = asking(OPERATION_ID, QUO_ROUTE_OPERATION);
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     res.record.version = res.record.changed = (struct quo_version){op.id.since + 7, 1};
     answer_to(op, res);
     assert_answer(OPERATION_ID, "\"state\":\"in-flight\"");
@@ -89,11 +83,10 @@ static void what_it_does_not_is_open_or_lost(void **state)
     assert_null(header("operation-id"));
 }
 
-static void deleted_keys_remember_as_well(void **state)
+TEST(deleted_keys_remember_as_well)
 {
     struct quo_response res = remembering(QUO_CHANGE_DONE, 0);
 
-    (void)state;
     res.verdict = QUO_VERDICT_ABSENT;
     res.record.flags = QUO_RECORD_TOMBSTONE;
     res.record.value = quo_slice(NULL, 0);
@@ -103,12 +96,11 @@ static void deleted_keys_remember_as_well(void **state)
     assert_true(body_has("\"applied\""));
 }
 
-static void blind_writes_are_seen_by_their_version(void **state)
+TEST(blind_writes_are_seen_by_their_version)
 {
     struct quo_operation op = asking(BLIND_ID, QUO_ROUTE_OPERATION);
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     answer_to(op, res);
     assert_answer(BLIND_ID, "\"state\":\"applied\","
                             "\"etag\":\"\\\"0000000000000a000000000000000b00\\\"\"");
@@ -128,12 +120,11 @@ static void blind_writes_are_seen_by_their_version(void **state)
     assert_answer(BLIND_ID, "\"state\":\"in-flight\"");
 }
 
-static void resolutions_are_told_alike(void **state)
+TEST(resolutions_are_told_alike)
 {
     struct quo_operation op = asking(OPERATION_ID, QUO_ROUTE_RESOLVE);
     struct quo_response res = decided(QUO_CHANGE_DONE);
 
-    (void)state;
     res.change.replayed = true;
     answer_to(op, res);
     assert_answer(OPERATION_ID, "\"state\":\"applied\",\"code\":\"done\","
@@ -152,12 +143,11 @@ static void resolutions_are_told_alike(void **state)
     assert_answer(OPERATION_ID, "\"state\":\"unknown\"");
 }
 
-static void resolutions_can_fail(void **state)
+TEST(resolutions_can_fail)
 {
     struct quo_operation op = asking(OPERATION_ID, QUO_ROUTE_RESOLVE);
     struct quo_response res = decided(QUO_CHANGE_DONE);
 
-    (void)state;
     answer_to(op, decided(QUO_CHANGE_RING_FULL));
     assert_int_equal(answer.status, 429);
     answer_to(op, decided(QUO_CHANGE_NO_MEMORY));
@@ -171,18 +161,4 @@ static void resolutions_can_fail(void **state)
     answer_to(asking(OPERATION_ID, QUO_ROUTE_OPERATION), res);
     assert_int_equal(answer.status, 504);
     assert_null(header("link"));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_the_record_remembers_is_told),
-        cmocka_unit_test(what_it_does_not_is_open_or_lost),
-        cmocka_unit_test(deleted_keys_remember_as_well),
-        cmocka_unit_test(blind_writes_are_seen_by_their_version),
-        cmocka_unit_test(resolutions_are_told_alike),
-        cmocka_unit_test(resolutions_can_fail),
-    };
-
-    return cmocka_run_group_tests(tests, make_map, free_map);
 }

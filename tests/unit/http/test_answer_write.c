@@ -1,10 +1,4 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
+#include "tests/support/test.h"
 #include "tests/unit/http/answer_fixture.h"
 
 static struct quo_operation adding(void)
@@ -32,11 +26,12 @@ static struct quo_response without_value(struct quo_response res)
     return res;
 }
 
-static void a_consensus_write_has_its_name(void **state)
+AROUND_ALL_TESTS(make_map, free_map);
+
+TEST(a_consensus_write_has_its_name)
 {
     static const enum quo_method methods[] = {QUO_METHOD_PUT, QUO_METHOD_DELETE, QUO_METHOD_PATCH};
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(methods); i++) {
         answer_to(operation(methods[i]), decided(QUO_CHANGE_DONE));
         assert_int_equal(answer.status, 204);
@@ -48,11 +43,10 @@ static void a_consensus_write_has_its_name(void **state)
     }
 }
 
-static void a_replay_is_answered_as_the_first_attempt(void **state)
+TEST(a_replay_is_answered_as_the_first_attempt)
 {
     struct quo_response res = decided(QUO_CHANGE_DONE);
 
-    (void)state;
     res.change.replayed = true;
     /* Another write came since. */
     res.record.changed = res.receipt.version = (struct quo_version){0xc00, 0xd00};
@@ -67,20 +61,18 @@ static void a_replay_is_answered_as_the_first_attempt(void **state)
     assert_string_equal(header("etag"), TAG);
 }
 
-static void a_delete_of_nothing_has_no_tag(void **state)
+TEST(a_delete_of_nothing_has_no_tag)
 {
     struct quo_response res = without_value(decided(QUO_CHANGE_DONE));
 
-    (void)state;
     res.change.changed = QUO_VERSION_NONE;
     answer_to(operation(QUO_METHOD_DELETE), res);
     assert_int_equal(answer.status, 204);
     assert_null(header("etag"));
 }
 
-static void the_value_is_given_if_preferred(void **state)
+TEST(the_value_is_given_if_preferred)
 {
-    (void)state;
     answer_to(preferring(QUO_METHOD_PATCH), decided(QUO_CHANGE_DONE));
     assert_int_equal(answer.status, 200);
     assert_true(answer.has_length && body_is("value"));
@@ -97,11 +89,10 @@ static void the_value_is_given_if_preferred(void **state)
     assert_null(header("preference-applied"));
 }
 
-static void what_the_value_written_has_to_live_is_told(void **state)
+TEST(what_the_value_written_has_to_live_is_told)
 {
     struct quo_response res = decided(QUO_CHANGE_DONE);
 
-    (void)state;
     res.left_ms = 30000;
     answer_to(operation(QUO_METHOD_PUT), res);
     assert_int_equal(answer.status, 204);
@@ -112,11 +103,10 @@ static void what_the_value_written_has_to_live_is_told(void **state)
     assert_null(header("quorate-ttl"));
 }
 
-static void counters_are_told(void **state)
+TEST(counters_are_told)
 {
     struct quo_response res = decided(QUO_CHANGE_DONE);
 
-    (void)state;
     res.change.has_counter = true;
     res.change.counter = INT64_MIN;
     answer_to(adding(), res);
@@ -147,7 +137,7 @@ static void counters_are_told(void **state)
     assert_true(body_has("\"value\":-1"));
 }
 
-static void failed_conditions_show_what_is_there(void **state)
+TEST(failed_conditions_show_what_is_there)
 {
     static const struct {
         enum quo_condition_type condition;
@@ -160,7 +150,6 @@ static void failed_conditions_show_what_is_there(void **state)
         {QUO_CONDITION_ABSENT, true, "If-None-Match: * requires that it has none"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_response res = decided(QUO_CHANGE_CONDITION);
         struct quo_operation op = operation(QUO_METHOD_PUT);
@@ -189,11 +178,10 @@ static void failed_conditions_show_what_is_there(void **state)
     }
 }
 
-static void a_replayed_failure_says_so(void **state)
+TEST(a_replayed_failure_says_so)
 {
     struct quo_response res = decided(QUO_CHANGE_CONDITION);
 
-    (void)state;
     res.change.replayed = true;
     answer_to(operation(QUO_METHOD_PUT), res);
     assert_int_equal(answer.status, 412);
@@ -201,7 +189,7 @@ static void a_replayed_failure_says_so(void **state)
     assert_true(body_has("An earlier attempt"));
 }
 
-static void declined_writes_have_their_status(void **state)
+TEST(declined_writes_have_their_status)
 {
     static const struct {
         enum quo_change_code code;
@@ -221,7 +209,6 @@ static void declined_writes_have_their_status(void **state)
     };
     char type[64], outcome[64];
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         answer_to(operation(QUO_METHOD_PATCH), decided(rows[i].code));
         assert_int_equal(answer.status, rows[i].status);
@@ -238,11 +225,10 @@ static void declined_writes_have_their_status(void **state)
     assert_true(body_has("1000 bytes of namespace bank") && body_has("\"limit\":1000"));
 }
 
-static void late_writes_name_their_operation(void **state)
+TEST(late_writes_name_their_operation)
 {
     struct quo_response res = decided(QUO_CHANGE_DONE);
 
-    (void)state;
     res.verdict = QUO_VERDICT_TIMEOUT;
     for (int unknown = 0; unknown < 2; unknown++) {
         res.outcome = unknown ? QUO_UNKNOWN : QUO_NOT_APPLIED;
@@ -264,22 +250,4 @@ static void late_writes_name_their_operation(void **state)
     assert_int_equal(answer.status, 503);
     assert_null(header("link"));
     assert_false(body_has("\"operation\""));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_consensus_write_has_its_name),
-        cmocka_unit_test(a_replay_is_answered_as_the_first_attempt),
-        cmocka_unit_test(a_delete_of_nothing_has_no_tag),
-        cmocka_unit_test(the_value_is_given_if_preferred),
-        cmocka_unit_test(what_the_value_written_has_to_live_is_told),
-        cmocka_unit_test(counters_are_told),
-        cmocka_unit_test(failed_conditions_show_what_is_there),
-        cmocka_unit_test(a_replayed_failure_says_so),
-        cmocka_unit_test(declined_writes_have_their_status),
-        cmocka_unit_test(late_writes_name_their_operation),
-    };
-
-    return cmocka_run_group_tests(tests, make_map, free_map);
 }

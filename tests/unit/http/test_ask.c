@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/ask.h"
+#include "tests/support/test.h"
 
 enum { OK = QUO_PROBLEM_NONE, QUERY = QUO_PROBLEM_BAD_QUERY };
 enum { HEADER = QUO_PROBLEM_BAD_HEADER, CONSISTENCY = QUO_PROBLEM_BAD_CONSISTENCY };
@@ -18,12 +12,11 @@ static bool parse_query(const char *text, struct quo_ask *ret, struct quo_proble
            quo_ask_of_query(&query, ret, problem);
 }
 
-static void queries_are_read(void **state)
+TEST(queries_are_read)
 {
     struct quo_problem problem;
     struct quo_ask ask;
 
-    (void)state;
     assert_true(parse_query("", &ask, &problem));
     assert_true(quo_ask_is_nothing(&ask));
     assert_true(parse_query("&&", &ask, &problem));
@@ -63,7 +56,7 @@ static void expect_refused(const char *query, int type, const char *word)
     assert_int_equal(ask.r, 55);
 }
 
-static void bad_queries_are_refused(void **state)
+TEST(bad_queries_are_refused)
 {
     static const struct {
         const char *query;
@@ -117,12 +110,35 @@ static void bad_queries_are_refused(void **state)
         {"sloppy=1&sloppy=1", QUERY, "sloppy is given twice"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++)
         expect_refused(rows[i].query, rows[i].type, rows[i].word);
 }
 
-static void bad_times_to_live_are_refused(void **state)
+TEST(times_to_live_are_read)
+{
+    static const struct {
+        const char *query;
+        uint64_t ms;
+    } rows[] = {
+        {"ttl=1ms", 1},
+        {"ttl=30s", 30000},
+        {"ttl=5m", 300000},
+        {"ttl=12h", 43200000},
+        {"ttl=30d", 2592000000},
+        {"ttl=2592000000ms", 2592000000},
+        {"ttl=3653d", QUO_TTL_MAX_MS},
+    };
+    struct quo_problem problem;
+    struct quo_ask ask;
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        assert_true(parse_query(rows[i].query, &ask, &problem));
+        assert_int_equal(ask.ttl_ms, rows[i].ms);
+        assert_true(quo_ask_is_nothing(&ask)); /* of consistency */
+    }
+}
+
+TEST(bad_times_to_live_are_refused)
 {
     static const struct {
         const char *query, *word;
@@ -141,42 +157,15 @@ static void bad_times_to_live_are_refused(void **state)
         {"expires=1h", "a moment like"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++)
         expect_refused(rows[i].query, QUERY, rows[i].word);
 }
 
-static void times_to_live_are_read(void **state)
-{
-    static const struct {
-        const char *query;
-        uint64_t ms;
-    } rows[] = {
-        {"ttl=1ms", 1},
-        {"ttl=30s", 30000},
-        {"ttl=5m", 300000},
-        {"ttl=12h", 43200000},
-        {"ttl=30d", 2592000000},
-        {"ttl=2592000000ms", 2592000000},
-        {"ttl=3653d", QUO_TTL_MAX_MS},
-    };
-    struct quo_problem problem;
-    struct quo_ask ask;
-
-    (void)state;
-    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        assert_true(parse_query(rows[i].query, &ask, &problem));
-        assert_int_equal(ask.ttl_ms, rows[i].ms);
-        assert_true(quo_ask_is_nothing(&ask)); /* of consistency */
-    }
-}
-
-static void an_end_is_a_moment(void **state)
+TEST(an_end_is_a_moment)
 {
     struct quo_problem problem;
     struct quo_ask ask;
 
-    (void)state;
     assert_true(parse_query("expires=2025-12-18T19%3A00:09.828Z", &ask, &problem));
     assert_true(ask.expires_ms == 1766084409828);
     assert_true(parse_query("expires=2025-12-18T20:00:09.828123456+01:00", &ask, &problem));
@@ -186,12 +175,11 @@ static void an_end_is_a_moment(void **state)
     assert_true(quo_ask_is_nothing(&ask));
 }
 
-static void headers_are_read(void **state)
+TEST(headers_are_read)
 {
     struct quo_problem problem;
     struct quo_ask header, query;
 
-    (void)state;
     assert_true(
         quo_ask_parse_header(quo_slice_of("strong;timeout=250;r=2;w=2;dw=1"), &header, &problem));
     assert_true(parse_query("dw=1&w=2&r=2&timeout=250ms&level=strong", &query, &problem));
@@ -218,7 +206,7 @@ static void headers_are_read(void **state)
     assert_false(quo_ask_equal(&header, &query));
 }
 
-static void bad_headers_are_refused(void **state)
+TEST(bad_headers_are_refused)
 {
     static const struct {
         const char *field;
@@ -251,7 +239,6 @@ static void bad_headers_are_refused(void **state)
         {"strong;else=eventual;within=0", CONSISTENCY, "0 ms"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_ask ask = {.r = 55};
         struct quo_problem problem = {0};
@@ -263,16 +250,4 @@ static void bad_headers_are_refused(void **state)
             fail_msg("%s: %s", rows[i].field, problem.detail);
         assert_int_equal(ask.r, 55);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(queries_are_read),        cmocka_unit_test(bad_queries_are_refused),
-        cmocka_unit_test(times_to_live_are_read),  cmocka_unit_test(bad_times_to_live_are_refused),
-        cmocka_unit_test(an_end_is_a_moment),      cmocka_unit_test(headers_are_read),
-        cmocka_unit_test(bad_headers_are_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,21 +1,14 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/authorization.h"
 #include "quorate/limits.h"
+#include "tests/support/test.h"
 
 #define TOKEN "abcdefghijklmnopqrstuvwxyzABCDEF" /* as short as may be */
 
-static void tokens_are_taken_out(void **state)
+TEST(tokens_are_taken_out)
 {
     static const char *const good[] = {"Bearer " TOKEN, "bearer " TOKEN, "BEARER   " TOKEN};
     struct quo_slice token;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(good); i++) {
         assert_true(quo_authorization_token(quo_slice_of(good[i]), &token));
         assert_true(quo_slice_equal(token, quo_slice_of(TOKEN)));
@@ -23,7 +16,7 @@ static void tokens_are_taken_out(void **state)
     assert_true(quo_authorization_token(quo_slice_of("Bearer " TOKEN "019-._~+/="), &token));
 }
 
-static void anything_else_is_refused(void **state)
+TEST(anything_else_is_refused)
 {
     static const char *const bad[] = {
         "",
@@ -42,21 +35,10 @@ static void anything_else_is_refused(void **state)
     char longest[7 + QUO_BEARER_MAX + 1] = "Bearer ";
     struct quo_slice token;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(bad); i++)
         assert_false(quo_authorization_token(quo_slice_of(bad[i]), &token));
     assert_false(quo_authorization_token(quo_slice("Bearer " TOKEN "\0", 40), &token));
     memset(longest + 7, 'x', QUO_BEARER_MAX + 1);
     assert_true(quo_authorization_token(quo_slice(longest, sizeof longest - 1), &token));
     assert_false(quo_authorization_token(quo_slice(longest, sizeof longest), &token));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tokens_are_taken_out),
-        cmocka_unit_test(anything_else_is_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -37,11 +37,12 @@ static const char *value_line(const char *bytes, size_t len)
     return line(false);
 }
 
-static void a_value_comes_with_what_is_said_of_it(void **state)
+AROUND_ALL_TESTS(make_map, free_map);
+
+TEST(a_value_comes_with_what_is_said_of_it)
 {
     const char *text = value_line("value", 5);
 
-    (void)state;
     assert_has(text, "{\"status\":200,");
     assert_has(text, "\"consistency-receipt\":\"level=strong, ");
     assert_has(text, "replicas=(\\\"node-2\\\"");
@@ -54,9 +55,8 @@ static void a_value_comes_with_what_is_said_of_it(void **state)
     assert_lacks(text, "nosniff");
 }
 
-static void values_are_text_or_base64(void **state)
+TEST(values_are_text_or_base64)
 {
-    (void)state;
     assert_has(value_line("", 0), ",\"value\":\"\"}");
     assert_has(value_line("a\"b\\\n\t\r\xc3\xa9", 9),
                ",\"value\":\"a\\\"b\\\\\\n\\t\\r\xc3\xa9\"}");
@@ -68,21 +68,19 @@ static void values_are_text_or_base64(void **state)
 }
 
 /* What a client stored as Content-Type may be any bytes. */
-static void headers_that_are_no_text_become_it(void **state)
+TEST(headers_that_are_no_text_become_it)
 {
     struct quo_response res = response(QUO_VERDICT_FOUND);
 
-    (void)state;
     res.record.content_type = quo_slice_of("caf\xe9");
     answer_to(operation(QUO_METHOD_GET), res);
     assert_has(line(false), ",\"content-type\":\"caf\xc3\xa9\",");
 }
 
-static void writes_say_their_outcome(void **state)
+TEST(writes_say_their_outcome)
 {
     struct quo_response res = response(QUO_VERDICT_WRITTEN);
 
-    (void)state;
     answer_to(operation(QUO_METHOD_PUT), res);
     assert_has(line(true), "{\"status\":204,\"outcome\":\"applied\",");
     assert_lacks(out.data, "\"value\"");
@@ -101,12 +99,11 @@ static void writes_say_their_outcome(void **state)
     assert_has(line(true), "{\"status\":504,\"outcome\":\"unknown\",");
 }
 
-static void documents_stand_as_they_are(void **state)
+TEST(documents_stand_as_they_are)
 {
     struct quo_operation adding = operation(QUO_METHOD_POST);
     struct quo_response res = decided(QUO_CHANGE_DONE);
 
-    (void)state;
     adding.route = QUO_ROUTE_ADD;
     res.change.has_counter = true;
     res.change.counter = -7;
@@ -115,11 +112,10 @@ static void documents_stand_as_they_are(void **state)
     assert_lacks(out.data, "content-type");
 }
 
-static void all_are_counted(void **state)
+TEST(all_are_counted)
 {
     struct quo_response res = response(QUO_VERDICT_TIMEOUT);
 
-    (void)state;
     memset(&sum, 0, sizeof sum);
     value_line("x", 1);
     answer_to(operation(QUO_METHOD_GET), res);
@@ -134,18 +130,4 @@ static void all_are_counted(void **state)
     assert_string_equal(out.data,
                         "{\"summary\":{\"lines\":4,\"succeeded\":2,\"failed\":2,\"unknown\":1}}\n");
     quo_text_free(&out);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_value_comes_with_what_is_said_of_it),
-        cmocka_unit_test(values_are_text_or_base64),
-        cmocka_unit_test(headers_that_are_no_text_become_it),
-        cmocka_unit_test(writes_say_their_outcome),
-        cmocka_unit_test(documents_stand_as_they_are),
-        cmocka_unit_test(all_are_counted),
-    };
-
-    return cmocka_run_group_tests(tests, make_map, free_map);
 }

@@ -1,14 +1,6 @@
 /* Which bodies are batches, and what their lines are. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "proxy/http/request/body/batch_body.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 static struct quo_problem problem;
@@ -41,11 +33,10 @@ static void assert_lines(const char *body, const char *const *expected, size_t c
     assert_false(quo_batch_take_line(&lines, &line));
 }
 
-static void lines_end_as_any_system_ends_them(void **state)
+TEST(lines_end_as_any_system_ends_them)
 {
     static const char *const ab[] = {"{a}", "{b}"};
 
-    (void)state;
     assert_lines("", ab, 0);
     assert_lines("\r\n \n\t\n", ab, 0);
     assert_lines("{a}\n{b}\n", ab, 2);
@@ -53,7 +44,7 @@ static void lines_end_as_any_system_ends_them(void **state)
     assert_lines("\xef\xbb\xbf{a}\r\n\t{b} \r\n", ab, 2);
 }
 
-static void any_name_for_json_is_taken(void **state)
+TEST(any_name_for_json_is_taken)
 {
     static const char *const types[] = {
         "content-type: application/x-ndjson",
@@ -64,12 +55,11 @@ static void any_name_for_json_is_taken(void **state)
         "content-type: application/octet-stream",
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(types); i++)
         assert_true(check("/v1/batch", types[i], quo_slice_of("{}")));
 }
 
-static void other_bodies_are_refused(void **state)
+TEST(other_bodies_are_refused)
 {
     static const struct {
         const char *target, *headers;
@@ -80,7 +70,6 @@ static void other_bodies_are_refused(void **state)
         {"/v1/batch", "if-match: *", QUO_PROBLEM_BAD_HEADER, "if-match is for single requests"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_false(check(rows[i].target, rows[i].headers, quo_slice_of("{}")));
         assert_int_equal(problem.type, rows[i].type);
@@ -91,11 +80,10 @@ static void other_bodies_are_refused(void **state)
     assert_non_null(strstr(problem.detail, "UTF-16"));
 }
 
-static void sizes_are_limited(void **state)
+TEST(sizes_are_limited)
 {
     char *body = malloc(QUO_HTTP_BATCH_BODY_MAX + 1);
 
-    (void)state;
     assert_non_null(body);
     memset(body, ' ', QUO_HTTP_BATCH_BODY_MAX + 1);
     assert_true(check("/v1/batch", NULL, quo_slice(body, QUO_HTTP_BATCH_BODY_MAX)));
@@ -107,15 +95,4 @@ static void sizes_are_limited(void **state)
     assert_false(check("/v1/batch", NULL, quo_slice(body, 2 * QUO_HTTP_BATCH_LINES_MAX + 2)));
     assert_int_equal(problem.type, QUO_PROBLEM_VALUE_TOO_LARGE);
     free(body);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(lines_end_as_any_system_ends_them),
-        cmocka_unit_test(any_name_for_json_is_taken),
-        cmocka_unit_test(other_bodies_are_refused),
-        cmocka_unit_test(sizes_are_limited),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,20 +1,11 @@
 /* Lines of a batch: which request each stands for. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "proxy/http/request/body/batch_line.h"
 #include "proxy/http/request/body/counter_body.h"
 #include "proxy/http/request/body/set_body.h"
 #include "proxy/http/request/idempotency.h"
 #include "proxy/http/request/route.h"
 #include "proxy/text/percent.h"
+#include "tests/support/test.h"
 
 static struct quo_batch_line line;
 static struct quo_problem problem;
@@ -57,7 +48,7 @@ static const char *header(const char *name)
     return out;
 }
 
-static void each_op_is_a_request(void **state)
+TEST(each_op_is_a_request)
 {
     static const struct {
         const char *line, *method, *target, *body;
@@ -86,7 +77,6 @@ static void each_op_is_a_request(void **state)
         {"{\"op\":\"add-elements\",\"ns\":\"n\",\"key\":\"k\"}", "POST", "/v1/sets/n/k:add", "{}"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         parse(rows[i].line);
         assert_text(line.request.method, rows[i].method);
@@ -97,13 +87,12 @@ static void each_op_is_a_request(void **state)
 }
 
 /* The parser of requests finds the very bytes again. */
-static void any_key_arrives(void **state)
+TEST(any_key_arrives)
 {
     struct quo_target target;
     uint8_t key[256];
     size_t len, at;
 
-    (void)state;
     parse("{\"op\":\"get\",\"ns\":\"n\",\"key\":\"a/b:add?c=d&e\\u0000\\u00e9\\\"%2F\"}");
     target = quo_route_find(line.request.target);
     assert_int_equal(target.route, QUO_ROUTE_KEY);
@@ -117,9 +106,8 @@ static void any_key_arrives(void **state)
     quo_batch_line_free(&line);
 }
 
-static void headers_are_headers(void **state)
+TEST(headers_are_headers)
 {
-    (void)state;
     parse("{\"op\":\"put\",\"ns\":\"n\",\"key\":\"k\",\"content-type\":\"a/b\",\"if-match\":\"*\","
           "\"if-none-match\":\"*\",\"prefer\":\"p\",\"session-token\":\"t\","
           "\"idempotency-key\":\"a\\\"b\\\\c\"}");
@@ -138,13 +126,12 @@ static void headers_are_headers(void **state)
 }
 
 /* Who says no type has not said that a patch is a merge patch. */
-static void no_op_brings_a_content_type(void **state)
+TEST(no_op_brings_a_content_type)
 {
     static const char *const ops[] = {"get", "put",    "delete",       "patch",
                                       "add", "append", "add-elements", "remove-elements"};
     char text[96];
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(ops); i++) {
         snprintf(text, sizeof text, "{\"op\":\"%s\",\"ns\":\"n\",\"key\":\"k\"}", ops[i]);
         parse(text);
@@ -153,13 +140,12 @@ static void no_op_brings_a_content_type(void **state)
     }
 }
 
-static void elements_are_the_same_texts(void **state)
+TEST(elements_are_the_same_texts)
 {
     uint8_t out[64];
     uint32_t count;
     size_t len;
 
-    (void)state;
     parse("{\"op\":\"add-elements\",\"ns\":\"n\",\"key\":\"k\","
           "\"elements\":[\"\\b\\t\\n\\u000b\\f\\r\\u0000\\u001f\",\"\\\"\\\\\\u00e9/\"]}");
     assert_true(quo_set_body_parse(line.request.body, out, &count, &len, &problem));
@@ -170,7 +156,7 @@ static void elements_are_the_same_texts(void **state)
 }
 
 /* A key is the same operation in a line as in a header of its own. */
-static void idempotency_keys_name_the_same_operations(void **state)
+TEST(idempotency_keys_name_the_same_operations)
 {
     static const struct quo_http_header alone = {
         .name = {(const uint8_t *)"idempotency-key", 15},
@@ -179,7 +165,6 @@ static void idempotency_keys_name_the_same_operations(void **state)
     const struct quo_http_request single = {.headers = &alone, .header_count = 1};
     struct quo_opid a, b;
 
-    (void)state;
     parse("{\"op\":\"put\",\"ns\":\"n\",\"key\":\"k\",\"idempotency-key\":\"token\"}");
     assert_true(quo_idempotency_parse(&line.request, &a, &problem));
     assert_true(quo_idempotency_parse(&single, &b, &problem));
@@ -187,9 +172,8 @@ static void idempotency_keys_name_the_same_operations(void **state)
     quo_batch_line_free(&line);
 }
 
-static void everything_else_is_a_parameter(void **state)
+TEST(everything_else_is_a_parameter)
 {
-    (void)state;
     parse("{\"level\":\"strong\",\"op\":\"get\",\"ns\":\"n\",\"w\":2,\"key\":\"k\",\"on\":true,"
           "\"off\":false,\"a&b\":\"c=d e\",\"\":\"\"}");
     assert_text(line.request.target, "/v1/kv/n/k?level=strong&w=2&on=1&off=0&a%26b=c%3Dd%20e&=");
@@ -209,7 +193,7 @@ static void assert_refused(const char *text, const char *word)
     assert_null(line.text);
 }
 
-static void what_is_no_line_is_refused(void **state)
+TEST(what_is_no_line_is_refused)
 {
     static const struct {
         const char *line, *word;
@@ -253,12 +237,11 @@ static void what_is_no_line_is_refused(void **state)
         {"{\"op\":\"put\",\"ns\":\"n\",\"key\":\"k\",\"r\":1,\"r\":1}", "\"r\" is given twice"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++)
         assert_refused(rows[i].line, rows[i].word);
 }
 
-static void members_of_another_kind_are_named(void **state)
+TEST(members_of_another_kind_are_named)
 {
     static const struct {
         const char *line, *word;
@@ -285,29 +268,26 @@ static void members_of_another_kind_are_named(void **state)
         {"{\"op\":\"add\",\"ns\":\"n\",\"key\":\"k\",\"by\":\"1,\"}", "\"by\" is no number"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++)
         assert_refused(rows[i].line, rows[i].word);
 }
 
 /* Every beginning of a line is less than a line. */
-static void unfinished_lines_are_refused(void **state)
+TEST(unfinished_lines_are_refused)
 {
     static const char whole[] = "{\"op\":\"add\",\"ns\":\"n\\u0041\",\"key\":\"k\",\"by\":1}";
 
-    (void)state;
     for (size_t len = 0; len < sizeof whole - 1; len++)
         assert_false(parse_bytes(whole, len));
     assert_true(parse_bytes(whole, sizeof whole - 1));
     quo_batch_line_free(&line);
 }
 
-static void members_are_limited(void **state)
+TEST(members_are_limited)
 {
     char text[1024];
     int at = snprintf(text, sizeof text, "{\"op\":\"get\",\"ns\":\"n\",\"key\":\"k\"");
 
-    (void)state;
     for (int i = 0; i < 29; i++)
         at += snprintf(text + at, sizeof text - (size_t)at, ",\"a%d\":%d", i, i);
     snprintf(text + at, sizeof text - (size_t)at, "}");
@@ -329,14 +309,13 @@ static char *fill(char c, size_t len)
 }
 
 /* Nothing is longer than the room made for it. */
-static void the_longest_of_everything_fits(void **state)
+TEST(the_longest_of_everything_fits)
 {
     enum { LEN = 5000, ROOM = 6 * LEN };
     static const char *const ops[] = {"get", "append"};
     char *slashes = fill('/', LEN), *spaces = fill(' ', LEN), *marks = fill('\\', 2 * LEN);
     char *text = malloc(ROOM);
 
-    (void)state;
     assert_non_null(text);
     for (size_t i = 0; i < QUO_COUNT(ops); i++) {
         snprintf(text, ROOM,
@@ -350,23 +329,4 @@ static void the_longest_of_everything_fits(void **state)
     free(marks);
     free(spaces);
     free(slashes);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_op_is_a_request),
-        cmocka_unit_test(any_key_arrives),
-        cmocka_unit_test(headers_are_headers),
-        cmocka_unit_test(no_op_brings_a_content_type),
-        cmocka_unit_test(elements_are_the_same_texts),
-        cmocka_unit_test(idempotency_keys_name_the_same_operations),
-        cmocka_unit_test(everything_else_is_a_parameter),
-        cmocka_unit_test(what_is_no_line_is_refused),
-        cmocka_unit_test(members_of_another_kind_are_named),
-        cmocka_unit_test(unfinished_lines_are_refused),
-        cmocka_unit_test(members_are_limited),
-        cmocka_unit_test(the_longest_of_everything_fits),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,8 @@
 /* Debt and equality: what is made of what nodes say, and of what is asked. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/answer/debt.h"
 #include "proxy/http/answer/equality.h"
 #include "proxy/http/request/cluster_request.h"
+#include "tests/support/test.h"
 
 static struct quo_map map;
 
@@ -25,6 +18,8 @@ static int setup(void **state)
     map.namespaces[1].n = 2;
     return 0;
 }
+
+AROUND_EACH_TEST(setup, NULL);
 
 static struct quo_node_debt debt_of(uint32_t node, const struct quo_msg_debts *says)
 {
@@ -44,7 +39,7 @@ static void expect_document(struct quo_text *text, const char *const parts[], si
     quo_text_free(text);
 }
 
-static void debts_are_read_and_added_up(void **state)
+TEST(debts_are_read_and_added_up)
 {
     static const char *const parts[] = {
         "{\"partitions\":8,\"nodes_asked\":3,\"unreachable\":1,\"hints\":8,\"hint_bytes\":330,"
@@ -61,7 +56,6 @@ static void debts_are_read_and_added_up(void **state)
     uint8_t hints[64] = {0};
     struct quo_text text = {0};
 
-    (void)state;
     quo_put_u64(hints, 102);
     quo_put_u64(hints + 8, 5);
     quo_put_u64(hints + 16, 300);
@@ -85,11 +79,10 @@ static void debts_are_read_and_added_up(void **state)
     expect_document(&text, parts, QUO_COUNT(parts));
 }
 
-static void only_proper_answers_count(void **state)
+TEST(only_proper_answers_count)
 {
     struct quo_msg_debts says = {.status = QUO_BUSY};
 
-    (void)state;
     assert_false(debt_of(0, &says).is_known);
     says.status = QUO_OK;
     assert_true(debt_of(0, &says).is_known);
@@ -98,13 +91,12 @@ static void only_proper_answers_count(void **state)
     assert_false(quo_debt_read(0, quo_slice_of("x")).is_known);
 }
 
-static void time_to_converge_is_told_where_it_can_be(void **state)
+TEST(time_to_converge_is_told_where_it_can_be)
 {
     uint8_t hints[32] = {0};
     struct quo_msg_debts says = {.round_ms = 60000};
     uint64_t seconds = 99;
 
-    (void)state;
     struct quo_node_debt debts[] = {debt_of(0, &says), debt_of(1, &says)};
     assert_true(quo_debt_converges(debts, 2, &seconds));
     assert_int_equal(seconds, 0);
@@ -157,7 +149,7 @@ static struct quo_equality all_the_same(void)
     return equality;
 }
 
-static void replicas_are_compared_group_by_group(void **state)
+TEST(replicas_are_compared_group_by_group)
 {
     static const char *const parts[] = {
         "{\"partition\":5,\"partitions\":8,\"epoch\":4,\"equal\":true,\"groups\":[{\"replicas\":2,"
@@ -169,18 +161,16 @@ static void replicas_are_compared_group_by_group(void **state)
     struct quo_equality equality = all_the_same();
     struct quo_text text = {0};
 
-    (void)state;
     assert_int_equal(equality.group_count, 2);
     quo_equality_render(&equality, &map, &text);
     expect_document(&text, parts, QUO_COUNT(parts));
 }
 
-static void equality_is_claimed_only_of_what_was_seen(void **state)
+TEST(equality_is_claimed_only_of_what_was_seen)
 {
     struct quo_equality equality = all_the_same();
     struct quo_replica_digest *one = &equality.groups[1].digests[2];
 
-    (void)state;
     assert_int_equal(quo_equality_of(&equality), QUO_EQUAL_YES);
     one->says.steady = 0;
     assert_int_equal(quo_equality_of(&equality), QUO_EQUAL_YES);
@@ -215,7 +205,7 @@ static bool parse(enum quo_route route, const char *query, struct quo_wish *wish
     return false;
 }
 
-static void queries_are_read(void **state)
+TEST(queries_are_read)
 {
     static const char *const bad[] = {"level=all", "timeout=1s&timeout=1s", "r=1",
                                       "x",         "timeout=1s&r=2",        "partition=1",
@@ -231,7 +221,6 @@ static void queries_are_read(void **state)
                                                  "partition=99999999999"};
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse(QUO_ROUTE_DEBT, "", &wish));
     assert_int_equal(wish.ask.timeout_ms, 5000);
     assert_true(parse(QUO_ROUTE_DEBT, "&timeout=250ms&", &wish));
@@ -247,19 +236,4 @@ static void queries_are_read(void **state)
         if (parse(QUO_ROUTE_EQUALITY, bad_partitions[i], &wish))
             fail_msg("accepted: %s", bad_partitions[i]);
     }
-}
-
-#define TEST(name) cmocka_unit_test_setup(name, setup)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(debts_are_read_and_added_up),
-        TEST(only_proper_answers_count),
-        TEST(time_to_converge_is_told_where_it_can_be),
-        TEST(replicas_are_compared_group_by_group),
-        TEST(equality_is_claimed_only_of_what_was_seen),
-        TEST(queries_are_read),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

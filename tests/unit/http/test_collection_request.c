@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/collection_request.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 #define ID "0192f0000000000a000000000000000b"
@@ -46,6 +38,8 @@ static int free_map(void **state)
     return 0;
 }
 
+AROUND_ALL_TESTS(make_map, free_map);
+
 static bool parse(const char *method, const char *target, const char *headers, const char *body)
 {
     struct quo_http_header list[4];
@@ -61,9 +55,8 @@ static bool parse(const char *method, const char *target, const char *headers, c
     return quo_request_parse(&request, map, &wish, &problem);
 }
 
-static void pages_of_timelines(void **state)
+TEST(pages_of_timelines)
 {
-    (void)state;
     assert_true(parse("GET", "/v1/timelines/social/a%2Fb", NULL, ""));
     assert_int_equal(wish.route, QUO_ROUTE_TIMELINE);
     assert_int_equal(quo_route_collection(wish.route), QUO_COLLECTION_TIMELINE);
@@ -82,10 +75,9 @@ static void pages_of_timelines(void **state)
     assert_true(quo_version_is_none(wish.before));
 }
 
-static void appends(void **state)
+TEST(appends)
 {
     uint64_t digest;
-    (void)state;
 
     assert_true(parse("POST", "/v1/timelines/social/a?level=strong&ttl=1h",
                       "content-type: text/plain", "hello"));
@@ -110,9 +102,8 @@ static void appends(void **state)
     assert_true(wish.write.digest != digest);
 }
 
-static void entries_and_elements(void **state)
+TEST(entries_and_elements)
 {
-    (void)state;
     assert_true(parse("GET", "/v1/timelines/social/a/entries/" ID "?r=1", NULL, ""));
     assert_int_equal(wish.route, QUO_ROUTE_ENTRY);
     assert_false(wish.entry.is_keyed);
@@ -132,11 +123,10 @@ static void entries_and_elements(void **state)
     assert_int_equal(wish.route, QUO_ROUTE_SET);
 }
 
-static void a_cursor_is_read_back(void **state)
+TEST(a_cursor_is_read_back)
 {
     char target[64 + QUO_SET_CURSOR_MAX], text[QUO_SET_CURSOR_MAX + 1];
     const struct quo_slice tail = quo_slice("\0\1abc", 5);
-    (void)state;
 
     quo_set_cursor_format(1, quo_slice_of("s"), tail, text);
     snprintf(target, sizeof target, "/v1/sets/social/s?cursor=%s", text);
@@ -147,7 +137,7 @@ static void a_cursor_is_read_back(void **state)
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
 }
 
-static void what_can_be_waited_for(void **state)
+TEST(what_can_be_waited_for)
 {
     static const char *const targets[] = {
         "/v1/timelines/social/a?wait=50s",
@@ -156,7 +146,6 @@ static void what_can_be_waited_for(void **state)
         "/v1/sets/social/s/elements/x?wait=50s",
         "/v1/counters/social/c?wait=50s&level=eventual",
     };
-    (void)state;
 
     for (size_t i = 0; i < QUO_COUNT(targets); i++) {
         if (!parse("GET", targets[i], NULL, "") || wish.wait_ms != 50000)
@@ -172,7 +161,7 @@ static void what_can_be_waited_for(void **state)
     assert_non_null(strstr(problem.detail, "5m at most"));
 }
 
-static void what_means_nothing_is_refused(void **state)
+TEST(what_means_nothing_is_refused)
 {
     static const struct {
         const char *method, *target, *headers;
@@ -211,7 +200,6 @@ static void what_means_nothing_is_refused(void **state)
         {"POST", "/v1/sets/social/s:remove?level=bounded&max-stale=1s", NULL,
          QUO_PROBLEM_BAD_CONSISTENCY},
     };
-    (void)state;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (parse(rows[i].method, rows[i].target, rows[i].headers, "x"))
@@ -221,10 +209,9 @@ static void what_means_nothing_is_refused(void **state)
     }
 }
 
-static void names_have_a_limit(void **state)
+TEST(names_have_a_limit)
 {
     char target[64 + QUO_COLLECTION_NAME_MAX + 2];
-    (void)state;
 
     for (size_t len = QUO_COLLECTION_NAME_MAX; len <= QUO_COLLECTION_NAME_MAX + 1; len++) {
         const int at = snprintf(target, sizeof target, "/v1/timelines/social/");
@@ -239,15 +226,4 @@ static void names_have_a_limit(void **state)
     assert_false(parse("GET", target, NULL, ""));
     assert_int_equal(problem.type, QUO_PROBLEM_KEY_TOO_LONG);
     assert_int_equal(problem.actual, QUO_ELEMENT_MAX + 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pages_of_timelines),     cmocka_unit_test(appends),
-        cmocka_unit_test(entries_and_elements),   cmocka_unit_test(a_cursor_is_read_back),
-        cmocka_unit_test(what_can_be_waited_for), cmocka_unit_test(what_means_nothing_is_refused),
-        cmocka_unit_test(names_have_a_limit),
-    };
-    return cmocka_run_group_tests(tests, make_map, free_map);
 }

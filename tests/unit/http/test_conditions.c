@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "proxy/http/request/conditions.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 enum { HEADERS_MAX = 8 };
@@ -26,7 +18,7 @@ static bool parse(const char *headers, struct quo_write *ret, struct quo_problem
     return quo_conditions_parse(&request, ret, &has_weak_tag, problem);
 }
 
-static void conditions_are_read(void **state)
+TEST(conditions_are_read)
 {
     static const struct {
         const char *headers;
@@ -51,7 +43,6 @@ static void conditions_are_read(void **state)
     struct quo_write conditions;
     struct quo_problem problem;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (!parse(rows[i].headers, &conditions, &problem))
             fail_msg("%s: %s", rows[i].headers, problem.detail);
@@ -63,7 +54,7 @@ static void conditions_are_read(void **state)
     assert_true(quo_version_equal(conditions.tags[1], (struct quo_version){0xa00, 0xb00}));
 }
 
-static void what_is_ill_formed_is_refused(void **state)
+TEST(what_is_ill_formed_is_refused)
 {
     static const struct {
         const char *headers, *word;
@@ -88,7 +79,6 @@ static void what_is_ill_formed_is_refused(void **state)
     struct quo_write conditions;
     struct quo_problem problem;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (parse(rows[i].headers, &conditions, &problem))
             fail_msg("accepted: %s", rows[i].headers);
@@ -97,14 +87,13 @@ static void what_is_ill_formed_is_refused(void **state)
     }
 }
 
-static void the_number_of_tags_is_limited(void **state)
+TEST(the_number_of_tags_is_limited)
 {
     char field[2048] = "if-match: ";
     struct quo_write conditions;
     struct quo_problem problem;
     size_t at = strlen(field);
 
-    (void)state;
     for (unsigned i = 0; i < QUO_CONDITIONS_MAX; i++)
         at += (size_t)snprintf(field + at, sizeof field - at, "\"%032x\", ", i + 1);
     assert_true(parse(field, &conditions, &problem));
@@ -114,15 +103,4 @@ static void the_number_of_tags_is_limited(void **state)
     assert_false(parse(field, &conditions, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_HEADER);
     assert_non_null(strstr(problem.detail, "17 entity tags; at most 16"));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(conditions_are_read),
-        cmocka_unit_test(what_is_ill_formed_is_refused),
-        cmocka_unit_test(the_number_of_tags_is_limited),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,7 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/body/counter_body.h"
+#include "tests/support/test.h"
 
-static void bodies_are_read(void **state)
+TEST(bodies_are_read)
 {
     static const struct {
         const char *body;
@@ -26,7 +20,6 @@ static void bodies_are_read(void **state)
     struct quo_write counter = {0};
     struct quo_problem problem;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         const struct quo_write *want = &rows[i].counter;
 
@@ -38,7 +31,7 @@ static void bodies_are_read(void **state)
     }
 }
 
-static void what_is_wrong_is_named(void **state)
+TEST(what_is_wrong_is_named)
 {
     static const struct {
         const char *body, *word;
@@ -79,7 +72,6 @@ static void what_is_wrong_is_named(void **state)
     struct quo_write counter = {.by = 77};
     struct quo_problem problem;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (quo_counter_body_parse(quo_slice_of(rows[i].body), &counter, &problem))
             fail_msg("accepted: %s", rows[i].body);
@@ -88,14 +80,4 @@ static void what_is_wrong_is_named(void **state)
         assert_int_equal(counter.by, 77);
     }
     assert_false(quo_counter_body_parse(quo_slice(NULL, 0), &counter, &problem));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bodies_are_read),
-        cmocka_unit_test(what_is_wrong_is_named),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,7 @@
 /* Which writes a browser may send for a page. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/cross_site.h"
 #include "proxy/http/request/origins.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 #define JSON "content-type: application/json\n"
@@ -30,7 +24,27 @@ static bool passes(const struct row *row, struct quo_problem *problem)
     return quo_cross_site_check(&request, problem);
 }
 
-static void programs_and_own_pages_write(void **state)
+TEST(pages_that_are_let_in_write)
+{
+    static struct quo_origins origins;
+    struct quo_http_header fields[4];
+    struct quo_http_request request = {
+        .method = quo_slice_of("POST"),
+        .headers = fields,
+        .header_count =
+            split_headers(TEXT "sec-fetch-site: cross-site\norigin: https://app.example", fields),
+        .origins = &origins,
+    };
+    struct quo_problem problem;
+    char why[100];
+
+    assert_int_equal(quo_origins_parse("https://app.example", &origins, why, sizeof why), QUO_OK);
+    assert_true(quo_cross_site_check(&request, &problem));
+    assert_int_equal(quo_origins_parse("https://other.example", &origins, why, sizeof why), QUO_OK);
+    assert_false(quo_cross_site_check(&request, &problem));
+}
+
+TEST(programs_and_own_pages_write)
 {
     static const struct row rows[] = {
         {"POST", NULL},
@@ -48,14 +62,13 @@ static void programs_and_own_pages_write(void **state)
     };
     struct quo_problem problem;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (!passes(&rows[i], &problem))
             fail_msg("%s %s: %s", rows[i].method, rows[i].headers, problem.detail);
     }
 }
 
-static void other_pages_do_not(void **state)
+TEST(other_pages_do_not)
 {
     static const struct row rows[] = {
         {"POST", "sec-fetch-site: cross-site"},
@@ -73,42 +86,10 @@ static void other_pages_do_not(void **state)
     };
     struct quo_problem problem;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (passes(&rows[i], &problem))
             fail_msg("passed: %s %s", rows[i].method, rows[i].headers);
         assert_int_equal(problem.type, QUO_PROBLEM_CROSS_SITE);
         assert_non_null(strstr(problem.detail, "The browser says "));
     }
-}
-
-static void pages_that_are_let_in_write(void **state)
-{
-    static struct quo_origins origins;
-    struct quo_http_header fields[4];
-    struct quo_http_request request = {
-        .method = quo_slice_of("POST"),
-        .headers = fields,
-        .header_count =
-            split_headers(TEXT "sec-fetch-site: cross-site\norigin: https://app.example", fields),
-        .origins = &origins,
-    };
-    struct quo_problem problem;
-    char why[100];
-
-    (void)state;
-    assert_int_equal(quo_origins_parse("https://app.example", &origins, why, sizeof why), QUO_OK);
-    assert_true(quo_cross_site_check(&request, &problem));
-    assert_int_equal(quo_origins_parse("https://other.example", &origins, why, sizeof why), QUO_OK);
-    assert_false(quo_cross_site_check(&request, &problem));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pages_that_are_let_in_write),
-        cmocka_unit_test(programs_and_own_pages_write),
-        cmocka_unit_test(other_pages_do_not),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,8 @@
 #include <inttypes.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
 
 #include "proxy/text/digits.h"
 #include "quorate/version.h"
+#include "tests/support/test.h"
 
 static const uint64_t numbers[] = {
     0,
@@ -31,9 +25,8 @@ static const uint64_t numbers[] = {
     UINT64_MAX,
 };
 
-static void numbers_are_written_as_the_library_writes_them(void **state)
+TEST(numbers_are_written_as_the_library_writes_them)
 {
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(numbers); i++) {
         const uint64_t n = numbers[i];
         char expected[64], out[64] = {0};
@@ -54,9 +47,8 @@ static void numbers_are_written_as_the_library_writes_them(void **state)
     }
 }
 
-static void versions_are_written_as_the_library_writes_them(void **state)
+TEST(versions_are_written_as_the_library_writes_them)
 {
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(numbers); i++) {
         const struct quo_version v = {numbers[i], numbers[QUO_COUNT(numbers) - 1 - i]};
         char expected[64], out[QUO_VERSION_TEXT + 1];
@@ -65,14 +57,4 @@ static void versions_are_written_as_the_library_writes_them(void **state)
         quo_version_format(v, out);
         assert_string_equal(out, expected);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(numbers_are_written_as_the_library_writes_them),
-        cmocka_unit_test(versions_are_written_as_the_library_writes_them),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,26 +1,19 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/syntax/etag.h"
+#include "tests/support/test.h"
 
 #define TAG "\"0102030405060708090a0b0c0d0e0f10\""
 #define COMPRESSED(mark) "\"0102030405060708090a0b0c0d0e0f10" mark "\""
 #define OTHER "\"ffffffffffffffffffffffffffffffff\""
 
-static void a_tag_is_the_version_in_quotes(void **state)
+TEST(a_tag_is_the_version_in_quotes)
 {
     char out[QUO_ETAG_SIZE + 1];
 
-    (void)state;
     quo_etag_format((struct quo_version){0x0102030405060708, 0x090a0b0c0d0e0f10}, out);
     assert_string_equal(out, TAG);
 }
 
-static void lists_are_searched(void **state)
+TEST(lists_are_searched)
 {
     static const struct {
         const char *field;
@@ -51,7 +44,6 @@ static void lists_are_searched(void **state)
         {COMPRESSED("gzip"), false, false},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (quo_etag_listed(quo_slice_of(rows[i].field), TAG, true) != rows[i].weak ||
             quo_etag_listed(quo_slice_of(rows[i].field), TAG, false) != rows[i].strong)
@@ -59,7 +51,7 @@ static void lists_are_searched(void **state)
     }
 }
 
-static void only_our_own_tags_are_versions(void **state)
+TEST(only_our_own_tags_are_versions)
 {
     static const char *const strange[] = {
         OTHER "x",
@@ -72,7 +64,6 @@ static void only_our_own_tags_are_versions(void **state)
     };
     struct quo_version version = {7, 7};
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(strange); i++)
         assert_false(quo_etag_parse(quo_slice_of(strange[i]), &version));
     assert_true(quo_version_equal(version, (struct quo_version){7, 7}));
@@ -82,7 +73,7 @@ static void only_our_own_tags_are_versions(void **state)
 }
 
 /* As Apache, Jetty, Traffic Server, LiteSpeed and others mark the tags of what they compress. */
-static void marks_of_compression_are_ignored(void **state)
+TEST(marks_of_compression_are_ignored)
 {
     static const char *const marked[] = {
         COMPRESSED("-gzip"), COMPRESSED("-br"), COMPRESSED("-zstd"), COMPRESSED("--gzip"),
@@ -91,7 +82,6 @@ static void marks_of_compression_are_ignored(void **state)
     };
     struct quo_version version;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(marked); i++) {
         version = (struct quo_version){7, 7};
         assert_true(quo_etag_parse(quo_slice_of(marked[i]), &version));
@@ -104,29 +94,15 @@ static void marks_of_compression_are_ignored(void **state)
     assert_false(quo_etag_parse(quo_slice_of(COMPRESSED("gzip")), &version));
 }
 
-static void tags_are_taken_one_by_one(void **state)
+TEST(tags_are_taken_one_by_one)
 {
     struct quo_slice rest = quo_slice_of("\"a,b\"W/\"\" x"), tag;
     bool weak;
 
-    (void)state;
     assert_true(quo_etag_take(&rest, &tag, &weak));
     assert_true(!weak && quo_slice_equal(tag, quo_slice_of("\"a,b\"")));
     assert_true(quo_etag_take(&rest, &tag, &weak));
     assert_true(weak && quo_slice_equal(tag, quo_slice_of("\"\"")));
     assert_false(quo_etag_take(&rest, &tag, &weak));
     assert_true(quo_slice_equal(rest, quo_slice_of(" x")));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_tag_is_the_version_in_quotes),
-        cmocka_unit_test(lists_are_searched),
-        cmocka_unit_test(only_our_own_tags_are_versions),
-        cmocka_unit_test(marks_of_compression_are_ignored),
-        cmocka_unit_test(tags_are_taken_one_by_one),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

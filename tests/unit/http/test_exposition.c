@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "proxy/http/stats.h"
+#include "tests/support/test.h"
 
 static struct quo_service_stats service[2];
 static struct quo_net_stats net[2];
@@ -36,7 +28,7 @@ static void assert_has(const struct quo_text *text, const char *line)
         fail_msg("missing: %s", line);
 }
 
-static void loops_are_summed(void **state)
+TEST(loops_are_summed)
 {
     static struct quo_map map = {.node_count = 1,
                                  .nodes = {{.replica = 0xab, .port = 1, .name = "node-1"}}};
@@ -45,7 +37,6 @@ static void loops_are_summed(void **state)
     struct quo_http_sources sources = {.build = "7.0+gabc", .loops = 2, .clocks = &clocks};
     struct quo_text text = {0};
 
-    (void)state;
     for (size_t i = 0; i < 2; i++) {
         sources.at[i].service = &service[i];
         sources.at[i].net = &net[i];
@@ -106,7 +97,7 @@ static void loops_are_summed(void **state)
     quo_text_free(&text);
 }
 
-static void each_node_has_its_lines(void **state)
+TEST(each_node_has_its_lines)
 {
     static struct quo_map map = {
         .node_count = 2,
@@ -116,14 +107,13 @@ static void each_node_has_its_lines(void **state)
     const struct quo_http_sources sources = {.build = "", .clocks = &clocks};
     struct quo_text text = {0};
 
-    (void)state;
     quo_http_exposition(&sources, &map, &env, &text);
     assert_has(&text, "\nquo_node_up{node=\"a\",replica=\"00000000000000ab\"} 0\n");
     assert_null(strstr(text.data, "node=\"left\""));
     quo_text_free(&text);
 }
 
-static void each_namespace_has_its_line(void **state)
+TEST(each_namespace_has_its_line)
 {
     static struct quo_map map = {.namespace_count = 1,
                                  .namespaces = {{.name = "prices", .n = 3, .rs = 1, .ws = 3}}};
@@ -136,20 +126,10 @@ static void each_namespace_has_its_line(void **state)
         .at = {{&service[0], &net[0], &http[0]}, {&service[1], &net[1], &http[1]}}};
     struct quo_text text = {0};
 
-    (void)state;
     atomic_store(&http[0].below[3][3], 3);
     atomic_store(&http[1].below[3][3], 4);
     atomic_store(&http[1].below[3][2], 5);
     quo_http_exposition(&sources, &map, &env, &text);
     assert_has(&text, "\nquo_namespace_partitions_lacking_quorum{namespace=\"prices\"} 4\n");
     quo_text_free(&text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(loops_are_summed),
-                                       cmocka_unit_test(each_node_has_its_lines),
-                                       cmocka_unit_test(each_namespace_has_its_line)};
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

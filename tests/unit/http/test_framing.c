@@ -1,14 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "proxy/http/syntax/framing.h"
+#include "tests/support/test.h"
 
 #define FIELDS_MAX 4u
 
@@ -33,12 +24,11 @@ static void assert_slice(struct quo_slice slice, const char *text)
     assert_memory_equal(slice.data, text, slice.len);
 }
 
-static void a_head_is_taken_apart(void **state)
+TEST(a_head_is_taken_apart)
 {
     static const char text[] = "PUT /v1/kv/a/b?c HTTP/1.1\r\nHOST: x:80\r\nContent-Length: 5\r\n"
                                "X-Some: \t a b \r\nEmpty:\r\n\r\nvalue";
 
-    (void)state;
     assert_int_equal(parse(text), QUO_FRAMING_WHOLE);
     assert_slice(head.method, "PUT");
     assert_slice(head.target, "/v1/kv/a/b?c");
@@ -56,12 +46,11 @@ static void a_head_is_taken_apart(void **state)
     assert_slice(fields[0].name, "x-some");
 }
 
-static void every_beginning_wants_more(void **state)
+TEST(every_beginning_wants_more)
 {
     static const char text[] = "GET / HTTP/1.1\r\nHost: x\r\nA: b\r\n\r\n";
     const size_t len = sizeof text - 1;
 
-    (void)state;
     for (size_t i = 1; i < len; i++) {
         memcpy(bytes, text, i);
         assert_int_equal(quo_head_parse(bytes, i, fields, FIELDS_MAX, &head, &why),
@@ -71,17 +60,15 @@ static void every_beginning_wants_more(void **state)
     }
 }
 
-static void lines_may_end_with_lf_alone(void **state)
+TEST(lines_may_end_with_lf_alone)
 {
-    (void)state;
     assert_int_equal(parse("GET / HTTP/1.1\nHost: x\n\n"), QUO_FRAMING_WHOLE);
     assert_true(quo_head_may_end((const uint8_t *)"a\n\n", 3, 2));
 }
 
 /* RFC 9112 section 3.2.2: a Host field beside a whole URL is ignored. */
-static void a_whole_url_names_the_host(void **state)
+TEST(a_whole_url_names_the_host)
 {
-    (void)state;
     assert_int_equal(parse("GET HTTP://a:80/b HTTP/1.1\r\nHost: c\r\n\r\n"), QUO_FRAMING_WHOLE);
     assert_slice(head.host, "a:80");
     assert_int_equal(parse("GET /?http://a HTTP/1.1\r\nHost: c\r\n\r\n"), QUO_FRAMING_WHOLE);
@@ -90,18 +77,16 @@ static void a_whole_url_names_the_host(void **state)
     assert_int_equal(parse("GET http://u@a/b HTTP/1.1\r\nHost: c\r\n\r\n"), QUO_FRAMING_BAD);
 }
 
-static void fields_without_room_are_counted(void **state)
+TEST(fields_without_room_are_counted)
 {
-    (void)state;
     assert_int_equal(parse("GET / HTTP/1.1\r\nHost:\r\na:\r\nb:\r\nc:\r\nd:\r\ne:\r\nf:\r\n\r\n"),
                      QUO_FRAMING_WHOLE);
     assert_int_equal(head.field_count, 6);
     assert_slice(fields[3].name, "d");
 }
 
-static void long_lengths_do_not_wrap(void **state)
+TEST(long_lengths_do_not_wrap)
 {
-    (void)state;
     assert_int_equal(
         parse("PUT / HTTP/1.1\r\nHost:\r\nContent-Length: 18446744073709551615\r\n\r\n"),
         QUO_FRAMING_WHOLE);
@@ -116,19 +101,17 @@ static void long_lengths_do_not_wrap(void **state)
     }
 }
 
-static void what_is_no_request_is_known_at_once(void **state)
+TEST(what_is_no_request_is_known_at_once)
 {
-    (void)state;
     assert_int_equal(parse("\x16\x03\x01"), QUO_FRAMING_BAD);
     assert_int_equal(parse(" GET"), QUO_FRAMING_BAD);
     assert_int_equal(parse("GET"), QUO_FRAMING_MORE);
 }
 
-static void control_characters_are_found_everywhere(void **state)
+TEST(control_characters_are_found_everywhere)
 {
     char text[100];
 
-    (void)state;
     for (int at = 0; at < 20; at++) {
         for (int c = 1; c < 256; c++) {
             const int from = snprintf(text, sizeof text, "GET / HTTP/1.1\r\nHost:\r\na: ");
@@ -169,11 +152,10 @@ static enum quo_framing decode(const char *text, size_t size, size_t *ret_len, s
     return QUO_FRAMING_MORE;
 }
 
-static void chunks_make_the_same_body_in_any_pieces(void **state)
+TEST(chunks_make_the_same_body_in_any_pieces)
 {
     static const char text[] = "3;a=\"b\"\r\nabc\r\n00A\r\ndefghijklm\r\n0\r\nX: y\r\n\r\nGET";
 
-    (void)state;
     for (size_t size = 1; size < sizeof text; size++) {
         size_t len = 0, rest = 0;
 
@@ -184,13 +166,12 @@ static void chunks_make_the_same_body_in_any_pieces(void **state)
     }
 }
 
-static void endless_lines_of_chunks_are_refused(void **state)
+TEST(endless_lines_of_chunks_are_refused)
 {
     struct quo_chunks chunks = {0};
     size_t content, taken;
     enum quo_framing framing;
 
-    (void)state;
     memcpy(bytes, "1;", 2);
     framing = quo_chunks_decode(&chunks, bytes, 2, &content, &taken, &why);
     for (int i = 0; i < 100 && framing == QUO_FRAMING_MORE; i++) {
@@ -198,22 +179,4 @@ static void endless_lines_of_chunks_are_refused(void **state)
         framing = quo_chunks_decode(&chunks, bytes, 1000, &content, &taken, &why);
     }
     assert_int_equal(framing, QUO_FRAMING_BAD);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_head_is_taken_apart),
-        cmocka_unit_test(every_beginning_wants_more),
-        cmocka_unit_test(lines_may_end_with_lf_alone),
-        cmocka_unit_test(a_whole_url_names_the_host),
-        cmocka_unit_test(fields_without_room_are_counted),
-        cmocka_unit_test(long_lengths_do_not_wrap),
-        cmocka_unit_test(what_is_no_request_is_known_at_once),
-        cmocka_unit_test(control_characters_are_found_everywhere),
-        cmocka_unit_test(chunks_make_the_same_body_in_any_pieces),
-        cmocka_unit_test(endless_lines_of_chunks_are_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/guard.h"
+#include "tests/support/test.h"
 
 enum { DATA = 0, HEADERS = 1, PRIORITY = 2, RST_STREAM = 3, SETTINGS = 4, PING = 6 };
 enum { WINDOW_UPDATE = 8, CONTINUATION = 9, END_STREAM = 1, END_HEADERS = 4 };
@@ -21,6 +15,8 @@ static int begin(void **state)
     quo_guard_init(&guard);
     return quo_guard_feed(&guard, quo_slice(preface, 24), false, 0) != QUO_FLOOD_NONE;
 }
+
+AROUND_EACH_TEST(begin, NULL);
 
 static void make_head(uint8_t *out, uint8_t type, uint8_t flags, uint32_t stream, uint32_t len)
 {
@@ -57,11 +53,10 @@ static enum quo_flood feed(uint8_t type, uint8_t flags, uint32_t stream, uint32_
     return feed_as(type, flags, stream, len, false, now);
 }
 
-static void honest_clients_pass(void **state)
+TEST(honest_clients_pass)
 {
     uint32_t stream = 1;
 
-    (void)state;
     assert_int_equal(feed(SETTINGS, 0, 0, 18, 0), QUO_FLOOD_NONE);
     for (uint64_t second = 0; second < 20; second++) {
         for (int i = 0; i < 5000; i++, stream += 4) {
@@ -99,7 +94,7 @@ static uint32_t count_passed(uint8_t type, uint8_t flags, uint32_t len, enum quo
     return 0;
 }
 
-static void floods_are_named(void **state)
+TEST(floods_are_named)
 {
     static const struct {
         uint8_t type, flags;
@@ -118,7 +113,6 @@ static void floods_are_named(void **state)
         {HEADERS, END_HEADERS, QUO_GUARD_BLOCK_MAX + 1, 0, QUO_FLOOD_HEADERS},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_int_equal(begin(NULL), 0);
         assert_int_equal(count_passed(rows[i].type, rows[i].flags, rows[i].len, rows[i].flood),
@@ -126,20 +120,18 @@ static void floods_are_named(void **state)
     }
 }
 
-static void empty_data_is_a_flood(void **state)
+TEST(empty_data_is_a_flood)
 {
     uint32_t passed = 0;
 
-    (void)state;
     assert_int_equal(feed(HEADERS, END_HEADERS, 1, 10, 0), QUO_FLOOD_NONE);
     while (feed(DATA, 0, 1, 0, 0) == QUO_FLOOD_NONE)
         passed++;
     assert_int_equal(passed, QUO_GUARD_CONTROL_MAX);
 }
 
-static void counts_begin_anew_each_second(void **state)
+TEST(counts_begin_anew_each_second)
 {
-    (void)state;
     for (uint64_t second = 1; second < 100; second++) {
         for (uint32_t i = 0; i < QUO_GUARD_RESETS_MAX; i++)
             assert_int_equal(feed(RST_STREAM, 0, 1, 4, second * SECOND), QUO_FLOOD_NONE);
@@ -148,11 +140,10 @@ static void counts_begin_anew_each_second(void **state)
     }
 }
 
-static void cancelling_most_of_many_is_a_flood(void **state)
+TEST(cancelling_most_of_many_is_a_flood)
 {
     uint32_t stream = 1, cancelled = 0;
 
-    (void)state;
     /* 90 a second, below the limit of a second, but 9 of 10 requests. */
     for (uint64_t second = 0; second < 10; second++) {
         for (uint32_t i = 0; i < 100; i++, stream += 2) {
@@ -168,21 +159,19 @@ static void cancelling_most_of_many_is_a_flood(void **state)
     fail_msg("90 %% cancelled, and nobody noticed");
 }
 
-static void cancelled_from_our_side_counts_like_resets(void **state)
+TEST(cancelled_from_our_side_counts_like_resets)
 {
     uint32_t passed = 0;
 
-    (void)state;
     while (quo_guard_cancelled(&guard, 0) == QUO_FLOOD_NONE)
         passed++;
     assert_int_equal(passed, QUO_GUARD_RESETS_MAX);
 }
 
-static void unfinished_bodies_are_summed(void **state)
+TEST(unfinished_bodies_are_summed)
 {
     uint64_t sent = 0;
 
-    (void)state;
     for (uint32_t stream = 1; stream < 200; stream += 2)
         assert_int_equal(feed(HEADERS, END_HEADERS, stream, 10, 0), QUO_FLOOD_NONE);
     for (uint32_t stream = 1; sent <= QUO_GUARD_BODIES_MAX; stream = (stream + 2) % 200) {
@@ -193,9 +182,8 @@ static void unfinished_bodies_are_summed(void **state)
     }
 }
 
-static void a_body_is_forgotten_when_it_ends_or_is_reset(void **state)
+TEST(a_body_is_forgotten_when_it_ends_or_is_reset)
 {
-    (void)state;
     for (uint32_t stream = 1; stream <= 5; stream += 2) {
         feed(HEADERS, END_HEADERS, stream, 10, 0);
         feed(DATA, 0, stream, 1000, 0);
@@ -211,11 +199,10 @@ static void a_body_is_forgotten_when_it_ends_or_is_reset(void **state)
     assert_int_equal(guard.body_bytes, 0);
 }
 
-static void clients_that_do_not_read_may_not_go_on_for_ever(void **state)
+TEST(clients_that_do_not_read_may_not_go_on_for_ever)
 {
     uint32_t passed = 0;
 
-    (void)state;
     for (uint32_t i = 0; i < 3 * QUO_GUARD_DEAF_MAX; i++)
         assert_int_equal(feed_as(WINDOW_UPDATE, 0, 0, 4, i % 1000 != 0, 0), QUO_FLOOD_NONE);
     assert_int_equal(feed(WINDOW_UPDATE, 0, 0, 4, 0), QUO_FLOOD_NONE);
@@ -224,9 +211,8 @@ static void clients_that_do_not_read_may_not_go_on_for_ever(void **state)
     assert_int_equal(passed, QUO_GUARD_DEAF_MAX);
 }
 
-static void refused_bodies_hold_nothing(void **state)
+TEST(refused_bodies_hold_nothing)
 {
-    (void)state;
     assert_int_equal(feed(HEADERS, END_HEADERS, 1, 10, 0), QUO_FLOOD_NONE);
     assert_int_equal(feed(DATA, 0, 1, 16384, 0), QUO_FLOOD_NONE);
     assert_int_equal(guard.body_bytes, 16384);
@@ -242,12 +228,11 @@ static void refused_bodies_hold_nothing(void **state)
     assert_int_equal(feed(DATA, 0, 1, 16384, 0), QUO_FLOOD_CONTROL);
 }
 
-static void frames_may_come_in_any_pieces(void **state)
+TEST(frames_may_come_in_any_pieces)
 {
     uint8_t bytes[3 * 9 + 5 + 8];
     struct quo_guard whole;
 
-    (void)state;
     make_head(bytes, HEADERS, END_HEADERS, 1, 5);
     memset(bytes + 9, 0xff, 5);
     make_head(bytes + 14, PING, 0, 0, 8);
@@ -282,21 +267,19 @@ static enum quo_flood feed_fields(uint8_t type, uint8_t flags, uint32_t stream, 
     return quo_guard_feed(&guard, quo_slice(frame, 9 + len), false, 0);
 }
 
-static void fields_are_counted_as_they_arrive(void **state)
+TEST(fields_are_counted_as_they_arrive)
 {
-    (void)state;
     assert_int_equal(feed_fields(HEADERS, END_HEADERS, 1, QUO_GUARD_FIELDS_MAX), QUO_FLOOD_NONE);
     assert_int_equal(feed_fields(HEADERS, 0, 3, QUO_GUARD_FIELDS_MAX - 1), QUO_FLOOD_NONE);
     assert_int_equal(feed_fields(CONTINUATION, 0, 3, 1), QUO_FLOOD_NONE);
     assert_int_equal(feed_fields(CONTINUATION, 0, 3, 1), QUO_FLOOD_HEADERS);
 }
 
-static void large_blocks_are_summed_while_their_requests_last(void **state)
+TEST(large_blocks_are_summed_while_their_requests_last)
 {
     enum quo_flood flood = QUO_FLOOD_NONE;
     uint32_t stream = 1;
 
-    (void)state;
     for (; stream < 10000; stream += 2) {
         quo_guard_open(&guard, 1);
         assert_int_equal(
@@ -308,25 +291,4 @@ static void large_blocks_are_summed_while_their_requests_last(void **state)
     for (; stream < 20000 && flood == QUO_FLOOD_NONE; stream += 2)
         flood = feed_fields(HEADERS, END_STREAM | END_HEADERS, stream, QUO_GUARD_FIELDS_MAX);
     assert_int_equal(flood, QUO_FLOOD_HEADERS);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(honest_clients_pass, begin),
-        cmocka_unit_test_setup(floods_are_named, begin),
-        cmocka_unit_test_setup(empty_data_is_a_flood, begin),
-        cmocka_unit_test_setup(counts_begin_anew_each_second, begin),
-        cmocka_unit_test_setup(cancelling_most_of_many_is_a_flood, begin),
-        cmocka_unit_test_setup(cancelled_from_our_side_counts_like_resets, begin),
-        cmocka_unit_test_setup(unfinished_bodies_are_summed, begin),
-        cmocka_unit_test_setup(a_body_is_forgotten_when_it_ends_or_is_reset, begin),
-        cmocka_unit_test_setup(clients_that_do_not_read_may_not_go_on_for_ever, begin),
-        cmocka_unit_test_setup(refused_bodies_hold_nothing, begin),
-        cmocka_unit_test_setup(frames_may_come_in_any_pieces, begin),
-        cmocka_unit_test_setup(fields_are_counted_as_they_arrive, begin),
-        cmocka_unit_test_setup(large_blocks_are_summed_while_their_requests_last, begin),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "proxy/http/request/idempotency.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 enum { HEADERS_MAX = 8 };
@@ -22,7 +14,7 @@ static bool parse(const char *headers, struct quo_opid *ret, struct quo_problem 
     return quo_idempotency_parse(&request, ret, problem);
 }
 
-static void keys_name_operations(void **state)
+TEST(keys_name_operations)
 {
     static const struct {
         const char *header, *key;
@@ -38,7 +30,6 @@ static void keys_name_operations(void **state)
     struct quo_opid opid, want;
     struct quo_problem problem;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (!parse(rows[i].header, &opid, &problem))
             fail_msg("%s: %s", rows[i].header, problem.detail);
@@ -48,7 +39,7 @@ static void keys_name_operations(void **state)
     }
 }
 
-static void bad_keys_are_refused(void **state)
+TEST(bad_keys_are_refused)
 {
     static const char *const rows[] = {
         "idempotency-key: ",
@@ -66,7 +57,6 @@ static void bad_keys_are_refused(void **state)
     struct quo_problem problem;
     struct quo_opid opid;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (parse(rows[i], &opid, &problem))
             fail_msg("accepted: %s", rows[i]);
@@ -75,13 +65,12 @@ static void bad_keys_are_refused(void **state)
     }
 }
 
-static void the_length_is_limited(void **state)
+TEST(the_length_is_limited)
 {
     char header[1200];
     struct quo_problem problem;
     struct quo_opid opid, quoted;
 
-    (void)state;
     snprintf(header, sizeof header, "idempotency-key: %0*d", (int)QUO_IDEMPOTENCY_KEY_MAX, 0);
     assert_true(parse(header, &opid, &problem));
     snprintf(header, sizeof header, "idempotency-key: \"%0*d\"", (int)QUO_IDEMPOTENCY_KEY_MAX, 0);
@@ -126,12 +115,11 @@ static void assert_differs(uint64_t *digests, size_t *count, uint64_t next)
     digests[(*count)++] = next;
 }
 
-static void digests_tell_requests_apart(void **state)
+TEST(digests_tell_requests_apart)
 {
     uint64_t seen[32];
     size_t count = 0;
 
-    (void)state;
     start_with(QUO_METHOD_PUT);
     assert_differs(seen, &count, digest("x"));
     assert_differs(seen, &count, digest(""));
@@ -173,11 +161,10 @@ static void digests_tell_requests_apart(void **state)
     assert_differs(seen, &count, digest("x"));
 }
 
-static void digests_see_nothing_else(void **state)
+TEST(digests_see_nothing_else)
 {
     uint64_t first;
 
-    (void)state;
     start_with(QUO_METHOD_DELETE);
     first = digest("x");
     wish.write.content_type = quo_slice_of("other");
@@ -191,9 +178,8 @@ static void digests_see_nothing_else(void **state)
 }
 
 /* Records remember digests for days, across releases. */
-static void digests_are_for_ever(void **state)
+TEST(digests_are_for_ever)
 {
-    (void)state;
     start_with(QUO_METHOD_PUT);
     wish.write.condition = QUO_CONDITION_TAGS;
     wish.write.tag_count = 1;
@@ -203,15 +189,4 @@ static void digests_are_for_ever(void **state)
     wish.write.by = -5;
     wish.write.has_min = true;
     assert_true(digest("") == 0x1715505831102c09);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(keys_name_operations),     cmocka_unit_test(bad_keys_are_refused),
-        cmocka_unit_test(the_length_is_limited),    cmocka_unit_test(digests_tell_requests_apart),
-        cmocka_unit_test(digests_see_nothing_else), cmocka_unit_test(digests_are_for_ever),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,7 @@
 /* What is made of what each replica says of a key. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/change/intent.h"
 #include "proxy/http/answer/key_replicas.h"
+#include "tests/support/test.h"
 
 #define NOW_MS 1000000u
 
@@ -27,6 +20,8 @@ static int setup(void **state)
     }
     return 0;
 }
+
+AROUND_EACH_TEST(setup, NULL);
 
 static struct quo_version version_at(uint64_t ms)
 {
@@ -84,9 +79,8 @@ static void expect_parts(const char *const *parts)
 }
 #define EXPECT(...) expect_parts((const char *const[]){__VA_ARGS__, NULL})
 
-static void all_have_the_newest(void **state)
+TEST(all_have_the_newest)
 {
-    (void)state;
     for (uint8_t i = 0; i < 3; i++)
         say_value(i, 1000, "red");
     EXPECT("{\"n\":3,\"agree\":3,\"summary\":\"All 3 replicas have the newest value.\"",
@@ -94,9 +88,8 @@ static void all_have_the_newest(void **state)
            "\"changed\":\"1970-01-01T00:00:01.000Z\",\"size\":3,\"disk\":true,\"ms\":0.4}");
 }
 
-static void one_is_behind_and_one_is_silent(void **state)
+TEST(one_is_behind_and_one_is_silent)
 {
-    (void)state;
     say_value(0, 1000, "red");
     say_value(1, 2000, "blue");
     EXPECT("\"agree\":1",
@@ -105,9 +98,8 @@ static void one_is_behind_and_one_is_silent(void **state)
            "{\"node\":\"node-1\",\"state\":\"older\"", "{\"node\":\"node-3\",\"state\":\"silent\"");
 }
 
-static void a_delete_is_as_good_as_nothing(void **state)
+TEST(a_delete_is_as_good_as_nothing)
 {
-    (void)state;
     say_record(0,
                &(struct quo_record){.flags = QUO_RECORD_BLIND | QUO_RECORD_TOMBSTONE,
                                     .version = version_at(3000)},
@@ -119,9 +111,8 @@ static void a_delete_is_as_good_as_nothing(void **state)
            "\"state\":\"deleted\"", "{\"node\":\"node-3\",\"state\":\"absent\",\"ms\"");
 }
 
-static void nobody_has_anything(void **state)
+TEST(nobody_has_anything)
 {
-    (void)state;
     say_status(0, QUO_OK);
     say_status(1, QUO_OK);
     say_status(2, QUO_BUSY);
@@ -129,14 +120,13 @@ static void nobody_has_anything(void **state)
            "\"state\":\"refused\",\"reason\":\"a limit is reached; nothing was done\"");
 }
 
-static void what_expired_is_told(void **state)
+TEST(what_expired_is_told)
 {
     const struct quo_record record = {.flags = QUO_RECORD_BLIND | QUO_RECORD_EXPIRES,
                                       .version = version_at(2000),
                                       .ttl_ms = 500,
                                       .value = quo_slice_of("x")};
 
-    (void)state;
     for (uint8_t i = 0; i < 3; i++)
         say_record(i, &record, true);
     EXPECT("\"agree\":3", "All 3 replicas have the value, which has expired.",
@@ -144,7 +134,7 @@ static void what_expired_is_told(void **state)
 }
 
 /* A read that went through consensus gives the value a newer version, and the same ETag. */
-static void the_same_value_under_a_newer_ballot_is_the_same(void **state)
+TEST(the_same_value_under_a_newer_ballot_is_the_same)
 {
     struct quo_record record = {.version = version_at(2000),
                                 .changed = version_at(1000),
@@ -152,7 +142,6 @@ static void the_same_value_under_a_newer_ballot_is_the_same(void **state)
                                 .keyed_from = version_at(1000),
                                 .value = quo_slice_of("red")};
 
-    (void)state;
     say_record(0, &record, true);
     say_record(1, &record, true);
     record.version = version_at(5000);
@@ -161,12 +150,11 @@ static void the_same_value_under_a_newer_ballot_is_the_same(void **state)
 }
 
 /* Large records are shown by one of those who hold them. */
-static void a_record_that_one_shows_is_known_of_all(void **state)
+TEST(a_record_that_one_shows_is_known_of_all)
 {
     const struct quo_record record = {
         .flags = QUO_RECORD_BLIND, .version = version_at(2000), .value = quo_slice_of("large")};
 
-    (void)state;
     for (uint8_t i = 0; i < 3; i++)
         say_record(i, &record, false);
     assert_int_equal(quo_key_replicas_unknown(&replicas), 0);
@@ -181,7 +169,7 @@ static void a_record_that_one_shows_is_known_of_all(void **state)
 }
 
 /* Only while the newest record says so. */
-static void who_holds_the_key_is_named(void **state)
+TEST(who_holds_the_key_is_named)
 {
     struct quo_intent intent = {.ns = 2,
                                 .key = quo_slice_of("bob"),
@@ -190,7 +178,6 @@ static void who_holds_the_key_is_named(void **state)
     struct quo_text text = {0};
     uint8_t bytes[256];
 
-    (void)state;
     map.namespaces[0] = (struct quo_namespace){.id = 2, .name = "bank"};
     map.namespace_count = 1;
     quo_opid_make_atomic(&intent.opid);
@@ -206,20 +193,4 @@ static void who_holds_the_key_is_named(void **state)
     quo_key_replicas_render(&replicas, &map, NOW_MS, &text);
     assert_null(strstr(text.data, "held"));
     quo_text_free(&text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(all_have_the_newest, setup),
-        cmocka_unit_test_setup(one_is_behind_and_one_is_silent, setup),
-        cmocka_unit_test_setup(a_delete_is_as_good_as_nothing, setup),
-        cmocka_unit_test_setup(nobody_has_anything, setup),
-        cmocka_unit_test_setup(what_expired_is_told, setup),
-        cmocka_unit_test_setup(the_same_value_under_a_newer_ballot_is_the_same, setup),
-        cmocka_unit_test_setup(a_record_that_one_shows_is_known_of_all, setup),
-        cmocka_unit_test_setup(who_holds_the_key_is_named, setup),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "proxy/http/request/list_cursor.h"
+#include "tests/support/test.h"
 
 static struct quo_map *map;
 static struct quo_list_scope scope;
@@ -30,15 +22,16 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static size_t format(const char *after)
 {
     return quo_list_cursor_format(&scope, quo_map_partition(map, 7, quo_slice_of(after)),
                                   quo_slice_of(after), text);
 }
 
-static void comes_back_as_it_was(void **state)
+TEST(comes_back_as_it_was)
 {
-    (void)state;
     char key[64] = "user/";
     for (size_t len = 5; len < 40; len++) {
         key[len] = (char)(0xf0 + len); /* so that every digit of the alphabet comes up */
@@ -56,9 +49,8 @@ static void comes_back_as_it_was(void **state)
     assert_int_equal(place.after_len, 0);
 }
 
-static void the_longest_key_fits(void **state)
+TEST(the_longest_key_fits)
 {
-    (void)state;
     static uint8_t key[QUO_KEY_MAX];
     memset(key, 0xff, sizeof key);
     scope.prefix = quo_slice(key, sizeof key);
@@ -69,9 +61,8 @@ static void the_longest_key_fits(void **state)
     assert_int_equal(place.after_len, sizeof key);
 }
 
-static void is_good_for_one_scope_only(void **state)
+TEST(is_good_for_one_scope_only)
 {
-    (void)state;
     const size_t size = format("user/1");
     struct quo_list_scope other = scope;
     other.ns = 8;
@@ -87,9 +78,8 @@ static void is_good_for_one_scope_only(void **state)
     assert_true(quo_list_cursor_parse(&scope, quo_slice(text, size), &place));
 }
 
-static void places_that_are_none_are_refused(void **state)
+TEST(places_that_are_none_are_refused)
 {
-    (void)state;
     size_t size = quo_list_cursor_format(&scope, 64, quo_slice(NULL, 0), text);
     assert_false(quo_list_cursor_parse(&scope, quo_slice(text, size), &place));
     struct quo_slice key = quo_slice_of("user/1");
@@ -101,9 +91,8 @@ static void places_that_are_none_are_refused(void **state)
     assert_false(quo_list_cursor_parse(&scope, quo_slice(text, size), &place));
 }
 
-static void damage_is_noticed(void **state)
+TEST(damage_is_noticed)
 {
-    (void)state;
     static const char digits[] = "Ab0-_+/=. \xff";
     const size_t size = format("user/1");
     for (size_t i = 0; i < size; i++) {
@@ -124,16 +113,4 @@ static void damage_is_noticed(void **state)
     memset(longer, 'A', sizeof text + 1);
     assert_false(quo_list_cursor_parse(&scope, quo_slice(longer, sizeof text + 1), &place));
     free(longer);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(comes_back_as_it_was),       TEST(the_longest_key_fits),
-        TEST(is_good_for_one_scope_only), TEST(places_that_are_none_are_refused),
-        TEST(damage_is_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

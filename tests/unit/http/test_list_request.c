@@ -1,14 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "proxy/http/request/request.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 static struct quo_map *map;
@@ -43,6 +34,8 @@ static int free_map(void **state)
     return 0;
 }
 
+AROUND_ALL_TESTS(make_map, free_map);
+
 static bool parse(const char *target, const char *headers)
 {
     struct quo_http_header list[4];
@@ -57,9 +50,8 @@ static bool parse(const char *target, const char *headers)
     return quo_request_parse(&request, map, &wish, &problem);
 }
 
-static void nothing_said_is_all_of_it(void **state)
+TEST(nothing_said_is_all_of_it)
 {
-    (void)state;
     assert_true(parse("/v1/kv/default", NULL));
     assert_int_equal(wish.route, QUO_ROUTE_LIST);
     assert_string_equal(wish.ns->name, "default");
@@ -72,9 +64,8 @@ static void nothing_said_is_all_of_it(void **state)
     assert_int_equal(wish.consistency.timeout_ms, 1000);
 }
 
-static void levels_come_from_either_side(void **state)
+TEST(levels_come_from_either_side)
 {
-    (void)state;
     assert_true(parse("/v1/kv/default?prefix=a%2F%00&limit=7&level=eventual&timeout=2s", NULL));
     assert_int_equal(wish.limit, 7);
     assert_true(quo_slice_equal(quo_slice(wish.key, wish.key_len), quo_slice("a/\0", 3)));
@@ -88,9 +79,8 @@ static void levels_come_from_either_side(void **state)
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CONSISTENCY);
 }
 
-static void cursors_are_for_their_listing(void **state)
+TEST(cursors_are_for_their_listing)
 {
-    (void)state;
     char cursor[QUO_LIST_CURSOR_MAX], target[QUO_LIST_CURSOR_MAX + 64];
     const struct quo_list_scope scope = {map, 1, quo_slice_of("a/")};
     const struct quo_slice after = quo_slice_of("a/b");
@@ -109,9 +99,8 @@ static void cursors_are_for_their_listing(void **state)
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CURSOR);
 }
 
-static void names_are_listed_in_kinds_that_have_them(void **state)
+TEST(names_are_listed_in_kinds_that_have_them)
 {
-    (void)state;
     map->namespaces[0].kind = QUO_KIND_MIXED;
     assert_false(parse("/v1/timelines/default", NULL));
     assert_int_equal(problem.type, QUO_PROBLEM_KIND_MISMATCH);
@@ -144,7 +133,7 @@ static void names_are_listed_in_kinds_that_have_them(void **state)
     map->namespaces[0].kind = QUO_KIND_MIXED;
 }
 
-static void an_order_can_be_asked_for(void **state)
+TEST(an_order_can_be_asked_for)
 {
     static const struct {
         const char *query;
@@ -164,7 +153,6 @@ static void an_order_can_be_asked_for(void **state)
     };
     char target[100];
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         snprintf(target, sizeof target, "/v1/kv/default?%s", rows[i].query);
         assert_true(parse(target, NULL));
@@ -177,9 +165,8 @@ static void an_order_can_be_asked_for(void **state)
     }
 }
 
-static void what_is_wrong_has_its_problem(void **state)
+TEST(what_is_wrong_has_its_problem)
 {
-    (void)state;
     static const struct {
         const char *target, *headers;
         enum quo_problem_type type;
@@ -206,17 +193,4 @@ static void what_is_wrong_has_its_problem(void **state)
         assert_int_equal(problem.type, rows[i].type);
         assert_non_null(strstr(problem.detail, rows[i].word));
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_said_is_all_of_it),
-        cmocka_unit_test(levels_come_from_either_side),
-        cmocka_unit_test(cursors_are_for_their_listing),
-        cmocka_unit_test(names_are_listed_in_kinds_that_have_them),
-        cmocka_unit_test(an_order_can_be_asked_for),
-        cmocka_unit_test(what_is_wrong_has_its_problem),
-    };
-    return cmocka_run_group_tests(tests, make_map, free_map);
 }

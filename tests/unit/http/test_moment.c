@@ -1,13 +1,7 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/text/moment.h"
+#include "tests/support/test.h"
 
-static void a_moment_and_its_text(void **state)
+TEST(a_moment_and_its_text)
 {
     static const struct {
         uint64_t ms;
@@ -25,7 +19,6 @@ static void a_moment_and_its_text(void **state)
     char text[QUO_MOMENT_SIZE + 1];
     uint64_t ms = 1;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         quo_moment_format(rows[i].ms, text);
         assert_string_equal(text, rows[i].text);
@@ -39,7 +32,7 @@ static void a_moment_and_its_text(void **state)
 }
 
 /* What Python, Go, Java and others write. */
-static void fractions_and_zones(void **state)
+TEST(fractions_and_zones)
 {
     static const struct {
         const char *text;
@@ -56,14 +49,13 @@ static void fractions_and_zones(void **state)
     };
     uint64_t ms;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (!quo_moment_parse(quo_slice_of(rows[i].text), &ms) || ms != rows[i].ms)
             fail_msg("%s", rows[i].text);
     }
 }
 
-static void nothing_else_is_one(void **state)
+TEST(nothing_else_is_one)
 {
     static const char *const texts[] = {
         "",
@@ -95,21 +87,9 @@ static void nothing_else_is_one(void **state)
     };
     uint64_t ms = 7;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(texts); i++) {
         if (quo_moment_parse(quo_slice_of(texts[i]), &ms))
             fail_msg("%s was taken", texts[i]);
     }
     assert_true(ms == 7);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_moment_and_its_text),
-        cmocka_unit_test(fractions_and_zones),
-        cmocka_unit_test(nothing_else_is_one),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "proxy/http/openapi.h"
 #include "proxy/http/request/request.h"
+#include "tests/support/test.h"
 
 static char *document;
 
@@ -32,19 +23,20 @@ static int free_document(void **state)
     return 0;
 }
 
+AROUND_ALL_TESTS(copy_document, free_document);
+
 static void assert_documented(const char *text)
 {
     if (strstr(document, text) == NULL)
         fail_msg("not in the document: %s", text);
 }
 
-static void it_is_the_file(void **state)
+TEST(it_is_the_file)
 {
     FILE *file = fopen(QUO_SOURCE_DIR "/api/http/openapi.yaml", "rb");
     struct quo_slice bytes = quo_openapi();
     int c;
 
-    (void)state;
     assert_non_null(file);
     for (size_t i = 0; (c = fgetc(file)) != EOF; i++) {
         assert_true(i < bytes.len);
@@ -54,9 +46,8 @@ static void it_is_the_file(void **state)
     fclose(file);
 }
 
-static void it_lists_what_the_tables_list(void **state)
+TEST(it_lists_what_the_tables_list)
 {
-    (void)state;
 #define QUO_ROUTE(name, pattern, methods, access, text) assert_documented("\n  " pattern ":\n");
 #include "proxy/http/request/routes.def"
 #undef QUO_ROUTE
@@ -67,9 +58,8 @@ static void it_lists_what_the_tables_list(void **state)
 #undef QUO_PROBLEM
 }
 
-static void it_lists_no_problem_that_is_none(void **state)
+TEST(it_lists_no_problem_that_is_none)
 {
-    (void)state;
     for (const char *at = document; (at = strstr(at, "- /problems/")) != NULL;) {
         size_t len;
 
@@ -77,15 +67,4 @@ static void it_lists_no_problem_that_is_none(void **state)
         len = strcspn(at, "\n");
         assert_int_not_equal(quo_problem_by_slug(quo_slice(at, len)), QUO_PROBLEM_NONE);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(it_is_the_file),
-        cmocka_unit_test(it_lists_what_the_tables_list),
-        cmocka_unit_test(it_lists_no_problem_that_is_none),
-    };
-
-    return cmocka_run_group_tests(tests, copy_document, free_document);
 }

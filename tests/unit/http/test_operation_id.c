@@ -1,22 +1,15 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/operation_id.h"
+#include "tests/support/test.h"
 
 #define DECIDED "81112233445566778899aabbccddeeff0190000000000001"
 #define BLIND "v0190000000000001000000000000000b"
 
-static void ids_go_there_and_back(void **state)
+TEST(ids_go_there_and_back)
 {
     static const char *const texts[] = {DECIDED, BLIND};
     char out[QUO_OPERATION_ID_MAX + 1];
     struct quo_operation_id id;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(texts); i++) {
         assert_true(quo_operation_id_parse(quo_slice_of(texts[i]), &id));
         assert_int_equal(quo_operation_id_format(&id, out), strlen(texts[i]));
@@ -31,7 +24,7 @@ static void ids_go_there_and_back(void **state)
     assert_true(id.since == 0x0190000000000001);
 }
 
-static void anything_else_is_no_id(void **state)
+TEST(anything_else_is_no_id)
 {
     static const char *const texts[] = {
         "",
@@ -53,7 +46,6 @@ static void anything_else_is_no_id(void **state)
     };
     struct quo_operation_id id = {.since = 77};
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(texts); i++) {
         if (quo_operation_id_parse(quo_slice_of(texts[i]), &id))
             fail_msg("accepted: %s", texts[i]);
@@ -62,12 +54,11 @@ static void anything_else_is_no_id(void **state)
     assert_false(quo_operation_id_parse(quo_slice(NULL, 0), &id));
 }
 
-static void writes_are_named_by_what_decided_them(void **state)
+TEST(writes_are_named_by_what_decided_them)
 {
     struct quo_response response = {.opid.bytes = {0x80}, .since = 5};
     struct quo_operation_id id;
 
-    (void)state;
     assert_false(quo_operation_id_of(&response, &id));
     response.receipt.version = (struct quo_version){1, 2};
     assert_true(quo_operation_id_of(&response, &id));
@@ -77,14 +68,13 @@ static void writes_are_named_by_what_decided_them(void **state)
     assert_true(!id.is_blind && id.since == 5 && quo_opid_equal(&id.opid, &response.opid));
 }
 
-static void paths_hold_any_key(void **state)
+TEST(paths_hold_any_key)
 {
     static char out[QUO_OPERATION_PATH_MAX], name[QUO_NAME_MAX + 1];
     static uint8_t key[QUO_KEY_MAX];
     struct quo_operation_id id;
     size_t len;
 
-    (void)state;
     assert_true(quo_operation_id_parse(quo_slice_of(DECIDED), &id));
     len = quo_operation_path("default", quo_slice("a/b\0\xff~", 6), &id, out);
     assert_true(quo_slice_equal(quo_slice(out, len),
@@ -95,16 +85,4 @@ static void paths_hold_any_key(void **state)
     memset(name, 'n', QUO_NAME_MAX);
     len = quo_operation_path(name, quo_slice(key, sizeof key), &id, out);
     assert_int_equal(len, QUO_OPERATION_PATH_MAX);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(ids_go_there_and_back),
-        cmocka_unit_test(anything_else_is_no_id),
-        cmocka_unit_test(writes_are_named_by_what_decided_them),
-        cmocka_unit_test(paths_hold_any_key),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

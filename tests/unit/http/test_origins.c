@@ -1,14 +1,6 @@
 /* Whose web pages may use the API, and how a wrong setting is refused. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "proxy/http/request/origins.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 static struct quo_origins origins;
@@ -26,7 +18,7 @@ static struct quo_slice page(const char *headers)
     return quo_origins_of_page(&request);
 }
 
-static void those_that_are_named_are_found(void **state)
+TEST(those_that_are_named_are_found)
 {
     static const char *const found[] = {
         "origin: https://app.example.com",
@@ -45,7 +37,6 @@ static void those_that_are_named_are_found(void **state)
         "referer: https://app.example.com",
     };
 
-    (void)state;
     assert_int_equal(quo_origins_parse("HTTPS://App.example.com, http://localhost:3000  "
                                        "http://[::1]:8080,chrome-extension://abcdef,"
                                        "https://xn--bcher-kva.example,",
@@ -58,15 +49,14 @@ static void those_that_are_named_are_found(void **state)
         assert_int_equal(page(strangers[i]).len, 0);
 }
 
-static void nobody_is_let_in_by_nothing(void **state)
+TEST(nobody_is_let_in_by_nothing)
 {
-    (void)state;
     assert_int_equal(quo_origins_parse(" , ", &origins, why, sizeof why), QUO_OK);
     assert_int_equal(origins.count, 0);
     assert_int_equal(page("origin: https://app.example.com").len, 0);
 }
 
-static void what_browsers_never_say_is_refused(void **state)
+TEST(what_browsers_never_say_is_refused)
 {
     static const struct {
         const char *text, *why;
@@ -89,7 +79,6 @@ static void what_browsers_never_say_is_refused(void **state)
     };
     char many[QUO_ORIGINS_TEXT_MAX + 1] = "";
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_int_equal(quo_origins_parse(rows[i].text, &origins, why, sizeof why), QUO_INVALID);
         if (strstr(why, rows[i].why) == NULL)
@@ -103,15 +92,4 @@ static void what_browsers_never_say_is_refused(void **state)
     many[sizeof many - 1] = '\0';
     assert_int_equal(quo_origins_parse(many, &origins, why, sizeof why), QUO_INVALID);
     assert_string_equal(why, "is longer than 4095 bytes");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(those_that_are_named_are_found),
-        cmocka_unit_test(nobody_is_let_in_by_nothing),
-        cmocka_unit_test(what_browsers_never_say_is_refused),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,8 @@
 /* How the cluster is: what counts as wrong, and what the document says of each node. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/answer/overview.h"
 #include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"
+#include "tests/support/test.h"
 
 #define NODES 3u
 
@@ -40,6 +33,8 @@ static int setup(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, NULL);
+
 static void expect(const char *const parts[], size_t count)
 {
     struct quo_text text = {0};
@@ -53,7 +48,7 @@ static void expect(const char *const parts[], size_t count)
     quo_text_free(&text);
 }
 
-static void a_cluster_is_well(void **state)
+TEST(a_cluster_is_well)
 {
     static const char *const parts[] = {
         "{\"well\":true,\"summary\":\"All is well: 3 nodes are up, and every key has its quorum.\","
@@ -72,12 +67,11 @@ static void a_cluster_is_well(void **state)
         "}],\"proxies\":[]}\n",
     };
 
-    (void)state;
     expect(parts, QUO_COUNT(parts));
 }
 
 /* What the summary says is what the table shows. */
-static void a_slow_node_is_named(void **state)
+TEST(a_slow_node_is_named)
 {
     static const char *const parts[] = {
         "{\"well\":true,\"summary\":\"3 nodes are up, and every key has its quorum, but node-2 "
@@ -86,12 +80,11 @@ static void a_slow_node_is_named(void **state)
         "\"state\":\"slow\"",
     };
 
-    (void)state;
     overview.nodes[1].state = QUO_NODE_SLOW;
     expect(parts, QUO_COUNT(parts));
 }
 
-static void a_zone_is_lost_as_a_whole(void **state)
+TEST(a_zone_is_lost_as_a_whole)
 {
     static const char *const parts[] = {
         ("\"troubles\":[\"Zone b has been silent for 40 s: node-2, node-3. Start its nodes; if "
@@ -104,7 +97,6 @@ static void a_zone_is_lost_as_a_whole(void **state)
         "\"summary\":\"node-3 has been silent for 50 s. Every key still has its quorum.\"",
         "\"troubles\":[\"node-3 has been silent for 50 s.\"]"};
 
-    (void)state;
     for (uint32_t i = 0; i < NODES; i++)
         map.nodes[i].zone[0] = i == 0 ? 'a' : 'b';
     map.node_count = NODES;
@@ -119,13 +111,12 @@ static void a_zone_is_lost_as_a_whole(void **state)
 }
 
 /* Each key has two replicas left, and needs both. */
-static void the_next_zone_is_weighed(void **state)
+TEST(the_next_zone_is_weighed)
 {
     static const char *const parts[] = {
         " If zone a is lost too, strong requests will fail in 8 of 8 partitions. Start its nodes;",
         "\"zone_loss\":{\"zone\":\"a\",\"partitions_without_quorum\":8,"};
 
-    (void)state;
     small_map_add_namespace(&map, 1, "orders", 3);
     map.node_count = NODES;
     for (uint32_t i = 0; i < NODES; i++)
@@ -136,7 +127,7 @@ static void the_next_zone_is_weighed(void **state)
 }
 
 /* Its map may name only nodes that others have replaced since. */
-static void a_proxy_that_reaches_nobody_may_have_an_old_map(void **state)
+TEST(a_proxy_that_reaches_nobody_may_have_an_old_map)
 {
     static const char *const parts[] = {
         "\"troubles\":[\"No node of cluster map 7 has answered this proxy since it started. If "
@@ -144,13 +135,12 @@ static void a_proxy_that_reaches_nobody_may_have_an_old_map(void **state)
         "proxies serve, give it their map and restart it.\",\"8 of 8 partitions lack",
     };
 
-    (void)state;
     overview.is_alone = true;
     overview.shortage.partitions = 8;
     expect(parts, QUO_COUNT(parts));
 }
 
-static void who_keeps_the_state_may_be_away(void **state)
+TEST(who_keeps_the_state_may_be_away)
 {
     static const char *const parts[] = {
         "{\"well\":false,\"summary\":\"etcd has been unavailable for 7 s: no route. ",
@@ -161,7 +151,6 @@ static void who_keeps_the_state_may_be_away(void **state)
         "\"state_read_only_seconds\":7,\"state_trouble\":\"no route\"",
     };
 
-    (void)state;
     overview.state_service = "etcd";
     overview.state_trouble = (struct quo_state_trouble){.us = 6000001, .why = "no route"};
     expect(parts, QUO_COUNT(parts));
@@ -169,21 +158,20 @@ static void who_keeps_the_state_may_be_away(void **state)
     expect(without_changes, QUO_COUNT(without_changes));
 }
 
-static void what_nodes_do_not_say_is_null(void **state)
+TEST(what_nodes_do_not_say_is_null)
 {
     static const char *const parts[] = {
         "\"well\":true",
         "\"latency_us\":null,\"clock_ahead_ms\":null,\"disk_free_bytes\":null,\"disk_bytes\":null,"
         "\"takes_writes\":null,\"partitions_not_voting\":null,"};
 
-    (void)state;
     overview.nodes[0] = (struct quo_node_view){.state = QUO_NODE_UP};
     for (int i = 0; i < QUO_GAUGE_COUNT; i++)
         overview.nodes[0].gauges[i] = QUO_GAUGE_UNKNOWN;
     expect(parts, QUO_COUNT(parts));
 }
 
-static void troubles_are_told_worst_first(void **state)
+TEST(troubles_are_told_worst_first)
 {
     static const char *const expected[] = {
         ("Nodes refuse this proxy's cluster map in 1 of 8 partitions. Give it the nodes' map and "
@@ -202,7 +190,6 @@ static void troubles_are_told_worst_first(void **state)
         "\"remarks\":[\"catching up in 4 partitions\"]}"};
     char troubles[8][QUO_TROUBLE_MAX];
 
-    (void)state;
     overview.refusing = 1;
     overview.shortage.partitions = 2;
     overview.nodes[0].state = QUO_NODE_SILENT;
@@ -219,7 +206,7 @@ static void troubles_are_told_worst_first(void **state)
 }
 
 /* One that writes to all replicas lacks its quorum as soon as one is away. */
-static void only_the_namespaces_concerned_are_named(void **state)
+TEST(only_the_namespaces_concerned_are_named)
 {
     static const char *const one[] = {
         "\"summary\":\"8 of 8 partitions lack a quorum for namespace prices: strong requests for "
@@ -230,7 +217,6 @@ static void only_the_namespaces_concerned_are_named(void **state)
         "\"summary\":\"8 of 8 partitions lack a quorum: strong requests fail there.\"",
         "\"namespaces_without_quorum\":[{\"name\":\"orders\",\"partitions\":3},{"};
 
-    (void)state;
     small_map_add_namespace(&map, 1, "orders", 3);
     small_map_add_namespace(&map, 2, "prices", 3)->ws = 3;
     small_map_add_namespace(&map, 9, QUO_CLUSTER_NAMESPACE, 3);
@@ -240,7 +226,7 @@ static void only_the_namespaces_concerned_are_named(void **state)
     expect(all, QUO_COUNT(all));
 }
 
-static void what_waits_for_a_node_is_added_up(void **state)
+TEST(what_waits_for_a_node_is_added_up)
 {
     static const char *const parts[] = {
         "\"hints_waiting\":12,\"hint_bytes_waiting\":700,"
@@ -250,7 +236,6 @@ static void what_waits_for_a_node_is_added_up(void **state)
     uint8_t hints[2][32], bodies[2][512];
     struct quo_node_debt debts[2];
 
-    (void)state;
     for (uint32_t i = 0; i < 2; i++) {
         quo_put_u64(hints[i], 103);
         quo_put_u64(hints[i] + 8, 5 + 2 * i);
@@ -265,7 +250,7 @@ static void what_waits_for_a_node_is_added_up(void **state)
     expect(parts, QUO_COUNT(parts));
 }
 
-static void repair_is_described(void **state)
+TEST(repair_is_described)
 {
     static const char *const differing[] = {
         "\"repair\":\"3 of 24 pairs of replicas are not known to be equal yet. All will be "
@@ -276,29 +261,9 @@ static void repair_is_described(void **state)
         {.is_known = true, .says = {.pairs = 16, .differing = 3, .round_ms = 12500}},
         {.is_known = true, .says = {.pairs = 8}}};
 
-    (void)state;
     overview.debts = debts;
     overview.debt_count = 2;
     expect(differing, QUO_COUNT(differing));
     debts[0].is_known = false;
     expect(silent, QUO_COUNT(silent));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_cluster_is_well, setup),
-        cmocka_unit_test_setup(a_slow_node_is_named, setup),
-        cmocka_unit_test_setup(a_zone_is_lost_as_a_whole, setup),
-        cmocka_unit_test_setup(the_next_zone_is_weighed, setup),
-        cmocka_unit_test_setup(a_proxy_that_reaches_nobody_may_have_an_old_map, setup),
-        cmocka_unit_test_setup(who_keeps_the_state_may_be_away, setup),
-        cmocka_unit_test_setup(what_nodes_do_not_say_is_null, setup),
-        cmocka_unit_test_setup(troubles_are_told_worst_first, setup),
-        cmocka_unit_test_setup(only_the_namespaces_concerned_are_named, setup),
-        cmocka_unit_test_setup(what_waits_for_a_node_is_added_up, setup),
-        cmocka_unit_test_setup(repair_is_described, setup),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

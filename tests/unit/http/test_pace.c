@@ -1,12 +1,6 @@
 /* Who is called slow: only a node that is late for long. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/answer/pace.h"
+#include "tests/support/test.h"
 
 enum { FAST_US = 900, LATE_US = 30000 };
 
@@ -23,6 +17,8 @@ static int setup(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, NULL);
+
 /* Seconds in which the second of two nodes takes `latency_us`, and a little more each time. */
 static void pass(uint32_t seconds, uint32_t first_us, uint32_t latency_us)
 {
@@ -33,9 +29,8 @@ static void pass(uint32_t seconds, uint32_t first_us, uint32_t latency_us)
     }
 }
 
-static void who_is_late_for_long_is_slow(void **state)
+TEST(who_is_late_for_long_is_slow)
 {
-    (void)state;
     pass(QUO_PACE_LOOKS - 1, FAST_US, LATE_US);
     assert_false(quo_pace_is_slow(&pace, 1));
     pass(1, FAST_US, LATE_US);
@@ -45,9 +40,8 @@ static void who_is_late_for_long_is_slow(void **state)
     assert_false(quo_pace_is_slow(&pace, 1));
 }
 
-static void a_busy_machine_makes_nobody_slow(void **state)
+TEST(a_busy_machine_makes_nobody_slow)
 {
-    (void)state;
     for (uint32_t i = 0; i < 10; i++) {
         pass(QUO_PACE_LOOKS - 1, FAST_US, LATE_US);
         pass(1, FAST_US, 4 * FAST_US); /* four times as slow, and still fast */
@@ -57,11 +51,10 @@ static void a_busy_machine_makes_nobody_slow(void **state)
     assert_false(quo_pace_is_slow(&pace, 1));
 }
 
-static void a_time_counts_once(void **state)
+TEST(a_time_counts_once)
 {
     const uint32_t latencies[] = {FAST_US, LATE_US};
 
-    (void)state;
     for (uint32_t i = 0; i < 2 * QUO_PACE_LOOKS; i++) {
         quo_pace_look(&pace, latencies, way_us, 2, now_us);
         now_us += QUO_PACE_LOOK_US;
@@ -74,9 +67,8 @@ static void a_time_counts_once(void **state)
     assert_false(quo_pace_is_slow(&pace, 1));
 }
 
-static void a_node_far_away_is_not_slow(void **state)
+TEST(a_node_far_away_is_not_slow)
 {
-    (void)state;
     way_us[1] = LATE_US - FAST_US;
     pass(2 * QUO_PACE_LOOKS, FAST_US, LATE_US);
     assert_false(quo_pace_is_slow(&pace, 1));
@@ -85,27 +77,14 @@ static void a_node_far_away_is_not_slow(void **state)
 }
 
 /* A message that waits somewhere says nothing of the way, until all have waited for long. */
-static void the_way_is_the_shortest_of_some_minutes(void **state)
+TEST(the_way_is_the_shortest_of_some_minutes)
 {
     const uint32_t window = QUO_PACE_WAY_US / QUO_PACE_LOOK_US;
 
-    (void)state;
     pass(1, FAST_US, FAST_US);
     way_us[1] = LATE_US;
     pass(window, FAST_US, LATE_US);
     assert_true(quo_pace_is_slow(&pace, 1));
     pass(window + 2, FAST_US, LATE_US); /* it stands somewhere else by now */
     assert_false(quo_pace_is_slow(&pace, 1));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(who_is_late_for_long_is_slow, setup),
-        cmocka_unit_test_setup(a_busy_machine_makes_nobody_slow, setup),
-        cmocka_unit_test_setup(a_time_counts_once, setup),
-        cmocka_unit_test_setup(a_node_far_away_is_not_slow, setup),
-        cmocka_unit_test_setup(the_way_is_the_shortest_of_some_minutes, setup),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "proxy/http/request/ask.h"
 #include "proxy/http/request/paging.h"
+#include "tests/support/test.h"
 
 #define LISTING                                                                                    \
     (QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(PREFIX) |                \
@@ -32,11 +24,10 @@ static void assert_prefix(const char *text, struct quo_slice expected)
         fail_msg("%s: %.*s", text, (int)paging.prefix_len, (const char *)paging.prefix);
 }
 
-static void all_of_a_query_is_read(void **state)
+TEST(all_of_a_query_is_read)
 {
     struct quo_ask ask;
 
-    (void)state;
     assert_prefix("level=quorum&prefix=user%2Fx&limit=7&r=2&cursor=Zm9v", quo_slice_of("user/x"));
     assert_int_equal(paging.limit, 7);
     assert_true(quo_slice_equal(paging.cursor, quo_slice_of("Zm9v")));
@@ -48,17 +39,15 @@ static void all_of_a_query_is_read(void **state)
 }
 
 /* As forms and the libraries of most languages write it. */
-static void a_plus_is_a_space(void **state)
+TEST(a_plus_is_a_space)
 {
-    (void)state;
     assert_prefix("prefix=old+stuff%2F", quo_slice_of("old stuff/"));
     assert_prefix("prefix=old%20stuff%2F", quo_slice_of("old stuff/"));
     assert_prefix("prefix=old%2Bstuff%2F", quo_slice_of("old+stuff/"));
 }
 
-static void nothing_means_the_defaults(void **state)
+TEST(nothing_means_the_defaults)
 {
-    (void)state;
     static const char *const queries[] = {"", "&", "&&", "prefix=", "prefix", "cursor="};
     for (size_t i = 0; i < QUO_COUNT(queries); i++) {
         assert_prefix(queries[i], quo_slice(NULL, 0));
@@ -67,9 +56,8 @@ static void nothing_means_the_defaults(void **state)
     }
 }
 
-static void limits_are_checked(void **state)
+TEST(limits_are_checked)
 {
-    (void)state;
     static const char *const bad[] = {"limit=0",
                                       "limit=1001",
                                       "limit=",
@@ -93,9 +81,8 @@ static void limits_are_checked(void **state)
     assert_int_equal(paging.limit, 1);
 }
 
-static void names_are_checked(void **state)
+TEST(names_are_checked)
 {
-    (void)state;
     assert_false(parse("limt=7", LISTING));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
     assert_string_equal(problem.detail,
@@ -108,9 +95,8 @@ static void names_are_checked(void **state)
     assert_false(parse("x", (1u << QUO_PARAMETER_COUNT) - 1)); /* the longest list */
 }
 
-static void each_is_given_once(void **state)
+TEST(each_is_given_once)
 {
-    (void)state;
     static const char *const twice[] = {"limit=7&limit=7", "prefix=&prefix=", "r=1&r=1",
                                         "cursor=a&level=all&cursor=a"};
     for (size_t i = 0; i < QUO_COUNT(twice); i++) {
@@ -120,9 +106,8 @@ static void each_is_given_once(void **state)
     }
 }
 
-static void prefixes_are_keys(void **state)
+TEST(prefixes_are_keys)
 {
-    (void)state;
     char text[3 * QUO_KEY_MAX + 16];
     assert_false(parse("prefix=a%2", LISTING));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_KEY);
@@ -139,32 +124,16 @@ static void prefixes_are_keys(void **state)
 }
 
 /* What leads to the next page asks the same. */
-static void wishes_are_written_as_they_are_read(void **state)
+TEST(wishes_are_written_as_they_are_read)
 {
     static const char longest[] = "level=eventual&r=2147483647&timeout=4294967295&";
     char text[QUO_ASK_TEXT_MAX];
     struct quo_ask ask = {
         .has_level = true, .level = QUO_LEVEL_EVENTUAL, .r = INT32_MAX, .timeout_ms = UINT32_MAX};
 
-    (void)state;
     assert_int_equal(quo_ask_format(&ask, text), sizeof longest - 1);
     assert_string_equal(text, longest);
     ask = QUO_ASK_NOTHING;
     assert_int_equal(quo_ask_format(&ask, text), 0);
     assert_string_equal(text, "");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_of_a_query_is_read),
-        cmocka_unit_test(a_plus_is_a_space),
-        cmocka_unit_test(nothing_means_the_defaults),
-        cmocka_unit_test(limits_are_checked),
-        cmocka_unit_test(names_are_checked),
-        cmocka_unit_test(each_is_given_once),
-        cmocka_unit_test(prefixes_are_keys),
-        cmocka_unit_test(wishes_are_written_as_they_are_read),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

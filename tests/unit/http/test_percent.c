@@ -1,15 +1,20 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "proxy/text/percent.h"
+#include "tests/support/test.h"
 
-static void what_is_escaped_comes_back(void **state)
+TEST(a_form_writes_spaces_as_plus)
+{
+    uint8_t out[8];
+    size_t len, at;
+
+    assert_int_equal(quo_percent_decode(quo_slice_of("a+%2B%20"), out, sizeof out, &len, &at),
+                     QUO_OK);
+    assert_true(quo_slice_equal(quo_slice(out, len), quo_slice_of("a++ ")));
+    assert_int_equal(quo_percent_decode_form(quo_slice_of("a+%2B%20"), out, sizeof out, &len, &at),
+                     QUO_OK);
+    assert_true(quo_slice_equal(quo_slice(out, len), quo_slice_of("a + ")));
+}
+
+TEST(what_is_escaped_comes_back)
 {
     static const struct {
         const char *text, *bytes;
@@ -22,7 +27,6 @@ static void what_is_escaped_comes_back(void **state)
     uint8_t out[16];
     size_t len = 0, at = 0;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_int_equal(quo_percent_decode(quo_slice_of(rows[i].text), out, sizeof out, &len, &at),
                          QUO_OK);
@@ -31,7 +35,7 @@ static void what_is_escaped_comes_back(void **state)
     }
 }
 
-static void broken_escapes_are_found_where_they_are(void **state)
+TEST(broken_escapes_are_found_where_they_are)
 {
     static const struct {
         const char *text;
@@ -41,7 +45,6 @@ static void broken_escapes_are_found_where_they_are(void **state)
     uint8_t out[16];
     size_t len = 77, at = 99;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_int_equal(quo_percent_decode(quo_slice_of(rows[i].text), out, sizeof out, &len, &at),
                          QUO_MALFORMED);
@@ -50,9 +53,8 @@ static void broken_escapes_are_found_where_they_are(void **state)
     assert_int_equal(len, 77);
 }
 
-static void every_byte_survives(void **state)
+TEST(every_byte_survives)
 {
-    (void)state;
     for (unsigned byte = 0; byte < 256; byte++) {
         char text[4];
         uint8_t out[1];
@@ -64,12 +66,11 @@ static void every_byte_survives(void **state)
     }
 }
 
-static void what_does_not_fit_is_measured(void **state)
+TEST(what_does_not_fit_is_measured)
 {
     uint8_t out[3] = {0, 0, 7};
     size_t len = 0, at = 0;
 
-    (void)state;
     assert_int_equal(quo_percent_decode(quo_slice_of("a%41c"), out, 2, &len, &at), QUO_TOO_LARGE);
     assert_int_equal(len, 3);
     assert_memory_equal(out, "aA\7", 3);
@@ -78,13 +79,12 @@ static void what_does_not_fit_is_measured(void **state)
     assert_int_equal(len, 0);
 }
 
-static void what_is_unreserved_stands_for_itself(void **state)
+TEST(what_is_unreserved_stands_for_itself)
 {
     char out[3 * 256];
     uint8_t all[256], again[256];
     size_t len, at = 0, back = 0;
 
-    (void)state;
     for (size_t i = 0; i < sizeof all; i++)
         all[i] = (uint8_t)i;
     len = quo_percent_encode(quo_slice(all, sizeof all), out);
@@ -96,32 +96,4 @@ static void what_is_unreserved_stands_for_itself(void **state)
     assert_memory_equal(again, all, sizeof all);
     len = quo_percent_encode(quo_slice_of("aZ9-._~/"), out);
     assert_true(quo_slice_equal(quo_slice(out, len), quo_slice_of("aZ9-._~%2F")));
-}
-
-static void a_form_writes_spaces_as_plus(void **state)
-{
-    uint8_t out[8];
-    size_t len, at;
-
-    (void)state;
-    assert_int_equal(quo_percent_decode(quo_slice_of("a+%2B%20"), out, sizeof out, &len, &at),
-                     QUO_OK);
-    assert_true(quo_slice_equal(quo_slice(out, len), quo_slice_of("a++ ")));
-    assert_int_equal(quo_percent_decode_form(quo_slice_of("a+%2B%20"), out, sizeof out, &len, &at),
-                     QUO_OK);
-    assert_true(quo_slice_equal(quo_slice(out, len), quo_slice_of("a + ")));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_form_writes_spaces_as_plus),
-        cmocka_unit_test(what_is_escaped_comes_back),
-        cmocka_unit_test(broken_escapes_are_found_where_they_are),
-        cmocka_unit_test(every_byte_survives),
-        cmocka_unit_test(what_does_not_fit_is_measured),
-        cmocka_unit_test(what_is_unreserved_stands_for_itself),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

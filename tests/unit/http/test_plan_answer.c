@@ -1,14 +1,7 @@
 /* What operators read of a plan: what it costs, and whom it waits for. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/answer/plan_answer.h"
 #include "tests/support/small_map.h"
+#include "tests/support/test.h"
 
 static struct quo_map map, next;
 static struct quo_plan_wish wish;
@@ -45,6 +38,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void assert_says(const char *part)
 {
     assert_false(text.failed);
@@ -52,12 +47,11 @@ static void assert_says(const char *part)
         fail_msg("%s is not in %s", part, text.data);
 }
 
-static void a_loss_is_said_before_it_is_accepted(void **state)
+TEST(a_loss_is_said_before_it_is_accepted)
 {
     const bool up[QUO_NODES_MAX] = {true, false, true, true};
     char why[256], part[64];
 
-    (void)state;
     assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
     assert_int_not_equal(size.lacking, 0);
     quo_plan_render_proposal("x", &next, &size, &text);
@@ -65,11 +59,10 @@ static void a_loss_is_said_before_it_is_accepted(void **state)
     assert_says(part);
 }
 
-static void who_runs_and_does_not_serve_is_not_called_silent(void **state)
+TEST(who_runs_and_does_not_serve_is_not_called_silent)
 {
     const struct quo_state_trouble trouble = {0};
 
-    (void)state;
     for (uint32_t i = 0; i < 3; i++)
         reports.nodes[i].answers = true;
     silences[3].seconds = 12;
@@ -90,11 +83,10 @@ static void who_runs_and_does_not_serve_is_not_called_silent(void **state)
     assert_null(strstr(text.data, "silent_seconds"));
 }
 
-static void all_waits_for_a_service_that_takes_no_changes(void **state)
+TEST(all_waits_for_a_service_that_takes_no_changes)
 {
     const struct quo_state_trouble trouble = {.us = 1, .answers = true, .why = "no space"};
 
-    (void)state;
     quo_plan_render_progress(next.plan.id, &next, "etcd", &trouble, &reports, silences, &text);
     assert_says(
         "\"waits\":[{\"why\":\"waits for etcd, which keeps the cluster's state and takes no "
@@ -106,16 +98,4 @@ static void all_waits_for_a_service_that_takes_no_changes(void **state)
     next.plan.id = 0;
     quo_plan_render_progress(4, &next, "etcd", &trouble, &reports, silences, &text);
     assert_says("\"summary\":\"plan 4 is over\"");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_loss_is_said_before_it_is_accepted, setup, teardown),
-        cmocka_unit_test_setup_teardown(who_runs_and_does_not_serve_is_not_called_silent, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(all_waits_for_a_service_that_takes_no_changes, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,6 @@
 /* What somebody wants of the cluster, as it is written in JSON. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/body/plan_body.h"
+#include "tests/support/test.h"
 
 static struct quo_plan_wish wish;
 static struct quo_problem problem;
@@ -20,9 +13,8 @@ static void expect_refused(const char *body, const char *part)
         fail_msg("\"%s\" does not say \"%s\"", problem.detail, part);
 }
 
-static void zones_name_their_nodes(void **state)
+TEST(zones_name_their_nodes)
 {
-    (void)state;
     assert_true(quo_plan_body_parse(
         quo_slice_of(
             "{\"zones\": {\"a\": [\"node-1\", \"node-4\"], \"eu-west-1b\": [\"node-2\"]},"
@@ -36,9 +28,18 @@ static void zones_name_their_nodes(void **state)
     assert_string_equal(wish.changes[3].node.zone, "2");
 }
 
-static void what_is_no_zone_is_refused(void **state)
+TEST(replicas_are_a_number)
 {
-    (void)state;
+    assert_true(quo_plan_body_parse(quo_slice_of("{\"replicas\": 5}"), &wish, &problem));
+    assert_int_equal(wish.replicas, 5);
+    assert_int_equal(wish.count, 0);
+    expect_refused("{\"replicas\": 0}", "replicas must be a whole number from 1 to 7");
+    expect_refused("{\"replicas\": 8}", "replicas must be a whole number from 1 to 7");
+    expect_refused("{\"replicas\": \"5\"}", "replicas must be a whole number from 1 to 7");
+}
+
+TEST(what_is_no_zone_is_refused)
+{
     expect_refused("{\"zones\": [\"a\"]}", "zones must be an object");
     expect_refused("{\"zones\": {\"a\": \"node-1\"}}", "A zone must be a list");
     expect_refused("{\"zones\": {\"a\": [1]}}", "A zone must be a list of names");
@@ -50,21 +51,9 @@ static void what_is_no_zone_is_refused(void **state)
                    "is no name of a zone");
 }
 
-static void replicas_are_a_number(void **state)
-{
-    (void)state;
-    assert_true(quo_plan_body_parse(quo_slice_of("{\"replicas\": 5}"), &wish, &problem));
-    assert_int_equal(wish.replicas, 5);
-    assert_int_equal(wish.count, 0);
-    expect_refused("{\"replicas\": 0}", "replicas must be a whole number from 1 to 7");
-    expect_refused("{\"replicas\": 8}", "replicas must be a whole number from 1 to 7");
-    expect_refused("{\"replicas\": \"5\"}", "replicas must be a whole number from 1 to 7");
-}
-
 /* All nodes of the largest cluster in one plan: else their data would move several times. */
-static void all_nodes_have_room_in_one_plan(void **state)
+TEST(all_nodes_have_room_in_one_plan)
 {
-    (void)state;
     char body[QUO_PLAN_BODY_MAX] = "{\"zones\": {\"a\": [\"node-1\"";
     size_t len = strlen(body);
     for (unsigned i = 2; i <= QUO_NODES_MAX; i++)
@@ -72,15 +61,4 @@ static void all_nodes_have_room_in_one_plan(void **state)
     snprintf(body + len, sizeof body - len, "]}}");
     assert_true(quo_plan_body_parse(quo_slice_of(body), &wish, &problem));
     assert_int_equal(wish.count, QUO_NODES_MAX);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(zones_name_their_nodes),
-        cmocka_unit_test(replicas_are_a_number),
-        cmocka_unit_test(what_is_no_zone_is_refused),
-        cmocka_unit_test(all_nodes_have_room_in_one_plan),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

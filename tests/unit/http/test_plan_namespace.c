@@ -1,15 +1,8 @@
 /* Namespaces that a plan adds or changes: with the next map, or not at all. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/answer/plan_answer.h"
 #include "proxy/http/request/body/plan_body.h"
 #include "tests/support/small_map.h"
+#include "tests/support/test.h"
 
 static struct quo_map map, next;
 static char why[400];
@@ -24,6 +17,8 @@ static int setup(void **state)
     quo_map_place(&map);
     return 0;
 }
+
+AROUND_EACH_TEST(setup, NULL);
 
 static enum quo_plan_fault start_plan(const char *body)
 {
@@ -45,9 +40,8 @@ static void assert_not_understood(const char *body, const char *detail)
         fail_msg("%s is not in %s", detail, problem.detail);
 }
 
-static void a_new_one_comes_with_the_next_map(void **state)
+TEST(a_new_one_comes_with_the_next_map)
 {
-    (void)state;
     assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"shop\",\"kind\":\"cas\",\"ws\":3,"
                                 "\"require_idempotency_key\":true}}"),
                      QUO_PLAN_FINE);
@@ -66,9 +60,8 @@ static void a_new_one_comes_with_the_next_map(void **state)
 }
 
 /* What the one before has left on disks would be in the other. */
-static void no_id_is_used_twice(void **state)
+TEST(no_id_is_used_twice)
 {
-    (void)state;
     assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"a\",\"kind\":\"lww\"}}"),
                      QUO_PLAN_FINE);
     const uint32_t first = next.namespaces[1].id;
@@ -78,9 +71,8 @@ static void no_id_is_used_twice(void **state)
     assert_int_not_equal(next.namespaces[1].id, first);
 }
 
-static void a_weaker_level_will_do_until_it_is_taken_back(void **state)
+TEST(a_weaker_level_will_do_until_it_is_taken_back)
 {
-    (void)state;
     assert_int_equal(
         start_plan("{\"set_namespace\":{\"name\":\"default\",\"read_else\":\"eventual\","
                    "\"read_within_ms\":50}}"),
@@ -95,9 +87,8 @@ static void a_weaker_level_will_do_until_it_is_taken_back(void **state)
     assert_int_equal(next.namespaces[0].read_within_ms, 0);
 }
 
-static void the_same_once_more_changes_nothing(void **state)
+TEST(the_same_once_more_changes_nothing)
 {
-    (void)state;
     assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"default\",\"kind\":\"mixed\"}}"),
                      QUO_PLAN_FINE);
     assert_int_equal(next.epoch, 3);
@@ -106,9 +97,8 @@ static void the_same_once_more_changes_nothing(void **state)
     assert_int_equal(next.epoch, 3);
 }
 
-static void only_some_of_it_can_change(void **state)
+TEST(only_some_of_it_can_change)
 {
-    (void)state;
     assert_int_equal(start_plan("{\"set_namespace\":{\"name\":\"default\",\"read\":\"bounded\","
                                 "\"max_stale_ms\":700}}"),
                      QUO_PLAN_FINE);
@@ -128,17 +118,31 @@ static void only_some_of_it_can_change(void **state)
                      QUO_PLAN_NO_NAMESPACE);
 }
 
-static void it_waits_for_no_plan(void **state)
+TEST(it_waits_for_no_plan)
 {
-    (void)state;
     map.plan.id = 3;
     assert_int_equal(start_plan("{\"set_namespace\":{\"name\":\"default\",\"timeout_ms\":9}}"),
                      QUO_PLAN_BUSY);
 }
 
-static void what_is_no_wish_is_refused(void **state)
+/* Nothing moves, so there is nothing to say of zones. */
+TEST(it_is_proposed_in_a_cluster_with_zones)
 {
-    (void)state;
+    const struct quo_plan_size size = {.fewest = 3, .is_sampled = true};
+    struct quo_text text = {0};
+
+    for (uint32_t i = 0; i < map.node_count; i++)
+        snprintf(map.nodes[i].zone, sizeof map.nodes[i].zone, "zone-%u", (unsigned)i);
+    assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"shop\",\"kind\":\"cas\"}}"),
+                     QUO_PLAN_FINE);
+    quo_plan_render_proposal("name", &next, &size, &text);
+    assert_non_null(strstr(text.data, "\"moving\":0,"));
+    assert_null(strstr(text.data, "zone"));
+    quo_text_free(&text);
+}
+
+TEST(what_is_no_wish_is_refused)
+{
     assert_not_understood("{\"add_namespace\":{\"name\":\"shop\"}}", "needs a kind");
     assert_not_understood("{\"add_namespace\":{\"kind\":\"cas\"}}", "needs a name");
     assert_not_understood("{\"add_namespace\":{\"name\":\"shop\",\"id\":7,\"kind\":\"cas\"}}",
@@ -153,36 +157,4 @@ static void what_is_no_wish_is_refused(void **state)
     assert_not_understood("{\"add_namespace\":{\"name\":\"a\",\"kind\":\"cas\"},"
                           "\"set_namespace\":{\"name\":\"shop\",\"n\":1}}",
                           "one namespace");
-}
-
-/* Nothing moves, so there is nothing to say of zones. */
-static void it_is_proposed_in_a_cluster_with_zones(void **state)
-{
-    const struct quo_plan_size size = {.fewest = 3, .is_sampled = true};
-    struct quo_text text = {0};
-
-    (void)state;
-    for (uint32_t i = 0; i < map.node_count; i++)
-        snprintf(map.nodes[i].zone, sizeof map.nodes[i].zone, "zone-%u", (unsigned)i);
-    assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"shop\",\"kind\":\"cas\"}}"),
-                     QUO_PLAN_FINE);
-    quo_plan_render_proposal("name", &next, &size, &text);
-    assert_non_null(strstr(text.data, "\"moving\":0,"));
-    assert_null(strstr(text.data, "zone"));
-    quo_text_free(&text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_new_one_comes_with_the_next_map, setup),
-        cmocka_unit_test_setup(no_id_is_used_twice, setup),
-        cmocka_unit_test_setup(a_weaker_level_will_do_until_it_is_taken_back, setup),
-        cmocka_unit_test_setup(the_same_once_more_changes_nothing, setup),
-        cmocka_unit_test_setup(only_some_of_it_can_change, setup),
-        cmocka_unit_test_setup(it_waits_for_no_plan, setup),
-        cmocka_unit_test_setup(it_is_proposed_in_a_cluster_with_zones, setup),
-        cmocka_unit_test_setup(what_is_no_wish_is_refused, setup),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,10 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/preferences.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 enum { HEADERS_MAX = 8 };
 
-static void the_first_return_counts(void **state)
+TEST(the_first_return_counts)
 {
     static const struct {
         const char *headers;
@@ -38,7 +32,6 @@ static void the_first_return_counts(void **state)
         {"x: return=representation", false},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_http_header list[HEADERS_MAX];
         struct quo_http_request request = {.headers = list};
@@ -47,13 +40,4 @@ static void the_first_return_counts(void **state)
         if (quo_prefers_representation(&request) != rows[i].representation)
             fail_msg("%s", rows[i].headers);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_first_return_counts),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

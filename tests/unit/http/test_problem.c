@@ -1,14 +1,8 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <yajl/yajl_tree.h>
 
 #include "proxy/http/request/operation_id.h"
 #include "proxy/http/request/problem.h"
+#include "tests/support/test.h"
 
 static yajl_val parse(const char *document, size_t len)
 {
@@ -29,11 +23,10 @@ static yajl_val member(yajl_val root, const char *name)
     return yajl_tree_get(root, (const char *[]){name, NULL}, yajl_t_any);
 }
 
-static void every_problem_is_a_document_and_a_page(void **state)
+TEST(every_problem_is_a_document_and_a_page)
 {
     char document[QUO_PROBLEM_DOCUMENT_MAX], page[4096];
 
-    (void)state;
     for (int type = QUO_PROBLEM_NONE + 1; type < QUO_PROBLEM_COUNT; type++) {
         const struct quo_problem_info *info = quo_problem_info((enum quo_problem_type)type);
         struct quo_problem problem;
@@ -66,13 +59,12 @@ static void every_problem_is_a_document_and_a_page(void **state)
     assert_int_equal(quo_problem_by_slug(quo_slice_of("")), QUO_PROBLEM_NONE);
 }
 
-static void numbers_stand_where_they_say_something(void **state)
+TEST(numbers_stand_where_they_say_something)
 {
     char document[QUO_PROBLEM_DOCUMENT_MAX];
     struct quo_problem problem;
     yajl_val root;
 
-    (void)state;
     quo_problem_set(&problem, QUO_PROBLEM_TIMEOUT, "x");
     problem.need = 2;
     problem.got = 0;
@@ -99,13 +91,12 @@ static void numbers_stand_where_they_say_something(void **state)
     yajl_tree_free(root);
 }
 
-static void any_bytes_can_be_quoted(void **state)
+TEST(any_bytes_can_be_quoted)
 {
     char out[QUO_PROBLEM_QUOTE_MAX], document[QUO_PROBLEM_DOCUMENT_MAX];
     uint8_t all[256];
     struct quo_problem problem;
 
-    (void)state;
     assert_string_equal(quo_problem_quote(quo_slice_of("a b"), out), "\"a b\"");
     assert_string_equal(quo_problem_quote(quo_slice_of("\"\\\n\xff"), out),
                         "\"\\x22\\x5c\\x0a\\xff\"");
@@ -120,13 +111,12 @@ static void any_bytes_can_be_quoted(void **state)
     }
 }
 
-static void long_details_are_cut(void **state)
+TEST(long_details_are_cut)
 {
     static char path[QUO_OPERATION_PATH_MAX];
     char document[QUO_PROBLEM_DOCUMENT_MAX], id[QUO_REQUEST_ID_MAX + 1];
     struct quo_problem problem;
 
-    (void)state;
     memset(id, 'i', sizeof id);
     id[QUO_REQUEST_ID_MAX] = 0;
     memset(path, '/', sizeof path);
@@ -140,16 +130,4 @@ static void long_details_are_cut(void **state)
         problem.operation = quo_slice(path, sizeof path);
         yajl_tree_free(parse(document, quo_problem_render(&problem, id, 0, document)));
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_problem_is_a_document_and_a_page),
-        cmocka_unit_test(numbers_stand_where_they_say_something),
-        cmocka_unit_test(any_bytes_can_be_quoted),
-        cmocka_unit_test(long_details_are_cut),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,8 @@
 /* What operators are told of the promises that a proxy has kept. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/answer/promises.h"
+#include "tests/support/test.h"
 
-static void sentences_say_what_was_found(void **state)
+TEST(sentences_say_what_was_found)
 {
     static const struct {
         struct quo_promises promises;
@@ -34,14 +28,6 @@ static void sentences_say_what_was_found(void **state)
     };
     char text[QUO_PROMISES_TEXT_MAX];
 
-    (void)state;
     for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++)
         assert_string_equal(quo_promises_text(&rows[i].promises, text), rows[i].text);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(sentences_say_what_was_found)};
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "proxy/http/readiness.h"
+#include "tests/support/test.h"
 
 #define WALL_MS UINT64_C(1700000000000)
 
@@ -63,6 +55,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(set_up, tear_down);
+
 static void assert_says(const struct bed *bed, bool needs_quorum, bool ready, const char *said)
 {
     struct quo_text text = {0};
@@ -73,7 +67,7 @@ static void assert_says(const struct bed *bed, bool needs_quorum, bool ready, co
     quo_text_free(&text);
 }
 
-static void a_lost_quorum_is_told_and_matters_only_if_asked_for(void **state)
+TEST(a_lost_quorum_is_told_and_matters_only_if_asked_for)
 {
     struct bed *bed = *state;
 
@@ -86,7 +80,7 @@ static void a_lost_quorum_is_told_and_matters_only_if_asked_for(void **state)
         "are served there\n");
 }
 
-static void a_loop_that_reaches_nobody_is_not_ready(void **state)
+TEST(a_loop_that_reaches_nobody_is_not_ready)
 {
     struct bed *bed = *state;
 
@@ -97,7 +91,7 @@ static void a_loop_that_reaches_nobody_is_not_ready(void **state)
     assert_says(bed, false, false, "not ready: no storage node can be reached\n");
 }
 
-static void nodes_that_refuse_the_map_are_told_first(void **state)
+TEST(nodes_that_refuse_the_map_are_told_first)
 {
     struct bed *bed = *state;
 
@@ -107,7 +101,7 @@ static void nodes_that_refuse_the_map_are_told_first(void **state)
                 "the nodes' map and restart it\n");
 }
 
-static void clocks_that_differ_are_told(void **state)
+TEST(clocks_that_differ_are_told)
 {
     struct bed *bed = *state;
 
@@ -121,18 +115,4 @@ static void clocks_that_differ_are_told(void **state)
     quo_node_clocks_hear(&bed->clocks, 1, WALL_MS, 5000000);
     quo_node_clocks_hear(&bed->clocks, 2, WALL_MS, 5000000);
     assert_says(bed, false, true, "ready\n");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_lost_quorum_is_told_and_matters_only_if_asked_for, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_loop_that_reaches_nobody_is_not_ready, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(nodes_that_refuse_the_map_are_told_first, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(clocks_that_differ_are_told, set_up, tear_down),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,14 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "proxy/http/request/request.h"
+#include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 enum { HEADERS_MAX = 8 };
@@ -57,6 +48,8 @@ static int free_map(void **state)
     return 0;
 }
 
+AROUND_ALL_TESTS(make_map, free_map);
+
 static bool parse_body(const char *method, const char *target, const char *headers,
                        struct quo_slice body, struct quo_wish *ret, struct quo_problem *problem)
 {
@@ -82,12 +75,11 @@ static bool parse(const char *method, const char *target, const char *headers, s
     return parse_body(method, target, headers, quo_slice(zeros, body_len), ret, problem);
 }
 
-static void pages_have_their_slug(void **state)
+TEST(pages_have_their_slug)
 {
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse("GET", "/problems/a-b?x=1", NULL, 0, &wish, &problem));
     assert_int_equal(wish.route, QUO_ROUTE_PROBLEM);
     assert_true(quo_slice_equal(wish.slug, quo_slice_of("a-b")));
@@ -95,7 +87,7 @@ static void pages_have_their_slug(void **state)
     assert_true(quo_slice_equal(wish.slug, quo_slice_of("operation")));
 }
 
-static void parameters_without_a_meaning_are_refused(void **state)
+TEST(parameters_without_a_meaning_are_refused)
 {
     static const struct {
         const char *method, *target, *word; /* NULL: passed over */
@@ -122,7 +114,6 @@ static void parameters_without_a_meaning_are_refused(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         const bool taken = parse(rows[i].method, rows[i].target, NULL, 0, &wish, &problem);
 
@@ -136,12 +127,11 @@ static void parameters_without_a_meaning_are_refused(void **state)
     }
 }
 
-static void browsers_are_known_by_what_they_accept(void **state)
+TEST(browsers_are_known_by_what_they_accept)
 {
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse("GET", "/", "accept: text/html,*/*;q=0.8", 0, &wish, &problem));
     assert_true(wish.wants_page);
     assert_true(parse("GET", "/", "accept: */*", 0, &wish, &problem));
@@ -150,7 +140,7 @@ static void browsers_are_known_by_what_they_accept(void **state)
     assert_false(wish.wants_page);
 }
 
-static void keys_are_taken_raw(void **state)
+TEST(keys_are_taken_raw)
 {
     static const struct {
         const char *target, *key;
@@ -164,7 +154,6 @@ static void keys_are_taken_raw(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_true(parse("GET", rows[i].target, NULL, 0, &wish, &problem));
         assert_int_equal(wish.key_len, rows[i].len);
@@ -173,7 +162,7 @@ static void keys_are_taken_raw(void **state)
     }
 }
 
-static void what_is_wrong_has_its_problem(void **state)
+TEST(what_is_wrong_has_its_problem)
 {
     static const struct {
         const char *method, *target, *headers;
@@ -234,7 +223,6 @@ static void what_is_wrong_has_its_problem(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (parse(rows[i].method, rows[i].target, rows[i].headers, rows[i].body_len, &wish,
                   &problem))
@@ -245,7 +233,7 @@ static void what_is_wrong_has_its_problem(void **state)
     }
 }
 
-static void other_methods_lead_to_the_right_request(void **state)
+TEST(other_methods_lead_to_the_right_request)
 {
     static const struct {
         const char *method, *target, *word;
@@ -261,7 +249,6 @@ static void other_methods_lead_to_the_right_request(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_false(parse(rows[i].method, rows[i].target, NULL, 0, &wish, &problem));
         assert_int_equal(problem.type, QUO_PROBLEM_METHOD_NOT_ALLOWED);
@@ -278,13 +265,12 @@ static void key_of(char *out, size_t len)
     out[(size_t)at + len] = 0;
 }
 
-static void limits_are_named_and_exact(void **state)
+TEST(limits_are_named_and_exact)
 {
     static char target[QUO_KEY_MAX * 3 + 64], long_value[QUO_HTTP_HEADERS_MAX + 64];
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     key_of(target, QUO_KEY_MAX);
     assert_true(parse("GET", target, NULL, 0, &wish, &problem));
     assert_int_equal(wish.key_len, QUO_KEY_MAX);
@@ -320,12 +306,11 @@ static void limits_are_named_and_exact(void **state)
     assert_int_equal(problem.actual, QUO_HTTP_HEADERS_MAX + 1);
 }
 
-static void consistency_comes_from_query_header_or_namespace(void **state)
+TEST(consistency_comes_from_query_header_or_namespace)
 {
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse("GET", "/v1/kv/default/k", NULL, 0, &wish, &problem));
     assert_int_equal(wish.consistency.level, QUO_LEVEL_STRONG);
     assert_int_equal(wish.consistency.timeout_ms, 1000);
@@ -338,8 +323,43 @@ static void consistency_comes_from_query_header_or_namespace(void **state)
     assert_int_equal(wish.consistency.w, 3);
 }
 
+/* The operation ids of a write in mixed, and of a blind one. */
+#define DECIDED "81112233445566778899aabbccddeeff0190000000000001"
+#define BLIND "v0190000000000001000000000000000b"
+#define ATOMIC "a7517e4b5566778899aabbccddeeff000190000000000001"
+
+TEST(values_that_are_written_can_have_a_time_to_live)
+{
+    static const struct {
+        const char *method, *target;
+    } others[] = {
+        {"GET", "/v1/kv/default/k?ttl=30s"},
+        {"DELETE", "/v1/kv/default/k?ttl=30s"},
+        {"POST", "/v1/counters/bank/k:add?ttl=30s"},
+        {"GET", "/v1/kv/bank/k/operations/" DECIDED "?ttl=30s"},
+    };
+    struct quo_problem problem;
+    struct quo_wish wish;
+
+    assert_true(parse("PUT", "/v1/kv/default/k?ttl=30s", NULL, 0, &wish, &problem));
+    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ttl_ms, 30000);
+    assert_true(
+        parse("PUT", "/v1/kv/default/k?ttl=500ms", "consistency: eventual", 0, &wish, &problem));
+    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ttl_ms, 500);
+    assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
+    assert_true(parse_body("PATCH", "/v1/kv/bank/k?ttl=1h",
+                           "content-type: application/merge-patch+json", quo_slice_of("{}"), &wish,
+                           &problem));
+    assert_int_equal(quo_wish_submission(&wish, quo_slice_of("{}")).write.ttl_ms, 3600000);
+    for (size_t i = 0; i < QUO_COUNT(others); i++) {
+        assert_false(parse(others[i].method, others[i].target, NULL, 0, &wish, &problem));
+        assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
+        assert_non_null(strstr(problem.detail, "PUT, PATCH"));
+    }
+}
+
 /* What must be consensus is, and the answer will say so; anything else is as eventual. */
-static void a_write_of_a_session_is_as_strong_as_it_must_be(void **state)
+TEST(a_write_of_a_session_is_as_strong_as_it_must_be)
 {
     static const struct {
         const char *method, *target, *headers;
@@ -356,7 +376,6 @@ static void a_write_of_a_session_is_as_strong_as_it_must_be(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (!parse(rows[i].method, rows[i].target, rows[i].headers, 0, &wish, &problem))
             fail_msg("row %zu: %s", i, problem.detail);
@@ -375,12 +394,11 @@ static void a_write_of_a_session_is_as_strong_as_it_must_be(void **state)
     assert_false(wish.consistency.strong);
 }
 
-static void conditions_are_for_reads_and_types_for_writes(void **state)
+TEST(conditions_are_for_reads_and_types_for_writes)
 {
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse("GET", "/v1/kv/default/k", "if-match: \"x\"\nif-none-match: \"y\"\nrange: x",
                       0, &wish, &problem));
     assert_true(parse("HEAD", "/v1/kv/default/k", "idempotency-key: x", 0, &wish, &problem));
@@ -393,13 +411,12 @@ static void conditions_are_for_reads_and_types_for_writes(void **state)
     assert_int_equal(wish.write.content_type.len, 0);
 }
 
-static void options_are_answered_everywhere(void **state)
+TEST(options_are_answered_everywhere)
 {
     char list[QUO_ALLOW_MAX];
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse("OPTIONS", "*", NULL, 0, &wish, &problem));
     quo_methods_format(wish.allowed, list);
     assert_string_equal(list, "GET, HEAD, PUT, DELETE, PATCH, POST, OPTIONS");
@@ -411,11 +428,10 @@ static void options_are_answered_everywhere(void **state)
     assert_false(parse("OPTIONS", "/nowhere", NULL, 0, &wish, &problem));
 }
 
-static void request_ids_are_tokens(void **state)
+TEST(request_ids_are_tokens)
 {
     char id[QUO_REQUEST_ID_MAX + 2];
 
-    (void)state;
     memset(id, 'a', sizeof id);
     assert_true(quo_request_id_usable(quo_slice(id, QUO_REQUEST_ID_MAX)));
     assert_false(quo_request_id_usable(quo_slice(id, QUO_REQUEST_ID_MAX + 1)));
@@ -429,12 +445,7 @@ static void request_ids_are_tokens(void **state)
     }
 }
 
-/* The operation ids of a write in mixed, and of a blind one. */
-#define DECIDED "81112233445566778899aabbccddeeff0190000000000001"
-#define BLIND "v0190000000000001000000000000000b"
-#define ATOMIC "a7517e4b5566778899aabbccddeeff000190000000000001"
-
-static void kinds_allow_what_they_can_keep(void **state)
+TEST(kinds_allow_what_they_can_keep)
 {
     static const char add[] = "{\"by\":1}";
     static const struct {
@@ -491,7 +502,6 @@ static void kinds_allow_what_they_can_keep(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         bool understood = parse_body(rows[i].method, rows[i].target, rows[i].headers,
                                      quo_slice_of(add), &wish, &problem);
@@ -504,7 +514,7 @@ static void kinds_allow_what_they_can_keep(void **state)
 }
 
 /* Of an atomic batch can be said what it came to. */
-static void an_outcome_is_taken_of_atomic_batches_only(void **state)
+TEST(an_outcome_is_taken_of_atomic_batches_only)
 {
     static const struct {
         const char *target;
@@ -520,7 +530,6 @@ static void an_outcome_is_taken_of_atomic_batches_only(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         assert_int_equal(parse("POST", rows[i].target, NULL, 0, &wish, &problem), rows[i].by != 0);
         if (rows[i].by != 0) {
@@ -532,7 +541,7 @@ static void an_outcome_is_taken_of_atomic_batches_only(void **state)
     }
 }
 
-static void counters_of_slots_are_asked_for_as_such(void **state)
+TEST(counters_of_slots_are_asked_for_as_such)
 {
     static const struct {
         const char *method, *target;
@@ -557,7 +566,6 @@ static void counters_of_slots_are_asked_for_as_such(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         const struct quo_consistency *want = &wish.consistency;
         bool understood = parse_body(rows[i].method, rows[i].target, NULL,
@@ -576,14 +584,13 @@ static void counters_of_slots_are_asked_for_as_such(void **state)
     }
 }
 
-static void counters_of_slots_are_submitted_by_prefix(void **state)
+TEST(counters_of_slots_are_submitted_by_prefix)
 {
     char target[3000] = "/v1/counters/social/";
     struct quo_request request;
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse_body("POST", "/v1/counters/social/hits:add", "idempotency-key: x",
                            quo_slice_of("{\"by\":-5}"), &wish, &problem));
     request = quo_wish_submission(&wish, quo_slice_of("{"));
@@ -615,44 +622,12 @@ static void counters_of_slots_are_submitted_by_prefix(void **state)
                      QUO_COLLECTION_NONE);
 }
 
-static void values_that_are_written_can_have_a_time_to_live(void **state)
-{
-    static const struct {
-        const char *method, *target;
-    } others[] = {
-        {"GET", "/v1/kv/default/k?ttl=30s"},
-        {"DELETE", "/v1/kv/default/k?ttl=30s"},
-        {"POST", "/v1/counters/bank/k:add?ttl=30s"},
-        {"GET", "/v1/kv/bank/k/operations/" DECIDED "?ttl=30s"},
-    };
-    struct quo_problem problem;
-    struct quo_wish wish;
-
-    (void)state;
-    assert_true(parse("PUT", "/v1/kv/default/k?ttl=30s", NULL, 0, &wish, &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ttl_ms, 30000);
-    assert_true(
-        parse("PUT", "/v1/kv/default/k?ttl=500ms", "consistency: eventual", 0, &wish, &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ttl_ms, 500);
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
-    assert_true(parse_body("PATCH", "/v1/kv/bank/k?ttl=1h",
-                           "content-type: application/merge-patch+json", quo_slice_of("{}"), &wish,
-                           &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice_of("{}")).write.ttl_ms, 3600000);
-    for (size_t i = 0; i < QUO_COUNT(others); i++) {
-        assert_false(parse(others[i].method, others[i].target, NULL, 0, &wish, &problem));
-        assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
-        assert_non_null(strstr(problem.detail, "PUT, PATCH"));
-    }
-}
-
-static void a_value_can_end_at_a_moment(void **state)
+TEST(a_value_can_end_at_a_moment)
 {
     const uint64_t end = 1766084409000;
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(
         parse("PUT", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z", NULL, 0, &wish, &problem));
     assert_true(quo_request_date(&wish, end - 30000, &problem));
@@ -672,12 +647,11 @@ static void a_value_can_end_at_a_moment(void **state)
     assert_non_null(strstr(problem.detail, "PUT, PATCH"));
 }
 
-static void what_consensus_decides_is_strong_unless_said(void **state)
+TEST(what_consensus_decides_is_strong_unless_said)
 {
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse("PUT", "/v1/kv/lazy/k", NULL, 0, &wish, &problem));
     assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
     assert_true(parse("PUT", "/v1/kv/lazy/k", "if-match: *", 0, &wish, &problem));
@@ -702,7 +676,7 @@ static void what_consensus_decides_is_strong_unless_said(void **state)
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CONSISTENCY);
 }
 
-static void writes_are_submitted_as_they_were_asked(void **state)
+TEST(writes_are_submitted_as_they_were_asked)
 {
     static const char headers[] = "if-match: \"0000000000000a000000000000000b00\"\n"
                                   "idempotency-key: \"once\"\ncontent-type: a/b\n"
@@ -712,7 +686,6 @@ static void writes_are_submitted_as_they_were_asked(void **state)
     struct quo_request request;
     struct quo_wish wish;
 
-    (void)state;
     assert_true(parse_body("PUT", "/v1/kv/mixed/%6B", headers, quo_slice_of("v"), &wish, &problem));
     assert_true(wish.prefers_representation);
     request = quo_wish_submission(&wish, quo_slice_of("v"));
@@ -769,7 +742,7 @@ static void writes_are_submitted_as_they_were_asked(void **state)
     assert_true(request.consistency.strong);
 }
 
-static void bodies_are_read(void **state)
+TEST(bodies_are_read)
 {
     static const struct {
         const char *method, *target, *headers, *body;
@@ -803,7 +776,6 @@ static void bodies_are_read(void **state)
     struct quo_problem problem;
     struct quo_wish wish;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (parse_body(rows[i].method, rows[i].target, rows[i].headers, quo_slice_of(rows[i].body),
                        &wish, &problem))
@@ -818,33 +790,4 @@ static void bodies_are_read(void **state)
     assert_true(parse_body("POST", "/v1/counters/mixed/k:add",
                            "content-type: application/json; charset=utf-8",
                            quo_slice_of("{\"by\":1}"), &wish, &problem));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pages_have_their_slug),
-        cmocka_unit_test(parameters_without_a_meaning_are_refused),
-        cmocka_unit_test(browsers_are_known_by_what_they_accept),
-        cmocka_unit_test(keys_are_taken_raw),
-        cmocka_unit_test(what_is_wrong_has_its_problem),
-        cmocka_unit_test(other_methods_lead_to_the_right_request),
-        cmocka_unit_test(limits_are_named_and_exact),
-        cmocka_unit_test(consistency_comes_from_query_header_or_namespace),
-        cmocka_unit_test(values_that_are_written_can_have_a_time_to_live),
-        cmocka_unit_test(a_write_of_a_session_is_as_strong_as_it_must_be),
-        cmocka_unit_test(conditions_are_for_reads_and_types_for_writes),
-        cmocka_unit_test(options_are_answered_everywhere),
-        cmocka_unit_test(request_ids_are_tokens),
-        cmocka_unit_test(kinds_allow_what_they_can_keep),
-        cmocka_unit_test(an_outcome_is_taken_of_atomic_batches_only),
-        cmocka_unit_test(counters_of_slots_are_asked_for_as_such),
-        cmocka_unit_test(counters_of_slots_are_submitted_by_prefix),
-        cmocka_unit_test(a_value_can_end_at_a_moment),
-        cmocka_unit_test(what_consensus_decides_is_strong_unless_said),
-        cmocka_unit_test(writes_are_submitted_as_they_were_asked),
-        cmocka_unit_test(bodies_are_read),
-    };
-
-    return cmocka_run_group_tests(tests, make_map, free_map);
 }

@@ -1,13 +1,7 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/route.h"
+#include "tests/support/test.h"
 
-static void routes_are_found(void **state)
+TEST(routes_are_found)
 {
     static const struct {
         const char *target;
@@ -63,7 +57,6 @@ static void routes_are_found(void **state)
         {"*", QUO_ROUTE_NONE},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_target target = quo_route_find(quo_slice_of(rows[i].target));
 
@@ -72,7 +65,7 @@ static void routes_are_found(void **state)
     }
 }
 
-static void captures_are_taken_as_they_stand(void **state)
+TEST(captures_are_taken_as_they_stand)
 {
     static const struct {
         const char *target, *captures[QUO_CAPTURES_MAX], *query;
@@ -86,7 +79,6 @@ static void captures_are_taken_as_they_stand(void **state)
         {"http://h/problems/x", {"x", "", ""}, ""},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_target target = quo_route_find(quo_slice_of(rows[i].target));
 
@@ -96,12 +88,11 @@ static void captures_are_taken_as_they_stand(void **state)
     }
 }
 
-static void methods_are_known(void **state)
+TEST(methods_are_known)
 {
     static const char *const names[] = {"GET", "HEAD", "PUT", "DELETE", "PATCH", "POST", "OPTIONS"};
     char list[QUO_ALLOW_MAX];
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(names); i++) {
         enum quo_method method = quo_method_parse(quo_slice_of(names[i]));
 
@@ -115,37 +106,22 @@ static void methods_are_known(void **state)
     assert_string_equal(list, "");
 }
 
-static void data_has_a_namespace_and_a_key(void **state)
+TEST(data_has_a_namespace_and_a_key)
 {
-    (void)state;
     assert_true(quo_route_is_data(QUO_ROUTE_KEY) && quo_route_is_data(QUO_ROUTE_ADD));
     assert_true(quo_route_is_data(QUO_ROUTE_OPERATION) && quo_route_is_data(QUO_ROUTE_RESOLVE));
     assert_false(quo_route_is_data(QUO_ROUTE_METRICS) || quo_route_is_data(QUO_ROUTE_NONE));
 }
 
-static void the_index_names_every_route(void **state)
+TEST(the_index_names_every_route)
 {
     char page[4096];
     size_t len = quo_routes_page(page, sizeof page);
 
-    (void)state;
     assert_true(len < sizeof page);
 #define QUO_ROUTE(name, pattern, methods, access, text)                                            \
     assert_non_null(strstr(page, pattern));                                                        \
     assert_non_null(strstr(page, text));
 #include "proxy/http/request/routes.def"
 #undef QUO_ROUTE
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(routes_are_found),
-        cmocka_unit_test(captures_are_taken_as_they_stand),
-        cmocka_unit_test(methods_are_known),
-        cmocka_unit_test(data_has_a_namespace_and_a_key),
-        cmocka_unit_test(the_index_names_every_route),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,6 @@
 /* Session tokens of requests and answers. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/session.h"
+#include "tests/support/test.h"
 
 static struct quo_token_secret secret;
 static char texts[3][QUO_TOKEN_TEXT_MAX + 1];
@@ -24,6 +17,8 @@ static int make_texts(void **state)
     }
     return 0;
 }
+
+AROUND_ALL_TESTS(make_texts, NULL);
 
 static bool parse(const char *a, const char *b, struct quo_token *ret, bool *ret_has,
                   struct quo_problem *problem)
@@ -43,14 +38,13 @@ static bool parse(const char *a, const char *b, struct quo_token *ret, bool *ret
     return quo_session_parse(&request, &secret, ret_has, ret, problem);
 }
 
-static void tokens_of_all_lines_count(void **state)
+TEST(tokens_of_all_lines_count)
 {
     struct quo_problem problem;
     struct quo_token token;
     char line[3 * QUO_TOKEN_TEXT_MAX];
     bool has;
 
-    (void)state;
     assert_true(parse(NULL, NULL, &token, &has, &problem) && !has && token.count == 0);
     assert_true(parse(texts[0], NULL, &token, &has, &problem) && has && token.count == 1);
     snprintf(line, sizeof line, " %s ,\t%s", texts[1], texts[2]);
@@ -59,7 +53,7 @@ static void tokens_of_all_lines_count(void **state)
     assert_int_equal(token.max_hlc, 12);
 }
 
-static void what_is_no_token_is_refused(void **state)
+TEST(what_is_no_token_is_refused)
 {
     static const char *const bad[] = {"", "x", ",", " ", "AQ"};
     struct quo_token_secret theirs;
@@ -68,7 +62,6 @@ static void what_is_no_token_is_refused(void **state)
     char text[QUO_TOKEN_TEXT_MAX + 2];
     bool has;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(bad); i++) {
         assert_false(parse(bad[i], NULL, &token, &has, &problem));
         assert_int_equal(problem.type, QUO_PROBLEM_BAD_SESSION_TOKEN);
@@ -93,13 +86,12 @@ static bool merge(const char *header, const char *body, struct quo_token *ret,
     return quo_session_merge(&request, &secret, ret, problem);
 }
 
-static void bodies_are_read(void **state)
+TEST(bodies_are_read)
 {
     struct quo_problem problem;
     struct quo_token token;
     char body[3 * QUO_TOKEN_TEXT_MAX];
 
-    (void)state;
     snprintf(body, sizeof body, "{\"tokens\": [\"%s\", \"%s\"]}", texts[1], texts[2]);
     assert_true(merge(NULL, body, &token, &problem));
     assert_int_equal(token.count, 2);
@@ -110,7 +102,7 @@ static void bodies_are_read(void **state)
     assert_int_equal(token.count, 1);
 }
 
-static void other_bodies_are_refused(void **state)
+TEST(other_bodies_are_refused)
 {
     static const char *const bad[] = {
         "",
@@ -135,7 +127,6 @@ static void other_bodies_are_refused(void **state)
     struct quo_problem problem;
     struct quo_token token;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(bad); i++) {
         if (merge(NULL, bad[i], &token, &problem))
             fail_msg("%s was taken", bad[i]);
@@ -145,13 +136,12 @@ static void other_bodies_are_refused(void **state)
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_SESSION_TOKEN);
 }
 
-static void an_operation_heeds_the_token(void **state)
+TEST(an_operation_heeds_the_token)
 {
     struct quo_request get = {.type = QUO_REQUEST_GET};
     struct quo_request put = {.type = QUO_REQUEST_PUT};
     struct quo_token token = {.low_firm = 5, .low_weak = 4};
 
-    (void)state;
     quo_token_add(&token, 1, (struct quo_version){9, 0}, false);
     get.consistency.level = QUO_LEVEL_STRONG;
     quo_session_ask(&token, 1, &get);
@@ -171,12 +161,11 @@ static void an_operation_heeds_the_token(void **state)
 }
 
 /* What only memory holds is shown to no reader yet, and a crash takes it. */
-static void what_a_session_writes_is_on_a_disk(void **state)
+TEST(what_a_session_writes_is_on_a_disk)
 {
     struct quo_request put = {.type = QUO_REQUEST_PUT, .consistency = {.w = 2, .dw = 0}};
     const struct quo_token token = {0};
 
-    (void)state;
     quo_session_ask(&token, 1, &put);
     assert_int_equal(put.consistency.w, 2);
     assert_int_equal(put.consistency.dw, 1);
@@ -193,14 +182,13 @@ static struct quo_token learned(struct quo_response response)
     return token;
 }
 
-static void an_answer_teaches_what_it_shows(void **state)
+TEST(an_answer_teaches_what_it_shows)
 {
     const struct quo_version v = {9, 0}, at = {7, 0};
     struct quo_response response = {.verdict = QUO_VERDICT_FOUND,
                                     .receipt = {.version = v, .stable = true}};
     struct quo_token token = learned(response);
 
-    (void)state;
     assert_true(token.count == 1 && token.entries[0].seen.hlc == 9 && token.entries[0].is_firm);
     response.receipt.stable = false;
     response.verdict = QUO_VERDICT_ABSENT;
@@ -222,18 +210,4 @@ static void an_answer_teaches_what_it_shows(void **state)
     assert_true(token.max_hlc == 9 && token.count == 0);
     response.verdict = QUO_VERDICT_UNSATISFIED;
     assert_int_equal(learned(response).max_hlc, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(tokens_of_all_lines_count),
-        cmocka_unit_test(what_is_no_token_is_refused),
-        cmocka_unit_test(bodies_are_read),
-        cmocka_unit_test(other_bodies_are_refused),
-        cmocka_unit_test(an_operation_heeds_the_token),
-        cmocka_unit_test(what_a_session_writes_is_on_a_disk),
-        cmocka_unit_test(an_answer_teaches_what_it_shows),
-    };
-    return cmocka_run_group_tests(tests, make_texts, NULL);
 }

@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/request/body/set_body.h"
+#include "tests/support/test.h"
 
 /* Room for exactly what the function may use, so that a sanitizer sees any byte more. */
 static bool parse(const char *body, size_t len, uint8_t **ret, uint32_t *ret_count, size_t *ret_len)
@@ -23,7 +15,7 @@ static bool parse(const char *body, size_t len, uint8_t **ret, uint32_t *ret_cou
     return false;
 }
 
-static void elements_are_read(void **state)
+TEST(elements_are_read)
 {
     static const char body[] = " {\"elements\" : [\"ada\", \"\\u00e9\", \"\\u0000\", \"\"\n]} ";
     static const char good[] = " {\"elements\" : [\"ada\", \"\\u00e9\", \"\\u0000\", \"\\\"\"\n]} ";
@@ -31,7 +23,6 @@ static void elements_are_read(void **state)
     uint8_t *out;
     uint32_t count;
     size_t len;
-    (void)state;
 
     assert_false(parse(body, sizeof body - 1, &out, &count, &len));
     assert_true(parse(good, sizeof good - 1, &out, &count, &len));
@@ -41,7 +32,7 @@ static void elements_are_read(void **state)
     free(out);
 }
 
-static void everything_else_is_refused(void **state)
+TEST(everything_else_is_refused)
 {
     const char *const bad[] = {
         "",
@@ -70,7 +61,6 @@ static void everything_else_is_refused(void **state)
     uint8_t *out;
     uint32_t count;
     size_t len;
-    (void)state;
 
     for (size_t i = 0; i < QUO_COUNT(bad); i++) {
         if (parse(bad[i], strlen(bad[i]), &out, &count, &len))
@@ -78,13 +68,12 @@ static void everything_else_is_refused(void **state)
     }
 }
 
-static void limits_are_kept(void **state)
+TEST(limits_are_kept)
 {
     char body[QUO_ELEMENT_MAX + 64 + QUO_ELEMENTS_MAX * 8];
     uint8_t *out;
     uint32_t count;
     size_t len;
-    (void)state;
 
     for (size_t size = QUO_ELEMENT_MAX; size <= QUO_ELEMENT_MAX + 1; size++) {
         int at = snprintf(body, sizeof body, "{\"elements\":[\"");
@@ -110,14 +99,4 @@ static void limits_are_kept(void **state)
             free(out);
         }
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(elements_are_read),
-        cmocka_unit_test(everything_else_is_refused),
-        cmocka_unit_test(limits_are_kept),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

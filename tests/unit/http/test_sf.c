@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/http/syntax/sf.h"
+#include "tests/support/test.h"
 
 static bool parse(const char *text, struct quo_sf_item *ret)
 {
@@ -20,11 +14,10 @@ static void assert_text(struct quo_slice text, const char *expected)
     assert_true(quo_slice_equal(text, quo_slice_of(expected)));
 }
 
-static void items_of_every_type_are_read(void **state)
+TEST(items_of_every_type_are_read)
 {
     struct quo_sf_item item;
 
-    (void)state;
     assert_true(parse("42", &item));
     assert_int_equal(item.value.type, QUO_SF_INTEGER);
     assert_int_equal(item.value.integer, 42);
@@ -44,11 +37,10 @@ static void items_of_every_type_are_read(void **state)
     assert_false(item.value.boolean);
 }
 
-static void parameters_are_read_in_order(void **state)
+TEST(parameters_are_read_in_order)
 {
     struct quo_sf_item item;
 
-    (void)state;
     assert_true(parse("strong;a=1; b ;*c-1_.*=\"x\";d=?0;e=tok;a=2", &item) == false);
     assert_true(parse("strong;a=1; b;*c-1_.*=\"x\";d=?0;e=tok;a=2", &item));
     assert_int_equal(item.count, 6);
@@ -62,7 +54,7 @@ static void parameters_are_read_in_order(void **state)
     assert_int_equal(item.parameters[5].value.integer, 2);
 }
 
-static void what_is_wrong_is_refused_where_it_is(void **state)
+TEST(what_is_wrong_is_refused_where_it_is)
 {
     static const struct {
         const char *text;
@@ -87,7 +79,6 @@ static void what_is_wrong_is_refused_where_it_is(void **state)
     };
     struct quo_sf_item item;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         const char *why = NULL;
         size_t at = 99;
@@ -101,13 +92,12 @@ static void what_is_wrong_is_refused_where_it_is(void **state)
     assert_false(quo_sf_parse_item(quo_slice("a\0", 2), &item, &(size_t){0}, &(const char *){0}));
 }
 
-static void parameters_have_a_limit(void **state)
+TEST(parameters_have_a_limit)
 {
     char text[2 + 3 * (QUO_SF_PARAMETERS_MAX + 1)] = "a";
     struct quo_sf_item item;
     size_t len = 1;
 
-    (void)state;
     for (size_t i = 0; i < QUO_SF_PARAMETERS_MAX; i++, len += 2)
         memcpy(text + len, ";b", 2);
     assert_true(parse(text, &item));
@@ -115,7 +105,7 @@ static void parameters_have_a_limit(void **state)
     assert_false(parse(text, &item));
 }
 
-static void dictionaries_are_written(void **state)
+TEST(dictionaries_are_written)
 {
     static const char expected[] =
         "level=strong, n=18446744073709551615, z=0, yes, no=?0, s=\"a\\\"\\\\?\", "
@@ -123,7 +113,6 @@ static void dictionaries_are_written(void **state)
     char out[256];
     struct quo_sf_writer w;
 
-    (void)state;
     quo_sf_begin(&w, out, sizeof out);
     quo_sf_token(&w, "level", "strong");
     quo_sf_integer(&w, "n", UINT64_MAX);
@@ -143,9 +132,8 @@ static void dictionaries_are_written(void **state)
     assert_memory_equal(out, expected, w.len);
 }
 
-static void the_writer_never_overruns(void **state)
+TEST(the_writer_never_overruns)
 {
-    (void)state;
     for (size_t size = 0; size < 24; size++) {
         char out[32];
         struct quo_sf_writer w;
@@ -159,18 +147,4 @@ static void the_writer_never_overruns(void **state)
         for (size_t i = size; i < sizeof out; i++)
             assert_int_equal(out[i], '#');
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(items_of_every_type_are_read),
-        cmocka_unit_test(parameters_are_read_in_order),
-        cmocka_unit_test(what_is_wrong_is_refused_where_it_is),
-        cmocka_unit_test(parameters_have_a_limit),
-        cmocka_unit_test(dictionaries_are_written),
-        cmocka_unit_test(the_writer_never_overruns),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

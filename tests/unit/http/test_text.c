@@ -1,15 +1,9 @@
 /* Bytes as text: base64 and UTF-8. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/text/base64.h"
 #include "proxy/text/utf8.h"
+#include "tests/support/test.h"
 
-static void base64_is_that_of_the_rfc(void **state)
+TEST(base64_is_that_of_the_rfc)
 {
     static const char *const rows[][2] = {
         {"", ""},
@@ -22,7 +16,6 @@ static void base64_is_that_of_the_rfc(void **state)
         {"\xff\xfe\xfb", "//77"},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         struct quo_slice bytes = quo_slice_of(rows[i][0]), text = quo_slice_of(rows[i][1]);
         char encoded[16];
@@ -37,13 +30,12 @@ static void base64_is_that_of_the_rfc(void **state)
     }
 }
 
-static void every_byte_round_trips_in_place(void **state)
+TEST(every_byte_round_trips_in_place)
 {
     uint8_t bytes[256];
     char text[QUO_BASE64_SIZE(sizeof bytes)];
     size_t len;
 
-    (void)state;
     for (size_t i = 0; i < sizeof bytes; i++)
         bytes[i] = (uint8_t)(i * 167);
     for (size_t size = 0; size <= sizeof bytes; size++) {
@@ -54,14 +46,13 @@ static void every_byte_round_trips_in_place(void **state)
     }
 }
 
-static void other_texts_are_refused(void **state)
+TEST(other_texts_are_refused)
 {
     static const char *const rows[] = {
         "Z",    "Zg",   "Zg=",   "Zg===", "Zh==", "Zm9=", "Z===", "====",  "Zg==Zg==",
         "Zm-v", "Zm_v", "Zm 9v", "Zm9\n", "=m9v", "Z=9v", "Zm=v", "Zm9v=", "\xc3\xa9\xc3\xa9",
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         uint8_t out[16];
         size_t len;
@@ -79,7 +70,7 @@ static bool is_valid(const char *text)
     return quo_utf8_is_valid(quo_slice_of(text));
 }
 
-static void utf8_is_that_of_the_rfc(void **state)
+TEST(utf8_is_that_of_the_rfc)
 {
     static const char *const bad[] = {
         "\x80",         "\xbf",         "\xc0\x80",         "\xc1\xbf",         "\xc2",
@@ -102,7 +93,6 @@ static void utf8_is_that_of_the_rfc(void **state)
         "a\xc3\xa9z",
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(bad); i++) {
         if (is_valid(bad[i]))
             fail_msg("accepted: %zu", i);
@@ -112,15 +102,4 @@ static void utf8_is_that_of_the_rfc(void **state)
             fail_msg("refused: %zu", i);
     }
     assert_true(quo_utf8_is_valid(quo_slice("a\0b", 3)));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(base64_is_that_of_the_rfc),
-        cmocka_unit_test(every_byte_round_trips_in_place),
-        cmocka_unit_test(other_texts_are_refused),
-        cmocka_unit_test(utf8_is_that_of_the_rfc),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,6 @@
 /* What a start finds out about what was forgotten, and when a partition may vote again. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/lives/lives.h"
+#include "tests/support/test.h"
 
 static struct quo_life life(uint64_t number)
 {
@@ -27,9 +21,8 @@ static enum quo_loss judge(struct quo_mark mark, uint64_t stored, bool has_epoch
     return quo_lives_judge(&mark, &lives, has_epochs);
 }
 
-static void test_ordinary_starts_lose_nothing(void **state)
+TEST(test_ordinary_starts_lose_nothing)
 {
-    (void)state;
     const struct quo_mark none = {.is_there = false};
     const struct quo_mark made = {.is_there = true};
     /* New; stopped before it had served; of a release that did not number lives. */
@@ -45,9 +38,8 @@ static void test_ordinary_starts_lose_nothing(void **state)
                      QUO_LOSS_NONE);
 }
 
-static void test_what_is_missing_shows(void **state)
+TEST(test_what_is_missing_shows)
 {
-    (void)state;
     assert_int_equal(judge((struct quo_mark){true, false, life(3)}, 0, false), QUO_LOSS_EMPTIED);
     assert_int_equal(judge((struct quo_mark){true, true, life(3)}, 0, false), QUO_LOSS_EMPTIED);
     assert_int_equal(judge((struct quo_mark){true, true, life(3)}, 3, true), QUO_LOSS_COPIED);
@@ -57,9 +49,8 @@ static void test_what_is_missing_shows(void **state)
     assert_int_equal(judge((struct quo_mark){.is_there = false}, 2, true), QUO_LOSS_COPIED);
 }
 
-static void test_another_life_of_the_same_number_is_another(void **state)
+TEST(test_another_life_of_the_same_number_is_another)
 {
-    (void)state;
     struct quo_lives lives = lives_up_to(5);
     assert_true(quo_lives_has(&lives, life(5)));
     assert_true(quo_lives_has(&lives, QUO_LIFE_NONE));
@@ -68,9 +59,8 @@ static void test_another_life_of_the_same_number_is_another(void **state)
     assert_false(quo_lives_has(&lives, QUO_LIFE_UNNUMBERED));
 }
 
-static void test_a_life_goes_on(void **state)
+TEST(test_a_life_goes_on)
 {
-    (void)state;
     struct quo_lives lives = lives_up_to(3), older = lives;
     struct quo_life later = quo_lives_renew(&lives, life(3));
     assert_int_equal(lives.count, 3);
@@ -84,9 +74,8 @@ static void test_a_life_goes_on(void **state)
     assert_true(quo_life_goes_on(later, quo_lives_renew(&older, life(3))));
 }
 
-static void test_the_latest_lives_are_remembered(void **state)
+TEST(test_the_latest_lives_are_remembered)
 {
-    (void)state;
     static uint8_t bytes[QUO_LIVES_MAX * QUO_LIFE_SIZE];
     struct quo_lives lives = lives_up_to(QUO_LIVES_MAX + 2), again;
     assert_int_equal(lives.count, QUO_LIVES_MAX);
@@ -102,9 +91,8 @@ static void test_the_latest_lives_are_remembered(void **state)
     assert_true(quo_life_is_none(quo_lives_last(&again)));
 }
 
-static void test_what_is_settled_is_missed_by_nobody(void **state)
+TEST(test_what_is_settled_is_missed_by_nobody)
 {
-    (void)state;
     struct quo_lives lives = lives_up_to(5);
     quo_lives_settle(&lives, 4);
     assert_int_equal(lives.count, 2);
@@ -119,9 +107,8 @@ static void test_what_is_settled_is_missed_by_nobody(void **state)
     assert_true(quo_lives_has(&lives, life(5)));
 }
 
-static void test_it_votes_when_it_has_caught_up_with_all(void **state)
+TEST(test_it_votes_when_it_has_caught_up_with_all)
 {
-    (void)state;
     struct quo_entry entry = {
         .epoch = 4, .state = QUO_ENTRY_NORMAL, .n = 3, .replicas = {11, 22, 33}};
     struct quo_return at = {0};
@@ -147,25 +134,9 @@ static void test_it_votes_when_it_has_caught_up_with_all(void **state)
     assert_false(quo_return_is_over(&at, &entry, 22));
 }
 
-static void test_the_only_replica_has_nobody_to_ask(void **state)
+TEST(test_the_only_replica_has_nobody_to_ask)
 {
-    (void)state;
     const struct quo_entry entry = {
         .epoch = 1, .state = QUO_ENTRY_NORMAL, .n = 1, .replicas = {11}};
     assert_true(quo_return_is_over(&(struct quo_return){0}, &entry, 11));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_ordinary_starts_lose_nothing),
-        cmocka_unit_test(test_what_is_missing_shows),
-        cmocka_unit_test(test_another_life_of_the_same_number_is_another),
-        cmocka_unit_test(test_a_life_goes_on),
-        cmocka_unit_test(test_the_latest_lives_are_remembered),
-        cmocka_unit_test(test_what_is_settled_is_missed_by_nobody),
-        cmocka_unit_test(test_it_votes_when_it_has_caught_up_with_all),
-        cmocka_unit_test(test_the_only_replica_has_nobody_to_ask),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,18 +1,10 @@
 /* What plans move: as little as there is to move, and every node has its share afterwards. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 
 #include "api/map/balance.h"
 #include "quorate/cluster.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 enum { SEEDS = 100, LARGE_NODES = 1000, LARGE_PARTITIONS = 16384 };
@@ -151,9 +143,8 @@ static void try_one_more(uint32_t nodes, uint32_t partitions, bool mixed)
     expect_least(added);
 }
 
-static void one_more_node_takes_its_share(void **state)
+TEST(one_more_node_takes_its_share)
 {
-    (void)state;
     static const uint32_t sizes[][2] = {{3, 256},   {3, 16384},  {5, 1024},   {10, 1024}, {50, 256},
                                         {50, 1024}, {50, 16384}, {200, 1024}, {255, 1024}};
     print_message("nodes partitions weights | evened out, least | one more, least, balance\n");
@@ -166,9 +157,8 @@ static void one_more_node_takes_its_share(void **state)
 
 /* Nodes of all weights come, go and weigh something else. Some of that takes more than the least,
  * such as when all that a light node has to give is on the heavy one that should get it. */
-static void any_change_moves_little(void **state)
+TEST(any_change_moves_little)
 {
-    (void)state;
     struct result all = {0};
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(SEEDS); seeds_next(&seeds, &seed);) {
@@ -205,9 +195,8 @@ static uint64_t now_us(void)
 }
 
 /* More nodes than a map takes. */
-static void a_thousand_nodes_are_planned_for(void **state)
+TEST(a_thousand_nodes_are_planned_for)
 {
-    (void)state;
     struct quo_load *nodes = calloc(LARGE_NODES + 1, sizeof *nodes);
     struct quo_zone *zones = calloc(LARGE_NODES + 1, sizeof *zones);
     uint16_t(*holders)[QUO_REPLICAS_MAX] = calloc(LARGE_PARTITIONS, sizeof *holders);
@@ -246,14 +235,4 @@ static void a_thousand_nodes_are_planned_for(void **state)
     free(nodes);
     free(zones);
     free(holders);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_more_node_takes_its_share),
-        cmocka_unit_test(any_change_moves_little),
-        cmocka_unit_test(a_thousand_nodes_are_planned_for),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "quorate/cluster.h"
+#include "tests/support/test.h"
 
 static struct quo_entry joint(void)
 {
@@ -29,9 +21,8 @@ static struct quo_entry normal(uint8_t n)
     return entry;
 }
 
-static void bytes_are_the_golden_ones(void **state)
+TEST(bytes_are_the_golden_ones)
 {
-    (void)state;
     static const uint8_t expected[] = {
         1,    2,    3,    4,                            /* epoch */
         2,    3,    2,                                  /* state, n, n_next */
@@ -50,9 +41,8 @@ static void bytes_are_the_golden_ones(void **state)
     assert_true(quo_entry_equal(&decoded, &entry));
 }
 
-static void every_size_round_trips(void **state)
+TEST(every_size_round_trips)
 {
-    (void)state;
     for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
         for (uint8_t n_next = 0; n_next <= QUO_REPLICAS_MAX; n_next++) {
             struct quo_entry entry = normal(n), decoded;
@@ -70,9 +60,8 @@ static void every_size_round_trips(void **state)
     }
 }
 
-static void wrong_sizes_are_refused(void **state)
+TEST(wrong_sizes_are_refused)
 {
-    (void)state;
     struct quo_entry entry = joint(), decoded = normal(1), untouched = normal(1);
     size_t size = quo_entry_size(&entry);
     uint8_t bytes[QUO_ENTRY_SIZE_MAX + 1] = {0};
@@ -98,9 +87,8 @@ static enum quo_status decode_encoded(const struct quo_entry *entry)
     return quo_entry_decode(quo_slice(bytes, quo_entry_size(entry)), &decoded);
 }
 
-static void nonsense_is_refused(void **state)
+TEST(nonsense_is_refused)
 {
-    (void)state;
     struct quo_entry e = joint();
     assert_int_equal(decode_encoded(&e), QUO_OK);
     e.epoch = 0;
@@ -134,9 +122,8 @@ static void nonsense_is_refused(void **state)
     assert_int_equal(quo_entry_decode(quo_slice(bytes, sizeof bytes), &e), QUO_MALFORMED);
 }
 
-static void single_byte_changes_are_refused_or_kept(void **state)
+TEST(single_byte_changes_are_refused_or_kept)
 {
-    (void)state;
     struct quo_entry entry = joint(), decoded;
     size_t size = quo_entry_size(&entry);
     uint8_t bytes[QUO_ENTRY_SIZE_MAX], again[QUO_ENTRY_SIZE_MAX];
@@ -154,9 +141,8 @@ static void single_byte_changes_are_refused_or_kept(void **state)
     }
 }
 
-static void equality_ignores_what_stands_behind_the_counts(void **state)
+TEST(equality_ignores_what_stands_behind_the_counts)
 {
-    (void)state;
     struct quo_entry a = normal(3), b = normal(3);
     b.replicas[5] = 99;
     b.next[0] = 98;
@@ -170,9 +156,8 @@ static void equality_ignores_what_stands_behind_the_counts(void **state)
     assert_false(quo_entry_equal(&a, &b));
 }
 
-static void membership_covers_both_lists(void **state)
+TEST(membership_covers_both_lists)
 {
-    (void)state;
     struct quo_entry entry = joint();
     assert_true(quo_entry_has(&entry, 0x1111111111111111));
     assert_true(quo_entry_has(&entry, 0x4444444444444444));
@@ -181,9 +166,8 @@ static void membership_covers_both_lists(void **state)
 }
 
 /* Old ones first; of a set whose leaving replicas are gone only those vote that stay or come. */
-static void members_and_votes(void **state)
+TEST(members_and_votes)
 {
-    (void)state;
     struct quo_entry entry = {.epoch = 3,
                               .state = QUO_ENTRY_JOINT,
                               .n = 3,
@@ -198,19 +182,4 @@ static void members_and_votes(void **state)
     assert_true(quo_entry_votes(&entry, 11) && quo_entry_votes(&entry, 14));
     assert_false(quo_entry_votes(&entry, 12));
     assert_true(quo_entry_has(&entry, 12));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(bytes_are_the_golden_ones),
-        cmocka_unit_test(every_size_round_trips),
-        cmocka_unit_test(wrong_sizes_are_refused),
-        cmocka_unit_test(nonsense_is_refused),
-        cmocka_unit_test(single_byte_changes_are_refused_or_kept),
-        cmocka_unit_test(equality_ignores_what_stands_behind_the_counts),
-        cmocka_unit_test(membership_covers_both_lists),
-        cmocka_unit_test(members_and_votes),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

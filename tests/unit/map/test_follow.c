@@ -1,14 +1,6 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "quorate/cluster.h"
 #include "tests/support/small_map.h"
+#include "tests/support/test.h"
 
 static struct quo_map map, newer;
 
@@ -27,6 +19,8 @@ static int fresh_maps(void **state)
     fill(&newer, 2);
     return 0;
 }
+
+AROUND_EACH_TEST(fresh_maps, NULL);
 
 static void expect_refused(const char *sentence)
 {
@@ -47,9 +41,8 @@ static void follow(bool in_force)
     quo_map_follow(&map, &newer);
 }
 
-static void each_unsafe_change_is_refused(void **state)
+TEST(each_unsafe_change_is_refused)
 {
-    (void)state;
     newer.cluster++;
     expect_refused("cluster: the map is of another cluster");
     newer.epoch = 1;
@@ -83,9 +76,8 @@ static void each_unsafe_change_is_refused(void **state)
 }
 
 /* A node of so little weight that it gets no partition. */
-static void a_node_that_holds_nothing_may_come_and_not_go(void **state)
+TEST(a_node_that_holds_nothing_may_come_and_not_go)
 {
-    (void)state;
     small_map_add_node(&newer, 14, "idle")->weight = 1;
     follow(false);
     assert_int_equal(map.node_count, 4);
@@ -95,9 +87,8 @@ static void a_node_that_holds_nothing_may_come_and_not_go(void **state)
     assert_non_null(strstr(why, "nodes: idle is missing"));
 }
 
-static void what_was_there_keeps_its_index(void **state)
+TEST(what_was_there_keeps_its_index)
 {
-    (void)state;
     const struct quo_namespace *bank = &map.namespaces[1];
     newer.node_count = newer.namespace_count = 0;
     small_map_add_node(&newer, 13, "third");
@@ -121,18 +112,16 @@ static void what_was_there_keeps_its_index(void **state)
     assert_null(quo_map_namespace(&map, quo_slice_of("bank")));
 }
 
-static void entries_stay_where_replicas_do(void **state)
+TEST(entries_stay_where_replicas_do)
 {
-    (void)state;
     follow(false);
     for (uint32_t i = 0; i < map.partition_count; i++)
         assert_int_equal(map.entries[i].epoch, 1);
 }
 
 /* The nodes were started with a map that has another node in the place of one that was lost. */
-static void a_proxy_follows_what_is_in_force(void **state)
+TEST(a_proxy_follows_what_is_in_force)
 {
-    (void)state;
     newer.nodes[1].replica = 99;
     follow(true);
     assert_int_equal(map.node_count, 4);
@@ -168,9 +157,8 @@ static void expect_entries_refused(const char *sentence)
         fail_msg("\"%s\" does not say \"%s\"", why, sentence);
 }
 
-static void moved_entries_are_taken_over(void **state)
+TEST(moved_entries_are_taken_over)
 {
-    (void)state;
     char why[300];
     const struct quo_entry before = map.entries[5];
     move_one(4);
@@ -189,9 +177,8 @@ static void moved_entries_are_taken_over(void **state)
     expect_entries_refused("does not say where partitions have moved");
 }
 
-static void a_plan_changes_the_number_of_replicas(void **state)
+TEST(a_plan_changes_the_number_of_replicas)
 {
-    (void)state;
     char why[300];
     move_one(4);
     newer.replicas = 2;
@@ -202,9 +189,8 @@ static void a_plan_changes_the_number_of_replicas(void **state)
 }
 
 /* Its epoch was raised: it lacks a namespace too, and to restart all with it would not help. */
-static void the_file_of_the_first_day_gets_no_bad_advice(void **state)
+TEST(the_file_of_the_first_day_gets_no_bad_advice)
 {
-    (void)state;
     move_one(4);
     small_map_add_namespace(&newer, 9, "_cluster", 3);
     newer.entries_digest = quo_map_digest_entries(&newer);
@@ -218,10 +204,29 @@ static void the_file_of_the_first_day_gets_no_bad_advice(void **state)
         "namespaces: _cluster is missing, where the cluster keeps its own state");
 }
 
-/* A proxy was away while all nodes of its map were replaced. */
-static void moves_among_strangers_are_deferred(void **state)
+/* Whoever is to leave is marked first. */
+TEST(only_who_was_removed_may_go)
 {
-    (void)state;
+    char why[300] = "";
+    move_one(4);
+    quo_map_follow(&map, &newer);
+    move_one(5);
+    newer.node_count = 3;
+    newer.entries[3] = map.entries[5];
+    newer.entries[3].epoch = 5;
+    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_INVALID);
+    assert_non_null(strstr(why, "quorate remove node-4"));
+    map.nodes[3].leaving = true;
+    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_OK);
+    /* Who has missed a map cannot know. */
+    map.nodes[3].leaving = false;
+    newer.epoch++;
+    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_OK);
+}
+
+/* A proxy was away while all nodes of its map were replaced. */
+TEST(moves_among_strangers_are_deferred)
+{
     const struct quo_entry joint = {.epoch = 8,
                                     .state = QUO_ENTRY_JOINT,
                                     .n = 3,
@@ -250,30 +255,8 @@ static void moves_among_strangers_are_deferred(void **state)
     assert_true(quo_entry_equal(&map.entries[3], &joint));
 }
 
-/* Whoever is to leave is marked first. */
-static void only_who_was_removed_may_go(void **state)
+TEST(numbers_run_out)
 {
-    (void)state;
-    char why[300] = "";
-    move_one(4);
-    quo_map_follow(&map, &newer);
-    move_one(5);
-    newer.node_count = 3;
-    newer.entries[3] = map.entries[5];
-    newer.entries[3].epoch = 5;
-    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_INVALID);
-    assert_non_null(strstr(why, "quorate remove node-4"));
-    map.nodes[3].leaving = true;
-    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_OK);
-    /* Who has missed a map cannot know. */
-    map.nodes[3].leaving = false;
-    newer.epoch++;
-    assert_int_equal(quo_map_may_follow(&map, &newer, false, why, sizeof why), QUO_OK);
-}
-
-static void numbers_run_out(void **state)
-{
-    (void)state;
     char why[300];
     for (uint32_t epoch = 2; epoch < 2 + QUO_NODES_MAX; epoch++) {
         fill(&newer, epoch);
@@ -289,9 +272,8 @@ static void numbers_run_out(void **state)
     fail_msg("more than %u nodes", QUO_NODES_MAX);
 }
 
-static void a_step_of_a_plan_changes_entries_alone(void **state)
+TEST(a_step_of_a_plan_changes_entries_alone)
 {
-    (void)state;
     memset(&map, 0, sizeof map);
     memset(&newer, 0, sizeof newer);
     fill(&map, 2);
@@ -308,32 +290,11 @@ static void a_step_of_a_plan_changes_entries_alone(void **state)
     assert_false(quo_map_is_step(&map, &newer));
 }
 
-static void a_copy_is_the_same(void **state)
+TEST(a_copy_is_the_same)
 {
-    (void)state;
     static struct quo_map copy;
     quo_map_copy(&copy, &map);
     assert_int_equal(copy.node_count, map.node_count);
     assert_true(quo_entry_equal(&copy.entries[15], &map.entries[15]));
     assert_int_equal(copy.entries[16].epoch, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(each_unsafe_change_is_refused, fresh_maps),
-        cmocka_unit_test_setup(a_node_that_holds_nothing_may_come_and_not_go, fresh_maps),
-        cmocka_unit_test_setup(what_was_there_keeps_its_index, fresh_maps),
-        cmocka_unit_test_setup(entries_stay_where_replicas_do, fresh_maps),
-        cmocka_unit_test_setup(a_proxy_follows_what_is_in_force, fresh_maps),
-        cmocka_unit_test_setup(moved_entries_are_taken_over, fresh_maps),
-        cmocka_unit_test_setup(a_plan_changes_the_number_of_replicas, fresh_maps),
-        cmocka_unit_test_setup(the_file_of_the_first_day_gets_no_bad_advice, fresh_maps),
-        cmocka_unit_test_setup(only_who_was_removed_may_go, fresh_maps),
-        cmocka_unit_test_setup(moves_among_strangers_are_deferred, fresh_maps),
-        cmocka_unit_test_setup(numbers_run_out, fresh_maps),
-        cmocka_unit_test_setup(a_step_of_a_plan_changes_entries_alone, fresh_maps),
-        cmocka_unit_test_setup(a_copy_is_the_same, fresh_maps),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

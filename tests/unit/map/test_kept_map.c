@@ -1,17 +1,9 @@
 /* The map that a program keeps for its next start, and when it goes on with that. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 #include "quorate/kept_map.h"
 #include "quorate/map_file.h"
+#include "tests/support/test.h"
 
 static char directory[] = "/tmp/quorate-test-XXXXXX";
 static char why[256];
@@ -30,6 +22,8 @@ static int remove_directory(void **state)
     unlink(path);
     return rmdir(directory);
 }
+
+AROUND_ALL_TESTS(make_directory, remove_directory);
 
 static struct quo_map_snapshot *make_map(const char *cluster, uint32_t epoch)
 {
@@ -100,9 +94,8 @@ static uint32_t start(void)
     return start_with(make_map("a1", 5));
 }
 
-static void the_newer_one_of_the_same_cluster_counts(void **state)
+TEST(the_newer_one_of_the_same_cluster_counts)
 {
-    (void)state;
     assert_int_equal(start(), 5);
     keep("a1", 6);
     assert_int_equal(start(), 6);
@@ -114,9 +107,8 @@ static void the_newer_one_of_the_same_cluster_counts(void **state)
 }
 
 /* Somebody has raised the epoch of an old file, which names nodes that are gone. */
-static void a_file_that_is_older_than_it_says_does_not_count(void **state)
+TEST(a_file_that_is_older_than_it_says_does_not_count)
 {
-    (void)state;
     keep_one(make_moved(9, 8));
     assert_int_equal(start(), 9);
     assert_string_equal(why, "");
@@ -131,9 +123,8 @@ static void a_file_that_is_older_than_it_says_does_not_count(void **state)
 }
 
 /* Earlier releases kept such a file, too: the right one has to help, whatever its epoch. */
-static void a_mended_file_counts(void **state)
+TEST(a_mended_file_counts)
 {
-    (void)state;
     for (uint32_t kept = 6; kept < 12; kept += 5) {
         keep("a1", kept);
         assert_int_equal(start_with(make_moved(9, 8)), 9);
@@ -143,29 +134,15 @@ static void a_mended_file_counts(void **state)
     assert_int_equal(start_with(make_moved(9, 8)), 9);
 }
 
-static void what_cannot_be_read_does_not_count(void **state)
+TEST(what_cannot_be_read_does_not_count)
 {
-    (void)state;
     assert_int_equal(quo_kept_map_write(directory, quo_slice_of("{"), why, sizeof why), QUO_OK);
     assert_int_equal(start(), 5);
 }
 
-static void it_says_where_nothing_can_be_kept(void **state)
+TEST(it_says_where_nothing_can_be_kept)
 {
-    (void)state;
     assert_int_equal(quo_kept_map_write("/proc/nowhere", quo_slice_of("{"), why, sizeof why),
                      QUO_IO_ERROR);
     assert_string_equal(why, "cannot write /proc/nowhere/MAP: No such file or directory");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_newer_one_of_the_same_cluster_counts),
-        cmocka_unit_test(a_file_that_is_older_than_it_says_does_not_count),
-        cmocka_unit_test(a_mended_file_counts),
-        cmocka_unit_test(what_cannot_be_read_does_not_count),
-        cmocka_unit_test(it_says_where_nothing_can_be_kept),
-    };
-    return cmocka_run_group_tests(tests, make_directory, remove_directory);
 }

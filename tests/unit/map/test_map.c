@@ -1,15 +1,7 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "api/map/names.h"
 #include "quorate/cluster.h"
 #include "quorate/collection.h"
+#include "tests/support/test.h"
 
 static struct quo_map map;
 
@@ -64,6 +56,8 @@ static int fresh_map(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(fresh_map, NULL);
+
 static void expect_invalid(const char *start)
 {
     char why[200] = "";
@@ -73,9 +67,28 @@ static void expect_invalid(const char *start)
     fresh_map(NULL);
 }
 
-static void good_map_passes(void **state)
+TEST_WITH(hosts_that_are_none, NULL, NULL)
 {
-    (void)state;
+    static const char *const good[] = {"node-1", "node-1.example.com", "10.0.0.1",
+                                       "::1",    "fe80::1%eth0",       "2001:db8::7:7101"};
+    static const struct {
+        const char *host, *said;
+    } bad[] = {
+        {"10.0.0.1:7101", "without its port"},   {"node-1:7101", "without its port"},
+        {"http://node-1", "not a URL"},          {"10.0.0.1,10.0.0.2", "not several"},
+        {"10.0.0.1 10.0.0.2", "not several"},    {"[::1]", "without brackets"},
+        {"", "host name or an address"},         {"*", "host name or an address"},
+        {"node-1/x", "host name or an address"},
+    };
+
+    for (size_t i = 0; i < QUO_COUNT(good); i++)
+        assert_null(quo_host_fault(good[i]));
+    for (size_t i = 0; i < QUO_COUNT(bad); i++)
+        assert_non_null(strstr(quo_host_fault(bad[i].host), bad[i].said));
+}
+
+TEST(good_map_passes)
+{
     char why[10] = "untouched";
     assert_int_equal(quo_map_check(&map, why, sizeof why), QUO_OK);
     assert_string_equal(why, "untouched");
@@ -85,9 +98,8 @@ static void good_map_passes(void **state)
     assert_int_equal(quo_map_check(&map, why, sizeof why), QUO_OK);
 }
 
-static void counts_are_checked(void **state)
+TEST(counts_are_checked)
 {
-    (void)state;
     map.cluster = 0;
     expect_invalid("cluster ");
     map.epoch = 0;
@@ -112,9 +124,8 @@ static void counts_are_checked(void **state)
     expect_invalid("there must be at most 256 namespaces");
 }
 
-static void every_power_of_two_passes(void **state)
+TEST(every_power_of_two_passes)
 {
-    (void)state;
     char why[200];
     for (uint32_t count = 1; count <= QUO_PARTITIONS_MAX; count *= 2) {
         map.partition_count = count;
@@ -123,18 +134,16 @@ static void every_power_of_two_passes(void **state)
 }
 
 /* Somebody has taken a node's seat, and the node comes back to another one. */
-static void who_comes_back_has_another_seat(void **state)
+TEST(who_comes_back_has_another_seat)
 {
-    (void)state;
     char why[200];
     map.nodes[1].seat = map.nodes[2].replica;
     map.nodes[2].seat = 77;
     assert_int_equal(quo_map_check(&map, why, sizeof why), QUO_OK);
 }
 
-static void nodes_are_checked(void **state)
+TEST(nodes_are_checked)
 {
-    (void)state;
     map.nodes[1].replica = 0;
     expect_invalid("nodes[1]: replica ");
     map.nodes[2].replica = 11;
@@ -162,9 +171,8 @@ static void nodes_are_checked(void **state)
 }
 
 /* A zone that was forgotten would share a room in secret. */
-static void all_nodes_that_stay_have_a_zone_or_none(void **state)
+TEST(all_nodes_that_stay_have_a_zone_or_none)
 {
-    (void)state;
     char why[200];
     assert_false(quo_map_has_zones(&map));
     memcpy(map.nodes[0].zone, "eu-west-1b", 11);
@@ -187,9 +195,8 @@ static void all_nodes_that_stay_have_a_zone_or_none(void **state)
     fresh_map(NULL);
 }
 
-static void zones_are_called_as_in_clouds(void **state)
+TEST(zones_are_called_as_in_clouds)
 {
-    (void)state;
     static const char *const good[] = {"a", "2", "eu-west-1b", "rack_7.2"};
     static const char *const bad[] = {"", "-a", ".a", "_a", "A", "a b", "eu/a", "a\"", "\xc3\xa4"};
     char zone[QUO_NAME_MAX + 1] = {0};
@@ -207,9 +214,8 @@ static void zones_are_called_as_in_clouds(void **state)
     expect_invalid("nodes[0]: zone must be at most 63 of a-z, 0-9");
 }
 
-static void proxies_are_checked(void **state)
+TEST(proxies_are_checked)
 {
-    (void)state;
     map.proxies[1].name[0] = '\0';
     expect_invalid("proxies[1]: name must be a lower-case letter");
     memcpy(map.proxies[1].name, "proxy-1", 8);
@@ -227,9 +233,8 @@ static void proxies_are_checked(void **state)
 }
 
 /* One machine may hold several of them, and a proxy may be called what a node is. */
-static void proxies_share_hosts_ports_and_names(void **state)
+TEST(proxies_share_hosts_ports_and_names)
 {
-    (void)state;
     char why[200];
     map.proxies[1].host[0] = '2';
     map.proxies[1].port = 7101;
@@ -240,9 +245,8 @@ static void proxies_share_hosts_ports_and_names(void **state)
     fresh_map(NULL);
 }
 
-static void namespaces_are_checked(void **state)
+TEST(namespaces_are_checked)
 {
-    (void)state;
     map.namespaces[1].ws = 1;
     expect_invalid("namespaces[1]: rs + ws ");
     map.namespaces[0].require_idempotency_key = true;
@@ -256,9 +260,8 @@ static void namespaces_are_checked(void **state)
 }
 
 /* The sentence is cut, never written past its end, also when there is no room at all. */
-static void sentence_is_cut_to_fit(void **state)
+TEST(sentence_is_cut_to_fit)
 {
-    (void)state;
     static const char whole[] = "nodes[1]: weight must be from 1 to 1000000";
     map.nodes[1].weight = 0;
     for (size_t size = 0; size <= sizeof whole + 5; size++) {
@@ -274,9 +277,8 @@ static void sentence_is_cut_to_fit(void **state)
     }
 }
 
-static void look_ups_find_what_is_there(void **state)
+TEST(look_ups_find_what_is_there)
 {
-    (void)state;
     assert_ptr_equal(quo_map_namespace(&map, quo_slice_of("bank")), &map.namespaces[1]);
     assert_null(quo_map_namespace(&map, quo_slice_of("ban")));
     assert_null(quo_map_namespace(&map, quo_slice_of("bankx")));
@@ -291,45 +293,4 @@ static void look_ups_find_what_is_there(void **state)
     assert_null(quo_map_namespace_by_id(&map, quo_collection_ns(5, QUO_COLLECTIONS)));
     assert_int_equal(quo_map_node(&map, 13), 2);
     assert_int_equal(quo_map_node(&map, 14), -1);
-}
-
-static void hosts_that_are_none(void **state)
-{
-    static const char *const good[] = {"node-1", "node-1.example.com", "10.0.0.1",
-                                       "::1",    "fe80::1%eth0",       "2001:db8::7:7101"};
-    static const struct {
-        const char *host, *said;
-    } bad[] = {
-        {"10.0.0.1:7101", "without its port"},   {"node-1:7101", "without its port"},
-        {"http://node-1", "not a URL"},          {"10.0.0.1,10.0.0.2", "not several"},
-        {"10.0.0.1 10.0.0.2", "not several"},    {"[::1]", "without brackets"},
-        {"", "host name or an address"},         {"*", "host name or an address"},
-        {"node-1/x", "host name or an address"},
-    };
-
-    (void)state;
-    for (size_t i = 0; i < QUO_COUNT(good); i++)
-        assert_null(quo_host_fault(good[i]));
-    for (size_t i = 0; i < QUO_COUNT(bad); i++)
-        assert_non_null(strstr(quo_host_fault(bad[i].host), bad[i].said));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(hosts_that_are_none),
-        cmocka_unit_test_setup(good_map_passes, fresh_map),
-        cmocka_unit_test_setup(counts_are_checked, fresh_map),
-        cmocka_unit_test_setup(every_power_of_two_passes, fresh_map),
-        cmocka_unit_test_setup(who_comes_back_has_another_seat, fresh_map),
-        cmocka_unit_test_setup(nodes_are_checked, fresh_map),
-        cmocka_unit_test_setup(all_nodes_that_stay_have_a_zone_or_none, fresh_map),
-        cmocka_unit_test_setup(zones_are_called_as_in_clouds, fresh_map),
-        cmocka_unit_test_setup(proxies_are_checked, fresh_map),
-        cmocka_unit_test_setup(proxies_share_hosts_ports_and_names, fresh_map),
-        cmocka_unit_test_setup(namespaces_are_checked, fresh_map),
-        cmocka_unit_test_setup(sentence_is_cut_to_fit, fresh_map),
-        cmocka_unit_test_setup(look_ups_find_what_is_there, fresh_map),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

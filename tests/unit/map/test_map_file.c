@@ -1,16 +1,8 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "quorate/map_file.h"
+#include "tests/support/test.h"
 
 #define NODE(i)                                                                                    \
     "{\"name\": \"node-" #i "\", \"replica\": \"" #i                                               \
@@ -41,6 +33,8 @@ static int drop(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(fresh, drop);
+
 static enum quo_status parse(const char *json)
 {
     fresh(NULL);
@@ -53,9 +47,8 @@ static void expect_refused(const char *json, const char *sentence)
     assert_string_equal(why, sentence);
 }
 
-static void whole_document_is_read(void **state)
+TEST(whole_document_is_read)
 {
-    (void)state;
     assert_int_equal(
         parse("{\"namespaces\": [{\"id\": 16777215, \"name\": \"bank\", \"kind\": \"cas\","
               " \"n\": 2, \"rs\": 1, \"ws\": 2, \"read\": \"eventual\", \"write\": \"all\","
@@ -105,9 +98,8 @@ static void whole_document_is_read(void **state)
     assert_int_equal(map->entries[65535].epoch, UINT32_MAX);
 }
 
-static void defaults_are_filled_in(void **state)
+TEST(defaults_are_filled_in)
 {
-    (void)state;
     assert_int_equal(parse(HEAD NODES NAMESPACES), QUO_OK);
     assert_int_equal(map->partition_count, QUO_PARTITIONS_DEFAULT);
     assert_int_equal(map->nodes[2].weight, 100);
@@ -126,9 +118,8 @@ static void defaults_are_filled_in(void **state)
 }
 
 /* Even N: a majority is more than half. */
-static void majorities_of_even_n(void **state)
+TEST(majorities_of_even_n)
 {
-    (void)state;
     assert_int_equal(parse(HEAD NODES "\"namespaces\": [{\"id\": 1, \"name\": \"d\","
                                       " \"kind\": \"lww\", \"n\": 2}]}"),
                      QUO_OK);
@@ -136,9 +127,8 @@ static void majorities_of_even_n(void **state)
     assert_int_equal(map->namespaces[0].ws, 2);
 }
 
-static void unknown_members_are_errors(void **state)
+TEST(unknown_members_are_errors)
 {
-    (void)state;
     expect_refused("{\"clutser\": 1}", "line 1: unknown member 'clutser'");
     expect_refused("{\"nodes\": [" NODE(1) ",\n{\"prot\": 1}]}",
                    "line 2: nodes[1]: unknown member 'prot'");
@@ -148,18 +138,16 @@ static void unknown_members_are_errors(void **state)
                    "line 3: namespaces[0]: unknown member ''");
 }
 
-static void members_may_come_once(void **state)
+TEST(members_may_come_once)
 {
-    (void)state;
     expect_refused("{\"epoch\": 1,\n\"epoch\": 1}", "line 2: 'epoch' is there twice");
     expect_refused("{\"nodes\": [], \"nodes\": []}", "line 1: 'nodes' is there twice");
     expect_refused("{\"nodes\": [{\"port\": 1, \"port\": 2}]}",
                    "line 1: nodes[0]: 'port' is there twice");
 }
 
-static void missing_members_are_errors(void **state)
+TEST(missing_members_are_errors)
 {
-    (void)state;
     expect_refused("{}", "line 1: 'cluster' is missing");
     expect_refused(HEAD "\"namespaces\": []}", "line 2: 'nodes' is missing");
     expect_refused("{\"nodes\": [" NODE(1) ", {\"name\": \"x\"}]}",
@@ -178,9 +166,8 @@ static void expect_port_refused(const char *value)
     expect_refused(json, "line 1: nodes[1].port: must be a whole number from 1 to 65535");
 }
 
-static void numbers_are_whole_and_in_range(void **state)
+TEST(numbers_are_whole_and_in_range)
 {
-    (void)state;
     static const char *const wrong[] = {
         "0",
         "65536",
@@ -202,9 +189,8 @@ static void numbers_are_whole_and_in_range(void **state)
         expect_port_refused(wrong[i]);
 }
 
-static void retention_is_in_range(void **state)
+TEST(retention_is_in_range)
 {
-    (void)state;
     static const char *const wrong[] = {"0", "604801", "1.5", "true", "\"600\"", "null"};
     for (size_t i = 0; i < QUO_COUNT(wrong); i++) {
         char json[128];
@@ -215,9 +201,8 @@ static void retention_is_in_range(void **state)
     }
 }
 
-static void switches_are_true_or_false(void **state)
+TEST(switches_are_true_or_false)
 {
-    (void)state;
     static const char *const wrong[] = {"0", "1", "\"true\"", "null", "[true]", "{}"};
     for (size_t i = 0; i < QUO_COUNT(wrong); i++) {
         char json[128];
@@ -243,9 +228,8 @@ static void switches_are_true_or_false(void **state)
                          "is cas or mixed");
 }
 
-static void ids_are_hexadecimal_text(void **state)
+TEST(ids_are_hexadecimal_text)
 {
-    (void)state;
     static const char *const wrong[] = {"1",
                                         "\"\"",
                                         "\"0\"",
@@ -265,9 +249,8 @@ static void ids_are_hexadecimal_text(void **state)
     }
 }
 
-static void texts_and_words_are_checked(void **state)
+TEST(texts_and_words_are_checked)
 {
-    (void)state;
     expect_refused("{\"nodes\": [{\"name\": \"\"}]}",
                    "line 1: nodes[0].name: must be text of 1 to 63 bytes");
     expect_refused("{\"nodes\": [{\"name\": \"a\\u0000b\"}]}",
@@ -287,9 +270,8 @@ static void texts_and_words_are_checked(void **state)
                    "\"quorum\", \"strong\" or \"all\"");
 }
 
-static void shapes_are_checked(void **state)
+TEST(shapes_are_checked)
 {
-    (void)state;
     expect_refused("[]", "line 1: the document: must be an object");
     expect_refused("\n7", "line 2: the document: must be an object");
     expect_refused("null", "line 1: the document: must be an object");
@@ -308,9 +290,8 @@ static void shapes_are_checked(void **state)
                    "line 1: cluster: must be 1 to 16 hexadecimal digits in quotes, not all 0");
 }
 
-static void syntax_errors_name_the_line(void **state)
+TEST(syntax_errors_name_the_line)
 {
-    (void)state;
     assert_int_equal(parse("{\n\"cluster\": \"1\",\n,}"), QUO_INVALID);
     assert_memory_equal(why, "line 3: parse error: ", 21);
     assert_null(strchr(why, '\n'));
@@ -326,9 +307,8 @@ static void syntax_errors_name_the_line(void **state)
     assert_memory_equal(why, "line 1: lexical error: ", 23);
 }
 
-static void whole_map_is_checked(void **state)
+TEST(whole_map_is_checked)
 {
-    (void)state;
     expect_refused(HEAD "\"nodes\": [" NODE(1) "," NODE(2) "],\n" NAMESPACES,
                    "there must be at least as many nodes as replicas");
     expect_refused(HEAD "\"nodes\": [" NODE(1) "," NODE(2) "," NODE(2) "],\n" NAMESPACES,
@@ -348,9 +328,8 @@ static void whole_map_is_checked(void **state)
 }
 
 /* What Windows' editors make of a file. */
-static void marks_and_line_ends_are_no_matter(void **state)
+TEST(marks_and_line_ends_are_no_matter)
 {
-    (void)state;
     static const char sentence[] = "the text is in UTF-16: save the file as UTF-8";
     assert_int_equal(parse("\xef\xbb\xbf" HEAD NODES NAMESPACES), QUO_OK);
     assert_int_equal(map->epoch, 4);
@@ -371,9 +350,8 @@ static char *append(char *at, const char *text)
     return at + strlen(text);
 }
 
-static void lists_are_limited(void **state)
+TEST(lists_are_limited)
 {
-    (void)state;
     char *json = malloc(64 * 1024), *at = append(json, "{\"namespaces\": [");
     assert_non_null(json);
     for (unsigned i = 0; i <= QUO_NAMESPACES_MAX; i++)
@@ -390,9 +368,8 @@ static void lists_are_limited(void **state)
     free(json);
 }
 
-static void large_documents_are_refused_unread(void **state)
+TEST(large_documents_are_refused_unread)
 {
-    (void)state;
     char *json = malloc(QUO_MAP_FILE_MAX + 1);
     assert_non_null(json);
     memset(json, ' ', QUO_MAP_FILE_MAX + 1);
@@ -406,9 +383,8 @@ static void large_documents_are_refused_unread(void **state)
     free(json);
 }
 
-static void every_beginning_is_refused(void **state)
+TEST(every_beginning_is_refused)
 {
-    (void)state;
     static const char json[] = HEAD NODES NAMESPACES;
     for (size_t len = 0; len < sizeof json - 1; len++) {
         char *exact = malloc(len + 1);
@@ -420,9 +396,8 @@ static void every_beginning_is_refused(void **state)
     }
 }
 
-static void files_are_loaded(void **state)
+TEST(files_are_loaded)
 {
-    (void)state;
     static const char good[] = HEAD NODES NAMESPACES, bad[] = HEAD "\"x\": 1}";
     char path[64], expected[128];
     int fd = memfd_create("map", MFD_CLOEXEC);
@@ -440,9 +415,8 @@ static void files_are_loaded(void **state)
     close(fd);
 }
 
-static void unreadable_files_are_errors(void **state)
+TEST(unreadable_files_are_errors)
 {
-    (void)state;
     assert_int_equal(quo_map_load("/nonexistent/map", map, why, sizeof why), QUO_NOT_FOUND);
     assert_string_equal(why, "/nonexistent/map: No such file or directory");
     assert_int_equal(quo_map_load("/tmp", map, why, sizeof why), QUO_IO_ERROR);
@@ -528,9 +502,8 @@ static void expect_read_as_written(void)
     quo_text_free(&again);
 }
 
-static void what_is_written_is_read(void **state)
+TEST(what_is_written_is_read)
 {
-    (void)state;
     fill_moving();
     expect_read_as_written();
     fill_moving();
@@ -550,9 +523,8 @@ static void what_is_written_is_read(void **state)
 }
 
 /* Earlier releases refuse members that they do not know. */
-static void zones_are_written_where_there_are_some(void **state)
+TEST(zones_are_written_where_there_are_some)
 {
-    (void)state;
     struct quo_text text = {0};
     fill_moving();
     quo_map_write(map, &text);
@@ -583,9 +555,8 @@ static void expect_edit_refused(const char *before, const char *now, const char 
 }
 
 /* As earlier releases wrote it: who leaves must not go with all that it has. */
-static void a_plan_without_its_moves_is_thought_out(void **state)
+TEST(a_plan_without_its_moves_is_thought_out)
 {
-    (void)state;
     struct quo_text text = {0}, cut = {0};
     fill_moving();
     quo_map_write(map, &text);
@@ -604,9 +575,8 @@ static void a_plan_without_its_moves_is_thought_out(void **state)
     quo_text_free(&cut);
 }
 
-static void entries_are_not_for_hands(void **state)
+TEST(entries_are_not_for_hands)
 {
-    (void)state;
     expect_edit_refused(">0,3,9", ">0,3,8", "changed by hand, and a map moves no data");
     expect_edit_refused(">0,3,9", ">0,3,10", "entries[4]: must name 3 nodes");
     expect_edit_refused(">0,3,9", ">0,3,3", "entries[4]: must name 3 nodes");
@@ -627,37 +597,4 @@ static void entries_are_not_for_hands(void **state)
     expect_refused(HEAD "\"nodes\": [" NODE(1) "," NODE(2) "," NODE(3) "," LEAVING
                                                                        "],\n" NAMESPACES,
                    "nodes[3].leaving: is for maps with entries only");
-}
-
-#define MAP_TEST(name) cmocka_unit_test_setup_teardown(name, fresh, drop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        MAP_TEST(whole_document_is_read),
-        MAP_TEST(defaults_are_filled_in),
-        MAP_TEST(majorities_of_even_n),
-        MAP_TEST(unknown_members_are_errors),
-        MAP_TEST(members_may_come_once),
-        MAP_TEST(missing_members_are_errors),
-        MAP_TEST(numbers_are_whole_and_in_range),
-        MAP_TEST(retention_is_in_range),
-        MAP_TEST(switches_are_true_or_false),
-        MAP_TEST(ids_are_hexadecimal_text),
-        MAP_TEST(texts_and_words_are_checked),
-        MAP_TEST(shapes_are_checked),
-        MAP_TEST(syntax_errors_name_the_line),
-        MAP_TEST(whole_map_is_checked),
-        MAP_TEST(marks_and_line_ends_are_no_matter),
-        MAP_TEST(lists_are_limited),
-        MAP_TEST(large_documents_are_refused_unread),
-        MAP_TEST(every_beginning_is_refused),
-        MAP_TEST(files_are_loaded),
-        MAP_TEST(unreadable_files_are_errors),
-        MAP_TEST(what_is_written_is_read),
-        MAP_TEST(zones_are_written_where_there_are_some),
-        MAP_TEST(a_plan_without_its_moves_is_thought_out),
-        MAP_TEST(entries_are_not_for_hands),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

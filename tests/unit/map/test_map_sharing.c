@@ -1,17 +1,8 @@
 /* Who is asked and told of newer maps, and what is done with the answers. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "quorate/map_file.h"
 #include "quorate/map_sharing.h"
 #include "quorate/rpc.h"
+#include "tests/support/test.h"
 
 #define SENT_MAX 32u
 
@@ -168,6 +159,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(set_up, tear_down);
+
 static void up(uint64_t node)
 {
     bed.nodes.events->on_up(bed.nodes.receiver, node);
@@ -204,9 +197,8 @@ static void expect_sent(uint32_t count, uint64_t peer, uint8_t type, uint32_t ep
     assert_int_equal(last->text_len > 0, has_text);
 }
 
-static void a_newer_map_is_learned_and_told(void **state)
+TEST(a_newer_map_is_learned_and_told)
 {
-    (void)state;
     up(0);
     expect_sent(1, 0, QUO_MESSAGE_MAP, 5, false);
     up(2);
@@ -224,9 +216,8 @@ static void a_newer_map_is_learned_and_told(void **state)
     assert_int_equal(bed.frames, 0);
 }
 
-static void a_proxy_follows_most_nodes(void **state)
+TEST_WITH(a_proxy_follows_most_nodes, set_up_proxy, tear_down)
 {
-    (void)state;
     up(0);
     up(1);
     up(2);
@@ -243,9 +234,8 @@ static void a_proxy_follows_most_nodes(void **state)
 }
 
 /* A file that only this proxy has read may be wrong. */
-static void a_proxy_knows_whether_nodes_have_its_map(void **state)
+TEST_WITH(a_proxy_knows_whether_nodes_have_its_map, set_up_proxy, tear_down)
 {
-    (void)state;
     up(0);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 4, false);
     assert_true(quo_map_sharing_is_alone(&bed.sharing));
@@ -261,9 +251,8 @@ static void a_proxy_knows_whether_nodes_have_its_map(void **state)
     assert_int_equal(bed.shared, 2);
 }
 
-static void the_steps_of_a_plan_are_not_waited_for(void **state)
+TEST(the_steps_of_a_plan_are_not_waited_for)
 {
-    (void)state;
     up(0);
     pass_second();
     assert_int_equal(bed.sharing.timed.deadline(&bed.sharing.timed),
@@ -276,9 +265,8 @@ static void the_steps_of_a_plan_are_not_waited_for(void **state)
 
 /* Nodes 1 and 3 have gone since this proxy's map was made, and a partition moves between nodes that
  * it has never heard of. */
-static void a_proxy_follows_among_strangers(void **state)
+TEST_WITH(a_proxy_follows_among_strangers, set_up_proxy, tear_down)
 {
-    (void)state;
     struct quo_map *map = quo_map_snapshot_copy(bed.newest);
     struct quo_text text = {0};
     uint8_t body[2048];
@@ -309,9 +297,8 @@ static void a_proxy_follows_among_strangers(void **state)
     quo_map_free(map);
 }
 
-static void who_is_behind_is_sent_the_map_once(void **state)
+TEST(who_is_behind_is_sent_the_map_once)
 {
-    (void)state;
     up(1);
     receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 4, false);
     expect_sent(2, 1, QUO_MESSAGE_MAP, 5, true);
@@ -323,9 +310,8 @@ static void who_is_behind_is_sent_the_map_once(void **state)
     expect_sent(4, 1, QUO_MESSAGE_MAP, 5, true);
 }
 
-static void what_cannot_be_taken_is_looked_at_once(void **state)
+TEST(what_cannot_be_taken_is_looked_at_once)
 {
-    (void)state;
     bed.takes = false;
     up(0);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 6, true);
@@ -341,9 +327,8 @@ static void what_cannot_be_taken_is_looked_at_once(void **state)
     expect_sent(4, 77, QUO_MESSAGE_MAPPED, 7, false);
 }
 
-static void who_asks_is_answered(void **state)
+TEST(who_asks_is_answered)
 {
-    (void)state;
     receive(&bed.asked, 77, QUO_MESSAGE_MAP, 4, false);
     expect_sent(1, 77, QUO_MESSAGE_MAPPED, 5, true);
     receive(&bed.asked, 77, QUO_MESSAGE_MAP, 5, false);
@@ -353,9 +338,8 @@ static void who_asks_is_answered(void **state)
 }
 
 /* A node of a release that does not know the message. */
-static void who_does_not_understand_is_left_alone(void **state)
+TEST(who_does_not_understand_is_left_alone)
 {
-    (void)state;
     const struct quo_frame reply = {QUO_MESSAGE_REPLY, QUO_MAP_SHARING_ID | 1, quo_slice(NULL, 0)};
     up(0);
     bed.nodes.events->on_frame(bed.nodes.receiver, 0, &reply);
@@ -368,11 +352,10 @@ static void who_does_not_understand_is_left_alone(void **state)
 }
 
 /* So two maps of one epoch are noticed. */
-static void the_map_in_force_is_compared_now_and_then(void **state)
+TEST(the_map_in_force_is_compared_now_and_then)
 {
     uint32_t count = 0;
 
-    (void)state;
     up(0);
     for (int i = 0; i < 100; i++) {
         bed.sent_count = 0;
@@ -385,9 +368,8 @@ static void the_map_in_force_is_compared_now_and_then(void **state)
     assert_int_equal(bed.offered, 0);
 }
 
-static void everything_else_goes_on(void **state)
+TEST(everything_else_goes_on)
 {
-    (void)state;
     const struct quo_frame reply = {QUO_MESSAGE_REPLY, 12, quo_slice(NULL, 0)};
     const struct quo_frame cut = {QUO_MESSAGE_MAP, 13, quo_slice_of("x")};
     bed.nodes.events->on_frame(bed.nodes.receiver, 0, &reply);
@@ -398,24 +380,4 @@ static void everything_else_goes_on(void **state)
     assert_int_equal(bed.frames, 3);
     assert_int_equal(bed.ups, 1);
     assert_int_equal(bed.downs, 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_newer_map_is_learned_and_told, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_proxy_follows_most_nodes, set_up_proxy, tear_down),
-        cmocka_unit_test_setup_teardown(a_proxy_knows_whether_nodes_have_its_map, set_up_proxy,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(the_steps_of_a_plan_are_not_waited_for, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_proxy_follows_among_strangers, set_up_proxy, tear_down),
-        cmocka_unit_test_setup_teardown(who_is_behind_is_sent_the_map_once, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(what_cannot_be_taken_is_looked_at_once, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(who_asks_is_answered, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(who_does_not_understand_is_left_alone, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_map_in_force_is_compared_now_and_then, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(everything_else_goes_on, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,20 +1,12 @@
 /* Maps that change under running loops. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <limits.h>
 #include <pthread.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/resource.h>
 
 #include "quorate/loop.h"
 #include "quorate/map_file.h"
 #include "quorate/map_snapshot.h"
+#include "tests/support/test.h"
 
 #define LOOPS 3u
 #define LAST_EPOCH 60u
@@ -80,9 +72,8 @@ static void *run(void *context)
     return NULL;
 }
 
-static void every_loop_ends_with_the_newest(void **state)
+TEST(every_loop_ends_with_the_newest)
 {
-    (void)state;
     struct follower followers[LOOPS] = {0};
     struct quo_map_snapshot *first = make(1);
     pthread_barrier_t ready;
@@ -112,9 +103,8 @@ static void every_loop_ends_with_the_newest(void **state)
 
 /* Each step of a plan brings every loop a map, while requests wait for the kernel to clear pages.
  */
-static void the_next_map_takes_the_memory_of_the_last(void **state)
+TEST(the_next_map_takes_the_memory_of_the_last)
 {
-    (void)state;
     long least = LONG_MAX;
 
     for (uint32_t epoch = 1; epoch <= 10; epoch++) {
@@ -164,9 +154,8 @@ static struct quo_map_snapshot *make_large(void)
     return large;
 }
 
-static void nothing_of_a_map_is_left_in_the_next(void **state)
+TEST(nothing_of_a_map_is_left_in_the_next)
 {
-    (void)state;
     char why[200];
     struct quo_map *expected = calloc(1, sizeof *expected);
     struct quo_map_snapshot *large = make_large();
@@ -185,9 +174,8 @@ static void nothing_of_a_map_is_left_in_the_next(void **state)
     free(expected);
 }
 
-static void the_text_is_kept_without_its_mark(void **state)
+TEST(the_text_is_kept_without_its_mark)
 {
-    (void)state;
     struct quo_map_snapshot *snapshot;
     char why[200];
     assert_int_equal(
@@ -201,15 +189,4 @@ static void the_text_is_kept_without_its_mark(void **state)
     assert_int_equal(quo_map_snapshot_read("/nonexistent/map", &snapshot, why, sizeof why),
                      QUO_NOT_FOUND);
     assert_string_equal(why, "/nonexistent/map: No such file or directory");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_loop_ends_with_the_newest),
-        cmocka_unit_test(the_next_map_takes_the_memory_of_the_last),
-        cmocka_unit_test(nothing_of_a_map_is_left_in_the_next),
-        cmocka_unit_test(the_text_is_kept_without_its_mark),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

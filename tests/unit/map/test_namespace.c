@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "quorate/cluster.h"
+#include "tests/support/test.h"
 
 static struct quo_namespace sample(void)
 {
@@ -37,9 +31,8 @@ static bool all_sets_meet(unsigned n, unsigned a, unsigned b)
     return true;
 }
 
-static void quorum_arithmetic_agrees_with_enumeration(void **state)
+TEST(quorum_arithmetic_agrees_with_enumeration)
 {
-    (void)state;
     for (unsigned n = 1; n <= QUO_REPLICAS_MAX; n++) {
         for (unsigned rs = 0; rs <= QUO_REPLICAS_MAX + 1; rs++) {
             for (unsigned ws = 0; ws <= QUO_REPLICAS_MAX + 1; ws++) {
@@ -64,9 +57,8 @@ static void expect_invalid(struct quo_namespace ns, const char *word)
     assert_memory_equal(why, word, strlen(word));
 }
 
-static void every_field_is_checked(void **state)
+TEST(every_field_is_checked)
 {
-    (void)state;
     struct quo_namespace ns;
 #define EXPECT_INVALID(field, value, word)                                                         \
     ns = sample();                                                                                 \
@@ -98,9 +90,8 @@ static void every_field_is_checked(void **state)
 }
 
 /* Where writes keep no lineage there is nothing to remember an operation by. */
-static void keys_of_operations_are_for_kinds_with_a_lineage(void **state)
+TEST(keys_of_operations_are_for_kinds_with_a_lineage)
 {
-    (void)state;
     for (int kind = QUO_KIND_LWW; kind <= QUO_KIND_CRDT; kind++) {
         const bool remembers = kind == QUO_KIND_CAS || kind == QUO_KIND_MIXED;
         struct quo_namespace ns = sample();
@@ -124,42 +115,9 @@ static void keys_of_operations_are_for_kinds_with_a_lineage(void **state)
     }
 }
 
-static void bounded_reads_need_a_bound(void **state)
-{
-    (void)state;
-    struct quo_namespace ns = sample();
-    const char *why = "";
-    ns.read_level = QUO_LEVEL_BOUNDED;
-    expect_invalid(ns, "read must not be bounded without max_stale_ms");
-    ns.stale_ms = QUO_STALE_MAX_MS;
-    assert_int_equal(quo_namespace_check(&ns, &why), QUO_OK);
-    ns.stale_ms++;
-    expect_invalid(ns, "max_stale_ms must be from 1 to 86400000");
-}
-
-static void a_stand_in_is_weaker(void **state)
-{
-    (void)state;
-    struct quo_namespace ns = sample();
-    const char *why = "";
-    ns.read_level = QUO_LEVEL_QUORUM;
-    ns.read_within_ms = 1;
-    expect_invalid(ns, "read_within_ms needs read_else: the level that will do after that time");
-    ns.read_else = QUO_LEVEL_SESSION;
-    assert_int_equal(quo_namespace_check(&ns, &why), QUO_OK);
-    ns.read_within_ms = ns.timeout_ms;
-    expect_invalid(ns, "read_within_ms must be below timeout_ms");
-    ns.read_within_ms = 0;
-    ns.read_else = QUO_LEVEL_QUORUM;
-    expect_invalid(ns, "read_else must be a weaker level than read");
-    ns.read_else = QUO_LEVEL_BOUNDED;
-    expect_invalid(ns, "read_else must not be bounded without max_stale_ms");
-}
-
 /* A write there is consensus or nothing; one that a weaker level satisfies would be none. */
-static void only_cas_refuses_eventual_writes(void **state)
+TEST(only_cas_refuses_eventual_writes)
 {
-    (void)state;
     for (int kind = QUO_KIND_LWW; kind <= QUO_KIND_CRDT; kind++) {
         for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_ALL; level++) {
             struct quo_namespace ns = sample();
@@ -177,9 +135,38 @@ static void only_cas_refuses_eventual_writes(void **state)
     }
 }
 
-static void names_may_be_63_bytes(void **state)
+TEST(bounded_reads_need_a_bound)
 {
-    (void)state;
+    struct quo_namespace ns = sample();
+    const char *why = "";
+    ns.read_level = QUO_LEVEL_BOUNDED;
+    expect_invalid(ns, "read must not be bounded without max_stale_ms");
+    ns.stale_ms = QUO_STALE_MAX_MS;
+    assert_int_equal(quo_namespace_check(&ns, &why), QUO_OK);
+    ns.stale_ms++;
+    expect_invalid(ns, "max_stale_ms must be from 1 to 86400000");
+}
+
+TEST(a_stand_in_is_weaker)
+{
+    struct quo_namespace ns = sample();
+    const char *why = "";
+    ns.read_level = QUO_LEVEL_QUORUM;
+    ns.read_within_ms = 1;
+    expect_invalid(ns, "read_within_ms needs read_else: the level that will do after that time");
+    ns.read_else = QUO_LEVEL_SESSION;
+    assert_int_equal(quo_namespace_check(&ns, &why), QUO_OK);
+    ns.read_within_ms = ns.timeout_ms;
+    expect_invalid(ns, "read_within_ms must be below timeout_ms");
+    ns.read_within_ms = 0;
+    ns.read_else = QUO_LEVEL_QUORUM;
+    expect_invalid(ns, "read_else must be a weaker level than read");
+    ns.read_else = QUO_LEVEL_BOUNDED;
+    expect_invalid(ns, "read_else must not be bounded without max_stale_ms");
+}
+
+TEST(names_may_be_63_bytes)
+{
     struct quo_namespace ns = sample();
     const char *why = "";
     memset(ns.name, 'a', QUO_NAME_MAX);
@@ -192,9 +179,8 @@ static void names_may_be_63_bytes(void **state)
     assert_int_equal(quo_namespace_check(&ns, &why), QUO_INVALID);
 }
 
-static void kinds_and_levels_are_named(void **state)
+TEST(kinds_and_levels_are_named)
 {
-    (void)state;
     for (int i = QUO_KIND_LWW; i <= QUO_KIND_CRDT; i++) {
         enum quo_kind kind = (enum quo_kind)99;
         assert_true(quo_kind_parse(quo_slice_of(quo_kind_name((enum quo_kind)i)), &kind));
@@ -216,19 +202,4 @@ static void kinds_and_levels_are_named(void **state)
     assert_int_equal(level, QUO_LEVEL_ALL);
     assert_string_equal(quo_kind_name((enum quo_kind)0), "unknown");
     assert_string_equal(quo_level_name((enum quo_level)7), "unknown");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(quorum_arithmetic_agrees_with_enumeration),
-        cmocka_unit_test(every_field_is_checked),
-        cmocka_unit_test(keys_of_operations_are_for_kinds_with_a_lineage),
-        cmocka_unit_test(only_cas_refuses_eventual_writes),
-        cmocka_unit_test(bounded_reads_need_a_bound),
-        cmocka_unit_test(a_stand_in_is_weaker),
-        cmocka_unit_test(names_may_be_63_bytes),
-        cmocka_unit_test(kinds_and_levels_are_named),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

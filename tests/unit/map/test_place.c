@@ -1,17 +1,9 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "api/map/log2.h"
 #include "quorate/cluster.h"
 #include "quorate/collection.h"
 #include "quorate/note.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 #define XXH_INLINE_ALL
@@ -62,9 +54,8 @@ static uint64_t fingerprint(const struct quo_map *m)
 
 /* Data lies where these say: if this test fails, every key of every cluster would be looked for in
  * the wrong place. */
-static void placement_is_the_golden_one(void **state)
+TEST(placement_is_the_golden_one)
 {
-    (void)state;
     static const uint32_t weights[] = {100, 1, 250, 1000000, 100, 99, 100};
     static const int first[4][3] = {{6, 3, 2}, {4, 3, 0}, {5, 0, 4}, {4, 3, 6}};
     make(&map, 1024, 3, 7, NULL);
@@ -78,9 +69,8 @@ static void placement_is_the_golden_one(void **state)
 }
 
 /* Nodes are of three zones, or of two, where hashing goes round a second time. */
-static void placement_over_zones_is_the_golden_one(void **state)
+TEST(placement_over_zones_is_the_golden_one)
 {
-    (void)state;
     static const uint64_t golden[] = {0, 0, 0x656f8a6afe0f5288, 0x569168ec65d5010d};
     for (uint32_t zones = 2; zones <= 3; zones++) {
         make(&map, 1024, 3, 7, NULL);
@@ -101,9 +91,8 @@ static void placement_over_zones_is_the_golden_one(void **state)
 }
 
 /* Nodes that each have a zone of their own are placed as nodes without zones. */
-static void single_nodes_as_zones_change_nothing(void **state)
+TEST(single_nodes_as_zones_change_nothing)
 {
-    (void)state;
     static const uint32_t weights[] = {100, 1, 250, 1000000, 100, 99, 100};
     make(&map, 256, 2, 7, weights);
     for (uint32_t i = 0; i < 7; i++)
@@ -112,9 +101,8 @@ static void single_nodes_as_zones_change_nothing(void **state)
     assert_int_equal(fingerprint(&map), 0x19983496a969f0ca);
 }
 
-static void partition_of_a_key_is_the_golden_one(void **state)
+TEST(partition_of_a_key_is_the_golden_one)
 {
-    (void)state;
     static const struct {
         uint32_t namespace_id;
         const char *key;
@@ -135,9 +123,8 @@ static void partition_of_a_key_is_the_golden_one(void **state)
     }
 }
 
-static void records_of_a_collection_are_where_its_name_is(void **state)
+TEST(records_of_a_collection_are_where_its_name_is)
 {
-    (void)state;
     const uint32_t id = quo_collection_ns(7, QUO_COLLECTION_SET);
     uint64_t hash = XXH3_64bits_withSeed("friends", 7, id);
     map.partition_count = 65536;
@@ -150,9 +137,8 @@ static void records_of_a_collection_are_where_its_name_is(void **state)
     assert_int_equal(quo_map_partition(&map, id, quo_slice("\0\0x", 3)), hash >> 48);
 }
 
-static void notes_are_where_their_key_is(void **state)
+TEST(notes_are_where_their_key_is)
 {
-    (void)state;
     const uint32_t id = quo_collection_ns(7, QUO_COLLECTION_NOTES);
     const struct quo_opid opid = quo_opid_of_key(quo_slice_of("cheque-17"));
     uint8_t note[QUO_NOTE_KEY_SIZE], second[QUO_NOTE_KEY_SIZE];
@@ -169,9 +155,8 @@ static void notes_are_where_their_key_is(void **state)
     assert_int_equal(quo_map_partition(&map, id, quo_slice_of("short")), 0);
 }
 
-static void partition_is_the_top_of_the_hash(void **state)
+TEST(partition_is_the_top_of_the_hash)
 {
-    (void)state;
     for (uint32_t i = 0; i < 1000; i++) {
         uint64_t hash = XXH3_64bits_withSeed(&i, sizeof i, 7);
         map.partition_count = 1;
@@ -184,9 +169,8 @@ static void partition_is_the_top_of_the_hash(void **state)
     }
 }
 
-static void entries_are_proper(void **state)
+TEST(entries_are_proper)
 {
-    (void)state;
     for (uint8_t replicas = 1; replicas <= QUO_REPLICAS_MAX; replicas++) {
         make(&map, 64, replicas, 7, NULL);
         for (uint32_t p = 0; p < 64; p++) {
@@ -204,17 +188,15 @@ static void entries_are_proper(void **state)
     }
 }
 
-static void equal_nodes_share_equally(void **state)
+TEST(equal_nodes_share_equally)
 {
-    (void)state;
     make(&map, 1024, 3, 5, NULL);
     for (uint32_t i = 0; i < 5; i++) /* 614.4 on average, standard deviation 15.7 */
         assert_in_range(held_by(&map, i), 552, 677);
 }
 
-static void shares_follow_the_weights(void **state)
+TEST(shares_follow_the_weights)
 {
-    (void)state;
     static const uint32_t weights[] = {100, 100, 200, 400, 1};
     make(&map, 65536, 1, 5, weights);
     for (uint32_t i = 0; i < 5; i++) {
@@ -225,9 +207,8 @@ static void shares_follow_the_weights(void **state)
 }
 
 /* The order of the nodes in the file must not matter. */
-static void order_of_nodes_does_not_matter(void **state)
+TEST(order_of_nodes_does_not_matter)
 {
-    (void)state;
     static const uint32_t weights[] = {100, 50, 200, 100, 100};
     make(&map, 256, 3, 5, weights);
     make(&other, 256, 3, 5, weights);
@@ -237,9 +218,8 @@ static void order_of_nodes_does_not_matter(void **state)
     assert_int_equal(fingerprint(&other), fingerprint(&map));
 }
 
-static void new_node_takes_and_nothing_else_moves(void **state)
+TEST(new_node_takes_and_nothing_else_moves)
 {
-    (void)state;
     make(&map, 1024, 3, 5, NULL);
     make(&other, 1024, 3, 6, NULL);
     uint64_t added = other.nodes[5].replica;
@@ -259,9 +239,8 @@ static void new_node_takes_and_nothing_else_moves(void **state)
     assert_in_range(moved, 450, 575); /* 512 on average, standard deviation 16 */
 }
 
-static void heavier_node_only_gains(void **state)
+TEST(heavier_node_only_gains)
 {
-    (void)state;
     static const uint32_t weights[] = {100, 100, 150, 100, 100};
     make(&map, 1024, 3, 5, NULL);
     make(&other, 1024, 3, 5, weights);
@@ -292,9 +271,8 @@ static long double dumb_ln(long double x)
     return 2 * sum + exponent * ln2;
 }
 
-static void logarithm_is_exact_enough(void **state)
+TEST(logarithm_is_exact_enough)
 {
-    (void)state;
     assert_int_equal(quo_log2_deficit(UINT64_MAX), 1);
     assert_int_equal(quo_log2_deficit(0), UINT64_C(64) << QUO_LOG2_FRACTION);
     for (unsigned i = 0; i < 64; i++)
@@ -333,9 +311,8 @@ static int dumb_pick(uint32_t partition, uint64_t taken[], uint32_t count)
     return best;
 }
 
-static void placement_agrees_with_floating_point(void **state)
+TEST(placement_agrees_with_floating_point)
 {
-    (void)state;
     static const uint32_t weights[] = {100, 3, 250, 1000000, 100, 99, 700000, 1};
     make(&map, 4096, 3, 8, weights);
     for (uint32_t p = 0; p < 4096; p++) {
@@ -349,9 +326,8 @@ static void placement_agrees_with_floating_point(void **state)
 }
 
 /* Those who stand in follow in the same order, whoever is left out. */
-static void preference_is_that_of_placement(void **state)
+TEST(preference_is_that_of_placement)
 {
-    (void)state;
     static const uint32_t weights[] = {100, 3, 250, 1000, 100, 99, 700, 1};
     uint16_t all[QUO_REPLICAS_MAX], some[QUO_REPLICAS_MAX];
     make(&map, 512, 3, 8, weights);
@@ -372,9 +348,8 @@ static void preference_is_that_of_placement(void **state)
 }
 
 /* Its seat gives a node the partitions of the one that it replaces, and no others move. */
-static void a_seat_moves_nothing_else(void **state)
+TEST(a_seat_moves_nothing_else)
 {
-    (void)state;
     make(&map, 1024, 3, 7, NULL);
     map.nodes[7] = map.nodes[2];
     map.nodes[7].replica = 999;
@@ -395,9 +370,8 @@ static void a_seat_moves_nothing_else(void **state)
 }
 
 /* Who holds a partition already keeps its position; nobody is there twice. */
-static void who_stays_keeps_its_position(void **state)
+TEST(who_stays_keeps_its_position)
 {
-    (void)state;
     make(&map, 1024, 3, 5, NULL);
     make(&other, 1024, 3, 6, NULL);
     memcpy(other.entries, map.entries, map.partition_count * sizeof *map.entries);
@@ -414,29 +388,4 @@ static void who_stays_keeps_its_position(void **state)
         }
     }
     assert_int_equal(came, 1024 * 3 / 6);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(placement_is_the_golden_one),
-        cmocka_unit_test(placement_over_zones_is_the_golden_one),
-        cmocka_unit_test(single_nodes_as_zones_change_nothing),
-        cmocka_unit_test(partition_of_a_key_is_the_golden_one),
-        cmocka_unit_test(records_of_a_collection_are_where_its_name_is),
-        cmocka_unit_test(notes_are_where_their_key_is),
-        cmocka_unit_test(partition_is_the_top_of_the_hash),
-        cmocka_unit_test(entries_are_proper),
-        cmocka_unit_test(equal_nodes_share_equally),
-        cmocka_unit_test(shares_follow_the_weights),
-        cmocka_unit_test(order_of_nodes_does_not_matter),
-        cmocka_unit_test(new_node_takes_and_nothing_else_moves),
-        cmocka_unit_test(heavier_node_only_gains),
-        cmocka_unit_test(logarithm_is_exact_enough),
-        cmocka_unit_test(placement_agrees_with_floating_point),
-        cmocka_unit_test(preference_is_that_of_placement),
-        cmocka_unit_test(a_seat_moves_nothing_else),
-        cmocka_unit_test(who_stays_keeps_its_position),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

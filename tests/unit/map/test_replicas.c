@@ -1,13 +1,7 @@
 /* More replicas of each partition come behind those that are there, so that no namespace has to
  * copy anything. When they go again, everything is as it was. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/map/zoned_map.h"
 
 enum { SEEDS = 200 };
@@ -99,9 +93,8 @@ static void draw_map(uint8_t replicas, uint8_t most)
     memcpy(first, map.entries, map.partition_count * sizeof *first);
 }
 
-static void more_replicas_come_behind_the_others(void **state)
+TEST(more_replicas_come_behind_the_others)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(SEEDS); seeds_next(&seeds, &seed);) {
         chance = seed * 2 + 1;
@@ -117,10 +110,4 @@ static void more_replicas_come_behind_the_others(void **state)
         carry_out_plan(false);
         expect_first_replicas(few);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(more_replicas_come_behind_the_others)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

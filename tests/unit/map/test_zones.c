@@ -1,13 +1,7 @@
 /* Replicas of a key are spread over zones, whatever comes and goes, and no more moves for that than
  * has to. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/map/fewest_moves.h"
 #include "tests/unit/map/zoned_map.h"
 
@@ -164,9 +158,8 @@ static void try_change(uint32_t *zones, struct sums *many, struct sums *few)
 }
 
 /* A cluster of four that begins was made before there were zones. */
-static void no_change_crowds_a_zone(void **state)
+TEST(no_change_crowds_a_zone)
 {
-    (void)state;
     struct sums many = {0}, few = {0};
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(SEEDS); seeds_next(&seeds, &seed);) {
@@ -209,9 +202,8 @@ static void expect_moves(const char *what, uint32_t least, uint32_t most)
     assert_int_equal(count_crowded(map.replicas), 0);
 }
 
-static void a_cluster_is_told_its_zones(void **state)
+TEST(a_cluster_is_told_its_zones)
 {
-    (void)state;
     double shares[QUO_NODES_MAX] = {0};
     uint32_t crowded = 0;
     make_map(3, 3, 1);
@@ -231,9 +223,8 @@ static void a_cluster_is_told_its_zones(void **state)
 }
 
 /* Nothing leaves its zone when a node comes to another one. */
-static void zones_grow_by_themselves(void **state)
+TEST(zones_grow_by_themselves)
 {
-    (void)state;
     make_map(3, 3, 3);
     carry_out_plan(true);
     add_node(100, 1);
@@ -251,9 +242,8 @@ static void zones_grow_by_themselves(void **state)
     expect_moves("a fourth zone of three nodes", 730, 790);
 }
 
-static void a_zone_goes_and_another_comes(void **state)
+TEST(a_zone_goes_and_another_comes)
 {
-    (void)state;
     make_map(3, 3, 3);
     carry_out_plan(true);
     leave_zone(1);
@@ -264,9 +254,8 @@ static void a_zone_goes_and_another_comes(void **state)
 }
 
 /* A node that is alone in one of as many zones as there are replicas has everything. */
-static void the_smallest_zone_has_all(void **state)
+TEST(the_smallest_zone_has_all)
 {
-    (void)state;
     uint32_t held = 0;
     begin_map(1024, 3, 0);
     for (uint32_t i = 0; i < 6; i++)
@@ -279,9 +268,8 @@ static void the_smallest_zone_has_all(void **state)
 }
 
 /* A namespace of 3 uses the first 3 of 5 replicas. */
-static void the_first_replicas_are_spread_as_well(void **state)
+TEST(the_first_replicas_are_spread_as_well)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         chance = seed * 2 + 1;
@@ -302,17 +290,4 @@ static void the_first_replicas_are_spread_as_well(void **state)
             assert_int_equal(count_crowded(3), 0);
         }
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_change_crowds_a_zone),
-        cmocka_unit_test(a_cluster_is_told_its_zones),
-        cmocka_unit_test(zones_grow_by_themselves),
-        cmocka_unit_test(a_zone_goes_and_another_comes),
-        cmocka_unit_test(the_smallest_zone_has_all),
-        cmocka_unit_test(the_first_replicas_are_spread_as_well),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -2,18 +2,10 @@
 #ifndef QUORATE_TESTS_MOVE_CLUSTER_H
 #define QUORATE_TESTS_MOVE_CLUSTER_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/cluster/rules/move.h"
 #include "quorate/moving.h"
 #include "tests/support/small_map.h"
+#include "tests/support/test.h"
 
 static inline struct quo_map *new_map(void)
 {

@@ -102,9 +102,8 @@ static void add_one(struct quo_map *map)
     assert_in_range(figures.moved, share, share + share / 20);
 }
 
-static void test_nodes_are_added(void **state)
+TEST(test_nodes_are_added)
 {
-    (void)state;
     static const uint32_t cases[][2] = {{3, 1024}, {49, 1024}, {255, 16384}};
     for (size_t i = 0; i < QUO_COUNT(cases); i++) {
         struct quo_map *map = make_map(cases[i][0], REPLICAS, cases[i][1]);
@@ -118,9 +117,8 @@ static void test_nodes_are_added(void **state)
 }
 
 /* Who takes a node's place takes its partitions too, and nothing else moves. */
-static void test_a_replacement_moves_nothing_else(void **state)
+TEST(test_a_replacement_moves_nothing_else)
 {
-    (void)state;
     struct quo_map *map = make_map(5, REPLICAS, 1024), *before = new_map();
     for (uint64_t leaves = 2, comes = 6; comes <= 7; leaves = comes++) {
         quo_map_copy(before, map);
@@ -138,9 +136,8 @@ static void test_a_replacement_moves_nothing_else(void **state)
 }
 
 /* What has moved before a cancel is not moved again: both plans together move what one would. */
-static void test_a_cancelled_plan_is_taken_up(void **state)
+TEST(test_a_cancelled_plan_is_taken_up)
 {
-    (void)state;
     struct quo_map *map = make_map(10, REPLICAS, 1024);
     const uint32_t share = 1024 * REPLICAS / 11;
     plan(map, 0, 0);
@@ -154,14 +151,4 @@ static void test_a_cancelled_plan_is_taken_up(void **state)
     plan(map, 0, 0);
     assert_in_range(first + move_all(map).moved, share - share / 20, share);
     free(map);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_nodes_are_added),
-        cmocka_unit_test(test_a_replacement_moves_nothing_else),
-        cmocka_unit_test(test_a_cancelled_plan_is_taken_up),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

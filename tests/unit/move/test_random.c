@@ -336,9 +336,8 @@ static void judge_end(void)
         assert_false(w.map->nodes[i].leaving);
 }
 
-static void test_moves_end_and_keep_the_rules(void **state)
+TEST(test_moves_end_and_keep_the_rules)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(SEEDS); seeds_next(&seeds, &seed);) {
         begin_world(seed);
@@ -358,10 +357,4 @@ static void test_moves_end_and_keep_the_rules(void **state)
         judge_end();
         end_world();
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_moves_end_and_keep_the_rules)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,6 +28,8 @@ static int end_test(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(begin_test, end_test);
+
 static void set_node(uint64_t replica, bool answers, bool silent)
 {
     const int node = quo_map_node(map, replica);
@@ -81,176 +83,6 @@ static void ends_without(uint64_t replica)
     assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_DONE);
 }
 
-static void test_a_replica_that_answers_is_replaced(void **state)
-{
-    struct quo_move_progress progress;
-    (void)state;
-    plan(map, C, D);
-    all_answer();
-    assert_int_equal(quo_move_explain(map, reports, &progress, NULL, 0), 0);
-    const struct quo_entry *entry = publishes(QUO_ENTRY_JOINT, D);
-    assert_int_equal(entry->replicas[2], C);
-    waits(QUO_MOVE_FOR_ADOPTION, A, 0);
-    say(A, QUO_MOVING_ADOPTED, 0);
-    say(B, QUO_MOVING_ADOPTED, 0);
-    waits(QUO_MOVE_FOR_ADOPTION, C, 0);
-    say(C, QUO_MOVING_ADOPTED, 0);
-    say(D, QUO_MOVING_EMPTYING, 7);
-    waits(QUO_MOVE_FOR_EMPTYING, D, A);
-    say(D, QUO_MOVING_FILLING, 4);
-    waits(QUO_MOVE_FOR_FILLING, D, C);
-    say(D, QUO_MOVING_READY, 0);
-    publishes(QUO_ENTRY_NORMAL, D);
-    /* Who keeps what others need stays until it has handed it on. */
-    reports->nodes[quo_map_node(map, C)].owes = true;
-    waits(QUO_MOVE_FOR_HINTS, C, 0);
-    reports->nodes[quo_map_node(map, C)].owes = false;
-    ends_without(C);
-}
-
-static void test_a_silent_replica_is_replaced_at_once(void **state)
-{
-    (void)state;
-    plan(map, C, D);
-    all_answer();
-    set_node(C, false, false);
-    waits(QUO_MOVE_FOR_LEAVING, C, 0);
-    set_node(C, false, true);
-    set_node(D, false, true);
-    waits(QUO_MOVE_FOR_COMING, D, 0);
-    set_node(D, true, false);
-    set_node(B, false, false);
-    waits(QUO_MOVE_FOR_STAYING, B, 0);
-    set_node(B, true, false);
-    publishes(QUO_ENTRY_GONE, D);
-    say(A, QUO_MOVING_ADOPTED, 0);
-    say(B, QUO_MOVING_ADOPTED, 0);
-    say(D, QUO_MOVING_READY, 0);
-    publishes(QUO_ENTRY_NORMAL, D);
-    ends_without(C);
-}
-
-static void test_who_leaves_falls_silent(void **state)
-{
-    (void)state;
-    plan(map, C, D);
-    all_answer();
-    publishes(QUO_ENTRY_JOINT, D);
-    say(A, QUO_MOVING_ADOPTED, 0);
-    say(B, QUO_MOVING_ADOPTED, 0);
-    say(D, QUO_MOVING_FILLING, 4);
-    set_node(C, false, false);
-    waits(QUO_MOVE_FOR_LEAVING, C, 0);
-    set_node(C, false, true);
-    publishes(QUO_ENTRY_GONE, D);
-    /* What was found under the earlier epoch does not count. */
-    hear(reports, map, D, 0, map->epoch - 1, QUO_MOVING_READY, 0);
-    waits(QUO_MOVE_FOR_ADOPTION, A, 0);
-    say(A, QUO_MOVING_ADOPTED, 0);
-    say(B, QUO_MOVING_ADOPTED, 0);
-    waits(QUO_MOVE_FOR_ADOPTION, D, 0);
-    say(D, QUO_MOVING_READY, 0);
-    publishes(QUO_ENTRY_NORMAL, D);
-}
-
-/* Ready under the joint entry, and then who leaves is silent: nothing that it had is missing. */
-static void test_who_is_ready_waits_for_nobody(void **state)
-{
-    (void)state;
-    plan(map, C, D);
-    all_answer();
-    publishes(QUO_ENTRY_JOINT, D);
-    for (uint64_t replica = A; replica <= C; replica++)
-        say(replica, QUO_MOVING_ADOPTED, 0);
-    say(D, QUO_MOVING_READY, 0);
-    set_node(C, false, true);
-    publishes(QUO_ENTRY_NORMAL, D);
-}
-
-static void test_a_plan_is_taken_back(void **state)
-{
-    (void)state;
-    for (int silent = 0; silent < 2; silent++) {
-        plan(map, C, silent ? E : D);
-        all_answer();
-        set_node(C, !silent, silent);
-        publishes(silent ? QUO_ENTRY_GONE : QUO_ENTRY_JOINT, silent ? E : D);
-        map->plan.id = 0;
-        node_named(map, C)->leaving = false;
-        publishes(QUO_ENTRY_NORMAL, C);
-        assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_DONE);
-        node_named(map, D)->leaving = true;
-    }
-}
-
-/* Somebody who stays is away: the partition goes back, so that others have its place. */
-static void test_a_partition_does_not_wait_for_the_silent(void **state)
-{
-    (void)state;
-    plan(map, C, D);
-    all_answer();
-    publishes(QUO_ENTRY_JOINT, D);
-    set_node(A, false, false);
-    waits(QUO_MOVE_FOR_STAYING, A, 0);
-    set_node(A, false, true);
-    publishes(QUO_ENTRY_NORMAL, C);
-    waits(QUO_MOVE_FOR_STAYING, A, 0);
-    set_node(A, true, false);
-    /* It has to know that it came to nothing, or it would keep what it has got. */
-    waits(QUO_MOVE_FOR_ADOPTION, D, 0);
-    reports->nodes[quo_map_node(map, D)].epoch = map->epoch;
-    publishes(QUO_ENTRY_JOINT, D);
-}
-
-static void test_too_few_would_be_left(void **state)
-{
-    (void)state;
-    node_named(map, B)->leaving = true;
-    add_node(map, E, B);
-    plan(map, C, D);
-    all_answer();
-    set_node(B, false, true);
-    set_node(C, false, true);
-    waits(QUO_MOVE_FOR_QUORUM, C, 0);
-    map->plan.accept_loss = true;
-    waits(QUO_MOVE_FOR_DESTRUCTION, C, 0);
-    map->plan.destroyed = true;
-    const struct quo_entry *entry = publishes(QUO_ENTRY_GONE, D);
-    assert_int_equal(entry->next[1], E);
-    say(A, QUO_MOVING_ADOPTED, 0);
-    say(D, QUO_MOVING_READY, 0);
-    say(E, QUO_MOVING_READY, 0);
-    publishes(QUO_ENTRY_NORMAL, D);
-}
-
-/* With quorums that are no majorities one replica alone could serve who knows nothing of it all. */
-static void test_a_single_replica_may_still_serve(void **state)
-{
-    (void)state;
-    map->namespaces[0].rs = 1;
-    map->namespaces[0].ws = 3;
-    plan(map, C, D);
-    all_answer();
-    set_node(C, false, true);
-    waits(QUO_MOVE_FOR_QUORUM, C, 0);
-    map->plan.accept_loss = true;
-    waits(QUO_MOVE_FOR_DESTRUCTION, C, 0);
-    map->plan.destroyed = true;
-    publishes(QUO_ENTRY_GONE, D);
-}
-
-static void test_reports_are_checked(void **state)
-{
-    (void)state;
-    static const uint8_t partition[17] = {0, 1, [5] = 1, 1}, stage[17] = {[5] = 1, 5},
-                         none[17] = {0};
-    const struct quo_slice bad[] = {quo_slice(partition, 17), quo_slice(stage, 17),
-                                    quo_slice(none, 17), quo_slice(stage, 16)};
-    for (size_t i = 0; i < QUO_COUNT(bad); i++)
-        assert_int_equal(quo_move_hear(reports, map, A, 1, bad[i]), QUO_MALFORMED);
-    assert_int_equal(quo_move_hear(reports, map, A, 1, quo_slice(NULL, 0)), QUO_OK);
-}
-
 static void resizes(enum quo_entry_state state, uint8_t n, uint8_t n_next)
 {
     assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
@@ -260,9 +92,8 @@ static void resizes(enum quo_entry_state state, uint8_t n, uint8_t n_next)
     assert_int_equal(map->entries[0].n_next, n_next);
 }
 
-static void test_more_replicas_come_together(void **state)
+TEST(test_more_replicas_come_together)
 {
-    (void)state;
     add_node(map, D, 0);
     add_node(map, E, 0);
     plan_replicas(map, 5);
@@ -286,9 +117,8 @@ static void test_more_replicas_come_together(void **state)
 }
 
 /* After a disaster that is what lets a plan go on. */
-static void test_fewer_replicas_wait_for_nobody(void **state)
+TEST(test_fewer_replicas_wait_for_nobody)
 {
-    (void)state;
     add_node(map, D, 0);
     add_node(map, E, 0);
     map->replicas = map->entries[0].n = 5;
@@ -301,21 +131,163 @@ static void test_fewer_replicas_wait_for_nobody(void **state)
     resizes(QUO_ENTRY_NORMAL, 3, 0);
 }
 
-int main(void)
+TEST(test_a_replica_that_answers_is_replaced)
 {
-#define TEST(name) cmocka_unit_test_setup_teardown(name, begin_test, end_test)
-    const struct CMUnitTest tests[] = {
-        TEST(test_more_replicas_come_together),
-        TEST(test_fewer_replicas_wait_for_nobody),
-        TEST(test_a_replica_that_answers_is_replaced),
-        TEST(test_a_silent_replica_is_replaced_at_once),
-        TEST(test_who_leaves_falls_silent),
-        TEST(test_who_is_ready_waits_for_nobody),
-        TEST(test_a_plan_is_taken_back),
-        TEST(test_a_partition_does_not_wait_for_the_silent),
-        TEST(test_too_few_would_be_left),
-        TEST(test_a_single_replica_may_still_serve),
-        TEST(test_reports_are_checked),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    struct quo_move_progress progress;
+    plan(map, C, D);
+    all_answer();
+    assert_int_equal(quo_move_explain(map, reports, &progress, NULL, 0), 0);
+    const struct quo_entry *entry = publishes(QUO_ENTRY_JOINT, D);
+    assert_int_equal(entry->replicas[2], C);
+    waits(QUO_MOVE_FOR_ADOPTION, A, 0);
+    say(A, QUO_MOVING_ADOPTED, 0);
+    say(B, QUO_MOVING_ADOPTED, 0);
+    waits(QUO_MOVE_FOR_ADOPTION, C, 0);
+    say(C, QUO_MOVING_ADOPTED, 0);
+    say(D, QUO_MOVING_EMPTYING, 7);
+    waits(QUO_MOVE_FOR_EMPTYING, D, A);
+    say(D, QUO_MOVING_FILLING, 4);
+    waits(QUO_MOVE_FOR_FILLING, D, C);
+    say(D, QUO_MOVING_READY, 0);
+    publishes(QUO_ENTRY_NORMAL, D);
+    /* Who keeps what others need stays until it has handed it on. */
+    reports->nodes[quo_map_node(map, C)].owes = true;
+    waits(QUO_MOVE_FOR_HINTS, C, 0);
+    reports->nodes[quo_map_node(map, C)].owes = false;
+    ends_without(C);
+}
+
+TEST(test_a_silent_replica_is_replaced_at_once)
+{
+    plan(map, C, D);
+    all_answer();
+    set_node(C, false, false);
+    waits(QUO_MOVE_FOR_LEAVING, C, 0);
+    set_node(C, false, true);
+    set_node(D, false, true);
+    waits(QUO_MOVE_FOR_COMING, D, 0);
+    set_node(D, true, false);
+    set_node(B, false, false);
+    waits(QUO_MOVE_FOR_STAYING, B, 0);
+    set_node(B, true, false);
+    publishes(QUO_ENTRY_GONE, D);
+    say(A, QUO_MOVING_ADOPTED, 0);
+    say(B, QUO_MOVING_ADOPTED, 0);
+    say(D, QUO_MOVING_READY, 0);
+    publishes(QUO_ENTRY_NORMAL, D);
+    ends_without(C);
+}
+
+TEST(test_who_leaves_falls_silent)
+{
+    plan(map, C, D);
+    all_answer();
+    publishes(QUO_ENTRY_JOINT, D);
+    say(A, QUO_MOVING_ADOPTED, 0);
+    say(B, QUO_MOVING_ADOPTED, 0);
+    say(D, QUO_MOVING_FILLING, 4);
+    set_node(C, false, false);
+    waits(QUO_MOVE_FOR_LEAVING, C, 0);
+    set_node(C, false, true);
+    publishes(QUO_ENTRY_GONE, D);
+    /* What was found under the earlier epoch does not count. */
+    hear(reports, map, D, 0, map->epoch - 1, QUO_MOVING_READY, 0);
+    waits(QUO_MOVE_FOR_ADOPTION, A, 0);
+    say(A, QUO_MOVING_ADOPTED, 0);
+    say(B, QUO_MOVING_ADOPTED, 0);
+    waits(QUO_MOVE_FOR_ADOPTION, D, 0);
+    say(D, QUO_MOVING_READY, 0);
+    publishes(QUO_ENTRY_NORMAL, D);
+}
+
+/* Ready under the joint entry, and then who leaves is silent: nothing that it had is missing. */
+TEST(test_who_is_ready_waits_for_nobody)
+{
+    plan(map, C, D);
+    all_answer();
+    publishes(QUO_ENTRY_JOINT, D);
+    for (uint64_t replica = A; replica <= C; replica++)
+        say(replica, QUO_MOVING_ADOPTED, 0);
+    say(D, QUO_MOVING_READY, 0);
+    set_node(C, false, true);
+    publishes(QUO_ENTRY_NORMAL, D);
+}
+
+TEST(test_a_plan_is_taken_back)
+{
+    for (int silent = 0; silent < 2; silent++) {
+        plan(map, C, silent ? E : D);
+        all_answer();
+        set_node(C, !silent, silent);
+        publishes(silent ? QUO_ENTRY_GONE : QUO_ENTRY_JOINT, silent ? E : D);
+        map->plan.id = 0;
+        node_named(map, C)->leaving = false;
+        publishes(QUO_ENTRY_NORMAL, C);
+        assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_DONE);
+        node_named(map, D)->leaving = true;
+    }
+}
+
+/* Somebody who stays is away: the partition goes back, so that others have its place. */
+TEST(test_a_partition_does_not_wait_for_the_silent)
+{
+    plan(map, C, D);
+    all_answer();
+    publishes(QUO_ENTRY_JOINT, D);
+    set_node(A, false, false);
+    waits(QUO_MOVE_FOR_STAYING, A, 0);
+    set_node(A, false, true);
+    publishes(QUO_ENTRY_NORMAL, C);
+    waits(QUO_MOVE_FOR_STAYING, A, 0);
+    set_node(A, true, false);
+    /* It has to know that it came to nothing, or it would keep what it has got. */
+    waits(QUO_MOVE_FOR_ADOPTION, D, 0);
+    reports->nodes[quo_map_node(map, D)].epoch = map->epoch;
+    publishes(QUO_ENTRY_JOINT, D);
+}
+
+TEST(test_too_few_would_be_left)
+{
+    node_named(map, B)->leaving = true;
+    add_node(map, E, B);
+    plan(map, C, D);
+    all_answer();
+    set_node(B, false, true);
+    set_node(C, false, true);
+    waits(QUO_MOVE_FOR_QUORUM, C, 0);
+    map->plan.accept_loss = true;
+    waits(QUO_MOVE_FOR_DESTRUCTION, C, 0);
+    map->plan.destroyed = true;
+    const struct quo_entry *entry = publishes(QUO_ENTRY_GONE, D);
+    assert_int_equal(entry->next[1], E);
+    say(A, QUO_MOVING_ADOPTED, 0);
+    say(D, QUO_MOVING_READY, 0);
+    say(E, QUO_MOVING_READY, 0);
+    publishes(QUO_ENTRY_NORMAL, D);
+}
+
+/* With quorums that are no majorities one replica alone could serve who knows nothing of it all. */
+TEST(test_a_single_replica_may_still_serve)
+{
+    map->namespaces[0].rs = 1;
+    map->namespaces[0].ws = 3;
+    plan(map, C, D);
+    all_answer();
+    set_node(C, false, true);
+    waits(QUO_MOVE_FOR_QUORUM, C, 0);
+    map->plan.accept_loss = true;
+    waits(QUO_MOVE_FOR_DESTRUCTION, C, 0);
+    map->plan.destroyed = true;
+    publishes(QUO_ENTRY_GONE, D);
+}
+
+TEST(test_reports_are_checked)
+{
+    static const uint8_t partition[17] = {0, 1, [5] = 1, 1}, stage[17] = {[5] = 1, 5},
+                         none[17] = {0};
+    const struct quo_slice bad[] = {quo_slice(partition, 17), quo_slice(stage, 17),
+                                    quo_slice(none, 17), quo_slice(stage, 16)};
+    for (size_t i = 0; i < QUO_COUNT(bad); i++)
+        assert_int_equal(quo_move_hear(reports, map, A, 1, bad[i]), QUO_MALFORMED);
+    assert_int_equal(quo_move_hear(reports, map, A, 1, quo_slice(NULL, 0)), QUO_OK);
 }

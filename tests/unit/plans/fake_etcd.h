@@ -5,20 +5,12 @@
 
 #include <arpa/inet.h>
 #include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
 #include <stdatomic.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
-#include <cmocka.h>
-
 #include "quorate/metrics.h"
+#include "tests/support/test.h"
 
 #define FAKE_ETCD_ROOM (4u * 1024 * 1024)
 /* As etcd 3.4 says it. */

@@ -1,17 +1,10 @@
 /* From what an operator wants to the map that a plan begins with. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-
-#include <cmocka.h>
-
 #include "api/map/zone_loss.h"
 #include "proxy/cluster/rules/plan.h"
 #include "proxy/cluster/sample.h"
 #include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"
+#include "tests/support/test.h"
 
 static struct quo_map map, next;
 static struct quo_plan_wish wish;
@@ -32,6 +25,8 @@ static int setup(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, NULL);
+
 static struct quo_plan_change *want(enum quo_plan_change_type type, const char *name)
 {
     struct quo_plan_change *change = &wish.changes[wish.count++];
@@ -48,9 +43,8 @@ static enum quo_plan_fault start(void)
     return quo_plan_start(&map, &wish, &next, why, sizeof why);
 }
 
-static void a_replacement_moves_what_the_old_node_had(void **state)
+TEST(a_replacement_moves_what_the_old_node_had)
 {
-    (void)state;
     want(QUO_PLAN_REPLACE, "node-2");
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(next.epoch, 4);
@@ -75,9 +69,8 @@ static void add_others(uint32_t all)
 }
 
 /* Hashing gives eight nodes uneven shares of 64 partitions. */
-static void only_who_changes_shares_moves_others(void **state)
+TEST(only_who_changes_shares_moves_others)
 {
-    (void)state;
     add_others(8);
     quo_map_place(&map);
     for (uint32_t weight = 0; weight <= 200; weight += 100) {
@@ -92,75 +85,6 @@ static void only_who_changes_shares_moves_others(void **state)
     }
 }
 
-static void a_dead_disk_is_replaced_at_its_own_address(void **state)
-{
-    (void)state;
-    want(QUO_PLAN_REPLACE, "node-2")->node.port = map.nodes[1].port;
-    assert_int_equal(start(), QUO_PLAN_FINE);
-}
-
-/* Another one has taken its place, and the seat that goes by its id. */
-static void who_was_replaced_may_come_back(void **state)
-{
-    (void)state;
-    map.nodes[1].replica = 150;
-    map.nodes[1].seat = 102;
-    want(QUO_PLAN_ADD, "")->node.replica = 102;
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_int_not_equal(next.nodes[3].seat, 0);
-    assert_int_not_equal(next.nodes[3].seat, 102);
-}
-
-static void what_cannot_be_is_refused_and_says_why(void **state)
-{
-    (void)state;
-    want(QUO_PLAN_REMOVE, "node-1");
-    assert_int_equal(start(), QUO_PLAN_TOO_FEW);
-    wish.count = 0;
-    want(QUO_PLAN_REMOVE, "node-9");
-    assert_int_equal(start(), QUO_PLAN_NO_NODE);
-    assert_non_null(strstr(why, "node-9"));
-    wish.count = 0;
-    snprintf(want(QUO_PLAN_ADD, "")->node.name, QUO_NAME_MAX, "node-1");
-    assert_int_equal(start(), QUO_PLAN_INVALID);
-    wish.count = 0;
-    want(QUO_PLAN_ADD, "")->node.port = map.nodes[0].port;
-    assert_int_equal(start(), QUO_PLAN_INVALID);
-    wish.count = 0;
-    want(QUO_PLAN_ADD, "")->node = map.nodes[0];
-    assert_int_equal(start(), QUO_PLAN_INVALID);
-    assert_non_null(strstr(why, "is in the cluster already, as node-1."));
-    map.plan.id = 3;
-    assert_int_equal(start(), QUO_PLAN_BUSY);
-}
-
-/* The same command once more, after Ctrl-C. */
-static void the_same_wish_joins_its_plan(void **state)
-{
-    static struct quo_map joined;
-
-    (void)state;
-    want(QUO_PLAN_REPLACE, "node-2");
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    wish.changes[0].node.replica = 0; /* it was not asked yet */
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_FINE);
-    assert_int_equal(joined.epoch, next.epoch);
-    assert_int_equal(joined.plan.id, next.plan.id);
-    wish.destroyed = true;
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_FINE);
-    assert_int_equal(joined.epoch, next.epoch + 1);
-    assert_int_equal(joined.plan.id, next.plan.id);
-    assert_true(joined.plan.destroyed);
-    wish.accept_loss = true;
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
-    wish = (struct quo_plan_wish){0};
-    want(QUO_PLAN_REPLACE, "node-1");
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
-    wish = (struct quo_plan_wish){0};
-    want(QUO_PLAN_REPLACE, "node-2")->node.replica = 999;
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
-}
-
 static enum quo_plan_fault ask_again(enum quo_plan_change_type type, const char *name)
 {
     static struct quo_map joined;
@@ -168,42 +92,6 @@ static enum quo_plan_fault ask_again(enum quo_plan_change_type type, const char 
     wish = (struct quo_plan_wish){0};
     want(type, name)->weight = 200;
     return quo_plan_start(&next, &wish, &joined, why, sizeof why);
-}
-
-/* Who is told that a plan does what he wishes asks no more. */
-static void a_wish_joins_no_plan_that_does_something_else(void **state)
-{
-    (void)state;
-    want(QUO_PLAN_REPLACE, "node-1");
-    snprintf(want(QUO_PLAN_REPLACE, "node-2")->node.name, QUO_NAME_MAX, "node-5");
-    wish.changes[1].node.port = 7005;
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_int_equal(ask_again(QUO_PLAN_REPLACE, "node-1"), QUO_PLAN_FINE);
-    assert_int_equal(ask_again(QUO_PLAN_REPLACE, "node-2"), QUO_PLAN_BUSY);
-    assert_int_equal(ask_again(QUO_PLAN_REMOVE, "node-2"), QUO_PLAN_FINE);
-    assert_int_equal(ask_again(QUO_PLAN_REMOVE, "node-3"), QUO_PLAN_BUSY);
-    assert_int_equal(ask_again(QUO_PLAN_REMOVE, "node-9"), QUO_PLAN_NO_NODE);
-    assert_int_equal(ask_again(QUO_PLAN_WEIGH, "node-3"), QUO_PLAN_BUSY);
-    wish = (struct quo_plan_wish){0};
-    want(QUO_PLAN_WEIGH, "node-3")->weight = 200;
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_int_equal(ask_again(QUO_PLAN_WEIGH, "node-3"), QUO_PLAN_FINE);
-    assert_int_equal(ask_again(QUO_PLAN_ADD, ""), QUO_PLAN_BUSY);
-}
-
-/* The plan goes on, perhaps, but what it brings to this node has come. */
-static void a_node_that_has_all_is_not_added_once_more(void **state)
-{
-    (void)state;
-    want(QUO_PLAN_ADD, "");
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_int_equal(ask_again(QUO_PLAN_ADD, ""), QUO_PLAN_FINE);
-    for (uint32_t i = 0; i < next.partition_count; i++) {
-        struct quo_entry target;
-        quo_map_target(&next, i, &target);
-        next.entries[i] = target;
-    }
-    assert_int_equal(ask_again(QUO_PLAN_ADD, ""), QUO_PLAN_BUSY);
 }
 
 #define GB UINT64_C(1000000000)
@@ -218,26 +106,6 @@ static enum quo_plan_fault come_with(struct quo_plan_disk disk)
     return quo_plan_check_room(&next, &size, disks, why, sizeof why);
 }
 
-static void a_node_gets_no_more_than_its_disk_has_room_for(void **state)
-{
-    struct quo_plan_disk disks[4] = {[3] = {0, 0}};
-
-    (void)state;
-    want(QUO_PLAN_ADD, "");
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_int_equal(come_with((struct quo_plan_disk){53 * GB, UINT64_MAX}), QUO_PLAN_FINE);
-    assert_int_equal(come_with((struct quo_plan_disk){52 * GB, UINT64_MAX}), QUO_PLAN_NO_ROOM);
-    assert_string_equal(why,
-                        "node-4 has room for 52.0 GB on its disk, and needs 52.8 GB for the 48 "
-                        "partitions that it would get.");
-    /* It deletes what it holds first. */
-    assert_int_equal(come_with((struct quo_plan_disk){42 * GB, 11 * GB}), QUO_PLAN_FINE);
-    assert_int_equal(come_with((struct quo_plan_disk){UINT64_MAX, 0}), QUO_PLAN_FINE);
-    for (int i = 0; i < 3; i++) /* earlier releases say nothing */
-        disks[i].held = UINT64_MAX;
-    assert_int_equal(quo_plan_check_room(&next, &size, disks, why, sizeof why), QUO_PLAN_FINE);
-}
-
 static void remove_node(const char *name, uint64_t wall_ms)
 {
     quo_map_copy(&next, &map);
@@ -246,117 +114,6 @@ static void remove_node(const char *name, uint64_t wall_ms)
             next.nodes[i] = next.nodes[--next.node_count];
     }
     quo_plan_note_removed(&map, &next, wall_ms);
-}
-
-static void a_node_that_was_removed_is_told_from_one_that_never_was(void **state)
-{
-    (void)state;
-    remove_node("node-2", 1767225600999);
-    want(QUO_PLAN_REMOVE, "node-2");
-    assert_int_equal(quo_plan_start(&next, &wish, &map, why, sizeof why), QUO_PLAN_NO_NODE);
-    assert_string_equal(why, "The cluster has no node node-2: it was removed at "
-                             "2026-01-01T00:00:00Z.");
-    snprintf(wish.changes[0].name, sizeof wish.changes[0].name, "node-9");
-    assert_int_equal(quo_plan_start(&next, &wish, &map, why, sizeof why), QUO_PLAN_NO_NODE);
-    assert_string_equal(why, "The cluster has no node node-9.");
-}
-
-static void the_last_nodes_that_were_removed_are_kept_once_each(void **state)
-{
-    (void)state;
-    for (uint32_t i = 0; i < QUO_REMOVED_MAX; i++) {
-        struct quo_removed_node *old = &map.removed[map.removed_count++];
-        snprintf(old->name, sizeof old->name, "old-%u", (unsigned)i);
-    }
-    remove_node("node-2", 5000);
-    assert_int_equal(next.removed_count, QUO_REMOVED_MAX);
-    assert_string_equal(next.removed[0].name, "old-1");
-    assert_string_equal(next.removed[QUO_REMOVED_MAX - 1].name, "node-2");
-    /* It has come back, and leaves again. */
-    quo_map_copy(&map, &next);
-    small_map_add_node(&map, 150, "node-2");
-    remove_node("node-2", 9000);
-    assert_int_equal(next.removed_count, QUO_REMOVED_MAX);
-    assert_string_equal(next.removed[0].name, "old-1");
-    assert_string_equal(next.removed[QUO_REMOVED_MAX - 2].name, "old-31");
-    assert_int_equal(next.removed[QUO_REMOVED_MAX - 1].time_s, 9);
-}
-
-/* Nodes take their partitions side by side, so the one that gets most decides. */
-static void a_plan_takes_as_long_as_its_busiest_node(void **state)
-{
-    struct quo_sample sample = {.count = 2, .bytes = 2 * QUO_FILL_RATE / 8};
-
-    (void)state;
-    memset(&size, 0, sizeof size);
-    quo_sample_estimate(&sample, 3, &size);
-    const uint64_t least = size.seconds;
-    size.gets[0] = size.copies[0] = 16;
-    size.gets[2] = size.copies[2] = 80;
-    quo_sample_estimate(&sample, 3, &size);
-    assert_int_equal(size.bytes, 96 * (QUO_FILL_RATE / 8));
-    assert_int_equal(size.seconds, least + 10);
-    size.each = QUO_FILL_RATE / 4; /* nodes have more than the sample shows */
-    quo_sample_estimate(&sample, 3, &size);
-    assert_int_equal(size.seconds, least + 20);
-    size.each = 0;
-    /* However small they are, it takes only so many in a second. */
-    sample.bytes = 2;
-    size.gets[2] = size.copies[2] = 5 * QUO_MOVES_NODE_MAX;
-    quo_sample_estimate(&sample, 3, &size);
-    assert_int_equal(size.seconds, least + 5);
-}
-
-/* Of the most partitions that there can be, with the most replicas. */
-static void too_much_at_once_is_refused(void **state)
-{
-    (void)state;
-    map.replicas = QUO_REPLICAS_MAX;
-    map.partition_count = QUO_PARTITIONS_MAX;
-    add_others(200);
-    for (uint32_t i = 0; i < map.partition_count; i++) {
-        map.entries[i] = (struct quo_entry){.epoch = 1, .state = QUO_ENTRY_NORMAL, .n = 7};
-        for (uint32_t place = 0; place < map.replicas; place++)
-            map.entries[i].replicas[place] = 101 + (i + place * 29) % map.node_count;
-    }
-    want(QUO_PLAN_WEIGH, "node-1")->weight = 200;
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    for (uint32_t i = 3; i < 33; i++) {
-        char name[16];
-        snprintf(name, sizeof name, "other-%u", (unsigned)i);
-        want(QUO_PLAN_WEIGH, name)->weight = 10000;
-    }
-    assert_int_equal(start(), QUO_PLAN_INVALID);
-    assert_non_null(strstr(why, "change fewer nodes at once"));
-}
-
-static void without_a_quorum_the_missing_are_named(void **state)
-{
-    (void)state;
-    want(QUO_PLAN_REPLACE, "node-2");
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    up[1] = up[2] = false;
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_NO_QUORUM);
-    assert_non_null(strstr(why, "node-2 node-3."));
-    next.plan.accept_loss = true;
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
-}
-
-static void stopped_at_once_it_leaves_the_nodes_as_they_were(void **state)
-{
-    static struct quo_map stopped;
-
-    (void)state;
-    want(QUO_PLAN_REPLACE, "node-2");
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_false(quo_plan_stop(&next, 9, &stopped));
-    assert_true(quo_plan_stop(&next, 4, &stopped));
-    assert_int_equal(stopped.plan.id, 0);
-    assert_int_equal(stopped.cancelled, 4);
-    assert_int_equal(stopped.epoch, 5);
-    assert_false(stopped.nodes[1].leaving);
-    assert_true(stopped.nodes[3].leaving);
-    assert_int_equal(quo_map_check(&stopped, why, sizeof why), QUO_OK);
 }
 
 static void name_zones(const char *const zones[3])
@@ -372,9 +129,47 @@ static void want_zone(const char *node, const char *zone)
     snprintf(change->node.zone, sizeof change->node.zone, "%s", zone);
 }
 
-static void a_cluster_is_told_its_zones(void **state)
+TEST(who_has_left_is_remembered_with_its_zone)
 {
-    (void)state;
+    name_zones((const char *[]){"a", "b", "c"});
+    quo_map_copy(&next, &map);
+    next.node_count = 2;
+    quo_plan_note_removed(&map, &next, 1000);
+    assert_string_equal(next.removed[0].name, "node-3");
+    assert_string_equal(next.removed[0].zone, "c");
+}
+
+/* Nothing else moves, and a cancelled plan leaves nobody without a zone. */
+TEST(a_replacement_comes_to_the_same_zone)
+{
+    name_zones((const char *[]){"a", "b", "c"});
+    want(QUO_PLAN_REPLACE, "node-2");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_string_equal(next.nodes[3].zone, "b");
+    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(size.gets[3], 64);
+    snprintf(wish.changes[0].node.zone, 2, "d");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_string_equal(next.nodes[3].zone, "d");
+}
+
+TEST(all_nodes_have_a_zone_or_none)
+{
+    want_zone("node-1", "a");
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    assert_non_null(strstr(why, "node-2 would have no zone"));
+    wish = (struct quo_plan_wish){0};
+    name_zones((const char *[]){"a", "b", "c"});
+    want(QUO_PLAN_ADD, "");
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    assert_string_equal(why, "The cluster has zones. Say in which one node-4 is: quorate add "
+                             "node-4=HOST:PORT,zone=a");
+    snprintf(wish.changes[0].node.zone, 2, "b");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+}
+
+TEST(a_cluster_is_told_its_zones)
+{
     add_others(6);
     quo_map_place(&map);
     for (uint32_t i = 0; i < 6; i++)
@@ -394,52 +189,9 @@ static void a_cluster_is_told_its_zones(void **state)
     assert_int_equal(start(), QUO_PLAN_BUSY);
 }
 
-static void all_nodes_have_a_zone_or_none(void **state)
-{
-    (void)state;
-    want_zone("node-1", "a");
-    assert_int_equal(start(), QUO_PLAN_INVALID);
-    assert_non_null(strstr(why, "node-2 would have no zone"));
-    wish = (struct quo_plan_wish){0};
-    name_zones((const char *[]){"a", "b", "c"});
-    want(QUO_PLAN_ADD, "");
-    assert_int_equal(start(), QUO_PLAN_INVALID);
-    assert_string_equal(why, "The cluster has zones. Say in which one node-4 is: quorate add "
-                             "node-4=HOST:PORT,zone=a");
-    snprintf(wish.changes[0].node.zone, 2, "b");
-    assert_int_equal(start(), QUO_PLAN_FINE);
-}
-
-/* Nothing else moves, and a cancelled plan leaves nobody without a zone. */
-static void a_replacement_comes_to_the_same_zone(void **state)
-{
-    (void)state;
-    name_zones((const char *[]){"a", "b", "c"});
-    want(QUO_PLAN_REPLACE, "node-2");
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_string_equal(next.nodes[3].zone, "b");
-    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
-    assert_int_equal(size.gets[3], 64);
-    snprintf(wish.changes[0].node.zone, 2, "d");
-    assert_int_equal(start(), QUO_PLAN_FINE);
-    assert_string_equal(next.nodes[3].zone, "d");
-}
-
-static void who_has_left_is_remembered_with_its_zone(void **state)
-{
-    (void)state;
-    name_zones((const char *[]){"a", "b", "c"});
-    quo_map_copy(&next, &map);
-    next.node_count = 2;
-    quo_plan_note_removed(&map, &next, 1000);
-    assert_string_equal(next.removed[0].name, "node-3");
-    assert_string_equal(next.removed[0].zone, "c");
-}
-
 /* Namespaces keep their replicas, and nothing is copied. */
-static void more_replicas_cost_nothing(void **state)
+TEST(more_replicas_cost_nothing)
 {
-    (void)state;
     add_others(6);
     quo_map_place(&map);
     wish.replicas = 5;
@@ -463,9 +215,8 @@ static void more_replicas_cost_nothing(void **state)
     assert_int_equal(start(), QUO_PLAN_BUSY);
 }
 
-static void replicas_need_as_many_nodes(void **state)
+TEST(replicas_need_as_many_nodes)
 {
-    (void)state;
     wish.replicas = 5;
     assert_int_equal(start(), QUO_PLAN_TOO_FEW);
     assert_string_equal(why, "5 replicas need 5 nodes, and there are 3.");
@@ -486,9 +237,8 @@ static void raise_replicas(void)
     small_map_add_namespace(&map, 9, QUO_CLUSTER_NAMESPACE, 3);
 }
 
-static void no_namespace_loses_replicas(void **state)
+TEST(no_namespace_loses_replicas)
 {
-    (void)state;
     raise_replicas();
     wish.replicas = 2;
     assert_int_equal(start(), QUO_PLAN_INVALID);
@@ -519,31 +269,225 @@ static void no_namespace_loses_replicas(void **state)
     assert_int_equal(next.replicas, 3);
 }
 
-int main(void)
+TEST(a_dead_disk_is_replaced_at_its_own_address)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_replacement_moves_what_the_old_node_had, setup),
-        cmocka_unit_test_setup(only_who_changes_shares_moves_others, setup),
-        cmocka_unit_test_setup(who_has_left_is_remembered_with_its_zone, setup),
-        cmocka_unit_test_setup(a_replacement_comes_to_the_same_zone, setup),
-        cmocka_unit_test_setup(all_nodes_have_a_zone_or_none, setup),
-        cmocka_unit_test_setup(a_cluster_is_told_its_zones, setup),
-        cmocka_unit_test_setup(more_replicas_cost_nothing, setup),
-        cmocka_unit_test_setup(replicas_need_as_many_nodes, setup),
-        cmocka_unit_test_setup(no_namespace_loses_replicas, setup),
-        cmocka_unit_test_setup(a_dead_disk_is_replaced_at_its_own_address, setup),
-        cmocka_unit_test_setup(who_was_replaced_may_come_back, setup),
-        cmocka_unit_test_setup(what_cannot_be_is_refused_and_says_why, setup),
-        cmocka_unit_test_setup(the_same_wish_joins_its_plan, setup),
-        cmocka_unit_test_setup(a_wish_joins_no_plan_that_does_something_else, setup),
-        cmocka_unit_test_setup(a_node_that_has_all_is_not_added_once_more, setup),
-        cmocka_unit_test_setup(a_node_gets_no_more_than_its_disk_has_room_for, setup),
-        cmocka_unit_test_setup(a_node_that_was_removed_is_told_from_one_that_never_was, setup),
-        cmocka_unit_test_setup(the_last_nodes_that_were_removed_are_kept_once_each, setup),
-        cmocka_unit_test_setup(a_plan_takes_as_long_as_its_busiest_node, setup),
-        cmocka_unit_test_setup(too_much_at_once_is_refused, setup),
-        cmocka_unit_test_setup(without_a_quorum_the_missing_are_named, setup),
-        cmocka_unit_test_setup(stopped_at_once_it_leaves_the_nodes_as_they_were, setup),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    want(QUO_PLAN_REPLACE, "node-2")->node.port = map.nodes[1].port;
+    assert_int_equal(start(), QUO_PLAN_FINE);
+}
+
+/* Another one has taken its place, and the seat that goes by its id. */
+TEST(who_was_replaced_may_come_back)
+{
+    map.nodes[1].replica = 150;
+    map.nodes[1].seat = 102;
+    want(QUO_PLAN_ADD, "")->node.replica = 102;
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_not_equal(next.nodes[3].seat, 0);
+    assert_int_not_equal(next.nodes[3].seat, 102);
+}
+
+TEST(what_cannot_be_is_refused_and_says_why)
+{
+    want(QUO_PLAN_REMOVE, "node-1");
+    assert_int_equal(start(), QUO_PLAN_TOO_FEW);
+    wish.count = 0;
+    want(QUO_PLAN_REMOVE, "node-9");
+    assert_int_equal(start(), QUO_PLAN_NO_NODE);
+    assert_non_null(strstr(why, "node-9"));
+    wish.count = 0;
+    snprintf(want(QUO_PLAN_ADD, "")->node.name, QUO_NAME_MAX, "node-1");
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    wish.count = 0;
+    want(QUO_PLAN_ADD, "")->node.port = map.nodes[0].port;
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    wish.count = 0;
+    want(QUO_PLAN_ADD, "")->node = map.nodes[0];
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    assert_non_null(strstr(why, "is in the cluster already, as node-1."));
+    map.plan.id = 3;
+    assert_int_equal(start(), QUO_PLAN_BUSY);
+}
+
+/* The same command once more, after Ctrl-C. */
+TEST(the_same_wish_joins_its_plan)
+{
+    static struct quo_map joined;
+
+    want(QUO_PLAN_REPLACE, "node-2");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    wish.changes[0].node.replica = 0; /* it was not asked yet */
+    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(joined.epoch, next.epoch);
+    assert_int_equal(joined.plan.id, next.plan.id);
+    wish.destroyed = true;
+    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(joined.epoch, next.epoch + 1);
+    assert_int_equal(joined.plan.id, next.plan.id);
+    assert_true(joined.plan.destroyed);
+    wish.accept_loss = true;
+    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
+    wish = (struct quo_plan_wish){0};
+    want(QUO_PLAN_REPLACE, "node-1");
+    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
+    wish = (struct quo_plan_wish){0};
+    want(QUO_PLAN_REPLACE, "node-2")->node.replica = 999;
+    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
+}
+
+/* Who is told that a plan does what he wishes asks no more. */
+TEST(a_wish_joins_no_plan_that_does_something_else)
+{
+    want(QUO_PLAN_REPLACE, "node-1");
+    snprintf(want(QUO_PLAN_REPLACE, "node-2")->node.name, QUO_NAME_MAX, "node-5");
+    wish.changes[1].node.port = 7005;
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(ask_again(QUO_PLAN_REPLACE, "node-1"), QUO_PLAN_FINE);
+    assert_int_equal(ask_again(QUO_PLAN_REPLACE, "node-2"), QUO_PLAN_BUSY);
+    assert_int_equal(ask_again(QUO_PLAN_REMOVE, "node-2"), QUO_PLAN_FINE);
+    assert_int_equal(ask_again(QUO_PLAN_REMOVE, "node-3"), QUO_PLAN_BUSY);
+    assert_int_equal(ask_again(QUO_PLAN_REMOVE, "node-9"), QUO_PLAN_NO_NODE);
+    assert_int_equal(ask_again(QUO_PLAN_WEIGH, "node-3"), QUO_PLAN_BUSY);
+    wish = (struct quo_plan_wish){0};
+    want(QUO_PLAN_WEIGH, "node-3")->weight = 200;
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(ask_again(QUO_PLAN_WEIGH, "node-3"), QUO_PLAN_FINE);
+    assert_int_equal(ask_again(QUO_PLAN_ADD, ""), QUO_PLAN_BUSY);
+}
+
+/* The plan goes on, perhaps, but what it brings to this node has come. */
+TEST(a_node_that_has_all_is_not_added_once_more)
+{
+    want(QUO_PLAN_ADD, "");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(ask_again(QUO_PLAN_ADD, ""), QUO_PLAN_FINE);
+    for (uint32_t i = 0; i < next.partition_count; i++) {
+        struct quo_entry target;
+        quo_map_target(&next, i, &target);
+        next.entries[i] = target;
+    }
+    assert_int_equal(ask_again(QUO_PLAN_ADD, ""), QUO_PLAN_BUSY);
+}
+
+TEST(a_node_gets_no_more_than_its_disk_has_room_for)
+{
+    struct quo_plan_disk disks[4] = {[3] = {0, 0}};
+
+    want(QUO_PLAN_ADD, "");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(come_with((struct quo_plan_disk){53 * GB, UINT64_MAX}), QUO_PLAN_FINE);
+    assert_int_equal(come_with((struct quo_plan_disk){52 * GB, UINT64_MAX}), QUO_PLAN_NO_ROOM);
+    assert_string_equal(why,
+                        "node-4 has room for 52.0 GB on its disk, and needs 52.8 GB for the 48 "
+                        "partitions that it would get.");
+    /* It deletes what it holds first. */
+    assert_int_equal(come_with((struct quo_plan_disk){42 * GB, 11 * GB}), QUO_PLAN_FINE);
+    assert_int_equal(come_with((struct quo_plan_disk){UINT64_MAX, 0}), QUO_PLAN_FINE);
+    for (int i = 0; i < 3; i++) /* earlier releases say nothing */
+        disks[i].held = UINT64_MAX;
+    assert_int_equal(quo_plan_check_room(&next, &size, disks, why, sizeof why), QUO_PLAN_FINE);
+}
+
+TEST(a_node_that_was_removed_is_told_from_one_that_never_was)
+{
+    remove_node("node-2", 1767225600999);
+    want(QUO_PLAN_REMOVE, "node-2");
+    assert_int_equal(quo_plan_start(&next, &wish, &map, why, sizeof why), QUO_PLAN_NO_NODE);
+    assert_string_equal(why, "The cluster has no node node-2: it was removed at "
+                             "2026-01-01T00:00:00Z.");
+    snprintf(wish.changes[0].name, sizeof wish.changes[0].name, "node-9");
+    assert_int_equal(quo_plan_start(&next, &wish, &map, why, sizeof why), QUO_PLAN_NO_NODE);
+    assert_string_equal(why, "The cluster has no node node-9.");
+}
+
+TEST(the_last_nodes_that_were_removed_are_kept_once_each)
+{
+    for (uint32_t i = 0; i < QUO_REMOVED_MAX; i++) {
+        struct quo_removed_node *old = &map.removed[map.removed_count++];
+        snprintf(old->name, sizeof old->name, "old-%u", (unsigned)i);
+    }
+    remove_node("node-2", 5000);
+    assert_int_equal(next.removed_count, QUO_REMOVED_MAX);
+    assert_string_equal(next.removed[0].name, "old-1");
+    assert_string_equal(next.removed[QUO_REMOVED_MAX - 1].name, "node-2");
+    /* It has come back, and leaves again. */
+    quo_map_copy(&map, &next);
+    small_map_add_node(&map, 150, "node-2");
+    remove_node("node-2", 9000);
+    assert_int_equal(next.removed_count, QUO_REMOVED_MAX);
+    assert_string_equal(next.removed[0].name, "old-1");
+    assert_string_equal(next.removed[QUO_REMOVED_MAX - 2].name, "old-31");
+    assert_int_equal(next.removed[QUO_REMOVED_MAX - 1].time_s, 9);
+}
+
+/* Nodes take their partitions side by side, so the one that gets most decides. */
+TEST(a_plan_takes_as_long_as_its_busiest_node)
+{
+    struct quo_sample sample = {.count = 2, .bytes = 2 * QUO_FILL_RATE / 8};
+
+    memset(&size, 0, sizeof size);
+    quo_sample_estimate(&sample, 3, &size);
+    const uint64_t least = size.seconds;
+    size.gets[0] = size.copies[0] = 16;
+    size.gets[2] = size.copies[2] = 80;
+    quo_sample_estimate(&sample, 3, &size);
+    assert_int_equal(size.bytes, 96 * (QUO_FILL_RATE / 8));
+    assert_int_equal(size.seconds, least + 10);
+    size.each = QUO_FILL_RATE / 4; /* nodes have more than the sample shows */
+    quo_sample_estimate(&sample, 3, &size);
+    assert_int_equal(size.seconds, least + 20);
+    size.each = 0;
+    /* However small they are, it takes only so many in a second. */
+    sample.bytes = 2;
+    size.gets[2] = size.copies[2] = 5 * QUO_MOVES_NODE_MAX;
+    quo_sample_estimate(&sample, 3, &size);
+    assert_int_equal(size.seconds, least + 5);
+}
+
+/* Of the most partitions that there can be, with the most replicas. */
+TEST(too_much_at_once_is_refused)
+{
+    map.replicas = QUO_REPLICAS_MAX;
+    map.partition_count = QUO_PARTITIONS_MAX;
+    add_others(200);
+    for (uint32_t i = 0; i < map.partition_count; i++) {
+        map.entries[i] = (struct quo_entry){.epoch = 1, .state = QUO_ENTRY_NORMAL, .n = 7};
+        for (uint32_t place = 0; place < map.replicas; place++)
+            map.entries[i].replicas[place] = 101 + (i + place * 29) % map.node_count;
+    }
+    want(QUO_PLAN_WEIGH, "node-1")->weight = 200;
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    for (uint32_t i = 3; i < 33; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "other-%u", (unsigned)i);
+        want(QUO_PLAN_WEIGH, name)->weight = 10000;
+    }
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+    assert_non_null(strstr(why, "change fewer nodes at once"));
+}
+
+TEST(without_a_quorum_the_missing_are_named)
+{
+    want(QUO_PLAN_REPLACE, "node-2");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    up[1] = up[2] = false;
+    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_NO_QUORUM);
+    assert_non_null(strstr(why, "node-2 node-3."));
+    next.plan.accept_loss = true;
+    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+}
+
+TEST(stopped_at_once_it_leaves_the_nodes_as_they_were)
+{
+    static struct quo_map stopped;
+
+    want(QUO_PLAN_REPLACE, "node-2");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_false(quo_plan_stop(&next, 9, &stopped));
+    assert_true(quo_plan_stop(&next, 4, &stopped));
+    assert_int_equal(stopped.plan.id, 0);
+    assert_int_equal(stopped.cancelled, 4);
+    assert_int_equal(stopped.epoch, 5);
+    assert_false(stopped.nodes[1].leaving);
+    assert_true(stopped.nodes[3].leaving);
+    assert_int_equal(quo_map_check(&stopped, why, sizeof why), QUO_OK);
 }

@@ -1,11 +1,6 @@
 /* Whether etcd serves the proxy, as its calls end: what is logged, and when a change is tried. */
 #include "proxy/cluster/state/etcd/condition.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
+#include "tests/support/test.h"
 
 #define SECOND 1000000u
 
@@ -19,6 +14,8 @@ static int setup(void **state)
     now_us = 100 * SECOND;
     return 0;
 }
+
+AROUND_EACH_TEST(setup, NULL);
 
 static enum quo_etcd_news good(size_t change_size)
 {
@@ -49,9 +46,8 @@ static struct quo_state_trouble describe(void)
     return trouble;
 }
 
-static void a_refused_change_lasts_until_one_is_taken(void **state)
+TEST(a_refused_change_lasts_until_one_is_taken)
 {
-    (void)state;
     assert_int_equal(good(0), QUO_ETCD_NO_NEWS);
     assert_int_equal(refused(9, "no space"), QUO_ETCD_TAKES_NO_CHANGES);
     for (int i = 0; i < 10; i++) {
@@ -67,9 +63,8 @@ static void a_refused_change_lasts_until_one_is_taken(void **state)
     assert_int_equal(refused(9, "no space"), QUO_ETCD_TAKES_NO_CHANGES);
 }
 
-static void a_smaller_change_proves_nothing(void **state)
+TEST(a_smaller_change_proves_nothing)
 {
-    (void)state;
     refused(1000, "request is too large");
     assert_int_equal(good(9), QUO_ETCD_NO_NEWS);
     refused(9, "no space");
@@ -77,9 +72,8 @@ static void a_smaller_change_proves_nothing(void **state)
     assert_int_equal(good(1001), QUO_ETCD_IS_BACK);
 }
 
-static void a_change_is_tried_now_and_then(void **state)
+TEST(a_change_is_tried_now_and_then)
 {
-    (void)state;
     assert_int_equal(quo_etcd_condition_wants(&condition, now_us), 0);
     refused(9, "no space");
     good(0);
@@ -90,9 +84,8 @@ static void a_change_is_tried_now_and_then(void **state)
     assert_int_equal(quo_etcd_condition_wants(&condition, now_us), 0);
 }
 
-static void who_was_away_need_not_refuse_changes(void **state)
+TEST(who_was_away_need_not_refuse_changes)
 {
-    (void)state;
     assert_int_equal(silent(9, "no route"), QUO_ETCD_IS_AWAY);
     assert_false(describe().answers);
     now_us += 60 * SECOND;
@@ -106,9 +99,8 @@ static void who_was_away_need_not_refuse_changes(void **state)
     assert_int_equal(good(0), QUO_ETCD_IS_BACK);
 }
 
-static void each_reason_is_logged_once(void **state)
+TEST(each_reason_is_logged_once)
 {
-    (void)state;
     assert_int_equal(silent(0, "no answer after 3001 ms"), QUO_ETCD_IS_AWAY);
     assert_int_equal(silent(0, "no answer after 3002 ms"), QUO_ETCD_NO_NEWS);
     assert_int_equal(refused(0, "invalid password"), QUO_ETCD_IS_AWAY);
@@ -117,11 +109,10 @@ static void each_reason_is_logged_once(void **state)
     assert_int_equal(silent(0, "no answer after 3004 ms"), QUO_ETCD_IS_AWAY);
 }
 
-static void reasons_are_short_plain_text(void **state)
+TEST(reasons_are_short_plain_text)
 {
     char why[300];
 
-    (void)state;
     memset(why, 'x', sizeof why - 1);
     why[sizeof why - 1] = '\0';
     why[0] = '\n';
@@ -129,17 +120,4 @@ static void reasons_are_short_plain_text(void **state)
     silent(0, why);
     assert_int_equal(strlen(describe().why), QUO_STATE_WHY_MAX - 1);
     assert_memory_equal(describe().why, "??x", 3);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(a_refused_change_lasts_until_one_is_taken, setup),
-        cmocka_unit_test_setup(a_smaller_change_proves_nothing, setup),
-        cmocka_unit_test_setup(a_change_is_tried_now_and_then, setup),
-        cmocka_unit_test_setup(who_was_away_need_not_refuse_changes, setup),
-        cmocka_unit_test_setup(each_reason_is_logged_once, setup),
-        cmocka_unit_test_setup(reasons_are_short_plain_text, setup),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -47,6 +47,8 @@ static int stop(void **context)
     return 0;
 }
 
+AROUND_EACH_TEST(start, stop);
+
 static void keep(void *context, const struct quo_state_answer *answer)
 {
     (void)context;
@@ -87,9 +89,13 @@ static struct quo_state_trouble trouble_of(void)
     return trouble;
 }
 
-static void a_change_whose_answer_is_lost_is_unknown(void **context)
+#define TEST_WITH_LOGIN(test)                                                                      \
+    TEST_BODY(test);                                                                               \
+    TEST_CASE(#test, test, start, stop, &fake)                                                     \
+    TEST_BODY(test)
+
+TEST(a_change_whose_answer_is_lost_is_unknown)
 {
-    (void)context;
     fake.lost = 1;
     assert_int_equal(cas(QUO_VERSION_NONE, "one"), QUO_STATE_UNKNOWN);
     assert_true(trouble_of().us > 0 && !trouble_of().answers);
@@ -102,7 +108,7 @@ static void a_change_whose_answer_is_lost_is_unknown(void **context)
 }
 
 /* Both endpoints lead to the same etcd, and the first answer is lost. */
-static void it_is_known_when_another_endpoint_answers(void **context)
+TEST(it_is_known_when_another_endpoint_answers)
 {
     const char *second = strchr(fake.endpoints, ' ') + 1;
     char twice[200], why[200];
@@ -110,7 +116,6 @@ static void it_is_known_when_another_endpoint_answers(void **context)
         .endpoints = twice, .user = "", .password_file = "", .authority = "", .certificate = ""};
     struct quo_etcd *other;
 
-    (void)context;
     snprintf(twice, sizeof twice, "%s,%s", second, second);
     assert_int_equal(quo_etcd_new(&options, &other, why, sizeof why), QUO_OK);
     quo_etcd_state_init(&own, other, quo_loop_mailbox(loop));
@@ -124,9 +129,8 @@ static void it_is_known_when_another_endpoint_answers(void **context)
     quo_etcd_free(other);
 }
 
-static void it_logs_in_again_when_its_token_is_void(void **context)
+TEST_WITH_LOGIN(it_logs_in_again_when_its_token_is_void)
 {
-    (void)context;
     assert_int_equal(cas(QUO_VERSION_NONE, "one"), QUO_STATE_DONE);
     assert_int_equal(fake.requests, 2);
     assert_int_equal(get(), QUO_STATE_DONE);
@@ -137,9 +141,8 @@ static void it_logs_in_again_when_its_token_is_void(void **context)
 }
 
 /* Etcd does not refuse it: it waits for changes that it has lost. */
-static void it_logs_in_again_when_its_token_gets_no_answer(void **context)
+TEST_WITH_LOGIN(it_logs_in_again_when_its_token_gets_no_answer)
 {
-    (void)context;
     assert_int_equal(cas(QUO_VERSION_NONE, "one"), QUO_STATE_DONE);
     fake.token = 2;
     fake.is_restored = true;
@@ -148,9 +151,8 @@ static void it_logs_in_again_when_its_token_gets_no_answer(void **context)
     assert_string_equal(said.bytes, "one");
 }
 
-static void at_its_quota_it_does_a_change_and_refuses_it(void **context)
+TEST(at_its_quota_it_does_a_change_and_refuses_it)
 {
-    (void)context;
     fake.full = 1;
     assert_int_equal(cas(QUO_VERSION_NONE, "one"), QUO_STATE_DONE);
     const struct quo_version one = said.version;
@@ -169,7 +171,7 @@ static void at_its_quota_it_does_a_change_and_refuses_it(void **context)
     assert_true(trouble_of().us == 0);
 }
 
-static void errors_are_read_in_the_form_of_each_release(void **context)
+TEST_WITH(errors_are_read_in_the_form_of_each_release, NULL, NULL)
 {
     static const char *const said_by[][2] = {
         {FAKE_ETCD_FULL, "etcdserver: mvcc: database space exceeded"},
@@ -179,14 +181,13 @@ static void errors_are_read_in_the_form_of_each_release(void **context)
     };
     char why[100];
 
-    (void)context;
     for (size_t i = 0; i < QUO_COUNT(said_by); i++) {
         quo_etcd_read_error(said_by[i][0], why, sizeof why);
         assert_string_equal(why, said_by[i][1]);
     }
 }
 
-static void endpoints_say_what_is_wrong(void **context)
+TEST_WITH(endpoints_say_what_is_wrong, NULL, NULL)
 {
     static const char *const wrong[][2] = {
         {"", "names no endpoint"},
@@ -198,7 +199,6 @@ static void endpoints_say_what_is_wrong(void **context)
     };
     char why[200];
 
-    (void)context;
     for (size_t i = 0; i < QUO_COUNT(wrong); i++) {
         const struct quo_etcd_options options = {.endpoints = wrong[i][0],
                                                  .user = "",
@@ -212,7 +212,7 @@ static void endpoints_say_what_is_wrong(void **context)
     }
 }
 
-static void answers_of_others_are_none(void **context)
+TEST_WITH(answers_of_others_are_none, NULL, NULL)
 {
     static const char *const wrong[] = {
         "",
@@ -225,7 +225,6 @@ static void answers_of_others_are_none(void **context)
     char token[QUO_ETCD_TOKEN_MAX];
     struct quo_etcd_value value;
 
-    (void)context;
     for (size_t i = 0; i < QUO_COUNT(wrong); i++) {
         assert_false(quo_etcd_read_get(wrong[i], &value));
         assert_false(quo_etcd_read_cas(wrong[i], &value));
@@ -233,21 +232,4 @@ static void answers_of_others_are_none(void **context)
     }
     assert_false(quo_etcd_read_cas("{\"header\":{},\"succeeded\":true}", &value));
     assert_false(quo_etcd_read_login("{\"token\":\"a\\r\\nb: c\"}", token));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_change_whose_answer_is_lost_is_unknown, start, stop),
-        cmocka_unit_test_setup_teardown(it_is_known_when_another_endpoint_answers, start, stop),
-        {"it_logs_in_again_when_its_token_is_void", it_logs_in_again_when_its_token_is_void, start,
-         stop, &fake},
-        {"it_logs_in_again_when_its_token_gets_no_answer",
-         it_logs_in_again_when_its_token_gets_no_answer, start, stop, &fake},
-        cmocka_unit_test_setup_teardown(at_its_quota_it_does_a_change_and_refuses_it, start, stop),
-        cmocka_unit_test(errors_are_read_in_the_form_of_each_release),
-        cmocka_unit_test(endpoints_say_what_is_wrong),
-        cmocka_unit_test(answers_of_others_are_none),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -61,6 +61,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static bool raise_epoch(void *context, const struct quo_map *newest, struct quo_map *next)
 {
     (void)context;
@@ -86,9 +88,8 @@ static void change(void)
     assert_int_equal(done.calls, 1);
 }
 
-static void a_change_takes_the_place_of_the_newest_map(void **state)
+TEST(a_change_takes_the_place_of_the_newest_map)
 {
-    (void)state;
     change();
     assert_int_equal(done.result, QUO_UPDATE_DONE);
     assert_int_equal(done.epoch, 2);
@@ -97,9 +98,8 @@ static void a_change_takes_the_place_of_the_newest_map(void **state)
     assert_in_range(w.sent[QUO_MESSAGE_MAP], 6, 6);
 }
 
-static void a_change_of_unknown_outcome_is_made_once(void **state)
+TEST(a_change_of_unknown_outcome_is_made_once)
 {
-    (void)state;
     fake.unknown = 1;
     change();
     assert_int_equal(done.result, QUO_UPDATE_DONE);
@@ -107,9 +107,8 @@ static void a_change_of_unknown_outcome_is_made_once(void **state)
     assert_int_equal(done.decisions, 1);
 }
 
-static void it_stays_unknown_when_the_state_goes_away(void **state)
+TEST(it_stays_unknown_when_the_state_goes_away)
 {
-    (void)state;
     fake.unknown = 1;
     fake.goes = true;
     change();
@@ -117,18 +116,16 @@ static void it_stays_unknown_when_the_state_goes_away(void **state)
 }
 
 /* The first attempt may be on its way, and the refusal of the second one does not stop it. */
-static void it_stays_unknown_when_the_next_attempt_is_refused(void **state)
+TEST(it_stays_unknown_when_the_next_attempt_is_refused)
 {
-    (void)state;
     fake.loses = true;
     change();
     assert_int_equal(done.decisions, 2);
     assert_int_equal(done.result, QUO_UPDATE_UNKNOWN);
 }
 
-static void a_service_needs_no_namespace(void **state)
+TEST(a_service_needs_no_namespace)
 {
-    (void)state;
     map->namespace_count = 0;
     assert_false(quo_updates_keep_map(&updates));
     fake.state.service = "etcd";
@@ -144,9 +141,8 @@ static bool accept_loss(void *context, const struct quo_map *newest, struct quo_
     return true;
 }
 
-static void who_accepts_a_loss_does_without_the_state(void **state)
+TEST(who_accepts_a_loss_does_without_the_state)
 {
-    (void)state;
     fake.is_away = true;
     quo_update_begin_alone(&updates, accept_loss, on_done, NULL);
     world_pass(&w, 1500);
@@ -161,9 +157,8 @@ static void who_accepts_a_loss_does_without_the_state(void **state)
     assert_int_equal(fake.last, 0);
 }
 
-static void nothing_changes_while_the_state_is_away(void **state)
+TEST(nothing_changes_while_the_state_is_away)
 {
-    (void)state;
     fake.is_away = true;
     change();
     assert_int_equal(done.result, QUO_UPDATE_AWAY);
@@ -182,9 +177,8 @@ static void pass(uint32_t ms, int first, int last)
     }
 }
 
-static void another_takes_over_from_one_that_is_dead(void **state)
+TEST(another_takes_over_from_one_that_is_dead)
 {
-    (void)state;
     map->plan.id = 1;
     pass(1000, 0, 1);
     assert_int_equal(movers[0].drives + movers[1].drives, 1);
@@ -198,24 +192,9 @@ static void another_takes_over_from_one_that_is_dead(void **state)
     assert_false(movers[dead].drives);
 }
 
-static void the_next_plan_need_not_wait_for_the_last_ones_mover(void **state)
-{
-    (void)state;
-    map->plan.id = 1;
-    pass(1000, 0, 0);
-    assert_true(movers[0].drives);
-    map->plan.id = 0;
-    pass(3000, 0, 0);
-    assert_false(movers[0].drives);
-    map->plan.id = 2;
-    pass(1500, 1, 1);
-    assert_true(movers[1].drives);
-}
-
 /* As after a restore from copies that were made while that partition moved. */
-static void a_plan_goes_on_when_nobody_can_say_who_drives(void **state)
+TEST(a_plan_goes_on_when_nobody_can_say_who_drives)
 {
-    (void)state;
     map->plan.id = 1;
     fake.knows_no_mover = true;
     pass(QUO_MOVER_SILENT_US / 1000 / 2, 0, 0);
@@ -233,23 +212,15 @@ static void a_plan_goes_on_when_nobody_can_say_who_drives(void **state)
     assert_int_equal(movers[0].drives + movers[1].drives, 1);
 }
 
-int main(void)
+TEST(the_next_plan_need_not_wait_for_the_last_ones_mover)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_change_takes_the_place_of_the_newest_map, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_change_of_unknown_outcome_is_made_once, setup, teardown),
-        cmocka_unit_test_setup_teardown(it_stays_unknown_when_the_state_goes_away, setup, teardown),
-        cmocka_unit_test_setup_teardown(it_stays_unknown_when_the_next_attempt_is_refused, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_service_needs_no_namespace, setup, teardown),
-        cmocka_unit_test_setup_teardown(who_accepts_a_loss_does_without_the_state, setup, teardown),
-        cmocka_unit_test_setup_teardown(nothing_changes_while_the_state_is_away, setup, teardown),
-        cmocka_unit_test_setup_teardown(another_takes_over_from_one_that_is_dead, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_plan_goes_on_when_nobody_can_say_who_drives, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(the_next_plan_need_not_wait_for_the_last_ones_mover, setup,
-                                        teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    map->plan.id = 1;
+    pass(1000, 0, 0);
+    assert_true(movers[0].drives);
+    map->plan.id = 0;
+    pass(3000, 0, 0);
+    assert_false(movers[0].drives);
+    map->plan.id = 2;
+    pass(1500, 1, 1);
+    assert_true(movers[1].drives);
 }

@@ -17,7 +17,7 @@ static struct fake_etcd fake_etcd;
 static struct quo_loop *loop;
 static struct quo_etcd *etcd;
 static struct quo_etcd_state etcd_state;
-static struct quo_cluster_state *state; /* under test */
+static struct quo_cluster_state *tested; /* under test */
 
 static struct {
     int calls;
@@ -41,7 +41,7 @@ static void keep(void *context, const struct quo_state_answer *answer)
 
 static void await(void)
 {
-    while (state == &etcd_state.state && said.calls == 0)
+    while (tested == &etcd_state.state && said.calls == 0)
         quo_loop_turn(loop, 10);
     world_run(&w);
     for (int ms = 0; said.calls == 0 && ms < 5000; ms++)
@@ -52,14 +52,14 @@ static void await(void)
 static void get(enum quo_state_key key)
 {
     said.calls = 0;
-    state->ops->get(state, key, keep, NULL);
+    tested->ops->get(tested, key, keep, NULL);
     await();
 }
 
 static void cas(enum quo_state_key key, struct quo_version version, struct quo_slice bytes)
 {
     said.calls = 0;
-    state->ops->cas(state, key, version, bytes, keep, NULL);
+    tested->ops->cas(tested, key, version, bytes, keep, NULL);
     await();
 }
 
@@ -92,8 +92,8 @@ static int setup(void **context)
     fake_state_init(&fake_too);
     quo_handover_init(&handover, &fake.state, &others);
     quo_handover_init(&handover_too, &fake_too.state, &thirds);
-    state = *context;
-    if (state == &etcd_state.state)
+    tested = *context;
+    if (tested == &etcd_state.state)
         start_etcd();
     return 0;
 }
@@ -101,7 +101,7 @@ static int setup(void **context)
 static int teardown(void **context)
 {
     (void)context;
-    if (state == &etcd_state.state) {
+    if (tested == &etcd_state.state) {
         quo_etcd_free(etcd);
         quo_loop_free(loop);
         fake_etcd_stop(&fake_etcd);
@@ -112,9 +112,19 @@ static int teardown(void **context)
     return 0;
 }
 
-static void a_value_is_what_was_put_last(void **context)
+#define TEST_ON_EMBEDDED(test)                                                                     \
+    TEST_BODY(test);                                                                               \
+    TEST_CASE(#test, test, setup, teardown, &embedded.state)                                       \
+    TEST_BODY(test)
+#define TEST_ON_EACH_PLACE(test)                                                                   \
+    TEST_BODY(test);                                                                               \
+    TEST_CASE(#test " (embedded)", test, setup, teardown, &embedded.state)                         \
+    TEST_CASE(#test " (fake)", test, setup, teardown, &fake.state)                                 \
+    TEST_CASE(#test " (etcd)", test, setup, teardown, &etcd_state.state)                           \
+    TEST_BODY(test)
+
+TEST_ON_EACH_PLACE(a_value_is_what_was_put_last)
 {
-    (void)context;
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_DONE);
     assert_true(quo_version_is_none(said.version));
@@ -134,9 +144,8 @@ static void a_value_is_what_was_put_last(void **context)
     assert_int_equal(said.len, 0);
 }
 
-static void only_one_of_two_changes_takes_effect(void **context)
+TEST_ON_EACH_PLACE(only_one_of_two_changes_takes_effect)
 {
-    (void)context;
     cas(QUO_STATE_MAP, QUO_VERSION_NONE, quo_slice_of("one"));
     const struct quo_version one = said.version;
     cas(QUO_STATE_MAP, QUO_VERSION_NONE, quo_slice_of("other"));
@@ -149,34 +158,17 @@ static void only_one_of_two_changes_takes_effect(void **context)
     assert_string_equal(said.bytes, "two");
 }
 
-static void a_map_of_many_partitions_has_room(void **context)
+TEST_ON_EACH_PLACE(a_map_of_many_partitions_has_room)
 {
     const size_t len = 500000;
     uint8_t *bytes = malloc(len);
 
-    (void)context;
     memset(bytes, 'x', len);
     cas(QUO_STATE_MAP, QUO_VERSION_NONE, quo_slice(bytes, len));
     assert_int_equal(said.result, QUO_STATE_DONE);
     get(QUO_STATE_MAP);
     assert_int_equal(said.len, len);
     free(bytes);
-}
-
-static void without_its_namespace_or_a_quorum_it_is_away(void **context)
-{
-    (void)context;
-    for (int i = 0; i < 2; i++) {
-        w.replicas[i].is_down = true;
-        w.services[0].transport.events->on_down(w.services[0].transport.receiver, (uint64_t)i);
-    }
-    get(QUO_STATE_MAP);
-    assert_int_equal(said.result, QUO_STATE_AWAY);
-    cas(QUO_STATE_MAP, QUO_VERSION_NONE, quo_slice_of("one"));
-    assert_int_equal(said.result, QUO_STATE_AWAY);
-    w.map.namespaces[0].name[0] = 'x';
-    get(QUO_STATE_MAP);
-    assert_int_equal(said.result, QUO_STATE_AWAY);
 }
 
 static void assert_map(uint32_t epoch)
@@ -193,7 +185,7 @@ static void put_map(struct quo_cluster_state *where, uint32_t epoch)
 {
     char text[256];
 
-    state = where;
+    tested = where;
     snprintf(text, sizeof text,
              "{\"epoch\": %u, \"cluster\": \"a1\", \"replicas\": 1, \"partitions\": 1, "
              "\"nodes\": [{\"name\": \"a\", \"replica\": \"a1\", \"host\": \"a\", \"port\": 1}], "
@@ -203,12 +195,11 @@ static void put_map(struct quo_cluster_state *where, uint32_t epoch)
     cas(QUO_STATE_MAP, said.version, quo_slice_of(text));
 }
 
-static void one_of_two_places_has_the_last_word(void **context)
+TEST_ON_EMBEDDED(one_of_two_places_has_the_last_word)
 {
-    (void)context;
     put_map(&embedded.state, 7);
     assert_int_equal(said.result, QUO_STATE_DONE);
-    state = &handover.state;
+    tested = &handover.state;
     get(QUO_STATE_MAP);
     assert_map(7);
     put_map(&handover.state, 8);
@@ -216,64 +207,62 @@ static void one_of_two_places_has_the_last_word(void **context)
     assert_int_equal(said.result, QUO_STATE_CHANGED);
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);
-    assert_true(quo_state_is_elsewhere(state));
+    assert_true(quo_state_is_elsewhere(tested));
     /* Who uses the service says so again and again. */
     for (int i = 0; i < 3; i++) {
         world_pass(&w, QUO_STATE_RENEW_MS + 1);
-        state = &embedded.state;
+        tested = &embedded.state;
         get(QUO_STATE_MAP);
         assert_int_equal(said.result, QUO_STATE_AWAY);
-        state = &handover.state;
+        tested = &handover.state;
         get(QUO_STATE_MAP);
         assert_map(8);
     }
     /* When it is gone, the nodes have the last word again; and what they have is taken over. */
-    state = &embedded.state;
+    tested = &embedded.state;
     world_pass(&w, QUO_STATE_FRESH_MS);
-    assert_false(quo_state_is_elsewhere(state));
+    assert_false(quo_state_is_elsewhere(tested));
     put_map(&embedded.state, 9);
     assert_int_equal(said.result, QUO_STATE_DONE);
-    state = &handover.state;
+    tested = &handover.state;
     get(QUO_STATE_MAP);
     assert_map(9);
 }
 
 /* A proxy whose settings name the wrong one would make maps of its own, with the same epochs. */
-static void of_two_services_one_is_refused(void **context)
+TEST_ON_EMBEDDED(of_two_services_one_is_refused)
 {
-    (void)context;
     put_map(&handover.state, 7);
     assert_int_equal(said.result, QUO_STATE_DONE);
-    state = &handover_too.state;
+    tested = &handover_too.state;
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);
-    assert_true(quo_state_is_elsewhere(state));
+    assert_true(quo_state_is_elsewhere(tested));
     get(QUO_STATE_MOVER);
     assert_int_equal(said.result, QUO_STATE_AWAY);
     world_pass(&w, QUO_STATE_RENEW_MS + 1);
-    state = &handover.state;
+    tested = &handover.state;
     get(QUO_STATE_MAP);
     assert_map(7);
-    assert_false(quo_state_is_elsewhere(state));
+    assert_false(quo_state_is_elsewhere(tested));
     /* When nobody uses the first one any more, the second one has the last word. */
     world_pass(&w, QUO_STATE_FRESH_MS + 1);
     put_map(&handover_too.state, 8);
     assert_int_equal(said.result, QUO_STATE_DONE);
-    state = &handover.state;
+    tested = &handover.state;
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);
 }
 
 /* Proxies that do not add the id of their service to the mark may still run beside others. */
-static void a_mark_without_an_id_counts_until_it_is_old(void **context)
+TEST_ON_EMBEDDED(a_mark_without_an_id_counts_until_it_is_old)
 {
-    (void)context;
     cas(QUO_STATE_MAP, QUO_VERSION_NONE, quo_slice_of("elsewhere"));
     assert_int_equal(said.result, QUO_STATE_DONE);
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);
-    assert_true(quo_state_is_elsewhere(state));
-    state = &handover.state;
+    assert_true(quo_state_is_elsewhere(tested));
+    tested = &handover.state;
     get(QUO_STATE_MAP);
     assert_int_equal(said.result, QUO_STATE_AWAY);
     world_pass(&w, QUO_STATE_FRESH_MS + 1);
@@ -283,27 +272,17 @@ static void a_mark_without_an_id_counts_until_it_is_old(void **context)
     assert_map(7);
 }
 
-#define FOR_ALL(test)                                                                              \
-    {#test " (embedded)", test, setup, teardown, &embedded.state},                                 \
-        {#test " (fake)", test, setup, teardown, &fake.state},                                     \
-    {                                                                                              \
-#test " (etcd)", test, setup, teardown, &etcd_state.state                                  \
-    }
-
-int main(void)
+TEST_ON_EMBEDDED(without_its_namespace_or_a_quorum_it_is_away)
 {
-    const struct CMUnitTest tests[] = {
-        FOR_ALL(a_value_is_what_was_put_last),
-        FOR_ALL(only_one_of_two_changes_takes_effect),
-        FOR_ALL(a_map_of_many_partitions_has_room),
-        {"one_of_two_places_has_the_last_word", one_of_two_places_has_the_last_word, setup,
-         teardown, &embedded.state},
-        {"of_two_services_one_is_refused", of_two_services_one_is_refused, setup, teardown,
-         &embedded.state},
-        {"a_mark_without_an_id_counts_until_it_is_old", a_mark_without_an_id_counts_until_it_is_old,
-         setup, teardown, &embedded.state},
-        {"without_its_namespace_or_a_quorum_it_is_away",
-         without_its_namespace_or_a_quorum_it_is_away, setup, teardown, &embedded.state},
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    for (int i = 0; i < 2; i++) {
+        w.replicas[i].is_down = true;
+        w.services[0].transport.events->on_down(w.services[0].transport.receiver, (uint64_t)i);
+    }
+    get(QUO_STATE_MAP);
+    assert_int_equal(said.result, QUO_STATE_AWAY);
+    cas(QUO_STATE_MAP, QUO_VERSION_NONE, quo_slice_of("one"));
+    assert_int_equal(said.result, QUO_STATE_AWAY);
+    w.map.namespaces[0].name[0] = 'x';
+    get(QUO_STATE_MAP);
+    assert_int_equal(said.result, QUO_STATE_AWAY);
 }

@@ -1,12 +1,8 @@
 /* How long a stopping proxy waits for its requests. */
 #include <poll.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-
-#include <cmocka.h>
 
 #include "proxy/program/stopping.h"
+#include "tests/support/test.h"
 
 enum { CHECKS = 3, TIME_MS = CHECKS * QUO_STOPPING_CHECK_MS };
 
@@ -37,18 +33,20 @@ static int prepare(void **state)
     return 0;
 }
 
-static void test_a_standstill_takes_no_time_from_requests(void **state)
+AROUND_EACH_TEST(prepare, NULL);
+
+TEST(test_a_standstill_takes_no_time_from_requests)
 {
     assert_true(quo_stopping_await(*state, TIME_MS, after_a_standstill));
 }
 
-static void test_it_ends_when_the_time_has_passed(void **state)
+TEST(test_it_ends_when_the_time_has_passed)
 {
     assert_false(quo_stopping_await(*state, TIME_MS, never));
     assert_int_equal(asked, CHECKS + 1);
 }
 
-static void test_only_a_further_signal_to_end_ends_it_at_once(void **state)
+TEST(test_only_a_further_signal_to_end_ends_it_at_once)
 {
     raise(SIGHUP);
     assert_false(quo_stopping_await(*state, TIME_MS, never));
@@ -56,14 +54,4 @@ static void test_only_a_further_signal_to_end_ends_it_at_once(void **state)
     raise(SIGTERM);
     assert_false(quo_stopping_await(*state, TIME_MS, never));
     assert_int_equal(asked, CHECKS + 2);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(test_a_standstill_takes_no_time_from_requests, prepare),
-        cmocka_unit_test_setup(test_it_ends_when_the_time_has_passed, prepare),
-        cmocka_unit_test_setup(test_only_a_further_signal_to_end_ends_it_at_once, prepare),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

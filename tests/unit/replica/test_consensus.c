@@ -1,16 +1,8 @@
 /* PREP and ACC beside STORE: each branch by table, the histories that need them, and every sequence
  * of requests over a small world against a twin that replays the rules [S1] to [S6] and [A1] to
  * [A6]. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
-
 #include "storage-node/replica/replica.h"
+#include "tests/support/test.h"
 
 enum { SIZE_HELD = 100, SIZE_INCOMING = 55 };
 
@@ -64,9 +56,8 @@ static void assert_refused(const struct quo_replica_verdict *verdict, enum quo_s
     assert_view(&verdict->reply, held);
 }
 
-static void test_the_promise_in_force(void **state)
+TEST(test_the_promise_in_force)
 {
-    (void)state;
     static const struct {
         unsigned kept, version;
         bool blind;
@@ -83,9 +74,8 @@ static void test_the_promise_in_force(void **state)
     }
 }
 
-static void test_prep_is_above_all_or_refused(void **state)
+TEST(test_prep_is_above_all_or_refused)
 {
-    (void)state;
     static const struct {
         struct disk disk;
         enum quo_status status;
@@ -122,18 +112,16 @@ static void test_prep_is_above_all_or_refused(void **state)
     }
 }
 
-static void test_prep_leaves_large_values_out(void **state)
+TEST(test_prep_leaves_large_values_out)
 {
-    (void)state;
     struct quo_replica_view held = view((struct disk){.version = 4});
     assert_true(quo_replica_prep(&held, v(5), SIZE_HELD).value);
     assert_false(quo_replica_prep(&held, v(5), SIZE_HELD - 1).value);
     assert_int_equal(quo_replica_prep(&held, v(5), 0).status, QUO_OK);
 }
 
-static void test_a_promise_is_given_once(void **state)
+TEST(test_a_promise_is_given_once)
 {
-    (void)state;
     struct quo_replica_view held = view((struct disk){0});
     struct quo_replica_verdict first = quo_replica_prep(&held, v(5), 0);
     struct quo_replica_verdict again = quo_replica_prep(&first.reply, v(5), 0);
@@ -142,9 +130,8 @@ static void test_a_promise_is_given_once(void **state)
     assert_int_equal(quo_replica_prep(&first.reply, other, 0).status, QUO_OK);
 }
 
-static void test_acc_branches_in_order(void **state)
+TEST(test_acc_branches_in_order)
 {
-    (void)state;
     static const struct {
         struct disk disk;
         enum quo_status status;
@@ -192,9 +179,8 @@ static void test_acc_branches_in_order(void **state)
 }
 
 /* T11: a copy of the message that stored it promises nothing more. */
-static void test_acc_again_is_done_whatever_passed_it(void **state)
+TEST(test_acc_again_is_done_whatever_passed_it)
 {
-    (void)state;
     struct quo_replica_incoming again = incoming(5);
     again.same_bytes = true;
     for (unsigned kept = 0; kept < 8; kept++) {
@@ -206,18 +192,16 @@ static void test_acc_again_is_done_whatever_passed_it(void **state)
     }
 }
 
-static void test_acc_of_other_bytes_under_a_version(void **state)
+TEST(test_acc_of_other_bytes_under_a_version)
 {
-    (void)state;
     struct quo_replica_incoming in = incoming(5);
     struct quo_replica_view held = view((struct disk){.version = 5});
     struct quo_replica_verdict verdict = quo_replica_acc(&held, &in, QUO_VERSION_NONE);
     assert_refused(&verdict, QUO_CORRUPT, &held);
 }
 
-static void test_only_what_consensus_made_is_a_proposal(void **state)
+TEST(test_only_what_consensus_made_is_a_proposal)
 {
-    (void)state;
     struct quo_record record = {.version = v(5)};
     assert_true(quo_replica_is_proposal(&record));
     record.flags = QUO_RECORD_TOMBSTONE;
@@ -229,9 +213,8 @@ static void test_only_what_consensus_made_is_a_proposal(void **state)
 }
 
 /* Two proposers on one base; a blind write comes between and must not make both succeed. */
-static void test_blind_write_takes_no_promise_back(void **state)
+TEST(test_blind_write_takes_no_promise_back)
 {
-    (void)state;
     struct quo_replica_view held = view((struct disk){.version = 1});
     held = quo_replica_prep(&held, v(5), 0).reply;
     held = quo_replica_prep(&held, v(7), 0).reply;
@@ -245,9 +228,8 @@ static void test_blind_write_takes_no_promise_back(void **state)
 }
 
 /* A record that was its own promise is hidden by a blind one. */
-static void test_blind_write_over_a_proposal_keeps_its_promise(void **state)
+TEST(test_blind_write_over_a_proposal_keeps_its_promise)
 {
-    (void)state;
     struct quo_replica_view held = view((struct disk){.version = 7});
     struct quo_replica_incoming blind = incoming(9), older = incoming(5);
     struct quo_replica_verdict verdict = quo_replica_store(&held, &blind);
@@ -420,9 +402,8 @@ static struct walk *walk_all(bool stores)
     return walk;
 }
 
-static void test_every_sequence_with_blind_writes(void **state)
+TEST(test_every_sequence_with_blind_writes)
 {
-    (void)state;
     struct walk *walk = walk_all(true);
     assert_in_range(walk->count, 1000, WORLD);
     assert_true(walk->spoke[QUO_OK] > 1000);
@@ -433,31 +414,11 @@ static void test_every_sequence_with_blind_writes(void **state)
 }
 
 /* Among proposals alone nothing is ever superseded: the rules are those of CASPaxos. */
-static void test_every_sequence_of_proposals(void **state)
+TEST(test_every_sequence_of_proposals)
 {
-    (void)state;
     struct walk *walk = walk_all(false);
     assert_true(walk->spoke[QUO_OK] > 500);
     assert_true(walk->spoke[QUO_NACK] > 500);
     assert_int_equal(walk->spoke[QUO_SUPERSEDED], 0);
     free(walk);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_promise_in_force),
-        cmocka_unit_test(test_prep_is_above_all_or_refused),
-        cmocka_unit_test(test_prep_leaves_large_values_out),
-        cmocka_unit_test(test_a_promise_is_given_once),
-        cmocka_unit_test(test_acc_branches_in_order),
-        cmocka_unit_test(test_acc_again_is_done_whatever_passed_it),
-        cmocka_unit_test(test_acc_of_other_bytes_under_a_version),
-        cmocka_unit_test(test_only_what_consensus_made_is_a_proposal),
-        cmocka_unit_test(test_blind_write_takes_no_promise_back),
-        cmocka_unit_test(test_blind_write_over_a_proposal_keeps_its_promise),
-        cmocka_unit_test(test_every_sequence_with_blind_writes),
-        cmocka_unit_test(test_every_sequence_of_proposals),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

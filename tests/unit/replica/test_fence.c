@@ -1,11 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/replica/replica.h"
+#include "tests/support/test.h"
 
 enum { A = 11, B = 22, C = 33, D = 44 };
 
@@ -32,57 +26,50 @@ static void expect(struct quo_entry mine, struct quo_entry carried, uint64_t sel
     assert_int_equal(verdict.adopt, adopt);
 }
 
-static void test_equal_epoch_passes_members_only(void **state)
+TEST(test_equal_epoch_passes_members_only)
 {
-    (void)state;
     expect(normal(5, A, B, C), normal(5, A, B, C), A, QUO_OK, false);
     expect(normal(5, A, B, C), normal(5, A, B, C), C, QUO_OK, false);
     expect(normal(5, A, B, C), normal(5, A, B, C), D, QUO_NOT_REPLICA, false);
 }
 
-static void test_older_epoch_is_refused_first(void **state)
+TEST(test_older_epoch_is_refused_first)
 {
-    (void)state;
     expect(normal(5, A, B, C), normal(4, A, B, C), A, QUO_WRONG_EPOCH, false);
     /* also when the requester is wrong about more than the epoch */
     expect(normal(5, A, B, C), normal(4, B, C, D), A, QUO_WRONG_EPOCH, false);
     expect(normal(5, B, C, D), normal(4, A, B, C), A, QUO_WRONG_EPOCH, false);
 }
 
-static void test_newer_epoch_is_adopted(void **state)
+TEST(test_newer_epoch_is_adopted)
 {
-    (void)state;
     expect(normal(5, A, B, C), normal(6, A, B, C), A, QUO_OK, true);
     expect(normal(5, A, B, C), normal(9, A, B, C), A, QUO_OK, true);
 }
 
-static void test_epoch_that_leaves_us_out_is_adopted_and_refused(void **state)
+TEST(test_epoch_that_leaves_us_out_is_adopted_and_refused)
 {
-    (void)state;
     expect(normal(5, A, B, C), normal(7, B, C, D), A, QUO_NOT_REPLICA, true);
 }
 
-static void test_joint_members_of_both_sides_pass(void **state)
+TEST(test_joint_members_of_both_sides_pass)
 {
-    (void)state;
     struct quo_entry both = joint(normal(5, A, B, C), normal(5, B, C, D), 6);
     expect(normal(5, A, B, C), both, A, QUO_OK, true);
     expect(both, both, D, QUO_OK, false);
     expect(both, both, 55, QUO_NOT_REPLICA, false);
 }
 
-static void test_same_epoch_other_content_is_another_cluster(void **state)
+TEST(test_same_epoch_other_content_is_another_cluster)
 {
-    (void)state;
     expect(normal(5, A, B, C), normal(5, A, B, D), A, QUO_WRONG_CLUSTER, false);
     expect(normal(5, A, B, C), normal(5, B, A, C), A, QUO_WRONG_CLUSTER, false);
     struct quo_entry both = joint(normal(5, A, B, C), normal(5, B, C, D), 5);
     expect(normal(5, A, B, C), both, A, QUO_WRONG_CLUSTER, false);
 }
 
-static void test_replicas_that_change_without_joint_are_refused(void **state)
+TEST(test_replicas_that_change_without_joint_are_refused)
 {
-    (void)state;
     expect(normal(5, A, B, C), normal(6, B, C, D), B, QUO_WRONG_CLUSTER, false);
     expect(normal(5, A, B, C), normal(6, B, C, D), A, QUO_WRONG_CLUSTER, false);
     /* what lies between is unknown */
@@ -94,9 +81,8 @@ static void check_follow(struct quo_entry entry, struct quo_entry next, bool exp
     assert_int_equal(quo_replica_may_follow(&entry, &next), expected);
 }
 
-static void test_history_of_an_entry(void **state)
+TEST(test_history_of_an_entry)
 {
-    (void)state;
     struct quo_entry abc = normal(5, A, B, C);
     struct quo_entry bcd = normal(6, B, C, D);
     struct quo_entry move = joint(abc, bcd, 6);
@@ -117,35 +103,16 @@ static void test_history_of_an_entry(void **state)
     check_follow(move, joint(bcd, abc, 8), true);
 }
 
-static void test_fewer_replicas_are_other_replicas(void **state)
+TEST(test_fewer_replicas_are_other_replicas)
 {
-    (void)state;
     struct quo_entry two = normal(6, A, B, 0);
     two.n = 2;
     check_follow(normal(5, A, B, C), two, false);
 }
 
-static void test_highest_epoch(void **state)
+TEST(test_highest_epoch)
 {
-    (void)state;
     expect(normal(UINT32_MAX, A, B, C), normal(UINT32_MAX, A, B, C), A, QUO_OK, false);
     expect(normal(1, A, B, C), normal(UINT32_MAX, B, C, D), B, QUO_OK, true);
     expect(normal(UINT32_MAX, A, B, C), normal(1, A, B, C), A, QUO_WRONG_EPOCH, false);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_equal_epoch_passes_members_only),
-        cmocka_unit_test(test_older_epoch_is_refused_first),
-        cmocka_unit_test(test_newer_epoch_is_adopted),
-        cmocka_unit_test(test_epoch_that_leaves_us_out_is_adopted_and_refused),
-        cmocka_unit_test(test_joint_members_of_both_sides_pass),
-        cmocka_unit_test(test_same_epoch_other_content_is_another_cluster),
-        cmocka_unit_test(test_replicas_that_change_without_joint_are_refused),
-        cmocka_unit_test(test_history_of_an_entry),
-        cmocka_unit_test(test_fewer_replicas_are_other_replicas),
-        cmocka_unit_test(test_highest_epoch),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

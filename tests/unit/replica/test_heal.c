@@ -1,12 +1,6 @@
 /* What a replica says of keys of which it has lost something, and what makes them whole. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/replica/heal.h"
+#include "tests/support/test.h"
 
 #define BELOW 100
 
@@ -20,7 +14,7 @@ static struct quo_namespace namespace_of(enum quo_kind kind, uint8_t n, uint8_t 
     return (struct quo_namespace){.kind = kind, .n = n, .ws = ws};
 }
 
-static void what_is_newer_than_the_loss_is_known(void **state)
+TEST(what_is_newer_than_the_loss_is_known)
 {
     const struct {
         uint64_t held, request;
@@ -36,7 +30,6 @@ static void what_is_newer_than_the_loss_is_known(void **state)
         {50, 50, QUO_OP_DROP, false},   {50, 50, QUO_OP_HEAL, true},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(cases); i++) {
         const struct quo_replica_view view = {.version = at(cases[i].held)};
         assert_int_equal(quo_replica_knows(&view, cases[i].op, at(cases[i].request), at(BELOW)),
@@ -45,9 +38,8 @@ static void what_is_newer_than_the_loss_is_known(void **state)
 }
 
 /* Whatever Ws replicas hold, this one among them, is on one of those that are asked. */
-static void a_quorum_of_the_others_meets_every_write(void **state)
+TEST(a_quorum_of_the_others_meets_every_write)
 {
-    (void)state;
     for (uint8_t n = 2; n <= QUO_REPLICAS_MAX; n++) {
         for (uint8_t ws = (uint8_t)(n / 2 + 1); ws <= n; ws++) {
             const struct quo_namespace lww = namespace_of(QUO_KIND_LWW, n, ws);
@@ -62,7 +54,7 @@ static void a_quorum_of_the_others_meets_every_write(void **state)
     assert_int_equal(quo_heal_quorum(&alone), UINT8_MAX);
 }
 
-static void the_newest_is_taken_where_that_is_safe(void **state)
+TEST(the_newest_is_taken_where_that_is_safe)
 {
     const struct {
         enum quo_kind kind;
@@ -82,7 +74,6 @@ static void the_newest_is_taken_where_that_is_safe(void **state)
         {QUO_KIND_CAS, 6, 5, 1, 0, QUO_HEAL_KEEP},
     };
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(cases); i++) {
         const struct quo_namespace ns = namespace_of(cases[i].kind, 3, 2);
         const struct quo_heal_votes votes = {
@@ -95,13 +86,12 @@ static void the_newest_is_taken_where_that_is_safe(void **state)
     }
 }
 
-static void healing_writes_what_is_not_older(void **state)
+TEST(healing_writes_what_is_not_older)
 {
     struct quo_replica_view view = {.version = at(50), .blind = true, .record_size = 9};
     struct quo_replica_incoming incoming = {.version = at(60), .record_size = 10, .promises = true};
     struct quo_replica_verdict verdict = quo_replica_heal(&view, &incoming, false, at(BELOW));
 
-    (void)state;
     assert_int_equal(verdict.status, QUO_OK);
     assert_true(verdict.write);
     assert_int_equal(verdict.promise, QUO_PROMISE_PUT);
@@ -126,15 +116,4 @@ static void healing_writes_what_is_not_older(void **state)
     verdict = quo_replica_heal(&view, &incoming, false, at(BELOW));
     assert_false(verdict.drop);
     assert_int_equal(verdict.status, QUO_SUPERSEDED);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_newer_than_the_loss_is_known),
-        cmocka_unit_test(a_quorum_of_the_others_meets_every_write),
-        cmocka_unit_test(the_newest_is_taken_where_that_is_safe),
-        cmocka_unit_test(healing_writes_what_is_not_older),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,8 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "storage-node/replica/replica.h"
+#include "tests/support/test.h"
 
-static void test_mask(void **state)
+TEST(test_mask)
 {
-    (void)state;
     static const struct {
         enum quo_kind kind;
         enum quo_status query, store, prep, acc, slot;
@@ -30,9 +23,8 @@ static void test_mask(void **state)
     }
 }
 
-static void test_requester_with_another_kind_is_stale(void **state)
+TEST(test_requester_with_another_kind_is_stale)
 {
-    (void)state;
     for (uint8_t ours = QUO_KIND_LWW; ours <= QUO_KIND_CRDT; ours++) {
         for (unsigned carried = 0; carried <= UINT8_MAX; carried++) {
             struct quo_namespace ns = {.id = 1, .kind = (enum quo_kind)ours};
@@ -42,37 +34,22 @@ static void test_requester_with_another_kind_is_stale(void **state)
     }
 }
 
-static void test_unknown_namespace(void **state)
+TEST(test_unknown_namespace)
 {
-    (void)state;
     assert_int_equal(quo_replica_kind(NULL, QUO_KIND_LWW, QUO_OP_QUERY), QUO_BAD_KIND);
     assert_int_equal(quo_replica_kind(NULL, QUO_KIND_LWW, QUO_OP_STORE), QUO_BAD_KIND);
 }
 
-static void test_unknown_kind_allows_nothing(void **state)
+TEST(test_unknown_kind_allows_nothing)
 {
-    (void)state;
     struct quo_namespace ns = {.id = 1, .kind = (enum quo_kind)9};
     assert_int_equal(quo_replica_kind(&ns, 9, QUO_OP_QUERY), QUO_BAD_KIND);
 }
 
-static void test_which_kinds_can_hold_promises(void **state)
+TEST(test_which_kinds_can_hold_promises)
 {
-    (void)state;
     assert_false(quo_replica_kind_promises(QUO_KIND_LWW));
     assert_true(quo_replica_kind_promises(QUO_KIND_CAS));
     assert_true(quo_replica_kind_promises(QUO_KIND_MIXED));
     assert_false(quo_replica_kind_promises(QUO_KIND_CRDT));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_mask),
-        cmocka_unit_test(test_requester_with_another_kind_is_stale),
-        cmocka_unit_test(test_unknown_namespace),
-        cmocka_unit_test(test_unknown_kind_allows_nothing),
-        cmocka_unit_test(test_which_kinds_can_hold_promises),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,15 +1,8 @@
 /* QUERY and STORE alone: each branch by table, then random sequences against a twin that replays
  * the rules [S1] to [S6] word by word. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <string.h>
-
-#include <cmocka.h>
-
 #include "storage-node/replica/replica.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 static struct quo_version v(uint64_t hlc)
@@ -40,9 +33,83 @@ static void assert_view(const struct quo_replica_view *a, const struct quo_repli
     assert_int_equal(a->record_size, b->record_size);
 }
 
-static void test_store_branches_in_order(void **state)
+/* Copies pass the gate and stop at the seal; there, a delete that was dropped is as good as held.
+ */
+TEST(test_floors_and_copies)
 {
-    (void)state;
+    static const struct {
+        uint64_t t, version, promised, gate, sealed;
+        bool copy, gone;
+        enum quo_status status;
+        bool write;
+    } table[] = {
+        {5, 0, 0, 5, 4, false, false, QUO_NACK, false},
+        {5, 0, 0, 5, 4, true, false, QUO_OK, true},
+        {5, 4, 0, 9, 4, true, true, QUO_OK, true},
+        {5, 6, 0, 9, 4, true, false, QUO_SUPERSEDED, false},
+        {5, 4, 6, 9, 4, true, false, QUO_NACK, false},
+        {5, 0, 0, 5, 5, true, false, QUO_NACK, false},
+        {5, 4, 0, 5, 5, true, true, QUO_NACK, false},
+        {5, 0, 0, 5, 5, true, true, QUO_OK, false},
+        {5, 0, 5, 5, 5, true, true, QUO_OK, false},
+        {5, 0, 6, 5, 5, true, true, QUO_NACK, false},
+        {5, 0, 0, 5, 5, false, true, QUO_NACK, false},
+        {5, 6, 0, 5, 5, true, true, QUO_NACK, false},
+        {5, 5, 0, 5, 5, true, false, QUO_CORRUPT, false},
+    };
+    for (size_t i = 0; i < QUO_COUNT(table); i++) {
+        struct quo_replica_view before = view(table[i].version, table[i].promised, table[i].gate);
+        struct quo_replica_incoming in = incoming(table[i].t);
+        before.sealed = v(table[i].sealed);
+        in.copy = table[i].copy;
+        in.gone = table[i].gone;
+        struct quo_replica_verdict verdict = quo_replica_store(&before, &in);
+        assert_int_equal(verdict.status, table[i].status);
+        assert_int_equal(verdict.write, table[i].write);
+        if (!table[i].write)
+            assert_view(&verdict.reply, &before);
+    }
+}
+
+TEST(test_drop_branches_in_order)
+{
+    static const struct {
+        uint64_t t, version, promised, sealed, cleared;
+        enum quo_status status;
+    } table[] = {
+        {5, 5, 0, 5, 5, QUO_OK},         {5, 5, 5, 5, 5, QUO_OK},
+        {5, 5, 6, 6, 5, QUO_OK},         {5, 5, 7, 6, 6, QUO_OK}, /* T15 */
+        {5, 5, 0, 5, 4, QUO_NACK},       {5, 5, 0, 0, 0, QUO_NACK},
+        {5, 6, 0, 9, 9, QUO_SUPERSEDED}, {5, 0, 0, 9, 9, QUO_SUPERSEDED},
+        {5, 4, 0, 9, 9, QUO_SUPERSEDED},
+    };
+    for (size_t i = 0; i < QUO_COUNT(table); i++) {
+        for (int kept = 0; kept < 2; kept++) {
+            struct quo_replica_view before = view(table[i].version, table[i].promised, 9);
+            before.sealed = v(table[i].sealed);
+            before.cleared = v(table[i].cleared);
+            before.promise_kept = kept != 0;
+            struct quo_replica_verdict verdict = quo_replica_drop(&before, v(table[i].t));
+            assert_int_equal(verdict.status, table[i].status);
+            assert_int_equal(verdict.drop, table[i].status == QUO_OK);
+            assert_false(verdict.write);
+            if (!verdict.drop) {
+                assert_view(&verdict.reply, &before);
+                continue;
+            }
+            bool stays = kept && table[i].promised > table[i].sealed;
+            assert_true(quo_version_is_none(verdict.reply.version));
+            assert_int_equal(verdict.reply.promised.hlc, stays ? table[i].promised : 0);
+            assert_int_equal(verdict.reply.promise_kept, stays);
+            assert_int_equal(verdict.promise,
+                             kept && !stays ? QUO_PROMISE_CLEAR : QUO_PROMISE_LEAVE);
+            assert_int_equal(verdict.reply.record_size, 0);
+        }
+    }
+}
+
+TEST(test_store_branches_in_order)
+{
     static const struct {
         uint64_t t, version, promised, floor;
         enum quo_status status;
@@ -84,9 +151,8 @@ static void test_store_branches_in_order(void **state)
     }
 }
 
-static void test_store_again_is_done_whatever_passed_it(void **state)
+TEST(test_store_again_is_done_whatever_passed_it)
 {
-    (void)state;
     struct quo_replica_incoming again = incoming(5);
     again.same_bytes = true;
     for (uint64_t promised = 0; promised < 8; promised++) {
@@ -100,9 +166,8 @@ static void test_store_again_is_done_whatever_passed_it(void **state)
     }
 }
 
-static void test_store_of_other_bytes_under_a_version(void **state)
+TEST(test_store_of_other_bytes_under_a_version)
 {
-    (void)state;
     struct quo_replica_view before = view(5, 0, 0);
     struct quo_replica_incoming in = incoming(5);
     struct quo_replica_verdict verdict = quo_replica_store(&before, &in);
@@ -111,9 +176,8 @@ static void test_store_of_other_bytes_under_a_version(void **state)
     assert_view(&verdict.reply, &before);
 }
 
-static void test_node_decides_between_equal_clocks(void **state)
+TEST(test_node_decides_between_equal_clocks)
 {
-    (void)state;
     struct quo_replica_view before = view(5, 0, 0);
     struct quo_replica_incoming in = incoming(5);
     in.version.node = 8;
@@ -122,9 +186,8 @@ static void test_node_decides_between_equal_clocks(void **state)
     assert_int_equal(quo_replica_store(&before, &in).status, QUO_SUPERSEDED);
 }
 
-static void test_only_blind_records_are_stored(void **state)
+TEST(test_only_blind_records_are_stored)
 {
-    (void)state;
     struct quo_record record = {.flags = QUO_RECORD_BLIND, .version = v(5), .hist_from = v(5)};
     assert_true(quo_replica_is_blind(&record));
     record.flags |= QUO_RECORD_TOMBSTONE;
@@ -133,9 +196,8 @@ static void test_only_blind_records_are_stored(void **state)
     assert_false(quo_replica_is_blind(&record));
 }
 
-static void test_query_shows_what_is_held(void **state)
+TEST(test_query_shows_what_is_held)
 {
-    (void)state;
     struct quo_replica_view held = view(5, 9, 3);
     struct quo_replica_verdict verdict = quo_replica_query(&held, UINT32_MAX);
     assert_int_equal(verdict.status, QUO_OK);
@@ -144,18 +206,16 @@ static void test_query_shows_what_is_held(void **state)
     assert_view(&verdict.reply, &held);
 }
 
-static void test_query_leaves_large_values_out(void **state)
+TEST(test_query_leaves_large_values_out)
 {
-    (void)state;
     struct quo_replica_view held = view(5, 0, 0);
     assert_true(quo_replica_query(&held, 100).value);
     assert_false(quo_replica_query(&held, 99).value);
     assert_false(quo_replica_query(&held, 0).value);
 }
 
-static void test_query_of_an_absent_key_reads_none_whatever_the_floor(void **state)
+TEST(test_query_of_an_absent_key_reads_none_whatever_the_floor)
 {
-    (void)state;
     struct quo_replica_view absent = view(0, 0, 9);
     struct quo_replica_verdict verdict = quo_replica_query(&absent, UINT32_MAX);
     assert_int_equal(verdict.status, QUO_OK);
@@ -232,9 +292,8 @@ static void replay(uint64_t seed, unsigned seen[16])
     }
 }
 
-static void test_random_sequences_against_the_twin(void **state)
+TEST(test_random_sequences_against_the_twin)
 {
-    (void)state;
     unsigned seen[16] = {0};
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(20000); seeds_next(&seeds, &seed);)
@@ -244,99 +303,4 @@ static void test_random_sequences_against_the_twin(void **state)
     assert_true(seen[QUO_NACK] > 1000);
     assert_true(seen[QUO_SUPERSEDED] > 1000);
     assert_true(seen[QUO_CORRUPT] > 100);
-}
-
-/* Copies pass the gate and stop at the seal; there, a delete that was dropped is as good as held.
- */
-static void test_floors_and_copies(void **state)
-{
-    (void)state;
-    static const struct {
-        uint64_t t, version, promised, gate, sealed;
-        bool copy, gone;
-        enum quo_status status;
-        bool write;
-    } table[] = {
-        {5, 0, 0, 5, 4, false, false, QUO_NACK, false},
-        {5, 0, 0, 5, 4, true, false, QUO_OK, true},
-        {5, 4, 0, 9, 4, true, true, QUO_OK, true},
-        {5, 6, 0, 9, 4, true, false, QUO_SUPERSEDED, false},
-        {5, 4, 6, 9, 4, true, false, QUO_NACK, false},
-        {5, 0, 0, 5, 5, true, false, QUO_NACK, false},
-        {5, 4, 0, 5, 5, true, true, QUO_NACK, false},
-        {5, 0, 0, 5, 5, true, true, QUO_OK, false},
-        {5, 0, 5, 5, 5, true, true, QUO_OK, false},
-        {5, 0, 6, 5, 5, true, true, QUO_NACK, false},
-        {5, 0, 0, 5, 5, false, true, QUO_NACK, false},
-        {5, 6, 0, 5, 5, true, true, QUO_NACK, false},
-        {5, 5, 0, 5, 5, true, false, QUO_CORRUPT, false},
-    };
-    for (size_t i = 0; i < QUO_COUNT(table); i++) {
-        struct quo_replica_view before = view(table[i].version, table[i].promised, table[i].gate);
-        struct quo_replica_incoming in = incoming(table[i].t);
-        before.sealed = v(table[i].sealed);
-        in.copy = table[i].copy;
-        in.gone = table[i].gone;
-        struct quo_replica_verdict verdict = quo_replica_store(&before, &in);
-        assert_int_equal(verdict.status, table[i].status);
-        assert_int_equal(verdict.write, table[i].write);
-        if (!table[i].write)
-            assert_view(&verdict.reply, &before);
-    }
-}
-
-static void test_drop_branches_in_order(void **state)
-{
-    (void)state;
-    static const struct {
-        uint64_t t, version, promised, sealed, cleared;
-        enum quo_status status;
-    } table[] = {
-        {5, 5, 0, 5, 5, QUO_OK},         {5, 5, 5, 5, 5, QUO_OK},
-        {5, 5, 6, 6, 5, QUO_OK},         {5, 5, 7, 6, 6, QUO_OK}, /* T15 */
-        {5, 5, 0, 5, 4, QUO_NACK},       {5, 5, 0, 0, 0, QUO_NACK},
-        {5, 6, 0, 9, 9, QUO_SUPERSEDED}, {5, 0, 0, 9, 9, QUO_SUPERSEDED},
-        {5, 4, 0, 9, 9, QUO_SUPERSEDED},
-    };
-    for (size_t i = 0; i < QUO_COUNT(table); i++) {
-        for (int kept = 0; kept < 2; kept++) {
-            struct quo_replica_view before = view(table[i].version, table[i].promised, 9);
-            before.sealed = v(table[i].sealed);
-            before.cleared = v(table[i].cleared);
-            before.promise_kept = kept != 0;
-            struct quo_replica_verdict verdict = quo_replica_drop(&before, v(table[i].t));
-            assert_int_equal(verdict.status, table[i].status);
-            assert_int_equal(verdict.drop, table[i].status == QUO_OK);
-            assert_false(verdict.write);
-            if (!verdict.drop) {
-                assert_view(&verdict.reply, &before);
-                continue;
-            }
-            bool stays = kept && table[i].promised > table[i].sealed;
-            assert_true(quo_version_is_none(verdict.reply.version));
-            assert_int_equal(verdict.reply.promised.hlc, stays ? table[i].promised : 0);
-            assert_int_equal(verdict.reply.promise_kept, stays);
-            assert_int_equal(verdict.promise,
-                             kept && !stays ? QUO_PROMISE_CLEAR : QUO_PROMISE_LEAVE);
-            assert_int_equal(verdict.reply.record_size, 0);
-        }
-    }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_floors_and_copies),
-        cmocka_unit_test(test_drop_branches_in_order),
-        cmocka_unit_test(test_store_branches_in_order),
-        cmocka_unit_test(test_store_again_is_done_whatever_passed_it),
-        cmocka_unit_test(test_store_of_other_bytes_under_a_version),
-        cmocka_unit_test(test_node_decides_between_equal_clocks),
-        cmocka_unit_test(test_only_blind_records_are_stored),
-        cmocka_unit_test(test_query_shows_what_is_held),
-        cmocka_unit_test(test_query_leaves_large_values_out),
-        cmocka_unit_test(test_query_of_an_absent_key_reads_none_whatever_the_floor),
-        cmocka_unit_test(test_random_sequences_against_the_twin),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

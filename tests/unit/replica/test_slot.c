@@ -1,13 +1,5 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "storage-node/replica/slot.h"
+#include "tests/support/test.h"
 
 #define SELF 11u
 #define START_MS UINT64_C(1700000000000)
@@ -74,9 +66,8 @@ static int64_t value_of(const struct kept *kept)
     return quo_slot_value(&slot);
 }
 
-static void test_adds(void **state)
+TEST(test_adds)
 {
-    (void)state;
     struct kept kept = {.len = 0};
     for (int i = 1; i <= 10; i++) {
         struct quo_replica_addition addition = addition_of(i % 2 ? i : -i, START_MS);
@@ -87,9 +78,8 @@ static void test_adds(void **state)
     assert_int_equal(kept.len, QUO_SLOT_HEADER);
 }
 
-static void test_with_a_key_once(void **state)
+TEST(test_with_a_key_once)
 {
-    (void)state;
     struct kept kept = {.len = 0};
     struct quo_replica_addition first = keyed(1, 5, START_MS), second = keyed(2, 7, START_MS);
     assert_true(add(&kept, &first).write);
@@ -101,9 +91,8 @@ static void test_with_a_key_once(void **state)
     assert_int_equal(value_of(&kept), 12);
 }
 
-static void test_a_key_of_another_request(void **state)
+TEST(test_a_key_of_another_request)
 {
-    (void)state;
     struct kept kept = {.len = 0};
     struct quo_replica_addition first = keyed(1, 5, START_MS), other = keyed(1, 6, START_MS);
     assert_true(add(&kept, &first).write);
@@ -111,9 +100,8 @@ static void test_a_key_of_another_request(void **state)
     assert_int_equal(value_of(&kept), 5);
 }
 
-static void test_names_leave_when_they_are_old(void **state)
+TEST(test_names_leave_when_they_are_old)
 {
-    (void)state;
     struct kept kept = {.len = 0};
     uint64_t now_ms = START_MS;
     for (uint64_t i = 0; i < QUO_RING_KEYED_MAX; i++) {
@@ -137,9 +125,8 @@ static void test_names_leave_when_they_are_old(void **state)
 
 /* Whatever clocks those have who ask, or however ours jumps back, within the retention an addition
  * finds itself. */
-static void test_names_are_kept_by_our_clock_alone(void **state)
+TEST(test_names_are_kept_by_our_clock_alone)
 {
-    (void)state;
     srand(5);
     for (int run = 0; run < 300; run++) {
         struct kept kept = {.len = 0};
@@ -177,9 +164,8 @@ static void test_names_are_kept_by_our_clock_alone(void **state)
     }
 }
 
-static void test_a_longer_retention_than_before(void **state)
+TEST(test_a_longer_retention_than_before)
 {
-    (void)state;
     struct kept kept = {.len = 0};
     uint64_t later_ms = START_MS + 2 * RETENTION_S * 1000 + 1;
     struct quo_replica_addition first = keyed(1, 5, START_MS), second = keyed(2, 7, later_ms);
@@ -198,9 +184,8 @@ static void test_a_longer_retention_than_before(void **state)
     assert_true(add(&kept, &unkeyed).write);
 }
 
-static void test_bounds(void **state)
+TEST(test_bounds)
 {
-    (void)state;
     struct kept kept = {.len = 0};
     struct quo_replica_addition most = keyed(1, INT64_MAX, START_MS), one = keyed(2, 1, START_MS);
     assert_true(add(&kept, &most).write);
@@ -212,9 +197,8 @@ static void test_bounds(void **state)
     assert_int_equal(value_of(&kept), INT64_MAX - 1);
 }
 
-static void test_versions(void **state)
+TEST(test_versions)
 {
-    (void)state;
     struct kept kept = {.len = 0};
     struct quo_replica_addition addition = addition_of(1, START_MS);
     struct quo_replica_slot_verdict verdict = add(&kept, &addition);
@@ -232,9 +216,8 @@ static void test_versions(void **state)
     assert_int_equal(add(&kept, &addition).status, QUO_SKEW);
 }
 
-static void test_the_end_of_time(void **state)
+TEST(test_the_end_of_time)
 {
-    (void)state;
     struct kept kept = {.len = 0};
     struct quo_replica_addition first = keyed(1, 5, UINT64_MAX >> 16), next = keyed(2, 5, START_MS);
     struct quo_slot slot;
@@ -249,17 +232,15 @@ static void test_the_end_of_time(void **state)
     assert_true(add(&kept, &unkeyed).write);
 }
 
-static void test_what_is_no_slot(void **state)
+TEST(test_what_is_no_slot)
 {
-    (void)state;
     struct kept kept = {.view = {.version = {5, 6}}, .value = {77}, .len = 40};
     struct quo_replica_addition addition = addition_of(1, START_MS);
     assert_int_equal(add(&kept, &addition).status, QUO_CORRUPT);
 }
 
-static void test_who_may_add(void **state)
+TEST(test_who_may_add)
 {
-    (void)state;
     struct quo_entry entry = {.epoch = 2,
                               .state = QUO_ENTRY_JOINT,
                               .n = 3,
@@ -274,22 +255,4 @@ static void test_who_may_add(void **state)
     assert_false(quo_replica_may_add(&entry, 2, 33));
     entry.n = 1;
     assert_false(quo_replica_may_add(&entry, 3, 22));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_adds),
-        cmocka_unit_test(test_with_a_key_once),
-        cmocka_unit_test(test_a_key_of_another_request),
-        cmocka_unit_test(test_names_leave_when_they_are_old),
-        cmocka_unit_test(test_names_are_kept_by_our_clock_alone),
-        cmocka_unit_test(test_a_longer_retention_than_before),
-        cmocka_unit_test(test_bounds),
-        cmocka_unit_test(test_versions),
-        cmocka_unit_test(test_the_end_of_time),
-        cmocka_unit_test(test_what_is_no_slot),
-        cmocka_unit_test(test_who_may_add),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

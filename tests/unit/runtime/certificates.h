@@ -2,17 +2,11 @@
 #ifndef QUORATE_TESTS_CERTIFICATES_H
 #define QUORATE_TESTS_CERTIFICATES_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
-#include <stdio.h>
+
+#include "tests/support/test.h"
 
 #define CERTIFICATE_DAY 86400
 

@@ -1,12 +1,5 @@
 /* Steps of the wall clock: neither the loop's own work nor the socket library's timeouts may wait
  * for the clock to catch up. The clocks below are those of the whole test program. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
@@ -14,6 +7,7 @@
 
 #include "api/runtime/loop_h2o.h"
 #include "quorate/base.h"
+#include "tests/support/test.h"
 
 #define HOUR_S 3600
 #define GENEROUS_MS 20000
@@ -74,7 +68,9 @@ static int tear_down(void **state)
     return 0;
 }
 
-static void deferred_work_does_not_wait(void **state)
+AROUND_EACH_TEST(set_up, tear_down);
+
+TEST(deferred_work_does_not_wait)
 {
     struct quo_loop *loop = *state;
     struct quo_deferred deferred = {.run = count_deferred};
@@ -89,7 +85,7 @@ static void deferred_work_does_not_wait(void **state)
     assert_true(real_ms() - start_ms < GENEROUS_MS);
 }
 
-static void library_timeouts_do_not_wait(void **state)
+TEST(library_timeouts_do_not_wait)
 {
     struct quo_loop *loop = *state;
     h2o_loop_t *native = quo_loop_native(loop);
@@ -110,7 +106,7 @@ static void library_timeouts_do_not_wait(void **state)
     h2o_timeout_dispose(native, &soon);
 }
 
-static void the_wall_clock_is_shown_as_it_is(void **state)
+TEST(the_wall_clock_is_shown_as_it_is)
 {
     struct quo_loop *loop = *state;
     quo_loop_turn(loop, 0);
@@ -120,14 +116,4 @@ static void the_wall_clock_is_shown_as_it_is(void **state)
     quo_loop_turn(loop, 0);
     assert_true(quo_wall_ms(quo_loop_env(loop)) < before_ms);
     assert_true(quo_mono_us(quo_loop_env(loop)) >= before_us);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(deferred_work_does_not_wait, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(library_timeouts_do_not_wait, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_wall_clock_is_shown_as_it_is, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

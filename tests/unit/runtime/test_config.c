@@ -1,20 +1,12 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <fcntl.h>
 #include <libconfig.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
 #include "quorate/base.h"
 #include "quorate/config.h"
 #include "quorate/limits.h"
+#include "tests/support/test.h"
 
 /* libconfig 1.5 forgets a text it was reading when it meets a syntax error. */
 const char *__lsan_default_suppressions(void);
@@ -60,6 +52,8 @@ static int fresh(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(fresh, NULL);
+
 static enum quo_status read_bytes(const char *text, size_t len)
 {
     if (fd >= 0)
@@ -85,9 +79,8 @@ static void expect_refused(const char *text, int line, const char *sentence)
     assert_string_equal(why, expected);
 }
 
-static void presets_stand_without_a_file(void **state)
+TEST(presets_stand_without_a_file)
 {
-    (void)state;
     assert_int_equal(quo_config_read(keys, QUO_COUNT(keys), NULL, why, sizeof why), QUO_OK);
     assert_string_equal(values.name, "node");
     assert_string_equal(values.host, "127.0.0.1");
@@ -96,9 +89,8 @@ static void presets_stand_without_a_file(void **state)
     assert_true(values.verify);
 }
 
-static void file_overrides_presets(void **state)
+TEST(file_overrides_presets)
 {
-    (void)state;
     assert_int_equal(read_text("# a comment\n"
                                "name = \"other\";\n"
                                "listen: { port = 0x1F90; tls = { verify = false; }; };\n"
@@ -111,16 +103,14 @@ static void file_overrides_presets(void **state)
     assert_false(values.verify);
 }
 
-static void empty_file_is_fine(void **state)
+TEST(empty_file_is_fine)
 {
-    (void)state;
     assert_int_equal(read_text(""), QUO_OK);
     assert_int_equal(values.port, 8080);
 }
 
-static void environment_overrides_the_file(void **state)
+TEST(environment_overrides_the_file)
 {
-    (void)state;
     setenv("QUO_TEST_NAME", "third", 1);
     setenv("QUO_TEST_LISTEN_PORT", "65535", 1);
     setenv("QUO_TEST_VERIFY", "false", 1);
@@ -128,35 +118,6 @@ static void environment_overrides_the_file(void **state)
     assert_string_equal(values.name, "third");
     assert_int_equal(values.port, 65535);
     assert_false(values.verify);
-}
-
-/* Compose and its like pass an empty variable for one that nobody set. */
-static void blank_variables_are_unset(void **state)
-{
-    (void)state;
-    static const char *const blank[] = {"", " ", "\t \r\n"};
-    for (size_t i = 0; i < QUO_COUNT(blank); i++) {
-        setenv("QUO_TEST_NAME", blank[i], 1);
-        setenv("QUO_TEST_LISTEN_PORT", blank[i], 1);
-        setenv("QUO_TEST_VERIFY", blank[i], 1);
-        setenv("QUO_TEST_MOOD", blank[i], 1);
-        assert_int_equal(read_text("name = \"other\"; mood = \"bad\";\n"
-                                   "listen = { port = 7; tls = { verify = false; }; };\n"),
-                         QUO_OK);
-        assert_string_equal(values.name, "other");
-        assert_string_equal(values.mood, "bad");
-        assert_int_equal(values.port, 7);
-        assert_false(values.verify);
-    }
-}
-
-/* A Service "quo-test-listen" puts its address where our port is expected. */
-static void addresses_of_services_are_no_ports(void **state)
-{
-    (void)state;
-    setenv("QUO_TEST_LISTEN_PORT", "tcp://10.0.0.1:80", 1);
-    assert_int_equal(read_text("listen = { port = 7; };"), QUO_OK);
-    assert_int_equal(values.port, 7);
 }
 
 static char strangers[512];
@@ -176,50 +137,8 @@ static void expect_stranger(const char *variable, const char *value, const char 
     unsetenv(variable);
 }
 
-static void unknown_variables_are_named_with_the_nearest(void **state)
+TEST(unknown_keys_are_errors_everywhere)
 {
-    (void)state;
-    setenv("QUO_TEST_NAME", "x", 1);
-    expect_stranger("QUO_TEST_NMAE", "x", "QUO_TEST_NMAE>QUO_TEST_NAME ");
-    expect_stranger("QUO_TEST_LISTEN_PROT", "1", "QUO_TEST_LISTEN_PROT>QUO_TEST_LISTEN_PORT ");
-    expect_stranger("QUO_TEST_PORT", "1", "QUO_TEST_PORT>QUO_TEST_LISTEN_PORT ");
-    expect_stranger("QUO_TESTS", "1", "");
-    expect_stranger("QUO_TEST_PORT", "tcp://10.0.0.1:80", "");
-    expect_stranger("QUO_TEST_SERVICE_HOST", "10.0.0.1", "");
-    expect_stranger("QUO_TEST_SERVICE_PORT_HTTP", "80", "");
-    expect_stranger("QUO_TEST_PORT_80_TCP_ADDR", "10.0.0.1", "");
-}
-
-static void choices_are_checked(void **state)
-{
-    (void)state;
-#define MOODS "'mood' must be one of good, bad, indifferent, not "
-    assert_int_equal(read_text("mood = \"indifferent\";"), QUO_OK);
-    assert_string_equal(values.mood, "indifferent");
-    expect_refused("\nmood = \"ba\";", 2, MOODS "\"ba\"");
-    expect_refused("mood = \"good, bad\";", 1, MOODS "\"good, bad\"");
-    expect_refused("mood = \"\";", 1, MOODS "\"\"");
-#undef MOODS
-}
-
-/* As Windows' editors save them. */
-static void marks_and_line_ends_are_no_matter(void **state)
-{
-    (void)state;
-    char expected[128];
-    assert_int_equal(read_text("\xef\xbb\xbf# a comment\r\nname = \"other\";\r\n\r\n"
-                               "listen : {\r\n  port = 7;\r\n};\r\n"),
-                     QUO_OK);
-    assert_string_equal(values.name, "other");
-    assert_int_equal(values.port, 7);
-    assert_int_equal(read_bytes("n\0a\0m\0e\0", 8), QUO_INVALID);
-    snprintf(expected, sizeof expected, "%s: the text is in UTF-16: save the file as UTF-8", path);
-    assert_string_equal(why, expected);
-}
-
-static void unknown_keys_are_errors_everywhere(void **state)
-{
-    (void)state;
     expect_refused("name = \"a\";\n\nnmae = \"b\";\n", 3, "unknown key 'nmae'");
     expect_refused("listen = {\n  prot = 1;\n};\n", 2, "unknown key 'listen.prot'");
     expect_refused("listen = {\n  tls = {\n\n    x = 1;\n  };\n};\n", 4,
@@ -229,9 +148,8 @@ static void unknown_keys_are_errors_everywhere(void **state)
     expect_refused("liste = { port = 1; };\n", 1, "unknown key 'liste'");
 }
 
-static void wrong_types_are_errors(void **state)
+TEST(wrong_types_are_errors)
 {
-    (void)state;
     static const char number[] = "'listen.port' must be a whole number from 1 to 65535";
     static const char text[] = "'name' must be text of at most 4095 bytes";
     static const char flag[] = "'listen.tls.verify' must be true or false";
@@ -250,9 +168,8 @@ static void wrong_types_are_errors(void **state)
     expect_refused("listen = ( { port = 1; } );", 1, "'listen' must be a group: { ... }");
 }
 
-static void numbers_out_of_range_are_errors(void **state)
+TEST(numbers_out_of_range_are_errors)
 {
-    (void)state;
     static const char port[] = "'listen.port' must be a whole number from 1 to 65535";
     expect_refused("listen = { port = 0; };", 1, port);
     expect_refused("listen = { port = 65536; };", 1, port);
@@ -264,9 +181,8 @@ static void numbers_out_of_range_are_errors(void **state)
 }
 
 /* libconfig by itself would make 1 of 4294967297. */
-static void numbers_that_would_be_cut_are_errors(void **state)
+TEST(numbers_that_would_be_cut_are_errors)
 {
-    (void)state;
     static const char *const wrong[] = {
         "4294967297",           "2147483648",
         "0x100000001",          "0xFFFFFFFF",
@@ -287,9 +203,8 @@ static void numbers_that_would_be_cut_are_errors(void **state)
     expect_refused("a99999999999 = 1;", 1, "unknown key 'a99999999999'");
 }
 
-static void too_long_text_is_an_error(void **state)
+TEST(too_long_text_is_an_error)
 {
-    (void)state;
     static char text[QUO_CONFIG_TEXT_MAX + 32];
     for (int over = 0; over < 2; over++) {
         int len =
@@ -298,15 +213,14 @@ static void too_long_text_is_an_error(void **state)
     }
 }
 
-static void syntax_errors_name_the_line(void **state)
+TEST(syntax_errors_name_the_line)
 {
-    (void)state;
     expect_refused("name = \"a\";\nlisten = { port = ;\n", 2, "syntax error: a value is missing");
     assert_int_equal(read_text("name = \"a\";\nname = \"b\";\n"), QUO_INVALID);
     assert_non_null(strstr(why, ":2: duplicate setting name"));
 }
 
-static void syntax_errors_are_explained(void **state)
+TEST(syntax_errors_are_explained)
 {
     static const char quotes[] = "syntax error: text stands between plain quotation marks: \"...\"";
     static const char ascii[] =
@@ -317,7 +231,6 @@ static void syntax_errors_are_explained(void **state)
         "syntax error: a name is missing: name = value; or, for a group, name : { ... };";
     static const char sign[] = "syntax error: a = is missing behind the name";
 
-    (void)state;
     expect_refused("name = \xe2\x80\x9c"
                    "a\xe2\x80\x9d;",
                    1, ascii);
@@ -354,9 +267,8 @@ static void syntax_errors_are_explained(void **state)
     expect_refused("name = ( {}\n{} );", 2, "syntax error: a comma is missing before this");
 }
 
-static void a_comment_ends_with_its_line(void **state)
+TEST(a_comment_ends_with_its_line)
 {
-    (void)state;
     assert_int_equal(read_text("bytes = 7; # the last line"), QUO_OK);
     assert_int_equal(values.bytes, 7);
     expect_refused("# old\rbytes = 7;\r\n", 1,
@@ -366,18 +278,16 @@ static void a_comment_ends_with_its_line(void **state)
     assert_int_equal(values.bytes, 8);
 }
 
-static void includes_are_refused(void **state)
+TEST(includes_are_refused)
 {
-    (void)state;
     expect_refused("name = \"a\";\n \t@include \"/etc/passwd\"\n", 2, "@include is not supported");
     /* As text or comment it is harmless. */
     assert_int_equal(read_text("name = \"@include\"; # @include\n/*\n@include \"/dev/null\"\n*/"),
                      QUO_OK);
 }
 
-static void odd_bytes_are_refused(void **state)
+TEST(odd_bytes_are_refused)
 {
-    (void)state;
     char expected[512];
     assert_int_equal(read_bytes("name = \"a\";\n\0", 13), QUO_INVALID);
     snprintf(expected, sizeof expected, "%s:2: a NUL byte", path);
@@ -385,9 +295,8 @@ static void odd_bytes_are_refused(void **state)
     assert_int_equal(read_bytes("\xff\xfe", 2), QUO_INVALID);
 }
 
-static void unreadable_files_are_errors(void **state)
+TEST(unreadable_files_are_errors)
 {
-    (void)state;
     assert_int_equal(quo_config_read(keys, QUO_COUNT(keys), "/nonexistent/q.conf", why, sizeof why),
                      QUO_INVALID);
     assert_string_equal(why, "/nonexistent/q.conf: No such file or directory");
@@ -409,9 +318,8 @@ static void expect_environment_refused(const char *variable, const char *value,
     assert_string_equal(why, expected);
 }
 
-static void environment_is_checked_alike(void **state)
+TEST(environment_is_checked_alike)
 {
-    (void)state;
     static const char *const wrong[] = {"0",
                                         "65536",
                                         "-1",
@@ -429,9 +337,8 @@ static void environment_is_checked_alike(void **state)
     expect_environment_refused("QUO_TEST_MOOD", "best", "one of good, bad, indifferent");
 }
 
-static void reason_is_cut_to_fit(void **state)
+TEST(reason_is_cut_to_fit)
 {
-    (void)state;
     char small[8] = "#######";
     setenv("QUO_TEST_LISTEN_PORT", "x", 1);
     assert_int_equal(quo_config_read(keys, QUO_COUNT(keys), NULL, small, 5), QUO_INVALID);
@@ -439,9 +346,8 @@ static void reason_is_cut_to_fit(void **state)
 }
 
 /* The example shows each key with its default, and can be read. */
-static void the_example_is_a_file(void **state)
+TEST(the_example_is_a_file)
 {
-    (void)state;
     static char text[8192];
     fflush(stdout);
     int kept = dup(STDOUT_FILENO), out = memfd_create("stdout", MFD_CLOEXEC);
@@ -472,32 +378,67 @@ static void the_example_is_a_file(void **state)
     assert_true(values.verify);
 }
 
-int main(void)
+/* Compose and its like pass an empty variable for one that nobody set. */
+TEST(blank_variables_are_unset)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(presets_stand_without_a_file, fresh),
-        cmocka_unit_test_setup(file_overrides_presets, fresh),
-        cmocka_unit_test_setup(empty_file_is_fine, fresh),
-        cmocka_unit_test_setup(environment_overrides_the_file, fresh),
-        cmocka_unit_test_setup(unknown_keys_are_errors_everywhere, fresh),
-        cmocka_unit_test_setup(wrong_types_are_errors, fresh),
-        cmocka_unit_test_setup(numbers_out_of_range_are_errors, fresh),
-        cmocka_unit_test_setup(numbers_that_would_be_cut_are_errors, fresh),
-        cmocka_unit_test_setup(too_long_text_is_an_error, fresh),
-        cmocka_unit_test_setup(syntax_errors_name_the_line, fresh),
-        cmocka_unit_test_setup(syntax_errors_are_explained, fresh),
-        cmocka_unit_test_setup(a_comment_ends_with_its_line, fresh),
-        cmocka_unit_test_setup(includes_are_refused, fresh),
-        cmocka_unit_test_setup(odd_bytes_are_refused, fresh),
-        cmocka_unit_test_setup(unreadable_files_are_errors, fresh),
-        cmocka_unit_test_setup(environment_is_checked_alike, fresh),
-        cmocka_unit_test_setup(reason_is_cut_to_fit, fresh),
-        cmocka_unit_test_setup(the_example_is_a_file, fresh),
-        cmocka_unit_test_setup(blank_variables_are_unset, fresh),
-        cmocka_unit_test_setup(addresses_of_services_are_no_ports, fresh),
-        cmocka_unit_test_setup(unknown_variables_are_named_with_the_nearest, fresh),
-        cmocka_unit_test_setup(choices_are_checked, fresh),
-        cmocka_unit_test_setup(marks_and_line_ends_are_no_matter, fresh),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    static const char *const blank[] = {"", " ", "\t \r\n"};
+    for (size_t i = 0; i < QUO_COUNT(blank); i++) {
+        setenv("QUO_TEST_NAME", blank[i], 1);
+        setenv("QUO_TEST_LISTEN_PORT", blank[i], 1);
+        setenv("QUO_TEST_VERIFY", blank[i], 1);
+        setenv("QUO_TEST_MOOD", blank[i], 1);
+        assert_int_equal(read_text("name = \"other\"; mood = \"bad\";\n"
+                                   "listen = { port = 7; tls = { verify = false; }; };\n"),
+                         QUO_OK);
+        assert_string_equal(values.name, "other");
+        assert_string_equal(values.mood, "bad");
+        assert_int_equal(values.port, 7);
+        assert_false(values.verify);
+    }
+}
+
+/* A Service "quo-test-listen" puts its address where our port is expected. */
+TEST(addresses_of_services_are_no_ports)
+{
+    setenv("QUO_TEST_LISTEN_PORT", "tcp://10.0.0.1:80", 1);
+    assert_int_equal(read_text("listen = { port = 7; };"), QUO_OK);
+    assert_int_equal(values.port, 7);
+}
+
+TEST(unknown_variables_are_named_with_the_nearest)
+{
+    setenv("QUO_TEST_NAME", "x", 1);
+    expect_stranger("QUO_TEST_NMAE", "x", "QUO_TEST_NMAE>QUO_TEST_NAME ");
+    expect_stranger("QUO_TEST_LISTEN_PROT", "1", "QUO_TEST_LISTEN_PROT>QUO_TEST_LISTEN_PORT ");
+    expect_stranger("QUO_TEST_PORT", "1", "QUO_TEST_PORT>QUO_TEST_LISTEN_PORT ");
+    expect_stranger("QUO_TESTS", "1", "");
+    expect_stranger("QUO_TEST_PORT", "tcp://10.0.0.1:80", "");
+    expect_stranger("QUO_TEST_SERVICE_HOST", "10.0.0.1", "");
+    expect_stranger("QUO_TEST_SERVICE_PORT_HTTP", "80", "");
+    expect_stranger("QUO_TEST_PORT_80_TCP_ADDR", "10.0.0.1", "");
+}
+
+TEST(choices_are_checked)
+{
+#define MOODS "'mood' must be one of good, bad, indifferent, not "
+    assert_int_equal(read_text("mood = \"indifferent\";"), QUO_OK);
+    assert_string_equal(values.mood, "indifferent");
+    expect_refused("\nmood = \"ba\";", 2, MOODS "\"ba\"");
+    expect_refused("mood = \"good, bad\";", 1, MOODS "\"good, bad\"");
+    expect_refused("mood = \"\";", 1, MOODS "\"\"");
+#undef MOODS
+}
+
+/* As Windows' editors save them. */
+TEST(marks_and_line_ends_are_no_matter)
+{
+    char expected[128];
+    assert_int_equal(read_text("\xef\xbb\xbf# a comment\r\nname = \"other\";\r\n\r\n"
+                               "listen : {\r\n  port = 7;\r\n};\r\n"),
+                     QUO_OK);
+    assert_string_equal(values.name, "other");
+    assert_int_equal(values.port, 7);
+    assert_int_equal(read_bytes("n\0a\0m\0e\0", 8), QUO_INVALID);
+    snprintf(expected, sizeof expected, "%s: the text is in UTF-16: save the file as UTF-8", path);
+    assert_string_equal(why, expected);
 }

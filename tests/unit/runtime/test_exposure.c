@@ -1,19 +1,12 @@
 /* What others than the operator can reach is told from what they cannot. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <arpa/inet.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "quorate/exposure.h"
+#include "tests/support/test.h"
 
 /* Nobody listens on the socket: its address alone counts. */
 static bool is_public(int family, const char *host)
@@ -33,18 +26,16 @@ static bool is_public(int family, const char *host)
     return ret;
 }
 
-static void loopback_is_private(void **state)
+TEST(loopback_is_private)
 {
-    (void)state;
     assert_false(is_public(AF_INET, "127.0.0.1"));
     assert_false(is_public(AF_INET, "127.1.2.3"));
     assert_true(is_public(AF_INET, "0.0.0.0"));
     assert_false(quo_listeners_are_public(&(struct quo_listeners){0}));
 }
 
-static void loopback_of_ipv6_is_private(void **state)
+TEST(loopback_of_ipv6_is_private)
 {
-    (void)state;
     assert_false(is_public(AF_INET6, "::1"));
     assert_false(is_public(AF_INET6, "::ffff:127.0.0.1"));
     assert_true(is_public(AF_INET6, "::"));
@@ -66,11 +57,10 @@ static bool is_warned_of(const char *path, mode_t mode)
     return info.st_size > 0;
 }
 
-static void files_that_everybody_can_read_are_warned_of(void **state)
+TEST(files_that_everybody_can_read_are_warned_of)
 {
     char path[] = "/tmp/quorate-exposure-XXXXXX";
 
-    (void)state;
     close(mkstemp(path));
     assert_true(is_warned_of(path, 0644));
     assert_true(is_warned_of(path, 0604));
@@ -79,15 +69,4 @@ static void files_that_everybody_can_read_are_warned_of(void **state)
     unlink(path);
     quo_warn_of_readable(path, "nothing");
     quo_warn_of_readable("", "nothing");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(loopback_is_private),
-        cmocka_unit_test(loopback_of_ipv6_is_private),
-        cmocka_unit_test(files_that_everybody_can_read_are_warned_of),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

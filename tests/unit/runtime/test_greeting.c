@@ -1,16 +1,8 @@
 /* Who is at an address: asked before a node is taken into a cluster. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-
 #include "quorate/greeting.h"
 #include "quorate/listen.h"
 #include "quorate/net.h"
+#include "tests/support/test.h"
 
 enum { CLUSTER = 7, OTHER_CLUSTER = 8, REPLICA = 101 };
 
@@ -91,9 +83,8 @@ static void greet_until_answered(void)
     while (said.room == QUO_GAUGE_UNKNOWN && --tries > 0);
 }
 
-static void a_node_of_the_cluster_says_who_it_is(void **state)
+TEST(a_node_of_the_cluster_says_who_it_is)
 {
-    (void)state;
     greet_until_answered();
     assert_int_equal(said.replica, REPLICA);
     assert_int_equal(said.room, 5000);
@@ -105,9 +96,8 @@ static void a_node_of_the_cluster_says_who_it_is(void **state)
 }
 
 /* A plan would begin, and wait for it. */
-static void a_node_without_room_is_of_no_use(void **state)
+TEST(a_node_without_room_is_of_no_use)
 {
-    (void)state;
     room = IS_FULL;
     greet_until_answered();
     assert_int_equal(said.replica, 0);
@@ -115,29 +105,16 @@ static void a_node_without_room_is_of_no_use(void **state)
 }
 
 /* Its data would be mixed with those of the cluster. */
-static void a_node_of_another_cluster_is_of_no_use(void **state)
+TEST(a_node_of_another_cluster_is_of_no_use)
 {
-    (void)state;
     greet(OTHER_CLUSTER, REPLICA);
     assert_int_equal(said.replica, 0);
     assert_non_null(strstr(said.why, "its data are of the cluster 0000000000000008"));
 }
 
-static void who_stores_nothing_is_of_no_use(void **state)
+TEST(who_stores_nothing_is_of_no_use)
 {
-    (void)state;
     greet(CLUSTER, 0);
     assert_int_equal(said.replica, 0);
     assert_string_equal(said.why, "it is no storage node");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_node_of_the_cluster_says_who_it_is),
-        cmocka_unit_test(a_node_without_room_is_of_no_use),
-        cmocka_unit_test(a_node_of_another_cluster_is_of_no_use),
-        cmocka_unit_test(who_stores_nothing_is_of_no_use),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,19 +1,12 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
-#include <stdio.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
 #include "quorate/base.h"
 #include "quorate/listen.h"
+#include "tests/support/test.h"
 
 static bool can_connect(uint16_t port)
 {
@@ -34,13 +27,12 @@ static void close_all(const struct quo_listeners *listeners, uint32_t loops)
     }
 }
 
-static void all_sockets_share_the_port(void **state)
+TEST(all_sockets_share_the_port)
 {
     struct quo_listeners loops[3];
     uint16_t port = 0;
     char why[256] = "";
 
-    (void)state;
     assert_int_equal(quo_listen("127.0.0.1", 0, 3, loops, &port, why, sizeof why), QUO_OK);
     assert_int_not_equal(port, 0);
     for (size_t i = 0; i < QUO_COUNT(loops); i++) {
@@ -56,13 +48,12 @@ static void all_sockets_share_the_port(void **state)
     assert_false(can_connect(port));
 }
 
-static void a_port_in_use_is_refused_even_when_it_could_be_shared(void **state)
+TEST(a_port_in_use_is_refused_even_when_it_could_be_shared)
 {
     struct quo_listeners first[2], second[2];
     uint16_t port = 0, other = 9;
     char why[256] = "", number[8];
 
-    (void)state;
     for (uint32_t count = 1; count <= 2; count++) {
         assert_int_equal(quo_listen("127.0.0.1", 0, count, first, &port, why, sizeof why), QUO_OK);
         assert_int_equal(quo_listen("127.0.0.1", port, 2, second, &other, why, sizeof why),
@@ -77,13 +68,12 @@ static void a_port_in_use_is_refused_even_when_it_could_be_shared(void **state)
     }
 }
 
-static void a_host_that_is_not_here_is_refused(void **state)
+TEST(a_host_that_is_not_here_is_refused)
 {
     struct quo_listeners loops[1];
     uint16_t port = 0;
     char why[256] = "";
 
-    (void)state;
     assert_int_equal(quo_listen("192.0.2.1", 0, 1, loops, &port, why, sizeof why), QUO_UNAVAILABLE);
     assert_non_null(strstr(why, "192.0.2.1"));
     assert_int_equal(quo_listen("no such host", 0, 1, loops, &port, why, sizeof why),
@@ -92,13 +82,12 @@ static void a_host_that_is_not_here_is_refused(void **state)
     assert_int_equal(port, 0);
 }
 
-static void hosts_may_be_names(void **state)
+TEST(hosts_may_be_names)
 {
     struct quo_listeners loops[2];
     uint16_t port = 0;
     char why[256];
 
-    (void)state;
     assert_int_equal(quo_listen("localhost", 0, 2, loops, &port, why, sizeof why), QUO_OK);
     assert_true(can_connect(port));
     assert_int_equal(loops[0].count, loops[1].count);
@@ -115,7 +104,7 @@ static int option_of(int fd, int option)
 }
 
 /* The kernel raises the limit of who sends fast unless it is told not to. */
-static void what_nobody_has_read_is_limited(void **state)
+TEST(what_nobody_has_read_is_limited)
 {
     enum { LIMIT = 128 * 1024, MUCH = 256 * 1024 };
     static uint8_t bytes[MUCH];
@@ -124,7 +113,6 @@ static void what_nobody_has_read_is_limited(void **state)
     uint16_t port;
     char why[256];
 
-    (void)state;
     assert_int_equal(quo_listen("127.0.0.1", 0, 1, &listeners, &port, why, sizeof why), QUO_OK);
     quo_listeners_limit_ahead(&listeners, LIMIT);
     to.sin_port = htons(port);
@@ -146,9 +134,8 @@ static void what_nobody_has_read_is_limited(void **state)
 }
 
 /* accept(2): on Linux it also returns errors of the network that were waiting on a connection. */
-static void only_want_stops_accepting(void **state)
+TEST(only_want_stops_accepting)
 {
-    (void)state;
     static const int harmless[] = {EAGAIN,      ECONNABORTED, EINTR,        EPROTO,      ENETDOWN,
                                    ENOPROTOOPT, EHOSTDOWN,    EHOSTUNREACH, ENETUNREACH, EPERM};
     static const int wants[] = {EMFILE, ENFILE, ENOBUFS, ENOMEM};
@@ -156,18 +143,4 @@ static void only_want_stops_accepting(void **state)
         assert_false(quo_accept_exhausted(harmless[i]));
     for (size_t i = 0; i < QUO_COUNT(wants); i++)
         assert_true(quo_accept_exhausted(wants[i]));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_sockets_share_the_port),
-        cmocka_unit_test(a_port_in_use_is_refused_even_when_it_could_be_shared),
-        cmocka_unit_test(a_host_that_is_not_here_is_refused),
-        cmocka_unit_test(hosts_may_be_names),
-        cmocka_unit_test(what_nobody_has_read_is_limited),
-        cmocka_unit_test(only_want_stops_accepting),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

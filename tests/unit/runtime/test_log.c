@@ -1,18 +1,10 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "quorate/log.h"
+#include "tests/support/test.h"
 
 static char captured[8192];
 static int kept_stderr, sink;
@@ -43,6 +35,8 @@ static int default_level(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(default_level, NULL);
+
 /* Compares with '#' in the pattern standing for any digit. */
 static void assert_shape(const char *text, const char *pattern)
 {
@@ -55,26 +49,23 @@ static void assert_shape(const char *text, const char *pattern)
     assert_string_equal(text, "");
 }
 
-static void line_is_logfmt_with_a_utc_time(void **state)
+TEST(line_is_logfmt_with_a_utc_time)
 {
-    (void)state;
     start_capture();
     quo_log(QUO_LOG_INFO, "node.started", "name=%s port=%d", "node-1", 7001);
     assert_shape(end_capture(), "ts=####-##-##T##:##:##.###Z level=info event=node.started "
                                 "name=node-1 port=7001\n");
 }
 
-static void event_without_pairs_has_no_trailing_space(void **state)
+TEST(event_without_pairs_has_no_trailing_space)
 {
-    (void)state;
     start_capture();
     quo_log(QUO_LOG_ERROR, "node.stopped", "%s", "");
     assert_shape(end_capture(), "ts=####-##-##T##:##:##.###Z level=error event=node.stopped\n");
 }
 
-static void lower_levels_are_dropped(void **state)
+TEST(lower_levels_are_dropped)
 {
-    (void)state;
     static const char *const names[] = {"debug", "info", "warn", "error"};
     for (int lowest = QUO_LOG_DEBUG; lowest <= QUO_LOG_ERROR; lowest++) {
         quo_log_set_level((enum quo_log_level)lowest);
@@ -92,9 +83,8 @@ static void lower_levels_are_dropped(void **state)
     }
 }
 
-static void level_names_are_parsed(void **state)
+TEST(level_names_are_parsed)
 {
-    (void)state;
     enum quo_log_level level = QUO_LOG_DEBUG;
     assert_true(quo_log_level_parse("error", &level));
     assert_int_equal(level, QUO_LOG_ERROR);
@@ -105,9 +95,8 @@ static void level_names_are_parsed(void **state)
     assert_int_equal(level, QUO_LOG_DEBUG);
 }
 
-static void long_lines_are_cut_and_still_end(void **state)
+TEST(long_lines_are_cut_and_still_end)
 {
-    (void)state;
     static char text[5000];
     memset(text, 'x', sizeof text - 1);
     start_capture();
@@ -123,9 +112,8 @@ static void long_lines_are_cut_and_still_end(void **state)
 }
 
 /* Somebody else's bytes must not make a second line or move a terminal's cursor. */
-static void control_bytes_cannot_split_a_line(void **state)
+TEST(control_bytes_cannot_split_a_line)
 {
-    (void)state;
     start_capture();
     quo_log(QUO_LOG_WARN, "e", "a=%s", "1\nts=fake\x1b[2J\x7f");
     const char *line = end_capture();
@@ -134,9 +122,8 @@ static void control_bytes_cannot_split_a_line(void **state)
 }
 
 /* The journal shows warnings in their colour, and alone with journalctl -p warning. */
-static void lines_for_the_journal_begin_with_their_priority(void **state)
+TEST(lines_for_the_journal_begin_with_their_priority)
 {
-    (void)state;
     struct stat stream;
     char name[64];
     start_capture();
@@ -154,9 +141,8 @@ static void lines_for_the_journal_begin_with_their_priority(void **state)
 }
 
 /* A reader that has stopped must not stop the program; it is told what it has missed. */
-static void a_full_pipe_holds_nobody_up(void **state)
+TEST(a_full_pipe_holds_nobody_up)
 {
-    (void)state;
     static char taken[1 << 17];
     int ends[2];
     assert_int_equal(pipe(ends), 0);
@@ -183,9 +169,8 @@ static void a_full_pipe_holds_nobody_up(void **state)
     assert_non_null(strstr(taken, " event=next a=1\n"));
 }
 
-static void errno_survives(void **state)
+TEST(errno_survives)
 {
-    (void)state;
     start_capture();
     close(STDERR_FILENO);
     errno = ENOSPC;
@@ -195,9 +180,8 @@ static void errno_survives(void **state)
     assert_int_equal(after, ENOSPC);
 }
 
-static void quoting_escapes(void **state)
+TEST(quoting_escapes)
 {
-    (void)state;
     char out[128];
     assert_string_equal(quo_log_quote(quo_slice_of("plain text"), out, sizeof out),
                         "\"plain text\"");
@@ -209,9 +193,8 @@ static void quoting_escapes(void **state)
 }
 
 /* Whatever the room, the value is closed and no escape is cut in two. */
-static void quoting_is_cut_to_fit(void **state)
+TEST(quoting_is_cut_to_fit)
 {
-    (void)state;
     static const char *const fits[] = {
         "",
         "",
@@ -240,22 +223,4 @@ static void quoting_is_cut_to_fit(void **state)
         assert_int_equal(out[size], '#');
         free(out);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(line_is_logfmt_with_a_utc_time, default_level),
-        cmocka_unit_test_setup(event_without_pairs_has_no_trailing_space, default_level),
-        cmocka_unit_test_setup(lower_levels_are_dropped, default_level),
-        cmocka_unit_test_setup(level_names_are_parsed, default_level),
-        cmocka_unit_test_setup(long_lines_are_cut_and_still_end, default_level),
-        cmocka_unit_test_setup(control_bytes_cannot_split_a_line, default_level),
-        cmocka_unit_test_setup(lines_for_the_journal_begin_with_their_priority, default_level),
-        cmocka_unit_test_setup(a_full_pipe_holds_nobody_up, default_level),
-        cmocka_unit_test_setup(errno_survives, default_level),
-        cmocka_unit_test_setup(quoting_escapes, default_level),
-        cmocka_unit_test_setup(quoting_is_cut_to_fit, default_level),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,18 +1,10 @@
 /* The event loop: order within a turn, deadlines, messages from other threads, and steps of the
  * clock. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <dirent.h>
 #include <errno.h>
 #include <pthread.h>
 #include <signal.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 #include <sys/epoll.h>
 #include <sys/resource.h>
 #include <time.h>
@@ -20,6 +12,7 @@
 
 #include "quorate/base.h"
 #include "quorate/loop.h"
+#include "tests/support/test.h"
 
 /* Far longer than anything here takes: only a hang gets there. */
 #define GENEROUS_MS 20000
@@ -65,6 +58,8 @@ static int tear_down(void **state)
     quo_loop_free(*state);
     return 0;
 }
+
+AROUND_EACH_TEST(set_up, tear_down);
 
 /* A log of what ran, in order. */
 static char trace[64];
@@ -142,7 +137,7 @@ static struct step new_step(struct quo_loop *loop, char name)
     };
 }
 
-static void deferred_work_runs_in_order(void **state)
+TEST(deferred_work_runs_in_order)
 {
     struct quo_loop *loop = *state;
     struct step a = new_step(loop, 'a'), b = new_step(loop, 'b'), c = new_step(loop, 'c');
@@ -158,7 +153,7 @@ static void deferred_work_runs_in_order(void **state)
     assert_string_equal(trace, "ac");
 }
 
-static void deferred_work_may_defer_in_the_same_turn(void **state)
+TEST(deferred_work_may_defer_in_the_same_turn)
 {
     struct quo_loop *loop = *state;
     struct step a = new_step(loop, 'a'), b = new_step(loop, 'b');
@@ -168,7 +163,7 @@ static void deferred_work_may_defer_in_the_same_turn(void **state)
     assert_string_equal(trace, "ab");
 }
 
-static void work_that_always_defers_itself_does_not_hold_the_turn(void **state)
+TEST(work_that_always_defers_itself_does_not_hold_the_turn)
 {
     struct quo_loop *loop = *state;
     struct step a = new_step(loop, 'a');
@@ -182,7 +177,7 @@ static void work_that_always_defers_itself_does_not_hold_the_turn(void **state)
     quo_loop_undefer(loop, &a.deferred);
 }
 
-static void a_turn_has_an_order(void **state)
+TEST(a_turn_has_an_order)
 {
     struct quo_loop *loop = *state;
     struct step deferred = new_step(loop, 'd'), hook = new_step(loop, 'h'),
@@ -199,7 +194,7 @@ static void a_turn_has_an_order(void **state)
     quo_loop_remove_timed(loop, &timed.timed);
 }
 
-static void hooks_can_be_removed_by_hooks(void **state)
+TEST(hooks_can_be_removed_by_hooks)
 {
     struct quo_loop *loop = *state;
     struct step a = new_step(loop, 'a'), b = new_step(loop, 'b'), c = new_step(loop, 'c');
@@ -217,7 +212,7 @@ static void hooks_can_be_removed_by_hooks(void **state)
     quo_loop_remove_turn_hook(loop, &c.hook);
 }
 
-static void the_next_deadline_is_kept_without_spinning(void **state)
+TEST(the_next_deadline_is_kept_without_spinning)
 {
     struct quo_loop *loop = *state;
     struct step far = new_step(loop, 'f'), near = new_step(loop, 'n');
@@ -239,7 +234,7 @@ static void the_next_deadline_is_kept_without_spinning(void **state)
     quo_loop_remove_timed(loop, &near.timed);
 }
 
-static void timers_can_be_removed_by_timers(void **state)
+TEST(timers_can_be_removed_by_timers)
 {
     struct quo_loop *loop = *state;
     struct step a = new_step(loop, 'a'), b = new_step(loop, 'b'), c = new_step(loop, 'c');
@@ -269,7 +264,7 @@ static void look_twice(struct quo_deferred *deferred)
     step->expired_us = before_us;
 }
 
-static void time_stands_still_within_a_turn(void **state)
+TEST(time_stands_still_within_a_turn)
 {
     struct quo_loop *loop = *state;
     struct step a = new_step(loop, 'a');
@@ -282,7 +277,7 @@ static void time_stands_still_within_a_turn(void **state)
     assert_true(a.expired_us >= first_us + 2000);
 }
 
-static void random_values_differ(void **state)
+TEST(random_values_differ)
 {
     struct quo_env *env = quo_loop_env(*state);
     struct quo_loop *second = quo_loop_new();
@@ -332,7 +327,7 @@ static void *produce(void *context)
     return NULL;
 }
 
-static void tasks_of_many_threads_arrive_in_order(void **state)
+TEST(tasks_of_many_threads_arrive_in_order)
 {
     struct quo_loop *loop = *state;
     struct producer *producers = calloc(PRODUCERS, sizeof *producers);
@@ -369,7 +364,7 @@ static void bounce(struct quo_task *task)
         ball->mailbox->ops->post(ball->mailbox, task);
 }
 
-static void a_task_may_be_posted_again_from_itself(void **state)
+TEST(a_task_may_be_posted_again_from_itself)
 {
     struct quo_loop *loop = *state;
     struct ball ball = {.task.run = bounce, .mailbox = quo_loop_mailbox(loop)};
@@ -386,7 +381,7 @@ static void *stop_it(void *loop)
     return NULL;
 }
 
-static void a_thread_can_stop_it(void **state)
+TEST(a_thread_can_stop_it)
 {
     for (int i = 0; i < 50; i++) {
         pthread_t thread;
@@ -410,7 +405,7 @@ static void *send_signal(void *main_thread)
     return NULL;
 }
 
-static void a_signal_handler_can_stop_it(void **state)
+TEST(a_signal_handler_can_stop_it)
 {
     signalled = *state;
     struct sigaction action = {.sa_handler = on_signal}, before;
@@ -424,9 +419,25 @@ static void a_signal_handler_can_stop_it(void **state)
     sigaction(SIGUSR1, &before, NULL);
 }
 
-static void loops_give_back_their_descriptors(void **state)
+TEST(a_failed_wait_does_not_end_it)
 {
-    (void)state;
+    struct step step = {.task = {.run = run_task}, .name = 't'};
+    struct quo_mailbox *mailbox = quo_loop_mailbox(*state);
+    const int errors[] = {EINTR, EINVAL, ENOMEM};
+
+    trace[0] = '\0';
+    for (size_t i = 0; i < QUO_COUNT(errors); i++) {
+        wait_fails_with = errors[i];
+        quo_loop_turn(*state, 0);
+        assert_int_equal(wait_fails_with, 0);
+    }
+    mailbox->ops->post(mailbox, &step.task);
+    quo_loop_turn(*state, GENEROUS_MS);
+    assert_string_equal(trace, "t");
+}
+
+TEST_WITH(loops_give_back_their_descriptors, NULL, NULL)
+{
     const size_t before = open_descriptors();
     for (int i = 0; i < 10; i++) {
         struct quo_loop *loop = quo_loop_new();
@@ -438,9 +449,8 @@ static void loops_give_back_their_descriptors(void **state)
     assert_int_equal(open_descriptors(), before);
 }
 
-static void without_descriptors_there_is_no_loop(void **state)
+TEST_WITH(without_descriptors_there_is_no_loop, NULL, NULL)
 {
-    (void)state;
     enum { LIMIT = 64 };
     struct rlimit before, tight;
     getrlimit(RLIMIT_NOFILE, &before);
@@ -465,47 +475,4 @@ static void without_descriptors_there_is_no_loop(void **state)
     assert_null(still_none);
     assert_non_null(loop);
     quo_loop_free(loop);
-}
-
-static void a_failed_wait_does_not_end_it(void **state)
-{
-    struct step step = {.task = {.run = run_task}, .name = 't'};
-    struct quo_mailbox *mailbox = quo_loop_mailbox(*state);
-    const int errors[] = {EINTR, EINVAL, ENOMEM};
-
-    trace[0] = '\0';
-    for (size_t i = 0; i < QUO_COUNT(errors); i++) {
-        wait_fails_with = errors[i];
-        quo_loop_turn(*state, 0);
-        assert_int_equal(wait_fails_with, 0);
-    }
-    mailbox->ops->post(mailbox, &step.task);
-    quo_loop_turn(*state, GENEROUS_MS);
-    assert_string_equal(trace, "t");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(deferred_work_runs_in_order, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(deferred_work_may_defer_in_the_same_turn, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(work_that_always_defers_itself_does_not_hold_the_turn,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_turn_has_an_order, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(hooks_can_be_removed_by_hooks, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_next_deadline_is_kept_without_spinning, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(timers_can_be_removed_by_timers, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(time_stands_still_within_a_turn, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(random_values_differ, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(tasks_of_many_threads_arrive_in_order, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_task_may_be_posted_again_from_itself, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_thread_can_stop_it, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_signal_handler_can_stop_it, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_failed_wait_does_not_end_it, set_up, tear_down),
-        cmocka_unit_test(loops_give_back_their_descriptors),
-        cmocka_unit_test(without_descriptors_there_is_no_loop),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,17 +1,10 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <fcntl.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "quorate/limits.h"
 #include "quorate/metrics.h"
+#include "tests/support/test.h"
 
 /* The n-th growth from now fails; the code under test is compiled in here to see this realloc. */
 static int failing_growth;
@@ -26,9 +19,8 @@ static void *counted_realloc(void *old, size_t size)
 #include "api/runtime/metrics.c"
 #undef realloc
 
-static void text_grows(void **state)
+TEST(text_grows)
 {
-    (void)state;
     struct quo_text text = {0};
     for (int i = 0; i < 20000; i++)
         quo_text_add(&text, "%05d", i);
@@ -42,9 +34,8 @@ static void text_grows(void **state)
     quo_text_free(NULL);
 }
 
-static void bytes_are_appended_as_they_are(void **state)
+TEST(bytes_are_appended_as_they_are)
 {
-    (void)state;
     struct quo_text text = {0};
 
     quo_text_append(&text, NULL, 0);
@@ -61,9 +52,8 @@ static void bytes_are_appended_as_they_are(void **state)
     assert_int_equal(text.size, QUO_TEXT_MAX - 1);
 }
 
-static void every_failed_growth_is_noticed(void **state)
+TEST(every_failed_growth_is_noticed)
 {
-    (void)state;
     int fail_at = 1;
     for (;; fail_at++) {
         struct quo_text text = {0};
@@ -82,9 +72,8 @@ static void every_failed_growth_is_noticed(void **state)
     assert_int_equal(fail_at, 7); /* 4 KiB doubles to 128 KiB in six steps */
 }
 
-static void text_is_limited(void **state)
+TEST(text_is_limited)
 {
-    (void)state;
     struct quo_text text = {0};
     static char mebibyte[1024 * 1024 + 1];
     memset(mebibyte, 'm', sizeof mebibyte - 1);
@@ -95,9 +84,8 @@ static void text_is_limited(void **state)
     quo_text_free(&text);
 }
 
-static void samples_are_written(void **state)
+TEST(samples_are_written)
 {
-    (void)state;
     struct quo_text text = {0};
     quo_metric_head(&text, "quorate_ops_total", "counter", "Operations by level.");
     quo_metric_value(&text, "quorate_ops_total", "level=\"strong\"", 7);
@@ -110,9 +98,8 @@ static void samples_are_written(void **state)
 }
 
 /* The histograms of several loops become one, in seconds, each bucket with all below it. */
-static void histograms_are_summed_and_cumulative(void **state)
+TEST(histograms_are_summed_and_cumulative)
 {
-    (void)state;
     struct quo_histogram a = {0}, b = {0};
     const struct quo_histogram *both[] = {&a, &b};
     struct quo_text text = {0};
@@ -145,9 +132,8 @@ static void histograms_are_summed_and_cumulative(void **state)
     quo_text_free(&text);
 }
 
-static void histogram_without_labels(void **state)
+TEST(histogram_without_labels)
 {
-    (void)state;
     struct quo_text text = {0};
     quo_metric_histogram(&text, "h", "", NULL, 0);
     assert_memory_equal(text.data, "h_bucket{le=\"5e-05\"} 0\n", 23);
@@ -170,9 +156,8 @@ static double process_value(const char *name)
     return value;
 }
 
-static void process_is_described(void **state)
+TEST(process_is_described)
 {
-    (void)state;
     double resident = process_value("process_resident_memory_bytes");
     assert_true(resident > 100e3);
     assert_true(resident <= process_value("process_virtual_memory_bytes"));
@@ -188,26 +173,9 @@ static void process_is_described(void **state)
     assert_true(started <= now + 2 && started > now - 300);
 }
 
-static void cpu_seconds_grow(void **state)
+TEST(cpu_seconds_grow)
 {
-    (void)state;
     double first = process_value("process_cpu_seconds_total");
     while (process_value("process_cpu_seconds_total") < first + 0.03) {
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(text_grows),
-        cmocka_unit_test(bytes_are_appended_as_they_are),
-        cmocka_unit_test(every_failed_growth_is_noticed),
-        cmocka_unit_test(text_is_limited),
-        cmocka_unit_test(samples_are_written),
-        cmocka_unit_test(histograms_are_summed_and_cumulative),
-        cmocka_unit_test(histogram_without_labels),
-        cmocka_unit_test(process_is_described),
-        cmocka_unit_test(cpu_seconds_grow),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

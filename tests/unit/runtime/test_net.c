@@ -1,15 +1,6 @@
 /* Both ends of the frame protocol over real loopback sockets, all in one loop. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <arpa/inet.h>
 #include <errno.h>
-#include <stdio.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/socket.h>
@@ -20,6 +11,7 @@
 #include "quorate/listen.h"
 #include "quorate/loop.h"
 #include "quorate/net.h"
+#include "tests/support/test.h"
 #include "tests/unit/port.h"
 
 #define CLUSTER 0x5150u
@@ -293,6 +285,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(set_up, tear_down);
+
 static void assert_echoes(struct bed *bed, uint32_t peer)
 {
     struct seen *seen = &bed->seen[peer];
@@ -333,7 +327,7 @@ static void end_log(int before)
     close(before);
 }
 
-static void each_reason_for_being_away_is_logged_once(void **state)
+TEST(each_reason_for_being_away_is_logged_once)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -357,7 +351,7 @@ static void each_reason_for_being_away_is_logged_once(void **state)
 
 /* Frames */
 
-static void nothing_can_be_sent_before_the_greeting(void **state)
+TEST_WITH(nothing_can_be_sent_before_the_greeting, set_up_nodes, tear_down)
 {
     struct bed *bed = *state;
     start_proxy(bed, "127.0.0.1");
@@ -367,7 +361,7 @@ static void nothing_can_be_sent_before_the_greeting(void **state)
     assert_echoes(bed, 0);
 }
 
-static void hosts_may_be_names(void **state)
+TEST_WITH(hosts_may_be_names, set_up_nodes, tear_down)
 {
     struct bed *bed = *state;
     start_proxy(bed, "localhost");
@@ -377,7 +371,7 @@ static void hosts_may_be_names(void **state)
 
 /* The first node moves; the second leaves, of which nothing is logged, and another one comes, which
  * gets a number of its own. */
-static void peers_follow_the_map(void **state)
+TEST(peers_follow_the_map)
 {
     struct bed *bed = *state;
     struct node *moved = &bed->nodes[0], *left = &bed->nodes[1];
@@ -424,7 +418,7 @@ static uint64_t now_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-static void frames_of_a_turn_leave_in_one_write(void **state)
+TEST(frames_of_a_turn_leave_in_one_write)
 {
     struct bed *bed = *state;
     const struct quo_net_stats *client = quo_peers_stats(bed->peers);
@@ -454,7 +448,7 @@ static void frames_of_a_turn_leave_in_one_write(void **state)
     assert_true(stat(&client->bytes_in) >= 10000 * sizeof body);
 }
 
-static void the_largest_frames_pass(void **state)
+TEST(the_largest_frames_pass)
 {
     struct bed *bed = *state;
     uint8_t *body = malloc(QUO_FRAME_BODY_MAX);
@@ -475,7 +469,7 @@ static void the_largest_frames_pass(void **state)
 
 /* Limits */
 
-static void too_many_requests_in_flight_are_refused(void **state)
+TEST(too_many_requests_in_flight_are_refused)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -499,7 +493,7 @@ static void too_many_requests_in_flight_are_refused(void **state)
 }
 
 /* Its number stands among those of the replies. */
-static void a_forward_is_in_flight_until_it_is_answered(void **state)
+TEST(a_forward_is_in_flight_until_it_is_answered)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -518,7 +512,7 @@ static void a_forward_is_in_flight_until_it_is_answered(void **state)
     node->held = 0;
 }
 
-static void a_full_outbox_refuses_and_loses_nothing(void **state)
+TEST(a_full_outbox_refuses_and_loses_nothing)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -541,7 +535,7 @@ static void a_full_outbox_refuses_and_loses_nothing(void **state)
 
 /* Coming and going */
 
-static void a_node_that_comes_back_is_found(void **state)
+TEST(a_node_that_comes_back_is_found)
 {
     struct bed *bed = *state;
     for (uint32_t i = 1; i <= 3; i++) {
@@ -563,7 +557,7 @@ static void a_node_that_comes_back_is_found(void **state)
 }
 
 /* Nodes know which of those that connect are proxies. */
-static void proxies_are_told_from_nodes(void **state)
+TEST(proxies_are_told_from_nodes)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -586,7 +580,7 @@ static void proxies_are_told_from_nodes(void **state)
     assert_false(quo_acceptor_any_proxy(transport, &peer));
 }
 
-static void another_replica_is_refused(void **state)
+TEST_WITH(another_replica_is_refused, set_up_nodes, tear_down)
 {
     struct bed *bed = *state;
     stop_node(&bed->nodes[0]);
@@ -602,7 +596,7 @@ static void another_replica_is_refused(void **state)
     assert_echoes(bed, 0);
 }
 
-static void another_cluster_is_refused(void **state)
+TEST_WITH(another_cluster_is_refused, set_up_nodes, tear_down)
 {
     struct bed *bed = *state;
     stop_node(&bed->nodes[0]);
@@ -614,7 +608,7 @@ static void another_cluster_is_refused(void **state)
 }
 
 /* The second of the map's proxies is where the first node is, then where a proxy is. */
-static void proxies_meet_the_other_proxies_of_the_map(void **state)
+TEST_WITH(proxies_meet_the_other_proxies_of_the_map, set_up_nodes, tear_down)
 {
     struct bed *bed = *state;
     bed->map->cluster = CLUSTER;
@@ -827,7 +821,7 @@ static enum quo_status told_for(enum garbage kind)
     }
 }
 
-static void garbage_ends_its_connection_and_no_other(void **state)
+TEST(garbage_ends_its_connection_and_no_other)
 {
     struct bed *bed = *state;
     const struct quo_net_stats *stats = quo_acceptor_stats(bed->nodes[0].acceptor);
@@ -865,7 +859,7 @@ static void garbage_ends_its_connection_and_no_other(void **state)
     assert_int_equal(bed->nodes[0].ups, bed->nodes[0].downs + 1);
 }
 
-static void a_frame_cut_off_is_no_harm(void **state)
+TEST(a_frame_cut_off_is_no_harm)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -886,7 +880,7 @@ static void a_frame_cut_off_is_no_harm(void **state)
 }
 
 /* HELLO of the first release, and of one that knows notes and no zones. */
-static void who_is_of_an_older_release_is_told_apart(void **state)
+TEST(who_is_of_an_older_release_is_told_apart)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -910,7 +904,7 @@ static void who_is_of_an_older_release_is_told_apart(void **state)
     assert_int_equal(quo_acceptor_oldest_peer(transport), QUO_PROTOCOL_NEWEST);
 }
 
-static void a_stranger_that_says_nothing_is_dropped(void **state)
+TEST(a_stranger_that_says_nothing_is_dropped)
 {
     struct bed *bed = *state;
     struct stranger stranger = meet(bed->nodes[0].port);
@@ -939,7 +933,7 @@ static void ask_without_reading(struct bed *bed, struct node *node, struct stran
     } while (stat(&stats->frames_out) + stat(&stats->frames_in) != before);
 }
 
-static void a_peer_that_does_not_read_gets_no_more(void **state)
+TEST(a_peer_that_does_not_read_gets_no_more)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -959,7 +953,7 @@ static void a_peer_that_does_not_read_gets_no_more(void **state)
 }
 
 /* For longer than silence is borne it reads and says nothing: that it reads shows that it lives. */
-static void a_peer_that_reads_slowly_is_kept(void **state)
+TEST(a_peer_that_reads_slowly_is_kept)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -977,7 +971,7 @@ static void a_peer_that_reads_slowly_is_kept(void **state)
     close(stranger.fd);
 }
 
-static void a_peer_that_never_reads_is_dropped(void **state)
+TEST(a_peer_that_never_reads_is_dropped)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -988,7 +982,7 @@ static void a_peer_that_never_reads_is_dropped(void **state)
     assert_echoes(bed, 0);
 }
 
-static void replies_over_the_limit_end_the_connection(void **state)
+TEST(replies_over_the_limit_end_the_connection)
 {
     struct bed *bed = *state;
     struct node *node = &bed->nodes[0];
@@ -1016,7 +1010,7 @@ static void replies_over_the_limit_end_the_connection(void **state)
 }
 
 /* A node of which only the greeting comes. */
-static void a_node_that_falls_silent_is_given_up(void **state)
+TEST_WITH(a_node_that_falls_silent_is_given_up, set_up_nodes, tear_down)
 {
     struct bed *bed = *state;
     stop_node(&bed->nodes[0]);
@@ -1070,7 +1064,7 @@ static void take_end(struct quo_link *link, const struct quo_link_end *end, bool
 }
 
 /* Its loop does not turn, so it hears nothing; the time is made up. */
-static void who_stood_still_gives_nobody_up(void **state)
+TEST_WITH(who_stood_still_gives_nobody_up, set_up_nodes, tear_down)
 {
     static const struct quo_link_ops ops = {take_hello, take_up, NULL, take_end};
     struct bed *bed = *state;
@@ -1097,7 +1091,7 @@ static void who_stood_still_gives_nobody_up(void **state)
     assert_in_range(ticks, 1, QUO_LINK_SILENCE_US / QUO_LINK_TICK_US);
 }
 
-static void idle_connections_stay_up(void **state)
+TEST(idle_connections_stay_up)
 {
     struct bed *bed = *state;
     const time_t start_s = now_s();
@@ -1152,7 +1146,7 @@ static bool has_room_behind_a_crowd(struct bed *bed, bool greeting)
     return is_in;
 }
 
-static void connections_over_the_limit_are_turned_away(void **state)
+TEST(connections_over_the_limit_are_turned_away)
 {
     struct bed *bed = *state;
     const struct quo_net_stats *stats = quo_acceptor_stats(bed->nodes[0].acceptor);
@@ -1166,14 +1160,14 @@ static void connections_over_the_limit_are_turned_away(void **state)
     assert_int_equal(stat(&stats->refused), 1);
 }
 
-static void who_does_not_greet_keeps_nobody_out(void **state)
+TEST(who_does_not_greet_keeps_nobody_out)
 {
     if (!raise_limit(2 * QUO_NODE_CONNS_MAX + 100))
         skip();
     assert_true(has_room_behind_a_crowd(*state, false));
 }
 
-static void without_descriptors_the_listener_waits(void **state)
+TEST(without_descriptors_the_listener_waits)
 {
     struct bed *bed = *state;
     struct stranger stranger = meet(bed->nodes[0].port);
@@ -1197,7 +1191,7 @@ static void without_descriptors_the_listener_waits(void **state)
     close(stranger.fd);
 }
 
-static void closing_the_listeners_keeps_connections(void **state)
+TEST(closing_the_listeners_keeps_connections)
 {
     struct bed *bed = *state;
     quo_acceptor_close_listeners(bed->nodes[0].acceptor);
@@ -1208,7 +1202,7 @@ static void closing_the_listeners_keeps_connections(void **state)
     assert_echoes(bed, 0);
 }
 
-static void freeing_with_frames_under_way_is_clean(void **state)
+TEST(freeing_with_frames_under_way_is_clean)
 {
     struct bed *bed = *state;
     uint8_t *body = calloc(1, MIB);
@@ -1219,50 +1213,4 @@ static void freeing_with_frames_under_way_is_clean(void **state)
     quo_loop_turn(bed->loop, 0);
     assert_int_equal(try_send(bed, 0, 99, quo_slice_of("never leaves")), QUO_OK);
     free(body);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(each_reason_for_being_away_is_logged_once, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(nothing_can_be_sent_before_the_greeting, set_up_nodes,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(hosts_may_be_names, set_up_nodes, tear_down),
-        cmocka_unit_test_setup_teardown(peers_follow_the_map, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(frames_of_a_turn_leave_in_one_write, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(the_largest_frames_pass, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(too_many_requests_in_flight_are_refused, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_forward_is_in_flight_until_it_is_answered, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_full_outbox_refuses_and_loses_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_node_that_comes_back_is_found, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(proxies_are_told_from_nodes, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(another_replica_is_refused, set_up_nodes, tear_down),
-        cmocka_unit_test_setup_teardown(another_cluster_is_refused, set_up_nodes, tear_down),
-        cmocka_unit_test_setup_teardown(proxies_meet_the_other_proxies_of_the_map, set_up_nodes,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(garbage_ends_its_connection_and_no_other, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_frame_cut_off_is_no_harm, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(who_is_of_an_older_release_is_told_apart, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_stranger_that_says_nothing_is_dropped, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_peer_that_does_not_read_gets_no_more, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_peer_that_reads_slowly_is_kept, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_peer_that_never_reads_is_dropped, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(replies_over_the_limit_end_the_connection, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_node_that_falls_silent_is_given_up, set_up_nodes,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(who_stood_still_gives_nobody_up, set_up_nodes, tear_down),
-        cmocka_unit_test_setup_teardown(idle_connections_stay_up, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(connections_over_the_limit_are_turned_away, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(who_does_not_greet_keeps_nobody_out, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(without_descriptors_the_listener_waits, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(closing_the_listeners_keeps_connections, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(freeing_with_frames_under_way_is_clean, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

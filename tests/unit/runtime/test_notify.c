@@ -1,22 +1,13 @@
 /* What a service manager hears of a process. The state is that of a whole life, so the tests are
  * steps of one. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <inttypes.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "quorate/notify.h"
+#include "tests/support/test.h"
 
 static int manager = -1;
 
@@ -46,6 +37,8 @@ static int stop_manager(void **state)
     return close(manager);
 }
 
+AROUND_ALL_TESTS(start_manager, stop_manager);
+
 /* Returns "" if nothing was said. */
 static const char *heard(void)
 {
@@ -56,17 +49,15 @@ static const char *heard(void)
     return message;
 }
 
-static void nothing_is_reloaded_before_the_process_serves(void **state)
+TEST(nothing_is_reloaded_before_the_process_serves)
 {
-    (void)state;
     quo_notify_reloading();
     quo_notify_reloaded();
     assert_string_equal(heard(), "");
 }
 
-static void ready_is_said_once(void **state)
+TEST(ready_is_said_once)
 {
-    (void)state;
     quo_notify_ready();
     assert_string_equal(heard(), "READY=1");
     quo_notify_ready();
@@ -81,12 +72,11 @@ static uint64_t now_us(void)
     return (uint64_t)now.tv_sec * 1000000 + (uint64_t)now.tv_nsec / 1000;
 }
 
-static void reloading_says_when_it_began(void **state)
+TEST(reloading_says_when_it_began)
 {
     const uint64_t before = now_us();
     uint64_t said;
 
-    (void)state;
     quo_notify_reloading();
     assert_int_equal(sscanf(heard(), "RELOADING=1\nMONOTONIC_USEC=%" SCNu64, &said), 1);
     assert_in_range(said, before, now_us());
@@ -94,11 +84,10 @@ static void reloading_says_when_it_began(void **state)
     assert_string_equal(heard(), "READY=1");
 }
 
-static void a_manager_that_is_away_stops_nobody(void **state)
+TEST(a_manager_that_is_away_stops_nobody)
 {
     char name[128];
 
-    (void)state;
     snprintf(name, sizeof name, "%s", getenv("NOTIFY_SOCKET"));
     const char *const unusable[] = {"", "@", "vsock:2:1234", "relative", "/nowhere/notify"};
     for (size_t i = 0; i < sizeof unusable / sizeof *unusable; i++) {
@@ -111,25 +100,12 @@ static void a_manager_that_is_away_stops_nobody(void **state)
     assert_string_equal(heard(), "");
 }
 
-static void nothing_follows_the_end(void **state)
+TEST(nothing_follows_the_end)
 {
-    (void)state;
     quo_notify_stopping();
     assert_string_equal(heard(), "STOPPING=1");
     quo_notify_ready();
     quo_notify_reloading();
     quo_notify_reloaded();
     assert_string_equal(heard(), "");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(nothing_is_reloaded_before_the_process_serves),
-        cmocka_unit_test(ready_is_said_once),
-        cmocka_unit_test(reloading_says_when_it_began),
-        cmocka_unit_test(a_manager_that_is_away_stops_nobody),
-        cmocka_unit_test(nothing_follows_the_end),
-    };
-    return cmocka_run_group_tests(tests, start_manager, stop_manager);
 }

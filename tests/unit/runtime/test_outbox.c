@@ -1,16 +1,10 @@
 /* Frames on their way out: nothing lost or reordered between the two buffers, and memory given
  * back. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "api/runtime/link.h"
 #include "api/runtime/outbox.h"
 #include "quorate/limits.h"
 #include "quorate/rpc.h"
+#include "tests/support/test.h"
 
 static void put(struct quo_outbox *outbox, uint64_t id, size_t body_len)
 {
@@ -55,9 +49,21 @@ static void take_frames(struct wire *wire)
     }
 }
 
-static void frames_leave_whole_and_in_order(void **state)
+/* What is not answered must not count as waiting for an answer, or links fill up. */
+TEST(only_what_is_answered_is_a_request)
 {
-    (void)state;
+    assert_true(quo_link_is_request(QUO_MESSAGE_QUERY) && quo_link_is_request(QUO_MESSAGE_FRESH) &&
+                quo_link_is_request(QUO_MESSAGE_FORWARD) && quo_link_is_request(QUO_MESSAGE_MAP));
+    assert_false(quo_link_is_request(QUO_MESSAGE_EQUAL) || quo_link_is_request(QUO_MESSAGE_REPLY) ||
+                 quo_link_is_request(QUO_MESSAGE_HELLO));
+    assert_true(quo_link_is_reply(QUO_MESSAGE_FRESHNESS) &&
+                quo_link_is_reply(QUO_MESSAGE_FORWARDED));
+    assert_true(quo_link_is_reply(QUO_MESSAGE_MAPPED) && !quo_link_is_reply(QUO_MESSAGE_MAP));
+    assert_false(quo_link_is_reply(QUO_MESSAGE_FORWARD) || quo_link_is_reply(QUO_MESSAGE_EQUAL));
+}
+
+TEST(frames_leave_whole_and_in_order)
+{
     static struct wire wire;
     struct quo_outbox outbox = {0};
     uint64_t put_ids = 0, dice = 12345;
@@ -77,9 +83,8 @@ static void frames_leave_whole_and_in_order(void **state)
     quo_outbox_reset(&outbox);
 }
 
-static void what_is_being_written_stays_in_place(void **state)
+TEST(what_is_being_written_stays_in_place)
 {
-    (void)state;
     struct quo_outbox outbox = {0};
     put(&outbox, 1, 100);
     struct quo_slice next = quo_outbox_next(&outbox, 50);
@@ -108,9 +113,8 @@ static void cycle(struct quo_outbox *outbox, size_t body_len)
     quo_outbox_written(outbox, next.len);
 }
 
-static void memory_of_a_burst_is_given_back(void **state)
+TEST(memory_of_a_burst_is_given_back)
 {
-    (void)state;
     struct quo_outbox outbox = {0};
     cycle(&outbox, QUO_FRAME_BODY_MAX);
     cycle(&outbox, QUO_FRAME_BODY_MAX);
@@ -130,29 +134,4 @@ static void memory_of_a_burst_is_given_back(void **state)
     assert_ptr_equal(outbox.filling.data, data);
     quo_outbox_reset(&outbox);
     assert_int_equal(memory_of(&outbox), 0);
-}
-
-/* What is not answered must not count as waiting for an answer, or links fill up. */
-static void only_what_is_answered_is_a_request(void **state)
-{
-    (void)state;
-    assert_true(quo_link_is_request(QUO_MESSAGE_QUERY) && quo_link_is_request(QUO_MESSAGE_FRESH) &&
-                quo_link_is_request(QUO_MESSAGE_FORWARD) && quo_link_is_request(QUO_MESSAGE_MAP));
-    assert_false(quo_link_is_request(QUO_MESSAGE_EQUAL) || quo_link_is_request(QUO_MESSAGE_REPLY) ||
-                 quo_link_is_request(QUO_MESSAGE_HELLO));
-    assert_true(quo_link_is_reply(QUO_MESSAGE_FRESHNESS) &&
-                quo_link_is_reply(QUO_MESSAGE_FORWARDED));
-    assert_true(quo_link_is_reply(QUO_MESSAGE_MAPPED) && !quo_link_is_reply(QUO_MESSAGE_MAP));
-    assert_false(quo_link_is_reply(QUO_MESSAGE_FORWARD) || quo_link_is_reply(QUO_MESSAGE_EQUAL));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_what_is_answered_is_a_request),
-        cmocka_unit_test(frames_leave_whole_and_in_order),
-        cmocka_unit_test(what_is_being_written_stays_in_place),
-        cmocka_unit_test(memory_of_a_burst_is_given_back),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

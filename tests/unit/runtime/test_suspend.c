@@ -1,16 +1,10 @@
 /* The time for which a machine was suspended counts: ages are told by the loop's clock. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "quorate/loop.h"
+#include "tests/support/test.h"
 
 #define HOUR_S 3600
 
@@ -26,22 +20,14 @@ int clock_gettime(clockid_t clock, struct timespec *ret_now)
     return status;
 }
 
-static void an_hour_of_sleep_is_an_hour(void **state)
+TEST(an_hour_of_sleep_is_an_hour)
 {
     struct quo_loop *loop = quo_loop_new();
 
-    (void)state;
     assert_non_null(loop);
     const uint64_t before_us = quo_mono_us(quo_loop_env(loop));
     slept_s = HOUR_S;
     quo_loop_turn(loop, 0);
     assert_true(quo_mono_us(quo_loop_env(loop)) - before_us >= HOUR_S * UINT64_C(1000000));
     quo_loop_free(loop);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(an_hour_of_sleep_is_an_hour)};
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

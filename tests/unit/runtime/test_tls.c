@@ -2,7 +2,6 @@
 #include "tests/unit/runtime/certificates.h"
 
 #include <openssl/err.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -87,6 +86,8 @@ static int tear_down(void **state)
     unlink(log_path);
     return rmdir(folder);
 }
+
+AROUND_ALL_TESTS(set_up, tear_down);
 
 /* Two ends */
 
@@ -210,9 +211,8 @@ static bool try(struct quo_tls *tls, int version, const char *protocols, const c
     return done;
 }
 
-static void versions_and_protocols(void **state)
+TEST(versions_and_protocols)
 {
-    (void)state;
     make_certificate(-DAY, DAY);
     struct quo_tls *tls = make("");
 
@@ -228,9 +228,8 @@ static void versions_and_protocols(void **state)
     quo_tls_free(tls);
 }
 
-static void who_has_no_certificate_is_refused(void **state)
+TEST(who_has_no_certificate_is_refused)
 {
-    (void)state;
     make_certificate(-DAY, DAY);
     struct quo_tls *tls = make(certificate_path);
     SSL_CTX *server = quo_tls_acquire(tls);
@@ -286,9 +285,8 @@ static SSL_CTX *make_certified_client(int version)
     return client;
 }
 
-static void no_session_outlives_the_certificate(void **state)
+TEST(no_session_outlives_the_certificate)
 {
-    (void)state;
     make_certificate(-DAY, 1000);
     struct quo_tls *tls = make(certificate_path);
     SSL_CTX *server = quo_tls_acquire(tls);
@@ -322,9 +320,8 @@ static void no_session_outlives_the_certificate(void **state)
 }
 
 /* Where certificates are optional, too, and what was wrong with one may be over. */
-static void a_fault_is_that_of_the_moment(void **state)
+TEST(a_fault_is_that_of_the_moment)
 {
-    (void)state;
     make_certificate(500, 1000);
     struct quo_tls *tls = make_for(certificate_path, true);
     SSL_CTX *server = quo_tls_acquire(tls);
@@ -352,9 +349,8 @@ static void a_fault_is_that_of_the_moment(void **state)
     quo_tls_free(tls);
 }
 
-static void who_has_none_resumes_as_well(void **state)
+TEST(who_has_none_resumes_as_well)
 {
-    (void)state;
     make_certificate(-DAY, 1000);
     struct quo_tls *tls = make("");
     SSL_CTX *server = quo_tls_acquire(tls);
@@ -374,9 +370,8 @@ static void who_has_none_resumes_as_well(void **state)
     quo_tls_free(tls);
 }
 
-static void the_reason_of_a_failure(void **state)
+TEST(the_reason_of_a_failure)
 {
-    (void)state;
     make_certificate(-DAY, DAY);
     struct quo_tls *tls = make("");
     SSL_CTX *server = quo_tls_acquire(tls), *client = make_client(TLS1_3_VERSION, NULL);
@@ -394,9 +389,8 @@ static void the_reason_of_a_failure(void **state)
     quo_tls_free(tls);
 }
 
-static void the_end_is_announced(void **state)
+TEST(the_end_is_announced)
 {
-    (void)state;
     make_certificate(-DAY, DAY);
     struct quo_tls *tls = make("");
     SSL_CTX *server = quo_tls_acquire(tls), *client = make_client(TLS1_3_VERSION, NULL);
@@ -417,11 +411,10 @@ static void the_end_is_announced(void **state)
     quo_tls_free(tls);
 }
 
-static void a_reload_is_for_later_connections(void **state)
+TEST(a_reload_is_for_later_connections)
 {
     char why[256] = "";
 
-    (void)state;
     make_certificate(-DAY, DAY);
     struct quo_tls *tls = make("");
     SSL_CTX *before = quo_tls_acquire(tls);
@@ -449,14 +442,13 @@ static void a_reload_is_for_later_connections(void **state)
     quo_tls_free(NULL);
 }
 
-static void a_key_of_another_certificate(void **state)
+TEST(a_key_of_another_certificate)
 {
     const struct quo_tls_options options = {
         .certificate = certificate_path, .key = other_key_path, .client_ca = ""};
     struct quo_tls *tls = NULL;
     char why[256] = "";
 
-    (void)state;
     make_certificate(-DAY, DAY);
     EVP_PKEY_free(make_key(other_key_path));
     assert_int_equal(quo_tls_new(&options, &tls, why, sizeof why), QUO_INVALID);
@@ -499,7 +491,22 @@ static void append_pem(const char *path, const X509 *certificate)
     fclose(file);
 }
 
-static void the_first_end_of_a_chain_counts(void **state)
+TEST(certificates_that_are_not_valid_now)
+{
+    char line[1024];
+
+    log_of(-DAY, DAY, line, sizeof line);
+    assert_non_null(strstr(line, "level=info event=tls.certificate "));
+    assert_non_null(strstr(line, "subject=\"/CN=test\" state=valid expires="));
+    log_of(-2 * DAY, -DAY, line, sizeof line);
+    assert_non_null(strstr(line, "level=warn event=tls.certificate "));
+    assert_non_null(strstr(line, "state=expired"));
+    log_of(DAY, 2 * DAY, line, sizeof line);
+    assert_non_null(strstr(line, "level=warn event=tls.certificate "));
+    assert_non_null(strstr(line, "state=not-yet-valid"));
+}
+
+TEST(the_first_end_of_a_chain_counts)
 {
     struct signer root = sign(NULL, "root", NULL, -DAY, 900 * DAY);
     struct signer between = sign(&root, "between", NULL, -DAY, 50 * DAY);
@@ -508,7 +515,6 @@ static void the_first_end_of_a_chain_counts(void **state)
     char text[2048], end[32];
     struct tm utc;
 
-    (void)state;
     write_pem(certificate_path, own.certificate, NULL);
     write_pem(key_path, NULL, own.key);
     append_pem(certificate_path, renewed.certificate);
@@ -529,7 +535,7 @@ static void the_first_end_of_a_chain_counts(void **state)
     free_signer(&root);
 }
 
-static void a_chain_in_the_wrong_order(void **state)
+TEST(a_chain_in_the_wrong_order)
 {
     struct signer root = sign(NULL, "root", NULL, -DAY, DAY);
     struct signer own = sign(&root, "own", "DNS:own", -DAY, DAY);
@@ -538,7 +544,6 @@ static void a_chain_in_the_wrong_order(void **state)
     struct quo_tls *tls = NULL;
     char why[256] = "";
 
-    (void)state;
     write_pem(certificate_path, root.certificate, NULL);
     append_pem(certificate_path, own.certificate);
     write_pem(key_path, NULL, own.key);
@@ -548,12 +553,11 @@ static void a_chain_in_the_wrong_order(void **state)
     free_signer(&root);
 }
 
-static void an_authority_of_clients_that_has_ended(void **state)
+TEST(an_authority_of_clients_that_has_ended)
 {
     struct signer old = sign(NULL, "old", NULL, -2 * DAY, -DAY);
     char text[2048];
 
-    (void)state;
     make_certificate(-DAY, DAY);
     write_pem(other_key_path, old.certificate, NULL);
     log_of_files(other_key_path, text, sizeof text);
@@ -563,13 +567,12 @@ static void an_authority_of_clients_that_has_ended(void **state)
 }
 
 /* Of those who sign the clients' certificates, only the one that is named is needed. */
-static void an_authority_without_its_root(void **state)
+TEST(an_authority_without_its_root)
 {
     struct signer root = sign(NULL, "root", NULL, -DAY, DAY);
     struct signer between = sign(&root, "between", NULL, -DAY, DAY);
     struct signer own = sign(&between, "own", "DNS:own", -DAY, DAY);
 
-    (void)state;
     write_pem(certificate_path, own.certificate, NULL);
     write_pem(key_path, NULL, own.key);
     write_pem(other_key_path, between.certificate, NULL);
@@ -585,42 +588,4 @@ static void an_authority_without_its_root(void **state)
     free_signer(&own);
     free_signer(&between);
     free_signer(&root);
-}
-
-static void certificates_that_are_not_valid_now(void **state)
-{
-    char line[1024];
-
-    (void)state;
-    log_of(-DAY, DAY, line, sizeof line);
-    assert_non_null(strstr(line, "level=info event=tls.certificate "));
-    assert_non_null(strstr(line, "subject=\"/CN=test\" state=valid expires="));
-    log_of(-2 * DAY, -DAY, line, sizeof line);
-    assert_non_null(strstr(line, "level=warn event=tls.certificate "));
-    assert_non_null(strstr(line, "state=expired"));
-    log_of(DAY, 2 * DAY, line, sizeof line);
-    assert_non_null(strstr(line, "level=warn event=tls.certificate "));
-    assert_non_null(strstr(line, "state=not-yet-valid"));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(versions_and_protocols),
-        cmocka_unit_test(who_has_no_certificate_is_refused),
-        cmocka_unit_test(no_session_outlives_the_certificate),
-        cmocka_unit_test(a_fault_is_that_of_the_moment),
-        cmocka_unit_test(who_has_none_resumes_as_well),
-        cmocka_unit_test(the_reason_of_a_failure),
-        cmocka_unit_test(the_end_is_announced),
-        cmocka_unit_test(a_reload_is_for_later_connections),
-        cmocka_unit_test(a_key_of_another_certificate),
-        cmocka_unit_test(certificates_that_are_not_valid_now),
-        cmocka_unit_test(the_first_end_of_a_chain_counts),
-        cmocka_unit_test(a_chain_in_the_wrong_order),
-        cmocka_unit_test(an_authority_of_clients_that_has_ended),
-        cmocka_unit_test(an_authority_without_its_root),
-    };
-
-    return cmocka_run_group_tests(tests, set_up, tear_down);
 }

@@ -1,12 +1,6 @@
 /* What one event loop has logged, another one need not say again. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "api/runtime/twice_told.h"
+#include "tests/support/test.h"
 
 static struct quo_twice_told told;
 static const char loops[2];
@@ -17,9 +11,8 @@ static bool is_told(int loop, const char *event, const char *peer, uint64_t seco
                              second * 1000000);
 }
 
-static void only_another_loop_is_spared_and_not_for_long(void **state)
+TEST(only_another_loop_is_spared_and_not_for_long)
 {
-    (void)state;
     assert_false(is_told(0, "down", "node-1", 100));
     assert_true(is_told(1, "down", "node-1", 101));
     assert_false(is_told(0, "down", "node-1", 102)); /* it has been up again meanwhile */
@@ -30,22 +23,12 @@ static void only_another_loop_is_spared_and_not_for_long(void **state)
 }
 
 /* All loops lose a peer at about the same time, and each reads the clock for itself. */
-static void one_of_many_loops_tells(void **state)
+TEST(one_of_many_loops_tells)
 {
-    (void)state;
     for (uintptr_t loop = 0; loop < 1000; loop++) {
         const uint64_t second = 200 - (loop & 1);
         assert_int_equal(quo_is_twice_told(&told, (const void *)(loop * 4096), "down", "node-3",
                                            quo_slice_of("gone"), second * 1000000),
                          loop > 0);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(only_another_loop_is_spared_and_not_for_long),
-        cmocka_unit_test(one_of_many_loops_tells),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,18 +1,11 @@
 /* Lanes: what one loop sends arrives whole, in order and once at another, with mailboxes that the
  * test empties by hand, and with real loops in threads of their own. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include <pthread.h>
 #include <stdatomic.h>
-#include <stdlib.h>
 
 #include "proxy/proposers/seats.h"
 #include "quorate/loop.h"
+#include "tests/support/test.h"
 
 /* Mailboxes by hand */
 
@@ -135,6 +128,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(set_up, tear_down);
+
 static void run_tasks(struct hand *hand)
 {
     const uint32_t count = hand->task_count;
@@ -144,7 +139,7 @@ static void run_tasks(struct hand *hand)
         hand->tasks[i]->run(hand->tasks[i]);
 }
 
-static void the_others_are_up_from_the_first_turn(void **state)
+TEST(the_others_are_up_from_the_first_turn)
 {
     struct bed *bed = *state;
 
@@ -157,7 +152,7 @@ static void the_others_are_up_from_the_first_turn(void **state)
         assert_int_equal(bed->hands[i].task_count, 0);
 }
 
-static void frames_leave_at_the_end_of_the_turn_in_one_task(void **state)
+TEST(frames_leave_at_the_end_of_the_turn_in_one_task)
 {
     struct bed *bed = *state;
     struct hand *to = &bed->hands[2];
@@ -178,7 +173,7 @@ static void frames_leave_at_the_end_of_the_turn_in_one_task(void **state)
     assert_int_equal(to->last_len, 100);
 }
 
-static void turns_that_were_not_taken_wait_in_order_for_one_task(void **state)
+TEST(turns_that_were_not_taken_wait_in_order_for_one_task)
 {
     struct bed *bed = *state;
     struct hand *to = &bed->hands[0];
@@ -203,7 +198,7 @@ static void turns_that_were_not_taken_wait_in_order_for_one_task(void **state)
     assert_int_equal(to->last_len, 0);
 }
 
-static void frames_of_every_length_arrive_whole(void **state)
+TEST(frames_of_every_length_arrive_whole)
 {
     struct bed *bed = *state;
     struct hand *to = &bed->hands[1];
@@ -224,7 +219,7 @@ static void frames_of_every_length_arrive_whole(void **state)
     assert_int_equal(to->sum, sum + 1);
 }
 
-static void an_answer_from_within_leaves_at_that_turn_s_end(void **state)
+TEST(an_answer_from_within_leaves_at_that_turn_s_end)
 {
     struct bed *bed = *state;
     struct hand *from = &bed->hands[0], *to = &bed->hands[1];
@@ -242,7 +237,7 @@ static void an_answer_from_within_leaves_at_that_turn_s_end(void **state)
     assert_int_equal(from->last_len, 10);
 }
 
-static void too_many_frames_are_refused_until_some_are_taken(void **state)
+TEST(too_many_frames_are_refused_until_some_are_taken)
 {
     struct bed *bed = *state;
     struct hand *from = &bed->hands[0], *to = &bed->hands[1];
@@ -262,7 +257,7 @@ static void too_many_frames_are_refused_until_some_are_taken(void **state)
     }
 }
 
-static void too_many_bytes_are_refused_until_some_are_taken(void **state)
+TEST(too_many_bytes_are_refused_until_some_are_taken)
 {
     struct bed *bed = *state;
     struct hand *from = &bed->hands[0], *to = &bed->hands[1];
@@ -280,7 +275,7 @@ static void too_many_bytes_are_refused_until_some_are_taken(void **state)
     }
 }
 
-static void what_was_not_taken_is_freed(void **state)
+TEST(what_was_not_taken_is_freed)
 {
     struct bed *bed = *state;
 
@@ -459,11 +454,10 @@ static void run_crowd(struct crowd *crowd)
     pthread_barrier_destroy(&crowd->barrier);
 }
 
-static void loops_exchange_frames_both_ways(void **state)
+TEST_WITH(loops_exchange_frames_both_ways, NULL, NULL)
 {
     struct crowd *crowd = calloc(1, sizeof *crowd);
 
-    (void)state;
     assert_non_null(crowd);
     run_crowd(crowd);
     for (uint32_t i = 0; i < LOOPS; i++) {
@@ -478,9 +472,8 @@ static void loops_exchange_frames_both_ways(void **state)
 }
 
 /* The first that has seen enough stops all: what is under way then is dropped, and freed. */
-static void loops_stop_with_frames_under_way(void **state)
+TEST_WITH(loops_stop_with_frames_under_way, NULL, NULL)
 {
-    (void)state;
     for (int round = 0; round < 5; round++) {
         struct crowd *crowd = calloc(1, sizeof *crowd);
 
@@ -493,26 +486,4 @@ static void loops_stop_with_frames_under_way(void **state)
         }
         free(crowd);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_others_are_up_from_the_first_turn, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(frames_leave_at_the_end_of_the_turn_in_one_task, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(turns_that_were_not_taken_wait_in_order_for_one_task,
-                                        set_up, tear_down),
-        cmocka_unit_test_setup_teardown(frames_of_every_length_arrive_whole, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(an_answer_from_within_leaves_at_that_turn_s_end, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(too_many_frames_are_refused_until_some_are_taken, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(too_many_bytes_are_refused_until_some_are_taken, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(what_was_not_taken_is_freed, set_up, tear_down),
-        cmocka_unit_test(loops_exchange_frames_both_ways),
-        cmocka_unit_test(loops_stop_with_frames_under_way),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,20 +1,12 @@
 /* Seats: three transports under one numbering; then the real ones, two proxies of two loops each
  * that hand each other frames over loopback. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
 #include "proxy/proposers/seats.h"
 #include "quorate/listen.h"
 #include "quorate/loop.h"
+#include "tests/support/test.h"
 #include "tests/unit/port.h"
 
 /* Numbering */
@@ -125,6 +117,8 @@ static int tear_down(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(set_up, tear_down);
+
 static void assert_leads_to(struct bed *bed, uint64_t seat, struct fake *fake, uint64_t peer)
 {
     const uint32_t calls = fake->calls;
@@ -140,7 +134,7 @@ static void assert_leads_to(struct bed *bed, uint64_t seat, struct fake *fake, u
     assert_int_equal(fake->body_len, 10);
 }
 
-static void seats_lead_to_loops_proxies_and_guests(void **state)
+TEST(seats_lead_to_loops_proxies_and_guests)
 {
     struct bed *bed = *state;
 
@@ -162,7 +156,7 @@ static void tell(struct fake *fake, uint64_t peer)
     transport->events->on_down(transport->receiver, peer);
 }
 
-static void events_come_from_seats(void **state)
+TEST(events_come_from_seats)
 {
     struct bed *bed = *state;
 
@@ -174,14 +168,13 @@ static void events_come_from_seats(void **state)
                                     "up 100050001;forward 100050001;down 100050001;");
 }
 
-static void a_seat_that_nobody_has_is_unavailable(void **state)
+TEST_WITH(a_seat_that_nobody_has_is_unavailable, NULL, NULL)
 {
     const struct quo_seats_options options = {.loops = 1};
     struct quo_seats_transport *seats = quo_seats_new(&options);
     const uint64_t nobody[] = {0, 1, 64, QUO_SEATS_GUESTS};
     uint8_t *body;
 
-    (void)state;
     assert_non_null(seats);
     struct quo_transport *transport = quo_seats_transport_of(seats);
     for (size_t i = 0; i < QUO_COUNT(nobody); i++)
@@ -190,7 +183,7 @@ static void a_seat_that_nobody_has_is_unavailable(void **state)
     quo_seats_free(NULL);
 }
 
-static void a_refusal_is_passed_on(void **state)
+TEST(a_refusal_is_passed_on)
 {
     struct bed *bed = *state;
     uint8_t *body;
@@ -201,7 +194,7 @@ static void a_refusal_is_passed_on(void **state)
     assert_int_equal(bed->transport->ops->reserve(bed->transport, 3, 1, &body), QUO_UNAVAILABLE);
 }
 
-static void when_draining_guests_are_turned_down(void **state)
+TEST(when_draining_guests_are_turned_down)
 {
     struct bed *bed = *state;
     const struct quo_transport *guests = &bed->acceptor.transport;
@@ -516,7 +509,7 @@ static bool exchange_all(struct pair *pair)
     return done;
 }
 
-static void proxies_and_loops_exchange_frames(void **state)
+TEST_WITH(proxies_and_loops_exchange_frames, set_up_pair, tear_down_pair)
 {
     struct pair *pair = *state;
 
@@ -526,7 +519,7 @@ static void proxies_and_loops_exchange_frames(void **state)
         assert_int_equal(guests_of(&pair->proxies[i]), LOOPS);
 }
 
-static void a_proxy_that_comes_back_is_found(void **state)
+TEST_WITH(a_proxy_that_comes_back_is_found, set_up_pair, tear_down_pair)
 {
     struct pair *pair = *state;
     struct worker *stays = pair->proxies[0].workers;
@@ -550,7 +543,7 @@ static void a_proxy_that_comes_back_is_found(void **state)
     TURN_UNTIL(pair, exchange_all(pair));
 }
 
-static void a_stopping_proxy_turns_guests_down(void **state)
+TEST_WITH(a_stopping_proxy_turns_guests_down, set_up_pair, tear_down_pair)
 {
     struct pair *pair = *state;
     struct worker *worker = &pair->proxies[0].workers[0];
@@ -572,22 +565,4 @@ static void a_stopping_proxy_turns_guests_down(void **state)
     assert_string_equal(bed.trace, "frame 3;");
     transport->events = &pair_events;
     transport->receiver = worker;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(seats_lead_to_loops_proxies_and_guests, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(events_come_from_seats, set_up, tear_down),
-        cmocka_unit_test(a_seat_that_nobody_has_is_unavailable),
-        cmocka_unit_test_setup_teardown(a_refusal_is_passed_on, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(when_draining_guests_are_turned_down, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(proxies_and_loops_exchange_frames, set_up_pair,
-                                        tear_down_pair),
-        cmocka_unit_test_setup_teardown(a_proxy_that_comes_back_is_found, set_up_pair,
-                                        tear_down_pair),
-        cmocka_unit_test_setup_teardown(a_stopping_proxy_turns_guests_down, set_up_pair,
-                                        tear_down_pair),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

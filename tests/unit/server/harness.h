@@ -3,18 +3,10 @@
 #ifndef QUORATE_TESTS_SERVER_HARNESS_H
 #define QUORATE_TESTS_SERVER_HARNESS_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
-
 #include "quorate/record.h"
 #include "storage-node/background/background.h"
 #include "storage-node/engine/store_memory.h"
+#include "tests/support/test.h"
 
 enum { SELF = 11, SECOND = 22, THIRD = 33, STRANGER = 44 };
 enum { NS_LWW = 1, NS_CAS = 2, NS_MIXED = 3, NS_CRDT = 4 };

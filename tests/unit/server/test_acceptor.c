@@ -302,9 +302,8 @@ static void live(uint64_t seed, uint32_t ns, struct world *total)
     free(world);
 }
 
-static void test_word_of_an_acceptor(void **state)
+TEST(test_word_of_an_acceptor)
 {
-    (void)state;
     static struct world cas, mixed;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(LIVES); seeds_next(&seeds, &seed);) {
@@ -321,12 +320,4 @@ static void test_word_of_an_acceptor(void **state)
     }
     assert_int_equal(cas.superseded, 0);
     assert_true(mixed.superseded > LIVES / 10);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_word_of_an_acceptor),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,9 +27,8 @@ static void write_at(struct cluster *c, uint32_t node, const char *key, uint64_t
     cluster_run(c, 10000);
 }
 
-static void test_it_gets_what_each_of_the_old_ones_has(void **state)
+TEST(test_it_gets_what_each_of_the_old_ones_has)
 {
-    (void)state;
     static uint8_t large[QUO_SCAN_BYTES_MAX + 1];
     struct cluster c;
     cluster_prepare(&c, 1);
@@ -54,9 +53,8 @@ static void test_it_gets_what_each_of_the_old_ones_has(void **state)
 }
 
 /* Pages of many namespaces and collections, more than one of each. */
-static void test_pages_bring_it_all(void **state)
+TEST(test_pages_bring_it_all)
 {
-    (void)state;
     enum { KEYS = 2500 };
     static const struct {
         uint32_t ns;
@@ -112,9 +110,8 @@ static uint64_t count_scans(const struct cluster *c)
 }
 
 /* The old ones need not even read to tell it: their disks could not. */
-static void test_it_asks_once_where_there_is_nothing(void **state)
+TEST(test_it_asks_once_where_there_is_nothing)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 9);
     cluster_run(&c, SECOND_US);
@@ -132,9 +129,8 @@ static void test_it_asks_once_where_there_is_nothing(void **state)
 }
 
 /* Not of the other namespaces and their collections, nor of those of the other partitions. */
-static void test_it_asks_for_pages_of_what_has_records(void **state)
+TEST(test_it_asks_for_pages_of_what_has_records)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 12);
     for (uint32_t node = 0; node < COMER; node++)
@@ -163,9 +159,35 @@ static void leave_something(struct cluster *c)
     assert_int_equal(count_in(c, COMER, QUO_FAMILY_PROMISE), 1);
 }
 
-static void test_it_begins_with_nothing(void **state)
+/* Clients of all nodes wait for the processor while a new replica asks for page after page. */
+TEST(test_it_asks_for_pages_at_an_even_pace)
 {
-    (void)state;
+    enum { WINDOW_MS = 10, USUAL = WINDOW_MS * (QUO_FILL_RATE / QUO_FILL_OVERHEAD) / 1000 };
+    struct cluster c;
+    uint64_t before = 0, most = 0;
+    cluster_start(&c, 10);
+    for (uint32_t i = 0; i < c.map->partition_count; i++)
+        client_put(&c, 0, (uint16_t)i, NS_LWW, "key", i + 1, quo_slice_of("v"));
+    cluster_run(&c, 10000);
+    moves_publish(&c, QUO_ENTRY_JOINT);
+    for (uint32_t i = 0; i < c.map->partition_count; i++)
+        c.map->entries[i] = c.map->entries[MOVED];
+    c.map->entries_digest = quo_map_digest_entries(c.map);
+    moves_tell_all(&c);
+    links_set(&c, true);
+    for (int i = 0; i < 1000 && moves_report(&c, COMER).stage < QUO_MOVING_READY; i++) {
+        cluster_run(&c, WINDOW_MS * 1000);
+        const uint64_t scans = count_scans(&c);
+        most = QUO_MAX(most, scans - before);
+        before = scans;
+    }
+    assert_int_equal(moves_report(&c, COMER).stage, QUO_MOVING_READY);
+    assert_in_range(most, 1, 3 * USUAL / 2);
+    cluster_stop(&c);
+}
+
+TEST(test_it_begins_with_nothing)
+{
     struct cluster c;
     cluster_start(&c, 3);
     leave_something(&c);
@@ -194,9 +216,8 @@ static void test_it_begins_with_nothing(void **state)
 }
 
 /* The leaver falls silent. What was got goes on to count, what was found equal does not. */
-static void test_it_goes_on_when_the_leaver_is_gone(void **state)
+TEST(test_it_goes_on_when_the_leaver_is_gone)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 4);
     write_at(&c, 0, "a", 1);
@@ -238,9 +259,8 @@ static void await_answer_for_pages(struct cluster *c)
 
 /* The leaver has nothing, which is all that there is to take while it alone can be asked. When the
  * answer comes it does not vote any more, and somebody who does has a record. */
-static void test_it_takes_no_answer_that_an_earlier_entry_asked_for(void **state)
+TEST(test_it_takes_no_answer_that_an_earlier_entry_asked_for)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 11);
     write_at(&c, 0, "a", 1);
@@ -259,9 +279,8 @@ static void test_it_takes_no_answer_that_an_earlier_entry_asked_for(void **state
 }
 
 /* If that was taken back in between, it begins anew. */
-static void test_a_move_that_was_taken_back_counts_for_nothing(void **state)
+TEST(test_a_move_that_was_taken_back_counts_for_nothing)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 5);
     moves_publish(&c, QUO_ENTRY_JOINT);
@@ -278,9 +297,8 @@ static void test_a_move_that_was_taken_back_counts_for_nothing(void **state)
     cluster_stop(&c);
 }
 
-static void test_it_takes_over_the_highest_gate_at_last(void **state)
+TEST(test_it_takes_over_the_highest_gate_at_last)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 6);
     for (uint32_t i = 0; i < COMER; i++)
@@ -311,9 +329,8 @@ static void note_outdated(struct quo_store *store, struct quo_slice key, uint64_
     outdated_bytes += bytes;
 }
 
-static void test_who_has_left_deletes_it_later(void **state)
+TEST(test_who_has_left_deletes_it_later)
 {
-    (void)state;
     struct cluster c;
     cluster_prepare(&c, 7);
     c.options.leave_keep_us = MINUTE_US;
@@ -355,9 +372,8 @@ static void give_all(struct cluster *c, uint64_t first)
 
 /* While it waits to be added it has nothing to compare. Of two it is who has the smaller id that
  * compares. */
-static void test_it_is_compared_however_long_it_has_waited(void **state)
+TEST(test_it_is_compared_however_long_it_has_waited)
 {
-    (void)state;
     struct cluster c;
     cluster_prepare(&c, 8);
     give_all(&c, STRANGER);
@@ -371,51 +387,4 @@ static void test_it_is_compared_however_long_it_has_waited(void **state)
     for (uint32_t node = 0; node < COMER; node++)
         assert_int_equal(quo_server_differing(c.nodes[node].server), 0);
     cluster_stop(&c);
-}
-
-/* Clients of all nodes wait for the processor while a new replica asks for page after page. */
-static void test_it_asks_for_pages_at_an_even_pace(void **state)
-{
-    (void)state;
-    enum { WINDOW_MS = 10, USUAL = WINDOW_MS * (QUO_FILL_RATE / QUO_FILL_OVERHEAD) / 1000 };
-    struct cluster c;
-    uint64_t before = 0, most = 0;
-    cluster_start(&c, 10);
-    for (uint32_t i = 0; i < c.map->partition_count; i++)
-        client_put(&c, 0, (uint16_t)i, NS_LWW, "key", i + 1, quo_slice_of("v"));
-    cluster_run(&c, 10000);
-    moves_publish(&c, QUO_ENTRY_JOINT);
-    for (uint32_t i = 0; i < c.map->partition_count; i++)
-        c.map->entries[i] = c.map->entries[MOVED];
-    c.map->entries_digest = quo_map_digest_entries(c.map);
-    moves_tell_all(&c);
-    links_set(&c, true);
-    for (int i = 0; i < 1000 && moves_report(&c, COMER).stage < QUO_MOVING_READY; i++) {
-        cluster_run(&c, WINDOW_MS * 1000);
-        const uint64_t scans = count_scans(&c);
-        most = QUO_MAX(most, scans - before);
-        before = scans;
-    }
-    assert_int_equal(moves_report(&c, COMER).stage, QUO_MOVING_READY);
-    assert_in_range(most, 1, 3 * USUAL / 2);
-    cluster_stop(&c);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_it_gets_what_each_of_the_old_ones_has),
-        cmocka_unit_test(test_pages_bring_it_all),
-        cmocka_unit_test(test_it_asks_once_where_there_is_nothing),
-        cmocka_unit_test(test_it_asks_for_pages_of_what_has_records),
-        cmocka_unit_test(test_it_asks_for_pages_at_an_even_pace),
-        cmocka_unit_test(test_it_begins_with_nothing),
-        cmocka_unit_test(test_it_goes_on_when_the_leaver_is_gone),
-        cmocka_unit_test(test_it_takes_no_answer_that_an_earlier_entry_asked_for),
-        cmocka_unit_test(test_a_move_that_was_taken_back_counts_for_nothing),
-        cmocka_unit_test(test_it_takes_over_the_highest_gate_at_last),
-        cmocka_unit_test(test_who_has_left_deletes_it_later),
-        cmocka_unit_test(test_it_is_compared_however_long_it_has_waited),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

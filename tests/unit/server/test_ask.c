@@ -42,9 +42,8 @@ static void expect_counts(const struct asker *asker, uint32_t answers, uint32_t 
     assert_int_equal(asker->expiries, expiries);
 }
 
-static void test_each_answer_finds_its_question(void **state)
+TEST(test_each_answer_finds_its_question)
 {
-    (void)state;
     struct harness h;
     struct asker askers[3] = {{.answers = 0}};
     uint64_t ids[3];
@@ -64,9 +63,8 @@ static void test_each_answer_finds_its_question(void **state)
     harness_stop(&h);
 }
 
-static void test_a_question_expires(void **state)
+TEST(test_a_question_expires)
 {
-    (void)state;
     struct harness h;
     struct asker late = {.answers = 0}, in_time = {.answers = 0};
     harness_start(&h);
@@ -83,9 +81,8 @@ static void test_a_question_expires(void **state)
     harness_stop(&h);
 }
 
-static void test_an_expiry_may_ask_and_end_others(void **state)
+TEST(test_an_expiry_may_ask_and_end_others)
 {
-    (void)state;
     struct harness h;
     struct asker first = {.answers = 0}, second = {.answers = 0};
     harness_start(&h);
@@ -103,9 +100,8 @@ static void test_an_expiry_may_ask_and_end_others(void **state)
     harness_stop(&h);
 }
 
-static void test_nobody_hears_of_a_question_that_was_ended(void **state)
+TEST(test_nobody_hears_of_a_question_that_was_ended)
 {
-    (void)state;
     struct harness h;
     struct asker asker = {.answers = 0};
     harness_start(&h);
@@ -122,9 +118,8 @@ static void test_nobody_hears_of_a_question_that_was_ended(void **state)
 }
 
 /* As with the records of a page, some of which are refused before the next one is given. */
-static void test_writes_share_a_question(void **state)
+TEST(test_writes_share_a_question)
 {
-    (void)state;
     struct harness h;
     struct asker asker = {.answers = 0};
     harness_start(&h);
@@ -141,16 +136,4 @@ static void test_writes_share_a_question(void **state)
     expect_counts(&asker, 3, 0);
     assert_int_equal(asker.question.waits, 0);
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_answer_finds_its_question),
-        cmocka_unit_test(test_a_question_expires),
-        cmocka_unit_test(test_an_expiry_may_ask_and_end_others),
-        cmocka_unit_test(test_nobody_hears_of_a_question_that_was_ended),
-        cmocka_unit_test(test_writes_share_a_question),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,9 +3,8 @@
 #include "tests/unit/server/harness.h"
 #include "tests/unit/xorshift.h"
 
-static void test_synced_store_is_answered_when_it_is_on_disk(void **state)
+TEST(test_synced_store_is_answered_when_it_is_on_disk)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t id = put_synced(&h, "a", 1);
@@ -19,9 +18,8 @@ static void test_synced_store_is_answered_when_it_is_on_disk(void **state)
     harness_stop(&h);
 }
 
-static void test_unsynced_store_is_answered_at_once_and_not_shown(void **state)
+TEST(test_unsynced_store_is_answered_at_once_and_not_shown)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t id = put(&h, "a", 1, 0);
@@ -34,9 +32,8 @@ static void test_unsynced_store_is_answered_at_once_and_not_shown(void **state)
     harness_stop(&h);
 }
 
-static void test_stores_during_a_commit_share_the_next(void **state)
+TEST(test_stores_during_a_commit_share_the_next)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t before = STAT(&h, commits);
@@ -62,9 +59,8 @@ static void test_stores_during_a_commit_share_the_next(void **state)
     harness_stop(&h);
 }
 
-static void test_a_turn_without_writes_commits_nothing(void **state)
+TEST(test_a_turn_without_writes_commits_nothing)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t before = STAT(&h, commits);
@@ -75,9 +71,8 @@ static void test_a_turn_without_writes_commits_nothing(void **state)
     harness_stop(&h);
 }
 
-static void test_one_key_many_times_in_one_group(void **state)
+TEST(test_one_key_many_times_in_one_group)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t ids[5];
@@ -90,9 +85,8 @@ static void test_one_key_many_times_in_one_group(void **state)
     harness_stop(&h);
 }
 
-static void test_one_key_over_several_groups(void **state)
+TEST(test_one_key_over_several_groups)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 1);
@@ -110,9 +104,8 @@ static void test_one_key_over_several_groups(void **state)
     harness_stop(&h);
 }
 
-static void test_superseded_by_what_is_not_on_disk_waits(void **state)
+TEST(test_superseded_by_what_is_not_on_disk_waits)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t newer = put(&h, "a", 5, 0);
@@ -129,9 +122,8 @@ static void test_superseded_by_what_is_not_on_disk_waits(void **state)
     harness_stop(&h);
 }
 
-static void test_superseded_by_what_is_under_way_waits_for_that_alone(void **state)
+TEST(test_superseded_by_what_is_under_way_waits_for_that_alone)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 5);
@@ -144,9 +136,8 @@ static void test_superseded_by_what_is_under_way_waits_for_that_alone(void **sta
     harness_stop(&h);
 }
 
-static void test_same_store_again_while_not_on_disk_waits(void **state)
+TEST(test_same_store_again_while_not_on_disk_waits)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put(&h, "a", 5, 0);
@@ -160,9 +151,8 @@ static void test_same_store_again_while_not_on_disk_waits(void **state)
     harness_stop(&h);
 }
 
-static void test_what_is_on_disk_already_is_answered_at_once(void **state)
+TEST(test_what_is_on_disk_already_is_answered_at_once)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 5);
@@ -177,9 +167,8 @@ static void test_what_is_on_disk_already_is_answered_at_once(void **state)
     harness_stop(&h);
 }
 
-static void test_other_bytes_under_a_version(void **state)
+TEST(test_other_bytes_under_a_version)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 5);
@@ -195,9 +184,8 @@ static void test_other_bytes_under_a_version(void **state)
     harness_stop(&h);
 }
 
-static void test_answers_carry_what_is_held(void **state)
+TEST(test_answers_carry_what_is_held)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t id = put_value(&h, NS_LWW, "a", 5, QUO_STORE_SYNC, quo_slice_of("hello"));
@@ -223,9 +211,8 @@ static void test_answers_carry_what_is_held(void **state)
     harness_stop(&h);
 }
 
-static void test_keys_partitions_and_namespaces_are_apart(void **state)
+TEST(test_keys_partitions_and_namespaces_are_apart)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 1);
@@ -243,9 +230,8 @@ static void test_keys_partitions_and_namespaces_are_apart(void **state)
     harness_stop(&h);
 }
 
-static void test_longest_key(void **state)
+TEST(test_longest_key)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     char key[QUO_KEY_MAX + 1];
@@ -260,9 +246,8 @@ static void test_longest_key(void **state)
     harness_stop(&h);
 }
 
-static void test_many_keys_in_many_groups(void **state)
+TEST(test_many_keys_in_many_groups)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     enum { KEYS = 3 * (int)QUO_BATCH_COUNT_MAX + 5 };
@@ -285,9 +270,8 @@ static void test_many_keys_in_many_groups(void **state)
     harness_stop(&h);
 }
 
-static void test_commit_time_is_recorded(void **state)
+TEST(test_commit_time_is_recorded)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t before = quo_counted(&quo_server_stats(h.server)->commit_time.sum_us);
@@ -302,9 +286,8 @@ static void test_commit_time_is_recorded(void **state)
 
 /* Against a twin: a random load on few keys; in the end every key shows the highest version sent,
  * each request was answered exactly once, and no reader ever saw a version fall. */
-static void test_random_load(void **state)
+TEST(test_random_load)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(200); seeds_next(&seeds, &seed);) {
         uint64_t random = seed * UINT64_C(0x9e3779b97f4a7c15) | 1;
@@ -350,28 +333,4 @@ static void test_random_load(void **state)
         }
         harness_stop(&h);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_synced_store_is_answered_when_it_is_on_disk),
-        cmocka_unit_test(test_unsynced_store_is_answered_at_once_and_not_shown),
-        cmocka_unit_test(test_stores_during_a_commit_share_the_next),
-        cmocka_unit_test(test_a_turn_without_writes_commits_nothing),
-        cmocka_unit_test(test_one_key_many_times_in_one_group),
-        cmocka_unit_test(test_one_key_over_several_groups),
-        cmocka_unit_test(test_superseded_by_what_is_not_on_disk_waits),
-        cmocka_unit_test(test_superseded_by_what_is_under_way_waits_for_that_alone),
-        cmocka_unit_test(test_same_store_again_while_not_on_disk_waits),
-        cmocka_unit_test(test_what_is_on_disk_already_is_answered_at_once),
-        cmocka_unit_test(test_other_bytes_under_a_version),
-        cmocka_unit_test(test_answers_carry_what_is_held),
-        cmocka_unit_test(test_keys_partitions_and_namespaces_are_apart),
-        cmocka_unit_test(test_longest_key),
-        cmocka_unit_test(test_many_keys_in_many_groups),
-        cmocka_unit_test(test_commit_time_is_recorded),
-        cmocka_unit_test(test_random_load),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

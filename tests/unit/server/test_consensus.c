@@ -89,9 +89,8 @@ static void start_with(struct harness *h, uint64_t n)
     expect_version(h, h->last_id, QUO_OK, n, true);
 }
 
-static void test_promise_is_answered_when_it_outlasts_a_crash(void **state)
+TEST(test_promise_is_answered_when_it_outlasts_a_crash)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t id = prep(&h, "a", 5);
@@ -113,9 +112,8 @@ static void test_promise_is_answered_when_it_outlasts_a_crash(void **state)
     harness_stop(&h);
 }
 
-static void test_acc_is_answered_when_it_is_on_disk(void **state)
+TEST(test_acc_is_answered_when_it_is_on_disk)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     prep(&h, "a", 5);
@@ -137,9 +135,8 @@ static void test_acc_is_answered_when_it_is_on_disk(void **state)
     harness_stop(&h);
 }
 
-static void test_promise_shows_the_record(void **state)
+TEST(test_promise_shows_the_record)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     uint64_t whole = prep(&h, "a", 5);
@@ -156,9 +153,8 @@ static void test_promise_shows_the_record(void **state)
     harness_stop(&h);
 }
 
-static void test_refusals_are_answered_at_once(void **state)
+TEST(test_refusals_are_answered_at_once)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     expect_promised(&h, prep(&h, "a", 3), QUO_NACK, 3, 3);
@@ -174,9 +170,8 @@ static void test_refusals_are_answered_at_once(void **state)
     harness_stop(&h);
 }
 
-static void test_promises_in_one_group(void **state)
+TEST(test_promises_in_one_group)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     uint64_t commits = STAT(&h, commits);
@@ -197,9 +192,8 @@ static void test_promises_in_one_group(void **state)
 
 /* The record that joins the promise's group must not take the place of the one it was given over.
  */
-static void test_promise_shows_what_it_was_given_over(void **state)
+TEST(test_promise_shows_what_it_was_given_over)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     uint64_t promised = prep(&h, "a", 5);
@@ -213,9 +207,8 @@ static void test_promise_shows_what_it_was_given_over(void **state)
     harness_stop(&h);
 }
 
-static void test_promise_waits_for_a_record_that_gathers(void **state)
+TEST(test_promise_waits_for_a_record_that_gathers)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     uint64_t commits = STAT(&h, commits);
@@ -233,9 +226,8 @@ static void test_promise_waits_for_a_record_that_gathers(void **state)
 }
 
 /* It shares the commit of what gathered meanwhile. */
-static void test_promise_waits_for_a_record_under_way(void **state)
+TEST(test_promise_waits_for_a_record_under_way)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     uint64_t commits = STAT(&h, commits);
@@ -253,9 +245,8 @@ static void test_promise_waits_for_a_record_under_way(void **state)
     harness_stop(&h);
 }
 
-static void test_promise_that_waited_may_have_come_too_late(void **state)
+TEST(test_promise_that_waited_may_have_come_too_late)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     acc(&h, "a", 5);
@@ -273,9 +264,8 @@ static void test_promise_that_waited_may_have_come_too_late(void **state)
     harness_stop(&h);
 }
 
-static void test_promise_waits_for_a_blind_record(void **state)
+TEST(test_promise_waits_for_a_blind_record)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t five = 5;
@@ -287,9 +277,8 @@ static void test_promise_waits_for_a_blind_record(void **state)
     harness_stop(&h);
 }
 
-static void test_acc_again(void **state)
+TEST(test_acc_again)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t first = acc(&h, "a", 5);
@@ -310,9 +299,8 @@ static void test_acc_again(void **state)
     harness_stop(&h);
 }
 
-static void test_next_is_promised_by_what_stores(void **state)
+TEST(test_next_is_promised_by_what_stores)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t five = 5;
@@ -339,9 +327,8 @@ static void test_next_is_promised_by_what_stores(void **state)
     harness_stop(&h);
 }
 
-static void test_blind_write_over_a_proposal(void **state)
+TEST(test_blind_write_over_a_proposal)
 {
-    (void)state;
     for (int again = 0; again < 2; again++) {
         struct harness h;
         harness_start(&h);
@@ -366,9 +353,8 @@ static void test_blind_write_over_a_proposal(void **state)
     }
 }
 
-static void test_acc_superseded_by_what_is_not_on_disk_waits(void **state)
+TEST(test_acc_superseded_by_what_is_not_on_disk_waits)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_value(&h, NS_MIXED, "a", 9, 0, quo_slice_of("x"));
@@ -379,9 +365,8 @@ static void test_acc_superseded_by_what_is_not_on_disk_waits(void **state)
     harness_stop(&h);
 }
 
-static void test_what_a_crash_takes(void **state)
+TEST(test_what_a_crash_takes)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     uint64_t lost[] = {prep(&h, "a", 5), acc(&h, "a", 6), prep(&h, "a", 8), acc(&h, "b", 1)};
@@ -396,9 +381,8 @@ static void test_what_a_crash_takes(void **state)
     harness_stop(&h);
 }
 
-static void test_commit_that_fails(void **state)
+TEST(test_commit_that_fails)
 {
-    (void)state;
     static const enum quo_status failures[] = {QUO_DISK_FULL, QUO_IO_ERROR};
     for (size_t i = 0; i < QUO_COUNT(failures); i++) {
         struct harness h;
@@ -426,9 +410,8 @@ static void test_commit_that_fails(void **state)
     }
 }
 
-static void test_prep_and_acc_wait_for_loads_in_order(void **state)
+TEST(test_prep_and_acc_wait_for_loads_in_order)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     prep(&h, "a", 4);
@@ -460,9 +443,8 @@ static void test_prep_and_acc_wait_for_loads_in_order(void **state)
     harness_stop(&h);
 }
 
-static void test_loads_and_reads_that_fail(void **state)
+TEST(test_loads_and_reads_that_fail)
 {
-    (void)state;
     static const enum quo_status failures[] = {QUO_IO_ERROR, QUO_CORRUPT};
     for (size_t i = 0; i < QUO_COUNT(failures); i++) {
         struct harness h;
@@ -487,9 +469,8 @@ static void test_loads_and_reads_that_fail(void **state)
     }
 }
 
-static void test_promise_read_from_disk_alone(void **state)
+TEST(test_promise_read_from_disk_alone)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     prep(&h, "a", 5);
@@ -503,9 +484,8 @@ static void test_promise_read_from_disk_alone(void **state)
     harness_stop(&h);
 }
 
-static void test_newer_epoch_is_on_disk_before_a_promise(void **state)
+TEST(test_newer_epoch_is_on_disk_before_a_promise)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     acc(&h, "a", 5);
@@ -528,9 +508,8 @@ static void test_newer_epoch_is_on_disk_before_a_promise(void **state)
 }
 
 /* The epoch moved on while the PREP waited. */
-static void test_prep_that_waited_too_long_for_its_epoch(void **state)
+TEST(test_prep_that_waited_too_long_for_its_epoch)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     acc(&h, "a", 5);
@@ -544,9 +523,8 @@ static void test_prep_that_waited_too_long_for_its_epoch(void **state)
     harness_stop(&h);
 }
 
-static void test_drain(void **state)
+TEST(test_drain)
 {
-    (void)state;
     struct harness h;
     start_with(&h, 3);
     acc(&h, "a", 5);
@@ -558,33 +536,4 @@ static void test_drain(void **state)
     expect_record(&h, waits, 5);
     assert_true(quo_server_idle(h.server));
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_promise_is_answered_when_it_outlasts_a_crash),
-        cmocka_unit_test(test_acc_is_answered_when_it_is_on_disk),
-        cmocka_unit_test(test_promise_shows_the_record),
-        cmocka_unit_test(test_refusals_are_answered_at_once),
-        cmocka_unit_test(test_promises_in_one_group),
-        cmocka_unit_test(test_promise_shows_what_it_was_given_over),
-        cmocka_unit_test(test_promise_waits_for_a_record_that_gathers),
-        cmocka_unit_test(test_promise_waits_for_a_record_under_way),
-        cmocka_unit_test(test_promise_that_waited_may_have_come_too_late),
-        cmocka_unit_test(test_promise_waits_for_a_blind_record),
-        cmocka_unit_test(test_acc_again),
-        cmocka_unit_test(test_next_is_promised_by_what_stores),
-        cmocka_unit_test(test_blind_write_over_a_proposal),
-        cmocka_unit_test(test_acc_superseded_by_what_is_not_on_disk_waits),
-        cmocka_unit_test(test_what_a_crash_takes),
-        cmocka_unit_test(test_commit_that_fails),
-        cmocka_unit_test(test_prep_and_acc_wait_for_loads_in_order),
-        cmocka_unit_test(test_loads_and_reads_that_fail),
-        cmocka_unit_test(test_promise_read_from_disk_alone),
-        cmocka_unit_test(test_newer_epoch_is_on_disk_before_a_promise),
-        cmocka_unit_test(test_prep_that_waited_too_long_for_its_epoch),
-        cmocka_unit_test(test_drain),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -23,6 +23,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void send_digest(uint32_t node, uint16_t partition, const struct quo_entry *entry,
                         uint8_t replicas)
 {
@@ -67,9 +69,8 @@ static void put_everywhere(uint32_t ns, const char *key, uint64_t n, const char 
     cluster_run(&c, SECOND_US);
 }
 
-static void equal_replicas_have_one_digest(void **state)
+TEST(equal_replicas_have_one_digest)
 {
-    (void)state;
     struct quo_msg_digested none = digest_of(0, 3, 3);
     assert_int_equal(none.records, 0);
     char key[16];
@@ -93,9 +94,8 @@ static void equal_replicas_have_one_digest(void **state)
     assert_int_equal(digest_of(0, 3, 1).records, 0);
 }
 
-static void whatever_differs_shows(void **state)
+TEST(whatever_differs_shows)
 {
-    (void)state;
     put_everywhere(NS_MIXED, "ab", 1, "v");
     put_everywhere(NS_MIXED, "c", 1, "w");
     struct quo_msg_digested before = digest_of(1, 3, 3), after;
@@ -124,9 +124,8 @@ static void whatever_differs_shows(void **state)
     assert_false(is_same(&before, &after));
 }
 
-static void only_a_proper_question_is_answered(void **state)
+TEST(only_a_proper_question_is_answered)
 {
-    (void)state;
     struct quo_entry entry = c.map->entries[0];
     assert_int_equal(ask(0, PARTITIONS, &entry, 3).status, QUO_MALFORMED);
     assert_int_equal(ask(0, 0, &entry, 0).status, QUO_MALFORMED);
@@ -136,9 +135,8 @@ static void only_a_proper_question_is_answered(void **state)
 }
 
 /* A store that takes its time: one reads at a time, and writes are noticed. */
-static void one_at_a_time_and_no_moving_target(void **state)
+TEST(one_at_a_time_and_no_moving_target)
 {
-    (void)state;
     struct node *node = &c.nodes[2];
     struct late_store late;
     put_everywhere(NS_MIXED, "a", 1, "v");
@@ -169,17 +167,4 @@ static void one_at_a_time_and_no_moving_target(void **state)
     assert_int_equal(digest_of(2, 3, 3).records, 2);
     node_close(node);
     node->store = late.inner;
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(equal_replicas_have_one_digest),
-        TEST(whatever_differs_shows),
-        TEST(only_a_proper_question_is_answered),
-        TEST(one_at_a_time_and_no_moving_target),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -104,9 +104,8 @@ static struct cost mend_one_of(uint64_t keys)
     return cost;
 }
 
-static void one_key_of_many_is_mended_without_a_scan(void **state)
+TEST(one_key_of_many_is_mended_without_a_scan)
 {
-    (void)state;
     const uint64_t few = 51200, many = 10 * few;
     struct cost less = mend_one_of(few), more = mend_one_of(many);
     /* Those of one partition, on both nodes; not one more. */
@@ -118,12 +117,4 @@ static void one_key_of_many_is_mended_without_a_scan(void **state)
     assert_in_range(more.frames, 3, 3 * MANY_PARTITIONS + 200);
     assert_in_range(more.frames, less.frames, less.frames + 10);
     assert_in_range(more.bytes, less.bytes - 100, less.bytes + 4096);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(one_key_of_many_is_mended_without_a_scan),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

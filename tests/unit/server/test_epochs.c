@@ -20,9 +20,8 @@ static enum quo_status restart(struct harness *h, char *why, size_t why_size)
     return status;
 }
 
-static void test_old_epoch_is_refused_with_ours(void **state)
+TEST(test_old_epoch_is_refused_with_ours)
 {
-    (void)state;
     struct harness h;
     char why[200];
     harness_start(&h);
@@ -40,9 +39,8 @@ static void test_old_epoch_is_refused_with_ours(void **state)
     harness_stop(&h);
 }
 
-static void test_newer_epoch_is_adopted_before_any_answer(void **state)
+TEST(test_newer_epoch_is_adopted_before_any_answer)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.entry.epoch = 2;
@@ -69,9 +67,8 @@ static void test_newer_epoch_is_adopted_before_any_answer(void **state)
     harness_stop(&h);
 }
 
-static void test_reads_of_the_epoch_before_do_not_wait(void **state)
+TEST(test_reads_of_the_epoch_before_do_not_wait)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 7);
@@ -92,9 +89,8 @@ static void test_reads_of_the_epoch_before_do_not_wait(void **state)
     harness_stop(&h);
 }
 
-static void test_reads_wait_where_two_epochs_are_on_the_way(void **state)
+TEST(test_reads_wait_where_two_epochs_are_on_the_way)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     for (uint32_t epoch = 2; epoch <= 3; epoch++) {
@@ -114,9 +110,8 @@ static void test_reads_wait_where_two_epochs_are_on_the_way(void **state)
     harness_stop(&h);
 }
 
-static void test_other_partitions_keep_theirs(void **state)
+TEST(test_other_partitions_keep_theirs)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.entry.epoch = 2;
@@ -130,9 +125,8 @@ static void test_other_partitions_keep_theirs(void **state)
     harness_stop(&h);
 }
 
-static void test_reads_wait_for_writes_of_the_epoch_before(void **state)
+TEST(test_reads_wait_for_writes_of_the_epoch_before)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t before = put_synced(&h, "a", 7);
@@ -145,9 +139,8 @@ static void test_reads_wait_for_writes_of_the_epoch_before(void **state)
     harness_stop(&h);
 }
 
-static void test_unsynced_answer_waits_for_the_epoch_but_not_for_its_record(void **state)
+TEST(test_unsynced_answer_waits_for_the_epoch_but_not_for_its_record)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.entry.epoch = 2;
@@ -160,9 +153,8 @@ static void test_unsynced_answer_waits_for_the_epoch_but_not_for_its_record(void
     harness_stop(&h);
 }
 
-static void test_adopted_epoch_survives_a_restart(void **state)
+TEST(test_adopted_epoch_survives_a_restart)
 {
-    (void)state;
     struct harness h;
     char why[200];
     harness_start(&h);
@@ -181,9 +173,8 @@ static void test_adopted_epoch_survives_a_restart(void **state)
     harness_stop(&h);
 }
 
-static void test_leaver_answers_when_it_is_durable(void **state)
+TEST(test_leaver_answers_when_it_is_durable)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.entry = entry_of(3, STRANGER, SECOND, THIRD);
@@ -198,9 +189,8 @@ static void test_leaver_answers_when_it_is_durable(void **state)
     harness_stop(&h);
 }
 
-static void test_replicas_that_change_without_a_move(void **state)
+TEST(test_replicas_that_change_without_a_move)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.entry = entry_of(2, SELF, SECOND, STRANGER);
@@ -214,9 +204,8 @@ static void test_replicas_that_change_without_a_move(void **state)
     harness_stop(&h);
 }
 
-static void test_several_adoptions_at_once(void **state)
+TEST(test_several_adoptions_at_once)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t ids[4];
@@ -235,9 +224,8 @@ static void test_several_adoptions_at_once(void **state)
     harness_stop(&h);
 }
 
-static void test_adoption_lost_with_the_commit(void **state)
+TEST(test_adoption_lost_with_the_commit)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     fail_commit(&h, 2, QUO_DISK_FULL);
@@ -267,9 +255,8 @@ static void test_adoption_lost_with_the_commit(void **state)
     harness_stop(&h);
 }
 
-static void test_all_adoptions_lost(void **state)
+TEST(test_all_adoptions_lost)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     fail_commit(&h, 1, QUO_IO_ERROR);
@@ -286,9 +273,8 @@ static void test_all_adoptions_lost(void **state)
     harness_stop(&h);
 }
 
-static void test_store_that_waited_for_a_load_meets_a_newer_epoch(void **state)
+TEST(test_store_that_waited_for_a_load_meets_a_newer_epoch)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 5);
@@ -310,9 +296,8 @@ static void test_store_that_waited_for_a_load_meets_a_newer_epoch(void **state)
 }
 
 /* The load is started in the newer epoch, which is lost and carried anew meanwhile. */
-static void test_query_that_waited_for_a_load_carries_its_epoch_again(void **state)
+TEST(test_query_that_waited_for_a_load_carries_its_epoch_again)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 5);
@@ -331,9 +316,8 @@ static void test_query_that_waited_for_a_load_carries_its_epoch_again(void **sta
     harness_stop(&h);
 }
 
-static void test_bad_kind_waits_for_the_epoch_too(void **state)
+TEST(test_bad_kind_waits_for_the_epoch_too)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.entry.epoch = 2;
@@ -344,9 +328,8 @@ static void test_bad_kind_waits_for_the_epoch_too(void **state)
     harness_stop(&h);
 }
 
-static void test_nothing_is_served_before_the_map_is_stored(void **state)
+TEST(test_nothing_is_served_before_the_map_is_stored)
 {
-    (void)state;
     struct harness h;
     char why[200];
     harness_prepare(&h);
@@ -379,9 +362,8 @@ static void start_with(struct harness *h, enum quo_status expected, const char *
     }
 }
 
-static void test_maps_that_are_refused(void **state)
+TEST(test_maps_that_are_refused)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.map->entries[6] = entry_of(2, SELF, SECOND, STRANGER);
@@ -401,9 +383,8 @@ static void test_maps_that_are_refused(void **state)
 
 /* Where nobody moves partitions, no epoch makes other replicas good: neither in the map nor in a
  * request of a proxy that was given such a map. */
-static void test_fixed_replicas(void **state)
+TEST(test_fixed_replicas)
 {
-    (void)state;
     struct harness h;
     char why[400] = "";
     harness_prepare(&h);
@@ -442,9 +423,8 @@ static void expect_taken(struct harness *h, struct quo_entry entry, enum quo_sta
 }
 
 /* Other replicas are taken at the operator's word if one that stays has each strong write. */
-static void test_new_replicas(void **state)
+TEST(test_new_replicas)
 {
-    (void)state;
     struct harness h;
     char why[800];
     harness_start(&h);
@@ -462,9 +442,8 @@ static void test_new_replicas(void **state)
 
 /* A joint entry says that quorums of both sets are asked: it may come. */
 /* A request brought a newer entry than the map that the node is started with: it stays in force. */
-static void test_an_older_map_with_the_same_replicas_is_taken(void **state)
+TEST(test_an_older_map_with_the_same_replicas_is_taken)
 {
-    (void)state;
     struct harness h;
     char why[200];
     harness_prepare(&h);
@@ -481,9 +460,8 @@ static void test_an_older_map_with_the_same_replicas_is_taken(void **state)
     harness_stop(&h);
 }
 
-static void test_fixed_replicas_follow_a_joint_entry(void **state)
+TEST(test_fixed_replicas_follow_a_joint_entry)
 {
-    (void)state;
     struct harness h;
     harness_prepare(&h);
     h.fixed_replicas = true;
@@ -522,9 +500,8 @@ static void put_meta(struct harness *h, struct quo_slice key, struct quo_slice v
     store->ops->batch_free(store, batch);
 }
 
-static void test_stored_epochs_that_cannot_be_read(void **state)
+TEST(test_stored_epochs_that_cannot_be_read)
 {
-    (void)state;
     static const struct {
         const char *key;
         size_t key_len;
@@ -546,9 +523,8 @@ static void test_stored_epochs_that_cannot_be_read(void **state)
     }
 }
 
-static void test_other_meta_is_none_of_ours(void **state)
+TEST(test_other_meta_is_none_of_ours)
 {
-    (void)state;
     struct harness h;
     char why[200];
     harness_prepare(&h);
@@ -568,9 +544,8 @@ static enum quo_status failing_scan(struct quo_store *store, enum quo_family fam
     return QUO_IO_ERROR;
 }
 
-static void test_scan_that_fails(void **state)
+TEST(test_scan_that_fails)
 {
-    (void)state;
     struct harness h;
     char why[200] = "";
     harness_prepare(&h);
@@ -582,36 +557,4 @@ static void test_scan_that_fails(void **state)
     assert_true(strlen(why) > 0);
     h.store->ops = memory;
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_old_epoch_is_refused_with_ours),
-        cmocka_unit_test(test_newer_epoch_is_adopted_before_any_answer),
-        cmocka_unit_test(test_reads_of_the_epoch_before_do_not_wait),
-        cmocka_unit_test(test_reads_wait_where_two_epochs_are_on_the_way),
-        cmocka_unit_test(test_other_partitions_keep_theirs),
-        cmocka_unit_test(test_reads_wait_for_writes_of_the_epoch_before),
-        cmocka_unit_test(test_unsynced_answer_waits_for_the_epoch_but_not_for_its_record),
-        cmocka_unit_test(test_adopted_epoch_survives_a_restart),
-        cmocka_unit_test(test_leaver_answers_when_it_is_durable),
-        cmocka_unit_test(test_replicas_that_change_without_a_move),
-        cmocka_unit_test(test_several_adoptions_at_once),
-        cmocka_unit_test(test_adoption_lost_with_the_commit),
-        cmocka_unit_test(test_all_adoptions_lost),
-        cmocka_unit_test(test_store_that_waited_for_a_load_meets_a_newer_epoch),
-        cmocka_unit_test(test_query_that_waited_for_a_load_carries_its_epoch_again),
-        cmocka_unit_test(test_bad_kind_waits_for_the_epoch_too),
-        cmocka_unit_test(test_nothing_is_served_before_the_map_is_stored),
-        cmocka_unit_test(test_maps_that_are_refused),
-        cmocka_unit_test(test_fixed_replicas),
-        cmocka_unit_test(test_new_replicas),
-        cmocka_unit_test(test_an_older_map_with_the_same_replicas_is_taken),
-        cmocka_unit_test(test_fixed_replicas_follow_a_joint_entry),
-        cmocka_unit_test(test_stored_epochs_that_cannot_be_read),
-        cmocka_unit_test(test_other_meta_is_none_of_ours),
-        cmocka_unit_test(test_scan_that_fails),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

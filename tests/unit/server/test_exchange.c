@@ -54,9 +54,8 @@ static void scatter(struct cluster *c, uint32_t count)
     cluster_run(c, SECOND_US);
 }
 
-static void test_equal_servers_say_so_and_no_more(void **state)
+TEST(test_equal_servers_say_so_and_no_more)
 {
-    (void)state;
     struct cluster c;
     char key[24];
     start_older(&c, 1);
@@ -89,9 +88,8 @@ static void test_equal_servers_say_so_and_no_more(void **state)
     cluster_stop(&c);
 }
 
-static void test_whatever_differs_becomes_equal(void **state)
+TEST(test_whatever_differs_becomes_equal)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(20); seeds_next(&seeds, &seed);) {
         struct cluster c;
@@ -111,9 +109,8 @@ static void test_whatever_differs_becomes_equal(void **state)
 
 /* One that was cut off from both others, and missed a write. They are not behind: they had each
  * other. */
-static void test_who_was_away_is_behind_until_it_is_equal(void **state)
+TEST(test_who_was_away_is_behind_until_it_is_equal)
 {
-    (void)state;
     struct cluster c;
     char key[24];
     start_older(&c, 1);
@@ -143,9 +140,8 @@ static void test_who_was_away_is_behind_until_it_is_equal(void **state)
     cluster_stop(&c);
 }
 
-static void test_lost_frames_only_delay_it(void **state)
+TEST(test_lost_frames_only_delay_it)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         struct cluster c;
@@ -163,9 +159,8 @@ static void test_lost_frames_only_delay_it(void **state)
     }
 }
 
-static void test_it_goes_on_while_links_and_servers_come_and_go(void **state)
+TEST(test_it_goes_on_while_links_and_servers_come_and_go)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         struct cluster c;
@@ -195,9 +190,8 @@ static void test_it_goes_on_while_links_and_servers_come_and_go(void **state)
 }
 
 /* A write is at each node at another moment, and nothing lasts: nobody asks for keys. */
-static void test_writes_under_way_are_no_differences(void **state)
+TEST(test_writes_under_way_are_no_differences)
 {
-    (void)state;
     struct cluster c;
     char key[24];
     start_older(&c, 3);
@@ -224,9 +218,8 @@ static void test_writes_under_way_are_no_differences(void **state)
     cluster_stop(&c);
 }
 
-static void test_one_key_of_many_costs_little(void **state)
+TEST(test_one_key_of_many_costs_little)
 {
-    (void)state;
     const uint64_t keys = 100000;
     struct cluster c;
     char key[24];
@@ -256,9 +249,8 @@ static void test_one_key_of_many_costs_little(void **state)
     cluster_stop(&c);
 }
 
-static void test_a_namespace_of_fewer_replicas_stays_on_those(void **state)
+TEST(test_a_namespace_of_fewer_replicas_stays_on_those)
 {
-    (void)state;
     struct cluster c;
     char key[24];
     cluster_prepare(&c, 5);
@@ -281,9 +273,8 @@ static void test_a_namespace_of_fewer_replicas_stays_on_those(void **state)
 }
 
 /* Nodes cannot overcome a promise; proxies can. */
-static void test_what_a_promise_forbids_is_left_to_a_proxy(void **state)
+TEST(test_what_a_promise_forbids_is_left_to_a_proxy)
 {
-    (void)state;
     struct cluster c;
     start_older(&c, 6);
     client_acc(&c, 0, 3, NS_CAS, "pushed", 5, quo_slice_of("v"));
@@ -308,9 +299,8 @@ static void test_what_a_promise_forbids_is_left_to_a_proxy(void **state)
     cluster_stop(&c);
 }
 
-static void test_only_an_entry_that_both_know_is_compared_under(void **state)
+TEST(test_only_an_entry_that_both_know_is_compared_under)
 {
-    (void)state;
     struct cluster c;
     start_older(&c, 7);
     client_put(&c, 0, 3, NS_LWW, "old", 5, quo_slice_of("v"));
@@ -341,9 +331,8 @@ static void test_only_an_entry_that_both_know_is_compared_under(void **state)
     cluster_stop(&c);
 }
 
-static void test_it_asks_no_older_epoch_either(void **state)
+TEST(test_it_asks_no_older_epoch_either)
 {
-    (void)state;
     struct cluster c;
     start_older(&c, 8);
     c.map->entries[3] = entry_of(4, SELF, SECOND, THIRD);
@@ -357,9 +346,8 @@ static void test_it_asks_no_older_epoch_either(void **state)
 }
 
 /* A node that has nothing gets everything, in pages and at a rate. */
-static void test_a_lot_takes_its_time(void **state)
+TEST(test_a_lot_takes_its_time)
 {
-    (void)state;
     static uint8_t value[VALUE_MAX_OF_LWW];
     struct cluster c;
     char key[24];
@@ -390,9 +378,8 @@ static void test_a_lot_takes_its_time(void **state)
     cluster_stop(&c);
 }
 
-static void test_records_may_have_to_come_from_the_disk(void **state)
+TEST(test_records_may_have_to_come_from_the_disk)
 {
-    (void)state;
     struct cluster c;
     start_older(&c, 10);
     scatter(&c, 400);
@@ -405,9 +392,8 @@ static void test_records_may_have_to_come_from_the_disk(void **state)
     cluster_stop(&c);
 }
 
-static void test_a_range_that_fails_is_no_end(void **state)
+TEST(test_a_range_that_fails_is_no_end)
 {
-    (void)state;
     struct cluster c;
     start_older(&c, 11);
     scatter(&c, 200);
@@ -422,9 +408,8 @@ static void test_a_range_that_fails_is_no_end(void **state)
 }
 
 /* Whatever comes instead of an answer. */
-static void test_nonsense_ends_an_exchange_and_nothing_else(void **state)
+TEST(test_nonsense_ends_an_exchange_and_nothing_else)
 {
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(200); seeds_next(&seeds, &seed);) {
         struct cluster c;
@@ -439,26 +424,4 @@ static void test_nonsense_ends_an_exchange_and_nothing_else(void **state)
         }
         cluster_stop(&c);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_equal_servers_say_so_and_no_more),
-        cmocka_unit_test(test_whatever_differs_becomes_equal),
-        cmocka_unit_test(test_who_was_away_is_behind_until_it_is_equal),
-        cmocka_unit_test(test_lost_frames_only_delay_it),
-        cmocka_unit_test(test_it_goes_on_while_links_and_servers_come_and_go),
-        cmocka_unit_test(test_writes_under_way_are_no_differences),
-        cmocka_unit_test(test_one_key_of_many_costs_little),
-        cmocka_unit_test(test_a_namespace_of_fewer_replicas_stays_on_those),
-        cmocka_unit_test(test_what_a_promise_forbids_is_left_to_a_proxy),
-        cmocka_unit_test(test_only_an_entry_that_both_know_is_compared_under),
-        cmocka_unit_test(test_it_asks_no_older_epoch_either),
-        cmocka_unit_test(test_a_lot_takes_its_time),
-        cmocka_unit_test(test_records_may_have_to_come_from_the_disk),
-        cmocka_unit_test(test_a_range_that_fails_is_no_end),
-        cmocka_unit_test(test_nonsense_ends_an_exchange_and_nothing_else),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -7,9 +7,8 @@ static void fail_commit(struct harness *h, uint64_t countdown, enum quo_status s
     quo_store_memory_faults(h->store)->commit_status = status;
 }
 
-static void test_full_disk_applies_nothing(void **state)
+TEST(test_full_disk_applies_nothing)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 1);
@@ -28,9 +27,8 @@ static void test_full_disk_applies_nothing(void **state)
     harness_stop(&h);
 }
 
-static void test_full_disk_is_tried_again_once_a_second(void **state)
+TEST(test_full_disk_is_tried_again_once_a_second)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     fail_commit(&h, 1, QUO_DISK_FULL);
@@ -63,9 +61,8 @@ static void test_full_disk_is_tried_again_once_a_second(void **state)
     harness_stop(&h);
 }
 
-static void test_probe_that_writes_nothing_does_not_block_the_next(void **state)
+TEST(test_probe_that_writes_nothing_does_not_block_the_next)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 5);
@@ -83,9 +80,8 @@ static void test_probe_that_writes_nothing_does_not_block_the_next(void **state)
     harness_stop(&h);
 }
 
-static void test_writes_wait_while_a_table_is_mended(void **state)
+TEST(test_writes_wait_while_a_table_is_mended)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 1);
@@ -105,9 +101,8 @@ static void test_writes_wait_while_a_table_is_mended(void **state)
     harness_stop(&h);
 }
 
-static void test_io_error_ends_writing_for_ever(void **state)
+TEST(test_io_error_ends_writing_for_ever)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 1);
@@ -161,18 +156,16 @@ static void fail_at(uint64_t position, enum quo_status status)
     harness_stop(&h);
 }
 
-static void test_commit_fails_at_each_position(void **state)
+TEST(test_commit_fails_at_each_position)
 {
-    (void)state;
     for (uint64_t position = 1; position <= 4; position++) {
         fail_at(position, QUO_DISK_FULL);
         fail_at(position, QUO_IO_ERROR);
     }
 }
 
-static void test_stores_that_wait_for_a_load_when_the_storage_fails(void **state)
+TEST(test_stores_that_wait_for_a_load_when_the_storage_fails)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "a", 1);
@@ -188,9 +181,8 @@ static void test_stores_that_wait_for_a_load_when_the_storage_fails(void **state
     harness_stop(&h);
 }
 
-static void test_drain(void **state)
+TEST(test_drain)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t under_way = put_synced(&h, "a", 1);
@@ -212,9 +204,8 @@ static void test_drain(void **state)
     harness_stop(&h);
 }
 
-static void test_start_on_a_full_disk(void **state)
+TEST(test_start_on_a_full_disk)
 {
-    (void)state;
     struct harness h;
     char why[200];
     harness_prepare(&h);
@@ -237,9 +228,8 @@ static void test_start_on_a_full_disk(void **state)
     harness_stop(&h);
 }
 
-static void test_start_on_a_broken_disk(void **state)
+TEST(test_start_on_a_broken_disk)
 {
-    (void)state;
     struct harness h;
     char why[200];
     harness_prepare(&h);
@@ -252,21 +242,4 @@ static void test_start_on_a_broken_disk(void **state)
     assert_false(quo_server_writable(h.server));
     expect(&h, put_synced(&h, "a", 1), QUO_BUSY);
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_full_disk_applies_nothing),
-        cmocka_unit_test(test_full_disk_is_tried_again_once_a_second),
-        cmocka_unit_test(test_probe_that_writes_nothing_does_not_block_the_next),
-        cmocka_unit_test(test_writes_wait_while_a_table_is_mended),
-        cmocka_unit_test(test_io_error_ends_writing_for_ever),
-        cmocka_unit_test(test_commit_fails_at_each_position),
-        cmocka_unit_test(test_stores_that_wait_for_a_load_when_the_storage_fails),
-        cmocka_unit_test(test_drain),
-        cmocka_unit_test(test_start_on_a_full_disk),
-        cmocka_unit_test(test_start_on_a_broken_disk),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

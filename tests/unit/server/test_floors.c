@@ -1,6 +1,4 @@
 /* FLOOR, message by message: what it does to one server, and what outlives that. */
-#include <stdio.h>
-
 #include "storage-node/background/internal.h"
 #include "tests/unit/server/harness.h"
 
@@ -99,9 +97,8 @@ static struct quo_version sealed_of(const struct harness *h)
     return quo_server_sealed(h->server, h->partition);
 }
 
-static void test_the_gate_is_answered_when_it_is_on_disk(void **state)
+TEST(test_the_gate_is_answered_when_it_is_on_disk)
 {
-    (void)state;
     struct harness h;
     start(&h);
     uint64_t id = floor_to(&h, QUO_FLOOR_GATE, FLOOR);
@@ -115,9 +112,8 @@ static void test_the_gate_is_answered_when_it_is_on_disk(void **state)
     harness_stop(&h);
 }
 
-static void test_nothing_new_passes_the_gate_and_copies_do(void **state)
+TEST(test_nothing_new_passes_the_gate_and_copies_do)
 {
-    (void)state;
     struct harness h;
     start(&h);
     take_floor(&h, QUO_FLOOR_GATE, FLOOR);
@@ -148,9 +144,8 @@ static void test_nothing_new_passes_the_gate_and_copies_do(void **state)
     harness_stop(&h);
 }
 
-static void test_what_is_sealed_stops_copies_too(void **state)
+TEST(test_what_is_sealed_stops_copies_too)
 {
-    (void)state;
     struct harness h;
     start(&h);
     take_floor(&h, QUO_FLOOR_GATE, FLOOR);
@@ -169,9 +164,8 @@ static void test_what_is_sealed_stops_copies_too(void **state)
     harness_stop(&h);
 }
 
-static void test_no_stage_comes_before_its_turn(void **state)
+TEST(test_no_stage_comes_before_its_turn)
 {
-    (void)state;
     struct harness h;
     start(&h);
     static const enum quo_floor_stage stages[] = {QUO_FLOOR_CONFIRM, QUO_FLOOR_SEAL,
@@ -186,9 +180,8 @@ static void test_no_stage_comes_before_its_turn(void **state)
     harness_stop(&h);
 }
 
-static void test_void_under_any_other_entry_or_map(void **state)
+TEST(test_void_under_any_other_entry_or_map)
 {
-    (void)state;
     struct harness h;
     harness_prepare(&h);
     map_fill(h.map, 2);
@@ -254,9 +247,8 @@ static void check_dropped(struct harness *h)
     assert_int_equal(ready_count(h), PARTITIONS);
 }
 
-static void test_what_is_cleared_is_dropped(void **state)
+TEST(test_what_is_cleared_is_dropped)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill_in(&h);
@@ -273,9 +265,8 @@ static void test_what_is_cleared_is_dropped(void **state)
     harness_stop(&h);
 }
 
-static void test_dropping_goes_on_after_a_stop(void **state)
+TEST(test_dropping_goes_on_after_a_stop)
 {
-    (void)state;
     for (int in_order = 0; in_order < 2; in_order++) {
         struct harness h;
         start(&h);
@@ -307,9 +298,8 @@ static void test_dropping_goes_on_after_a_stop(void **state)
 }
 
 /* It stops while a part of the partition is being read: the trees that are left speak of all. */
-static void test_a_sweep_that_a_stop_cuts_short_goes_on(void **state)
+TEST(test_a_sweep_that_a_stop_cuts_short_goes_on)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill_in(&h);
@@ -336,9 +326,8 @@ static void test_a_sweep_that_a_stop_cuts_short_goes_on(void **state)
 }
 
 /* A promise that may still be needed stays where the tombstone was. */
-static void test_a_promise_stays(void **state)
+TEST(test_a_promise_stays)
 {
-    (void)state;
     struct harness h;
     start(&h);
     bury(&h, NS_CAS, "low", 1);
@@ -362,9 +351,8 @@ static void test_a_promise_stays(void **state)
     harness_stop(&h);
 }
 
-static void test_other_replicas_have_not_sealed(void **state)
+TEST(test_other_replicas_have_not_sealed)
 {
-    (void)state;
     for (int by_map = 0; by_map < 2; by_map++) {
         struct harness h;
         start(&h);
@@ -394,9 +382,8 @@ static void test_other_replicas_have_not_sealed(void **state)
     }
 }
 
-static void test_other_namespaces_are_not_sealed(void **state)
+TEST(test_other_namespaces_are_not_sealed)
 {
-    (void)state;
     struct harness h;
     start(&h);
     take_floor(&h, QUO_FLOOR_GATE, FLOOR);
@@ -412,9 +399,8 @@ static void test_other_namespaces_are_not_sealed(void **state)
 }
 
 /* Also while the server runs, and then in its next life. */
-static void test_a_new_namespace_is_not_sealed(void **state)
+TEST(test_a_new_namespace_is_not_sealed)
 {
-    (void)state;
     struct harness h;
     start(&h);
     take_floor(&h, QUO_FLOOR_GATE, FLOOR);
@@ -433,33 +419,12 @@ static void test_a_new_namespace_is_not_sealed(void **state)
     harness_stop(&h);
 }
 
-static void test_who_takes_no_writes_raises_nothing(void **state)
+TEST(test_who_takes_no_writes_raises_nothing)
 {
-    (void)state;
     struct harness h;
     start(&h);
     quo_server_drain(h.server);
     expect(&h, floor_to(&h, QUO_FLOOR_GATE, FLOOR), QUO_READ_ONLY);
     assert_true(quo_version_is_none(expect(&h, query(&h, "key"), QUO_OK)->floor));
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_the_gate_is_answered_when_it_is_on_disk),
-        cmocka_unit_test(test_nothing_new_passes_the_gate_and_copies_do),
-        cmocka_unit_test(test_what_is_sealed_stops_copies_too),
-        cmocka_unit_test(test_no_stage_comes_before_its_turn),
-        cmocka_unit_test(test_void_under_any_other_entry_or_map),
-        cmocka_unit_test(test_what_is_cleared_is_dropped),
-        cmocka_unit_test(test_dropping_goes_on_after_a_stop),
-        cmocka_unit_test(test_a_sweep_that_a_stop_cuts_short_goes_on),
-        cmocka_unit_test(test_a_promise_stays),
-        cmocka_unit_test(test_other_replicas_have_not_sealed),
-        cmocka_unit_test(test_other_namespaces_are_not_sealed),
-        cmocka_unit_test(test_a_new_namespace_is_not_sealed),
-        cmocka_unit_test(test_who_takes_no_writes_raises_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,4 @@
 /* A newer map while the server runs. */
-#include <stdio.h>
-
 #include "storage-node/background/internal.h"
 #include "tests/unit/server/harness.h"
 
@@ -38,9 +36,8 @@ static void start(struct harness *h)
     harness_open(h);
 }
 
-static void test_a_new_namespace_is_served(void **state)
+TEST(test_a_new_namespace_is_served)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     assert_int_equal(status_of(&h, put_new(&h, "key", 1)), QUO_BAD_KIND);
@@ -55,9 +52,8 @@ static void test_a_new_namespace_is_served(void **state)
 }
 
 /* A write that waits for the disk points to its namespace. */
-static void test_limits_change_and_what_is_under_way_goes_on(void **state)
+TEST(test_limits_change_and_what_is_under_way_goes_on)
 {
-    (void)state;
     static const uint8_t bytes[2 * VALUE_MAX_OF_LWW];
     struct harness h;
     harness_start(&h);
@@ -76,9 +72,8 @@ static void test_limits_change_and_what_is_under_way_goes_on(void **state)
 }
 
 /* A map without the namespace was in force for a time: its records were in no tree. */
-static void test_trees_have_what_was_there_before(void **state)
+TEST(test_trees_have_what_was_there_before)
 {
-    (void)state;
     struct harness h;
     start(&h);
     add_namespace(&h, NS_NEW);
@@ -99,9 +94,8 @@ static void test_trees_have_what_was_there_before(void **state)
     harness_stop(&h);
 }
 
-static void test_new_nodes_get_the_next_numbers(void **state)
+TEST(test_new_nodes_get_the_next_numbers)
 {
-    (void)state;
     struct harness h;
     harness_prepare(&h);
     h.mesh = harness_empty_mesh();
@@ -118,15 +112,4 @@ static void test_new_nodes_get_the_next_numbers(void **state)
     settle(&h);
     h.mesh->events->on_down(h.mesh->receiver, 3);
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_new_namespace_is_served),
-        cmocka_unit_test(test_limits_change_and_what_is_under_way_goes_on),
-        cmocka_unit_test(test_trees_have_what_was_there_before),
-        cmocka_unit_test(test_new_nodes_get_the_next_numbers),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -16,9 +16,10 @@ static int stop(void **state)
     return 0;
 }
 
-static void a_hint_waits_for_its_target(void **state)
+AROUND_EACH_TEST(start, stop);
+
+TEST(a_hint_waits_for_its_target)
 {
-    (void)state;
     uint64_t id;
     hinted_keep(&s, THIRD, "a", 5);
     hinted_up(&s, PEER_SECOND);
@@ -49,9 +50,8 @@ static void a_hint_waits_for_its_target(void **state)
     expect_shown(&s.h, "a", 0);
 }
 
-static void answers_decide_what_becomes_of_it(void **state)
+TEST(answers_decide_what_becomes_of_it)
 {
-    (void)state;
     static const enum quo_status done[] = {QUO_OK, QUO_SUPERSEDED, QUO_NACK, QUO_NOT_REPLICA,
                                            QUO_BAD_KIND};
     static const enum quo_status kept[] = {QUO_BUSY, QUO_DISK_FULL, QUO_SKEW, QUO_CORRUPT};
@@ -78,9 +78,8 @@ static void answers_decide_what_becomes_of_it(void **state)
     }
 }
 
-static void silence_and_cut_links_lose_nothing(void **state)
+TEST(silence_and_cut_links_lose_nothing)
 {
-    (void)state;
     uint64_t first, second;
     hinted_keep(&s, THIRD, "a", 5);
     hinted_up(&s, PEER_THIRD);
@@ -109,9 +108,8 @@ static void silence_and_cut_links_lose_nothing(void **state)
     hinted_expect(&s, PEER_THIRD, "a", 6, &first);
 }
 
-static void the_oldest_goes_first_and_so_many_at_once(void **state)
+TEST(the_oldest_goes_first_and_so_many_at_once)
 {
-    (void)state;
     enum { COUNT = 2 * QUO_HINT_BATCH_MAX + 10 };
     static uint64_t ids[COUNT];
     char key[16];
@@ -133,9 +131,8 @@ static void the_oldest_goes_first_and_so_many_at_once(void **state)
     assert_int_equal(s.count, COUNT);
 }
 
-static void a_target_that_takes_nothing_is_left_alone(void **state)
+TEST(a_target_that_takes_nothing_is_left_alone)
 {
-    (void)state;
     uint64_t ids[3];
     for (uint64_t n = 1; n <= QUO_HINT_WINDOW + 8; n++)
         hinted_keep(&s, THIRD, "k", n);
@@ -155,9 +152,8 @@ static void a_target_that_takes_nothing_is_left_alone(void **state)
     hinted_expect(&s, PEER_THIRD, "k", 3, &ids[2]);
 }
 
-static void others_do_not_wait_for_a_silent_target(void **state)
+TEST(others_do_not_wait_for_a_silent_target)
 {
-    (void)state;
     uint64_t id;
     hinted_keep(&s, SECOND, "a", 1);
     hinted_keep(&s, THIRD, "b", 2);
@@ -178,9 +174,8 @@ static void reopen(void)
     s.h.server = NULL;
 }
 
-static void the_next_life_counts_what_is_there(void **state)
+TEST(the_next_life_counts_what_is_there)
 {
-    (void)state;
     char why[200];
     uint64_t id;
     for (uint64_t n = 1; n <= 10; n++)
@@ -217,9 +212,8 @@ static void the_next_life_counts_what_is_there(void **state)
     assert_int_equal(hinted_of(&s, SECOND).delivered, 3);
 }
 
-static void a_node_that_is_no_more_gets_no_hints(void **state)
+TEST(a_node_that_is_no_more_gets_no_hints)
 {
-    (void)state;
     hinted_keep(&s, SECOND, "k", 1);
     hinted_keep(&s, THIRD, "k", 2);
     reopen();
@@ -232,9 +226,8 @@ static void a_node_that_is_no_more_gets_no_hints(void **state)
     expect(&s.h, hinted_try(&s, THIRD, "k", 3), QUO_NOT_REPLICA);
 }
 
-static void what_is_wrong_is_refused(void **state)
+TEST(what_is_wrong_is_refused)
 {
-    (void)state;
     struct quo_slice value = quo_slice_of("value");
     static uint8_t large[VALUE_MAX_OF_LWW + 1];
     expect(&s.h, hinted_try(&s, SELF, "k", 1), QUO_MALFORMED);
@@ -257,9 +250,8 @@ static void what_is_wrong_is_refused(void **state)
     expect(&s.h, hinted_try(&s, THIRD, "k", 1), QUO_READ_ONLY);
 }
 
-static void of_every_blind_kind_they_are_taken(void **state)
+TEST(of_every_blind_kind_they_are_taken)
 {
-    (void)state;
     static const uint32_t spaces[] = {NS_LWW, NS_CRDT, NS_MIXED};
     uint64_t id;
     for (size_t i = 0; i < QUO_COUNT(spaces); i++) {
@@ -273,9 +265,8 @@ static void of_every_blind_kind_they_are_taken(void **state)
     expect(&s.h, id, QUO_OK);
 }
 
-static void epochs_are_kept(void **state)
+TEST(epochs_are_kept)
 {
-    (void)state;
     uint64_t id;
     /* One that we are not in ourselves is learned all the same. */
     s.h.entry = entry_of(3, SECOND, THIRD, STRANGER);
@@ -293,9 +284,8 @@ static void epochs_are_kept(void **state)
     expect(&s.h, id, QUO_NOT_REPLICA);
 }
 
-static void they_are_delivered_under_the_entry_of_now(void **state)
+TEST(they_are_delivered_under_the_entry_of_now)
 {
-    (void)state;
     uint64_t id;
     struct quo_entry carried;
     uint8_t bytes[QUO_ENTRY_SIZE_MAX];
@@ -330,9 +320,8 @@ static void they_are_delivered_under_the_entry_of_now(void **state)
     assert_int_equal(hinted_stored(&s), 0);
 }
 
-static void they_expire(void **state)
+TEST(they_expire)
 {
-    (void)state;
     uint64_t id;
     hinted_keep(&s, THIRD, "k", 1);
     hinted_pass(&s, QUO_HINT_TTL_MS / 2 * UINT64_C(1000));
@@ -353,9 +342,8 @@ static void they_expire(void **state)
     hinted_expect(&s, PEER_THIRD, "k", UINT64_C(1) * QUO_HINT_TTL_MS / 2 << 16, &id);
 }
 
-static void a_failed_commit_takes_them_back(void **state)
+TEST(a_failed_commit_takes_them_back)
 {
-    (void)state;
     hinted_keep(&s, THIRD, "k", 1);
     uint64_t bytes = hinted_of(&s, THIRD).bytes;
     quo_store_memory_faults(s.h.store)->commit_in = 1;
@@ -379,9 +367,8 @@ static void a_failed_commit_takes_them_back(void **state)
     assert_int_equal(hinted_of(&s, THIRD).count, 0);
 }
 
-static void one_that_comes_twice_is_counted_out(void **state)
+TEST(one_that_comes_twice_is_counted_out)
 {
-    (void)state;
     uint64_t id;
     hinted_keep(&s, THIRD, "k", 1);
     hinted_keep(&s, THIRD, "k", 1);
@@ -395,9 +382,8 @@ static void one_that_comes_twice_is_counted_out(void **state)
     assert_int_equal(hinted_of(&s, THIRD).bytes, 0);
 }
 
-static void the_rate_is_kept(void **state)
+TEST(the_rate_is_kept)
 {
-    (void)state;
     enum { COUNT = 250 };
     static char value[99000];
     uint64_t began_us, id;
@@ -423,9 +409,8 @@ static void the_rate_is_kept(void **state)
     assert_true(seconds > least - 0.01 && seconds < 2 * least);
 }
 
-static void without_a_mesh_there_are_none(void **state)
+TEST(without_a_mesh_there_are_none)
 {
-    (void)state;
     static struct hinted alone;
     hinted_prepare(&alone);
     alone.h.mesh = NULL;
@@ -435,30 +420,4 @@ static void without_a_mesh_there_are_none(void **state)
     assert_int_equal(quo_server_hints(alone.h.server, hints), 0);
     assert_int_equal(quo_server_hints_drained(alone.h.server), 0);
     hinted_stop(&alone);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_hint_waits_for_its_target),
-        TEST(answers_decide_what_becomes_of_it),
-        TEST(silence_and_cut_links_lose_nothing),
-        TEST(the_oldest_goes_first_and_so_many_at_once),
-        TEST(a_target_that_takes_nothing_is_left_alone),
-        TEST(others_do_not_wait_for_a_silent_target),
-        TEST(the_next_life_counts_what_is_there),
-        TEST(a_node_that_is_no_more_gets_no_hints),
-        TEST(what_is_wrong_is_refused),
-        TEST(of_every_blind_kind_they_are_taken),
-        TEST(epochs_are_kept),
-        TEST(they_are_delivered_under_the_entry_of_now),
-        TEST(they_expire),
-        TEST(a_failed_commit_takes_them_back),
-        TEST(one_that_comes_twice_is_counted_out),
-        TEST(the_rate_is_kept),
-        TEST(without_a_mesh_there_are_none),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -45,9 +45,8 @@ static uint64_t promised_of(struct harness *h, uint32_t ns, const char *key)
     return expect(h, query_of(h, ns, key, 0), QUO_OK)->promised.hlc;
 }
 
-static void test_only_the_first_promise_waits_for_the_disk(void **state)
+TEST(test_only_the_first_promise_waits_for_the_disk)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     const uint64_t commits = STAT(&h, commits);
@@ -68,9 +67,8 @@ static void test_only_the_first_promise_waits_for_the_disk(void **state)
 }
 
 /* Writes bring a horizon along, so that none of their promises has to wait. */
-static void test_groups_move_the_horizon(void **state)
+TEST(test_groups_move_the_horizon)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     prep(&h, "a", 1);
@@ -88,9 +86,8 @@ static void test_groups_move_the_horizon(void **state)
     harness_stop(&h);
 }
 
-static void test_crash_promises_all_up_to_the_horizon(void **state)
+TEST(test_crash_promises_all_up_to_the_horizon)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     prep(&h, "a", 5);
@@ -122,9 +119,8 @@ static void test_crash_promises_all_up_to_the_horizon(void **state)
     harness_stop(&h);
 }
 
-static void test_normal_stop_leaves_what_was_promised(void **state)
+TEST(test_normal_stop_leaves_what_was_promised)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     prep(&h, "a", 5);
@@ -145,9 +141,8 @@ static void test_normal_stop_leaves_what_was_promised(void **state)
 }
 
 /* Nobody followed them up. The next group takes them to the disk. */
-static void test_left_promises_are_written_later(void **state)
+TEST(test_left_promises_are_written_later)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     prep(&h, "a", 5);
@@ -173,9 +168,8 @@ static void test_left_promises_are_written_later(void **state)
 }
 
 /* It is read from the disk before it is there, and has left the memory when the reading ends. */
-static void test_promise_that_moves_while_it_is_read(void **state)
+TEST(test_promise_that_moves_while_it_is_read)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     prep(&h, "a", 5);
@@ -191,9 +185,8 @@ static void test_promise_that_moves_while_it_is_read(void **state)
     harness_stop(&h);
 }
 
-static void test_what_is_written_at_once(void **state)
+TEST(test_what_is_written_at_once)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     /* A ballot far ahead would take the horizon along. */
@@ -226,9 +219,8 @@ static void test_what_is_written_at_once(void **state)
 }
 
 /* A horizon that did not come to the disk covers nothing. */
-static void test_horizon_that_is_lost(void **state)
+TEST(test_horizon_that_is_lost)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     struct quo_store_faults *faults = quo_store_memory_faults(h.store);
@@ -249,25 +241,8 @@ static void test_horizon_that_is_lost(void **state)
 }
 
 /* Releases that know no horizon read everything that begins so, and refuse what is no entry. */
-static void test_older_releases_refuse_it(void **state)
+TEST(test_older_releases_refuse_it)
 {
-    (void)state;
     assert_memory_equal(QUO_HORIZON_KEY, QUO_EPOCH_PREFIX, QUO_EPOCH_PREFIX_LEN);
     assert_int_not_equal(strlen(QUO_HORIZON_KEY), QUO_EPOCH_KEY_LEN);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_only_the_first_promise_waits_for_the_disk),
-        cmocka_unit_test(test_groups_move_the_horizon),
-        cmocka_unit_test(test_crash_promises_all_up_to_the_horizon),
-        cmocka_unit_test(test_normal_stop_leaves_what_was_promised),
-        cmocka_unit_test(test_left_promises_are_written_later),
-        cmocka_unit_test(test_promise_that_moves_while_it_is_read),
-        cmocka_unit_test(test_what_is_written_at_once),
-        cmocka_unit_test(test_horizon_that_is_lost),
-        cmocka_unit_test(test_older_releases_refuse_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -47,9 +47,8 @@ static bool knows_none(struct quo_transport *transport, uint64_t peer, uint32_t 
     return protocol <= QUO_PROTOCOL_NOTES;
 }
 
-static void are_not_taken_while_somebody_knows_none(void **state)
+TEST(are_not_taken_while_somebody_knows_none)
 {
-    (void)state;
     struct harness h;
     harness_prepare(&h);
     h.oldest_peer = somebody_knows_none;
@@ -59,9 +58,8 @@ static void are_not_taken_while_somebody_knows_none(void **state)
     harness_stop(&h);
 }
 
-static void are_not_shown_to_who_knows_none(void **state)
+TEST(are_not_shown_to_who_knows_none)
 {
-    (void)state;
     struct harness h;
     harness_prepare(&h);
     h.knows = knows_none;
@@ -106,9 +104,8 @@ static void pass_time(struct harness *h, uint64_t ms)
 }
 
 /* Also after a restart, and only for as long as it is there. */
-static void that_stay_are_told_to_a_proxy(void **state)
+TEST(that_stay_are_told_to_a_proxy)
 {
-    (void)state;
     static const struct quo_transport_ops transport_ops = {harness_reserve, seal};
     struct harness h;
     char why[200];
@@ -133,14 +130,4 @@ static void that_stay_are_told_to_a_proxy(void **state)
     pass_time(&h, 2 * QUO_INTENT_ASK_MS);
     assert_int_equal(times_asked(&h), 1);
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(are_not_taken_while_somebody_knows_none),
-        cmocka_unit_test(are_not_shown_to_who_knows_none),
-        cmocka_unit_test(that_stay_are_told_to_a_proxy),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -67,9 +67,8 @@ static void check_after(struct harness *h, const uint64_t ids[6], bool struck)
     }
 }
 
-static void test_each_allocation_fails_once(void **state)
+TEST(test_each_allocation_fails_once)
 {
-    (void)state;
     bool struck = true;
     uint64_t countdown;
     for (countdown = 1; struck; countdown++) {
@@ -92,37 +91,6 @@ static void test_each_allocation_fails_once(void **state)
         harness_stop(&h);
     }
     assert_in_range(countdown, 20, 1000);
-}
-
-static void test_each_allocation_of_the_start_fails_once(void **state)
-{
-    (void)state;
-    for (uint64_t countdown = 1;; countdown++) {
-        struct harness h;
-        char why[200] = "";
-        harness_prepare(&h);
-        h.mesh = harness_empty_mesh();
-        heap_fail(countdown);
-        heap.is_watched = true;
-        enum quo_status status = server_open(&h, why, sizeof why);
-        heap.is_watched = false;
-        if (status == QUO_OK) {
-            /* What the engine could not copy makes its commit fail: tried again later. */
-            settle(&h);
-            h.mono_us += 1000000;
-            quo_server_end_turn(h.server);
-            settle(&h);
-            assert_true(quo_server_serving(h.server));
-        } else {
-            assert_int_equal(status, QUO_NO_MEMORY);
-            assert_true(strlen(why) > 0);
-            assert_null(h.server);
-        }
-        harness_stop(&h);
-        if (!heap.has_failed)
-            break;
-        assert_true(countdown < 1000);
-    }
 }
 
 /* Answers all that was sent to the target; notes what that was. */
@@ -170,9 +138,8 @@ static bool keep_and_deliver(struct hinted *s, uint64_t countdown)
     return heap.has_failed;
 }
 
-static void test_each_allocation_for_hints_fails_once(void **state)
+TEST(test_each_allocation_for_hints_fails_once)
 {
-    (void)state;
     static struct hinted s;
     bool struck = true;
     uint64_t countdown;
@@ -182,6 +149,36 @@ static void test_each_allocation_for_hints_fails_once(void **state)
         hinted_stop(&s);
     }
     assert_in_range(countdown, 5, 1000);
+}
+
+TEST(test_each_allocation_of_the_start_fails_once)
+{
+    for (uint64_t countdown = 1;; countdown++) {
+        struct harness h;
+        char why[200] = "";
+        harness_prepare(&h);
+        h.mesh = harness_empty_mesh();
+        heap_fail(countdown);
+        heap.is_watched = true;
+        enum quo_status status = server_open(&h, why, sizeof why);
+        heap.is_watched = false;
+        if (status == QUO_OK) {
+            /* What the engine could not copy makes its commit fail: tried again later. */
+            settle(&h);
+            h.mono_us += 1000000;
+            quo_server_end_turn(h.server);
+            settle(&h);
+            assert_true(quo_server_serving(h.server));
+        } else {
+            assert_int_equal(status, QUO_NO_MEMORY);
+            assert_true(strlen(why) > 0);
+            assert_null(h.server);
+        }
+        harness_stop(&h);
+        if (!heap.has_failed)
+            break;
+        assert_true(countdown < 1000);
+    }
 }
 
 static void settle_and_free(struct harness *h, enum quo_status status)
@@ -197,9 +194,8 @@ static void settle_and_free(struct harness *h, enum quo_status status)
 }
 
 /* Reading what was left, a scan while writes go on, and leaving the trees. */
-static void test_each_allocation_for_trees_fails_once(void **state)
+TEST(test_each_allocation_for_trees_fails_once)
 {
-    (void)state;
     for (uint64_t countdown = 1;; countdown++) {
         struct harness h;
         char why[200];
@@ -239,15 +235,4 @@ static void test_each_allocation_for_trees_fails_once(void **state)
             break;
         assert_true(countdown < 1000);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_allocation_fails_once),
-        cmocka_unit_test(test_each_allocation_for_hints_fails_once),
-        cmocka_unit_test(test_each_allocation_of_the_start_fails_once),
-        cmocka_unit_test(test_each_allocation_for_trees_fails_once),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

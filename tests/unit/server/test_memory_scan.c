@@ -1,7 +1,5 @@
 /* Every allocation of a SCAN fails once: it is refused as busy, nothing leaks, and the next one is
  * answered. */
-#include <stdio.h>
-
 #include "quorate/scan.h"
 #include "tests/unit/heap.h"
 #include "tests/unit/server/harness.h"
@@ -46,13 +44,12 @@ static uint64_t scan(uint64_t countdown)
     return h.last_id;
 }
 
-static void each_allocation_fails_once(void **state)
+TEST(each_allocation_fails_once)
 {
     char key[16];
     bool struck = true;
     uint64_t countdown;
 
-    (void)state;
     harness_prepare(&h);
     h.transport.ops = &ops;
     harness_open(&h);
@@ -75,11 +72,4 @@ static void each_allocation_fails_once(void **state)
     }
     assert_in_range(countdown, 4, 100);
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(each_allocation_fails_once)};
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

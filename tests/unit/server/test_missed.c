@@ -94,9 +94,8 @@ static void isolate_node(uint32_t node)
         }
 }
 
-static void a_short_outage_reads_no_partition(void **state)
+TEST(a_short_outage_reads_no_partition)
 {
-    (void)state;
     start_filled(STORED, 0);
     /* Each node in turn: after a stop, after a crash, and after it was cut off. */
     for (uint32_t i = 0; i < 3 * NODES; i++) {
@@ -116,9 +115,8 @@ static void a_short_outage_reads_no_partition(void **state)
     cluster_stop(&c);
 }
 
-static void a_long_one_reads_each_partition_once_and_sends_what_was_missed(void **state)
+TEST(a_long_one_reads_each_partition_once_and_sends_what_was_missed)
 {
-    (void)state;
     start_filled(STORED, 0);
     node_close(&c.nodes[2]);
     write_keys(3, STORED - 2000, STORED + 6000);
@@ -133,10 +131,9 @@ static void a_long_one_reads_each_partition_once_and_sends_what_was_missed(void 
 }
 
 /* The others were equal with it a moment ago, and know no better. */
-static void an_emptied_store_is_filled_in_pages(void **state)
+TEST(an_emptied_store_is_filled_in_pages)
 {
     struct quo_mark mark = {.is_there = true, .life = {.number = 1, .random = 1}};
-    (void)state;
     start_filled(STORED, 0);
     node_close(&c.nodes[1]);
     c.nodes[1].store->ops->close(c.nodes[1].store);
@@ -151,9 +148,8 @@ static void an_emptied_store_is_filled_in_pages(void **state)
 }
 
 /* It may hold what all others have dropped. */
-static void a_replica_that_may_have_forgotten_something_sends_no_pages(void **state)
+TEST(a_replica_that_may_have_forgotten_something_sends_no_pages)
 {
-    (void)state;
     start_filled(10, 0);
     node_close(&c.nodes[2]);
     write_keys(2, 10, 100);
@@ -169,10 +165,9 @@ static void a_replica_that_may_have_forgotten_something_sends_no_pages(void **st
     cluster_stop(&c);
 }
 
-static void the_rate_is_kept_and_the_estimate_is_true(void **state)
+TEST(the_rate_is_kept_and_the_estimate_is_true)
 {
     const uint64_t rate = 1u << 20;
-    (void)state;
     start_filled(100, rate);
     node_close(&c.nodes[2]);
     write_keys(3, 0, STORED);
@@ -191,11 +186,10 @@ static void the_rate_is_kept_and_the_estimate_is_true(void **state)
     cluster_stop(&c);
 }
 
-static void large_records_come_by_themselves(void **state)
+TEST(large_records_come_by_themselves)
 {
     static const uint8_t value[99000];
     char key[24];
-    (void)state;
     start_filled(100, 0);
     node_close(&c.nodes[0]);
     write_keys(6, 100, 6000);
@@ -209,9 +203,8 @@ static void large_records_come_by_themselves(void **state)
     cluster_stop(&c);
 }
 
-static void what_the_horizon_of_a_crash_refuses_is_left_to_a_proxy(void **state)
+TEST(what_the_horizon_of_a_crash_refuses_is_left_to_a_proxy)
 {
-    (void)state;
     start_filled(100, 0);
     client_prep(&c, 2, 3, NS_CAS, "other", c.last_version + 9);
     cluster_run(&c, 10000);
@@ -229,10 +222,9 @@ static void what_the_horizon_of_a_crash_refuses_is_left_to_a_proxy(void **state)
 }
 
 /* Frames are lost or garbled, reads and commits fail, and links come and go. */
-static void faults_only_delay_it(void **state)
+TEST(faults_only_delay_it)
 {
     uint64_t seed;
-    (void)state;
     for (struct seeds seeds = seeds_draw(10); seeds_next(&seeds, &seed);) {
         cluster_start(&c, seed);
         write_keys(3, 0, (uint32_t)below(&c, 5000));
@@ -258,19 +250,4 @@ static void faults_only_delay_it(void **state)
         assert_true(all_equal(&c) && is_proven());
         cluster_stop(&c);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_short_outage_reads_no_partition),
-        cmocka_unit_test(a_long_one_reads_each_partition_once_and_sends_what_was_missed),
-        cmocka_unit_test(an_emptied_store_is_filled_in_pages),
-        cmocka_unit_test(a_replica_that_may_have_forgotten_something_sends_no_pages),
-        cmocka_unit_test(the_rate_is_kept_and_the_estimate_is_true),
-        cmocka_unit_test(large_records_come_by_themselves),
-        cmocka_unit_test(what_the_horizon_of_a_crash_refuses_is_left_to_a_proxy),
-        cmocka_unit_test(faults_only_delay_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

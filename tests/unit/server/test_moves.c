@@ -1,9 +1,8 @@
 /* Entries of a map that names them, and what a node tells of partitions that move. */
 #include "tests/unit/server/moves.h"
 
-static void test_entries_of_a_map_are_taken_over(void **state)
+TEST(test_entries_of_a_map_are_taken_over)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 1);
     assert_int_equal(moves_report(&c, 0).stage, 0);
@@ -36,9 +35,8 @@ static void send_moves(struct cluster *c, uint32_t node, size_t len)
     cluster_run(c, SECOND_US);
 }
 
-static void test_the_map_is_told_when_all_of_it_is_on_disk(void **state)
+TEST(test_the_map_is_told_when_all_of_it_is_on_disk)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 2);
     send_moves(&c, 0, 4);
@@ -62,9 +60,8 @@ static void test_the_map_is_told_when_all_of_it_is_on_disk(void **state)
 }
 
 /* An entry that cannot be written is tried again, without a request that carries it. */
-static void test_a_full_disk_only_delays_it(void **state)
+TEST(test_a_full_disk_only_delays_it)
 {
-    (void)state;
     struct cluster c;
     cluster_start(&c, 3);
     struct quo_store_faults *faults = quo_store_memory_faults(c.nodes[0].store);
@@ -78,9 +75,8 @@ static void test_a_full_disk_only_delays_it(void **state)
     cluster_stop(&c);
 }
 
-static void test_all_that_vote_are_compared(void **state)
+TEST(test_all_that_vote_are_compared)
 {
-    (void)state;
     static const struct {
         enum quo_entry_state state;
         uint16_t gone;
@@ -103,15 +99,4 @@ static void test_all_that_vote_are_compared(void **state)
                 assert_int_equal(moves_report(&c, node).waits, 0);
         cluster_stop(&c);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_entries_of_a_map_are_taken_over),
-        cmocka_unit_test(test_the_map_is_told_when_all_of_it_is_on_disk),
-        cmocka_unit_test(test_a_full_disk_only_delays_it),
-        cmocka_unit_test(test_all_that_vote_are_compared),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

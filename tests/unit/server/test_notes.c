@@ -13,9 +13,8 @@ static const struct quo_msg_reply *hears(struct harness *h, uint64_t id, enum qu
     return expect(h, id, status);
 }
 
-static void are_kept_and_shown(void **state)
+TEST(are_kept_and_shown)
 {
-    (void)state;
     struct harness h;
     const struct quo_slice value = quo_slice(note, QUO_NOTE_VALUE_SIZE);
     harness_start(&h);
@@ -31,9 +30,8 @@ static void are_kept_and_shown(void **state)
     harness_stop(&h);
 }
 
-static void are_nothing_else(void **state)
+TEST(are_nothing_else)
 {
-    (void)state;
     struct harness h;
     const struct quo_slice value = quo_slice(note, QUO_NOTE_VALUE_SIZE);
     harness_start(&h);
@@ -54,9 +52,8 @@ static uint32_t there_is_a_first_release(struct quo_transport *transport)
 }
 
 /* It could not tell whether an Idempotency-Key was used whose operation is noted. */
-static void are_not_taken_while_somebody_knows_none(void **state)
+TEST(are_not_taken_while_somebody_knows_none)
 {
-    (void)state;
     struct harness h;
     const struct quo_slice value = quo_slice(note, QUO_NOTE_VALUE_SIZE);
     harness_prepare(&h);
@@ -69,14 +66,4 @@ static void are_not_taken_while_somebody_knows_none(void **state)
           QUO_OK);
     hears(&h, query_of(&h, NOTES(NS_CAS), "n", 100), QUO_OK);
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(are_kept_and_shown),
-        cmocka_unit_test(are_nothing_else),
-        cmocka_unit_test(are_not_taken_while_somebody_knows_none),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

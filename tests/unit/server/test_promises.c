@@ -1,15 +1,7 @@
 /* The table of promises that are in memory alone: what is in it, and when it leaves. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <string.h>
-
-#include <cmocka.h>
-
 #include "quorate/limits.h"
 #include "storage-node/server/promises.h"
+#include "tests/support/test.h"
 
 static struct quo_version at(uint64_t hlc)
 {
@@ -40,9 +32,8 @@ static void put_promise(struct quo_promises *promises, const char *key, uint64_t
     assert_true(quo_promises_put(promises, key_of(key), at(hlc), now_us));
 }
 
-static void test_record_ends_what_it_stands_for(void **state)
+TEST(test_record_ends_what_it_stands_for)
 {
-    (void)state;
     struct quo_promises promises;
     assert_int_equal(quo_promises_init(&promises), QUO_OK);
     expect_promised(&promises, "a", 0);
@@ -59,9 +50,8 @@ static void test_record_ends_what_it_stands_for(void **state)
     quo_promises_free(&promises);
 }
 
-static void test_oldest_is_written_first_and_stays_until_then(void **state)
+TEST(test_oldest_is_written_first_and_stays_until_then)
 {
-    (void)state;
     struct quo_promises promises;
     assert_int_equal(quo_promises_init(&promises), QUO_OK);
     assert_null(quo_promises_oldest(&promises));
@@ -87,9 +77,8 @@ static void test_oldest_is_written_first_and_stays_until_then(void **state)
 }
 
 /* What is on its way to the disk is less than what is promised by now. */
-static void test_promise_that_was_raised_meanwhile_stays(void **state)
+TEST(test_promise_that_was_raised_meanwhile_stays)
 {
-    (void)state;
     struct quo_promises promises;
     assert_int_equal(quo_promises_init(&promises), QUO_OK);
     put_promise(&promises, "a", 5, 1);
@@ -108,9 +97,8 @@ static void test_promise_that_was_raised_meanwhile_stays(void **state)
     quo_promises_free(&promises);
 }
 
-static void test_what_did_not_come_to_the_disk_is_written_again(void **state)
+TEST(test_what_did_not_come_to_the_disk_is_written_again)
 {
-    (void)state;
     struct quo_promises promises;
     assert_int_equal(quo_promises_init(&promises), QUO_OK);
     for (uint64_t i = 1; i <= 4; i++) {
@@ -136,9 +124,8 @@ static void test_what_did_not_come_to_the_disk_is_written_again(void **state)
     quo_promises_free(&promises);
 }
 
-static void test_partition_that_was_emptied(void **state)
+TEST(test_partition_that_was_emptied)
 {
-    (void)state;
     struct quo_promises promises;
     uint8_t other[] = {0, 4, 0, 0, 0, 1, 'a'};
     assert_int_equal(quo_promises_init(&promises), QUO_OK);
@@ -153,9 +140,8 @@ static void test_partition_that_was_emptied(void **state)
     quo_promises_free(&promises);
 }
 
-static void test_table_is_bounded(void **state)
+TEST(test_table_is_bounded)
 {
-    (void)state;
     static char name[QUO_KEY_MAX + 1];
     struct quo_promises promises;
     assert_int_equal(quo_promises_init(&promises), QUO_OK);
@@ -173,17 +159,4 @@ static void test_table_is_bounded(void **state)
     quo_promises_end(&promises, key_of(name), at(5));
     expect_promised(&promises, name, 0);
     quo_promises_free(&promises);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_record_ends_what_it_stands_for),
-        cmocka_unit_test(test_oldest_is_written_first_and_stays_until_then),
-        cmocka_unit_test(test_promise_that_was_raised_meanwhile_stays),
-        cmocka_unit_test(test_what_did_not_come_to_the_disk_is_written_again),
-        cmocka_unit_test(test_partition_that_was_emptied),
-        cmocka_unit_test(test_table_is_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

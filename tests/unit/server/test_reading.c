@@ -44,9 +44,8 @@ static void promise(struct harness *h, uint32_t ns, const char *key, uint64_t n)
     put_to_store(h, QUO_FAMILY_PROMISE, ns, key, quo_slice(bytes, sizeof bytes));
 }
 
-static void test_query_loads(void **state)
+TEST(test_query_loads)
 {
-    (void)state;
     struct harness h;
     start_cold(&h);
     uint64_t id = query(&h, "a");
@@ -60,9 +59,8 @@ static void test_query_loads(void **state)
     harness_stop(&h);
 }
 
-static void test_query_loads_a_miss(void **state)
+TEST(test_query_loads_a_miss)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     faults(&h)->get_in = 1;
@@ -74,9 +72,8 @@ static void test_query_loads_a_miss(void **state)
     harness_stop(&h);
 }
 
-static void test_many_queries_load_apart(void **state)
+TEST(test_many_queries_load_apart)
 {
-    (void)state;
     struct harness h;
     start_cold(&h);
     uint64_t ids[10];
@@ -90,9 +87,8 @@ static void test_many_queries_load_apart(void **state)
     harness_stop(&h);
 }
 
-static void test_stores_wait_for_the_load_in_order(void **state)
+TEST(test_stores_wait_for_the_load_in_order)
 {
-    (void)state;
     struct harness h;
     start_cold(&h);
     uint64_t older = put_synced(&h, "a", 4);
@@ -117,9 +113,8 @@ static void test_stores_wait_for_the_load_in_order(void **state)
     harness_stop(&h);
 }
 
-static void test_other_keys_do_not_wait(void **state)
+TEST(test_other_keys_do_not_wait)
 {
-    (void)state;
     struct harness h;
     start_cold(&h);
     uint64_t waiting = put(&h, "a", 6, 0);
@@ -129,9 +124,8 @@ static void test_other_keys_do_not_wait(void **state)
     harness_stop(&h);
 }
 
-static void test_query_during_a_store_load_reads_for_itself(void **state)
+TEST(test_query_during_a_store_load_reads_for_itself)
 {
-    (void)state;
     struct harness h;
     start_cold(&h);
     put_synced(&h, "a", 6);
@@ -141,9 +135,8 @@ static void test_query_during_a_store_load_reads_for_itself(void **state)
     harness_stop(&h);
 }
 
-static void test_load_that_writes_nothing_leaves_nothing(void **state)
+TEST(test_load_that_writes_nothing_leaves_nothing)
 {
-    (void)state;
     struct harness h;
     start_cold(&h);
     uint64_t id = put_synced(&h, "a", 4);
@@ -158,9 +151,8 @@ static void test_load_that_writes_nothing_leaves_nothing(void **state)
     harness_stop(&h);
 }
 
-static void test_failed_loads(void **state)
+TEST(test_failed_loads)
 {
-    (void)state;
     static const enum quo_status failures[] = {QUO_IO_ERROR, QUO_CORRUPT};
     for (size_t i = 0; i < QUO_COUNT(failures); i++) {
         struct harness h;
@@ -182,9 +174,8 @@ static void test_failed_loads(void **state)
     }
 }
 
-static void test_failed_gets(void **state)
+TEST(test_failed_gets)
 {
-    (void)state;
     static const enum quo_status failures[] = {QUO_IO_ERROR, QUO_CORRUPT};
     for (size_t i = 0; i < QUO_COUNT(failures); i++) {
         struct harness h;
@@ -199,9 +190,8 @@ static void test_failed_gets(void **state)
     }
 }
 
-static void test_stored_bytes_that_are_no_record(void **state)
+TEST(test_stored_bytes_that_are_no_record)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_to_store(&h, QUO_FAMILY_DATA, NS_LWW, "a", quo_slice_of("rubbish"));
@@ -215,9 +205,8 @@ static void test_stored_bytes_that_are_no_record(void **state)
     harness_stop(&h);
 }
 
-static void test_promise_gates_stores_before_what_is_held(void **state)
+TEST(test_promise_gates_stores_before_what_is_held)
 {
-    (void)state;
     for (int cold = 0; cold < 2; cold++) {
         struct harness h;
         harness_start(&h);
@@ -245,9 +234,8 @@ static void test_promise_gates_stores_before_what_is_held(void **state)
     }
 }
 
-static void test_lww_never_looks_for_promises(void **state)
+TEST(test_lww_never_looks_for_promises)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     promise(&h, NS_LWW, "a", 8);
@@ -258,9 +246,8 @@ static void test_lww_never_looks_for_promises(void **state)
     harness_stop(&h);
 }
 
-static void test_promise_alone_is_shown(void **state)
+TEST(test_promise_alone_is_shown)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     promise(&h, NS_CAS, "a", 8);
@@ -270,9 +257,8 @@ static void test_promise_alone_is_shown(void **state)
     harness_stop(&h);
 }
 
-static void test_promise_that_cannot_be_read(void **state)
+TEST(test_promise_that_cannot_be_read)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_value(&h, NS_MIXED, "a", 5, QUO_STORE_SYNC, quo_slice_of("x"));
@@ -288,9 +274,8 @@ static void test_promise_that_cannot_be_read(void **state)
     harness_stop(&h);
 }
 
-static void test_promise_and_record_are_loaded_one_after_the_other(void **state)
+TEST(test_promise_and_record_are_loaded_one_after_the_other)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     promise(&h, NS_MIXED, "a", 3);
@@ -318,9 +303,8 @@ static void test_promise_and_record_are_loaded_one_after_the_other(void **state)
     harness_stop(&h);
 }
 
-static void test_too_many_loads(void **state)
+TEST(test_too_many_loads)
 {
-    (void)state;
     struct harness h;
     start_cold(&h);
     for (unsigned i = 0; i < QUO_NODE_LOADS_MAX; i++)
@@ -347,9 +331,8 @@ static void forget_commit(struct quo_store *store, struct quo_commit *commit)
     (void)commit;
 }
 
-static void test_crash_with_everything_under_way(void **state)
+TEST(test_crash_with_everything_under_way)
 {
-    (void)state;
     struct harness h;
     start_cold(&h);
     const struct quo_store_ops *memory = h.store->ops;
@@ -371,28 +354,4 @@ static void test_crash_with_everything_under_way(void **state)
     h.store->ops = memory;
     assert_null(h.tasks);
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_query_loads),
-        cmocka_unit_test(test_query_loads_a_miss),
-        cmocka_unit_test(test_many_queries_load_apart),
-        cmocka_unit_test(test_stores_wait_for_the_load_in_order),
-        cmocka_unit_test(test_other_keys_do_not_wait),
-        cmocka_unit_test(test_query_during_a_store_load_reads_for_itself),
-        cmocka_unit_test(test_load_that_writes_nothing_leaves_nothing),
-        cmocka_unit_test(test_failed_loads),
-        cmocka_unit_test(test_failed_gets),
-        cmocka_unit_test(test_stored_bytes_that_are_no_record),
-        cmocka_unit_test(test_promise_gates_stores_before_what_is_held),
-        cmocka_unit_test(test_lww_never_looks_for_promises),
-        cmocka_unit_test(test_promise_alone_is_shown),
-        cmocka_unit_test(test_promise_that_cannot_be_read),
-        cmocka_unit_test(test_promise_and_record_are_loaded_one_after_the_other),
-        cmocka_unit_test(test_too_many_loads),
-        cmocka_unit_test(test_crash_with_everything_under_way),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,6 @@
 /* Which namespaces of a partition are still to be taken, by what an old replica lists. */
 #include "storage-node/background/moves/remaining.h"
-
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <string.h>
-
-#include <cmocka.h>
+#include "tests/support/test.h"
 
 #define PARTITION 7u
 
@@ -56,9 +50,8 @@ static void expect_asks_after(const struct quo_remaining *remaining, uint32_t ns
     assert_int_equal(quo_get_u32(after.data + 2), ns);
 }
 
-static void test_each_namespace_once(void **state)
+TEST(test_each_namespace_once)
 {
-    (void)state;
     struct quo_remaining remaining = {.count = 0};
     struct list list = {.len = 0};
     uint8_t out[QUO_STORAGE_KEY_PREFIX];
@@ -74,9 +67,8 @@ static void test_each_namespace_once(void **state)
 }
 
 /* The list ends within namespace 5, of which all keys come with the pages. */
-static void test_a_list_that_ends_early_goes_on_behind_it(void **state)
+TEST(test_a_list_that_ends_early_goes_on_behind_it)
 {
-    (void)state;
     struct quo_remaining remaining = {.count = 0};
     struct list first = {.len = 0}, second = {.len = 0};
     const uint8_t upto[] = {0, PARTITION, 0, 0, 0, 5, 'k'};
@@ -96,9 +88,8 @@ static void test_a_list_that_ends_early_goes_on_behind_it(void **state)
 }
 
 /* Thousands of keys may have been read of which none counts. */
-static void test_a_list_without_keys_gets_on(void **state)
+TEST(test_a_list_without_keys_gets_on)
 {
-    (void)state;
     struct quo_remaining remaining = {.count = 0};
     const struct list none = {.len = 0};
     const uint8_t upto[] = {0, PARTITION, 0, 0, 0, 9, 'k'};
@@ -110,9 +101,8 @@ static void test_a_list_without_keys_gets_on(void **state)
     expect_asks_after(&remaining, 10);
 }
 
-static void test_more_than_are_remembered_come_later(void **state)
+TEST(test_more_than_are_remembered_come_later)
 {
-    (void)state;
     struct quo_remaining remaining = {.count = 0};
     struct list list = {.len = 0};
     for (uint32_t ns = 1; ns <= QUO_REMAINING_MAX + 1; ns++)
@@ -125,9 +115,8 @@ static void test_more_than_are_remembered_come_later(void **state)
     expect_asks_after(&remaining, QUO_REMAINING_MAX + 1);
 }
 
-static void test_what_was_not_asked_for_is_refused(void **state)
+TEST(test_what_was_not_asked_for_is_refused)
 {
-    (void)state;
     struct quo_remaining remaining = {.past = 4};
     struct list other = {.len = 0}, known = {.len = 0}, disorder = {.len = 0}, cut = {.len = 0};
     add(&other, PARTITION + 1, 5);
@@ -142,16 +131,4 @@ static void test_what_was_not_asked_for_is_refused(void **state)
     assert_false(learn(&remaining, &cut, quo_slice(NULL, 0)));
     assert_int_equal(remaining.past, 4);
     assert_int_equal(remaining.count, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_each_namespace_once),
-        cmocka_unit_test(test_a_list_that_ends_early_goes_on_behind_it),
-        cmocka_unit_test(test_a_list_without_keys_gets_on),
-        cmocka_unit_test(test_more_than_are_remembered_come_later),
-        cmocka_unit_test(test_what_was_not_asked_for_is_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

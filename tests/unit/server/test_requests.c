@@ -65,9 +65,8 @@ static size_t make_body(uint8_t type, uint8_t *out)
     return quo_msg_store_size(&store);
 }
 
-static void test_truncated_bodies(void **state)
+TEST(test_truncated_bodies)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     for (size_t i = 0; i < QUO_COUNT(types); i++) {
@@ -88,9 +87,8 @@ static void test_truncated_bodies(void **state)
 }
 
 /* Any byte may be anything; the server must answer once and stay sane. Sanitizers watch. */
-static void test_flipped_bytes(void **state)
+TEST(test_flipped_bytes)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     for (size_t i = 0; i < QUO_COUNT(types); i++) {
@@ -111,9 +109,8 @@ static void test_flipped_bytes(void **state)
     harness_stop(&h);
 }
 
-static void test_record_that_no_blind_write_made(void **state)
+TEST(test_record_that_no_blind_write_made)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint8_t bytes[QUO_RECORD_OVERHEAD_MAX];
@@ -132,9 +129,8 @@ static void test_record_that_no_blind_write_made(void **state)
     harness_stop(&h);
 }
 
-static void test_record_that_no_read_modify_write_made(void **state)
+TEST(test_record_that_no_read_modify_write_made)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint8_t bytes[QUO_RECORD_OVERHEAD_MAX];
@@ -152,9 +148,8 @@ static void test_record_that_no_read_modify_write_made(void **state)
     harness_stop(&h);
 }
 
-static void test_ballots_that_cannot_be(void **state)
+TEST(test_ballots_that_cannot_be)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     expect(&h, prep(&h, "a", 0), QUO_MALFORMED);
@@ -166,9 +161,8 @@ static void test_ballots_that_cannot_be(void **state)
     harness_stop(&h);
 }
 
-static void test_unknown_message(void **state)
+TEST(test_unknown_message)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     send_frame(&h, 200, "x", 1);
@@ -179,9 +173,8 @@ static void test_unknown_message(void **state)
     harness_stop(&h);
 }
 
-static void test_partition_that_does_not_exist(void **state)
+TEST(test_partition_that_does_not_exist)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.partition = PARTITIONS;
@@ -192,9 +185,8 @@ static void test_partition_that_does_not_exist(void **state)
     harness_stop(&h);
 }
 
-static void test_unknown_flags(void **state)
+TEST(test_unknown_flags)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     expect(&h, put(&h, "a", 1, 1u << 7), QUO_MALFORMED);
@@ -202,9 +194,8 @@ static void test_unknown_flags(void **state)
     harness_stop(&h);
 }
 
-static void test_kinds(void **state)
+TEST(test_kinds)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     expect(&h, put_value(&h, NS_CAS, "a", 1, 0, quo_slice_of("x")), QUO_BAD_KIND);
@@ -232,9 +223,8 @@ static void test_kinds(void **state)
     harness_stop(&h);
 }
 
-static void test_versions_from_the_future(void **state)
+TEST(test_versions_from_the_future)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t limit = (uint64_t)QUO_SKEW_MAX_MS << 16;
@@ -257,9 +247,8 @@ static void test_versions_from_the_future(void **state)
     harness_stop(&h);
 }
 
-static void test_value_limit_of_the_namespace(void **state)
+TEST(test_value_limit_of_the_namespace)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint8_t value[VALUE_MAX_OF_LWW + 1] = {0};
@@ -284,9 +273,8 @@ static void start_small(struct harness *h, uint64_t memory_max)
     settle(h);
 }
 
-static void test_memory_limit(void **state)
+TEST(test_memory_limit)
 {
-    (void)state;
     struct harness h;
     uint8_t value[4000] = {0};
     start_small(&h, 100000);
@@ -307,9 +295,8 @@ static void test_memory_limit(void **state)
     harness_stop(&h);
 }
 
-static void test_memory_of_what_waits_for_loads_is_limited(void **state)
+TEST(test_memory_of_what_waits_for_loads_is_limited)
 {
-    (void)state;
     struct harness h;
     uint8_t value[4000] = {0};
     start_small(&h, 100000);
@@ -333,9 +320,8 @@ static void test_memory_of_what_waits_for_loads_is_limited(void **state)
 
 /* What promises are to show counts as well: the records stay pinned until the answers leave, which
  * wait for a horizon. */
-static void test_memory_of_records_to_show_is_limited(void **state)
+TEST(test_memory_of_records_to_show_is_limited)
 {
-    (void)state;
     struct harness h;
     uint8_t value[4000] = {0};
     start_small(&h, 100000);
@@ -356,9 +342,8 @@ static void test_memory_of_records_to_show_is_limited(void **state)
 }
 
 /* So do the PREPs that wait for a record. */
-static void test_memory_of_what_waits_for_groups_is_limited(void **state)
+TEST(test_memory_of_what_waits_for_groups_is_limited)
 {
-    (void)state;
     struct harness h;
     start_small(&h, 100000);
     for (unsigned round = 0; round < 3; round++) {
@@ -376,9 +361,8 @@ static void test_memory_of_what_waits_for_groups_is_limited(void **state)
     harness_stop(&h);
 }
 
-static void test_one_write_larger_than_all_memory(void **state)
+TEST(test_one_write_larger_than_all_memory)
 {
-    (void)state;
     struct harness h;
     start_small(&h, 100);
     expect(&h, put_synced(&h, "a", 1), QUO_BUSY);
@@ -390,9 +374,8 @@ static void test_one_write_larger_than_all_memory(void **state)
     harness_stop(&h);
 }
 
-static void test_large_values_fill_groups_by_bytes(void **state)
+TEST(test_large_values_fill_groups_by_bytes)
 {
-    (void)state;
     struct harness h;
     char why[200];
     enum { LARGE = 8 * 1024 * 1024 };
@@ -415,9 +398,8 @@ static void test_large_values_fill_groups_by_bytes(void **state)
     harness_stop(&h);
 }
 
-static void test_peer_that_is_gone(void **state)
+TEST(test_peer_that_is_gone)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.transport.events->on_up(h.transport.receiver, 77);
@@ -437,34 +419,7 @@ static void test_peer_that_is_gone(void **state)
     harness_stop(&h);
 }
 
-static void test_free_of_nothing(void **state)
+TEST(test_free_of_nothing)
 {
-    (void)state;
     quo_server_free(NULL);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_truncated_bodies),
-        cmocka_unit_test(test_flipped_bytes),
-        cmocka_unit_test(test_record_that_no_blind_write_made),
-        cmocka_unit_test(test_record_that_no_read_modify_write_made),
-        cmocka_unit_test(test_ballots_that_cannot_be),
-        cmocka_unit_test(test_unknown_message),
-        cmocka_unit_test(test_partition_that_does_not_exist),
-        cmocka_unit_test(test_unknown_flags),
-        cmocka_unit_test(test_kinds),
-        cmocka_unit_test(test_versions_from_the_future),
-        cmocka_unit_test(test_value_limit_of_the_namespace),
-        cmocka_unit_test(test_memory_limit),
-        cmocka_unit_test(test_memory_of_what_waits_for_loads_is_limited),
-        cmocka_unit_test(test_memory_of_records_to_show_is_limited),
-        cmocka_unit_test(test_memory_of_what_waits_for_groups_is_limited),
-        cmocka_unit_test(test_one_write_larger_than_all_memory),
-        cmocka_unit_test(test_large_values_fill_groups_by_bytes),
-        cmocka_unit_test(test_peer_that_is_gone),
-        cmocka_unit_test(test_free_of_nothing),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

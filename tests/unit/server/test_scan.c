@@ -1,6 +1,4 @@
 /* SCAN on a node: what it shows, in which pages, and when it refuses. */
-#include <stdio.h>
-
 #include "quorate/collection.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
@@ -49,6 +47,8 @@ static int teardown(void **state)
     free(got.body);
     return 0;
 }
+
+AROUND_EACH_TEST(setup, teardown);
 
 static struct quo_msg_scan scan_of(uint32_t ns, const char *prefix)
 {
@@ -113,9 +113,8 @@ static void put_some(uint32_t ns, const char *keys)
     settle(&h);
 }
 
-static void shows_keys_in_order(void **state)
+TEST(shows_keys_in_order)
 {
-    (void)state;
     put_some(NS_LWW, "cab");
     put_some(NS_CRDT, "d");
     scan(scan_of(NS_LWW, ""));
@@ -129,9 +128,8 @@ static void shows_keys_in_order(void **state)
     assert_int_equal(STAT(&h, scanned), 3);
 }
 
-static void other_partitions_and_namespaces_are_apart(void **state)
+TEST(other_partitions_and_namespaces_are_apart)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     h.partition++;
     put_some(NS_LWW, "b");
@@ -144,9 +142,8 @@ static void other_partitions_and_namespaces_are_apart(void **state)
     assert_string_equal(shown(), "");
 }
 
-static void collections_have_keys_of_their_own(void **state)
+TEST(collections_have_keys_of_their_own)
 {
-    (void)state;
     const uint32_t set = quo_collection_ns(NS_CRDT, QUO_COLLECTION_SET);
     uint8_t record[QUO_RECORD_OVERHEAD_MAX];
     size_t len = make_record(record, (struct quo_version){HLC(1), 7}, quo_slice_of("x"));
@@ -168,9 +165,8 @@ static void collections_have_keys_of_their_own(void **state)
     expect(&h, id, QUO_BAD_KIND);
 }
 
-static void prefix_and_after_bound_it(void **state)
+TEST(prefix_and_after_bound_it)
 {
-    (void)state;
     const char *keys[] = {"a", "b", "ba", "bb", "b\xff", "b\xff\xff", "c", "\xff", "\xff\xff"};
     for (size_t i = 0; i < QUO_COUNT(keys); i++)
         put(&h, keys[i], 1, QUO_STORE_SYNC);
@@ -192,9 +188,8 @@ static void prefix_and_after_bound_it(void **state)
     assert_int_equal(got.page.more, 1);
 }
 
-static void pages_meet_without_a_gap(void **state)
+TEST(pages_meet_without_a_gap)
 {
-    (void)state;
     put_some(NS_LWW, "gfedcba");
     struct quo_msg_scan message = scan_of(NS_LWW, "");
     char all[64] = "", after[2] = "";
@@ -213,9 +208,8 @@ static void pages_meet_without_a_gap(void **state)
     assert_int_equal(got.count, 3);
 }
 
-static void long_records_show_all_but_themselves(void **state)
+TEST(long_records_show_all_but_themselves)
 {
-    (void)state;
     static uint8_t value[90000];
     put_some(NS_CRDT, "a");
     put_value(&h, NS_CRDT, "b", 2, QUO_STORE_SYNC, quo_slice(value, sizeof value));
@@ -231,9 +225,8 @@ static void long_records_show_all_but_themselves(void **state)
     assert_string_equal(shown(), "a:5! b:90000! ");
 }
 
-static void frames_have_an_end(void **state)
+TEST(frames_have_an_end)
 {
-    (void)state;
     static uint8_t value[90000];
     char key[16];
     for (int i = 0; i < 20; i++) {
@@ -255,9 +248,8 @@ static void frames_have_an_end(void **state)
     assert_int_equal(count, QUO_SCAN_BYTES_MAX / 90100);
 }
 
-static void a_record_longer_than_a_frame_is_not_shown(void **state)
+TEST(a_record_longer_than_a_frame_is_not_shown)
 {
-    (void)state;
     uint8_t *value = calloc(1, QUO_SCAN_BYTES_MAX);
     for (uint32_t i = 0; i < h.map->namespace_count; i++)
         h.map->namespaces[i].value_max = QUO_VALUE_MAX;
@@ -282,9 +274,8 @@ static void a_record_longer_than_a_frame_is_not_shown(void **state)
     free(value);
 }
 
-static void consensus_records_tell_their_etag_and_size(void **state)
+TEST(consensus_records_tell_their_etag_and_size)
 {
-    (void)state;
     struct quo_record record = {.version = version_of(9),
                                 .changed = version_of(4),
                                 .hist_from = version_of(2),
@@ -309,9 +300,8 @@ static void consensus_records_tell_their_etag_and_size(void **state)
     assert_int_equal(item.value_len, 5);
 }
 
-static void tombstones_are_shown(void **state)
+TEST(tombstones_are_shown)
 {
-    (void)state;
     uint8_t bytes[64];
     struct quo_record record = {.flags = QUO_RECORD_BLIND | QUO_RECORD_TOMBSTONE,
                                 .version = version_of(5)};
@@ -327,9 +317,8 @@ static void tombstones_are_shown(void **state)
     assert_string_equal(shown(), "gonex:0! ");
 }
 
-static void what_is_not_on_disk_is_not_shown(void **state)
+TEST(what_is_not_on_disk_is_not_shown)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     put(&h, "b", 9, 0);
     int before = got.count;
@@ -343,9 +332,8 @@ static void what_is_not_on_disk_is_not_shown(void **state)
 }
 
 /* What is sealed after the read was begun may have come after it, too. */
-static void sealed_is_what_was_so_before_it_read(void **state)
+TEST(sealed_is_what_was_so_before_it_read)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     struct quo_version *sealed = &h.server->partitions[h.partition].floors.sealed;
     *sealed = version_of(5);
@@ -358,9 +346,8 @@ static void sealed_is_what_was_so_before_it_read(void **state)
     assert_int_equal(got.page.sealed.hlc, HLC(9));
 }
 
-static void bad_questions_are_refused(void **state)
+TEST(bad_questions_are_refused)
 {
-    (void)state;
     struct quo_msg_scan message = scan_of(NS_LWW, "b");
     message.count_max = 0;
     expect(&h, send(message), QUO_MALFORMED);
@@ -382,9 +369,8 @@ static void bad_questions_are_refused(void **state)
     assert_int_equal(got.count, 0);
 }
 
-static void epochs_are_obeyed(void **state)
+TEST(epochs_are_obeyed)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     /* A newer one is adopted, and on disk before anything is read. */
     h.entry = entry_of(3, SELF, SECOND, THIRD);
@@ -405,9 +391,8 @@ static void epochs_are_obeyed(void **state)
     expect(&h, id, QUO_NOT_REPLICA);
 }
 
-static void an_epoch_that_comes_while_it_reads_is_obeyed(void **state)
+TEST(an_epoch_that_comes_while_it_reads_is_obeyed)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     uint64_t id = send(scan_of(NS_LWW, ""));
     h.entry = entry_of(3, SELF, SECOND, THIRD);
@@ -417,9 +402,8 @@ static void an_epoch_that_comes_while_it_reads_is_obeyed(void **state)
     assert_int_equal(got.count, 0);
 }
 
-static void failures_of_the_disk_are_told(void **state)
+TEST(failures_of_the_disk_are_told)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     quo_store_memory_faults(h.store)->load_in = 1;
     quo_store_memory_faults(h.store)->load_status = QUO_IO_ERROR;
@@ -434,9 +418,8 @@ static void failures_of_the_disk_are_told(void **state)
     expect(&h, id, QUO_BUSY);
 }
 
-static void only_so_many_read_at_once_and_others_wait(void **state)
+TEST(only_so_many_read_at_once_and_others_wait)
 {
-    (void)state;
     const uint32_t all = QUO_NODE_SCANS_MAX + QUO_NODE_SCANS_WAITING_MAX;
 
     put_some(NS_LWW, "a");
@@ -450,11 +433,10 @@ static void only_so_many_read_at_once_and_others_wait(void **state)
     scan(scan_of(NS_LWW, ""));
 }
 
-static void an_epoch_that_comes_while_it_waits_is_obeyed(void **state)
+TEST(an_epoch_that_comes_while_it_waits_is_obeyed)
 {
     uint64_t id = 0;
 
-    (void)state;
     put_some(NS_LWW, "a");
     for (uint32_t i = 0; i <= QUO_NODE_SCANS_MAX; i++)
         id = send(scan_of(NS_LWW, ""));
@@ -465,17 +447,15 @@ static void an_epoch_that_comes_while_it_waits_is_obeyed(void **state)
     assert_int_equal(got.count, 0);
 }
 
-static void a_node_that_ends_forgets_those_that_wait(void **state)
+TEST(a_node_that_ends_forgets_those_that_wait)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     for (uint32_t i = 0; i < QUO_NODE_SCANS_MAX + 10; i++)
         send(scan_of(NS_LWW, ""));
 }
 
-static void those_of_a_proxy_that_has_gone_are_not_begun(void **state)
+TEST(those_of_a_proxy_that_has_gone_are_not_begun)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     for (uint32_t i = 0; i < QUO_NODE_SCANS_MAX + 10; i++)
         send(scan_of(NS_LWW, ""));
@@ -486,9 +466,8 @@ static void those_of_a_proxy_that_has_gone_are_not_begun(void **state)
     assert_int_equal(got.count, QUO_NODE_SCANS_MAX);
 }
 
-static void an_outbox_that_is_full_loses_the_answer(void **state)
+TEST(an_outbox_that_is_full_loses_the_answer)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     send(scan_of(NS_LWW, ""));
     h.refuse = QUO_BUSY;
@@ -498,42 +477,10 @@ static void an_outbox_that_is_full_loses_the_answer(void **state)
     h.refuse = QUO_OK;
 }
 
-static void draining_nodes_still_show(void **state)
+TEST(draining_nodes_still_show)
 {
-    (void)state;
     put_some(NS_LWW, "a");
     quo_server_drain(h.server);
     scan(scan_of(NS_LWW, ""));
     assert_string_equal(shown(), "a:5! ");
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(shows_keys_in_order),
-        TEST(other_partitions_and_namespaces_are_apart),
-        TEST(collections_have_keys_of_their_own),
-        TEST(prefix_and_after_bound_it),
-        TEST(pages_meet_without_a_gap),
-        TEST(long_records_show_all_but_themselves),
-        TEST(frames_have_an_end),
-        TEST(a_record_longer_than_a_frame_is_not_shown),
-        TEST(consensus_records_tell_their_etag_and_size),
-        TEST(tombstones_are_shown),
-        TEST(what_is_not_on_disk_is_not_shown),
-        TEST(sealed_is_what_was_so_before_it_read),
-        TEST(bad_questions_are_refused),
-        TEST(epochs_are_obeyed),
-        TEST(an_epoch_that_comes_while_it_reads_is_obeyed),
-        TEST(failures_of_the_disk_are_told),
-        TEST(only_so_many_read_at_once_and_others_wait),
-        TEST(an_epoch_that_comes_while_it_waits_is_obeyed),
-        TEST(a_node_that_ends_forgets_those_that_wait),
-        TEST(those_of_a_proxy_that_has_gone_are_not_begun),
-        TEST(an_outbox_that_is_full_loses_the_answer),
-        TEST(draining_nodes_still_show),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

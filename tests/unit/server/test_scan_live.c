@@ -1,6 +1,4 @@
 /* SCAN_LIVE on a node: a page costs what it shows, however much was deleted before. */
-#include <stdio.h>
-
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 #include "tests/unit/server/harness.h"
@@ -54,6 +52,8 @@ static int teardown(void **state)
     free(got.body);
     return 0;
 }
+
+AROUND_EACH_TEST(setup, teardown);
 
 /* Records that reads have looked at. */
 static uint32_t looked_at;
@@ -135,9 +135,8 @@ static void delete_many(void)
     }
 }
 
-static void deleted_and_expired_keys_are_left_out(void **state)
+TEST(deleted_and_expired_keys_are_left_out)
 {
-    (void)state;
     store("a", 1, QUO_RECORD_TOMBSTONE, 0);
     store("b", 2, QUO_RECORD_EXPIRES, 1000);
     store("c", 3, 0, 0);
@@ -153,9 +152,8 @@ static void deleted_and_expired_keys_are_left_out(void **state)
 }
 
 /* Wherever they are on the page: before, among and behind what it shows. */
-static void they_are_passed_over_once(void **state)
+TEST(they_are_passed_over_once)
 {
-    (void)state;
     delete_many();
     store("j", 1, 0, 0);
     store("k1000", DELETED + 1, 0, 0);
@@ -182,11 +180,10 @@ static void they_are_passed_over_once(void **state)
 }
 
 /* A reader whose clock is behind may see what has only expired for others. */
-static void clocks_that_are_behind_see_more(void **state)
+TEST(clocks_that_are_behind_see_more)
 {
     char key[8];
 
-    (void)state;
     for (unsigned i = 0; i < 200; i++) {
         snprintf(key, sizeof key, "k%04u", i);
         store(key, i + 1, QUO_RECORD_EXPIRES, 1000);
@@ -198,9 +195,8 @@ static void clocks_that_are_behind_see_more(void **state)
 }
 
 /* The page has read what was there before, and what it learns is right afterwards. */
-static void what_is_written_meanwhile_is_shown_next(void **state)
+TEST(what_is_written_meanwhile_is_shown_next)
 {
-    (void)state;
     delete_many();
     late.lazy = true;
     ask("", "", 10, START_MS);
@@ -216,13 +212,12 @@ static void what_is_written_meanwhile_is_shown_next(void **state)
 }
 
 /* Of many keys few are there, and others come, go and expire while reads are under way. */
-static void what_was_passed_over_hides_nothing(void **state)
+TEST(what_was_passed_over_hides_nothing)
 {
     enum { KEYS = 400, STEPS = 3000 };
     static uint64_t ends_ms[KEYS]; /* 0: deleted */
     uint64_t random = 88172645463325252u;
 
-    (void)state;
     memset(ends_ms, 0, sizeof ends_ms);
     for (uint64_t step = 1; step <= KEYS + STEPS; step++) {
         char name[8], after[8], expected[64] = "";
@@ -252,9 +247,8 @@ static void what_was_passed_over_hides_nothing(void **state)
     }
 }
 
-static void bad_questions_are_refused(void **state)
+TEST(bad_questions_are_refused)
 {
-    (void)state;
     ask("b", "a", 10, START_MS);
     ask("", "", 0, START_MS);
     ask("", "", QUO_SCAN_COUNT_MAX + 1, START_MS);
@@ -262,16 +256,4 @@ static void bad_questions_are_refused(void **state)
     send_frame(&h, QUO_MESSAGE_SCAN_LIVE, "junk", 4);
     settle(&h);
     assert_int_equal(got.count, 0);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(deleted_and_expired_keys_are_left_out), CASE(they_are_passed_over_once),
-        CASE(clocks_that_are_behind_see_more),       CASE(what_is_written_meanwhile_is_shown_next),
-        CASE(what_was_passed_over_hides_nothing),    CASE(bad_questions_are_refused),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -96,9 +96,8 @@ static uint64_t query_slot(struct harness *h, uint64_t replica)
     return h->last_id;
 }
 
-static void test_answers_when_on_disk(void **state)
+TEST(test_answers_when_on_disk)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t id = add(&h, 5);
@@ -116,9 +115,8 @@ static void test_answers_when_on_disk(void **state)
 
 /* Those that come while a commit is under way add to each other, and none of them waits for the
  * others' answers. */
-static void test_many_in_a_group(void **state)
+TEST(test_many_in_a_group)
 {
-    (void)state;
     struct harness h;
     uint64_t ids[100];
     harness_start(&h);
@@ -136,9 +134,8 @@ static void test_many_in_a_group(void **state)
     harness_stop(&h);
 }
 
-static void test_finds_itself(void **state)
+TEST(test_finds_itself)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t first = add_keyed(&h, 5, 1), again = add_keyed(&h, 5, 1), other = add_keyed(&h, 6, 1);
@@ -161,9 +158,8 @@ static void test_finds_itself(void **state)
 
 /* The record that it would show is with a group that is gone before the epoch is on disk. */
 /* The answer to who came again takes the record that all of them waited for. */
-static void test_those_that_wait_for_one_load_add_to_each_other(void **state)
+TEST(test_those_that_wait_for_one_load_add_to_each_other)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     add_keyed(&h, 5, 1);
@@ -179,11 +175,10 @@ static void test_those_that_wait_for_one_load_add_to_each_other(void **state)
 }
 
 /* Whatever comes again, waits for the disk or shares a commit: each key counts once. */
-static void test_random_additions_add_up(void **state)
+TEST(test_random_additions_add_up)
 {
     enum { SEEDS = 200, STEPS = 120 };
 
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(SEEDS); seeds_next(&seeds, &seed);) {
         struct harness h;
@@ -226,9 +221,8 @@ static void test_random_additions_add_up(void **state)
     }
 }
 
-static void test_finds_itself_in_a_newer_epoch(void **state)
+TEST(test_finds_itself_in_a_newer_epoch)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t first = add_keyed(&h, 5, 1);
@@ -246,9 +240,8 @@ static void test_finds_itself_in_a_newer_epoch(void **state)
 }
 
 /* What a lost group was to bring is not there for those that stood on it either. */
-static void test_lost_with_its_group(void **state)
+TEST(test_lost_with_its_group)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t first = add_keyed(&h, 5, 1);
@@ -270,9 +263,8 @@ static void test_lost_with_its_group(void **state)
 }
 
 /* An older copy of our own slot changes nothing; one of another replica is another key. */
-static void test_copies(void **state)
+TEST(test_copies)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t id = add(&h, 5);
@@ -302,9 +294,8 @@ static void test_copies(void **state)
 }
 
 /* Our own slot, newer than we knew it, is on its way to disk: its bytes are there only then. */
-static void test_meets_a_copy_on_its_way_to_disk(void **state)
+TEST(test_meets_a_copy_on_its_way_to_disk)
 {
-    (void)state;
     struct harness h;
     struct quo_slot slot = {.added = 100};
     uint8_t value[QUO_SLOT_HEADER], bytes[256];
@@ -326,9 +317,8 @@ static void test_meets_a_copy_on_its_way_to_disk(void **state)
     harness_stop(&h);
 }
 
-static void test_survives_a_restart(void **state)
+TEST(test_survives_a_restart)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     add_keyed(&h, 5, 1);
@@ -342,9 +332,8 @@ static void test_survives_a_restart(void **state)
     harness_stop(&h);
 }
 
-static void test_remembers_more_than_a_client_may_write(void **state)
+TEST(test_remembers_more_than_a_client_may_write)
 {
-    (void)state;
     struct harness h;
     harness_prepare(&h);
     for (uint32_t i = 0; i < h.map->namespace_count; i++) {
@@ -372,9 +361,8 @@ static void test_remembers_more_than_a_client_may_write(void **state)
     harness_stop(&h);
 }
 
-static void test_bounds(void **state)
+TEST(test_bounds)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     uint64_t most = add(&h, INT64_MAX), one = add(&h, 1), less = add(&h, -1);
@@ -393,9 +381,8 @@ static void expect_refused(struct harness *h, const struct addition *addition,
     expect(h, id, status);
 }
 
-static void test_refusals(void **state)
+TEST(test_refusals)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     const struct addition good = {.by = 1, .ns = NS_COUNTERS, .kind = QUO_KIND_CRDT};
@@ -427,9 +414,8 @@ static void test_refusals(void **state)
 }
 
 /* Who joins may have had a slot once, and does not know yet what is in it. */
-static void test_not_while_joining(void **state)
+TEST(test_not_while_joining)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     const struct addition good = {.by = 1, .ns = NS_COUNTERS, .kind = QUO_KIND_CRDT};
@@ -450,9 +436,8 @@ static void test_not_while_joining(void **state)
     harness_stop(&h);
 }
 
-static void test_a_clock_ahead(void **state)
+TEST(test_a_clock_ahead)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     h.wall_ms += QUO_SKEW_MAX_MS + 1;
@@ -479,26 +464,4 @@ static void test_a_clock_ahead(void **state)
     settle(&h);
     expect(&h, h.last_id, QUO_SKEW);
     harness_stop(&h);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_answers_when_on_disk),
-        cmocka_unit_test(test_many_in_a_group),
-        cmocka_unit_test(test_finds_itself),
-        cmocka_unit_test(test_those_that_wait_for_one_load_add_to_each_other),
-        cmocka_unit_test(test_random_additions_add_up),
-        cmocka_unit_test(test_finds_itself_in_a_newer_epoch),
-        cmocka_unit_test(test_lost_with_its_group),
-        cmocka_unit_test(test_copies),
-        cmocka_unit_test(test_meets_a_copy_on_its_way_to_disk),
-        cmocka_unit_test(test_survives_a_restart),
-        cmocka_unit_test(test_remembers_more_than_a_client_may_write),
-        cmocka_unit_test(test_bounds),
-        cmocka_unit_test(test_refusals),
-        cmocka_unit_test(test_not_while_joining),
-        cmocka_unit_test(test_a_clock_ahead),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,7 +1,5 @@
 /* The hash trees of a server: what they speak of, and how they come to be after each kind of end.
  */
-#include <stdio.h>
-
 #include "storage-node/background/internal.h"
 #include "tests/support/seeds.h"
 #include "tests/unit/server/harness.h"
@@ -79,9 +77,8 @@ static uint64_t hash_of(const struct harness *h, uint32_t ns, const char *key, u
                          flags);
 }
 
-static void test_without_a_mesh_there_are_none(void **state)
+TEST(test_without_a_mesh_there_are_none)
 {
-    (void)state;
     struct harness h;
     harness_start(&h);
     put_synced(&h, "k", 1);
@@ -91,9 +88,8 @@ static void test_without_a_mesh_there_are_none(void **state)
     harness_stop(&h);
 }
 
-static void test_a_tree_speaks_of_what_is_on_disk(void **state)
+TEST(test_a_tree_speaks_of_what_is_on_disk)
 {
-    (void)state;
     struct harness h;
     start(&h);
     assert_int_equal(ready_count(&h), PARTITIONS);
@@ -125,9 +121,8 @@ static void test_a_tree_speaks_of_what_is_on_disk(void **state)
     harness_stop(&h);
 }
 
-static void test_what_could_not_be_written_is_not_in_it(void **state)
+TEST(test_what_could_not_be_written_is_not_in_it)
 {
-    (void)state;
     struct harness h;
     start(&h);
     put_synced(&h, "k", 1);
@@ -147,9 +142,8 @@ static void test_what_could_not_be_written_is_not_in_it(void **state)
     harness_stop(&h);
 }
 
-static void test_a_lost_storage_has_no_trees(void **state)
+TEST(test_a_lost_storage_has_no_trees)
 {
-    (void)state;
     struct harness h;
     start(&h);
     *quo_store_memory_faults(h.store) =
@@ -163,9 +157,8 @@ static void test_a_lost_storage_has_no_trees(void **state)
 }
 
 /* A namespace of fewer replicas is in trees of its own. */
-static void test_replicas_compare_what_both_hold(void **state)
+TEST(test_replicas_compare_what_both_hold)
 {
-    (void)state;
     struct harness h;
     harness_prepare(&h);
     h.mesh = harness_empty_mesh();
@@ -207,9 +200,8 @@ static void fill(struct harness *h, uint32_t count)
     h->partition = 3;
 }
 
-static void test_a_server_that_stops_in_order_leaves_them(void **state)
+TEST(test_a_server_that_stops_in_order_leaves_them)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 300);
@@ -236,9 +228,8 @@ static void test_a_server_that_stops_in_order_leaves_them(void **state)
     harness_stop(&h);
 }
 
-static void test_what_is_under_way_is_left_as_well(void **state)
+TEST(test_what_is_under_way_is_left_as_well)
 {
-    (void)state;
     struct harness h;
     start(&h);
     put_synced(&h, "k", 1);
@@ -253,9 +244,8 @@ static void test_what_is_under_way_is_left_as_well(void **state)
     harness_stop(&h);
 }
 
-static void test_without_their_mark_they_are_made_anew(void **state)
+TEST(test_without_their_mark_they_are_made_anew)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 300);
@@ -300,12 +290,11 @@ static struct journal journal_of(struct harness *h)
 }
 
 /* Values, deletes and records that merge, with a full disk now and then. */
-static void test_a_crash_costs_no_scan(void **state)
+TEST(test_a_crash_costs_no_scan)
 {
     static const uint32_t namespaces[] = {NS_LWW, NS_CRDT};
     uint64_t seed, version = 1;
     char key[24];
-    (void)state;
     for (struct seeds seeds = seeds_draw(2); seeds_next(&seeds, &seed);) {
         struct harness h;
         start(&h);
@@ -338,9 +327,8 @@ static void test_a_crash_costs_no_scan(void **state)
     }
 }
 
-static void test_a_journal_with_a_gap_is_not_believed(void **state)
+TEST(test_a_journal_with_a_gap_is_not_believed)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 3000);
@@ -360,9 +348,8 @@ static void test_a_journal_with_a_gap_is_not_believed(void **state)
 }
 
 /* What is written while a partition has no trees is in no journal. */
-static void test_trees_that_were_lost_do_not_come_back(void **state)
+TEST(test_trees_that_were_lost_do_not_come_back)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 100);
@@ -376,9 +363,8 @@ static void test_trees_that_were_lost_do_not_come_back(void **state)
     harness_stop(&h);
 }
 
-static void test_trees_left_under_other_namespaces_are_not_taken(void **state)
+TEST(test_trees_left_under_other_namespaces_are_not_taken)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 100);
@@ -391,9 +377,8 @@ static void test_trees_left_under_other_namespaces_are_not_taken(void **state)
     harness_stop(&h);
 }
 
-static void test_a_full_disk_at_the_end_loses_no_trees(void **state)
+TEST(test_a_full_disk_at_the_end_loses_no_trees)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 100);
@@ -407,9 +392,8 @@ static void test_a_full_disk_at_the_end_loses_no_trees(void **state)
     harness_stop(&h);
 }
 
-static void test_only_partitions_of_ours_are_scanned(void **state)
+TEST(test_only_partitions_of_ours_are_scanned)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 100);
@@ -431,9 +415,8 @@ static void test_only_partitions_of_ours_are_scanned(void **state)
 }
 
 /* After a crash partitions may come all the time, and each is emptied first. */
-static void test_a_partition_that_comes_delays_no_scan(void **state)
+TEST(test_a_partition_that_comes_delays_no_scan)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 100);
@@ -457,9 +440,8 @@ static void test_a_partition_that_comes_delays_no_scan(void **state)
     harness_stop(&h);
 }
 
-static void test_a_scan_that_fails_is_tried_again(void **state)
+TEST(test_a_scan_that_fails_is_tried_again)
 {
-    (void)state;
     struct harness h;
     start(&h);
     fill(&h, 100);
@@ -555,35 +537,10 @@ static void make_trees_while_writes_go_on(uint64_t seed)
     harness_stop(&h);
 }
 
-static void test_trees_made_while_writes_go_on_are_right(void **state)
+TEST(test_trees_made_while_writes_go_on_are_right)
 {
     uint64_t seed;
 
-    (void)state;
     for (struct seeds seeds = seeds_draw(1); seeds_next(&seeds, &seed);)
         make_trees_while_writes_go_on(seed);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_without_a_mesh_there_are_none),
-        cmocka_unit_test(test_a_tree_speaks_of_what_is_on_disk),
-        cmocka_unit_test(test_what_could_not_be_written_is_not_in_it),
-        cmocka_unit_test(test_a_lost_storage_has_no_trees),
-        cmocka_unit_test(test_replicas_compare_what_both_hold),
-        cmocka_unit_test(test_a_server_that_stops_in_order_leaves_them),
-        cmocka_unit_test(test_what_is_under_way_is_left_as_well),
-        cmocka_unit_test(test_without_their_mark_they_are_made_anew),
-        cmocka_unit_test(test_a_crash_costs_no_scan),
-        cmocka_unit_test(test_a_journal_with_a_gap_is_not_believed),
-        cmocka_unit_test(test_trees_that_were_lost_do_not_come_back),
-        cmocka_unit_test(test_trees_left_under_other_namespaces_are_not_taken),
-        cmocka_unit_test(test_a_full_disk_at_the_end_loses_no_trees),
-        cmocka_unit_test(test_only_partitions_of_ours_are_scanned),
-        cmocka_unit_test(test_a_partition_that_comes_delays_no_scan),
-        cmocka_unit_test(test_a_scan_that_fails_is_tried_again),
-        cmocka_unit_test(test_trees_made_while_writes_go_on_are_right),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

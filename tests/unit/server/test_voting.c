@@ -219,9 +219,8 @@ static void expect_back(struct world *w, uint32_t node)
 
 /* Tests */
 
-static void test_a_new_cluster_votes_at_once(void **state)
+TEST(test_a_new_cluster_votes_at_once)
 {
-    (void)state;
     struct world *w = world_new(1);
     /* Nobody has met anybody yet. */
     run(w, 3000);
@@ -233,9 +232,8 @@ static void test_a_new_cluster_votes_at_once(void **state)
     world_free(w);
 }
 
-static void test_a_restart_hears_the_others_first(void **state)
+TEST(test_a_restart_hears_the_others_first)
 {
-    (void)state;
     struct world *w = world_new(2);
     links_set(&w->c, true);
     run(w, S);
@@ -256,9 +254,8 @@ static void test_a_restart_hears_the_others_first(void **state)
     world_free(w);
 }
 
-static void test_a_copy_votes_when_it_has_caught_up(void **state)
+TEST(test_a_copy_votes_when_it_has_caught_up)
 {
-    (void)state;
     struct world *w = world_new(3);
     links_set(&w->c, true);
     run(w, S);
@@ -280,9 +277,8 @@ static void test_a_copy_votes_when_it_has_caught_up(void **state)
     world_free(w);
 }
 
-static void test_an_emptied_store_is_missed(void **state)
+TEST(test_an_emptied_store_is_missed)
 {
-    (void)state;
     struct world *w = world_new(4);
     links_set(&w->c, true);
     run(w, S);
@@ -325,9 +321,8 @@ static void promise_an_hour(struct node *node)
     store->ops->batch_free(store, batch);
 }
 
-static void test_a_horizon_far_ahead_is_given_up(void **state)
+TEST(test_a_horizon_far_ahead_is_given_up)
 {
-    (void)state;
     struct world *w = world_new(31);
     links_set(&w->c, true);
     run(w, S);
@@ -379,34 +374,9 @@ static enum quo_status moves_status(const struct world *w, uint32_t node)
     return (enum quo_status)report.status;
 }
 
-/* A copy is compared with others only while nothing moves: whoever moves partitions is told to take
- * that back, or each would wait for the other for ever. */
-static void test_a_copy_has_moves_taken_back(void **state)
-{
-    (void)state;
-    struct world *w = world_new(24);
-    links_set(&w->c, true);
-    run(w, S);
-    follow_entry(w, 4, QUO_ENTRY_NORMAL);
-    assert_int_equal(moves_status(w, 1), QUO_OK);
-    struct quo_mark beside = w->marks[1];
-    beside.is_copy = true;
-    restart_with(w, 1, copy_store(&w->c.nodes[1]), beside);
-    follow_entry(w, 5, QUO_ENTRY_JOINT);
-    run(w, 2 * FORGOTTEN_MS * 1000);
-    assert_int_equal(moves_status(w, 1), QUO_BUSY);
-    assert_true(voting_of(w, 1).moves); /* which its probes say */
-    follow_entry(w, 6, QUO_ENTRY_NORMAL);
-    expect_back(w, 1);
-    assert_int_equal(moves_status(w, 1), QUO_OK);
-    assert_false(voting_of(w, 1).moves);
-    world_free(w);
-}
-
 /* The partition moves from the second node to the third one meanwhile: it does not have to wait. */
-static void test_an_emptied_store_does_not_hold_up_a_move(void **state)
+TEST(test_an_emptied_store_does_not_hold_up_a_move)
 {
-    (void)state;
     struct world *w = world_new(23);
     struct quo_entry *entry = &w->c.map->entries[0];
     uint8_t items[QUO_MOVING_BYTES_MAX];
@@ -447,10 +417,32 @@ static void test_an_emptied_store_does_not_hold_up_a_move(void **state)
     world_free(w);
 }
 
-/* All of a machine was: nothing in the directory shows it. */
-static void test_others_remember_a_later_life(void **state)
+/* A copy is compared with others only while nothing moves: whoever moves partitions is told to take
+ * that back, or each would wait for the other for ever. */
+TEST(test_a_copy_has_moves_taken_back)
 {
-    (void)state;
+    struct world *w = world_new(24);
+    links_set(&w->c, true);
+    run(w, S);
+    follow_entry(w, 4, QUO_ENTRY_NORMAL);
+    assert_int_equal(moves_status(w, 1), QUO_OK);
+    struct quo_mark beside = w->marks[1];
+    beside.is_copy = true;
+    restart_with(w, 1, copy_store(&w->c.nodes[1]), beside);
+    follow_entry(w, 5, QUO_ENTRY_JOINT);
+    run(w, 2 * FORGOTTEN_MS * 1000);
+    assert_int_equal(moves_status(w, 1), QUO_BUSY);
+    assert_true(voting_of(w, 1).moves); /* which its probes say */
+    follow_entry(w, 6, QUO_ENTRY_NORMAL);
+    expect_back(w, 1);
+    assert_int_equal(moves_status(w, 1), QUO_OK);
+    assert_false(voting_of(w, 1).moves);
+    world_free(w);
+}
+
+/* All of a machine was: nothing in the directory shows it. */
+TEST(test_others_remember_a_later_life)
+{
     struct world *w = world_new(5);
     links_set(&w->c, true);
     run(w, S);
@@ -471,9 +463,8 @@ static void test_others_remember_a_later_life(void **state)
 }
 
 /* A snapshot of a volume, taken while the node ran, comes back: no life is missing in it. */
-static void test_others_remember_a_later_moment_of_a_life(void **state)
+TEST(test_others_remember_a_later_moment_of_a_life)
 {
-    (void)state;
     struct world *w = world_new(12);
     links_set(&w->c, true);
     run(w, S);
@@ -497,9 +488,8 @@ static void test_others_remember_a_later_moment_of_a_life(void **state)
 }
 
 /* That one remembers a life of which another node has long got back all that it had forgotten. */
-static void test_an_older_copy_silences_nobody_else(void **state)
+TEST(test_an_older_copy_silences_nobody_else)
 {
-    (void)state;
     struct world *w = world_new(14);
     links_set(&w->c, true);
     run(w, S);
@@ -518,9 +508,8 @@ static void test_an_older_copy_silences_nobody_else(void **state)
     world_free(w);
 }
 
-static void test_all_copied_come_back_by_themselves(void **state)
+TEST(test_all_copied_come_back_by_themselves)
 {
-    (void)state;
     struct world *w = world_new(6);
     links_set(&w->c, true);
     run(w, S);
@@ -546,9 +535,8 @@ static void test_all_copied_come_back_by_themselves(void **state)
     world_free(w);
 }
 
-static void test_the_operator_may_accept_the_loss(void **state)
+TEST(test_the_operator_may_accept_the_loss)
 {
-    (void)state;
     struct world *w = world_new(7);
     links_set(&w->c, true);
     run(w, S);
@@ -569,9 +557,8 @@ static void test_the_operator_may_accept_the_loss(void **state)
     world_free(w);
 }
 
-static void test_a_counter_goes_on_from_all_that_was_added(void **state)
+TEST(test_a_counter_goes_on_from_all_that_was_added)
 {
-    (void)state;
     struct world *w = world_new(8);
     links_set(&w->c, true);
     run(w, S);
@@ -604,9 +591,8 @@ static void send_life(struct world *w, uint64_t conn, uint64_t replica, struct q
     run(w, 10000);
 }
 
-static void test_of_two_with_one_identity_the_second_is_refused(void **state)
+TEST(test_of_two_with_one_identity_the_second_is_refused)
 {
-    (void)state;
     struct world *w = world_new(9);
     links_set(&w->c, true);
     run(w, S);
@@ -623,9 +609,8 @@ static void test_of_two_with_one_identity_the_second_is_refused(void **state)
     world_free(w);
 }
 
-static void test_releases_without_lives_are_remembered(void **state)
+TEST(test_releases_without_lives_are_remembered)
 {
-    (void)state;
     struct world *w = world_new(10);
     stop(w, 2);
     w->c.options.mark = NULL;
@@ -685,9 +670,8 @@ static struct world *world_that_collects(uint64_t seed, uint64_t grace_ms)
     return w;
 }
 
-static void test_deleted_keys_do_not_come_back(void **state)
+TEST(test_deleted_keys_do_not_come_back)
 {
-    (void)state;
     struct world *w = world_that_collects(11, 2000);
     put_everywhere(w, "a", 5);
     struct quo_store *older = copy_store(&w->c.nodes[1]);
@@ -728,9 +712,8 @@ static void raise_floor(struct world *w, uint32_t node, enum quo_floor_stage sta
 
 /* The first replica collects. Its disk goes back when the others have sealed, and have not been
  * told to drop anything. */
-static void test_a_collection_is_ended_by_an_older_copy_of_who_began_it(void **state)
+TEST(test_a_collection_is_ended_by_an_older_copy_of_who_began_it)
 {
-    (void)state;
     struct world *w = world_that_collects(13, 3600000);
     assert_int_equal(w->c.map->entries[0].replicas[0], w->c.map->nodes[0].replica);
     delete_everywhere(w, "a", 9);
@@ -749,28 +732,4 @@ static void test_a_collection_is_ended_by_an_older_copy_of_who_began_it(void **s
         assert_int_equal(quo_server_tombstones(w->c.nodes[i].server), 0);
     assert_true(all_equal(&w->c));
     world_free(w);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_new_cluster_votes_at_once),
-        cmocka_unit_test(test_a_restart_hears_the_others_first),
-        cmocka_unit_test(test_a_copy_votes_when_it_has_caught_up),
-        cmocka_unit_test(test_an_emptied_store_is_missed),
-        cmocka_unit_test(test_a_horizon_far_ahead_is_given_up),
-        cmocka_unit_test(test_an_emptied_store_does_not_hold_up_a_move),
-        cmocka_unit_test(test_a_copy_has_moves_taken_back),
-        cmocka_unit_test(test_others_remember_a_later_life),
-        cmocka_unit_test(test_others_remember_a_later_moment_of_a_life),
-        cmocka_unit_test(test_an_older_copy_silences_nobody_else),
-        cmocka_unit_test(test_all_copied_come_back_by_themselves),
-        cmocka_unit_test(test_the_operator_may_accept_the_loss),
-        cmocka_unit_test(test_a_counter_goes_on_from_all_that_was_added),
-        cmocka_unit_test(test_of_two_with_one_identity_the_second_is_refused),
-        cmocka_unit_test(test_releases_without_lives_are_remembered),
-        cmocka_unit_test(test_deleted_keys_do_not_come_back),
-        cmocka_unit_test(test_a_collection_is_ended_by_an_older_copy_of_who_began_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,4 @@
 /* WATCH: who is told of which change, when, and how many can be. */
-#include <stdio.h>
-
 #include "quorate/collection.h"
 #include "tests/unit/server/harness.h"
 
@@ -53,6 +51,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void send_watch(struct harness *h, uint64_t peer, const char *key, bool is_prefix)
 {
     const struct quo_msg_watch message = {
@@ -91,7 +91,7 @@ static void store_element(struct harness *h, uint32_t ns, const char *key, size_
     settle(h);
 }
 
-static void all_who_watch_a_key_are_told_once(void **state)
+TEST(all_who_watch_a_key_are_told_once)
 {
     struct harness *h = *state;
 
@@ -115,7 +115,7 @@ static void all_who_watch_a_key_are_told_once(void **state)
     assert_int_equal(woken_count, 3);
 }
 
-static void so_are_those_who_watch_how_it_begins(void **state)
+TEST(so_are_those_who_watch_how_it_begins)
 {
     struct harness *h = *state;
 
@@ -142,7 +142,7 @@ static void so_are_those_who_watch_how_it_begins(void **state)
 }
 
 /* Whoever reads a timeline, set or counter has read many records: any of them counts. */
-static void so_are_those_who_watch_a_collection(void **state)
+TEST(so_are_those_who_watch_a_collection)
 {
     const uint32_t ns = quo_collection_ns(NS_CRDT, QUO_COLLECTION_SET);
     struct harness *h = *state;
@@ -166,7 +166,7 @@ static void so_are_those_who_watch_a_collection(void **state)
 }
 
 /* Else who reads what is on disk would read too early, and hear no more of it. */
-static void they_are_told_when_it_is_on_disk(void **state)
+TEST(they_are_told_when_it_is_on_disk)
 {
     struct harness *h = *state;
 
@@ -178,7 +178,7 @@ static void they_are_told_when_it_is_on_disk(void **state)
     assert_int_equal(woken_count, 1);
 }
 
-static void what_is_no_change_tells_nobody(void **state)
+TEST(what_is_no_change_tells_nobody)
 {
     struct harness *h = *state;
 
@@ -188,7 +188,7 @@ static void what_is_no_change_tells_nobody(void **state)
     assert_int_equal(woken_count, 0);
 }
 
-static void a_watch_ends(void **state)
+TEST(a_watch_ends)
 {
     struct harness *h = *state;
 
@@ -201,7 +201,7 @@ static void a_watch_ends(void **state)
     assert_int_equal(woken_count, 1);
 }
 
-static void the_oldest_gives_way(void **state)
+TEST(the_oldest_gives_way)
 {
     struct harness *h = *state;
     char key[16];
@@ -216,20 +216,4 @@ static void the_oldest_gives_way(void **state)
     assert_int_equal(woken_count, 0);
     write_key(h, "second", 1);
     assert_int_equal(woken_count, 1);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(all_who_watch_a_key_are_told_once),
-        CASE(so_are_those_who_watch_how_it_begins),
-        CASE(so_are_those_who_watch_a_collection),
-        CASE(they_are_told_when_it_is_on_disk),
-        CASE(what_is_no_change_tells_nobody),
-        CASE(a_watch_ends),
-        CASE(the_oldest_gives_way),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

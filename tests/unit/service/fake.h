@@ -2,14 +2,7 @@
 #ifndef QUORATE_TESTS_SERVICE_FAKE_H
 #define QUORATE_TESTS_SERVICE_FAKE_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
+#include "tests/support/test.h"
 #include "tests/unit/service/answer.h"
 
 #define FAKE_FRAMES_MAX 16384

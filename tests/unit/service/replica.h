@@ -7,19 +7,12 @@
 #ifndef QUORATE_TESTS_SERVICE_REPLICA_H
 #define QUORATE_TESTS_SERVICE_REPLICA_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "quorate/collection.h"
 #include "quorate/rpc.h"
 #include "quorate/scan.h"
 #include "storage-node/gc/floors.h"
 #include "storage-node/replica/replica.h"
+#include "tests/support/test.h"
 
 #define REPLICA_KEYS 2048
 #define REPLICA_KEY_MAX (QUO_STORAGE_KEY_PREFIX + 64)

@@ -23,6 +23,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static struct quo_request addition(uint8_t w)
 {
     return (struct quo_request){
@@ -92,9 +94,8 @@ static void expect_store(const struct fake_frame *frame, uint64_t replica, uint6
     assert_int_equal(record.value.len, len);
 }
 
-static void the_slots_record_goes_to_the_others(void **state)
+TEST(the_slots_record_goes_to_the_others)
 {
-    (void)state;
     struct quo_request request = addition(2);
     struct quo_msg_slot slot;
 
@@ -130,9 +131,8 @@ static void the_slots_record_goes_to_the_others(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->additions), 1);
 }
 
-static void a_key_leads_to_one_slot(void **state)
+TEST(a_key_leads_to_one_slot)
 {
-    (void)state;
     struct quo_request request = keyed(1);
     uint64_t peer = 0;
 
@@ -163,9 +163,8 @@ static void a_key_leads_to_one_slot(void **state)
     fake_expect_nothing(&f);
 }
 
-static void silence_is_no_answer(void **state)
+TEST(silence_is_no_answer)
 {
-    (void)state;
     struct quo_request request = addition(1);
 
     fake_submit(&f, &request, &answer);
@@ -183,9 +182,8 @@ static void silence_is_no_answer(void **state)
     assert_int_equal(answer.calls, 1);
 }
 
-static void the_first_slot_may_be_another(void **state)
+TEST(the_first_slot_may_be_another)
 {
-    (void)state;
     struct quo_request request = addition(1);
 
     f.refuse[0] = QUO_UNAVAILABLE;
@@ -201,9 +199,8 @@ static void the_first_slot_may_be_another(void **state)
 }
 
 /* A long record that must be sent again is still there. */
-static void a_newer_epoch_gets_the_same_record(void **state)
+TEST(a_newer_epoch_gets_the_same_record)
 {
-    (void)state;
     struct quo_request request = addition(2);
     struct quo_entry newer = {
         .epoch = 2, .state = QUO_ENTRY_NORMAL, .n = 3, .replicas = {101, 103, 104}};
@@ -230,26 +227,12 @@ static void a_newer_epoch_gets_the_same_record(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void it_is_above_what_its_session_has_met(void **state)
+TEST(it_is_above_what_its_session_has_met)
 {
-    (void)state;
     struct quo_request request = addition(1);
 
     request.above = (f.wall_ms + 1000) << 16;
     fake_submit(&f, &request, &answer);
     struct fake_frame frame = fake_next(&f, QUO_MESSAGE_SLOT);
     assert_true(slot_of(&frame).since > request.above);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(the_slots_record_goes_to_the_others, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_key_leads_to_one_slot, setup, teardown),
-        cmocka_unit_test_setup_teardown(silence_is_no_answer, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_first_slot_may_be_another, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_newer_epoch_gets_the_same_record, setup, teardown),
-        cmocka_unit_test_setup_teardown(it_is_above_what_its_session_has_met, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

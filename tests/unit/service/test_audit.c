@@ -41,6 +41,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void write_value(int service, const char *value)
 {
     const struct quo_request put = world_request(&w, LWW, QUO_REQUEST_PUT, "k", value);
@@ -85,9 +87,8 @@ static void lose_key(void)
     lose_key_of(LWW);
 }
 
-static void answers_that_go_back_are_found(void **state)
+TEST(answers_that_go_back_are_found)
 {
-    (void)state;
     write_value(0, "one");
     read_at(0, QUO_LEVEL_STRONG, 0);
     read_at(0, QUO_LEVEL_QUORUM, 0);
@@ -103,9 +104,8 @@ static void answers_that_go_back_are_found(void **state)
 }
 
 /* An operation that began before has nothing to show of what came after. */
-static void what_is_under_way_may_be_older(void **state)
+TEST(what_is_under_way_may_be_older)
 {
-    (void)state;
     const struct quo_request get = read_request(QUO_LEVEL_STRONG, 0);
     struct kept_answer late;
 
@@ -127,9 +127,8 @@ static void what_is_under_way_may_be_older(void **state)
     assert_true(quo_version_equal(last_expected, one)); /* and not "two" */
 }
 
-static void other_loops_are_told(void **state)
+TEST(other_loops_are_told)
 {
-    (void)state;
     write_value(0, "one");
     lose_key();
     read_at(1, QUO_LEVEL_STRONG, 0); /* knows nothing of it yet */
@@ -143,9 +142,8 @@ static void other_loops_are_told(void **state)
     assert_int_equal(w.sent[QUO_MESSAGE_SHOWN], 1); /* nothing new */
 }
 
-static void what_was_shown_counts_for_a_time(void **state)
+TEST(what_was_shown_counts_for_a_time)
 {
-    (void)state;
     write_value(0, "one");
     lose_key();
     world_skip(&w, QUO_AUDIT_LIFE_MS);
@@ -165,9 +163,8 @@ static void restore_key(const struct replica_key old[WORLD_REPLICAS])
 
 /* The key has no version when replicas have dropped it, and that may be soon after it is read. But
  * what was there before never returns. */
-static void a_delete_may_be_collected(void **state)
+TEST(a_delete_may_be_collected)
 {
-    (void)state;
     const struct quo_request delete = world_request(&w, LWW, QUO_REQUEST_DELETE, "k", NULL);
     struct replica_key old[WORLD_REPLICAS];
 
@@ -192,9 +189,8 @@ static void a_delete_may_be_collected(void **state)
 }
 
 /* It is remembered beside the value that is not there, and goes when it is outdated. */
-static void a_failed_write_may_be_collected(void **state)
+TEST(a_failed_write_may_be_collected)
 {
-    (void)state;
     struct quo_request add = world_request(&w, CAS, QUO_REQUEST_ADD, "k", NULL);
     const struct quo_request get = world_request(&w, CAS, QUO_REQUEST_GET, "k", NULL);
 
@@ -215,9 +211,8 @@ static void a_failed_write_may_be_collected(void **state)
     assert_int_equal(findings, 0);
 }
 
-static void a_loss_that_was_accepted_is_none(void **state)
+TEST(a_loss_that_was_accepted_is_none)
 {
-    (void)state;
     write_value(0, "one");
     lose_key();
     w.map.plan = (struct quo_map_plan){.id = 1, .accept_loss = true};
@@ -237,9 +232,8 @@ static void a_loss_that_was_accepted_is_none(void **state)
 
 /* A bounded read may miss what is younger than its bound. One replica is asked for it: the others
  * have lost nothing. */
-static void a_bound_is_checked(void **state)
+TEST(a_bound_is_checked)
 {
-    (void)state;
     write_value(0, "one");
     lose_key();
     read_at(0, QUO_LEVEL_BOUNDED, 500);
@@ -251,9 +245,8 @@ static void a_bound_is_checked(void **state)
     assert_int_equal(findings, 1);
 }
 
-static void nonsense_of_others_is_ignored(void **state)
+TEST(nonsense_of_others_is_ignored)
 {
-    (void)state;
     struct quo_transport *t = &w.services[0].seats;
     const struct quo_msg_shown shown = {.epoch = 1, .items = quo_slice("12345678901234567890", 20)};
     uint8_t body[64];
@@ -266,22 +259,4 @@ static void nonsense_of_others_is_ignored(void **state)
     t->events->on_frame(t->receiver, 1, &odd);
     read_at(0, QUO_LEVEL_STRONG, 0);
     assert_int_equal(findings, 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(answers_that_go_back_are_found),
-        TEST(what_is_under_way_may_be_older),
-        TEST(other_loops_are_told),
-        TEST(what_was_shown_counts_for_a_time),
-        TEST(a_delete_may_be_collected),
-        TEST(a_failed_write_may_be_collected),
-        TEST(a_loss_that_was_accepted_is_none),
-        TEST(a_bound_is_checked),
-        TEST(nonsense_of_others_is_ignored),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

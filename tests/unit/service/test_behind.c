@@ -65,11 +65,12 @@ static int teardown(void **state)
     return 0;
 }
 
-static void others_are_read_until_it_has_caught_up(void **state)
+AROUND_EACH_TEST(setup, teardown);
+
+TEST(others_are_read_until_it_has_caught_up)
 {
     bool is_read = false;
 
-    (void)state;
     expire_timers();
     answer_question(1, 7, QUO_GAUGE_COUNT);
     for (int i = 0; i < 6; i++)
@@ -83,11 +84,10 @@ static void others_are_read_until_it_has_caught_up(void **state)
     assert_true(is_read);
 }
 
-static void an_earlier_release_says_nothing_and_is_read(void **state)
+TEST(an_earlier_release_says_nothing_and_is_read)
 {
     bool is_read = false;
 
-    (void)state;
     expire_timers();
     answer_question(1, 0, QUO_GAUGE_BEHIND);
     for (int i = 0; i < 3; i++)
@@ -96,9 +96,8 @@ static void an_earlier_release_says_nothing_and_is_read(void **state)
 }
 
 /* Better old than nothing. */
-static void it_is_read_when_nobody_else_is_left(void **state)
+TEST(it_is_read_when_nobody_else_is_left)
 {
-    (void)state;
     expire_timers();
     answer_question(1, 7, QUO_GAUGE_COUNT);
     f.transport.events->on_down(f.transport.receiver, 0);
@@ -107,9 +106,8 @@ static void it_is_read_when_nobody_else_is_left(void **state)
 }
 
 /* It came back once more while the question about the time before was under way. */
-static void what_it_said_before_does_not_count(void **state)
+TEST(what_it_said_before_does_not_count)
 {
-    (void)state;
     f.transport.events->on_down(f.transport.receiver, 3);
     f.transport.events->on_up(f.transport.receiver, 3);
     expire_timers();
@@ -119,16 +117,4 @@ static void what_it_said_before_does_not_count(void **state)
     answer_question(3, 0, QUO_GAUGE_COUNT);
     for (int i = 0; i < 6; i++)
         assert_int_not_equal(read_weakly(), 1);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(others_are_read_until_it_has_caught_up, setup, teardown),
-        cmocka_unit_test_setup_teardown(an_earlier_release_says_nothing_and_is_read, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(it_is_read_when_nobody_else_is_left, setup, teardown),
-        cmocka_unit_test_setup_teardown(what_it_said_before_does_not_count, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,6 +27,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 /* Whoever was asked to tell of the collection does. Returns how many that were. */
 static int tell(enum quo_collection collection, const char *prefix, size_t len)
 {
@@ -123,9 +125,8 @@ static void append(void)
     assert_int_equal(appended.verdict, QUO_VERDICT_WRITTEN);
 }
 
-static void a_timeline(void **state)
+TEST(a_timeline)
 {
-    (void)state;
     append();
     wait_for_page(1);
     expect_told(QUO_COLLECTION_TIMELINE, "\0\1t", 3, append, 2);
@@ -133,7 +134,7 @@ static void a_timeline(void **state)
 }
 
 /* Nobody tells of that. */
-static void the_end_of_an_entry(void **state)
+TEST(the_end_of_an_entry)
 {
     const struct quo_append_request request = {
         .ns = &w.map.namespaces[0],
@@ -143,7 +144,6 @@ static void the_end_of_an_entry(void **state)
         .ttl_ms = 2000,
     };
     struct cw_appended appended = {0};
-    (void)state;
 
     append();
     assert_int_equal(quo_service_append(w.services[1].service, &request, cw_on_appended, &appended,
@@ -211,9 +211,8 @@ static void take_away(void)
     assert_int_equal(changed.verdict, QUO_VERDICT_WRITTEN);
 }
 
-static void a_set(void **state)
+TEST(a_set)
 {
-    (void)state;
     wait_for_set("", NULL, 0, 0);
     expect_told(QUO_COLLECTION_SET, "\0\1s", 3, add, 2);
     wait_for_set("b", NULL, 0, 1);
@@ -264,7 +263,7 @@ static void store_slot(void)
     assert_int_equal(stored.response.verdict, QUO_VERDICT_WRITTEN);
 }
 
-static void a_counter(void **state)
+TEST(a_counter)
 {
     const struct quo_sum_request request = {
         .ns = &w.map.namespaces[0],
@@ -272,7 +271,6 @@ static void a_counter(void **state)
         .consistency = cw_want(&w, QUO_LEVEL_QUORUM, false),
     };
     quo_ticket ticket = 0;
-    (void)state;
 
     assert_int_equal(quo_service_sum_wait(w.services[0].service, &request, WAIT_MS, is_other_sum,
                                           on_sum, &a, &ticket),
@@ -281,10 +279,9 @@ static void a_counter(void **state)
 }
 
 /* More at once than there is room for: the others read when there is. */
-static void all_who_wait_for_one_timeline(void **state)
+TEST(all_who_wait_for_one_timeline)
 {
     const int count = QUO_SCANS_MAX + 10;
-    (void)state;
 
     append();
     for (int i = 0; i < count; i++)
@@ -295,14 +292,4 @@ static void all_who_wait_for_one_timeline(void **state)
     assert_int_not_equal(tell(QUO_COLLECTION_TIMELINE, "\0\1t", 3), 0);
     pass(200);
     assert_int_equal(a.calls, count);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(a_timeline), TEST(the_end_of_an_entry),           TEST(a_set),
-        TEST(a_counter),  TEST(all_who_wait_for_one_timeline),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -17,6 +17,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static int count_frames(uint8_t type)
 {
     int count = 0;
@@ -68,10 +70,9 @@ static void append(const char *value, unsigned key, enum quo_level level, struct
     world_wait(&w, 1);
 }
 
-static void an_append_is_one_write(void **state)
+TEST(an_append_is_one_write)
 {
     struct cw_appended a;
-    (void)state;
 
     cw_append(&w, 0, "a", 0, QUO_LEVEL_STRONG, &a);
     assert_int_equal(count_frames(QUO_MESSAGE_STORE), 3);
@@ -91,10 +92,9 @@ static void an_append_is_one_write(void **state)
     assert_true(quo_version_equal(held(0, quo_slice(key, len))->held.version, a.id.version));
 }
 
-static void the_newest_comes_first(void **state)
+TEST(the_newest_comes_first)
 {
     struct cw_appended a;
-    (void)state;
 
     append("a", 0, QUO_LEVEL_EVENTUAL, &a);
     append("b", 0, QUO_LEVEL_STRONG, &a);
@@ -113,13 +113,12 @@ static void the_newest_comes_first(void **state)
     assert_true(quo_version_is_none(page.before));
 }
 
-static void a_long_timeline_comes_in_pages(void **state)
+TEST(a_long_timeline_comes_in_pages)
 {
     struct cw_appended a;
     struct quo_version before = QUO_VERSION_NONE;
     unsigned seen = 0;
     char value[8];
-    (void)state;
 
     for (unsigned i = 0; i < 200; i++) {
         snprintf(value, sizeof value, "%u", i);
@@ -136,10 +135,9 @@ static void a_long_timeline_comes_in_pages(void **state)
     assert_int_equal(seen, 200);
 }
 
-static void an_append_tried_again_is_the_same_entry(void **state)
+TEST(an_append_tried_again_is_the_same_entry)
 {
     struct cw_appended a, again;
-    (void)state;
 
     append("a", 7, QUO_LEVEL_STRONG, &a);
     assert_int_equal(a.verdict, QUO_VERDICT_WRITTEN);
@@ -162,10 +160,9 @@ static void an_append_tried_again_is_the_same_entry(void **state)
     assert_string_equal(shown(), "a");
 }
 
-static void an_entry_that_is_not_claimed_is_not_there(void **state)
+TEST(an_entry_that_is_not_claimed_is_not_there)
 {
     struct cw_appended a, again;
-    (void)state;
 
     cw_append(&w, 0, "a", 7, QUO_LEVEL_STRONG, &a);
     cw_run_but(&w, is_store);
@@ -187,10 +184,9 @@ static void an_entry_that_is_not_claimed_is_not_there(void **state)
     assert_string_equal(shown(), "a");
 }
 
-static void a_claim_in_doubt_is_found_and_confirmed(void **state)
+TEST(a_claim_in_doubt_is_found_and_confirmed)
 {
     struct cw_appended a, again;
-    (void)state;
 
     cw_append(&w, 0, "a", 7, QUO_LEVEL_STRONG, &a);
     cw_run_but(&w, is_store);
@@ -226,7 +222,7 @@ static void on_response(void *context, const struct quo_response *response)
     a->receipt = response->receipt;
 }
 
-static void a_deleted_entry_does_not_come_back(void **state)
+TEST(a_deleted_entry_does_not_come_back)
 {
     struct cw_appended a, again;
     struct quo_entry_request request = {
@@ -235,7 +231,6 @@ static void a_deleted_entry_does_not_come_back(void **state)
         .name = quo_slice_of("t"),
         .consistency = cw_want(&w, QUO_LEVEL_STRONG, true),
     };
-    (void)state;
 
     append("a", 7, QUO_LEVEL_STRONG, &a);
     append("b", 0, QUO_LEVEL_STRONG, &again);
@@ -264,11 +259,10 @@ static void a_deleted_entry_does_not_come_back(void **state)
 }
 
 /* Its tombstone is collected, and a floor keeps everything that old out. */
-static void an_entry_deleted_long_ago_does_not_come_back(void **state)
+TEST(an_entry_deleted_long_ago_does_not_come_back)
 {
     struct cw_appended a, again;
     uint8_t bytes[QUO_TIMELINE_KEY_MAX];
-    (void)state;
 
     append("a", 7, QUO_LEVEL_STRONG, &a);
     const struct quo_slice key = quo_slice(bytes, quo_entry_key(quo_slice_of("t"), &a.id, bytes));
@@ -285,10 +279,9 @@ static void an_entry_deleted_long_ago_does_not_come_back(void **state)
 }
 
 /* The key is made of the version, so it follows when the version has to change. */
-static void a_clock_that_is_ahead_is_corrected(void **state)
+TEST(a_clock_that_is_ahead_is_corrected)
 {
     struct cw_appended a;
-    (void)state;
 
     w.services[0].skew_ms = 3600000;
     append("a", 0, QUO_LEVEL_STRONG, &a);
@@ -299,10 +292,9 @@ static void a_clock_that_is_ahead_is_corrected(void **state)
     assert_true(quo_entry_id_equal(&page.entries[0].id, &a.id));
 }
 
-static void a_session_appends_above_what_it_has_seen(void **state)
+TEST(a_session_appends_above_what_it_has_seen)
 {
     struct cw_appended first, second = {0};
-    (void)state;
 
     append("a", 0, QUO_LEVEL_STRONG, &first);
     w.services[1].skew_ms = -2000;
@@ -321,10 +313,9 @@ static void a_session_appends_above_what_it_has_seen(void **state)
     assert_string_equal(shown(), "ba");
 }
 
-static void without_a_quorum_a_page_fails(void **state)
+TEST(without_a_quorum_a_page_fails)
 {
     struct cw_appended a;
-    (void)state;
 
     append("a", 5, QUO_LEVEL_STRONG, &a);
     w.replicas[0].is_down = w.replicas[1].is_down = true;
@@ -366,10 +357,9 @@ static const char *elements(enum quo_level level)
     return list.elements;
 }
 
-static void elements_are_there_once(void **state)
+TEST(elements_are_there_once)
 {
     struct cw_changed c;
-    (void)state;
 
     change(0, false, "abc", QUO_LEVEL_STRONG, &c);
     assert_int_equal(c.count, 3);
@@ -385,13 +375,12 @@ static void elements_are_there_once(void **state)
     assert_string_equal(elements(QUO_LEVEL_QUORUM), "abcd");
 }
 
-static void a_set_comes_in_pages(void **state)
+TEST(a_set_comes_in_pages)
 {
     const char *all = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789";
     struct cw_changed c;
     struct cw_list list = {0};
     unsigned seen[256] = {0}, count = 0;
-    (void)state;
 
     change(0, false, all, QUO_LEVEL_STRONG, &c);
     change(0, false, all, QUO_LEVEL_STRONG, &c);
@@ -416,10 +405,9 @@ static void a_set_comes_in_pages(void **state)
     assert_int_equal(list.count, 0);
 }
 
-static void many_dots_are_removed_in_turns(void **state)
+TEST(many_dots_are_removed_in_turns)
 {
     struct cw_changed c;
-    (void)state;
 
     for (unsigned i = 0; i < 3 * QUO_DOTS_AT_ONCE + 5; i++)
         change((int)(i % 2), false, "a", QUO_LEVEL_STRONG, &c);
@@ -429,10 +417,9 @@ static void many_dots_are_removed_in_turns(void **state)
     assert_string_equal(elements(QUO_LEVEL_ALL), "");
 }
 
-static void a_removal_that_fails_may_be_half_done(void **state)
+TEST(a_removal_that_fails_may_be_half_done)
 {
     struct cw_changed c;
-    (void)state;
 
     change(0, false, "abc", QUO_LEVEL_STRONG, &c);
     cw_change(&w, 0, true, "abc", QUO_LEVEL_STRONG, &c);
@@ -456,11 +443,10 @@ static void a_removal_that_fails_may_be_half_done(void **state)
     assert_int_equal(c.outcome, QUO_NOT_APPLIED);
 }
 
-static void nobody_is_told_who_has_gone(void **state)
+TEST(nobody_is_told_who_has_gone)
 {
     struct cw_appended a;
     struct cw_changed c;
-    (void)state;
 
     cw_append(&w, 0, "a", 7, QUO_LEVEL_STRONG, &a);
     quo_job_abandon(a.job);
@@ -476,12 +462,11 @@ static void nobody_is_told_who_has_gone(void **state)
     assert_string_equal(elements(QUO_LEVEL_QUORUM), "abc");
 }
 
-static void what_is_under_way_goes_with_its_service(void **state)
+TEST(what_is_under_way_goes_with_its_service)
 {
     static struct cw_appended a[3];
     static struct cw_changed c[2];
     static struct cw_list list;
-    (void)state;
 
     cw_append(&w, 0, "a", 0, QUO_LEVEL_STRONG, &a[0]);
     cw_append(&w, 0, "a", 7, QUO_LEVEL_STRONG, &a[1]);
@@ -492,7 +477,7 @@ static void what_is_under_way_goes_with_its_service(void **state)
     cw_list(&w, 0, 0, 5, QUO_LEVEL_QUORUM, &list);
 }
 
-static void there_is_a_limit_to_jobs(void **state)
+TEST(there_is_a_limit_to_jobs)
 {
     static struct cw_appended a[QUO_JOBS_MAX + 1];
     struct quo_append_request request = {
@@ -501,7 +486,6 @@ static void there_is_a_limit_to_jobs(void **state)
         .consistency = cw_want(&w, QUO_LEVEL_STRONG, true),
     };
     uint32_t count = 0;
-    (void)state;
 
     while (quo_service_append(w.services[0].service, &request, cw_on_appended, &a[count],
                               &a[count].job) == QUO_OK) {
@@ -515,30 +499,4 @@ static void there_is_a_limit_to_jobs(void **state)
     assert_int_equal(quo_service_append(w.services[0].service, &request, cw_on_appended, &a[count],
                                         &a[count].job),
                      QUO_OK);
-}
-
-int main(void)
-{
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-    const struct CMUnitTest tests[] = {
-        TEST(an_append_is_one_write),
-        TEST(the_newest_comes_first),
-        TEST(a_long_timeline_comes_in_pages),
-        TEST(an_append_tried_again_is_the_same_entry),
-        TEST(an_entry_that_is_not_claimed_is_not_there),
-        TEST(a_claim_in_doubt_is_found_and_confirmed),
-        TEST(a_deleted_entry_does_not_come_back),
-        TEST(an_entry_deleted_long_ago_does_not_come_back),
-        TEST(a_clock_that_is_ahead_is_corrected),
-        TEST(a_session_appends_above_what_it_has_seen),
-        TEST(without_a_quorum_a_page_fails),
-        TEST(elements_are_there_once),
-        TEST(a_set_comes_in_pages),
-        TEST(many_dots_are_removed_in_turns),
-        TEST(a_removal_that_fails_may_be_half_done),
-        TEST(nobody_is_told_who_has_gone),
-        TEST(what_is_under_way_goes_with_its_service),
-        TEST(there_is_a_limit_to_jobs),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

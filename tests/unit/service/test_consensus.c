@@ -20,9 +20,10 @@ static int teardown(void **state)
     return 0;
 }
 
-static void what_goes_through_consensus(void **state)
+AROUND_EACH_TEST(setup, teardown);
+
+TEST(what_goes_through_consensus)
 {
-    (void)state;
     static const struct {
         enum quo_request_type type;
         bool cas, mixed, lww;
@@ -54,9 +55,8 @@ static void what_goes_through_consensus(void **state)
     assert_true(quo_request_is_consensus(&put));
 }
 
-static void a_cold_write_takes_two_rounds_a_warm_one_takes_one(void **state)
+TEST(a_cold_write_takes_two_rounds_a_warm_one_takes_one)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     world_do(&w, 0, &put, &a);
@@ -94,9 +94,8 @@ static void a_cold_write_takes_two_rounds_a_warm_one_takes_one(void **state)
     world_expect_value(&a, "two");
 }
 
-static void no_write_is_warm_where_blind_writes_share_the_key(void **state)
+TEST(no_write_is_warm_where_blind_writes_share_the_key)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 1, QUO_REQUEST_PUT, "k", "one");
 
     for (int i = 0; i < 3; i++) {
@@ -106,9 +105,8 @@ static void no_write_is_warm_where_blind_writes_share_the_key(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, warm_starts), 0);
 }
 
-static void a_promise_grows_old(void **state)
+TEST(a_promise_grows_old)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     world_do(&w, 0, &put, &a);
@@ -122,9 +120,8 @@ static void a_promise_grows_old(void **state)
     assert_int_equal(a.response.receipt.round_trips, 1);
 }
 
-static void a_promise_ends_with_its_epoch(void **state)
+TEST(a_promise_ends_with_its_epoch)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "k", NULL);
 
@@ -146,9 +143,8 @@ static void a_promise_ends_with_its_epoch(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, prepares), 3);
 }
 
-static void a_false_condition_declines(void **state)
+TEST(a_false_condition_declines)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request second = world_request(&w, 0, QUO_REQUEST_PUT, "k", "two");
 
@@ -176,9 +172,8 @@ static void a_false_condition_declines(void **state)
     world_expect_value(&b, "two");
 }
 
-static void of_nothing_there_is_no_record(void **state)
+TEST(of_nothing_there_is_no_record)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "k", NULL);
 
@@ -201,9 +196,8 @@ static void of_nothing_there_is_no_record(void **state)
     assert_true(quo_version_is_none(a.response.receipt.version));
 }
 
-static void a_tombstone_is_shown_to_those_who_ask(void **state)
+TEST(a_tombstone_is_shown_to_those_who_ask)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request delete = world_request(&w, 0, QUO_REQUEST_DELETE, "k", NULL);
     struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "k", NULL);
@@ -218,9 +212,8 @@ static void a_tombstone_is_shown_to_those_who_ask(void **state)
     assert_true(quo_version_equal(a.response.receipt.version, b.response.receipt.version));
 }
 
-static void counters_and_patches_answer_what_they_made(void **state)
+TEST(counters_and_patches_answer_what_they_made)
 {
-    (void)state;
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
     struct quo_request patch = world_request(&w, 0, QUO_REQUEST_PATCH, "doc", NULL);
 
@@ -245,9 +238,8 @@ static void counters_and_patches_answer_what_they_made(void **state)
     world_expect_value(&a, "{\"b\":2,\"c\":3}");
 }
 
-static void a_keyed_write_happens_once(void **state)
+TEST(a_keyed_write_happens_once)
 {
-    (void)state;
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
 
     add.write.by = 1;
@@ -269,9 +261,8 @@ static void a_keyed_write_happens_once(void **state)
     assert_int_equal(b.response.change.code, QUO_CHANGE_KEY_REUSED);
 }
 
-static void an_operation_is_named_before_its_first_ballot(void **state)
+TEST(an_operation_is_named_before_its_first_ballot)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     world_do(&w, 0, &put, &a);
@@ -302,9 +293,8 @@ static uint64_t named_in_vain(void)
 
 /* Nobody has judged the clock that named it: were it ahead, what is resolved by that moment later
  * could miss the write's own past. */
-static void a_link_goes_by_clocks_that_were_heard(void **state)
+TEST(a_link_goes_by_clocks_that_were_heard)
 {
-    (void)state;
     struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "k", NULL);
 
     assert_int_equal(named_in_vain(), 1);
@@ -316,9 +306,8 @@ static void a_link_goes_by_clocks_that_were_heard(void **state)
     assert_in_range(named >> 16, w.wall_ms - 100, w.wall_ms + QUO_SKEW_MAX_MS);
 }
 
-static void a_clock_that_is_ahead_is_corrected(void **state)
+TEST(a_clock_that_is_ahead_is_corrected)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     w.services[0].skew_ms = 60000;
@@ -332,9 +321,8 @@ static void a_clock_that_is_ahead_is_corrected(void **state)
     assert_in_range(WORLD_COUNTED(&w, 0, skews), 2, 3);
 }
 
-static void resolving_fences_what_did_not_happen(void **state)
+TEST(resolving_fences_what_did_not_happen)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request resolve = world_request(&w, 0, QUO_REQUEST_RESOLVE, "k", NULL);
 
@@ -391,9 +379,8 @@ static void interrupt_a_write(int ns, const char *key)
     assert_int_equal(a.response.outcome, QUO_UNKNOWN);
 }
 
-static void a_read_settles_what_was_interrupted(void **state)
+TEST(a_read_settles_what_was_interrupted)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 1, QUO_REQUEST_PUT, "k", "one");
     struct quo_request get = world_request(&w, 1, QUO_REQUEST_GET, "k", NULL);
     bool was_prepared = false;
@@ -418,9 +405,8 @@ static void a_read_settles_what_was_interrupted(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, prepares), 1 + 6);
 }
 
-static void settling_overcomes_promises(void **state)
+TEST(settling_overcomes_promises)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request settle = world_request(&w, 0, QUO_REQUEST_SETTLE, "k", NULL);
 
@@ -436,9 +422,8 @@ static void settling_overcomes_promises(void **state)
         quo_version_compare(world_key(&w, 0, 0, "k")->held.version, a.response.record.version) > 0);
 }
 
-static void a_large_value_goes_all_the_way(void **state)
+TEST(a_large_value_goes_all_the_way)
 {
-    (void)state;
     static char large[100001], larger[200001];
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", NULL);
 
@@ -455,9 +440,8 @@ static void a_large_value_goes_all_the_way(void **state)
     assert_true(world_key(&w, 0, 0, "k")->held.record_size > sizeof larger);
 }
 
-static void a_preempted_write_tries_again(void **state)
+TEST(a_preempted_write_tries_again)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     w.services[0].nack_preps = 12;
@@ -467,9 +451,8 @@ static void a_preempted_write_tries_again(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, forwards), 0);
 }
 
-static void nothing_is_attempted_without_a_quorum(void **state)
+TEST(nothing_is_attempted_without_a_quorum)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_transport *t = &w.services[0].transport;
 
@@ -482,9 +465,8 @@ static void nothing_is_attempted_without_a_quorum(void **state)
     assert_int_equal(w.count, 0);
 }
 
-static void a_silent_quorum_leaves_a_write_unknown_and_a_retry_finds_out(void **state)
+TEST(a_silent_quorum_leaves_a_write_unknown_and_a_retry_finds_out)
 {
-    (void)state;
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
 
     add.write.by = 1;
@@ -504,33 +486,4 @@ static void a_silent_quorum_leaves_a_write_unknown_and_a_retry_finds_out(void **
     assert_int_equal(b.response.verdict, QUO_VERDICT_WRITTEN);
     assert_true(b.response.change.replayed);
     assert_int_equal(b.response.change.counter, 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(what_goes_through_consensus),
-        TEST(a_cold_write_takes_two_rounds_a_warm_one_takes_one),
-        TEST(no_write_is_warm_where_blind_writes_share_the_key),
-        TEST(a_promise_grows_old),
-        TEST(a_promise_ends_with_its_epoch),
-        TEST(a_false_condition_declines),
-        TEST(of_nothing_there_is_no_record),
-        TEST(a_tombstone_is_shown_to_those_who_ask),
-        TEST(counters_and_patches_answer_what_they_made),
-        TEST(a_keyed_write_happens_once),
-        TEST(an_operation_is_named_before_its_first_ballot),
-        TEST(a_link_goes_by_clocks_that_were_heard),
-        TEST(a_clock_that_is_ahead_is_corrected),
-        TEST(resolving_fences_what_did_not_happen),
-        TEST(a_read_settles_what_was_interrupted),
-        TEST(settling_overcomes_promises),
-        TEST(a_large_value_goes_all_the_way),
-        TEST(a_preempted_write_tries_again),
-        TEST(nothing_is_attempted_without_a_quorum),
-        TEST(a_silent_quorum_leaves_a_write_unknown_and_a_retry_finds_out),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

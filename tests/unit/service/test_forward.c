@@ -16,6 +16,8 @@ static int stop(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(NULL, stop);
+
 static int32_t reached(int service)
 {
     return w.services[service].forwards_in;
@@ -23,9 +25,8 @@ static int32_t reached(int service)
 
 /* Loops */
 
-static void a_write_runs_on_the_loop_that_owns_its_key(void **state)
+TEST(a_write_runs_on_the_loop_that_owns_its_key)
 {
-    (void)state;
     world_init(&w, 1, 2);
     const char *key = world_key_of_loop(&w, 0, 1, 0);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key, "one");
@@ -60,9 +61,8 @@ static void a_write_runs_on_the_loop_that_owns_its_key(void **state)
     assert_true(quo_version_equal(b.response.receipt.version, a.response.receipt.version));
 }
 
-static void everything_that_is_asked_and_answered_crosses_over(void **state)
+TEST(everything_that_is_asked_and_answered_crosses_over)
 {
-    (void)state;
     world_init(&w, 1, 2);
     const char *n = world_key_of_loop(&w, 0, 1, 0), *k = world_key_of_loop(&w, 0, 1, 1);
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, n, NULL);
@@ -127,9 +127,8 @@ static void everything_that_is_asked_and_answered_crosses_over(void **state)
     assert_int_equal(reached(0), 0);
 }
 
-static void what_names_an_operation_is_older_than_its_ballots(void **state)
+TEST(what_names_an_operation_is_older_than_its_ballots)
 {
-    (void)state;
     world_init(&w, 1, 2);
     const char *key = world_key_of_loop(&w, 0, 1, 0);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key, "one");
@@ -150,9 +149,8 @@ static void what_names_an_operation_is_older_than_its_ballots(void **state)
     assert_true(a.response.since <= a.response.record.version.hlc);
 }
 
-static void writes_of_all_loops_wait_in_one_queue(void **state)
+TEST(writes_of_all_loops_wait_in_one_queue)
 {
-    (void)state;
     world_init(&w, 1, 3);
     const char *key = world_key_of_loop(&w, 0, 2, 0);
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, key, NULL);
@@ -169,9 +167,8 @@ static void writes_of_all_loops_wait_in_one_queue(void **state)
     assert_int_equal(a.response.change.counter, 61);
 }
 
-static void a_full_owner_refuses(void **state)
+TEST(a_full_owner_refuses)
 {
-    (void)state;
     world_init(&w, 1, 2);
     quo_service_free(w.services[1].service);
     world_start(&w, 1, 4);
@@ -196,9 +193,8 @@ static void a_full_owner_refuses(void **state)
     assert_int_equal(a.response.refusal, QUO_BUSY);
 }
 
-static void without_its_owner_a_write_runs_here(void **state)
+TEST(without_its_owner_a_write_runs_here)
 {
-    (void)state;
     world_init(&w, 1, 2);
     const char *key = world_key_of_loop(&w, 0, 1, 0);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key, "one");
@@ -216,9 +212,8 @@ static void without_its_owner_a_write_runs_here(void **state)
     assert_int_equal(reached(1), 1);
 }
 
-static void a_clock_far_ahead_is_corrected_at_home(void **state)
+TEST(a_clock_far_ahead_is_corrected_at_home)
 {
-    (void)state;
     world_init(&w, 1, 2);
     const char *key = world_key_of_loop(&w, 0, 1, 0);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key, "one");
@@ -238,9 +233,8 @@ static void a_clock_far_ahead_is_corrected_at_home(void **state)
     assert_true(a.response.since <= a.response.record.version.hlc);
 }
 
-static void each_loop_learns_the_time_once(void **state)
+TEST(each_loop_learns_the_time_once)
 {
-    (void)state;
     world_init(&w, 1, 2);
     const char *key = world_key_of_loop(&w, 0, 1, 0);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key, "one");
@@ -260,9 +254,8 @@ static void each_loop_learns_the_time_once(void **state)
 }
 
 /* Whoever asked is told that the outcome is unknown, and may have it fenced from then on. */
-static void the_owner_is_not_at_it_longer_than_who_asked(void **state)
+TEST(the_owner_is_not_at_it_longer_than_who_asked)
 {
-    (void)state;
     world_init(&w, 1, 2);
     const char *key = world_key_of_loop(&w, 0, 1, 0);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key, "one");
@@ -296,9 +289,8 @@ static const char *key_of_proxy(uint32_t proxy)
     }
 }
 
-static void a_preempted_write_goes_to_the_proxy_of_its_key(void **state)
+TEST(a_preempted_write_goes_to_the_proxy_of_its_key)
 {
-    (void)state;
     world_init(&w, 3, 1);
     const char *key = key_of_proxy(2);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key, "one");
@@ -320,9 +312,8 @@ static void a_preempted_write_goes_to_the_proxy_of_its_key(void **state)
     assert_true(a.response.receipt.round_trips > 2);
 }
 
-static void at_home_it_goes_nowhere(void **state)
+TEST(at_home_it_goes_nowhere)
 {
-    (void)state;
     world_init(&w, 3, 1);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key_of_proxy(0), "one");
 
@@ -332,9 +323,8 @@ static void at_home_it_goes_nowhere(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, forwards), 0);
 }
 
-static void it_goes_to_the_next_best_of_those_that_are_there(void **state)
+TEST(it_goes_to_the_next_best_of_those_that_are_there)
 {
-    (void)state;
     world_init(&w, 3, 1);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key_of_proxy(2), "one");
     struct quo_transport *seats = &w.services[0].seats;
@@ -378,9 +368,8 @@ static struct quo_request keyed(struct quo_request request, unsigned number)
 }
 
 /* Without a key it could be done twice: there, much later, and here. */
-static void what_another_proxy_has_without_a_key_is_left_to_it(void **state)
+TEST(what_another_proxy_has_without_a_key_is_left_to_it)
 {
-    (void)state;
     world_init(&w, 3, 1);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key_of_proxy(2), "one");
     struct quo_transport *seats = &w.services[0].seats;
@@ -406,9 +395,8 @@ static void what_another_proxy_has_without_a_key_is_left_to_it(void **state)
     assert_int_equal(b.response.verdict, QUO_VERDICT_ABSENT);
 }
 
-static void a_proxy_that_goes_away_may_have_done_it(void **state)
+TEST(a_proxy_that_goes_away_may_have_done_it)
 {
-    (void)state;
     world_init(&w, 3, 1);
     struct quo_request add = keyed(world_request(&w, 0, QUO_REQUEST_ADD, key_of_proxy(2), NULL), 1);
     struct quo_transport *seats = &w.services[0].seats;
@@ -439,9 +427,8 @@ static void a_proxy_that_goes_away_may_have_done_it(void **state)
     seats->events->on_down(seats->receiver, 3);
 }
 
-static void no_answer_leaves_the_outcome_unknown(void **state)
+TEST(no_answer_leaves_the_outcome_unknown)
 {
-    (void)state;
     world_init(&w, 3, 1);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, key_of_proxy(2), "one");
 
@@ -459,9 +446,8 @@ static void no_answer_leaves_the_outcome_unknown(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, late_replies), 1);
 }
 
-static void a_proxy_that_takes_nothing_is_not_waited_for(void **state)
+TEST(a_proxy_that_takes_nothing_is_not_waited_for)
 {
-    (void)state;
     world_init(&w, 3, 1);
     quo_service_free(w.services[2].service);
     world_start(&w, 2, 1);
@@ -479,9 +465,8 @@ static void a_proxy_that_takes_nothing_is_not_waited_for(void **state)
     world_pass(&w, 1000);
 }
 
-static void it_goes_to_another_proxy_and_there_to_the_loop_and_no_further(void **state)
+TEST(it_goes_to_another_proxy_and_there_to_the_loop_and_no_further)
 {
-    (void)state;
     world_init(&w, 3, 2);
     const char *key = NULL;
 
@@ -527,9 +512,8 @@ static struct quo_request contended(void)
     return add;
 }
 
-static void the_next_write_of_a_contended_key_follows_at_once(void **state)
+TEST(the_next_write_of_a_contended_key_follows_at_once)
 {
-    (void)state;
     struct quo_request add = contended();
     uint64_t prepares = WORLD_COUNTED(&w, 0, prepares);
 
@@ -555,9 +539,8 @@ static void the_next_write_of_a_contended_key_follows_at_once(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, prepares), prepares + 1);
 }
 
-static void those_that_wait_follow_as_well(void **state)
+TEST(those_that_wait_follow_as_well)
 {
-    (void)state;
     world_init(&w, 3, 1);
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, key_of_proxy(2), NULL);
 
@@ -585,9 +568,8 @@ static void those_that_wait_follow_as_well(void **state)
     assert_int_equal(WORLD_COUNTED(&w, 0, prepares), QUO_FORWARD_AFTER);
 }
 
-static void those_that_come_back_wait_for_their_turn(void **state)
+TEST(those_that_come_back_wait_for_their_turn)
 {
-    (void)state;
     struct quo_request add = contended();
     struct quo_transport *seats = &w.services[0].seats;
     uint64_t prepares = WORLD_COUNTED(&w, 0, prepares);
@@ -617,9 +599,8 @@ static void those_that_come_back_wait_for_their_turn(void **state)
     assert_int_equal(reached(2), 1);
 }
 
-static void who_comes_back_and_waits_too_long_is_unsure(void **state)
+TEST(who_comes_back_and_waits_too_long_is_unsure)
 {
-    (void)state;
     struct quo_request add = contended();
     struct quo_transport *seats = &w.services[0].seats;
 
@@ -639,9 +620,8 @@ static void who_comes_back_and_waits_too_long_is_unsure(void **state)
     world_pass(&w, 1000);
 }
 
-static void a_seat_that_is_full_is_no_way(void **state)
+TEST(a_seat_that_is_full_is_no_way)
 {
-    (void)state;
     struct quo_request add = contended();
 
     w.refuse_seat = QUO_BUSY;
@@ -656,9 +636,8 @@ static void a_seat_that_is_full_is_no_way(void **state)
     assert_int_equal(reached(2), 1);
 }
 
-static void an_operation_is_one_wherever_it_is_tried(void **state)
+TEST(an_operation_is_one_wherever_it_is_tried)
 {
-    (void)state;
     world_init(&w, 3, 1);
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
 
@@ -699,9 +678,8 @@ static enum quo_status send_forward(const struct quo_msg_forward *message)
     return status;
 }
 
-static void what_makes_no_sense_is_not_taken(void **state)
+TEST(what_makes_no_sense_is_not_taken)
 {
-    (void)state;
     world_init(&w, 2, 1);
     const struct quo_msg_forward good = {
         .hops = 1,
@@ -772,9 +750,8 @@ static void deliver_forwarded(const struct world_frame *to, uint64_t from_peer,
     seats->events->on_frame(seats->receiver, from_peer, &frame);
 }
 
-static void an_answer_that_makes_no_sense_is_none(void **state)
+TEST(an_answer_that_makes_no_sense_is_none)
 {
-    (void)state;
     const struct quo_msg_forwarded good = {
         .verdict = QUO_VERDICT_WRITTEN,
         .outcome = QUO_APPLIED,
@@ -821,9 +798,8 @@ static void an_answer_that_makes_no_sense_is_none(void **state)
     }
 }
 
-static void proxies_share_the_keys_and_keep_them(void **state)
+TEST_WITH(proxies_share_the_keys_and_keep_them, NULL, NULL)
 {
-    (void)state;
     enum { PROXIES = 5, KEYS = 5000 };
     bool is_up[QUO_PROXIES_MAX] = {true, true, true, true, true};
     uint32_t count[PROXIES] = {0};
@@ -845,39 +821,4 @@ static void proxies_share_the_keys_and_keep_them(void **state)
         assert_in_range(count[i], KEYS / PROXIES * 8 / 10, KEYS / PROXIES * 12 / 10);
     memset(is_up, 0, sizeof is_up);
     assert_int_equal(quo_affinity(&w.map, is_up, 1, quo_slice_of("k")), UINT32_MAX);
-}
-
-#define TEST(name) cmocka_unit_test_teardown(name, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_write_runs_on_the_loop_that_owns_its_key),
-        TEST(everything_that_is_asked_and_answered_crosses_over),
-        TEST(what_names_an_operation_is_older_than_its_ballots),
-        TEST(writes_of_all_loops_wait_in_one_queue),
-        TEST(a_full_owner_refuses),
-        TEST(without_its_owner_a_write_runs_here),
-        TEST(a_clock_far_ahead_is_corrected_at_home),
-        TEST(each_loop_learns_the_time_once),
-        TEST(the_owner_is_not_at_it_longer_than_who_asked),
-        TEST(a_preempted_write_goes_to_the_proxy_of_its_key),
-        TEST(at_home_it_goes_nowhere),
-        TEST(it_goes_to_the_next_best_of_those_that_are_there),
-        TEST(what_another_proxy_has_without_a_key_is_left_to_it),
-        TEST(a_proxy_that_goes_away_may_have_done_it),
-        TEST(no_answer_leaves_the_outcome_unknown),
-        TEST(a_proxy_that_takes_nothing_is_not_waited_for),
-        TEST(it_goes_to_another_proxy_and_there_to_the_loop_and_no_further),
-        TEST(the_next_write_of_a_contended_key_follows_at_once),
-        TEST(those_that_wait_follow_as_well),
-        TEST(those_that_come_back_wait_for_their_turn),
-        TEST(who_comes_back_and_waits_too_long_is_unsure),
-        TEST(a_seat_that_is_full_is_no_way),
-        TEST(an_operation_is_one_wherever_it_is_tried),
-        TEST(what_makes_no_sense_is_not_taken),
-        TEST(an_answer_that_makes_no_sense_is_none),
-        cmocka_unit_test(proxies_share_the_keys_and_keep_them),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

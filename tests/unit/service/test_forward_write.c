@@ -1,12 +1,6 @@
 /* What a write is to do reaches the proxy that it is handed to, whole. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/service/forward/forward_write.h"
+#include "tests/support/test.h"
 
 static struct quo_write full_write(void)
 {
@@ -52,13 +46,12 @@ static void assert_same(const struct quo_write *found, const struct quo_write *w
     assert_int_equal(found->has_max, wanted->has_max);
 }
 
-static void arrives_whole(void **state)
+TEST(arrives_whole)
 {
     struct quo_write write = full_write(), arrived;
     uint8_t tags[QUO_FORWARD_TAGS_SIZE], body[4096];
     struct quo_msg_forward sent = {.flags = QUO_FORWARD_SENT, .key = quo_slice_of("k")}, received;
 
-    (void)state;
     quo_forward_put_write(&write, tags, &sent);
     assert_true(quo_msg_forward_size(&sent) <= sizeof body);
     quo_msg_forward_encode(&sent, body);
@@ -70,33 +63,31 @@ static void arrives_whole(void **state)
 }
 
 /* A proxy of an older release goes by the ttl. */
-static void the_moment_of_the_end_arrives(void **state)
+TEST(the_moment_of_the_end_arrives)
 {
     const struct quo_write write = {
         .has_opid = true, .ttl_ms = 30000, .ends_ms = UINT64_C(1766084409828)};
     uint8_t tags[QUO_FORWARD_TAGS_SIZE];
     struct quo_msg_forward message = {0};
 
-    (void)state;
     quo_forward_put_write(&write, tags, &message);
     const struct quo_write arrived = quo_forward_read_write(&message);
     assert_same(&arrived, &write);
     assert_int_equal(message.ttl_ms, 30000);
 }
 
-static void nothing_is_made_up(void **state)
+TEST(nothing_is_made_up)
 {
     struct quo_write write = {.has_opid = true}, arrived;
     uint8_t tags[QUO_FORWARD_TAGS_SIZE];
     struct quo_msg_forward message = {0};
 
-    (void)state;
     quo_forward_put_write(&write, tags, &message);
     arrived = quo_forward_read_write(&message);
     assert_same(&arrived, &write);
 }
 
-static void a_part_arrives_whole(void **state)
+TEST(a_part_arrives_whole)
 {
     const struct quo_part part = {
         .type = QUO_PART_DECIDE,
@@ -112,7 +103,6 @@ static void a_part_arrives_whole(void **state)
     struct quo_msg_forward_part sent = quo_forward_part_message(&part), received;
     uint8_t body[512];
 
-    (void)state;
     sent.forward = quo_slice_of("a FORWARD");
     assert_true(quo_msg_forward_part_size(&sent) <= sizeof body);
     quo_msg_forward_part_encode(&sent, body);
@@ -129,16 +119,4 @@ static void a_part_arrives_whole(void **state)
     assert_int_equal(arrived.code, part.code);
     assert_int_equal(arrived.line, part.line);
     assert_true(quo_slice_equal(received.forward, sent.forward));
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(arrives_whole),
-        cmocka_unit_test(the_moment_of_the_end_arrives),
-        cmocka_unit_test(nothing_is_made_up),
-        cmocka_unit_test(a_part_arrives_whole),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

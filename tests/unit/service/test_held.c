@@ -20,6 +20,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 /* Runs a step of a transfer on the key k. */
 static void run_step(enum quo_request_type type, enum quo_part_type part_type)
 {
@@ -45,11 +47,10 @@ static uint32_t frames_sent(void)
     return w.sent[QUO_MESSAGE_PREP] + w.sent[QUO_MESSAGE_ACC];
 }
 
-static void a_write_begins_when_the_key_is_released(void **state)
+TEST(a_write_begins_when_the_key_is_released)
 {
     const struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
-    (void)state;
     run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
     const uint32_t sent = frames_sent();
     world_submit(&w, 0, &put, &answers[0]);
@@ -64,11 +65,10 @@ static void a_write_begins_when_the_key_is_released(void **state)
 }
 
 /* However little time they have: they do not trust for ever in what one of them knows. */
-static void writes_look_for_themselves_if_nobody_releases_it(void **state)
+TEST(writes_look_for_themselves_if_nobody_releases_it)
 {
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
-    (void)state;
     put.consistency.timeout_ms = 100;
     run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
     const uint32_t sent = frames_sent();
@@ -81,11 +81,10 @@ static void writes_look_for_themselves_if_nobody_releases_it(void **state)
 }
 
 /* Its turn is passed on to those behind it. */
-static void a_write_that_gives_up_holds_up_nobody(void **state)
+TEST(a_write_that_gives_up_holds_up_nobody)
 {
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
-    (void)state;
     run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
     put.consistency.timeout_ms = 20;
     world_submit(&w, 0, &put, &answers[0]);
@@ -112,9 +111,8 @@ static void teach_slow_phases(void)
 }
 
 /* However patient a slow time has made the proxy. */
-static void a_release_that_failed_is_tried_again_when_nodes_ask_again(void **state)
+TEST(a_release_that_failed_is_tried_again_when_nodes_ask_again)
 {
-    (void)state;
     run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
     teach_slow_phases();
     world_send_mend(&w, w.map.namespaces[0].id, quo_slice_of("k"));
@@ -130,9 +128,8 @@ static void a_release_that_failed_is_tried_again_when_nodes_ask_again(void **sta
     assert_int_equal(WORLD_COUNTED(&w, 0, settled), 1);
 }
 
-static void a_key_is_released_while_nodes_refuse_intents(void **state)
+TEST(a_key_is_released_while_nodes_refuse_intents)
 {
-    (void)state;
     run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
     w.refuses_intents = true;
     world_pass(&w, QUO_INTENT_ASK_MS);
@@ -151,9 +148,8 @@ static void keep_verdicts(void *context, const struct quo_atomic_answer *answer)
 }
 
 /* At whichever frame of the read the two values expire. */
-static void values_that_end_together_are_read_all_or_none(void **state)
+TEST(values_that_end_together_are_read_all_or_none)
 {
-    (void)state;
     for (int frames = 0; frames < 20; frames++) {
         struct quo_request lines[2];
         const struct quo_atomic_request read = {.lines = lines, .count = 2, .timeout_ms = 5000};
@@ -175,22 +171,4 @@ static void values_that_end_together_are_read_all_or_none(void **state)
         world_run(&w);
         assert_true(verdicts[0] != 0 && verdicts[0] == verdicts[1]);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_write_begins_when_the_key_is_released, setup, teardown),
-        cmocka_unit_test_setup_teardown(writes_look_for_themselves_if_nobody_releases_it, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(a_write_that_gives_up_holds_up_nobody, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_release_that_failed_is_tried_again_when_nodes_ask_again,
-                                        setup, teardown),
-        cmocka_unit_test_setup_teardown(a_key_is_released_while_nodes_refuse_intents, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(values_that_end_together_are_read_all_or_none, setup,
-                                        teardown),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

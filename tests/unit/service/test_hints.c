@@ -1,6 +1,4 @@
 /* Hints: what a blind write has others keep for replicas that it did not reach. */
-#include <stdio.h>
-
 #include "tests/unit/service/fake.h"
 
 enum { KEEPER = 3, MEMBERS = 3 }; /* the fourth node holds no partition */
@@ -22,6 +20,8 @@ static int stop(void **state)
     fake_stop(&f);
     return 0;
 }
+
+AROUND_EACH_TEST(start, stop);
 
 static uint64_t counted(const _Atomic uint64_t *counter)
 {
@@ -94,9 +94,8 @@ static void expire(uint64_t ms)
     quo_service_expire(f.service, f.mono_us);
 }
 
-static void who_is_down_is_hinted_elsewhere(void **state)
+TEST(who_is_down_is_hinted_elsewhere)
 {
-    (void)state;
     go(2, QUO_UNAVAILABLE);
     put(1, false);
     reply(&stores[0], QUO_OK);
@@ -113,9 +112,8 @@ static void who_is_down_is_hinted_elsewhere(void **state)
     assert_int_equal(STAT(late_replies), 1); /* the STORE's */
 }
 
-static void the_silent_are_hinted_when_time_is_over(void **state)
+TEST(the_silent_are_hinted_when_time_is_over)
 {
-    (void)state;
     put(1, false);
     reply(&stores[1], QUO_OK);
     expire(1000);
@@ -129,9 +127,8 @@ static void the_silent_are_hinted_when_time_is_over(void **state)
     assert_int_equal(STAT(hints_kept), 1);
 }
 
-static void a_replica_keeps_it_if_nobody_else_can(void **state)
+TEST(a_replica_keeps_it_if_nobody_else_can)
 {
-    (void)state;
     go(KEEPER, QUO_UNAVAILABLE);
     put(1, false);
     reply(&stores[1], QUO_OK);
@@ -148,9 +145,8 @@ static void a_replica_keeps_it_if_nobody_else_can(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void writes_that_fail_for_certain_leave_none(void **state)
+TEST(writes_that_fail_for_certain_leave_none)
 {
-    (void)state;
     put(1, false);
     for (uint64_t member = 0; member < MEMBERS; member++)
         reply(&stores[member], QUO_BUSY);
@@ -159,9 +155,8 @@ static void writes_that_fail_for_certain_leave_none(void **state)
     assert_int_equal(STAT(hints), 0);
 }
 
-static void strong_writes_leave_hints_too(void **state)
+TEST(strong_writes_leave_hints_too)
 {
-    (void)state;
     struct quo_request request = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_STRONG);
     struct fake_frame frames[MEMBERS];
     fake_submit(&f, &request, &answer);
@@ -179,9 +174,8 @@ static void strong_writes_leave_hints_too(void **state)
     fake_expect_nothing(&f);
 }
 
-static void a_sloppy_write_waits_for_its_hint(void **state)
+TEST(a_sloppy_write_waits_for_its_hint)
 {
-    (void)state;
     go(1, QUO_UNAVAILABLE);
     go(2, QUO_UNAVAILABLE);
     put(2, true);
@@ -202,9 +196,8 @@ static void a_sloppy_write_waits_for_its_hint(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void a_keeper_that_goes_away_keeps_nothing_for_sure(void **state)
+TEST(a_keeper_that_goes_away_keeps_nothing_for_sure)
 {
-    (void)state;
     go(1, QUO_UNAVAILABLE);
     go(2, QUO_UNAVAILABLE);
     put(2, true);
@@ -217,9 +210,8 @@ static void a_keeper_that_goes_away_keeps_nothing_for_sure(void **state)
     fake_expect_nothing(&f);
 }
 
-static void without_a_keeper_it_is_refused_at_once(void **state)
+TEST(without_a_keeper_it_is_refused_at_once)
 {
-    (void)state;
     for (uint64_t peer = 1; peer <= KEEPER; peer++)
         go(peer, QUO_UNAVAILABLE);
     struct quo_request request = request_of(2, true);
@@ -233,9 +225,8 @@ static void without_a_keeper_it_is_refused_at_once(void **state)
     expect_hint(KEEPER, 1, &stores[0]);
 }
 
-static void answers_of_others_are_none(void **state)
+TEST(answers_of_others_are_none)
 {
-    (void)state;
     go(1, QUO_UNAVAILABLE);
     go(2, QUO_UNAVAILABLE);
     put(2, true);
@@ -254,9 +245,8 @@ static void answers_of_others_are_none(void **state)
     reply(&hint, QUO_OK);
 }
 
-static void operations_that_linger_leave_hints_when_they_give_way(void **state)
+TEST(operations_that_linger_leave_hints_when_they_give_way)
 {
-    (void)state;
     enum { OPS = 64 };
     for (int i = 0; i < OPS; i++) {
         put(1, false);
@@ -273,9 +263,8 @@ static void operations_that_linger_leave_hints_when_they_give_way(void **state)
     fake_expect_nothing(&f);
 }
 
-static void only_so_many_are_under_way(void **state)
+TEST(only_so_many_are_under_way)
 {
-    (void)state;
     struct fake_frame last = {0};
     go(2, QUO_UNAVAILABLE);
     for (unsigned i = 0; i <= QUO_HINTS_UNDER_WAY_MAX; i++) {
@@ -307,24 +296,4 @@ static void only_so_many_are_under_way(void **state)
         last = expect_hint(KEEPER, 2, &stores[0]);
     }
     assert_int_equal(STAT(hints_shed), 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(who_is_down_is_hinted_elsewhere),
-        TEST(the_silent_are_hinted_when_time_is_over),
-        TEST(a_replica_keeps_it_if_nobody_else_can),
-        TEST(writes_that_fail_for_certain_leave_none),
-        TEST(strong_writes_leave_hints_too),
-        TEST(a_sloppy_write_waits_for_its_hint),
-        TEST(a_keeper_that_goes_away_keeps_nothing_for_sure),
-        TEST(without_a_keeper_it_is_refused_at_once),
-        TEST(answers_of_others_are_none),
-        TEST(operations_that_linger_leave_hints_when_they_give_way),
-        TEST(only_so_many_are_under_way),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

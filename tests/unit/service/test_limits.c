@@ -11,9 +11,10 @@ static int stop(void **state)
     return 0;
 }
 
-static void too_many_operations_are_refused(void **state)
+AROUND_EACH_TEST(NULL, stop);
+
+TEST(too_many_operations_are_refused)
 {
-    (void)state;
     quo_ticket ticket = 99;
 
     fake_init(&f);
@@ -31,9 +32,8 @@ static void too_many_operations_are_refused(void **state)
     fake_submit(&f, &get, &answers[4]);
 }
 
-static void who_only_awaits_late_replies_gives_way(void **state)
+TEST(who_only_awaits_late_replies_gives_way)
 {
-    (void)state;
     struct fake_frame stores[12];
 
     fake_init(&f);
@@ -56,9 +56,8 @@ static void who_only_awaits_late_replies_gives_way(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->late_replies), 3);
 }
 
-static void values_beyond_the_limit_are_refused(void **state)
+TEST(values_beyond_the_limit_are_refused)
 {
-    (void)state;
     uint8_t *value = calloc(1, QUO_VALUE_MAX);
     quo_ticket ticket;
     unsigned accepted = 0;
@@ -116,9 +115,8 @@ static unsigned read_once(const uint64_t latency_us[3])
     return asked;
 }
 
-static void a_slow_peer_is_asked_last_but_not_forgotten(void **state)
+TEST(a_slow_peer_is_asked_last_but_not_forgotten)
 {
-    (void)state;
     int asked = 0;
 
     fake_init(&f);
@@ -153,9 +151,8 @@ static unsigned read_at_once(void)
     return asked;
 }
 
-static void however_many_reads_there_are_few_try_a_slow_peer(void **state)
+TEST(however_many_reads_there_are_few_try_a_slow_peer)
 {
-    (void)state;
     int asked = 0;
 
     fake_init(&f);
@@ -167,9 +164,8 @@ static void however_many_reads_there_are_few_try_a_slow_peer(void **state)
     assert_in_range(asked, 0, 1);
 }
 
-static void reads_are_spread_over_the_replicas(void **state)
+TEST(reads_are_spread_over_the_replicas)
 {
-    (void)state;
     unsigned asked[3] = {0};
 
     fake_init(&f);
@@ -183,10 +179,8 @@ static void reads_are_spread_over_the_replicas(void **state)
         assert_int_equal(asked[peer], 200);
 }
 
-static void hedges_stay_within_their_budget(void **state)
+TEST(hedges_stay_within_their_budget)
 {
-    (void)state;
-
     fake_init(&f);
     fake_start(&f, 0, 10);
     for (int i = 0; i < 200; i++)
@@ -226,10 +220,8 @@ static int read_past_the_silent(int reads)
     return answered;
 }
 
-static void whoever_is_late_is_left_out_at_once(void **state)
+TEST(whoever_is_late_is_left_out_at_once)
 {
-    (void)state;
-
     fake_init(&f);
     fake_start(&f, 0, 1);
     for (int i = 0; i < 50; i++)
@@ -259,11 +251,10 @@ static uint64_t hedge_delay_us(void)
     return us;
 }
 
-static void late_replies_do_not_put_hedges_off(void **state)
+TEST(late_replies_do_not_put_hedges_off)
 {
     uint64_t longest_us = 0;
 
-    (void)state;
     fake_init(&f);
     fake_start(&f, 0, 10);
     for (int i = 0; i < 50; i++)
@@ -275,9 +266,8 @@ static void late_replies_do_not_put_hedges_off(void **state)
     assert_in_range(longest_us, 1, 1000);
 }
 
-static void who_has_recovered_is_asked_again_within_seconds(void **state)
+TEST(who_has_recovered_is_asked_again_within_seconds)
 {
-    (void)state;
     int asked = 0;
 
     fake_init(&f);
@@ -292,23 +282,4 @@ static void who_has_recovered_is_asked_again_within_seconds(void **state)
     for (int i = 0; i < 30; i++)
         asked += read_once((uint64_t[]){200, 200, 200}) >> 1 & 1;
     assert_int_equal(asked, 20);
-}
-
-#define TEST(name) cmocka_unit_test_teardown(name, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(too_many_operations_are_refused),
-        TEST(who_only_awaits_late_replies_gives_way),
-        TEST(values_beyond_the_limit_are_refused),
-        TEST(a_slow_peer_is_asked_last_but_not_forgotten),
-        TEST(however_many_reads_there_are_few_try_a_slow_peer),
-        TEST(reads_are_spread_over_the_replicas),
-        TEST(hedges_stay_within_their_budget),
-        TEST(whoever_is_late_is_left_out_at_once),
-        TEST(late_replies_do_not_put_hedges_off),
-        TEST(who_has_recovered_is_asked_again_within_seconds),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

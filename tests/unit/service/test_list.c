@@ -1,6 +1,4 @@
 /* Listings: partition after partition, in pages. */
-#include <stdio.h>
-
 #include "proxy/listing/list.h"
 #include "tests/unit/service/scan_nodes.h"
 
@@ -39,6 +37,8 @@ static int teardown(void **state)
     scan_world_free(&w);
     return 0;
 }
+
+AROUND_EACH_TEST(setup, teardown);
 
 static void take(void *context, const struct quo_list_answer *answer)
 {
@@ -129,9 +129,8 @@ static void expect_all(uint32_t count)
         assert_true(order(got.keys[i - 1], got.keys[i]) < 0);
 }
 
-static void lists_all_in_order(void **state)
+TEST(lists_all_in_order)
 {
-    (void)state;
     put_many(100);
     list("", 200);
     assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
@@ -147,9 +146,8 @@ static void lists_all_in_order(void **state)
     assert_int_equal(got.receipt.round_trips, 8);
 }
 
-static void pages_meet(void **state)
+TEST(pages_meet)
 {
-    (void)state;
     static const uint32_t limits[] = {1, 2, 3, 7, 50};
     put_many(100);
     for (size_t i = 0; i < QUO_COUNT(limits); i++) {
@@ -163,17 +161,15 @@ static void pages_meet(void **state)
     }
 }
 
-static void what_lies_beyond_the_page_is_hardly_read(void **state)
+TEST(what_lies_beyond_the_page_is_hardly_read)
 {
-    (void)state;
     put_many(150);
     list("", 2);
     assert_true(w.scans <= 2 * 3);
 }
 
-static void prefixes_are_found_in_every_partition(void **state)
+TEST(prefixes_are_found_in_every_partition)
 {
-    (void)state;
     put_many(100);
     everywhere("other", 10, "x");
     list("key 1", 200);
@@ -185,9 +181,8 @@ static void prefixes_are_found_in_every_partition(void **state)
     assert_false(got.more);
 }
 
-static void the_last_key_may_be_the_last(void **state)
+TEST(the_last_key_may_be_the_last)
 {
-    (void)state;
     put_many(10);
     list("", 10);
     expect_all(10);
@@ -198,18 +193,16 @@ static void the_last_key_may_be_the_last(void **state)
     }
 }
 
-static void deleted_keys_are_left_out(void **state)
+TEST(deleted_keys_are_left_out)
 {
-    (void)state;
     put_many(50);
     everywhere("key 7", 20, NULL);
     list("", 200);
     expect_all(49);
 }
 
-static void time_is_limited(void **state)
+TEST(time_is_limited)
 {
-    (void)state;
     put_many(20);
     struct quo_list_request request = request_of("", 200);
     start(&request);
@@ -224,9 +217,8 @@ static void time_is_limited(void **state)
     expect_all(20);
 }
 
-static void failure_at_the_start_is_the_answer(void **state)
+TEST(failure_at_the_start_is_the_answer)
 {
-    (void)state;
     put_many(20);
     for (int i = 0; i < 3; i++)
         w.nodes[i].refusal = QUO_CORRUPT;
@@ -244,9 +236,8 @@ static void failure_at_the_start_is_the_answer(void **state)
     assert_int_equal(got.calls, 3);
 }
 
-static void what_was_found_before_a_failure_is_a_page(void **state)
+TEST(what_was_found_before_a_failure_is_a_page)
 {
-    (void)state;
     put_many(100);
     struct quo_list_request request = request_of("", 200);
     start(&request);
@@ -270,9 +261,8 @@ static void what_was_found_before_a_failure_is_a_page(void **state)
     expect_all(100);
 }
 
-static void gaps_end_the_page(void **state)
+TEST(gaps_end_the_page)
 {
-    (void)state;
     put_many(100);
     struct quo_list_request request = request_of("", 200);
     start(&request);
@@ -303,9 +293,8 @@ static void gaps_end_the_page(void **state)
     expect_all(100);
 }
 
-static void abandoned_listings_end(void **state)
+TEST(abandoned_listings_end)
 {
-    (void)state;
     put_many(100);
     struct quo_list_request request = request_of("", 200);
     struct quo_job *job = start(&request);
@@ -316,9 +305,8 @@ static void abandoned_listings_end(void **state)
     assert_int_equal(w.scans, 2);
 }
 
-static void scans_that_cannot_be_begun_are_a_refusal(void **state)
+TEST(scans_that_cannot_be_begun_are_a_refusal)
 {
-    (void)state;
     struct quo_scan_request scan = scan_request(&w, "", 1);
     static struct scan_result results[QUO_SCANS_MAX];
     quo_ticket tickets[QUO_SCANS_MAX];
@@ -332,11 +320,10 @@ static void scans_that_cannot_be_begun_are_a_refusal(void **state)
         quo_service_scan_abandon(w.f.service, tickets[i]);
 }
 
-static void many_at_once_share_the_room_for_scans(void **state)
+TEST(many_at_once_share_the_room_for_scans)
 {
     enum { LISTINGS = 60, KEYS = 3 };
 
-    (void)state;
     put_many(KEYS);
     const struct quo_list_request request = request_of("", 200);
     for (int i = 0; i < LISTINGS; i++)
@@ -348,9 +335,8 @@ static void many_at_once_share_the_room_for_scans(void **state)
     assert_false(got.more);
 }
 
-static void a_service_that_ends_drops_its_listings(void **state)
+TEST(a_service_that_ends_drops_its_listings)
 {
-    (void)state;
     put_many(100);
     struct quo_list_request request = request_of("", 200);
     start(&request);
@@ -362,27 +348,4 @@ static void a_service_that_ends_drops_its_listings(void **state)
     scan_world_free(&w);
     assert_int_equal(got.calls, 0);
     scan_world_init_of(&w, PARTITIONS);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(lists_all_in_order),
-        TEST(pages_meet),
-        TEST(what_lies_beyond_the_page_is_hardly_read),
-        TEST(prefixes_are_found_in_every_partition),
-        TEST(the_last_key_may_be_the_last),
-        TEST(deleted_keys_are_left_out),
-        TEST(time_is_limited),
-        TEST(failure_at_the_start_is_the_answer),
-        TEST(what_was_found_before_a_failure_is_a_page),
-        TEST(gaps_end_the_page),
-        TEST(abandoned_listings_end),
-        TEST(scans_that_cannot_be_begun_are_a_refusal),
-        TEST(many_at_once_share_the_room_for_scans),
-        TEST(a_service_that_ends_drops_its_listings),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,9 +81,8 @@ static void exercise(const char *large)
     }
 }
 
-static void every_allocation_may_fail(void **state)
+TEST(every_allocation_may_fail)
 {
-    (void)state;
     static char large[QUO_OP_BUFFER + 1000];
     uint64_t nth = 0;
 
@@ -116,12 +115,4 @@ static void every_allocation_may_fail(void **state)
     } while (heap.has_failed);
     assert_in_range(nth, 8, 40);
     assert_true(without_bytes > 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_allocation_may_fail),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

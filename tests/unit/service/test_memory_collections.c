@@ -207,12 +207,11 @@ static bool try_with_failure(enum quo_status (*start)(struct quo_job **job), uin
     return heap.has_failed;
 }
 
-static void every_allocation_may_fail(void **state)
+TEST(every_allocation_may_fail)
 {
     enum quo_status (*const starts[])(struct quo_job * *job) = {
         append, read_page, add, take_away, list, delete_entry, wait_for_page, sum,
     };
-    (void)state;
 
     for (size_t i = 0; i < QUO_COUNT(starts); i++) {
         uint64_t at = 1;
@@ -220,12 +219,4 @@ static void every_allocation_may_fail(void **state)
             at++;
         assert_true(at > 1);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_allocation_may_fail),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

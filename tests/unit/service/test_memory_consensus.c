@@ -32,9 +32,8 @@ static bool try(int service, const struct quo_request *request)
     return status == QUO_OK;
 }
 
-static void a_small_write_asks_for_nothing(void **state)
+TEST(a_small_write_asks_for_nothing)
 {
-    (void)state;
     world_init(&w, 1, 1);
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "some value");
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
@@ -123,24 +122,12 @@ static void fail_each(uint32_t loops)
     assert_in_range(nth, 10, 200);
 }
 
-static void every_allocation_may_fail(void **state)
+TEST(every_allocation_may_fail)
 {
-    (void)state;
     fail_each(1);
 }
 
-static void also_of_one_that_hands_on(void **state)
+TEST(also_of_one_that_hands_on)
 {
-    (void)state;
     fail_each(2);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_small_write_asks_for_nothing),
-        cmocka_unit_test(every_allocation_may_fail),
-        cmocka_unit_test(also_of_one_that_hands_on),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

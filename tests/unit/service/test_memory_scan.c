@@ -2,8 +2,6 @@
  * it could be, never wrong; nothing leaks, nobody is answered twice, and afterwards everything
  * works.
  */
-#include <stdio.h>
-
 #include "proxy/listing/list.h"
 #include "tests/unit/heap.h"
 #include "tests/unit/service/scan_nodes.h"
@@ -94,9 +92,8 @@ static void check_scan(void)
         assert_memory_equal(result.upto, key, result.upto_len);
 }
 
-static void scans_do_without(void **state)
+TEST(scans_do_without)
 {
-    (void)state;
     fail_each(1, begin_scan, check_scan);
 }
 
@@ -132,17 +129,7 @@ static void check_list(void)
     assert_true(result.count <= LIMIT);
 }
 
-static void listings_do_without(void **state)
+TEST(listings_do_without)
 {
-    (void)state;
     fail_each(PARTITIONS, begin_list, check_list);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(scans_do_without),
-        cmocka_unit_test(listings_do_without),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

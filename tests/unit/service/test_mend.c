@@ -20,6 +20,8 @@ static int stop(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(start, stop);
+
 static uint32_t put(void)
 {
     struct quo_request request = world_request(&w, 0, QUO_REQUEST_PUT, "key", "one");
@@ -30,9 +32,8 @@ static uint32_t put(void)
 }
 
 /* The record that the last replica lacks is below what it has promised to somebody. */
-static void gets_past_a_promise(void **state)
+TEST(gets_past_a_promise)
 {
-    (void)state;
     uint32_t ns = put();
     struct replica_key *behind = world_key(&w, WORLD_REPLICAS - 1, 0, "key");
     const struct replica_key *other = world_key(&w, 0, 0, "key");
@@ -59,9 +60,8 @@ static void gets_past_a_promise(void **state)
 }
 
 /* A replica that is away, perhaps for good, keeps the others from nothing. */
-static void waits_for_nobody_who_is_away(void **state)
+TEST(waits_for_nobody_who_is_away)
 {
-    (void)state;
     uint32_t ns = put();
     struct replica_key *behind = world_key(&w, WORLD_REPLICAS - 1, 0, "key");
     struct quo_transport *t = &w.services[0].transport;
@@ -78,11 +78,10 @@ static void waits_for_nobody_who_is_away(void **state)
 
 /* One that answers, but not as a replica: it has no vote, or has lost the key with a damaged block.
  * Nor does it matter whether it is the one that has promised something. */
-static void waits_for_nobody_who_cannot_vote(void **state)
+TEST(waits_for_nobody_who_cannot_vote)
 {
     static const enum quo_status refusals[] = {QUO_BUSY, QUO_CORRUPT};
 
-    (void)state;
     uint32_t ns = put();
     struct replica_key *behind = world_key(&w, 1, 0, "key");
     const struct replica_key *other = world_key(&w, 2, 0, "key");
@@ -107,9 +106,8 @@ static void waits_for_nobody_who_cannot_vote(void **state)
 }
 
 /* One that says nothing is waited for, since it may be the one, but not until the time is over. */
-static void waits_for_the_silent_half_of_the_time(void **state)
+TEST(waits_for_the_silent_half_of_the_time)
 {
-    (void)state;
     uint32_t ns = put();
     struct replica_key *behind = world_key(&w, 1, 0, "key");
     const struct quo_version before = behind->held.version;
@@ -126,9 +124,8 @@ static void waits_for_the_silent_half_of_the_time(void **state)
     assert_true(quo_version_compare(behind->held.version, before) > 0);
 }
 
-static void only_so_many_at_once(void **state)
+TEST(only_so_many_at_once)
 {
-    (void)state;
     uint32_t ns = put();
     char name[16];
 
@@ -143,9 +140,8 @@ static void only_so_many_at_once(void **state)
 }
 
 /* Bytes from outside. */
-static void what_makes_no_sense_is_ignored(void **state)
+TEST(what_makes_no_sense_is_ignored)
 {
-    (void)state;
     uint32_t ns = put();
     struct quo_frame cut = {.type = QUO_MESSAGE_MEND, .body = quo_slice_of("x")};
     struct quo_transport *t = &w.services[0].transport;
@@ -154,19 +150,4 @@ static void what_makes_no_sense_is_ignored(void **state)
     world_send_mend(&w, ns, quo_slice(NULL, 0));
     t->events->on_frame(t->receiver, 0, &cut);
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(gets_past_a_promise),
-        TEST(waits_for_nobody_who_is_away),
-        TEST(waits_for_nobody_who_cannot_vote),
-        TEST(waits_for_the_silent_half_of_the_time),
-        TEST(only_so_many_at_once),
-        TEST(what_makes_no_sense_is_ignored),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

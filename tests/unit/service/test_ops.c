@@ -1,17 +1,9 @@
 /* The pool of operations and their deadlines. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/service/deadlines.h"
+#include "tests/support/test.h"
 
-static void an_id_names_one_use_of_a_slot(void **state)
+TEST(an_id_names_one_use_of_a_slot)
 {
-    (void)state;
     struct quo_ops ops;
     uint16_t round;
 
@@ -36,9 +28,8 @@ static void an_id_names_one_use_of_a_slot(void **state)
     quo_ops_free(&ops);
 }
 
-static void slots_do_not_move(void **state)
+TEST(slots_do_not_move)
 {
-    (void)state;
     enum { COUNT = 1000 };
     static struct quo_op *used[COUNT];
     struct quo_ops ops;
@@ -54,9 +45,8 @@ static void slots_do_not_move(void **state)
     quo_ops_free(&ops);
 }
 
-static void small_parts_stay_in_the_slot(void **state)
+TEST(small_parts_stay_in_the_slot)
 {
-    (void)state;
     struct quo_ops ops;
     uint8_t *key, *record;
 
@@ -86,9 +76,8 @@ static void small_parts_stay_in_the_slot(void **state)
     quo_ops_free(&ops);
 }
 
-static void the_bytes_of_all_operations_are_bounded(void **state)
+TEST(the_bytes_of_all_operations_are_bounded)
 {
-    (void)state;
     const size_t left = QUO_OP_INLINE + 1000;
     struct quo_ops ops;
     uint8_t *out;
@@ -104,9 +93,8 @@ static void the_bytes_of_all_operations_are_bounded(void **state)
     quo_ops_free(&ops);
 }
 
-static void the_lingering_are_kept_in_order(void **state)
+TEST(the_lingering_are_kept_in_order)
 {
-    (void)state;
     struct quo_ops ops;
     struct quo_op *op[4];
 
@@ -141,9 +129,8 @@ static uint64_t earliest(const struct quo_ops *ops)
     return least;
 }
 
-static void the_first_deadline_is_the_earliest(void **state)
+TEST(the_first_deadline_is_the_earliest)
 {
-    (void)state;
     enum { COUNT = 64 };
     struct quo_ops ops;
     struct quo_deadlines deadlines;
@@ -164,17 +151,4 @@ static void the_first_deadline_is_the_earliest(void **state)
     }
     quo_deadlines_free(&deadlines);
     quo_ops_free(&ops);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_id_names_one_use_of_a_slot),
-        cmocka_unit_test(slots_do_not_move),
-        cmocka_unit_test(small_parts_stay_in_the_slot),
-        cmocka_unit_test(the_bytes_of_all_operations_are_bounded),
-        cmocka_unit_test(the_lingering_are_kept_in_order),
-        cmocka_unit_test(the_first_deadline_is_the_earliest),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -32,9 +32,8 @@ static void end_table(void)
     quo_ops_free(&ops);
 }
 
-static void the_turn_passes_in_order(void **state)
+TEST_WITH(the_turn_passes_in_order, NULL, NULL)
 {
-    (void)state;
     struct quo_op *op[4];
 
     begin_table(16);
@@ -60,10 +59,8 @@ static void the_turn_passes_in_order(void **state)
     end_table();
 }
 
-static void who_gives_up_leaves_no_gap(void **state)
+TEST_WITH(who_gives_up_leaves_no_gap, NULL, NULL)
 {
-    (void)state;
-
     for (int gone = 0; gone < 8; gone++) {
         struct quo_op *op[4];
         begin_table(16);
@@ -88,9 +85,8 @@ static void who_gives_up_leaves_no_gap(void **state)
     }
 }
 
-static void keys_that_meet_in_a_bucket_do_not_wait_for_each_other(void **state)
+TEST_WITH(keys_that_meet_in_a_bucket_do_not_wait_for_each_other, NULL, NULL)
 {
-    (void)state;
     static const char *const keys[] = {"a", "b", "c"};
     struct quo_op *op[3], *waits[3];
 
@@ -114,9 +110,8 @@ static void keys_that_meet_in_a_bucket_do_not_wait_for_each_other(void **state)
     end_table();
 }
 
-static void only_so_many_wait(void **state)
+TEST_WITH(only_so_many_wait, NULL, NULL)
 {
-    (void)state;
     begin_table(QUO_KEY_QUEUE_MAX + 3);
     struct quo_op *first = join(7, "k");
 
@@ -147,9 +142,10 @@ static int teardown(void **state)
     return 0;
 }
 
-static void a_hot_key_is_written_in_order_and_warm(void **state)
+AROUND_EACH_TEST(setup, teardown);
+
+TEST(a_hot_key_is_written_in_order_and_warm)
 {
-    (void)state;
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
 
     add.write.by = 1;
@@ -171,9 +167,8 @@ static void a_hot_key_is_written_in_order_and_warm(void **state)
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
 }
 
-static void other_keys_and_reads_do_not_wait(void **state)
+TEST(other_keys_and_reads_do_not_wait)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request other = world_request(&w, 0, QUO_REQUEST_PUT, "j", "one");
     struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "k", NULL);
@@ -190,9 +185,8 @@ static void other_keys_and_reads_do_not_wait(void **state)
     world_pass(&w, 1000);
 }
 
-static void who_waits_too_long_has_done_nothing(void **state)
+TEST(who_waits_too_long_has_done_nothing)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     put.consistency.timeout_ms = 500;
@@ -219,9 +213,8 @@ static void who_waits_too_long_has_done_nothing(void **state)
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
 }
 
-static void the_turn_does_not_wait_for_late_replies(void **state)
+TEST(the_turn_does_not_wait_for_late_replies)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     w.replicas[2].is_down = true;
@@ -237,9 +230,8 @@ static void the_turn_does_not_wait_for_late_replies(void **state)
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
 }
 
-static void an_abandoned_request_takes_its_turn(void **state)
+TEST(an_abandoned_request_takes_its_turn)
 {
-    (void)state;
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
     quo_ticket tickets[3];
 
@@ -256,9 +248,8 @@ static void an_abandoned_request_takes_its_turn(void **state)
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
 }
 
-static void a_full_queue_refuses(void **state)
+TEST(a_full_queue_refuses)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request other = world_request(&w, 0, QUO_REQUEST_PUT, "j", "one");
     quo_ticket ticket = 99;
@@ -279,9 +270,8 @@ static void a_full_queue_refuses(void **state)
 }
 
 /* All that wait end at once: neither the stack nor anything else minds. */
-static void a_queue_that_cannot_be_served_ends_in_one_go(void **state)
+TEST(a_queue_that_cannot_be_served_ends_in_one_go)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_transport *t = &w.services[0].transport;
 
@@ -316,9 +306,8 @@ static void chain(void *context, const struct quo_response *response)
     chain_depth--;
 }
 
-static void an_answer_may_submit_the_next_write_of_its_key(void **state)
+TEST(an_answer_may_submit_the_next_write_of_its_key)
 {
-    (void)state;
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
     quo_ticket ticket;
 
@@ -333,9 +322,8 @@ static void an_answer_may_submit_the_next_write_of_its_key(void **state)
     assert_int_equal(answers[0].response.change.counter, 101);
 }
 
-static void writes_of_two_services_all_come_through(void **state)
+TEST(writes_of_two_services_all_come_through)
 {
-    (void)state;
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
     bool seen[41] = {false};
     char key[16];
@@ -357,26 +345,4 @@ static void writes_of_two_services_all_come_through(void **state)
         assert_false(seen[n]);
         seen[n] = true;
     }
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(the_turn_passes_in_order),
-        cmocka_unit_test(who_gives_up_leaves_no_gap),
-        cmocka_unit_test(keys_that_meet_in_a_bucket_do_not_wait_for_each_other),
-        cmocka_unit_test(only_so_many_wait),
-        TEST(a_hot_key_is_written_in_order_and_warm),
-        TEST(other_keys_and_reads_do_not_wait),
-        TEST(who_waits_too_long_has_done_nothing),
-        TEST(the_turn_does_not_wait_for_late_replies),
-        TEST(an_abandoned_request_takes_its_turn),
-        TEST(a_full_queue_refuses),
-        TEST(a_queue_that_cannot_be_served_ends_in_one_go),
-        TEST(an_answer_may_submit_the_next_write_of_its_key),
-        TEST(writes_of_two_services_all_come_through),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,4 @@
 /* Read repair: what a read that is not strong does once it has answered. */
-#include <stdio.h>
-
 #include "proxy/service/ops.h"
 #include "tests/unit/heap.h"
 #include "tests/unit/service/fake.h"
@@ -39,6 +37,8 @@ static int stop(void **state)
     fake_stop(&f);
     return 0;
 }
+
+AROUND_EACH_TEST(start, stop);
 
 static void forget_frames(void)
 {
@@ -111,9 +111,8 @@ static uint32_t value_max_of(const struct fake_frame *frame)
     return query.value_max;
 }
 
-static void the_newest_goes_to_who_lacks_it(void **state)
+TEST(the_newest_goes_to_who_lacks_it)
 {
-    (void)state;
     uint64_t behind = read_unequal("key");
 
     assert_int_equal(sent_at_answer, 2);
@@ -132,9 +131,8 @@ static void the_newest_goes_to_who_lacks_it(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->late_replies), 0);
 }
 
-static void a_refused_repair_is_left_alone(void **state)
+TEST(a_refused_repair_is_left_alone)
 {
-    (void)state;
     read_unequal("key");
     struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);
 
@@ -143,9 +141,8 @@ static void a_refused_repair_is_left_alone(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void a_repair_is_not_awaited_for_ever(void **state)
+TEST(a_repair_is_not_awaited_for_ever)
 {
-    (void)state;
     read_unequal("key");
     assert_int_equal(quo_service_deadline(f.service), f.mono_us + QUO_REPAIR_TIMEOUT_MS * 1000);
     f.mono_us += QUO_REPAIR_TIMEOUT_MS * 1000;
@@ -154,9 +151,8 @@ static void a_repair_is_not_awaited_for_ever(void **state)
     assert_int_equal(quo_service_deadline(f.service), UINT64_MAX);
 }
 
-static void what_cannot_be_sent_is_given_up(void **state)
+TEST(what_cannot_be_sent_is_given_up)
 {
-    (void)state;
     submit("key", QUO_LEVEL_QUORUM, LOOKS_NOT);
     struct fake_frame first = fake_next(&f, QUO_MESSAGE_QUERY);
     struct fake_frame second = fake_next(&f, QUO_MESSAGE_QUERY);
@@ -169,9 +165,8 @@ static void what_cannot_be_sent_is_given_up(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void a_key_is_repaired_once_in_a_while(void **state)
+TEST(a_key_is_repaired_once_in_a_while)
 {
-    (void)state;
     read_unequal("key");
     fake_next(&f, QUO_MESSAGE_STORE);
     read_unequal("key");
@@ -190,9 +185,8 @@ static void a_key_is_repaired_once_in_a_while(void **state)
     assert_int_equal(counted_shed(), 2);
 }
 
-static void a_busy_loop_repairs_nothing(void **state)
+TEST_WITH(a_busy_loop_repairs_nothing, start_small, stop)
 {
-    (void)state;
     struct kept_answer others[3];
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "other", QUO_LEVEL_EVENTUAL);
 
@@ -215,9 +209,8 @@ static void a_busy_loop_repairs_nothing(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->looks), 0);
 }
 
-static void only_so_many_repairs_are_under_way(void **state)
+TEST(only_so_many_repairs_are_under_way)
 {
-    (void)state;
     char key[16];
     struct fake_frame store = {0};
 
@@ -236,9 +229,8 @@ static void only_so_many_repairs_are_under_way(void **state)
     fake_next(&f, QUO_MESSAGE_STORE);
 }
 
-static void a_repair_gives_way_to_operations(void **state)
+TEST_WITH(a_repair_gives_way_to_operations, start_small, stop)
 {
-    (void)state;
     struct kept_answer others[8];
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "other", QUO_LEVEL_EVENTUAL);
 
@@ -268,9 +260,8 @@ static struct fake_frame look(uint64_t hlc, const char *value)
     return further;
 }
 
-static void a_look_further_finds_who_is_behind(void **state)
+TEST(a_look_further_finds_who_is_behind)
 {
-    (void)state;
     struct fake_frame further = look(NEW, "new");
 
     fake_reply_query(&f, &further, OLD, NULL);
@@ -282,9 +273,8 @@ static void a_look_further_finds_who_is_behind(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void a_look_further_finds_something_newer(void **state)
+TEST(a_look_further_finds_something_newer)
 {
-    (void)state;
     struct fake_frame further = look(OLD, "old");
 
     fake_reply_query(&f, &further, NEW, NULL);
@@ -301,9 +291,8 @@ static void a_look_further_finds_something_newer(void **state)
     assert_int_equal(answer.calls, 1);
 }
 
-static void a_look_further_finds_nothing_wrong(void **state)
+TEST(a_look_further_finds_nothing_wrong)
 {
-    (void)state;
     struct fake_frame further = look(NEW, "new");
 
     fake_reply_query(&f, &further, NEW, NULL);
@@ -318,9 +307,8 @@ static void a_look_further_finds_nothing_wrong(void **state)
     assert_int_equal(counted_repairs() + counted_shed(), 0);
 }
 
-static void one_eventual_read_in_some_looks_further(void **state)
+TEST(one_eventual_read_in_some_looks_further)
 {
-    (void)state;
     enum { READS = 1000 };
     int looks = 0;
 
@@ -351,9 +339,8 @@ static void one_eventual_read_in_some_looks_further(void **state)
     }
 }
 
-static void long_records_are_fetched_again(void **state)
+TEST(long_records_are_fetched_again)
 {
-    (void)state;
     static char value[QUO_REPAIR_RECORD_MAX + 1];
 
     memset(value, 'v', sizeof value - 1);
@@ -368,9 +355,8 @@ static void long_records_are_fetched_again(void **state)
     fake_expect_nothing(&f);
 }
 
-static void late_replies_bring_the_bytes(void **state)
+TEST(late_replies_bring_the_bytes)
 {
-    (void)state;
     struct fake_frame further = look(OLD, "old");
 
     /* A replica may well show more than it was asked for. */
@@ -380,9 +366,8 @@ static void late_replies_bring_the_bytes(void **state)
     fake_expect_nothing(&f);
 }
 
-static void a_strong_read_repairs_nothing(void **state)
+TEST(a_strong_read_repairs_nothing)
 {
-    (void)state;
     submit("key", QUO_LEVEL_STRONG, LOOKS);
     struct fake_frame queries[3];
 
@@ -397,9 +382,8 @@ static void a_strong_read_repairs_nothing(void **state)
     assert_int_equal(counted_repairs() + counted_shed(), 0);
 }
 
-static void short_records_need_no_allocation(void **state)
+TEST(short_records_need_no_allocation)
 {
-    (void)state;
     static char value[QUO_OP_INLINE + 1];
 
     memset(value, 'v', sizeof value - 1);
@@ -419,22 +403,4 @@ static void short_records_need_no_allocation(void **state)
     }
     assert_int_equal(heap.calls, 0);
     assert_int_equal(counted_repairs(), 20);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
-#define SMALL_TEST(name) cmocka_unit_test_setup_teardown(name, start_small, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(the_newest_goes_to_who_lacks_it),    TEST(a_refused_repair_is_left_alone),
-        TEST(a_repair_is_not_awaited_for_ever),   TEST(what_cannot_be_sent_is_given_up),
-        TEST(a_key_is_repaired_once_in_a_while),  SMALL_TEST(a_busy_loop_repairs_nothing),
-        TEST(only_so_many_repairs_are_under_way), SMALL_TEST(a_repair_gives_way_to_operations),
-        TEST(a_look_further_finds_who_is_behind), TEST(a_look_further_finds_something_newer),
-        TEST(a_look_further_finds_nothing_wrong), TEST(one_eventual_read_in_some_looks_further),
-        TEST(long_records_are_fetched_again),     TEST(late_replies_bring_the_bytes),
-        TEST(a_strong_read_repairs_nothing),      TEST(short_records_need_no_allocation),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

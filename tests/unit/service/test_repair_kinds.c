@@ -18,6 +18,8 @@ static int stop(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(start, stop);
+
 static struct quo_request weak_request(int ns, enum quo_request_type type, enum quo_level level,
                                        const char *value)
 {
@@ -58,9 +60,8 @@ static void expect_same_record(int ns)
     assert_true(quo_slice_equal(replica_record(world_key(&w, 2, ns, "key")), first));
 }
 
-static void what_consensus_made_goes_by_acc(void **state)
+TEST(what_consensus_made_goes_by_acc)
 {
-    (void)state;
     for (int ns = 0; ns < 2; ns++) {
         struct quo_request put = world_request(&w, ns, QUO_REQUEST_PUT, "key", "one");
         put_without_the_last(&put);
@@ -77,9 +78,8 @@ static void what_consensus_made_goes_by_acc(void **state)
     }
 }
 
-static void what_was_blind_goes_by_store(void **state)
+TEST(what_was_blind_goes_by_store)
 {
-    (void)state;
     struct quo_request put = weak_request(1, QUO_REQUEST_PUT, QUO_LEVEL_EVENTUAL, "one");
 
     put_without_the_last(&put);
@@ -90,9 +90,8 @@ static void what_was_blind_goes_by_store(void **state)
     expect_same_record(1);
 }
 
-static void a_promise_above_it_is_left_alone(void **state)
+TEST(a_promise_above_it_is_left_alone)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "key", "one");
     const struct quo_replica_view *held = &world_key(&w, 2, 0, "key")->held;
 
@@ -108,16 +107,4 @@ static void a_promise_above_it_is_left_alone(void **state)
     assert_int_equal(w.sent[QUO_MESSAGE_PREP], preps);
     assert_int_equal(w.sent[QUO_MESSAGE_ACC], accs + 1);
     assert_int_equal(quo_service_in_flight(w.services[0].service), in_flight);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, start, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(what_consensus_made_goes_by_acc),
-        TEST(what_was_blind_goes_by_store),
-        TEST(a_promise_above_it_is_left_alone),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,4 @@
 /* Scans through a service: rounds, failures, limits, repairs. */
-#include <stdio.h>
-
 #include "proxy/service/jobs.h"
 #include "tests/unit/service/scan_nodes.h"
 
@@ -23,6 +21,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void everywhere(const char *key, uint64_t hlc, const char *value)
 {
     for (int i = 0; i < 3; i++)
@@ -40,9 +40,8 @@ static void expect_keys(const char *keys)
     assert_string_equal(got, keys);
 }
 
-static void shows_live_keys_in_order(void **state)
+TEST(shows_live_keys_in_order)
 {
-    (void)state;
     everywhere("b", 20, "two");
     everywhere("a", 10, "one");
     everywhere("c", 30, NULL);
@@ -64,9 +63,8 @@ static void shows_live_keys_in_order(void **state)
     assert_int_equal(result.receipt.level, QUO_LEVEL_QUORUM);
 }
 
-static void shows_no_records_unless_asked(void **state)
+TEST(shows_no_records_unless_asked)
 {
-    (void)state;
     everywhere("a", 10, "one");
     struct quo_scan_request request = scan_request(&w, "", 10);
     request.value_max = 0;
@@ -76,9 +74,8 @@ static void shows_no_records_unless_asked(void **state)
     assert_int_equal(result.items[0].value_len, 3);
 }
 
-static void nothing_is_an_answer(void **state)
+TEST(nothing_is_an_answer)
 {
-    (void)state;
     struct quo_scan_request request = scan_request(&w, "", 10);
     scan_do(&w, &request, &result);
     assert_int_equal(result.verdict, QUO_VERDICT_FOUND);
@@ -88,9 +85,8 @@ static void nothing_is_an_answer(void **state)
     assert_true(result.receipt.stable);
 }
 
-static void pages_go_on_where_the_last_one_ended(void **state)
+TEST(pages_go_on_where_the_last_one_ended)
 {
-    (void)state;
     const char *keys[] = {"a", "b", "c", "d", "e"};
     for (int i = 0; i < 5; i++)
         everywhere(keys[i], 10, "x");
@@ -111,9 +107,8 @@ static void pages_go_on_where_the_last_one_ended(void **state)
     assert_false(result.more);
 }
 
-static void prefix_limits_it(void **state)
+TEST(prefix_limits_it)
 {
-    (void)state;
     everywhere("a", 10, "x");
     everywhere("ab", 10, "x");
     everywhere("ac", 10, "x");
@@ -126,9 +121,8 @@ static void prefix_limits_it(void **state)
     expect_keys("ac");
 }
 
-static void collections_are_apart(void **state)
+TEST(collections_are_apart)
 {
-    (void)state;
     for (int i = 0; i < 3; i++)
         scan_put(&w.nodes[i], SET, "in the set", 10, "x", 0);
     scan_put(&w.nodes[0], 2, "plain", 10, "x", 0);
@@ -139,9 +133,8 @@ static void collections_are_apart(void **state)
     expect_keys("in the set");
 }
 
-static void goes_on_past_the_deleted(void **state)
+TEST(goes_on_past_the_deleted)
 {
-    (void)state;
     char key[16];
     for (int i = 0; i < 100; i++) {
         snprintf(key, sizeof key, "k%02d", i);
@@ -164,10 +157,25 @@ static void goes_on_past_the_deleted(void **state)
     assert_in_range(w.scans, 13, 14);
 }
 
-/* One replica has missed deletes, which others leave out: those keys are looked at with them. */
-static void replicas_that_differ_about_deletes_are_asked_again(void **state)
+/* Who counts the replicas that have a delete sees those of all pages. */
+TEST(deletes_that_too_few_have_are_shown)
 {
-    (void)state;
+    char key[16];
+    for (int i = 0; i < 60; i++) {
+        snprintf(key, sizeof key, "k%02d", i);
+        everywhere(key, 10, NULL);
+    }
+    scan_put(&w.nodes[0], LWW, "k50", 20, NULL, 0);
+    struct quo_scan_request request = scan_request(&w, "", 2);
+    request.consistency.r = 3;
+    request.acks = 2;
+    scan_do(&w, &request, &result);
+    expect_keys("k50");
+}
+
+/* One replica has missed deletes, which others leave out: those keys are looked at with them. */
+TEST(replicas_that_differ_about_deletes_are_asked_again)
+{
     char key[16];
     for (int i = 0; i < 200; i++) {
         const bool is_missed = i == 100 || (i >= 120 && i < 150);
@@ -190,26 +198,8 @@ static void replicas_that_differ_about_deletes_are_asked_again(void **state)
     assert_int_equal(w.stores, QUO_SCAN_REPAIRS_MAX);
 }
 
-/* Who counts the replicas that have a delete sees those of all pages. */
-static void deletes_that_too_few_have_are_shown(void **state)
+TEST(expired_keys_are_left_out_by_the_latest_clock)
 {
-    (void)state;
-    char key[16];
-    for (int i = 0; i < 60; i++) {
-        snprintf(key, sizeof key, "k%02d", i);
-        everywhere(key, 10, NULL);
-    }
-    scan_put(&w.nodes[0], LWW, "k50", 20, NULL, 0);
-    struct quo_scan_request request = scan_request(&w, "", 2);
-    request.consistency.r = 3;
-    request.acks = 2;
-    scan_do(&w, &request, &result);
-    expect_keys("k50");
-}
-
-static void expired_keys_are_left_out_by_the_latest_clock(void **state)
-{
-    (void)state;
     const uint64_t now = w.f.wall_ms;
     for (int i = 0; i < 3; i++) {
         scan_put(&w.nodes[i], LWW, "soon", now << 16, "x", 500);
@@ -226,9 +216,8 @@ static void expired_keys_are_left_out_by_the_latest_clock(void **state)
     assert_int_equal(result.now_ms, now + 500);
 }
 
-static void sealed_is_the_smallest(void **state)
+TEST(sealed_is_the_smallest)
 {
-    (void)state;
     for (int i = 0; i < 3; i++)
         w.nodes[i].sealed = (struct quo_version){100 - (uint64_t)i, 1};
     struct quo_scan_request request = scan_request(&w, "", 10);
@@ -237,9 +226,8 @@ static void sealed_is_the_smallest(void **state)
     assert_int_equal(result.sealed.hlc, 98);
 }
 
-static void newest_of_each_key_wins_and_differences_are_repaired(void **state)
+TEST(newest_of_each_key_wins_and_differences_are_repaired)
 {
-    (void)state;
     everywhere("a", 10, "old");
     everywhere("b", 10, "same");
     scan_put(&w.nodes[1], LWW, "a", 20, "new", 0);
@@ -268,9 +256,8 @@ static void newest_of_each_key_wins_and_differences_are_repaired(void **state)
     assert_int_equal(result.receipt.acks, 3);
 }
 
-static void deletes_that_are_being_collected_are_no_difference(void **state)
+TEST(deletes_that_are_being_collected_are_no_difference)
 {
-    (void)state;
     scan_put(&w.nodes[0], LWW, "a", 10, NULL, 0);
     w.nodes[2].sealed = (struct quo_version){9, UINT64_MAX};
     struct quo_scan_request request = scan_request(&w, "", 10);
@@ -289,9 +276,8 @@ static void deletes_that_are_being_collected_are_no_difference(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(w.f.service)->scan_differences), 1);
 }
 
-static void repairs_records_of_collections_too(void **state)
+TEST(repairs_records_of_collections_too)
 {
-    (void)state;
     scan_put(&w.nodes[0], SET, "\1x", 10, "x", 0);
     struct quo_scan_request request = scan_request(&w, "\1", 10);
     request.ns = &w.f.map.namespaces[1];
@@ -303,9 +289,8 @@ static void repairs_records_of_collections_too(void **state)
     assert_true(scan_get(&w.nodes[2], SET, "\1x").len > 0);
 }
 
-static void repairs_only_so_many(void **state)
+TEST(repairs_only_so_many)
 {
-    (void)state;
     char key[16];
     for (int i = 0; i < 100; i++) {
         snprintf(key, sizeof key, "k%02d", i);
@@ -320,9 +305,8 @@ static void repairs_only_so_many(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(w.f.service)->scan_differences), 100);
 }
 
-static void whoever_refuses_is_replaced(void **state)
+TEST(whoever_refuses_is_replaced)
 {
-    (void)state;
     everywhere("a", 10, "x");
     for (int bad = 0; bad < 3; bad++) {
         w.nodes[bad].refusal = QUO_CORRUPT;
@@ -334,9 +318,8 @@ static void whoever_refuses_is_replaced(void **state)
     }
 }
 
-static void refusals_of_too_many_are_the_answer(void **state)
+TEST(refusals_of_too_many_are_the_answer)
 {
-    (void)state;
     w.nodes[0].refusal = w.nodes[1].refusal = w.nodes[2].refusal = QUO_BUSY;
     struct quo_scan_request request = scan_request(&w, "", 10);
     scan_do(&w, &request, &result);
@@ -344,9 +327,8 @@ static void refusals_of_too_many_are_the_answer(void **state)
     assert_int_equal(result.refusal, QUO_BUSY);
 }
 
-static void lies_are_refused(void **state)
+TEST(lies_are_refused)
 {
-    (void)state;
     everywhere("a", 10, "x");
     everywhere("b", 10, "x");
     for (int i = 0; i < 3; i++)
@@ -357,9 +339,8 @@ static void lies_are_refused(void **state)
     assert_int_equal(result.refusal, QUO_MALFORMED);
 }
 
-static void more_without_a_key_is_a_lie(void **state)
+TEST(more_without_a_key_is_a_lie)
 {
-    (void)state;
     struct quo_scan_request request = scan_request(&w, "", 10);
     request.consistency.r = 3;
     scan_start(&w, &request, &result);
@@ -377,9 +358,8 @@ static void more_without_a_key_is_a_lie(void **state)
     assert_int_equal(result.refusal, QUO_MALFORMED);
 }
 
-static void nobody_there_is_unavailable(void **state)
+TEST(nobody_there_is_unavailable)
 {
-    (void)state;
     quo_ticket ticket = 99;
     w.f.refuse[0] = w.f.refuse[2] = QUO_UNAVAILABLE;
     struct quo_scan_request request = scan_request(&w, "", 10);
@@ -392,9 +372,8 @@ static void nobody_there_is_unavailable(void **state)
     assert_int_equal(result.receipt.need, 2);
 }
 
-static void eventual_asks_one(void **state)
+TEST(eventual_asks_one)
 {
-    (void)state;
     everywhere("a", 10, "x");
     struct quo_scan_request request = scan_request(&w, "", 10);
     request.consistency.level = QUO_LEVEL_EVENTUAL;
@@ -405,9 +384,8 @@ static void eventual_asks_one(void **state)
     assert_int_equal(result.receipt.acks, 1);
 }
 
-static void slow_replicas_are_not_waited_for(void **state)
+TEST(slow_replicas_are_not_waited_for)
 {
-    (void)state;
     everywhere("a", 10, "x");
     w.nodes[0].is_down = true;
     for (int i = 0; i < 3; i++) {
@@ -422,10 +400,9 @@ static void slow_replicas_are_not_waited_for(void **state)
 }
 
 /* The log says whom slow requests have waited for. */
-static void who_answers_last_is_named_last(void **state)
+TEST(who_answers_last_is_named_last)
 {
     struct fake *f = &w.f;
-    (void)state;
 
     for (int last = 0; last < 3; last++) {
         struct quo_scan_request request = scan_request(&w, "", 10);
@@ -442,12 +419,11 @@ static void who_answers_last_is_named_last(void **state)
     }
 }
 
-static void of_several_steps_the_longest_names_them(void **state)
+TEST(of_several_steps_the_longest_names_them)
 {
     const struct quo_receipt one = {.n = 3, .replies = 2, .answered = {1, 2}, .took_us = 5};
     const struct quo_receipt slow = {.n = 3, .replies = 2, .answered = {2, 1}, .took_us = 9};
     struct quo_receipt all = {.n = 0};
-    (void)state;
 
     quo_job_then(&all, &one);
     quo_job_then(&all, &slow);
@@ -456,9 +432,8 @@ static void of_several_steps_the_longest_names_them(void **state)
     assert_int_equal(all.took_us, 9);
 }
 
-static void silence_of_too_many_is_a_timeout(void **state)
+TEST(silence_of_too_many_is_a_timeout)
 {
-    (void)state;
     w.nodes[0].is_down = w.nodes[1].is_down = true;
     struct quo_scan_request request = scan_request(&w, "", 10);
     uint64_t began_us = w.f.mono_us;
@@ -469,9 +444,8 @@ static void silence_of_too_many_is_a_timeout(void **state)
     assert_int_equal(quo_service_deadline(w.f.service), UINT64_MAX);
 }
 
-static void what_was_found_before_a_failure_is_shown(void **state)
+TEST(what_was_found_before_a_failure_is_shown)
 {
-    (void)state;
     char key[16];
     for (int i = 0; i < 20; i++) {
         snprintf(key, sizeof key, "k%02d", i);
@@ -495,9 +469,8 @@ static void what_was_found_before_a_failure_is_shown(void **state)
     assert_memory_equal(result.upto, "k04", 3);
 }
 
-static void half_the_time_is_all_it_takes(void **state)
+TEST(half_the_time_is_all_it_takes)
 {
-    (void)state;
     char key[16];
     for (int i = 0; i < 20; i++) {
         snprintf(key, sizeof key, "k%02d", i);
@@ -514,9 +487,8 @@ static void half_the_time_is_all_it_takes(void **state)
     assert_true(result.more);
 }
 
-static void follows_a_newer_epoch(void **state)
+TEST(follows_a_newer_epoch)
 {
-    (void)state;
     everywhere("a", 10, "x");
     for (int i = 0; i < SCAN_NODES; i++)
         w.nodes[i].epoch = 4;
@@ -526,9 +498,8 @@ static void follows_a_newer_epoch(void **state)
     assert_int_equal(result.receipt.epoch, 4);
 }
 
-static void connections_that_break_are_noticed(void **state)
+TEST(connections_that_break_are_noticed)
 {
-    (void)state;
     everywhere("a", 10, "x");
     struct quo_scan_request request = scan_request(&w, "", 10);
     scan_start(&w, &request, &result);
@@ -539,9 +510,8 @@ static void connections_that_break_are_noticed(void **state)
     expect_keys("a");
 }
 
-static void abandoned_scans_end(void **state)
+TEST(abandoned_scans_end)
 {
-    (void)state;
     everywhere("a", 10, "x");
     struct quo_scan_request request = scan_request(&w, "", 10);
     quo_ticket ticket = scan_start(&w, &request, &result);
@@ -556,9 +526,8 @@ static void abandoned_scans_end(void **state)
     quo_service_scan_abandon(w.f.service, 1 << 12);
 }
 
-static void late_and_foreign_frames_change_nothing(void **state)
+TEST(late_and_foreign_frames_change_nothing)
 {
-    (void)state;
     everywhere("a", 10, "x");
     struct quo_scan_request request = scan_request(&w, "", 10);
     scan_start(&w, &request, &result);
@@ -579,9 +548,8 @@ static void late_and_foreign_frames_change_nothing(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(w.f.service)->late_replies), 3);
 }
 
-static void only_so_many_at_once(void **state)
+TEST(only_so_many_at_once)
 {
-    (void)state;
     struct quo_scan_request request = scan_request(&w, "", 10);
     static struct scan_result results[QUO_SCANS_MAX];
     quo_ticket tickets[QUO_SCANS_MAX], ticket;
@@ -607,9 +575,8 @@ static void scan_again(void *context, const struct quo_scan_answer *answer)
                      QUO_OK);
 }
 
-static void an_answer_may_start_the_next_scan(void **state)
+TEST(an_answer_may_start_the_next_scan)
 {
-    (void)state;
     quo_ticket ticket;
     everywhere("a", 10, "x");
     struct quo_scan_request request = scan_request(&w, "", 10);
@@ -621,56 +588,12 @@ static void an_answer_may_start_the_next_scan(void **state)
     assert_int_equal(chained.count, 1);
 }
 
-static void a_service_that_ends_drops_its_scans(void **state)
+TEST(a_service_that_ends_drops_its_scans)
 {
-    (void)state;
     everywhere("a", 10, "x");
     struct quo_scan_request request = scan_request(&w, "", 10);
     scan_start(&w, &request, &result);
     struct fake_frame frame = fake_next(&w.f, QUO_MESSAGE_SCAN);
     scan_answer(&w, &frame);
     w.f.first = w.f.count;
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(shows_live_keys_in_order),
-        TEST(shows_no_records_unless_asked),
-        TEST(nothing_is_an_answer),
-        TEST(pages_go_on_where_the_last_one_ended),
-        TEST(prefix_limits_it),
-        TEST(collections_are_apart),
-        TEST(goes_on_past_the_deleted),
-        TEST(deletes_that_too_few_have_are_shown),
-        TEST(replicas_that_differ_about_deletes_are_asked_again),
-        TEST(expired_keys_are_left_out_by_the_latest_clock),
-        TEST(sealed_is_the_smallest),
-        TEST(newest_of_each_key_wins_and_differences_are_repaired),
-        TEST(deletes_that_are_being_collected_are_no_difference),
-        TEST(repairs_records_of_collections_too),
-        TEST(repairs_only_so_many),
-        TEST(whoever_refuses_is_replaced),
-        TEST(refusals_of_too_many_are_the_answer),
-        TEST(lies_are_refused),
-        TEST(more_without_a_key_is_a_lie),
-        TEST(nobody_there_is_unavailable),
-        TEST(eventual_asks_one),
-        TEST(slow_replicas_are_not_waited_for),
-        TEST(who_answers_last_is_named_last),
-        TEST(of_several_steps_the_longest_names_them),
-        TEST(silence_of_too_many_is_a_timeout),
-        TEST(what_was_found_before_a_failure_is_shown),
-        TEST(half_the_time_is_all_it_takes),
-        TEST(follows_a_newer_epoch),
-        TEST(connections_that_break_are_noticed),
-        TEST(abandoned_scans_end),
-        TEST(late_and_foreign_frames_change_nothing),
-        TEST(only_so_many_at_once),
-        TEST(an_answer_may_start_the_next_scan),
-        TEST(a_service_that_ends_drops_its_scans),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,9 +19,10 @@ static int teardown(void **state)
     return 0;
 }
 
-static void a_strong_read_takes_one_round_trip(void **state)
+AROUND_EACH_TEST(setup, teardown);
+
+TEST(a_strong_read_takes_one_round_trip)
 {
-    (void)state;
     struct quo_request request = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
     struct quo_msg_query query;
     struct quo_entry entry;
@@ -62,9 +63,8 @@ static void a_strong_read_takes_one_round_trip(void **state)
         1);
 }
 
-static void a_strong_write_is_above_what_it_saw(void **state)
+TEST(a_strong_write_is_above_what_it_saw)
 {
-    (void)state;
     struct quo_request request = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_STRONG);
     const uint64_t seen = (f.wall_ms + 1000) << 16;
     struct quo_msg_store store;
@@ -104,9 +104,8 @@ static void a_strong_write_is_above_what_it_saw(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->late_replies), 1);
 }
 
-static void a_delete_stores_a_tombstone(void **state)
+TEST(a_delete_stores_a_tombstone)
 {
-    (void)state;
     struct quo_request request = fake_request(&f, QUO_REQUEST_DELETE, "key", QUO_LEVEL_EVENTUAL);
     struct quo_msg_store store;
     struct quo_record record;
@@ -122,9 +121,8 @@ static void a_delete_stores_a_tombstone(void **state)
     assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
 }
 
-static void replies_that_are_nobodys_change_nothing(void **state)
+TEST(replies_that_are_nobodys_change_nothing)
 {
-    (void)state;
     struct quo_request request = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
     struct quo_msg_reply nothing = {.status = QUO_OK};
 
@@ -152,9 +150,8 @@ static void replies_that_are_nobodys_change_nothing(void **state)
     assert_int_equal(a.calls, 1);
 }
 
-static void a_malformed_reply_is_a_failure_of_its_peer(void **state)
+TEST(a_malformed_reply_is_a_failure_of_its_peer)
 {
-    (void)state;
     struct quo_request request = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
 
     fake_submit(&f, &request, &a);
@@ -172,9 +169,8 @@ static void a_malformed_reply_is_a_failure_of_its_peer(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void unreachable_peers_are_asked_last_and_fail_at_once(void **state)
+TEST(unreachable_peers_are_asked_last_and_fail_at_once)
 {
-    (void)state;
     struct quo_request get = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_STRONG);
 
@@ -197,9 +193,8 @@ static void unreachable_peers_are_asked_last_and_fail_at_once(void **state)
     assert_int_equal(a.response.outcome, QUO_NOT_APPLIED);
 }
 
-static void a_full_outbox_counts_as_not_sent(void **state)
+TEST(a_full_outbox_counts_as_not_sent)
 {
-    (void)state;
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_STRONG);
 
     fake_submit(&f, &put, &a);
@@ -214,9 +209,8 @@ static void a_full_outbox_counts_as_not_sent(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void a_lost_connection_leaves_writes_unknown(void **state)
+TEST(a_lost_connection_leaves_writes_unknown)
 {
-    (void)state;
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_EVENTUAL);
 
     fake_submit(&f, &put, &a);
@@ -233,9 +227,8 @@ static void a_lost_connection_leaves_writes_unknown(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->unknown_outcomes), 2);
 }
 
-static void deadlines_expire_in_order(void **state)
+TEST(deadlines_expire_in_order)
 {
-    (void)state;
     static struct kept_answer answers[40];
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_EVENTUAL);
 
@@ -256,9 +249,8 @@ static void deadlines_expire_in_order(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void an_abandoned_request_is_not_answered_and_goes_on(void **state)
+TEST(an_abandoned_request_is_not_answered_and_goes_on)
 {
-    (void)state;
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_STRONG);
     quo_ticket ticket = fake_submit(&f, &put, &a);
 
@@ -279,9 +271,8 @@ static void an_abandoned_request_is_not_answered_and_goes_on(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->abandoned), 1);
 }
 
-static void a_newer_epoch_is_learned_once_and_for_all(void **state)
+TEST(a_newer_epoch_is_learned_once_and_for_all)
 {
-    (void)state;
     struct quo_request get = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
     struct quo_entry newer = {
         .epoch = 2, .state = QUO_ENTRY_NORMAL, .n = 3, .replicas = {104, 102, 103}};
@@ -330,9 +321,8 @@ static void a_newer_epoch_is_learned_once_and_for_all(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->wrong_epochs), 3);
 }
 
-static void a_wrong_clock_is_left_for_the_replicas(void **state)
+TEST(a_wrong_clock_is_left_for_the_replicas)
 {
-    (void)state;
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_EVENTUAL);
     struct quo_msg_reply skew = {.status = QUO_SKEW, .now_ms = 6000};
     struct fake_frame stores[6];
@@ -361,9 +351,8 @@ static void a_wrong_clock_is_left_for_the_replicas(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->skews), 6);
 }
 
-static void a_large_value_is_kept_and_written_back(void **state)
+TEST(a_large_value_is_kept_and_written_back)
 {
-    (void)state;
     static char large[2000];
     struct quo_request get = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
     struct quo_msg_store store;
@@ -395,9 +384,8 @@ static void a_large_value_is_kept_and_written_back(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void large_keys_and_values_are_copied(void **state)
+TEST(large_keys_and_values_are_copied)
 {
-    (void)state;
     static uint8_t key[QUO_KEY_MAX], value[100000];
     struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_STRONG);
     struct quo_msg_store store;
@@ -423,9 +411,8 @@ static void large_keys_and_values_are_copied(void **state)
     assert_int_equal(record.value.data[sizeof value - 1], 'v');
 }
 
-static void readiness_counts_partitions_without_a_quorum(void **state)
+TEST(readiness_counts_partitions_without_a_quorum)
 {
-    (void)state;
     struct quo_shortage shortage;
 
     assert_true(quo_service_ready(f.service, &shortage));
@@ -462,9 +449,8 @@ static void chain(void *context, const struct quo_response *response)
     assert_int_equal(quo_service_submit(f.service, &get, chain, left, &ticket), QUO_OK);
 }
 
-static void an_answer_may_submit_the_next_request(void **state)
+TEST(an_answer_may_submit_the_next_request)
 {
-    (void)state;
     int left = 100;
     quo_ticket ticket;
     struct quo_request get = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_EVENTUAL);
@@ -483,9 +469,8 @@ static void an_answer_may_submit_the_next_request(void **state)
     assert_int_equal(left, 0);
 }
 
-static void requests_in_flight_are_dropped_with_the_service(void **state)
+TEST(requests_in_flight_are_dropped_with_the_service)
 {
-    (void)state;
     static char large[2000];
     struct quo_request get = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_STRONG);
 
@@ -497,30 +482,4 @@ static void requests_in_flight_are_dropped_with_the_service(void **state)
     f.service = NULL;
     assert_int_equal(a.calls, 0);
     quo_service_free(NULL);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_strong_read_takes_one_round_trip),
-        TEST(a_strong_write_is_above_what_it_saw),
-        TEST(a_delete_stores_a_tombstone),
-        TEST(replies_that_are_nobodys_change_nothing),
-        TEST(a_malformed_reply_is_a_failure_of_its_peer),
-        TEST(unreachable_peers_are_asked_last_and_fail_at_once),
-        TEST(a_full_outbox_counts_as_not_sent),
-        TEST(a_lost_connection_leaves_writes_unknown),
-        TEST(deadlines_expire_in_order),
-        TEST(an_abandoned_request_is_not_answered_and_goes_on),
-        TEST(a_newer_epoch_is_learned_once_and_for_all),
-        TEST(a_wrong_clock_is_left_for_the_replicas),
-        TEST(a_large_value_is_kept_and_written_back),
-        TEST(large_keys_and_values_are_copied),
-        TEST(readiness_counts_partitions_without_a_quorum),
-        TEST(an_answer_may_submit_the_next_request),
-        TEST(requests_in_flight_are_dropped_with_the_service),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -19,15 +19,16 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 /* Ahead of every clock, but not so far that replicas refuse it. */
 static uint64_t ahead_of(struct quo_version version)
 {
     return version.hlc + (UINT64_C(1000) << 16);
 }
 
-static void a_cold_write_is_above(void **state)
+TEST(a_cold_write_is_above)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     world_do(&w, 0, &put, &a);
@@ -40,9 +41,8 @@ static void a_cold_write_is_above(void **state)
 }
 
 /* The promise that the last write left behind is older than what the session has met since. */
-static void a_warm_promise_below_is_not_used(void **state)
+TEST(a_warm_promise_below_is_not_used)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
 
     world_do(&w, 0, &put, &a);
@@ -61,9 +61,8 @@ static void a_warm_promise_below_is_not_used(void **state)
     assert_true(a.response.change.changed.hlc > put.above);
 }
 
-static void a_blind_write_is_above(void **state)
+TEST(a_blind_write_is_above)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 1, QUO_REQUEST_PUT, "k", "one");
 
     world_do(&w, 0, &put, &a);
@@ -93,9 +92,8 @@ static void a_blind_write_is_above(void **state)
 }
 
 /* Whoever is handed a write holds a promise from before. */
-static void a_write_that_is_handed_on_is_above(void **state)
+TEST(a_write_that_is_handed_on_is_above)
 {
-    (void)state;
     world_free(&w);
     world_init(&w, 1, 2);
     const char *key = world_key_of_loop(&w, 0, 1, 0);
@@ -115,9 +113,8 @@ static void a_write_that_is_handed_on_is_above(void **state)
     assert_true(a.response.change.changed.hlc > put.above);
 }
 
-static void what_is_too_far_ahead_is_refused(void **state)
+TEST(what_is_too_far_ahead_is_refused)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     quo_ticket ticket;
 
@@ -137,9 +134,8 @@ static void what_is_too_far_ahead_is_refused(void **state)
 
 /* The session has seen a change on one replica that came to nothing: a newer record says that the
  * key is what it was before. */
-static void what_was_undone_is_not_shown_as_if_it_had_never_been(void **state)
+TEST(what_was_undone_is_not_shown_as_if_it_had_never_been)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
     struct quo_request settle = world_request(&w, 0, QUO_REQUEST_SETTLE, "k", NULL);
     struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "k", NULL);
@@ -162,19 +158,4 @@ static void what_was_undone_is_not_shown_as_if_it_had_never_been(void **state)
     get.fresh.least.hlc++;
     world_do(&w, 0, &get, &b);
     assert_int_equal(b.response.verdict, QUO_VERDICT_UNSATISFIED);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_cold_write_is_above),
-        TEST(a_warm_promise_below_is_not_used),
-        TEST(a_blind_write_is_above),
-        TEST(a_write_that_is_handed_on_is_above),
-        TEST(what_is_too_far_ahead_is_refused),
-        TEST(what_was_undone_is_not_shown_as_if_it_had_never_been),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -27,6 +27,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void read_through(int service, int ns, enum quo_verdict verdict)
 {
     struct quo_request get = world_request(&w, ns, QUO_REQUEST_GET, "lock", NULL);
@@ -45,9 +47,8 @@ static void take_lock(int service, enum quo_verdict verdict)
     assert_int_equal(a.response.verdict, verdict);
 }
 
-static void a_lock_has_one_owner(void **state)
+TEST(a_lock_has_one_owner)
 {
-    (void)state;
     take_lock(SLOW, QUO_VERDICT_WRITTEN);
     assert_in_range(a.response.left_ms, TTL_MS - 100, TTL_MS);
     take_lock(RIGHT, QUO_VERDICT_DECLINED);
@@ -58,9 +59,8 @@ static void a_lock_has_one_owner(void **state)
     take_lock(RIGHT, QUO_VERDICT_WRITTEN);
 }
 
-static void a_blind_value_is_there_for_its_time(void **state)
+TEST(a_blind_value_is_there_for_its_time)
 {
-    (void)state;
     struct quo_request put = world_request(&w, 2, QUO_REQUEST_PUT, "lock", "mine");
 
     put.write.ttl_ms = TTL_MS;
@@ -74,9 +74,8 @@ static void a_blind_value_is_there_for_its_time(void **state)
     read_through(SLOW, 2, QUO_VERDICT_ABSENT);
 }
 
-static void a_clock_that_was_set_counts_again(void **state)
+TEST(a_clock_that_was_set_counts_again)
 {
-    (void)state;
     read_through(SLOW, 0, QUO_VERDICT_ABSENT);
     const struct quo_service *service = w.services[SLOW].service;
     assert_int_equal(quo_service_now_ms(service), w.wall_ms);
@@ -97,9 +96,8 @@ static uint64_t zero_of(int64_t first, int64_t second, int64_t third)
     return quo_node_clocks_zero(&heard, 4, w.wall_ms, w.mono_us);
 }
 
-static void most_clocks_decide(void **state)
+TEST(most_clocks_decide)
 {
-    (void)state;
     const uint64_t zero_ms = w.wall_ms - w.mono_us / 1000;
     struct quo_node_clocks none = {0};
 
@@ -108,17 +106,4 @@ static void most_clocks_decide(void **state)
     assert_int_equal(zero_of(QUO_SKEW_MAX_MS, QUO_SKEW_MAX_MS, 3600000), 0);
     assert_int_equal(zero_of(3600000, 30000, -30000), zero_ms + 30000);
     assert_int_equal(zero_of(30100, 3600000, 30000), zero_ms + 30000);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_lock_has_one_owner),
-        TEST(a_blind_value_is_there_for_its_time),
-        TEST(a_clock_that_was_set_counts_again),
-        TEST(most_clocks_decide),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

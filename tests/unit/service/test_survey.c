@@ -29,6 +29,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static quo_ticket ask(struct heard *heard);
 
 static void on_done(void *context, const struct quo_survey_answer *answers, uint32_t count)
@@ -79,12 +81,11 @@ static void tell(uint64_t peer, uint64_t id, uint8_t type, const char *body)
     f.transport.events->on_frame(f.transport.receiver, peer, &frame);
 }
 
-static void everybody_is_heard(void **state)
+TEST(everybody_is_heard)
 {
     struct heard heard = {0};
     struct fake_frame asked[3];
 
-    (void)state;
     assert_int_not_equal(ask(&heard), 0);
     for (int i = 0; i < 3; i++) {
         asked[i] = fake_next(&f, QUO_MESSAGE_DEBT);
@@ -108,11 +109,10 @@ static void everybody_is_heard(void **state)
     assert_int_equal(quo_service_deadline(f.service), UINT64_MAX);
 }
 
-static void nobody_is_waited_for_longer_than_said(void **state)
+TEST(nobody_is_waited_for_longer_than_said)
 {
     struct heard heard = {0};
 
-    (void)state;
     ask(&heard);
     struct fake_frame first = fake_next(&f, QUO_MESSAGE_DEBT);
     tell(2, first.id, QUO_MESSAGE_DEBTS, "two");
@@ -128,11 +128,10 @@ static void nobody_is_waited_for_longer_than_said(void **state)
     assert_int_equal(heard.calls, 1);
 }
 
-static void who_is_gone_is_not_waited_for(void **state)
+TEST(who_is_gone_is_not_waited_for)
 {
     struct heard heard = {0};
 
-    (void)state;
     f.refuse[0] = QUO_UNAVAILABLE;
     ask(&heard);
     struct fake_frame first = fake_next(&f, QUO_MESSAGE_DEBT);
@@ -146,12 +145,11 @@ static void who_is_gone_is_not_waited_for(void **state)
     assert_int_equal(heard.calls, 2);
 }
 
-static void only_so_many_are_asked_at_once(void **state)
+TEST(only_so_many_are_asked_at_once)
 {
     struct heard heard[QUO_SURVEYS_MAX] = {{0}}, last = {0};
     quo_ticket tickets[QUO_SURVEYS_MAX], ticket = 0;
 
-    (void)state;
     for (uint32_t i = 0; i < QUO_SURVEYS_MAX; i++)
         tickets[i] = ask(&heard[i]);
     assert_int_equal(try_to_ask(&last, &ticket), QUO_BUSY);
@@ -167,11 +165,10 @@ static void only_so_many_are_asked_at_once(void **state)
 }
 
 /* Who hears of an end begins another and gives up the next in line. */
-static void ends_may_begin_others(void **state)
+TEST(ends_may_begin_others)
 {
     struct heard heard[2] = {{0}};
 
-    (void)state;
     heard[1].gives_up = ask(&heard[0]);
     heard[1].asks_again = true;
     ask(&heard[1]);
@@ -179,18 +176,4 @@ static void ends_may_begin_others(void **state)
     assert_int_equal(heard[0].calls, 0);
     assert_in_range(heard[1].calls, 1, 2);
     ask(&heard[0]); /* left under way at the end */
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(everybody_is_heard),
-        TEST(nobody_is_waited_for_longer_than_said),
-        TEST(who_is_gone_is_not_waited_for),
-        TEST(only_so_many_are_asked_at_once),
-        TEST(ends_may_begin_others),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,12 +1,6 @@
 /* Turns of writes of several keys: which of them run side by side. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/service/intents/turns.h"
+#include "tests/support/test.h"
 
 static struct quo_atomic_turns turns;
 static struct quo_atomic_turn list[20];
@@ -31,15 +25,16 @@ static int begin(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(begin, NULL);
+
 static void expect_come(int count, int last)
 {
     assert_int_equal(come_count, count);
     assert_int_equal(come[count - 1], last);
 }
 
-static void those_with_a_common_key_go_one_after_the_other(void **state)
+TEST(those_with_a_common_key_go_one_after_the_other)
 {
-    (void)state;
     join_turns(0, 1, 2);
     join_turns(1, 2, 3);
     join_turns(2, 4, 5);
@@ -50,9 +45,8 @@ static void those_with_a_common_key_go_one_after_the_other(void **state)
     expect_come(3, 1);
 }
 
-static void a_last_key_is_free_before_the_others(void **state)
+TEST(a_last_key_is_free_before_the_others)
 {
-    (void)state;
     join_turns(0, 1, 2);
     join_turns(1, 2, 3);
     join_turns(2, 1, 4);
@@ -63,9 +57,8 @@ static void a_last_key_is_free_before_the_others(void **state)
     expect_come(3, 2);
 }
 
-static void one_that_waits_does_not_hold_up_others(void **state)
+TEST(one_that_waits_does_not_hold_up_others)
 {
-    (void)state;
     join_turns(0, 1, 2);
     join_turns(1, 2, 3);
     join_turns(2, 3, 4);
@@ -76,9 +69,8 @@ static void one_that_waits_does_not_hold_up_others(void **state)
     expect_come(3, 1);
 }
 
-static void nobody_is_overtaken_for_ever(void **state)
+TEST(nobody_is_overtaken_for_ever)
 {
-    (void)state;
     join_turns(0, 1, 10);
     join_turns(1, 1, 2);
     /* There is always somebody who has one of the two. */
@@ -90,26 +82,12 @@ static void nobody_is_overtaken_for_ever(void **state)
     assert_int_equal(come[QUO_OVERTAKEN_MAX + 1], 1);
 }
 
-static void who_gives_up_is_not_waited_for(void **state)
+TEST(who_gives_up_is_not_waited_for)
 {
-    (void)state;
     join_turns(0, 1, 2);
     join_turns(1, 2, 3);
     join_turns(2, 2, 4);
     quo_turns_leave(&turns, &list[1]);
     quo_turns_leave(&turns, &list[0]);
     expect_come(2, 2);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup(those_with_a_common_key_go_one_after_the_other, begin),
-        cmocka_unit_test_setup(a_last_key_is_free_before_the_others, begin),
-        cmocka_unit_test_setup(one_that_waits_does_not_hold_up_others, begin),
-        cmocka_unit_test_setup(nobody_is_overtaken_for_ever, begin),
-        cmocka_unit_test_setup(who_gives_up_is_not_waited_for, begin),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,4 @@
 /* The promises kept for warm starts. */
-#include <stdio.h>
-
 #include "proxy/service/forward/warm.h"
 #include "tests/unit/heap.h"
 
@@ -23,6 +21,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static struct quo_name name(const char *key)
 {
     return quo_name_of(5, 1, quo_slice_of(key));
@@ -40,9 +40,8 @@ static bool take(const struct quo_name *n)
     return quo_warm_take(&warm, n, 1, 0, &got);
 }
 
-static void a_promise_is_good_for_one_use(void **state)
+TEST(a_promise_is_good_for_one_use)
 {
-    (void)state;
     struct quo_name k = name("k"), other = name("other"), elsewhere = k;
 
     assert_false(take(&k));
@@ -62,9 +61,8 @@ static void a_promise_is_good_for_one_use(void **state)
     assert_int_equal(got.record.len, 50);
 }
 
-static void it_belongs_to_an_epoch_and_grows_old(void **state)
+TEST(it_belongs_to_an_epoch_and_grows_old)
 {
-    (void)state;
     struct quo_name k = name("k");
     const uint64_t idle_us = QUO_WARM_IDLE_MS * UINT64_C(1000);
 
@@ -78,9 +76,8 @@ static void it_belongs_to_an_epoch_and_grows_old(void **state)
     assert_true(quo_warm_take(&warm, &k, 1, 1000 + idle_us, &got));
 }
 
-static void a_key_in_use_needs_no_new_memory(void **state)
+TEST(a_key_in_use_needs_no_new_memory)
 {
-    (void)state;
     struct quo_name k = name("k");
 
     put(&k, 1, 100, 0);
@@ -98,9 +95,8 @@ static void a_key_in_use_needs_no_new_memory(void **state)
     assert_int_equal(warm.count, 1);
 }
 
-static void a_large_record_is_not_kept(void **state)
+TEST(a_large_record_is_not_kept)
 {
-    (void)state;
     struct quo_name k = name("k");
 
     put(&k, 1, QUO_WARM_RECORD_MAX, 0);
@@ -112,9 +108,8 @@ static void a_large_record_is_not_kept(void **state)
     assert_int_equal(warm.bytes, 0);
 }
 
-static void without_memory_there_is_none(void **state)
+TEST(without_memory_there_is_none)
 {
-    (void)state;
     struct quo_name k = name("k"), other = name("other");
 
     put(&k, 1, 10, 0);
@@ -127,9 +122,8 @@ static void without_memory_there_is_none(void **state)
     assert_int_equal(warm.count, 0);
 }
 
-static void the_longest_unused_gives_way(void **state)
+TEST(the_longest_unused_gives_way)
 {
-    (void)state;
     char text[16];
     struct quo_name first, second;
 
@@ -151,9 +145,8 @@ static void the_longest_unused_gives_way(void **state)
     assert_false(take(&second));
 }
 
-static void their_bytes_are_bounded(void **state)
+TEST(their_bytes_are_bounded)
 {
-    (void)state;
     char text[16];
     uint32_t kept = 0;
 
@@ -173,17 +166,4 @@ static void their_bytes_are_bounded(void **state)
     }
     assert_int_equal(kept, warm.count);
     assert_in_range(kept, QUO_WARM_BYTES_MAX / (QUO_WARM_RECORD_MAX + 512), QUO_WARM_MAX);
-}
-
-#define TEST(n) cmocka_unit_test_setup_teardown(n, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_promise_is_good_for_one_use),    TEST(it_belongs_to_an_epoch_and_grows_old),
-        TEST(a_key_in_use_needs_no_new_memory), TEST(a_large_record_is_not_kept),
-        TEST(without_memory_there_is_none),     TEST(the_longest_unused_gives_way),
-        TEST(their_bytes_are_bounded),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,15 +4,7 @@
 #ifndef QUORATE_TESTS_SERVICE_WORLD_H
 #define QUORATE_TESTS_SERVICE_WORLD_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdio.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
+#include "tests/support/test.h"
 #include "tests/unit/service/answer.h"
 #include "tests/unit/service/replica.h"
 

@@ -1,14 +1,7 @@
 /* The lattice of tokens against a model that forgets nothing. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/session/token.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 #define KEYS 40u
@@ -93,9 +86,8 @@ static void touch(struct quo_token *t, struct model *m, bool may_be_firm)
     model_add(m, key, v, is_firm);
 }
 
-static void a_token_covers_all_that_was_met(void **state)
+TEST(a_token_covers_all_that_was_met)
 {
-    (void)state;
     for (int run = 0; run < 3000; run++) {
         struct quo_token t = {0};
         struct model m = {0};
@@ -107,9 +99,8 @@ static void a_token_covers_all_that_was_met(void **state)
     }
 }
 
-static void what_fits_is_listed(void **state)
+TEST(what_fits_is_listed)
 {
-    (void)state;
     struct quo_token t = {0};
     struct quo_version v;
 
@@ -132,9 +123,8 @@ static void what_fits_is_listed(void **state)
     assert_int_equal(t.count, QUO_TOKEN_ENTRIES_MAX);
 }
 
-static void a_version_that_is_known_twice_is_as_firm_as_it_can_be(void **state)
+TEST(a_version_that_is_known_twice_is_as_firm_as_it_can_be)
 {
-    (void)state;
     struct quo_token t = {0};
     const struct quo_version v = {10, NODE(1)}, newer = {10, NODE(2)};
 
@@ -148,9 +138,8 @@ static void a_version_that_is_known_twice_is_as_firm_as_it_can_be(void **state)
 }
 
 /* Only the bits that have room are kept, so the version itself is not below what is asked for. */
-static void the_version_that_was_met_is_new_enough(void **state)
+TEST(the_version_that_was_met_is_new_enough)
 {
-    (void)state;
     struct quo_token t = {0};
     const struct quo_version v = {77, UINT64_C(0x123456789abcdef0)};
     struct quo_version least;
@@ -200,9 +189,8 @@ static void check_equal(const struct quo_token *a, const struct quo_token *b)
 
 /* The version that was met last wins, whoever saw it: only which watermark speaks for what was
  * evicted can depend on the order, and never says too little. */
-static void merging_is_a_join(void **state)
+TEST(merging_is_a_join)
 {
-    (void)state;
     for (int run = 0; run < 5000; run++) {
         bool may_be_firm = run % 2 != 0;
         struct model ma, mb, mc;
@@ -231,9 +219,8 @@ static void merging_is_a_join(void **state)
 }
 
 /* What a read must show never becomes less. */
-static void a_token_only_asks_for_more(void **state)
+TEST(a_token_only_asks_for_more)
 {
-    (void)state;
     struct quo_token t = {0};
     struct model m = {0};
 
@@ -258,9 +245,8 @@ static void a_token_only_asks_for_more(void **state)
     }
 }
 
-static void keys_are_told_apart(void **state)
+TEST(keys_are_told_apart)
 {
-    (void)state;
     struct quo_slice a = quo_slice_of("a"), b = quo_slice_of("b");
 
     assert_true(quo_token_key(1, a) != quo_token_key(1, b));
@@ -270,20 +256,11 @@ static void keys_are_told_apart(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_token_covers_all_that_was_met),
-        cmocka_unit_test(what_fits_is_listed),
-        cmocka_unit_test(a_version_that_is_known_twice_is_as_firm_as_it_can_be),
-        cmocka_unit_test(the_version_that_was_met_is_new_enough),
-        cmocka_unit_test(merging_is_a_join),
-        cmocka_unit_test(a_token_only_asks_for_more),
-        cmocka_unit_test(keys_are_told_apart),
-    };
     uint64_t seed;
     int failed = 0;
     for (struct seeds seeds = seeds_draw(1); seeds_next(&seeds, &seed);) {
         chance_state = seed * UINT64_C(0x9e3779b97f4a7c15) | 1;
-        failed += cmocka_run_group_tests(tests, NULL, NULL);
+        failed += tests_run();
     }
     return failed;
 }

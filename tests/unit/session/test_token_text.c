@@ -1,14 +1,7 @@
 /* Tokens as text: never too long, signed, and refused when anything about them is wrong. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-#include <stdlib.h>
-
-#include <cmocka.h>
-
 #include "proxy/session/token.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 #define CLUSTER UINT64_C(0x1122334455667788)
@@ -58,9 +51,8 @@ static void check_equal(const struct quo_token *a, const struct quo_token *b)
     }
 }
 
-static void a_token_comes_back_as_it_went(void **state)
+TEST(a_token_comes_back_as_it_went)
 {
-    (void)state;
     struct quo_token_secret secret = secret_of(DIGITS, CLUSTER);
     char text[QUO_TOKEN_TEXT_MAX + 1];
 
@@ -75,9 +67,8 @@ static void a_token_comes_back_as_it_went(void **state)
     }
 }
 
-static void a_million_keys_fit(void **state)
+TEST(a_million_keys_fit)
 {
-    (void)state;
     struct quo_token_secret secret = secret_of("", CLUSTER);
     struct quo_token t = {0};
     char text[QUO_TOKEN_TEXT_MAX + 1];
@@ -94,9 +85,8 @@ static void a_million_keys_fit(void **state)
                                                        << 16);
 }
 
-static void another_cluster_and_another_secret_are_refused(void **state)
+TEST(another_cluster_and_another_secret_are_refused)
 {
-    (void)state;
     struct quo_token_secret ours = secret_of(DIGITS, CLUSTER), derived = secret_of("", CLUSTER),
                             theirs = secret_of(DIGITS, CLUSTER + 1);
     struct quo_token t = some_token(3);
@@ -113,9 +103,8 @@ static void another_cluster_and_another_secret_are_refused(void **state)
     assert_int_equal(decode(text, &again), QUO_OK);
 }
 
-static void every_damage_is_noticed(void **state)
+TEST(every_damage_is_noticed)
 {
-    (void)state;
     struct quo_token_secret secret = secret_of("", CLUSTER);
     struct quo_token t = some_token(20);
     char text[QUO_TOKEN_TEXT_MAX + 2];
@@ -139,9 +128,8 @@ static void every_damage_is_noticed(void **state)
     assert_int_equal(decode(text, &secret), QUO_INVALID);
 }
 
-static void any_bytes_are_refused(void **state)
+TEST(any_bytes_are_refused)
 {
-    (void)state;
     static const char letters[] =
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
     struct quo_token_secret secret = secret_of("", CLUSTER);
@@ -160,9 +148,8 @@ static void any_bytes_are_refused(void **state)
     assert_int_equal(decode("", &secret), QUO_INVALID);
 }
 
-static void secrets_are_checked(void **state)
+TEST(secrets_are_checked)
 {
-    (void)state;
     struct quo_token_secret secret = {.size = 99};
     char digits[QUO_TOKEN_SECRET_DIGITS_MAX + 3];
     static const char *const bad[] = {"0", "0001020304050607", "000102030405060708090a0b0c0d0e0",
@@ -183,19 +170,11 @@ static void secrets_are_checked(void **state)
 
 int main(void)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_token_comes_back_as_it_went),
-        cmocka_unit_test(a_million_keys_fit),
-        cmocka_unit_test(another_cluster_and_another_secret_are_refused),
-        cmocka_unit_test(every_damage_is_noticed),
-        cmocka_unit_test(any_bytes_are_refused),
-        cmocka_unit_test(secrets_are_checked),
-    };
     uint64_t seed;
     int failed = 0;
     for (struct seeds seeds = seeds_draw(1); seeds_next(&seeds, &seed);) {
         chance_state = seed * UINT64_C(0x9e3779b97f4a7c15) | 1;
-        failed += cmocka_run_group_tests(tests, NULL, NULL);
+        failed += tests_run();
     }
     return failed;
 }

@@ -1,21 +1,15 @@
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
+#include "tests/support/test.h"
 
 #define SEEDS_KEPT QUO_BINARY_DIR "/kept_seeds_of_a_test.txt"
 #include "tests/support/seeds.h"
 
-static void what_is_kept_comes_first(void **state)
+TEST(what_is_kept_comes_first)
 {
     const uint64_t expected[] = {7, 18446744073709551615u, 42, 43, 44};
     FILE *kept = fopen(SEEDS_KEPT, "we");
     uint64_t seed;
     size_t count = 0;
 
-    (void)state;
     assert_non_null(kept);
     fputs("# unit.support.seeds 1\nunit.support.seeds 7 a lost write\nlww 5 another\n"
           "unit.support.seeds 18446744073709551615\n",
@@ -30,22 +24,20 @@ static void what_is_kept_comes_first(void **state)
     remove(SEEDS_KEPT);
 }
 
-static void without_a_list_all_are_fresh(void **state)
+TEST(without_a_list_all_are_fresh)
 {
     uint64_t seed, count = 0;
 
-    (void)state;
     setenv("QUORATE_SEED", "9", 1);
     for (struct seeds seeds = seeds_draw(2); seeds_next(&seeds, &seed); count++)
         assert_true(seed == 9 + count);
     assert_int_equal(count, 2);
 }
 
-static void the_seed_that_failed_is_told(void **state)
+TEST(the_seed_that_failed_is_told)
 {
     uint64_t seed;
 
-    (void)state;
     setenv("QUORATE_SEED", "20", 1);
     struct seeds failing = seeds_draw(5);
     seeds_next(&failing, &seed);
@@ -57,14 +49,4 @@ static void the_seed_that_failed_is_told(void **state)
     assert_int_equal(seeds_broken_off.count, 2);
     assert_int_equal(seeds_broken_off.seeds[0], 21);
     assert_int_equal(seeds_broken_off.seeds[1], 20);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_kept_comes_first),
-        cmocka_unit_test(without_a_list_all_are_fresh),
-        cmocka_unit_test(the_seed_that_failed_is_told),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,16 +1,7 @@
 /* The access file: what it says, and what is refused with its line. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdio.h>
-#include <stdlib.h>
-
 #include "proxy/access/file/access_file.h"
 #include "quorate/sha256.h"
+#include "tests/support/test.h"
 
 /* libconfig 1.5 forgets a text it was reading when it meets a syntax error. */
 const char *__lsan_default_suppressions(void);
@@ -77,19 +68,17 @@ static void check_whole(const char *text)
     quo_access_free(access);
 }
 
-static void a_whole_file(void **state)
+TEST(a_whole_file)
 {
-    (void)state;
     check_whole(whole);
 }
 
 /* With a byte order mark, and CR LF at the ends of lines. */
-static void as_windows_saves_it(void **state)
+TEST(as_windows_saves_it)
 {
     char text[2 * sizeof whole] = "\xef\xbb\xbf";
     size_t len = 3;
 
-    (void)state;
     for (const char *at = whole; *at != '\0'; at++) {
         if (*at == '\n')
             text[len++] = '\r';
@@ -98,7 +87,7 @@ static void as_windows_saves_it(void **state)
     check_whole(text);
 }
 
-static void mistakes_are_named(void **state)
+TEST(mistakes_are_named)
 {
     static const struct {
         const char *text, *said;
@@ -149,7 +138,6 @@ static void mistakes_are_named(void **state)
     };
     struct quo_access *access = NULL;
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(cases); i++) {
         assert_int_equal(parse(cases[i].text, &access), QUO_INVALID);
         if (strstr(why, cases[i].said) == NULL)
@@ -159,11 +147,10 @@ static void mistakes_are_named(void **state)
     assert_null(access);
 }
 
-static void what_was_counted_goes_on(void **state)
+TEST(what_was_counted_goes_on)
 {
     struct quo_access *before, *next;
 
-    (void)state;
     assert_int_equal(parse(whole, &before), QUO_OK);
     assert_int_equal(parse("identities = ( { name = \"new\"; tokens = []; }, " SHOP "} );", &next),
                      QUO_OK);
@@ -177,24 +164,10 @@ static void what_was_counted_goes_on(void **state)
     quo_access_free(NULL);
 }
 
-static void a_file_that_is_not_there(void **state)
+TEST(a_file_that_is_not_there)
 {
     struct quo_access *access;
 
-    (void)state;
     assert_int_equal(quo_access_read("/no/such/file", &access, why, sizeof why), QUO_INVALID);
     assert_string_equal(why, "/no/such/file: No such file or directory");
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_whole_file),
-        cmocka_unit_test(as_windows_saves_it),
-        cmocka_unit_test(mistakes_are_named),
-        cmocka_unit_test(what_was_counted_goes_on),
-        cmocka_unit_test(a_file_that_is_not_there),
-    };
-
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

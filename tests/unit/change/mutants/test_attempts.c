@@ -6,19 +6,11 @@
  *
  * The same histories must show that something is wrong when one rule is switched off.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
-#include <stdlib.h>
-
 #include "proxy/change/change.h"
 #include "proxy/change/counter.h"
 #include "quorate/testpoints.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 enum quo_mutant quo_mutant_planted;
@@ -404,9 +396,8 @@ static const char *run_history(uint64_t seed)
     return h.trouble;
 }
 
-static void every_operation_takes_effect_once(void **state)
+TEST(every_operation_takes_effect_once)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(HISTORIES); seeds_next(&seeds, &seed);) {
@@ -422,12 +413,11 @@ static void every_operation_takes_effect_once(void **state)
     assert_true(quo_probe_counts[QUO_PROBE_RING_EVICTED] > HISTORIES);
 }
 
-static void every_mutant_is_caught(void **state)
+TEST(every_mutant_is_caught)
 {
     static const enum quo_mutant mutants[] = {QUO_MUTANT_NO_RING, QUO_MUTANT_HIST_IGNORED,
                                               QUO_MUTANT_FAILURE_NOT_RECORDED,
                                               QUO_MUTANT_FENCE_NOT_WRITTEN};
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(mutants); i++) {
         quo_mutant_planted = mutants[i];
         uint64_t seed = 0;
@@ -438,13 +428,4 @@ static void every_mutant_is_caught(void **state)
         print_message("mutant %u: history %u: %s\n", (unsigned)i, (unsigned)seed, h.trouble);
     }
     quo_mutant_planted = QUO_MUTANT_NONE;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_operation_takes_effect_once),
-        cmocka_unit_test(every_mutant_is_caught),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

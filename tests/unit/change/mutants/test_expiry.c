@@ -1,15 +1,9 @@
 /* Values that are there for a time only: what a change finds of them, how long its own will be
  * there, and that somebody notices when one of these rules is switched off.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/change/change.h"
 #include "quorate/testpoints.h"
+#include "tests/support/test.h"
 
 enum quo_mutant quo_mutant_planted;
 uint64_t quo_probe_counts[QUO_PROBE_COUNT];
@@ -36,6 +30,8 @@ static int tear_down(void **state)
     quo_mutant_planted = QUO_MUTANT_NONE;
     return 0;
 }
+
+AROUND_EACH_TEST(set_up, tear_down);
 
 /* Written in the first millisecond of the morning, by an operation that limited its life. */
 static struct quo_record found(void)
@@ -98,7 +94,7 @@ static void expect_lasting(const struct outcome *outcome)
     assert_int_equal(outcome->made.ttl_ms, 0);
 }
 
-static void every_write_can_limit_the_life(void **state)
+TEST(every_write_can_limit_the_life)
 {
     static const enum quo_change_type types[] = {QUO_CHANGE_PUT, QUO_CHANGE_PATCH, QUO_CHANGE_ADD};
     const struct quo_record base = found();
@@ -113,7 +109,7 @@ static void every_write_can_limit_the_life(void **state)
 }
 
 /* As a new value it stays; as a change of the old one it goes when that would have gone. */
-static void a_put_lasts_and_a_change_goes_with_what_it_changed(void **state)
+TEST(a_put_lasts_and_a_change_goes_with_what_it_changed)
 {
     const struct quo_record base = found();
     struct quo_write change = change_of(QUO_CHANGE_PUT, "7", 0);
@@ -134,7 +130,7 @@ static void a_put_lasts_and_a_change_goes_with_what_it_changed(void **state)
 }
 
 /* Neither the old value nor its end has a part in what is made of an expired one. */
-static void changes_find_nothing_of_what_has_expired(void **state)
+TEST(changes_find_nothing_of_what_has_expired)
 {
     const struct quo_record base = found();
     struct quo_write change = change_of(QUO_CHANGE_ADD, "", 0);
@@ -164,7 +160,7 @@ static enum quo_change_code condition_at(void **state, enum quo_condition_type t
     return apply(state, &change, &base, ms, ms).result.code;
 }
 
-static void conditions_take_what_has_expired_for_absent(void **state)
+TEST(conditions_take_what_has_expired_for_absent)
 {
     assert_int_equal(condition_at(state, QUO_CONDITION_TAGS, TTL_MS - 1), QUO_CHANGE_DONE);
     assert_int_equal(condition_at(state, QUO_CONDITION_ABSENT, TTL_MS - 1), QUO_CHANGE_CONDITION);
@@ -176,7 +172,7 @@ static void conditions_take_what_has_expired_for_absent(void **state)
 }
 
 /* Whoever was told that it is gone, by a ballot, must not be contradicted by a slower clock. */
-static void no_ballot_is_before_its_moment(void **state)
+TEST(no_ballot_is_before_its_moment)
 {
     const struct quo_record base = found();
     const struct quo_write change = change_of(QUO_CHANGE_ADD, "", 0);
@@ -187,7 +183,7 @@ static void no_ballot_is_before_its_moment(void **state)
 }
 
 /* A promise that was kept for later is older than the write that uses it. */
-static void a_time_to_live_counts_from_the_operation(void **state)
+TEST(a_time_to_live_counts_from_the_operation)
 {
     const struct quo_write change = change_of(QUO_CHANGE_PUT, "7", TTL_MS);
     struct outcome outcome = apply(state, &change, NULL, 500, 4500);
@@ -200,7 +196,7 @@ static void a_time_to_live_counts_from_the_operation(void **state)
 }
 
 /* However old the ballot is, and however late the clock. */
-static void a_moment_is_kept(void **state)
+TEST(a_moment_is_kept)
 {
     struct quo_write change = change_of(QUO_CHANGE_PUT, "7", 500);
 
@@ -214,7 +210,7 @@ static void a_moment_is_kept(void **state)
 }
 
 /* What is recorded of a failure changes no value: neither its life nor its end. */
-static void failures_prolong_nothing(void **state)
+TEST(failures_prolong_nothing)
 {
     const struct quo_record base = found();
     struct quo_write change = change_of(QUO_CHANGE_PUT, "7", 500);
@@ -228,31 +224,11 @@ static void failures_prolong_nothing(void **state)
 }
 
 /* Clocks of a far future do not leave the record's range. */
-static void lives_fit_the_record(void **state)
+TEST(lives_fit_the_record)
 {
     const struct quo_write change = change_of(QUO_CHANGE_PUT, "7", QUO_TTL_MAX_MS);
     const struct outcome outcome = apply(state, &change, NULL, 0, QUO_RECORD_TTL_MAX);
 
     assert_int_equal(outcome.decision, QUO_DECISION_WRITE);
     assert_int_equal(outcome.made.ttl_ms, QUO_RECORD_TTL_MAX);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(every_write_can_limit_the_life, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_put_lasts_and_a_change_goes_with_what_it_changed, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(changes_find_nothing_of_what_has_expired, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(conditions_take_what_has_expired_for_absent, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(no_ballot_is_before_its_moment, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(a_time_to_live_counts_from_the_operation, set_up,
-                                        tear_down),
-        cmocka_unit_test_setup_teardown(a_moment_is_kept, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(failures_prolong_nothing, set_up, tear_down),
-        cmocka_unit_test_setup_teardown(lives_fit_the_record, set_up, tear_down),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -3,17 +3,11 @@
  *
  * The same histories must show that something is wrong when one rule is switched off.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/coordinator.h"
 #include "quorate/record.h"
 #include "quorate/testpoints.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 enum quo_mutant quo_mutant_planted;
@@ -238,11 +232,10 @@ static void run_history(uint64_t seed)
     }
 }
 
-static void no_read_is_older_than_its_bound(void **state)
+TEST(no_read_is_older_than_its_bound)
 {
     unsigned alone = 0, escalated = 0, failed = 0;
 
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(HISTORIES); seeds_next(&seeds, &seed);) {
@@ -269,15 +262,13 @@ static void assert_caught(enum quo_mutant mutant)
     assert_non_null(w.trouble);
 }
 
-static void reads_without_a_proof_are_noticed(void **state)
+TEST(reads_without_a_proof_are_noticed)
 {
-    (void)state;
     assert_caught(QUO_MUTANT_BOUND_NOT_PROVEN);
 }
 
-static void proofs_of_other_versions_are_noticed(void **state)
+TEST(proofs_of_other_versions_are_noticed)
 {
-    (void)state;
     assert_caught(QUO_MUTANT_BOUND_IGNORES_VERSION);
 }
 
@@ -328,11 +319,10 @@ static unsigned asked_with(const struct quo_proofs *proofs, struct quo_receipt *
     return count;
 }
 
-static void a_proof_saves_all_requests_but_one(void **state)
+TEST(a_proof_saves_all_requests_but_one)
 {
     struct quo_receipt receipt;
 
-    (void)state;
     memset(&w, 0, sizeof w);
     w.chance = 1;
     w.now_us = 10000000;
@@ -362,15 +352,4 @@ static void a_proof_saves_all_requests_but_one(void **state)
     proofs = (struct quo_proofs){.key_us = 0};
     assert_int_equal(asked_with(&proofs, &receipt), QUORUM);
     assert_int_equal(receipt.bound_ms, 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(no_read_is_older_than_its_bound),
-        cmocka_unit_test(reads_without_a_proof_are_noticed),
-        cmocka_unit_test(proofs_of_other_versions_are_noticed),
-        cmocka_unit_test(a_proof_saves_all_requests_but_one),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

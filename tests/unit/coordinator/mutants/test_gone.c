@@ -1,13 +1,7 @@
 /* Whom an operation asks while a partition moves without a replica that is gone. */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/plan.h"
 #include "quorate/testpoints.h"
+#include "tests/support/test.h"
 
 enum quo_mutant quo_mutant_planted;
 uint64_t quo_probe_counts[QUO_PROBE_COUNT];
@@ -34,17 +28,10 @@ static bool rests_on_who_is_gone(void)
     return false;
 }
 
-static void test_who_is_gone_has_no_vote(void **state)
+TEST(test_who_is_gone_has_no_vote)
 {
-    (void)state;
     assert_false(rests_on_who_is_gone());
     quo_mutant_planted = QUO_MUTANT_SILENT_VOTES;
     assert_true(rests_on_who_is_gone());
     quo_mutant_planted = QUO_MUTANT_NONE;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(test_who_is_gone_has_no_vote)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -4,19 +4,13 @@
  *
  * The same histories must show that something is wrong when one rule is switched off.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/coordinator.h"
 #include "proxy/session/token.h"
 #include "quorate/record.h"
 #include "quorate/testpoints.h"
 #include "storage-node/replica/replica.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 enum quo_mutant quo_mutant_planted;
@@ -238,11 +232,10 @@ static void run_history(uint64_t seed)
     }
 }
 
-static void sessions_keep_their_guarantees(void **state)
+TEST(sessions_keep_their_guarantees)
 {
     unsigned shown = 0, unsatisfied = 0, written = 0;
 
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(HISTORIES); seeds_next(&seeds, &seed);) {
@@ -268,24 +261,12 @@ static void assert_caught(enum quo_mutant mutant)
     assert_non_null(w.trouble);
 }
 
-static void reads_that_ask_nobody_else_are_noticed(void **state)
+TEST(reads_that_ask_nobody_else_are_noticed)
 {
-    (void)state;
     assert_caught(QUO_MUTANT_SESSION_NOT_ESCALATED);
 }
 
-static void writes_below_are_noticed(void **state)
+TEST(writes_below_are_noticed)
 {
-    (void)state;
     assert_caught(QUO_MUTANT_SESSION_WRITE_BELOW);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(sessions_keep_their_guarantees),
-        cmocka_unit_test(reads_that_ask_nobody_else_are_noticed),
-        cmocka_unit_test(writes_below_are_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

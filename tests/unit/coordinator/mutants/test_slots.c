@@ -3,17 +3,11 @@
  *
  * The same histories must show that something is wrong when one rule is switched off.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/coordinator/coordinator.h"
 #include "quorate/testpoints.h"
 #include "storage-node/replica/slot.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 enum quo_mutant quo_mutant_planted;
@@ -367,11 +361,10 @@ static void run_history(uint64_t seed)
     }
 }
 
-static void each_addition_counts_as_it_was_answered(void **state)
+TEST(each_addition_counts_as_it_was_answered)
 {
     unsigned replayed = 0, unknown = 0;
 
-    (void)state;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(HISTORIES); seeds_next(&seeds, &seed);) {
         run_history(seed);
@@ -395,38 +388,22 @@ static void assert_caught(enum quo_mutant mutant)
     assert_non_null(w.trouble);
 }
 
-static void a_slot_that_forgets_is_noticed(void **state)
+TEST(a_slot_that_forgets_is_noticed)
 {
-    (void)state;
     assert_caught(QUO_MUTANT_SLOT_FORGETS);
 }
 
-static void a_version_of_two_values_is_noticed(void **state)
+TEST(a_version_of_two_values_is_noticed)
 {
-    (void)state;
     assert_caught(QUO_MUTANT_SLOT_REUSES_VERSION);
 }
 
-static void a_key_that_goes_anywhere_is_noticed(void **state)
+TEST(a_key_that_goes_anywhere_is_noticed)
 {
-    (void)state;
     assert_caught(QUO_MUTANT_SLOT_ANYWHERE);
 }
 
-static void what_is_sent_again_elsewhere_is_noticed(void **state)
+TEST(what_is_sent_again_elsewhere_is_noticed)
 {
-    (void)state;
     assert_caught(QUO_MUTANT_SLOT_SENT_AGAIN);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(each_addition_counts_as_it_was_answered),
-        cmocka_unit_test(a_slot_that_forgets_is_noticed),
-        cmocka_unit_test(a_version_of_two_values_is_noticed),
-        cmocka_unit_test(a_key_that_goes_anywhere_is_noticed),
-        cmocka_unit_test(what_is_sent_again_elsewhere_is_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

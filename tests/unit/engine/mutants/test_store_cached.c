@@ -5,17 +5,10 @@
  * Allocations fail now and then. The same histories must show that something is wrong when one rule
  * is switched off.
  */
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
-#include <stdlib.h>
-#include <string.h>
-
-#include <cmocka.h>
-
 #include "quorate/testpoints.h"
 #include "storage-node/engine/cache/store_cached.h"
 #include "tests/support/seeds.h"
+#include "tests/support/test.h"
 #include "tests/unit/heap.h"
 #include "tests/unit/xorshift.h"
 
@@ -483,9 +476,8 @@ static bool run(uint64_t number)
     return !h.wrong;
 }
 
-static void shows_what_is_below(void **state)
+TEST(shows_what_is_below)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     uint64_t number;
     for (struct seeds seeds = seeds_draw(HISTORIES); seeds_next(&seeds, &number);)
@@ -508,9 +500,8 @@ static void expect_caught(enum quo_mutant mutant, const char *name)
     print_message("%s: history %llu\n", name, (unsigned long long)number);
 }
 
-static void notices_rules_that_are_off(void **state)
+TEST(notices_rules_that_are_off)
 {
-    (void)state;
     expect_caught(QUO_MUTANT_CACHE_BEFORE_COMMIT, "CACHE_BEFORE_COMMIT");
     expect_caught(QUO_MUTANT_FAILED_WRITE_CACHED, "FAILED_WRITE_CACHED");
     expect_caught(QUO_MUTANT_STALE_LOAD_CACHED, "STALE_LOAD_CACHED");
@@ -519,9 +510,5 @@ static void notices_rules_that_are_off(void **state)
 int main(void)
 {
     heap.is_watched = true;
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(shows_what_is_below),
-        cmocka_unit_test(notices_rules_that_are_off),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    return tests_run();
 }

@@ -31,9 +31,8 @@ static struct quo_entry begin_move(void)
     return entry;
 }
 
-static void a_zone_gets_no_second_replica_meanwhile(void **state)
+TEST(a_zone_gets_no_second_replica_meanwhile)
 {
-    (void)state;
     struct quo_entry entry = begin_move();
     assert_int_equal(entry.next[0], A);
     assert_int_equal(entry.next[1], E);
@@ -41,10 +40,4 @@ static void a_zone_gets_no_second_replica_meanwhile(void **state)
     entry = begin_move();
     assert_int_equal(entry.next[0], D);
     assert_int_equal(entry.next[1], B);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {cmocka_unit_test(a_zone_gets_no_second_replica_meanwhile)};
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

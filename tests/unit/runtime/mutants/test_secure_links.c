@@ -5,7 +5,6 @@
 #include <arpa/inet.h>
 #include <ftw.h>
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/socket.h>
 #include <time.h>
@@ -280,9 +279,8 @@ static struct side taking_plain(struct side side)
     return side;
 }
 
-static void both_ends_with_tls(void **state)
+TEST(both_ends_with_tls)
 {
-    (void)state;
     for (int plain = 0; plain < 4; plain++) {
         struct bed *bed = start((plain & 1) != 0 ? taking_plain(good_proxy) : good_proxy,
                                 (plain & 2) != 0 ? taking_plain(good_node) : good_node);
@@ -292,9 +290,8 @@ static void both_ends_with_tls(void **state)
     }
 }
 
-static void one_end_without(void **state)
+TEST(one_end_without)
 {
-    (void)state;
     struct bed *bed = start(no_tls, taking_plain(good_node));
     assert_works(bed, 2); /* both ends are of this process */
     assert_true(has_logged("event=connection.plain"));
@@ -307,9 +304,8 @@ static void one_end_without(void **state)
     stop(bed);
 }
 
-static void plain_where_tls_alone_is_taken(void **state)
+TEST(plain_where_tls_alone_is_taken)
 {
-    (void)state;
     struct bed *bed = start(no_tls, good_node);
     TURN_UNTIL(bed, has_logged("event=peer.unreachable"));
     assert_true(has_logged("fate=dismissed status=unsupported"));
@@ -335,10 +331,9 @@ static void assert_refused(struct side proxy, struct side node, const char *by_n
     stop(bed);
 }
 
-static void bad_certificates(void **state)
+TEST(bad_certificates)
 {
     struct side proxy = good_proxy, node = good_node;
-    (void)state;
 
     proxy.from = -2 * DAY;
     proxy.until = -DAY;
@@ -365,10 +360,9 @@ static void bad_certificates(void **state)
 /* The map and HELLO say REPLICA, its certificate another's. */
 static const struct side another_node = {.names = "DNS:5f2a90c1d3e47b69", .claims = REPLICA + 1};
 
-static void a_certificate_of_another(void **state)
+TEST(a_certificate_of_another)
 {
     static const struct side node_as_proxy = {.names = OUR_NAMES, .claims = REPLICA};
-    (void)state;
 
     assert_refused(good_proxy, another_node, "lacks the DNS name \\\"5f2a90c1d3e47b68\\\"",
                    "lacks the DNS name \\\"5f2a90c1d3e47b68\\\"");
@@ -377,9 +371,8 @@ static void a_certificate_of_another(void **state)
 }
 
 /* Nobody else notices: neither the socket library nor what the map demands. */
-static void without_our_own_look_at_names_it_would_pass(void **state)
+TEST(without_our_own_look_at_names_it_would_pass)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_CERTIFICATE_OF_ANYBODY;
     struct bed *bed = start(good_proxy, another_node);
     assert_works(bed, 0);
@@ -387,9 +380,8 @@ static void without_our_own_look_at_names_it_would_pass(void **state)
     quo_mutant_planted = QUO_MUTANT_NONE;
 }
 
-static void where_plain_is_taken_bad_certificates_end_nothing(void **state)
+TEST(where_plain_is_taken_bad_certificates_end_nothing)
 {
-    (void)state;
     struct bed *bed = start(taking_plain(good_proxy), taking_plain(another_node));
     assert_works(bed, 2);
     assert_true(has_logged("event=peer.tls_failed"));
@@ -419,11 +411,10 @@ static bool is_closed(int fd)
     return recv(fd, bytes, sizeof bytes, MSG_DONTWAIT) == 0;
 }
 
-static void half_a_handshake_ends_and_holds_nobody_up(void **state)
+TEST(half_a_handshake_ends_and_holds_nobody_up)
 {
     static const char begun[] = "\x16\x03\x01\x02";
     int strangers[3];
-    (void)state;
 
     struct bed *bed = start(good_proxy, good_node);
     TURN_UNTIL(bed, bed->ups == 1);
@@ -451,11 +442,10 @@ static void assert_unusable(struct side side, const char *wanted)
         fail_msg("%s", why);
 }
 
-static void what_others_would_refuse_is_refused_at_start(void **state)
+TEST(what_others_would_refuse_is_refused_at_start)
 {
     struct side side = good_node;
     char why[256] = "";
-    (void)state;
 
     side.claims = REPLICA + 1;
     assert_unusable(side, "lacks the DNS name \"5f2a90c1d3e47b69\"");
@@ -475,11 +465,10 @@ static void what_others_would_refuse_is_refused_at_start(void **state)
     assert_string_equal(why, "authority /nowhere: No such file or directory");
 }
 
-static void files_are_read_again(void **state)
+TEST(files_are_read_again)
 {
     struct side side = good_node, other = good_node;
     char why[256] = "";
-    (void)state;
 
     side.until = 10 * DAY;
     start_tls(&side, "again");
@@ -513,10 +502,9 @@ static uint32_t count_reminders(void)
     return count;
 }
 
-static void its_end_is_announced_daily(void **state)
+TEST(its_end_is_announced_daily)
 {
     struct side side = good_node;
-    (void)state;
 
     forget_log();
     side.from = -DAY;
@@ -537,10 +525,9 @@ static void its_end_is_announced_daily(void **state)
     quo_member_tls_free(side.tls);
 }
 
-static void the_file_is_named_that_ends(void **state)
+TEST(the_file_is_named_that_ends)
 {
     struct side side = good_node;
-    (void)state;
 
     forget_log();
     side.from = -DAY;
@@ -585,22 +572,4 @@ static int tear_down(void **state)
     return nftw(folder, remove_one, 4, FTW_DEPTH);
 }
 
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(both_ends_with_tls),
-        cmocka_unit_test(one_end_without),
-        cmocka_unit_test(plain_where_tls_alone_is_taken),
-        cmocka_unit_test(bad_certificates),
-        cmocka_unit_test(a_certificate_of_another),
-        cmocka_unit_test(without_our_own_look_at_names_it_would_pass),
-        cmocka_unit_test(where_plain_is_taken_bad_certificates_end_nothing),
-        cmocka_unit_test(half_a_handshake_ends_and_holds_nobody_up),
-        cmocka_unit_test(what_others_would_refuse_is_refused_at_start),
-        cmocka_unit_test(files_are_read_again),
-        cmocka_unit_test(its_end_is_announced_daily),
-        cmocka_unit_test(the_file_is_named_that_ends),
-    };
-
-    return cmocka_run_group_tests(tests, set_up, tear_down);
-}
+AROUND_ALL_TESTS(set_up, tear_down);

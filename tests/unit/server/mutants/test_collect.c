@@ -642,53 +642,6 @@ static const char *run_history(struct world *w, uint64_t seed)
 
 static struct world world;
 
-static void test_nothing_comes_back(void **state)
-{
-    (void)state;
-    quo_mutant_planted = QUO_MUTANT_NONE;
-    memset(&seen, 0, sizeof seen);
-    uint64_t seed;
-    for (struct seeds seeds = seeds_draw(HISTORIES); seeds_next(&seeds, &seed);) {
-        const char *violation = run_history(&world, seed);
-        if (violation != NULL)
-            fail_msg("seed %llu: %s", (unsigned long long)seed, violation);
-    }
-    print_message("%u histories: %u collections, %u given up, %u records dropped, %u refused\n",
-                  (unsigned)HISTORIES, (unsigned)seen.done, (unsigned)seen.given_up,
-                  (unsigned)seen.collected, (unsigned)seen.nacks);
-    assert_true(seen.collected > HISTORIES && seen.done > HISTORIES && seen.given_up > HISTORIES);
-    assert_true(seen.nacks > HISTORIES);
-}
-
-static void test_rules_matter(void **state)
-{
-    (void)state;
-    static const struct {
-        enum quo_mutant mutant;
-        const char *name;
-    } mutants[] = {
-        {QUO_MUTANT_FLOOR_NOT_ON_ALL, "FLOOR_NOT_ON_ALL"},
-        {QUO_MUTANT_SEAL_WITHOUT_EQUAL, "SEAL_WITHOUT_EQUAL"},
-        {QUO_MUTANT_EQUAL_TO_ONE, "EQUAL_TO_ONE"},
-        {QUO_MUTANT_DROP_UNSEALED, "DROP_UNSEALED"},
-        {QUO_MUTANT_ABSENT_IS_FLOOR, "ABSENT_IS_FLOOR"},
-        {QUO_MUTANT_COPY_BELOW_SEAL, "COPY_BELOW_SEAL"},
-        {QUO_MUTANT_GATE_STOPS_COPIES, "GATE_STOPS_COPIES"},
-    };
-    for (size_t i = 0; i < QUO_COUNT(mutants); i++) {
-        const char *violation = NULL;
-        uint64_t seed = 0;
-        quo_mutant_planted = mutants[i].mutant;
-        while (violation == NULL && seed < HISTORIES_MUTANT)
-            violation = run_history(&world, ++seed);
-        quo_mutant_planted = QUO_MUTANT_NONE;
-        if (violation == NULL)
-            fail_msg("%s was not noticed", mutants[i].name);
-        print_message("%-20s %5u  %s\n", mutants[i].name, (unsigned)seed,
-                      violation != NULL ? violation : "");
-    }
-}
-
 /* T15. Two proposers stand on one delete: the first one has its promises from B and C, the second,
  * of a higher ballot, from A and B. The delete is collected meanwhile. If the promise went with it,
  * A and B would take the first one's proposal, all the same, and the second one's after it: two
@@ -717,9 +670,8 @@ static uint32_t race(struct world *w)
     return first;
 }
 
-static void test_a_promise_outlives_the_delete_it_stands_on(void **state)
+TEST(test_a_promise_outlives_the_delete_it_stands_on)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     assert_false(is_quorum(race(&world)));
     quo_mutant_planted = QUO_MUTANT_DROP_IGNORES_PROMISE;
@@ -727,12 +679,47 @@ static void test_a_promise_outlives_the_delete_it_stands_on(void **state)
     quo_mutant_planted = QUO_MUTANT_NONE;
 }
 
-int main(void)
+TEST(test_rules_matter)
 {
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_a_promise_outlives_the_delete_it_stands_on),
-        cmocka_unit_test(test_rules_matter),
-        cmocka_unit_test(test_nothing_comes_back),
+    static const struct {
+        enum quo_mutant mutant;
+        const char *name;
+    } mutants[] = {
+        {QUO_MUTANT_FLOOR_NOT_ON_ALL, "FLOOR_NOT_ON_ALL"},
+        {QUO_MUTANT_SEAL_WITHOUT_EQUAL, "SEAL_WITHOUT_EQUAL"},
+        {QUO_MUTANT_EQUAL_TO_ONE, "EQUAL_TO_ONE"},
+        {QUO_MUTANT_DROP_UNSEALED, "DROP_UNSEALED"},
+        {QUO_MUTANT_ABSENT_IS_FLOOR, "ABSENT_IS_FLOOR"},
+        {QUO_MUTANT_COPY_BELOW_SEAL, "COPY_BELOW_SEAL"},
+        {QUO_MUTANT_GATE_STOPS_COPIES, "GATE_STOPS_COPIES"},
     };
-    return cmocka_run_group_tests(tests, NULL, NULL);
+    for (size_t i = 0; i < QUO_COUNT(mutants); i++) {
+        const char *violation = NULL;
+        uint64_t seed = 0;
+        quo_mutant_planted = mutants[i].mutant;
+        while (violation == NULL && seed < HISTORIES_MUTANT)
+            violation = run_history(&world, ++seed);
+        quo_mutant_planted = QUO_MUTANT_NONE;
+        if (violation == NULL)
+            fail_msg("%s was not noticed", mutants[i].name);
+        print_message("%-20s %5u  %s\n", mutants[i].name, (unsigned)seed,
+                      violation != NULL ? violation : "");
+    }
+}
+
+TEST(test_nothing_comes_back)
+{
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    memset(&seen, 0, sizeof seen);
+    uint64_t seed;
+    for (struct seeds seeds = seeds_draw(HISTORIES); seeds_next(&seeds, &seed);) {
+        const char *violation = run_history(&world, seed);
+        if (violation != NULL)
+            fail_msg("seed %llu: %s", (unsigned long long)seed, violation);
+    }
+    print_message("%u histories: %u collections, %u given up, %u records dropped, %u refused\n",
+                  (unsigned)HISTORIES, (unsigned)seen.done, (unsigned)seen.given_up,
+                  (unsigned)seen.collected, (unsigned)seen.nacks);
+    assert_true(seen.collected > HISTORIES && seen.done > HISTORIES && seen.given_up > HISTORIES);
+    assert_true(seen.nacks > HISTORIES);
 }

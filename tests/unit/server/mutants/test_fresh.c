@@ -60,9 +60,8 @@ static const struct quo_msg_debts *debts_of(struct cluster *c, uint32_t node, ui
     return &c->debts;
 }
 
-static void all_are_fresh_after_a_round_whoever_asks_whom(void **state)
+TEST(all_are_fresh_after_a_round_whoever_asks_whom)
 {
-    (void)state;
     struct cluster c;
     prepare(&c, 1);
     for (uint32_t node = 0; node < NODES; node++)
@@ -123,9 +122,8 @@ static bool an_older_epoch_proves_nothing(void)
     return holds;
 }
 
-static void freshness_takes_a_read_quorum_of_one_epoch(void **state)
+TEST(freshness_takes_a_read_quorum_of_one_epoch)
 {
-    (void)state;
     assert_true(one_peer_is_not_two());
     assert_true(an_older_epoch_proves_nothing());
     quo_mutant_planted = QUO_MUTANT_FRESH_BY_ONE_PEER;
@@ -137,10 +135,9 @@ static void freshness_takes_a_read_quorum_of_one_epoch(void **state)
 
 /* At any moment, what a node says was long enough ago: everything that was on a write quorum by
  * then is on it. */
-static void nobody_is_ever_fresher_than_it_says(void **state)
+TEST(nobody_is_ever_fresher_than_it_says)
 {
     enum { KEYS = 40 };
-    (void)state;
     uint32_t proven = 0;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(30); seeds_next(&seeds, &seed);) {
@@ -188,9 +185,8 @@ static void nobody_is_ever_fresher_than_it_says(void **state)
     assert_true(proven > 1000);
 }
 
-static void only_a_proper_question_is_answered(void **state)
+TEST(only_a_proper_question_is_answered)
 {
-    (void)state;
     struct cluster c;
     prepare(&c, 4);
     links_set(&c, true);
@@ -211,9 +207,8 @@ static void only_a_proper_question_is_answered(void **state)
 }
 
 /* A frame that tells of equality: from nobody, about the future, or under another entry. */
-static void hearsay_is_checked(void **state)
+TEST(hearsay_is_checked)
 {
-    (void)state;
     struct cluster c;
     prepare(&c, 5);
     for (int wrong = 0; wrong < 6; wrong++) {
@@ -237,9 +232,8 @@ static void hearsay_is_checked(void **state)
 }
 
 /* Likewise of all partitions at once. */
-static void hearsay_of_sums_is_checked(void **state)
+TEST(hearsay_of_sums_is_checked)
 {
-    (void)state;
     struct cluster c;
     prepare(&c, 5);
     for (int wrong = 0; wrong < 4; wrong++) {
@@ -263,9 +257,8 @@ static void hearsay_of_sums_is_checked(void **state)
     cluster_stop(&c);
 }
 
-static void debt_rises_and_falls(void **state)
+TEST(debt_rises_and_falls)
 {
-    (void)state;
     struct cluster c;
     prepare(&c, 6);
     for (uint32_t i = 0; i < 40; i++) {
@@ -305,18 +298,4 @@ static void debt_rises_and_falls(void **state)
     cluster_run(&c, 10 * SECOND_US);
     assert_int_equal(debts_of(&c, 0, 0)->differing, 0);
     cluster_stop(&c);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(all_are_fresh_after_a_round_whoever_asks_whom),
-        cmocka_unit_test(freshness_takes_a_read_quorum_of_one_epoch),
-        cmocka_unit_test(nobody_is_ever_fresher_than_it_says),
-        cmocka_unit_test(only_a_proper_question_is_answered),
-        cmocka_unit_test(hearsay_is_checked),
-        cmocka_unit_test(hearsay_of_sums_is_checked),
-        cmocka_unit_test(debt_rises_and_falls),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -130,30 +130,17 @@ static uint32_t failures(enum quo_mutant planted)
     return count;
 }
 
-static void every_hint_arrives_as_it_was(void **state)
+TEST(every_hint_arrives_as_it_was)
 {
-    (void)state;
     assert_int_equal(failures(QUO_MUTANT_NONE), 0);
 }
 
-static void one_that_is_dropped_early_is_missed(void **state)
+TEST(one_that_is_dropped_early_is_missed)
 {
-    (void)state;
     assert_true(failures(QUO_MUTANT_HINT_DROPPED_EARLY) > 0);
 }
 
-static void one_that_is_tagged_anew_is_noticed(void **state)
+TEST(one_that_is_tagged_anew_is_noticed)
 {
-    (void)state;
     assert_int_equal(failures(QUO_MUTANT_HINT_RETAGGED), HISTORIES);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_hint_arrives_as_it_was),
-        cmocka_unit_test(one_that_is_dropped_early_is_missed),
-        cmocka_unit_test(one_that_is_tagged_anew_is_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

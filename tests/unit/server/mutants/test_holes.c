@@ -128,12 +128,11 @@ static void lose_at(struct world *w, uint32_t ns, const char *from, const char *
                                                });
 }
 
-static void what_is_lost_comes_back(void **state)
+TEST(what_is_lost_comes_back)
 {
     static const uint32_t namespaces[] = {NS_LWW, NS_CAS, NS_MIXED, NS_CRDT};
     struct world w;
 
-    (void)state;
     for (uint32_t i = 0; i < 4; i++) {
         start_world(&w, i + 1);
         fill(&w);
@@ -157,13 +156,12 @@ static void what_is_lost_comes_back(void **state)
 }
 
 /* Its trees are made anew also if nothing of the partition is left behind it. */
-static void a_hole_may_end_a_partition(void **state)
+TEST(a_hole_may_end_a_partition)
 {
     const uint8_t lo[] = {0, PARTITION}, hi[] = {0, PARTITION + 1};
     struct world w;
     uint32_t ready;
 
-    (void)state;
     start_world(&w, 1);
     fill(&w);
     quo_store_memory_lose(w.c.nodes[0].store, &(struct quo_hole){
@@ -179,11 +177,10 @@ static void a_hole_may_end_a_partition(void **state)
 }
 
 /* The node remembers over a restart what it has not got back. */
-static void a_restart_heals_nothing(void **state)
+TEST(a_restart_heals_nothing)
 {
     struct world w;
 
-    (void)state;
     start_world(&w, 1);
     fill(&w);
     lose_at(&w, NS_LWW, "key-10", "key-20");
@@ -199,12 +196,11 @@ static void a_restart_heals_nothing(void **state)
 }
 
 /* What is newer than all that was lost needs nobody else. */
-static void a_write_makes_its_key_whole(void **state)
+TEST(a_write_makes_its_key_whole)
 {
     static const uint32_t namespaces[] = {NS_LWW, NS_CAS, NS_MIXED};
     struct world w;
 
-    (void)state;
     for (uint32_t i = 0; i < 3; i++) {
         start_world(&w, 1);
         fill(&w);
@@ -253,18 +249,16 @@ static bool misses_a_write(uint32_t ns)
     return missed;
 }
 
-static void no_completed_write_is_missed(void **state)
+TEST(no_completed_write_is_missed)
 {
-    (void)state;
     assert_false(misses_a_write(NS_LWW));
     assert_false(misses_a_write(NS_CRDT));
 }
 
-static void without_the_rules_one_is(void **state)
+TEST(without_the_rules_one_is)
 {
     static const enum quo_mutant mutants[] = {QUO_MUTANT_LOST_IS_ABSENT, QUO_MUTANT_HEALED_BY_ONE};
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(mutants); i++) {
         quo_mutant_planted = mutants[i];
         assert_true(misses_a_write(NS_LWW));
@@ -273,11 +267,10 @@ static void without_the_rules_one_is(void **state)
 }
 
 /* Of two proposals the others hold one each: to take either could complete it. */
-static void what_nobody_can_tell_is_settled_by_a_proxy(void **state)
+TEST(what_nobody_can_tell_is_settled_by_a_proxy)
 {
     struct world w;
 
-    (void)state;
     start_world(&w, 1);
     fill(&w);
     links_set(&w.c, false);
@@ -299,11 +292,10 @@ static void what_nobody_can_tell_is_settled_by_a_proxy(void **state)
 }
 
 /* Nobody knows what was promised; it was not above the clock by more than clocks may differ. */
-static void lost_promises_are_kept(void **state)
+TEST(lost_promises_are_kept)
 {
     struct world w;
 
-    (void)state;
     start_world(&w, 1);
     fill(&w);
     uint64_t promised = number_at(&w, 4000);
@@ -324,26 +316,24 @@ static void lost_promises_are_kept(void **state)
 }
 
 /* Where all promise, nobody can decide without the one that has lost the key: it helps itself. */
-static void what_all_promise_needs_no_proxy(void **state)
+TEST(what_all_promise_needs_no_proxy)
 {
     struct quo_namespace ns = {.kind = QUO_KIND_CAS, .n = 3, .rs = 2, .ws = 2};
     const struct quo_heal_votes votes = {.newest = version_of(1000), .holders = 1};
 
-    (void)state;
     assert_int_equal(quo_heal_judge(&ns, &votes), QUO_HEAL_SETTLE);
     ns.rs = 3;
     assert_int_equal(quo_heal_judge(&ns, &votes), QUO_HEAL_TAKE);
 }
 
 /* What a key that is whole again has promised since, no copy takes back. */
-static void a_promise_since_is_kept(void **state)
+TEST(a_promise_since_is_kept)
 {
     const struct quo_version below = version_of(100);
     struct quo_replica_view view = {.version = version_of(200), .promised = version_of(400)};
     const struct quo_replica_incoming copy = {
         .version = version_of(300), .record_size = 10, .promises = true};
 
-    (void)state;
     assert_int_equal(quo_replica_heal(&view, &copy, false, below).status, QUO_SUPERSEDED);
     view.promised = view.version;
     assert_true(quo_replica_heal(&view, &copy, false, below).write);
@@ -362,11 +352,10 @@ static enum quo_status says_to_movers(const struct world *w)
 }
 
 /* It gets nothing back while the partition moves, and the move would wait for that. */
-static void no_partition_moves_before_it_is_healed(void **state)
+TEST(no_partition_moves_before_it_is_healed)
 {
     struct world w;
 
-    (void)state;
     start_world(&w, 1);
     fill(&w);
     assert_int_equal(says_to_movers(&w), QUO_OK);
@@ -378,12 +367,11 @@ static void no_partition_moves_before_it_is_healed(void **state)
 }
 
 /* Of a block with keys of several partitions one is emptied, for a move. */
-static void what_is_emptied_is_whole(void **state)
+TEST(what_is_emptied_is_whole)
 {
     const uint8_t lo[] = {0, PARTITION - 1}, hi[] = {0, PARTITION + 2};
     struct world w;
 
-    (void)state;
     start_world(&w, 1);
     quo_store_memory_lose(w.c.nodes[0].store, &(struct quo_hole){
                                                   .family = QUO_FAMILY_DATA,
@@ -401,23 +389,4 @@ static void what_is_emptied_is_whole(void **state)
     quo_holes_forget(server, PARTITION + 1);
     assert_int_equal(NODE_STAT(&w.c, 0, holes_healed), 1);
     cluster_stop(&w.c);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(what_is_lost_comes_back),
-        cmocka_unit_test(a_hole_may_end_a_partition),
-        cmocka_unit_test(a_restart_heals_nothing),
-        cmocka_unit_test(a_write_makes_its_key_whole),
-        cmocka_unit_test(no_completed_write_is_missed),
-        cmocka_unit_test(without_the_rules_one_is),
-        cmocka_unit_test(what_nobody_can_tell_is_settled_by_a_proxy),
-        cmocka_unit_test(lost_promises_are_kept),
-        cmocka_unit_test(what_all_promise_needs_no_proxy),
-        cmocka_unit_test(a_promise_since_is_kept),
-        cmocka_unit_test(no_partition_moves_before_it_is_healed),
-        cmocka_unit_test(what_is_emptied_is_whole),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -1,6 +1,4 @@
 /* LIST on a node: the first keys of all its partitions, without those that are deleted. */
-#include <stdio.h>
-
 #include "quorate/scan.h"
 #include "quorate/testpoints.h"
 #include "storage-node/server/internal.h"
@@ -57,6 +55,8 @@ static int teardown(void **state)
     free(got.body);
     return 0;
 }
+
+AROUND_EACH_TEST(setup, teardown);
 
 /* `deleted_ms`: the moment that lets deleted keys be left out; 0: they are shown. */
 static void ask(struct quo_slice after, uint16_t count_max, uint64_t deleted_ms, uint32_t epoch)
@@ -129,9 +129,8 @@ static void store(struct quo_slice key, uint64_t n, uint8_t flags, uint64_t ttl_
     settle(&h);
 }
 
-static void deleted_keys_are_left_out(void **state)
+TEST(deleted_keys_are_left_out)
 {
-    (void)state;
     store(quo_slice_of("a"), 1, QUO_RECORD_TOMBSTONE, 0);
     store(quo_slice_of("b"), 2, QUO_RECORD_EXPIRES, 1000);
     store(quo_slice_of("c"), 3, QUO_RECORD_TOMBSTONE, 0);
@@ -154,14 +153,13 @@ static void deleted_keys_are_left_out(void **state)
 }
 
 /* A node does so much for one answer, and says how far it came. */
-static void a_page_ends_among_many_deleted_keys(void **state)
+TEST(a_page_ends_among_many_deleted_keys)
 {
     static const uint32_t count = 2 * QUO_LIST_PASSED_MAX / PARTITIONS / QUO_KEY_MAX;
     uint8_t key[QUO_KEY_MAX] = "a", after[QUO_KEY_MAX];
     struct quo_scan_item item;
     size_t at = 0, pages = 0;
 
-    (void)state;
     for (uint32_t i = 0; i < count; i++) {
         quo_put_u32(key + 1, i);
         store(quo_slice(key, sizeof key), PARTITIONS * (i + 1), QUO_RECORD_TOMBSTONE, 0);
@@ -186,11 +184,10 @@ static void a_page_ends_among_many_deleted_keys(void **state)
 }
 
 /* The list has read what was there before, and says so afterwards. */
-static void what_is_written_meanwhile_is_shown_next(void **state)
+TEST(what_is_written_meanwhile_is_shown_next)
 {
     char name[8];
 
-    (void)state;
     for (uint64_t i = 1; i <= 200; i++) {
         snprintf(name, sizeof name, "%03u", (unsigned)i);
         store(quo_slice_of(name), i, QUO_RECORD_TOMBSTONE, 0);
@@ -209,13 +206,12 @@ static void what_is_written_meanwhile_is_shown_next(void **state)
 }
 
 /* Of many keys few are there, and others come, go and expire while lists are under way. */
-static void what_was_passed_over_hides_nothing(void **state)
+TEST(what_was_passed_over_hides_nothing)
 {
     enum { KEYS = 400, STEPS = 4000 };
     static uint64_t ends_ms[KEYS]; /* 0: deleted */
     uint64_t random = 88172645463325252u;
 
-    (void)state;
     memset(ends_ms, 0, sizeof ends_ms);
     for (uint64_t step = 1; step <= KEYS + STEPS; step++) {
         char name[8], after[8];
@@ -253,9 +249,8 @@ static void what_was_passed_over_hides_nothing(void **state)
     }
 }
 
-static void only_who_has_the_same_entries_is_answered(void **state)
+TEST(only_who_has_the_same_entries_is_answered)
 {
-    (void)state;
     store(quo_slice_of("a"), 1, 0, 0);
     list(quo_slice_of(""), 1, START_MS, 2);
     assert_int_equal(got.page.status, QUO_WRONG_EPOCH);
@@ -265,9 +260,31 @@ static void only_who_has_the_same_entries_is_answered(void **state)
     assert_string_equal(shown(), "a");
 }
 
-static void entries_that_come_while_it_reads_are_noticed(void **state)
+TEST(it_is_abandoned_when_the_proxy_waits_no_longer)
 {
-    (void)state;
+    late.lazy = true;
+    ask(quo_slice_of(""), 10, 0, h.entry.epoch);
+    h.mono_us += PATIENCE_MS * 1000 - 1;
+    settle(&h);
+    assert_false(late.range->is_abandoned);
+    h.mono_us++;
+    turn(&h);
+    assert_true(late.range->is_abandoned);
+    late_store_finish(&late, false);
+}
+
+TEST(it_is_abandoned_when_the_proxy_has_gone)
+{
+    ask(quo_slice_of(""), 10, 0, h.entry.epoch);
+    h.transport.events->on_down(h.transport.receiver, 78);
+    assert_false(late.range->is_abandoned);
+    h.transport.events->on_down(h.transport.receiver, 77);
+    assert_true(late.range->is_abandoned);
+    settle(&h);
+}
+
+TEST(entries_that_come_while_it_reads_are_noticed)
+{
     store(quo_slice_of("a"), 1, 0, 0);
     late.lazy = true;
     ask(quo_slice_of(""), 1, START_MS, 1);
@@ -280,46 +297,4 @@ static void entries_that_come_while_it_reads_are_noticed(void **state)
     assert_int_equal(got.count, 1);
     assert_int_equal(got.page.status, QUO_WRONG_EPOCH);
     late.lazy = false;
-}
-
-static void it_is_abandoned_when_the_proxy_waits_no_longer(void **state)
-{
-    (void)state;
-    late.lazy = true;
-    ask(quo_slice_of(""), 10, 0, h.entry.epoch);
-    h.mono_us += PATIENCE_MS * 1000 - 1;
-    settle(&h);
-    assert_false(late.range->is_abandoned);
-    h.mono_us++;
-    turn(&h);
-    assert_true(late.range->is_abandoned);
-    late_store_finish(&late, false);
-}
-
-static void it_is_abandoned_when_the_proxy_has_gone(void **state)
-{
-    (void)state;
-    ask(quo_slice_of(""), 10, 0, h.entry.epoch);
-    h.transport.events->on_down(h.transport.receiver, 78);
-    assert_false(late.range->is_abandoned);
-    h.transport.events->on_down(h.transport.receiver, 77);
-    assert_true(late.range->is_abandoned);
-    settle(&h);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(deleted_keys_are_left_out),
-        CASE(a_page_ends_among_many_deleted_keys),
-        CASE(what_is_written_meanwhile_is_shown_next),
-        CASE(what_was_passed_over_hides_nothing),
-        CASE(only_who_has_the_same_entries_is_answered),
-        CASE(it_is_abandoned_when_the_proxy_waits_no_longer),
-        CASE(it_is_abandoned_when_the_proxy_has_gone),
-        CASE(entries_that_come_while_it_reads_are_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

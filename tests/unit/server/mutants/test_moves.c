@@ -325,10 +325,9 @@ static bool a_leavers_slot_does_not_come_late(void)
 }
 
 /* The client does not have to wait for the next comparison that is due, be it within a minute. */
-static void a_replica_that_came_counts_soon(void **state)
+TEST(a_replica_that_came_counts_soon)
 {
     struct cluster c;
-    (void)state;
     for (uint32_t node = 0; node < NODES; node++) {
         if (node == LEAVER)
             continue;
@@ -362,17 +361,15 @@ static const struct {
     {QUO_MUTANT_LEAVERS_SLOT_RESENT, a_leavers_slot_does_not_come_late},
 };
 
-static void each_schedule_is_right(void **state)
+TEST(each_schedule_is_right)
 {
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rules); i++)
         if (!rules[i].holds())
             fail_msg("the schedule of mutant %u is wrong", (unsigned)rules[i].mutant);
 }
 
-static void and_wrong_without_its_rule(void **state)
+TEST(and_wrong_without_its_rule)
 {
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(rules); i++) {
         quo_mutant_planted = rules[i].mutant;
         const bool holds = rules[i].holds();
@@ -380,14 +377,4 @@ static void and_wrong_without_its_rule(void **state)
         if (holds)
             fail_msg("mutant %u survived", (unsigned)rules[i].mutant);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_replica_that_came_counts_soon),
-        cmocka_unit_test(each_schedule_is_right),
-        cmocka_unit_test(and_wrong_without_its_rule),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -34,25 +34,14 @@ static bool joins_in(void)
     return ret;
 }
 
-static void a_replica_hears_that_it_is_one(void **state)
+TEST(a_replica_hears_that_it_is_one)
 {
-    (void)state;
     assert_true(joins_in());
 }
 
-static void it_would_not_if_nobody_told_it(void **state)
+TEST(it_would_not_if_nobody_told_it)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_EPOCH_NOT_TOLD;
     assert_false(joins_in());
     quo_mutant_planted = QUO_MUTANT_NONE;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(a_replica_hears_that_it_is_one),
-        cmocka_unit_test(it_would_not_if_nobody_told_it),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

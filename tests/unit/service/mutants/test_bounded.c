@@ -31,6 +31,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static void submit(enum quo_level level, uint32_t stale_ms, const char *key)
 {
     struct quo_request request = {
@@ -76,11 +78,10 @@ static unsigned read_bounded(uint32_t stale_ms, uint64_t hlc)
     return count;
 }
 
-static void a_hot_key_costs_one_query(void **state)
+TEST(a_hot_key_costs_one_query)
 {
     const struct quo_service_stats *stats = quo_service_stats(f.service);
 
-    (void)state;
     assert_int_equal(read_bounded(500, 7), 2);
     assert_int_equal(a.response.receipt.bound_ms, 0);
     for (int i = 1; i <= 4; i++) {
@@ -102,11 +103,10 @@ static void a_hot_key_costs_one_query(void **state)
     assert_int_equal(a.response.verdict, QUO_VERDICT_ABSENT);
 }
 
-static void reads_and_writes_of_quorums_are_remembered(void **state)
+TEST(reads_and_writes_of_quorums_are_remembered)
 {
     static const enum quo_level levels[] = {QUO_LEVEL_QUORUM, QUO_LEVEL_STRONG, QUO_LEVEL_ALL};
 
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(levels); i++) {
         f.mono_us += 10 * SECOND_US;
         submit(levels[i], 0, "key");
@@ -149,9 +149,8 @@ static unsigned after_a_slow_read(void)
     return read_bounded(500, 7);
 }
 
-static void what_was_seen_counts_from_the_start(void **state)
+TEST(what_was_seen_counts_from_the_start)
 {
-    (void)state;
     assert_int_equal(after_a_slow_read(), 2);
     f.mono_us += 10 * SECOND_US;
     quo_mutant_planted = QUO_MUTANT_BOUND_FROM_THE_END;
@@ -177,12 +176,11 @@ static void tell_fresh(const struct fake_frame *to, struct quo_msg_freshness mes
     f.transport.events->on_frame(f.transport.receiver, to->peer, &frame);
 }
 
-static void a_fresh_replica_answers_alone(void **state)
+TEST(a_fresh_replica_answers_alone)
 {
     struct quo_msg_freshness told = {.status = QUO_OK, .ns = 1, .epoch = 1, .age_ms = 30000};
     struct fake_frame asked[3];
 
-    (void)state;
     submit(QUO_LEVEL_BOUNDED, 60000, "one");
     for (int i = 0; i < 3; i++)
         asked[i] = next_fresh();
@@ -206,11 +204,10 @@ static void a_fresh_replica_answers_alone(void **state)
     assert_int_equal(answer_all(0), 2);
 }
 
-static void nonsense_about_freshness_is_ignored(void **state)
+TEST(nonsense_about_freshness_is_ignored)
 {
     const struct quo_msg_freshness good = {.status = QUO_OK, .ns = 1, .epoch = 1, .age_ms = 10};
 
-    (void)state;
     for (int wrong = 0; wrong < 7; wrong++) {
         struct quo_msg_freshness told = good;
         f.mono_us += 100 * SECOND_US;
@@ -236,11 +233,10 @@ static void nonsense_about_freshness_is_ignored(void **state)
     }
 }
 
-static void nodes_are_asked_once_in_a_while(void **state)
+TEST(nodes_are_asked_once_in_a_while)
 {
     const struct quo_service_stats *stats = quo_service_stats(f.service);
 
-    (void)state;
     for (int i = 0; i < 100; i++) {
         char key[8] = {(char)('0' + i / 10), (char)('0' + i % 10)};
         submit(QUO_LEVEL_BOUNDED, 60000, key);
@@ -251,9 +247,8 @@ static void nodes_are_asked_once_in_a_while(void **state)
 }
 
 /* What is under its bound for the newest version may be beyond it for the one before. */
-static void an_old_answer_is_noticed(void **state)
+TEST(an_old_answer_is_noticed)
 {
-    (void)state;
     fake_stop(&f);
     fake_init(&f);
     f.mono_us = 100 * SECOND_US;
@@ -273,20 +268,4 @@ static void an_old_answer_is_noticed(void **state)
     submit(QUO_LEVEL_BOUNDED, 500, "key");
     assert_int_equal(answer_all(6), 1);
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->audit_violations), 1);
-}
-
-#define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(a_hot_key_costs_one_query),
-        TEST(reads_and_writes_of_quorums_are_remembered),
-        TEST(what_was_seen_counts_from_the_start),
-        TEST(a_fresh_replica_answers_alone),
-        TEST(nonsense_about_freshness_is_ignored),
-        TEST(nodes_are_asked_once_in_a_while),
-        TEST(an_old_answer_is_noticed),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -299,29 +299,25 @@ static void expect_broken(enum quo_mutant mutant, uint64_t runs)
         fail_msg("nobody noticed in %u runs", (unsigned)runs);
 }
 
-static void timelines_keep_what_they_promise(void **state)
+TEST(timelines_keep_what_they_promise)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     expect_kept(1500);
     assert_true(quo_probe_counts[QUO_PROBE_PAGE_SCANNED_AGAIN] > 0);
 }
 
-static void claims_count(void **state)
+TEST(claims_count)
 {
-    (void)state;
     expect_broken(QUO_MUTANT_CLAIM_IGNORED, 400);
 }
 
-static void claims_are_looked_for(void **state)
+TEST(claims_are_looked_for)
 {
-    (void)state;
     expect_broken(QUO_MUTANT_CLAIM_NOT_SOUGHT, 400);
 }
 
-static void entries_come_before_their_claims(void **state)
+TEST(entries_come_before_their_claims)
 {
-    (void)state;
     expect_broken(QUO_MUTANT_CLAIM_BEFORE_ENTRY, 1500);
 }
 
@@ -369,10 +365,9 @@ static const char *read_early(void)
     return ret;
 }
 
-static void a_page_is_not_older_than_its_claims(void **state)
+TEST(a_page_is_not_older_than_its_claims)
 {
     const char *what;
-    (void)state;
 
     quo_mutant_planted = QUO_MUTANT_NONE;
     what = read_early();
@@ -461,9 +456,8 @@ static bool add_beside_another(void)
     return ret;
 }
 
-static void who_adds_wins(void **state)
+TEST(who_adds_wins)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     assert_true(add_while_removing(0));
     assert_true(add_while_removing(1));
@@ -515,9 +509,8 @@ static bool remove_again(void)
     return list.count > 0;
 }
 
-static void a_removal_done_again_is_done(void **state)
+TEST(a_removal_done_again_is_done)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     assert_false(remove_again());
     quo_mutant_planted = QUO_MUTANT_REMOVAL_LEFT_HALF;
@@ -562,11 +555,10 @@ static bool keeps_what_a_removal_did_not_see(uint64_t seed)
     return ret;
 }
 
-static void what_a_removal_did_not_see_stays(void **state)
+TEST(what_a_removal_did_not_see_stays)
 {
     uint64_t seed;
 
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     for (struct seeds seeds = seeds_draw(1000); seeds_next(&seeds, &seed);)
         if (!keeps_what_a_removal_did_not_see(seed))
@@ -595,12 +587,11 @@ static int most_records(void)
     return most;
 }
 
-static void a_set_grows_by_new_elements_only(void **state)
+TEST(a_set_grows_by_new_elements_only)
 {
     static const enum quo_level levels[] = {QUO_LEVEL_STRONG, QUO_LEVEL_EVENTUAL, QUO_LEVEL_ALL,
                                             QUO_LEVEL_SESSION};
 
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     cw_init(&w, 7);
     for (int i = 0; i < 100; i++) {
@@ -619,12 +610,11 @@ static void a_set_grows_by_new_elements_only(void **state)
 }
 
 /* Older releases made a record for each addition. */
-static void a_set_that_grew_can_be_emptied(void **state)
+TEST(a_set_that_grew_can_be_emptied)
 {
     const uint32_t ns = quo_collection_ns(3, QUO_COLLECTION_SET);
     uint8_t key[QUO_ELEMENT_KEY_MAX], bytes[128];
 
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     cw_init(&w, 8);
     for (uint64_t i = 0; i < 1500; i++) {
@@ -643,9 +633,8 @@ static void a_set_that_grew_can_be_emptied(void **state)
 }
 
 /* With a grace that is shorter than a removal may be old. */
-static void what_is_below_the_gate_can_be_removed(void **state)
+TEST(what_is_below_the_gate_can_be_removed)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     cw_init(&w, 9);
     change(0, false, "ab", QUO_LEVEL_STRONG, 2);
@@ -705,9 +694,8 @@ static const char *run_set(uint64_t seed)
     return ret;
 }
 
-static void sets_are_as_they_were_left(void **state)
+TEST(sets_are_as_they_were_left)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(300); seeds_next(&seeds, &seed);) {
@@ -715,23 +703,4 @@ static void sets_are_as_they_were_left(void **state)
         if (what != NULL)
             fail_msg("seed %llu: %s", (unsigned long long)seed, what);
     }
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(timelines_keep_what_they_promise),
-        cmocka_unit_test(claims_count),
-        cmocka_unit_test(claims_are_looked_for),
-        cmocka_unit_test(entries_come_before_their_claims),
-        cmocka_unit_test(a_page_is_not_older_than_its_claims),
-        cmocka_unit_test(who_adds_wins),
-        cmocka_unit_test(a_removal_done_again_is_done),
-        cmocka_unit_test(what_a_removal_did_not_see_stays),
-        cmocka_unit_test(a_set_grows_by_new_elements_only),
-        cmocka_unit_test(a_set_that_grew_can_be_emptied),
-        cmocka_unit_test(what_is_below_the_gate_can_be_removed),
-        cmocka_unit_test(sets_are_as_they_were_left),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -28,9 +28,10 @@ static int teardown(void **state)
     return 0;
 }
 
-static void a_blind_write_says_how_long(void **state)
+AROUND_EACH_TEST(setup, teardown);
+
+TEST(a_blind_write_says_how_long)
 {
-    (void)state;
     struct quo_request request = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_EVENTUAL);
     struct quo_msg_store store;
     struct quo_record record;
@@ -61,9 +62,8 @@ static void expect_stored_until(uint64_t end_ms, const struct quo_msg_reply *ans
 }
 
 /* Its version is made after its bytes, and made again where the clock was wrong. */
-static void a_blind_write_ends_at_its_moment(void **state)
+TEST(a_blind_write_ends_at_its_moment)
 {
-    (void)state;
     const uint64_t end_ms = 100123;
     const struct quo_msg_reply refusal = {.status = QUO_SKEW, .now_ms = START_MS};
     const struct quo_msg_reply taken = {.flags = QUO_REPLY_DURABLE, .now_ms = START_MS};
@@ -126,17 +126,15 @@ static void expect_gone(void)
     assert_true(quo_version_equal(record->changed, a.response.receipt.version));
 }
 
-static void a_value_is_there_for_its_time(void **state)
+TEST(a_value_is_there_for_its_time)
 {
-    (void)state;
     read_at(START_MS);
     expect_there(1000);
 }
 
 /* Our own clock, a replica's, and what either has shown before: the latest counts. */
-static void the_latest_clock_decides(void **state)
+TEST(the_latest_clock_decides)
 {
-    (void)state;
     f.wall_ms = EXPIRES_MS - 2;
     read_at(START_MS);
     expect_there(2);
@@ -149,26 +147,23 @@ static void the_latest_clock_decides(void **state)
     assert_int_equal(quo_counted(&quo_service_stats(f.service)->expired), 2);
 }
 
-static void our_own_clock_decides_as_well(void **state)
+TEST(our_own_clock_decides_as_well)
 {
-    (void)state;
     f.wall_ms = EXPIRES_MS;
     read_at(START_MS);
     expect_gone();
 }
 
-static void the_rule_makes_the_difference(void **state)
+TEST(the_rule_makes_the_difference)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_EXPIRED_IS_SHOWN;
     read_at(EXPIRES_MS);
     assert_int_equal(a.response.verdict, QUO_VERDICT_FOUND);
 }
 
 /* Replicas that refuse our versions say that our clock is wrong: from then on theirs decides. */
-static void a_clock_that_was_refused_decides_nothing(void **state)
+TEST(a_clock_that_was_refused_decides_nothing)
 {
-    (void)state;
     const struct quo_msg_reply refusal = {.status = QUO_SKEW, .now_ms = START_MS};
     struct quo_request request = fake_request(&f, QUO_REQUEST_PUT, "key", QUO_LEVEL_STRONG);
 
@@ -186,18 +181,4 @@ static void a_clock_that_was_refused_decides_nothing(void **state)
     f.first = f.count; /* it is written again, by another clock */
     read_at(START_MS);
     expect_there(1000);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test_setup_teardown(a_blind_write_says_how_long, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_blind_write_ends_at_its_moment, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_value_is_there_for_its_time, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_latest_clock_decides, setup, teardown),
-        cmocka_unit_test_setup_teardown(our_own_clock_decides_as_well, setup, teardown),
-        cmocka_unit_test_setup_teardown(the_rule_makes_the_difference, setup, teardown),
-        cmocka_unit_test_setup_teardown(a_clock_that_was_refused_decides_nothing, setup, teardown),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -22,6 +22,8 @@ static int stop(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(NULL, stop);
+
 static const char *key_of_home(void)
 {
     static const bool all_up[QUO_PROXIES_MAX] = {true, true, true};
@@ -79,16 +81,14 @@ static int64_t times_done(void)
     return sum(CAS);
 }
 
-static void it_is_done_once(void **state)
+TEST(it_is_done_once)
 {
-    (void)state;
     assert_int_equal(times_done(), 1);
     assert_int_equal(a.response.outcome, QUO_UNKNOWN);
 }
 
-static void two_at_it_would_do_it_twice(void **state)
+TEST(two_at_it_would_do_it_twice)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_HANDED_TWICE;
     assert_int_equal(times_done(), 2);
 }
@@ -115,28 +115,13 @@ static int64_t done_after_its_fence(void)
     return sum(MIXED);
 }
 
-static void it_is_not_done_after_its_fence(void **state)
+TEST(it_is_not_done_after_its_fence)
 {
-    (void)state;
     assert_int_equal(done_after_its_fence(), 0);
 }
 
-static void without_a_look_for_fences_it_would_be(void **state)
+TEST(without_a_look_for_fences_it_would_be)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_FENCE_FORGOTTEN;
     assert_int_equal(done_after_its_fence(), 1);
-}
-
-#define TEST(name) cmocka_unit_test_teardown(name, stop)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        TEST(it_is_done_once),
-        TEST(two_at_it_would_do_it_twice),
-        TEST(it_is_not_done_after_its_fence),
-        TEST(without_a_look_for_fences_it_would_be),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

@@ -81,6 +81,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 /* Nodes */
 
 static bool holds(int node, int number)
@@ -373,11 +375,10 @@ static bool try_history(uint64_t seed)
     return true;
 }
 
-static void pages_are_what_was_written(void **state)
+TEST(pages_are_what_was_written)
 {
     uint64_t seed;
 
-    (void)state;
     for (struct seeds seeds = seeds_draw(100); seeds_next(&seeds, &seed);)
         assert_true(try_history(seed));
 }
@@ -392,15 +393,13 @@ static void expect_wrong_pages(enum quo_mutant mutant)
     assert_true(wrong > 0);
 }
 
-static void each_partition_needs_a_quorum_of_its_own(void **state)
+TEST(each_partition_needs_a_quorum_of_its_own)
 {
-    (void)state;
     expect_wrong_pages(QUO_MUTANT_LIST_WITHOUT_QUORUM);
 }
 
-static void what_one_replica_shows_may_be_deleted(void **state)
+TEST(what_one_replica_shows_may_be_deleted)
 {
-    (void)state;
     expect_wrong_pages(QUO_MUTANT_KEY_OF_ONE_REPLICA);
 }
 
@@ -411,9 +410,8 @@ static void hold(int number, uint64_t version)
         held[i][number] = holds(i, number) ? version : 0;
 }
 
-static void deleted_keys_cost_no_round(void **state)
+TEST(deleted_keys_cost_no_round)
 {
-    (void)state;
     for (int i = 1; i < PASSED_MAX; i++)
         hold(i, 11);
     hold(90, 10);
@@ -433,9 +431,8 @@ static void deleted_keys_cost_no_round(void **state)
 }
 
 /* Of each key one replica has it, and the others do not. */
-static void few_keys_are_read_and_many_asked_for_again(void **state)
+TEST(few_keys_are_read_and_many_asked_for_again)
 {
-    (void)state;
     for (int i = 0; i < 3; i++)
         held[f.map.entries[partition_of(i)].replicas[0] - 101][i] = 10;
     memset(&got, 0, sizeof got);
@@ -452,9 +449,8 @@ static void few_keys_are_read_and_many_asked_for_again(void **state)
     assert_false(got.more);
 }
 
-static void as_few_nodes_are_asked_as_will_do(void **state)
+TEST(as_few_nodes_are_asked_as_will_do)
 {
-    (void)state;
     write_key(1, 10);
     memset(&got, 0, sizeof got);
     assert_int_equal(list_page("", 10, QUO_LEVEL_QUORUM), 3);
@@ -483,11 +479,10 @@ static void assert_missing(uint8_t replies, uint8_t missing, uint8_t down)
 }
 
 /* Partition 0 has the replicas 0, 1 and 2. */
-static void a_failure_tells_silent_nodes_from_lost_ones(void **state)
+TEST(a_failure_tells_silent_nodes_from_lost_ones)
 {
     const struct quo_transport *t = &f.transport;
 
-    (void)state;
     is_silent[1] = is_silent[2] = true;
     memset(&got, 0, sizeof got);
     list_page("", 10, QUO_LEVEL_QUORUM);
@@ -519,14 +514,13 @@ static bool is_news(void *context, const struct quo_list_answer *list)
 }
 
 /* Who lists is refused then, and who waits for a change waits for room, too. */
-static void only_so_many_are_under_way(void **state)
+TEST(only_so_many_are_under_way)
 {
     const struct quo_ask ask = {.has_level = true, .level = QUO_LEVEL_QUORUM, .r = -1, .w = -1};
     struct quo_list_request request = {.ns = &f.map.namespaces[0], .limit = 10};
     struct quo_job *job;
     quo_ticket ticket;
 
-    (void)state;
     write_key(1, 10);
     memset(&got, 0, sizeof got);
     assert_int_equal(quo_scan_resolve(request.ns, &ask, &request.consistency, NULL, 0), QUO_OK);
@@ -563,11 +557,10 @@ static quo_ticket wait_for_keys(const char *prefix, quo_list_news_fn *news)
 }
 
 /* The first has a listing to himself, and all who come meanwhile the next one. */
-static void those_who_wait_for_the_same_share_a_listing(void **state)
+TEST(those_who_wait_for_the_same_share_a_listing)
 {
     quo_ticket last = 0;
 
-    (void)state;
     memset(&got, 0, sizeof got);
     write_key(1, 10);
     for (int i = 0; i < 30; i++)
@@ -578,11 +571,10 @@ static void those_who_wait_for_the_same_share_a_listing(void **state)
 }
 
 /* A key is written where it has been looked for already. */
-static void nobody_shares_a_listing_that_began_before(void **state)
+TEST(nobody_shares_a_listing_that_began_before)
 {
     int peers[2], count = 0, number = 0;
 
-    (void)state;
     memset(&got, 0, sizeof got);
     wait_for_keys("a", is_news);
     while (count < 2) {
@@ -601,9 +593,8 @@ static void nobody_shares_a_listing_that_began_before(void **state)
     assert_int_equal(got.calls, 1);
 }
 
-static void newer_entries_are_learnt(void **state)
+TEST(newer_entries_are_learnt)
 {
-    (void)state;
     for (int i = 0; i < NODES; i++)
         epochs[i] = 2;
     write_key(1, 10);
@@ -611,24 +602,4 @@ static void newer_entries_are_learnt(void **state)
     list_page("", 10, QUO_LEVEL_QUORUM);
     assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
     assert_int_equal(got.count, 1);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(pages_are_what_was_written),
-        CASE(each_partition_needs_a_quorum_of_its_own),
-        CASE(what_one_replica_shows_may_be_deleted),
-        CASE(deleted_keys_cost_no_round),
-        CASE(few_keys_are_read_and_many_asked_for_again),
-        CASE(as_few_nodes_are_asked_as_will_do),
-        CASE(a_failure_tells_silent_nodes_from_lost_ones),
-        CASE(only_so_many_are_under_way),
-        CASE(those_who_wait_for_the_same_share_a_listing),
-        CASE(nobody_shares_a_listing_that_began_before),
-        CASE(newer_entries_are_learnt),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

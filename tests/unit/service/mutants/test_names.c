@@ -206,33 +206,22 @@ static bool try_history(uint64_t seed)
     return ret;
 }
 
-static void those_are_listed_that_a_read_finds(void **state)
+TEST(those_are_listed_that_a_read_finds)
 {
     uint64_t seed;
 
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     for (struct seeds seeds = seeds_draw(60); seeds_next(&seeds, &seed);)
         assert_true(try_history(seed));
 }
 
-static void one_replica_may_be_behind(void **state)
+TEST(one_replica_may_be_behind)
 {
     int wrong = 0;
 
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NAME_OF_ONE_REPLICA;
     for (uint64_t seed = 1; seed <= 20; seed++)
         wrong += !try_history(seed);
     quo_mutant_planted = QUO_MUTANT_NONE;
     assert_true(wrong > 0);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(those_are_listed_that_a_read_finds),
-        cmocka_unit_test(one_replica_may_be_behind),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

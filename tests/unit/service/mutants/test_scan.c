@@ -5,8 +5,6 @@
  */
 #include "tests/unit/service/scan_nodes.h"
 
-#include <stdio.h>
-
 #include "quorate/testpoints.h"
 #include "tests/support/seeds.h"
 #include "tests/unit/xorshift.h"
@@ -129,9 +127,8 @@ static bool world_is_right(uint64_t seed)
     return is_right;
 }
 
-static void pages_are_what_the_replicas_hold(void **state)
+TEST(pages_are_what_the_replicas_hold)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(WORLDS); seeds_next(&seeds, &seed);) {
@@ -151,38 +148,22 @@ static void expect_caught(enum quo_mutant mutant)
     assert_true(seed <= WORLDS);
 }
 
-static void a_page_is_not_believed_past_its_end(void **state)
+TEST(a_page_is_not_believed_past_its_end)
 {
-    (void)state;
     expect_caught(QUO_MUTANT_SCAN_PAST_A_PAGE);
 }
 
-static void tombstones_win_before_they_are_left_out(void **state)
+TEST(tombstones_win_before_they_are_left_out)
 {
-    (void)state;
     expect_caught(QUO_MUTANT_SCAN_DROPS_TOMBSTONES);
 }
 
-static void what_only_some_show_may_be_deleted(void **state)
+TEST(what_only_some_show_may_be_deleted)
 {
-    (void)state;
     expect_caught(QUO_MUTANT_KEY_OF_ONE_REPLICA);
 }
 
-static void differences_do_not_stay(void **state)
+TEST(differences_do_not_stay)
 {
-    (void)state;
     expect_caught(QUO_MUTANT_SCAN_UNREPAIRED);
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(pages_are_what_the_replicas_hold),
-        cmocka_unit_test(a_page_is_not_believed_past_its_end),
-        cmocka_unit_test(tombstones_win_before_they_are_left_out),
-        cmocka_unit_test(what_only_some_show_may_be_deleted),
-        cmocka_unit_test(differences_do_not_stay),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

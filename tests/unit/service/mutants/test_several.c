@@ -395,9 +395,8 @@ static const char *run_history(uint64_t seed)
     return h.trouble;
 }
 
-static void every_transfer_is_whole(void **state)
+TEST(every_transfer_is_whole)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     uint64_t seed;
     for (struct seeds seeds = seeds_draw(HISTORIES); seeds_next(&seeds, &seed);) {
@@ -412,13 +411,12 @@ static void every_transfer_is_whole(void **state)
     assert_true(quo_probe_counts[QUO_PROBE_FENCED] > HISTORIES);
 }
 
-static void every_mutant_is_caught(void **state)
+TEST(every_mutant_is_caught)
 {
     static const enum quo_mutant mutants[] = {
         QUO_MUTANT_INTENT_IGNORED,     QUO_MUTANT_INTENT_UNFENCED,       QUO_MUTANT_HELD_ANEW,
         QUO_MUTANT_DECISION_FORGOTTEN, QUO_MUTANT_ANSWERED_HALF_CARRIED, QUO_MUTANT_INTENT_UNSHARED,
     };
-    (void)state;
     for (size_t i = 0; i < QUO_COUNT(mutants); i++) {
         quo_mutant_planted = mutants[i];
         uint64_t seed = 0;
@@ -429,13 +427,4 @@ static void every_mutant_is_caught(void **state)
         print_message("mutant %u: history %u: %s\n", (unsigned)i, (unsigned)seed, h.trouble);
     }
     quo_mutant_planted = QUO_MUTANT_NONE;
-}
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        cmocka_unit_test(every_transfer_is_whole),
-        cmocka_unit_test(every_mutant_is_caught),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

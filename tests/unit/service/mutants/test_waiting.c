@@ -38,6 +38,8 @@ static int teardown(void **state)
     return 0;
 }
 
+AROUND_EACH_TEST(setup, teardown);
+
 static bool is_news(void *context, const struct quo_response *response)
 {
     assert_ptr_equal(context, &a);
@@ -128,9 +130,8 @@ static quo_ticket wait_for_change(uint64_t known, uint32_t wait_ms)
     return ticket;
 }
 
-static void news_is_answered_at_once(void **state)
+TEST(news_is_answered_at_once)
 {
-    (void)state;
     w.held = 7;
     wait_for_change(5, WAIT_MS);
     take_frames();
@@ -139,9 +140,8 @@ static void news_is_answered_at_once(void **state)
     assert_int_equal(quo_service_in_flight(f.service), 0);
 }
 
-static void a_change_is_answered_when_it_is_told(void **state)
+TEST(a_change_is_answered_when_it_is_told)
 {
-    (void)state;
     w.held = 7;
     wait_for_change(7, WAIT_MS);
     pass(3000);
@@ -179,24 +179,21 @@ static bool hears_of_a_write_after_its_read(void)
     return a.calls == 1;
 }
 
-static void no_change_is_missed(void **state)
+TEST(no_change_is_missed)
 {
-    (void)state;
     assert_true(hears_of_a_write_after_its_read());
 }
 
-static void who_watches_after_the_read_misses_one(void **state)
+TEST(who_watches_after_the_read_misses_one)
 {
-    (void)state;
     quo_mutant_planted = QUO_MUTANT_WATCH_AFTER_READ;
     assert_false(hears_of_a_write_after_its_read());
     pass(QUO_WAIT_READ_MS);
     assert_int_equal(a.calls, 1);
 }
 
-static void it_reads_now_and_then_though_nobody_tells(void **state)
+TEST(it_reads_now_and_then_though_nobody_tells)
 {
-    (void)state;
     w.held = 7;
     wait_for_change(7, WAIT_MS);
     pass(1000);
@@ -220,9 +217,8 @@ static bool reads_again_soon(void)
     return a.calls == 1;
 }
 
-static void what_was_told_and_not_seen_is_looked_for(void **state)
+TEST(what_was_told_and_not_seen_is_looked_for)
 {
-    (void)state;
     assert_true(reads_again_soon());
     quo_mutant_planted = QUO_MUTANT_WAIT_SLEEPS_ON;
     assert_false(reads_again_soon());
@@ -240,18 +236,16 @@ static bool hears_that_the_value_is_gone(void)
     return a.calls == 1;
 }
 
-static void the_end_of_a_value_is_a_change(void **state)
+TEST(the_end_of_a_value_is_a_change)
 {
-    (void)state;
     assert_true(hears_that_the_value_is_gone());
     assert_int_equal(a.response.verdict, QUO_VERDICT_ABSENT);
     quo_mutant_planted = QUO_MUTANT_WAIT_OUTLIVES_VALUE;
     assert_false(hears_that_the_value_is_gone());
 }
 
-static void the_end_is_one_more_read(void **state)
+TEST(the_end_is_one_more_read)
 {
-    (void)state;
     w.held = 7;
     wait_for_change(7, 2000);
     pass(1800);
@@ -263,9 +257,8 @@ static void the_end_is_one_more_read(void **state)
     assert_int_equal(quo_service_deadline(f.service), UINT64_MAX);
 }
 
-static void a_failure_in_between_is_no_answer(void **state)
+TEST(a_failure_in_between_is_no_answer)
 {
-    (void)state;
     w.held = 7;
     wait_for_change(7, WAIT_MS);
     pass(0);
@@ -285,9 +278,8 @@ static void a_failure_in_between_is_no_answer(void **state)
     assert_int_equal(a.response.verdict, QUO_VERDICT_TIMEOUT);
 }
 
-static void waits_can_be_ended(void **state)
+TEST(waits_can_be_ended)
 {
-    (void)state;
     w.held = 7;
     quo_ticket ticket = wait_for_change(7, WAIT_MS);
     pass(500);
@@ -310,12 +302,11 @@ static void waits_can_be_ended(void **state)
     assert_int_equal(a.calls, 1);
 }
 
-static void so_many_wait_and_no_more(void **state)
+TEST(so_many_wait_and_no_more)
 {
     const struct quo_request request = fake_request(&f, QUO_REQUEST_GET, "key", QUO_LEVEL_EVENTUAL);
     quo_ticket ticket;
 
-    (void)state;
     w.known = NOTHING;
     w.held = NOTHING;
     for (uint32_t i = 0; i < QUO_WAITS_MAX; i++) {
@@ -330,24 +321,4 @@ static void so_many_wait_and_no_more(void **state)
     assert_int_equal(
         quo_service_wait(f.service, &request, WAIT_MS, is_news, keep_answer, &a, &ticket),
         QUO_BUSY);
-}
-
-#define CASE(test) cmocka_unit_test_setup_teardown(test, setup, teardown)
-
-int main(void)
-{
-    const struct CMUnitTest tests[] = {
-        CASE(news_is_answered_at_once),
-        CASE(a_change_is_answered_when_it_is_told),
-        CASE(no_change_is_missed),
-        CASE(who_watches_after_the_read_misses_one),
-        CASE(it_reads_now_and_then_though_nobody_tells),
-        CASE(what_was_told_and_not_seen_is_looked_for),
-        CASE(the_end_of_a_value_is_a_change),
-        CASE(the_end_is_one_more_read),
-        CASE(a_failure_in_between_is_no_answer),
-        CASE(waits_can_be_ended),
-        CASE(so_many_wait_and_no_more),
-    };
-    return cmocka_run_group_tests(tests, NULL, NULL);
 }

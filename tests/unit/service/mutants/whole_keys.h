@@ -4,15 +4,9 @@
 #ifndef QUO_TESTS_WHOLE_KEYS_H
 #define QUO_TESTS_WHOLE_KEYS_H
 
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stddef.h>
-#include <stdint.h>
-
-#include <cmocka.h>
-
 #include "proxy/change/change.h"
 #include "proxy/service/service.h"
+#include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
 enum { KEYS = 5, STRAYS = 16, RETENTION_S = 1, RECORD_MAX = 32768 };

@@ -1,0 +1,66 @@
+/* Tests in C, on top of cmocka. They register themselves and run in the order of their file.
+ *
+ *   AROUND_EACH_TEST(setup, teardown);
+ *
+ *   TEST(a_deleted_key_is_not_found)
+ *   {
+ *       struct fixture *fixture = *state;
+ *       ...
+ *   }
+ *
+ * A program needs a main() of its own only to do more than call tests_run().
+ */
+#ifndef QUORATE_TESTS_TEST_H
+#define QUORATE_TESTS_TEST_H
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include <cmocka.h>
+
+/* Either may be NULL. */
+struct test_fixture {
+    CMFixtureFunction setup, teardown;
+};
+
+extern struct test_fixture test_around_each, test_around_all;
+
+/* At most once each, anywhere in the file. */
+#define AROUND_EACH_TEST(setup, teardown) struct test_fixture test_around_each = {setup, teardown}
+#define AROUND_ALL_TESTS(setup, teardown) struct test_fixture test_around_all = {setup, teardown}
+
+#define TEST(name) TEST_WITH(name, test_around_each.setup, test_around_each.teardown)
+
+/* A test with another fixture than the rest of its file. */
+#define TEST_WITH(name, setup, teardown)                                                           \
+    TEST_BODY(name);                                                                               \
+    TEST_CASE(#name, name, setup, teardown, NULL)                                                  \
+    TEST_BODY(name)
+
+/* One run of a function that is declared above and may run several times. Its setup finds
+ * `first_state` in *state. */
+#define TEST_CASE(label, function, setup, teardown, first_state)                                   \
+    TEST_CASE_AT(__COUNTER__, label, function, setup, teardown, first_state)
+#define TEST_BODY(function) static void function(void **state __attribute__((unused)))
+
+/* Compilers promise no order of constructors, so each one knows its place. */
+#define TEST_CASE_AT(place, label, function, setup, teardown, first_state)                         \
+    __attribute__((constructor)) static void TEST_JOIN(test_register_, place)(void)                \
+    {                                                                                              \
+        test_register(place, (struct CMUnitTest){label, function, setup, teardown,                 \
+                                                 (void *)(uintptr_t)(first_state)});               \
+    }
+#define TEST_JOIN(first, second) first##second
+
+void test_register(size_t place, struct CMUnitTest test);
+
+/* Returns how many failed. */
+int tests_run(void);
+
+#endif
