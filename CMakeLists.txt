@@ -85,6 +85,12 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AN
     set(QUO_WHOLE ON)
 endif()
 
+# For what the simulator runs. With -fPIC, gcc inlines no function that other files can call.
+set(QUO_SIMULATED_OPTIONS)
+if(QUO_WHOLE)
+    set(QUO_SIMULATED_OPTIONS -O2 -fno-semantic-interposition)
+endif()
+
 # quo_layer(NAME folder [FOLDERS names...] DEPENDS libs...): one folder, with those of its own folders
 # that FOLDERS names, is one static library, which may include only what its DEPENDS bring. With tests
 # on, NAME_t is the same code with probes and switchable rules compiled in.
@@ -138,6 +144,7 @@ function(quo_pure_layer name folder)
         add_library(${name}_t STATIC EXCLUDE_FROM_ALL ${sources})
         target_include_directories(${name}_t PUBLIC ${CMAKE_SOURCE_DIR})
         target_compile_definitions(${name}_t PUBLIC QUO_TESTPOINTS=1)
+        target_compile_options(${name}_t PRIVATE ${QUO_SIMULATED_OPTIONS})
         set(depends ${ARG_DEPENDS})
         list(TRANSFORM depends REPLACE "^(quo_(base|version|map|rpc|replica|antientropy|handoff|gc|lives|server|background|coordinator|collection_rules|text|change|service|collections|listing|atomic|cluster_rules))$" "\\1_t")
         target_link_libraries(${name}_t PUBLIC quo_options ${depends})

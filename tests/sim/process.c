@@ -8,8 +8,7 @@
 #define BURIAL_TURNS_MAX 10000u
 #define TIMER_SPINS_MAX 1000u
 
-/* The loops of a proxy share its clocks. */
-struct sim_process *sim_process_clock(struct sim_process *p)
+static struct sim_process *clock_owner(struct sim_process *p)
 {
     const struct sim_swarm *s = &sim_world->swarm;
     bool is_loop = !p->is_node && s->seats && p->number < s->proxies;
@@ -18,7 +17,7 @@ struct sim_process *sim_process_clock(struct sim_process *p)
 
 static uint64_t mono_offset_us(struct sim_process *p)
 {
-    return sim_process_clock(p)->mono_offset_us;
+    return p->clock->mono_offset_us;
 }
 
 static uint64_t env_mono_us(struct quo_env *env)
@@ -28,7 +27,7 @@ static uint64_t env_mono_us(struct quo_env *env)
 
 uint64_t sim_process_wall_ms(struct sim_process *of)
 {
-    const struct sim_process *p = sim_process_clock(of);
+    const struct sim_process *p = of->clock;
     int64_t ms = (int64_t)(sim_world->now / SIM_MS);
     return (uint64_t)((int64_t)WALL_BASE_MS + ms + ms * p->drift_ppm / 1000000 + p->wall_offset_ms);
 }
@@ -57,6 +56,7 @@ void sim_process_init(struct sim_process *p, uint32_t index)
     p->index = index;
     p->is_node = index < SIM_NODES_MAX;
     p->number = p->is_node ? index : index - SIM_NODES_MAX;
+    p->clock = clock_owner(p);
     p->alive = p->dying = p->frozen = false;
     p->incarnation = 0;
     p->thawed_at = 0;

@@ -266,6 +266,7 @@ struct sim_process {
     bool dying;   /* being taken apart: nothing it does leaves it */
     uint32_t incarnation;
     struct sim_rng rng;
+    struct sim_process *clock; /* itself, or the first loop of its proxy: loops share clocks */
     uint64_t mono_offset_us;
     int64_t wall_offset_ms;
     int64_t drift_ppm;
@@ -707,8 +708,6 @@ static inline uint32_t sim_proxy_index(uint32_t number)
 extern struct sim *sim_world; /* the one that runs: ports have no other way to it */
 void sim_process_init(struct sim_process *process, uint32_t index);
 uint64_t sim_process_wall_ms(struct sim_process *process);
-/* Whose clocks it goes by. */
-struct sim_process *sim_process_clock(struct sim_process *process);
 /* With the map of this epoch. */
 void sim_process_start(struct sim_process *process, uint32_t epoch);
 /* Takes up a newer map while it runs. */

@@ -23,11 +23,15 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice record)
 static bool same_tree(const struct quo_tree *a, const struct quo_tree *b)
 {
     static const struct quo_tree empty;
+    if (a == NULL && b == NULL)
+        return true;
     a = a != NULL ? a : &empty;
     b = b != NULL ? b : &empty;
     if (!quo_tree_consistent(a) || !quo_tree_consistent(b) || a->root != b->root)
         return false;
     for (uint32_t branch = 0; branch < QUO_TREE_BRANCHES; branch++) {
+        if (a->leaves[branch] == NULL && b->leaves[branch] == NULL)
+            continue;
         uint64_t left[QUO_TREE_LEAVES] = {0}, right[QUO_TREE_LEAVES] = {0};
         quo_tree_add_leaves(a, branch, left);
         quo_tree_add_leaves(b, branch, right);
