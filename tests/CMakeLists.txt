@@ -10,6 +10,9 @@ add_library(quo_test STATIC support/test.c)
 target_include_directories(quo_test PUBLIC ${CMAKE_SOURCE_DIR})
 target_link_libraries(quo_test PUBLIC quo_options PkgConfig::CMOCKA)
 
+# Which rule is switched off, and how often each rare state was reached.
+target_sources(quo_base_t PRIVATE support/testpoints.c)
+
 # quo_tests(folder libs...): every test_*.c there is one cmocka program and one ctest entry.
 function(quo_tests folder)
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)

@@ -3,14 +3,12 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_executable(quorate-bench-load load.c answers.c requests.c samples.c)
 target_link_libraries(quorate-bench-load PRIVATE quo_options)
-add_executable(quorate-bench-delay delay.c)
-target_link_libraries(quorate-bench-delay PRIVATE quo_options)
 add_executable(quorate-bench-bare-h2o bare_h2o.c)
 target_link_libraries(quorate-bench-bare-h2o PRIVATE quo_options PkgConfig::H2O PkgConfig::OPENSSL)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 add_executable(quorate-bench-http2 http2.c requests.c samples.c)
 target_link_libraries(quorate-bench-http2 PRIVATE quo_options PkgConfig::NGHTTP2)
-set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-delay
+set_target_properties(quorate-bench-load quorate-bench-http2
     quorate-bench-bare-h2o PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_executable(bench.answers test_answers.c answers.c)

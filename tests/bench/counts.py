@@ -293,8 +293,8 @@ class SlowNodeCluster(BenchCluster):
         with open(self.slow.config, "a", encoding="utf-8") as config:
             config.write(f"listen : {{ port = {port}; }};\n")
         self.relay = subprocess.Popen(
-            [quorate_cluster.BIN / "quorate-bench-delay", str(self.slow.port), str(port),
-             str(self.SLOW_MS)], preexec_fn=quorate_cluster.die_with_parent)
+            quorate_cluster.delaying_relay(self.slow.port, port, self.SLOW_MS),
+            preexec_fn=quorate_cluster.die_with_parent)
         return super().__enter__()
 
     def __exit__(self, *error):

@@ -172,8 +172,8 @@ class Quorate(System):
                 with open(self.cluster.nodes[2].config, "a") as config:
                     config.write(f"listen : {{ port = {self.relay_port}; }};\n")
         if self.relay is not None:
-            self.spawn(BIN / "quorate-bench-delay", self.cluster.nodes[2].port, self.relay_port,
-                       self.relay)
+            self.spawn(*quorate_cluster.delaying_relay(self.cluster.nodes[2].port, self.relay_port,
+                                                       self.relay))
             self.await_port(self.cluster.nodes[2].port)
         self.cluster.start()
         self.port = self.cluster.proxies[0].http_port
@@ -460,7 +460,8 @@ def prepare():
     with open(log, "wb") as output:
         for command in (["cmake", "--preset", "release", "-S", ROOT, "-B", BIN],
                         ["cmake", "--build", BIN, "--target", "quorate-node", "quorate-proxy",
-                         "test-clock", *(f"quorate-bench-{name}" for name in tools())]):
+                         "test-clock", "chaos-relay",
+                         *(f"quorate-bench-{name}" for name in tools())]):
             if subprocess.run(command, cwd=ROOT, stdout=output, stderr=output).returncode != 0:
                 raise SystemExit(f"the build failed, see {log}")
 
@@ -469,4 +470,4 @@ def prepare():
 def tools():
     """Programs that are built to measure with. That of the engine is there where its source is."""
     engine = ["engine"] if (HERE / "engine.c").exists() else []
-    return ["load", "http2", "delay", "bare-h2o", *engine]
+    return ["load", "http2", "bare-h2o", *engine]

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""quorate-bench-load and quorate-bench-delay against servers whose behaviour is known."""
+"""quorate-bench-load and chaos-relay against servers whose behaviour is known."""
 import contextlib
 import json
 import os
@@ -175,8 +175,7 @@ class Delay(unittest.TestCase):
         self.addCleanup(ports.release)
         port, sent = ports.take(), os.urandom(300000)
         with Server(lambda number, request: request) as server:
-            relay = subprocess.Popen([BIN / "quorate-bench-delay", str(port), str(server.port),
-                                      "100"])
+            relay = subprocess.Popen(quorate_cluster.delaying_relay(port, server.port, 100))
             try:
                 quorate_cluster.wait_until(lambda: self.listens(port), 30, "the relay listens")
                 with socket.create_connection(("127.0.0.1", port), 60) as client:

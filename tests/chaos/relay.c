@@ -1,6 +1,6 @@
 /* Stands between a proxy and its nodes and makes links slow: delays, throttles, stalls.
  *
- *   chaos-relay LISTEN_PORT:HOST:PORT...
+ *   chaos-relay [--delay MS] LISTEN_PORT:HOST:PORT...
  *
  * Listens on loopback, one port a link. Orders come on stdin, one a line:
  *
@@ -10,6 +10,8 @@
  * and a delay below 0 stops the link altogether. An order holds for open connections too; bytes
  * already waiting keep their time. The order of bytes is never changed, as it is not on a TCP
  * connection. Ends when stdin ends.
+ *
+ * With --delay, every byte is that much later in both directions, and stdin is not read.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -29,7 +31,9 @@
 #define CONNECTIONS_MAX 256
 #define OWN_MARK 77 /* of connections to nodes, so that a packet filter can send others here */
 #define CHUNK 16384
-#define WAITING_MAX (512 * 1024) /* bytes on their way in one direction before reading stops */
+/* Bytes on their way in one direction before reading stops. A delay alone must not throttle. */
+#define WAITING_MAX (64 * 1024 * 1024)
+#define WAITING_THROTTLED_MAX (512 * 1024)
 
 struct order {
     int64_t delay_us; /* < 0: nothing passes */
@@ -69,6 +73,7 @@ static struct link links[LINKS_MAX];
 static size_t link_count;
 static struct connection *connections[CONNECTIONS_MAX];
 static size_t connection_count;
+static bool takes_orders = true;
 
 static int64_t now_us(void)
 {
@@ -120,7 +125,8 @@ static void accept_one(struct link *link)
         die("too many connections");
     no_delay(from);
     no_delay(to);
-    if (setsockopt(to, SOL_SOCKET, SO_MARK, &mark, sizeof mark) != 0)
+    /* It takes rights, and a fixed delay needs no packet filter. */
+    if (takes_orders && setsockopt(to, SOL_SOCKET, SO_MARK, &mark, sizeof mark) != 0)
         die("SO_MARK");
     struct connection *c = calloc(1, sizeof *c);
     if (c == NULL)
@@ -220,7 +226,8 @@ static void wish(const struct connection *c, struct pollfd out[2], int64_t now, 
 {
     for (int i = 0; i < 2; i++) {
         const struct flow *flow = &c->flows[i];
-        if (!c->connecting && passes(c, i) && !flow->ended && flow->waiting < WAITING_MAX)
+        const size_t room = c->link->orders[i].rate > 0 ? WAITING_THROTTLED_MAX : WAITING_MAX;
+        if (!c->connecting && passes(c, i) && !flow->ended && flow->waiting < room)
             out[i].events |= POLLIN;
         if (c->connecting || !passes(c, i) || flow->head == NULL)
             continue;
@@ -299,7 +306,7 @@ static bool turn(void)
     size_t base = 1 + link_count, count = connection_count;
     int64_t now = now_us(), wake = now + 1000000;
 
-    polled[0] = (struct pollfd){.fd = STDIN_FILENO, .events = POLLIN};
+    polled[0] = (struct pollfd){.fd = takes_orders ? STDIN_FILENO : -1, .events = POLLIN};
     for (size_t i = 0; i < link_count; i++)
         polled[1 + i] = (struct pollfd){.fd = links[i].listener, .events = POLLIN};
     for (size_t i = 0; i < count; i++) {
@@ -328,15 +335,27 @@ static bool turn(void)
 
 int main(int argc, char **argv)
 {
+    struct order first = {0};
+
+    if (argc > 2 && strcmp(argv[1], "--delay") == 0) {
+        first.delay_us = 1000 * strtoll(argv[2], NULL, 10);
+        takes_orders = false;
+        argc -= 2;
+        argv += 2;
+    }
     if (argc < 2 || argc - 1 > LINKS_MAX) {
-        fprintf(stderr, "usage: chaos-relay LISTEN_PORT:HOST:PORT...\n");
+        fprintf(stderr, "usage: chaos-relay [--delay MS] LISTEN_PORT:HOST:PORT...\n");
         return 2;
     }
-    for (; link_count < (size_t)argc - 1; link_count++)
+    for (; link_count < (size_t)argc - 1; link_count++) {
         start_link(&links[link_count], argv[link_count + 1]);
-    fcntl(STDIN_FILENO, F_SETFL, O_NONBLOCK);
-    puts("ready");
-    fflush(stdout);
+        links[link_count].orders[0] = links[link_count].orders[1] = first;
+    }
+    if (takes_orders) {
+        fcntl(STDIN_FILENO, F_SETFL, O_NONBLOCK);
+        puts("ready");
+        fflush(stdout);
+    }
     while (turn())
         continue;
     return 0;

@@ -136,6 +136,11 @@ class Ports:
             lock.close()
 
 
+def delaying_relay(port, to_port, ms):
+    """The command of a relay on loopback that passes every byte on so much later."""
+    return [BIN / "tests/chaos/chaos-relay", "--delay", str(ms), f"{port}:127.0.0.1:{to_port}"]
+
+
 def die_with_parent():
     _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 

@@ -40,6 +40,19 @@ static inline struct quo_namespace *small_map_add_namespace(struct quo_map *map,
     return ns;
 }
 
+/* Of three replicas, whose operations time out after a second. */
+static inline struct quo_namespace *small_map_add_kind(struct quo_map *map, uint32_t id,
+                                                       enum quo_kind kind, uint32_t value_max)
+{
+    struct quo_namespace *ns = small_map_add_namespace(map, id, quo_kind_name(kind), 3);
+
+    ns->kind = kind;
+    ns->timeout_ms = 1000;
+    ns->value_max = value_max;
+    ns->retention_s = 600;
+    return ns;
+}
+
 /* Without namespaces. The nodes are node-1 to node-3, with replica ids from `first` on. */
 static inline void small_map_begin(struct quo_map *map, uint32_t epoch, uint32_t partitions,
                                    uint64_t first)

@@ -1,4 +1,4 @@
-/* A storage node's server with a memory engine, a transport that keeps the replies and a mailbox
+/* A storage node's server with a memory engine, a transport that keeps every frame and a mailbox
  * that runs when the test says so. Time stands still unless the test moves it. */
 #ifndef QUORATE_TESTS_SERVER_HARNESS_H
 #define QUORATE_TESTS_SERVER_HARNESS_H
@@ -24,6 +24,17 @@ struct sent_reply {
     uint8_t *body;
 };
 
+/* What a server sends besides replies. */
+struct sent_other {
+    uint64_t peer, id;
+    union { /* these borrow from body */
+        struct quo_msg_scanned scanned;
+        struct quo_msg_listed listed;
+        struct quo_msg_woken woken;
+    };
+    uint8_t *body;
+};
+
 struct harness {
     struct quo_env env;
     struct quo_mailbox mailbox;
@@ -42,6 +53,9 @@ struct harness {
 
     struct sent_reply *replies;
     size_t reply_count, reply_capacity;
+    uint8_t other_type; /* the only type of message that may be sent besides replies */
+    struct sent_other *others;
+    size_t other_count;
     uint8_t *reserved;
     size_t reserved_len;
     enum quo_status refuse; /* what reserve returns instead, if not QUO_OK */
@@ -85,12 +99,31 @@ static inline enum quo_status harness_reserve(struct quo_transport *transport, u
     *ret_body = h->reserved;
     return QUO_OK;
 }
+static inline void harness_keep_other(struct harness *h, uint64_t peer, uint64_t id)
+{
+    const struct quo_slice body = quo_slice(h->reserved, h->reserved_len);
+
+    h->others = realloc(h->others, (h->other_count + 1) * sizeof *h->others);
+    struct sent_other *sent = &h->others[h->other_count++];
+    *sent = (struct sent_other){.peer = peer, .id = id, .body = h->reserved};
+    h->reserved = NULL;
+    if (h->other_type == QUO_MESSAGE_SCANNED)
+        assert_int_equal(quo_msg_scanned_decode(body, &sent->scanned), QUO_OK);
+    else if (h->other_type == QUO_MESSAGE_LISTED)
+        assert_int_equal(quo_msg_listed_decode(body, &sent->listed), QUO_OK);
+    else if (h->other_type == QUO_MESSAGE_WOKEN)
+        assert_int_equal(quo_msg_woken_decode(body, &sent->woken), QUO_OK);
+}
 static inline void harness_seal(struct quo_transport *transport, uint64_t peer, uint8_t type,
                                 uint64_t id)
 {
     struct harness *h = QUO_CONTAINER_OF(transport, struct harness, transport);
     assert_non_null(h->reserved);
-    assert_int_equal(type, QUO_MESSAGE_REPLY);
+    if (type != QUO_MESSAGE_REPLY) {
+        assert_int_equal(type, h->other_type);
+        harness_keep_other(h, peer, id);
+        return;
+    }
     if (h->reply_count == h->reply_capacity) {
         h->reply_capacity = h->reply_capacity * 2 + 64;
         h->replies = realloc(h->replies, h->reply_capacity * sizeof *h->replies);
@@ -253,9 +286,27 @@ static inline void harness_stop(struct harness *h)
     for (size_t i = 0; i < h->reply_count; i++)
         free(h->replies[i].body);
     free(h->replies);
+    for (size_t i = 0; i < h->other_count; i++)
+        free(h->others[i].body);
+    free(h->others);
     free(h->map);
     assert_null(h->reserved);
 }
+
+static inline int harness_setup(void **state)
+{
+    static struct harness h;
+    harness_start(&h);
+    *state = &h;
+    return 0;
+}
+static inline int harness_teardown(void **state)
+{
+    harness_stop(*state);
+    return 0;
+}
+/* A test that finds a started harness in *state. */
+#define SERVER_TEST(name) TEST_WITH(name, harness_setup, harness_teardown)
 
 /* Requests */
 
@@ -435,6 +486,12 @@ static inline const struct quo_msg_reply *reply_to(const struct harness *h, uint
         found = &h->replies[i].reply;
     }
     return found;
+}
+static inline const struct sent_other *last_other(const struct harness *h)
+{
+    assert_true(h->other_count > 0);
+    assert_int_equal(h->others[h->other_count - 1].peer, 77);
+    return &h->others[h->other_count - 1];
 }
 static inline bool answered(const struct harness *h, uint64_t id)
 {

@@ -42,98 +42,88 @@ static void expect_counts(const struct asker *asker, uint32_t answers, uint32_t 
     assert_int_equal(asker->expiries, expiries);
 }
 
-TEST(test_each_answer_finds_its_question)
+SERVER_TEST(test_each_answer_finds_its_question)
 {
-    struct harness h;
+    struct harness *h = *state;
     struct asker askers[3] = {{.answers = 0}};
     uint64_t ids[3];
-    harness_start(&h);
     for (size_t i = 0; i < QUO_COUNT(askers); i++)
-        ids[i] = ask_once(&h, &askers[i]);
-    answer_with(&h, ids[1], QUO_NACK);
-    answer_with(&h, ids[2], QUO_OK);
-    answer_with(&h, ids[2], QUO_BUSY); /* nobody waits for it any more */
+        ids[i] = ask_once(h, &askers[i]);
+    answer_with(h, ids[1], QUO_NACK);
+    answer_with(h, ids[2], QUO_OK);
+    answer_with(h, ids[2], QUO_BUSY); /* nobody waits for it any more */
     expect_counts(&askers[0], 0, 0);
     expect_counts(&askers[1], 1, 0);
     expect_counts(&askers[2], 1, 0);
     assert_int_equal(askers[1].status, QUO_NACK);
     assert_int_equal(askers[2].status, QUO_OK);
-    answer_with(&h, ids[0], QUO_OK);
+    answer_with(h, ids[0], QUO_OK);
     expect_counts(&askers[0], 1, 0);
-    harness_stop(&h);
 }
 
-TEST(test_a_question_expires)
+SERVER_TEST(test_a_question_expires)
 {
-    struct harness h;
+    struct harness *h = *state;
     struct asker late = {.answers = 0}, in_time = {.answers = 0};
-    harness_start(&h);
-    const uint64_t late_id = ask_once(&h, &late), id = ask_once(&h, &in_time);
-    h.mono_us += WAIT_US - 1;
-    turn(&h);
-    answer_with(&h, id, QUO_OK);
-    assert_int_equal(quo_server_deadline(h.server), h.mono_us + 1);
-    h.mono_us++;
-    turn(&h);
-    answer_with(&h, late_id, QUO_OK);
+    const uint64_t late_id = ask_once(h, &late), id = ask_once(h, &in_time);
+    h->mono_us += WAIT_US - 1;
+    turn(h);
+    answer_with(h, id, QUO_OK);
+    assert_int_equal(quo_server_deadline(h->server), h->mono_us + 1);
+    h->mono_us++;
+    turn(h);
+    answer_with(h, late_id, QUO_OK);
     expect_counts(&late, 0, 1);
     expect_counts(&in_time, 1, 0);
-    harness_stop(&h);
 }
 
-TEST(test_an_expiry_may_ask_and_end_others)
+SERVER_TEST(test_an_expiry_may_ask_and_end_others)
 {
-    struct harness h;
+    struct harness *h = *state;
     struct asker first = {.answers = 0}, second = {.answers = 0};
-    harness_start(&h);
     first.next = &second;
-    ask_once(&h, &first);
-    ask_once(&h, &second);
-    h.mono_us += WAIT_US;
-    turn(&h);
+    ask_once(h, &first);
+    ask_once(h, &second);
+    h->mono_us += WAIT_US;
+    turn(h);
     /* The second one was asked anew before it was its turn to expire. */
     expect_counts(&first, 0, 1);
     expect_counts(&second, 0, 0);
-    h.mono_us += WAIT_US;
-    turn(&h);
+    h->mono_us += WAIT_US;
+    turn(h);
     expect_counts(&second, 0, 1);
-    harness_stop(&h);
 }
 
-TEST(test_nobody_hears_of_a_question_that_was_ended)
+SERVER_TEST(test_nobody_hears_of_a_question_that_was_ended)
 {
-    struct harness h;
+    struct harness *h = *state;
     struct asker asker = {.answers = 0};
-    harness_start(&h);
-    const uint64_t id = ask_once(&h, &asker);
-    quo_ask_end(h.server, &asker.question);
-    quo_ask_end(h.server, &asker.question);
-    answer_with(&h, id, QUO_OK);
-    const uint64_t before = ask_once(&h, &asker), after = ask_once(&h, &asker);
-    answer_with(&h, before, QUO_OK);
+    const uint64_t id = ask_once(h, &asker);
+    quo_ask_end(h->server, &asker.question);
+    quo_ask_end(h->server, &asker.question);
+    answer_with(h, id, QUO_OK);
+    const uint64_t before = ask_once(h, &asker), after = ask_once(h, &asker);
+    answer_with(h, before, QUO_OK);
     expect_counts(&asker, 0, 0);
-    answer_with(&h, after, QUO_OK);
+    answer_with(h, after, QUO_OK);
     expect_counts(&asker, 1, 0);
-    harness_stop(&h);
 }
 
 /* As with the records of a page, some of which are refused before the next one is given. */
-TEST(test_writes_share_a_question)
+SERVER_TEST(test_writes_share_a_question)
 {
-    struct harness h;
+    struct harness *h = *state;
     struct asker asker = {.answers = 0};
-    harness_start(&h);
-    const uint64_t id = ask_once(&h, &asker);
+    const uint64_t id = ask_once(h, &asker);
     for (int i = 0; i < 3; i++) {
         asker.question.waits++;
         if (i == 0)
-            answer_with(&h, id, QUO_SUPERSEDED);
+            answer_with(h, id, QUO_SUPERSEDED);
     }
-    quo_ask_count_down(h.server, &asker.question);
+    quo_ask_count_down(h->server, &asker.question);
     assert_int_equal(asker.question.waits, 2);
     for (int i = 0; i < 4; i++)
-        answer_with(&h, id, QUO_OK);
+        answer_with(h, id, QUO_OK);
     expect_counts(&asker, 3, 0);
     assert_int_equal(asker.question.waits, 0);
-    harness_stop(&h);
 }

@@ -89,50 +89,46 @@ static void start_with(struct harness *h, uint64_t n)
     expect_version(h, h->last_id, QUO_OK, n, true);
 }
 
-TEST(test_promise_is_answered_when_it_outlasts_a_crash)
+SERVER_TEST(test_promise_is_answered_when_it_outlasts_a_crash)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t id = prep(&h, "a", 5);
-    assert_false(answered(&h, id));
-    turn(&h);
-    assert_false(answered(&h, id));
-    turn(&h);
-    expect_promised(&h, id, QUO_OK, 0, 5);
-    assert_int_equal(expect(&h, id, QUO_OK)->flags, QUO_REPLY_DURABLE);
+    struct harness *h = *state;
+    uint64_t id = prep(h, "a", 5);
+    assert_false(answered(h, id));
+    turn(h);
+    assert_false(answered(h, id));
+    turn(h);
+    expect_promised(h, id, QUO_OK, 0, 5);
+    assert_int_equal(expect(h, id, QUO_OK)->flags, QUO_REPLY_DURABLE);
     /* The horizon is on disk, and the promise is not. */
-    assert_int_equal(kept(&h), 0);
-    assert_int_equal(STAT(&h, prepares), 1);
-    assert_int_equal(STAT(&h, promises), 0);
-    assert_int_equal(STAT(&h, committed), 0);
-    restart(&h);
-    assert_int_equal(kept(&h), 1);
-    expect_promised(&h, prep(&h, "a", 5), QUO_NACK, 0, 5);
-    expect_promised(&h, acc(&h, "a", 4), QUO_NACK, 0, 5);
-    harness_stop(&h);
+    assert_int_equal(kept(h), 0);
+    assert_int_equal(STAT(h, prepares), 1);
+    assert_int_equal(STAT(h, promises), 0);
+    assert_int_equal(STAT(h, committed), 0);
+    restart(h);
+    assert_int_equal(kept(h), 1);
+    expect_promised(h, prep(h, "a", 5), QUO_NACK, 0, 5);
+    expect_promised(h, acc(h, "a", 4), QUO_NACK, 0, 5);
 }
 
-TEST(test_acc_is_answered_when_it_is_on_disk)
+SERVER_TEST(test_acc_is_answered_when_it_is_on_disk)
 {
-    struct harness h;
-    harness_start(&h);
-    prep(&h, "a", 5);
-    settle(&h);
-    uint64_t id = acc(&h, "a", 5);
-    turn(&h);
-    assert_false(answered(&h, id));
-    expect_version(&h, query_of(&h, NS_CAS, "a", 0), QUO_OK, 0, true);
-    turn(&h);
-    expect_promised(&h, id, QUO_OK, 5, 5);
-    assert_int_equal(expect(&h, id, QUO_OK)->flags, QUO_REPLY_DURABLE);
-    assert_int_equal(kept(&h), 0); /* the record stands for the promise */
-    assert_int_equal(STAT(&h, accepts), 1);
-    assert_int_equal(STAT(&h, committed), 1);
-    restart(&h);
-    expect_promised(&h, prep(&h, "a", 5), QUO_NACK, 5, 5);
-    expect_promised(&h, acc(&h, "a", 4), QUO_NACK, 5, 5);
-    expect_promised(&h, acc(&h, "a", 5), QUO_OK, 5, 5);
-    harness_stop(&h);
+    struct harness *h = *state;
+    prep(h, "a", 5);
+    settle(h);
+    uint64_t id = acc(h, "a", 5);
+    turn(h);
+    assert_false(answered(h, id));
+    expect_version(h, query_of(h, NS_CAS, "a", 0), QUO_OK, 0, true);
+    turn(h);
+    expect_promised(h, id, QUO_OK, 5, 5);
+    assert_int_equal(expect(h, id, QUO_OK)->flags, QUO_REPLY_DURABLE);
+    assert_int_equal(kept(h), 0); /* the record stands for the promise */
+    assert_int_equal(STAT(h, accepts), 1);
+    assert_int_equal(STAT(h, committed), 1);
+    restart(h);
+    expect_promised(h, prep(h, "a", 5), QUO_NACK, 5, 5);
+    expect_promised(h, acc(h, "a", 4), QUO_NACK, 5, 5);
+    expect_promised(h, acc(h, "a", 5), QUO_OK, 5, 5);
 }
 
 TEST(test_promise_shows_the_record)
@@ -264,67 +260,61 @@ TEST(test_promise_that_waited_may_have_come_too_late)
     harness_stop(&h);
 }
 
-TEST(test_promise_waits_for_a_blind_record)
+SERVER_TEST(test_promise_waits_for_a_blind_record)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     uint64_t five = 5;
-    put_value(&h, NS_MIXED, "a", 5, 0, quo_slice(&five, sizeof five));
-    uint64_t promised = prep_of(&h, NS_MIXED, "a", 7, 100);
-    settle(&h);
-    expect_record(&h, promised, 5);
-    expect_promised(&h, promised, QUO_OK, 5, 7);
-    harness_stop(&h);
+    put_value(h, NS_MIXED, "a", 5, 0, quo_slice(&five, sizeof five));
+    uint64_t promised = prep_of(h, NS_MIXED, "a", 7, 100);
+    settle(h);
+    expect_record(h, promised, 5);
+    expect_promised(h, promised, QUO_OK, 5, 7);
 }
 
-TEST(test_acc_again)
+SERVER_TEST(test_acc_again)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t first = acc(&h, "a", 5);
-    uint64_t copy = acc(&h, "a", 5);
-    uint64_t other = acc_value(&h, NS_CAS, "a", 5, 0, quo_slice_of("other"));
-    assert_false(answered(&h, copy)); /* it is not on disk */
-    expect(&h, other, QUO_CORRUPT);
-    settle(&h);
-    expect_version(&h, first, QUO_OK, 5, true);
-    expect_version(&h, copy, QUO_OK, 5, true);
-    prep(&h, "a", 9);
+    struct harness *h = *state;
+    uint64_t first = acc(h, "a", 5);
+    uint64_t copy = acc(h, "a", 5);
+    uint64_t other = acc_value(h, NS_CAS, "a", 5, 0, quo_slice_of("other"));
+    assert_false(answered(h, copy)); /* it is not on disk */
+    expect(h, other, QUO_CORRUPT);
+    settle(h);
+    expect_version(h, first, QUO_OK, 5, true);
+    expect_version(h, copy, QUO_OK, 5, true);
+    prep(h, "a", 9);
     /* The record is on disk, whatever is promised beside it. */
-    expect_promised(&h, acc(&h, "a", 5), QUO_OK, 5, 9);
-    expect(&h, acc_value(&h, NS_CAS, "a", 5, 0, quo_slice_of("other")), QUO_CORRUPT);
-    settle(&h);
-    expect_promised(&h, acc(&h, "a", 5), QUO_OK, 5, 9);
-    expect(&h, acc_value(&h, NS_CAS, "a", 5, 0, quo_slice_of("other")), QUO_CORRUPT);
-    harness_stop(&h);
+    expect_promised(h, acc(h, "a", 5), QUO_OK, 5, 9);
+    expect(h, acc_value(h, NS_CAS, "a", 5, 0, quo_slice_of("other")), QUO_CORRUPT);
+    settle(h);
+    expect_promised(h, acc(h, "a", 5), QUO_OK, 5, 9);
+    expect(h, acc_value(h, NS_CAS, "a", 5, 0, quo_slice_of("other")), QUO_CORRUPT);
 }
 
-TEST(test_next_is_promised_by_what_stores)
+SERVER_TEST(test_next_is_promised_by_what_stores)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     uint64_t five = 5;
     struct quo_slice value = quo_slice(&five, sizeof five);
-    uint64_t first = acc_value(&h, NS_CAS, "a", 5, 9, value);
-    uint64_t copy = acc_value(&h, NS_CAS, "a", 5, 9, value);
-    settle(&h);
-    expect_promised(&h, first, QUO_OK, 5, 9);
-    expect_promised(&h, copy, QUO_OK, 5, 9);
-    assert_int_equal(expect(&h, first, QUO_OK)->flags, QUO_REPLY_DURABLE | QUO_REPLY_NEXT);
-    assert_int_equal(expect(&h, copy, QUO_OK)->flags, QUO_REPLY_DURABLE);
-    assert_int_equal(kept(&h), 0);
-    restart(&h);
-    assert_int_equal(kept(&h), 1);
-    expect_promised(&h, acc(&h, "a", 8), QUO_NACK, 5, 9);
-    uint64_t warm = acc_value(&h, NS_CAS, "a", 9, 12, value);
-    settle(&h);
-    expect_promised(&h, warm, QUO_OK, 9, 12);
-    uint64_t last = acc(&h, "a", 12);
-    settle(&h);
-    expect_promised(&h, last, QUO_OK, 12, 12);
-    assert_int_equal(kept(&h), 1); /* it is not deleted for saying no more than the record */
-    assert_int_equal(STAT(&h, promises), 0); /* since the restart */
-    harness_stop(&h);
+    uint64_t first = acc_value(h, NS_CAS, "a", 5, 9, value);
+    uint64_t copy = acc_value(h, NS_CAS, "a", 5, 9, value);
+    settle(h);
+    expect_promised(h, first, QUO_OK, 5, 9);
+    expect_promised(h, copy, QUO_OK, 5, 9);
+    assert_int_equal(expect(h, first, QUO_OK)->flags, QUO_REPLY_DURABLE | QUO_REPLY_NEXT);
+    assert_int_equal(expect(h, copy, QUO_OK)->flags, QUO_REPLY_DURABLE);
+    assert_int_equal(kept(h), 0);
+    restart(h);
+    assert_int_equal(kept(h), 1);
+    expect_promised(h, acc(h, "a", 8), QUO_NACK, 5, 9);
+    uint64_t warm = acc_value(h, NS_CAS, "a", 9, 12, value);
+    settle(h);
+    expect_promised(h, warm, QUO_OK, 9, 12);
+    uint64_t last = acc(h, "a", 12);
+    settle(h);
+    expect_promised(h, last, QUO_OK, 12, 12);
+    assert_int_equal(kept(h), 1); /* it is not deleted for saying no more than the record */
+    assert_int_equal(STAT(h, promises), 0); /* since the restart */
 }
 
 TEST(test_blind_write_over_a_proposal)
@@ -353,16 +343,14 @@ TEST(test_blind_write_over_a_proposal)
     }
 }
 
-TEST(test_acc_superseded_by_what_is_not_on_disk_waits)
+SERVER_TEST(test_acc_superseded_by_what_is_not_on_disk_waits)
 {
-    struct harness h;
-    harness_start(&h);
-    put_value(&h, NS_MIXED, "a", 9, 0, quo_slice_of("x"));
-    uint64_t id = acc_value(&h, NS_MIXED, "a", 6, 0, quo_slice_of("x"));
-    assert_false(answered(&h, id));
-    settle(&h);
-    expect_version(&h, id, QUO_SUPERSEDED, 9, true);
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_value(h, NS_MIXED, "a", 9, 0, quo_slice_of("x"));
+    uint64_t id = acc_value(h, NS_MIXED, "a", 6, 0, quo_slice_of("x"));
+    assert_false(answered(h, id));
+    settle(h);
+    expect_version(h, id, QUO_SUPERSEDED, 9, true);
 }
 
 TEST(test_what_a_crash_takes)
@@ -469,19 +457,17 @@ TEST(test_loads_and_reads_that_fail)
     }
 }
 
-TEST(test_promise_read_from_disk_alone)
+SERVER_TEST(test_promise_read_from_disk_alone)
 {
-    struct harness h;
-    harness_start(&h);
-    prep(&h, "a", 5);
-    settle(&h);
-    restart(&h);
-    faults(&h)->get_would_block = true;
-    uint64_t low = prep(&h, "a", 4), high = prep(&h, "a", 6);
-    settle(&h);
-    expect_promised(&h, low, QUO_NACK, 0, 5);
-    expect_promised(&h, high, QUO_OK, 0, 6);
-    harness_stop(&h);
+    struct harness *h = *state;
+    prep(h, "a", 5);
+    settle(h);
+    restart(h);
+    faults(h)->get_would_block = true;
+    uint64_t low = prep(h, "a", 4), high = prep(h, "a", 6);
+    settle(h);
+    expect_promised(h, low, QUO_NACK, 0, 5);
+    expect_promised(h, high, QUO_OK, 0, 6);
 }
 
 TEST(test_newer_epoch_is_on_disk_before_a_promise)

@@ -20,312 +20,280 @@ static enum quo_status restart(struct harness *h, char *why, size_t why_size)
     return status;
 }
 
-TEST(test_old_epoch_is_refused_with_ours)
+SERVER_TEST(test_old_epoch_is_refused_with_ours)
 {
-    struct harness h;
+    struct harness *h = *state;
     char why[200];
-    harness_start(&h);
-    map_fill(h.map, 4);
-    assert_int_equal(restart(&h, why, sizeof why), QUO_OK);
-    uint64_t ids[] = {put_synced(&h, "a", 1), query(&h, "a")};
+    map_fill(h->map, 4);
+    assert_int_equal(restart(h, why, sizeof why), QUO_OK);
+    uint64_t ids[] = {put_synced(h, "a", 1), query(h, "a")};
     for (size_t i = 0; i < QUO_COUNT(ids); i++) {
-        const struct quo_msg_reply *reply = expect(&h, ids[i], QUO_WRONG_EPOCH);
+        const struct quo_msg_reply *reply = expect(h, ids[i], QUO_WRONG_EPOCH);
         struct quo_entry entry;
         assert_int_equal(quo_entry_decode(reply->entry, &entry), QUO_OK);
-        assert_true(quo_entry_equal(&entry, &h.map->entries[h.partition]));
+        assert_true(quo_entry_equal(&entry, &h->map->entries[h->partition]));
     }
-    assert_int_equal(STAT(&h, wrong_epochs), 2);
-    assert_true(quo_server_idle(h.server));
-    harness_stop(&h);
+    assert_int_equal(STAT(h, wrong_epochs), 2);
+    assert_true(quo_server_idle(h->server));
 }
 
-TEST(test_newer_epoch_is_adopted_before_any_answer)
+SERVER_TEST(test_newer_epoch_is_adopted_before_any_answer)
 {
-    struct harness h;
-    harness_start(&h);
-    h.entry.epoch = 2;
-    uint64_t read = query(&h, "a");
-    uint64_t careless = put(&h, "a", 1, 0);
-    uint64_t synced = put_synced(&h, "b", 1);
-    uint64_t another_read = query(&h, "a");
-    assert_int_equal(h.reply_count, 0);
-    assert_int_equal(STAT(&h, adopted), 1);
-    h.entry.epoch = 1;
-    uint64_t older = put_synced(&h, "a", 3);
-    turn(&h);
-    assert_int_equal(h.reply_count, 0);
-    turn(&h);
-    expect(&h, older, QUO_WRONG_EPOCH);
+    struct harness *h = *state;
+    h->entry.epoch = 2;
+    uint64_t read = query(h, "a");
+    uint64_t careless = put(h, "a", 1, 0);
+    uint64_t synced = put_synced(h, "b", 1);
+    uint64_t another_read = query(h, "a");
+    assert_int_equal(h->reply_count, 0);
+    assert_int_equal(STAT(h, adopted), 1);
+    h->entry.epoch = 1;
+    uint64_t older = put_synced(h, "a", 3);
+    turn(h);
+    assert_int_equal(h->reply_count, 0);
+    turn(h);
+    expect(h, older, QUO_WRONG_EPOCH);
     /* Read when the epoch was on disk, so with the write that came along with it. */
-    expect_version(&h, read, QUO_OK, 1, true);
-    expect_version(&h, another_read, QUO_OK, 1, true);
-    expect_version(&h, careless, QUO_OK, 1, true);
-    expect_version(&h, synced, QUO_OK, 1, true);
-    h.entry.epoch = 2;
-    expect_shown(&h, "a", 1);
-    assert_int_equal(STAT(&h, adopted), 1);
-    harness_stop(&h);
+    expect_version(h, read, QUO_OK, 1, true);
+    expect_version(h, another_read, QUO_OK, 1, true);
+    expect_version(h, careless, QUO_OK, 1, true);
+    expect_version(h, synced, QUO_OK, 1, true);
+    h->entry.epoch = 2;
+    expect_shown(h, "a", 1);
+    assert_int_equal(STAT(h, adopted), 1);
 }
 
-TEST(test_reads_of_the_epoch_before_do_not_wait)
+SERVER_TEST(test_reads_of_the_epoch_before_do_not_wait)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "a", 7);
-    settle(&h);
-    h.entry.epoch = 2;
-    uint64_t newer = put_synced(&h, "a", 8);
-    h.entry.epoch = 1;
-    expect_shown(&h, "a", 7);
-    quo_server_end_turn(h.server); /* the adoption is under way */
-    expect_shown(&h, "a", 7);
-    uint64_t write = put_synced(&h, "a", 9);
-    assert_false(answered(&h, write));
-    settle(&h);
+    struct harness *h = *state;
+    put_synced(h, "a", 7);
+    settle(h);
+    h->entry.epoch = 2;
+    uint64_t newer = put_synced(h, "a", 8);
+    h->entry.epoch = 1;
+    expect_shown(h, "a", 7);
+    quo_server_end_turn(h->server); /* the adoption is under way */
+    expect_shown(h, "a", 7);
+    uint64_t write = put_synced(h, "a", 9);
+    assert_false(answered(h, write));
+    settle(h);
     /* It is over with the first answer of the new one. */
-    expect_version(&h, newer, QUO_OK, 8, true);
-    expect(&h, write, QUO_WRONG_EPOCH);
-    expect(&h, query(&h, "a"), QUO_WRONG_EPOCH);
-    harness_stop(&h);
+    expect_version(h, newer, QUO_OK, 8, true);
+    expect(h, write, QUO_WRONG_EPOCH);
+    expect(h, query(h, "a"), QUO_WRONG_EPOCH);
 }
 
-TEST(test_reads_wait_where_two_epochs_are_on_the_way)
+SERVER_TEST(test_reads_wait_where_two_epochs_are_on_the_way)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     for (uint32_t epoch = 2; epoch <= 3; epoch++) {
-        h.entry.epoch = epoch;
-        query(&h, "a");
-        quo_server_end_turn(h.server);
+        h->entry.epoch = epoch;
+        query(h, "a");
+        quo_server_end_turn(h->server);
     }
     uint64_t reads[2];
     for (uint32_t epoch = 1; epoch <= 2; epoch++) {
-        h.entry.epoch = epoch;
-        reads[epoch - 1] = query(&h, "a");
-        assert_false(answered(&h, reads[epoch - 1]));
+        h->entry.epoch = epoch;
+        reads[epoch - 1] = query(h, "a");
+        assert_false(answered(h, reads[epoch - 1]));
     }
-    settle(&h);
+    settle(h);
     for (size_t i = 0; i < QUO_COUNT(reads); i++)
-        expect(&h, reads[i], QUO_WRONG_EPOCH);
-    harness_stop(&h);
+        expect(h, reads[i], QUO_WRONG_EPOCH);
 }
 
-TEST(test_other_partitions_keep_theirs)
+SERVER_TEST(test_other_partitions_keep_theirs)
 {
-    struct harness h;
-    harness_start(&h);
-    h.entry.epoch = 2;
-    uint64_t read = query(&h, "a");
-    h.partition = 5;
-    h.entry.epoch = 1;
-    expect_shown(&h, "a", 0);
-    uint64_t careless = put(&h, "a", 1, 0);
-    expect_version(&h, careless, QUO_OK, 1, false);
-    assert_false(answered(&h, read));
-    harness_stop(&h);
+    struct harness *h = *state;
+    h->entry.epoch = 2;
+    uint64_t read = query(h, "a");
+    h->partition = 5;
+    h->entry.epoch = 1;
+    expect_shown(h, "a", 0);
+    uint64_t careless = put(h, "a", 1, 0);
+    expect_version(h, careless, QUO_OK, 1, false);
+    assert_false(answered(h, read));
 }
 
-TEST(test_reads_wait_for_writes_of_the_epoch_before)
+SERVER_TEST(test_reads_wait_for_writes_of_the_epoch_before)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t before = put_synced(&h, "a", 7);
-    h.entry.epoch = 2;
-    uint64_t read = query(&h, "a");
-    settle(&h);
-    expect_version(&h, before, QUO_OK, 7, true);
+    struct harness *h = *state;
+    uint64_t before = put_synced(h, "a", 7);
+    h->entry.epoch = 2;
+    uint64_t read = query(h, "a");
+    settle(h);
+    expect_version(h, before, QUO_OK, 7, true);
     /* The writer in the old epoch was answered; a reader in the new one must see it. */
-    expect_version(&h, read, QUO_OK, 7, true);
-    harness_stop(&h);
+    expect_version(h, read, QUO_OK, 7, true);
 }
 
-TEST(test_unsynced_answer_waits_for_the_epoch_but_not_for_its_record)
+SERVER_TEST(test_unsynced_answer_waits_for_the_epoch_but_not_for_its_record)
 {
-    struct harness h;
-    harness_start(&h);
-    h.entry.epoch = 2;
-    query(&h, "a");
-    quo_server_end_turn(h.server); /* the adoption is under way */
-    uint64_t careless = put(&h, "a", 1, 0);
-    assert_false(answered(&h, careless));
-    run_tasks(&h);
-    expect_version(&h, careless, QUO_OK, 1, false);
-    harness_stop(&h);
+    struct harness *h = *state;
+    h->entry.epoch = 2;
+    query(h, "a");
+    quo_server_end_turn(h->server); /* the adoption is under way */
+    uint64_t careless = put(h, "a", 1, 0);
+    assert_false(answered(h, careless));
+    run_tasks(h);
+    expect_version(h, careless, QUO_OK, 1, false);
 }
 
-TEST(test_adopted_epoch_survives_a_restart)
+SERVER_TEST(test_adopted_epoch_survives_a_restart)
 {
-    struct harness h;
+    struct harness *h = *state;
     char why[200];
-    harness_start(&h);
-    h.entry.epoch = 3;
-    query(&h, "a");
-    settle(&h);
-    map_fill(h.map, 3);
-    assert_int_equal(restart(&h, why, sizeof why), QUO_OK);
-    expect_shown(&h, "a", 0);
-    h.entry.epoch = 2;
-    expect(&h, query(&h, "a"), QUO_WRONG_EPOCH);
+    h->entry.epoch = 3;
+    query(h, "a");
+    settle(h);
+    map_fill(h->map, 3);
+    assert_int_equal(restart(h, why, sizeof why), QUO_OK);
+    expect_shown(h, "a", 0);
+    h->entry.epoch = 2;
+    expect(h, query(h, "a"), QUO_WRONG_EPOCH);
     /* also if the map is older */
-    map_fill(h.map, 2);
-    assert_int_equal(restart(&h, why, sizeof why), QUO_OK);
-    expect(&h, query(&h, "a"), QUO_WRONG_EPOCH);
-    harness_stop(&h);
+    map_fill(h->map, 2);
+    assert_int_equal(restart(h, why, sizeof why), QUO_OK);
+    expect(h, query(h, "a"), QUO_WRONG_EPOCH);
 }
 
-TEST(test_leaver_answers_when_it_is_durable)
+SERVER_TEST(test_leaver_answers_when_it_is_durable)
 {
-    struct harness h;
-    harness_start(&h);
-    h.entry = entry_of(3, STRANGER, SECOND, THIRD);
-    uint64_t id = put_synced(&h, "a", 1);
-    uint64_t read = query(&h, "a");
-    assert_int_equal(h.reply_count, 0);
-    settle(&h);
-    expect(&h, id, QUO_NOT_REPLICA);
-    expect(&h, read, QUO_NOT_REPLICA);
-    assert_int_equal(STAT(&h, not_replica), 2);
-    assert_int_equal(STAT(&h, committed), 0);
-    harness_stop(&h);
+    struct harness *h = *state;
+    h->entry = entry_of(3, STRANGER, SECOND, THIRD);
+    uint64_t id = put_synced(h, "a", 1);
+    uint64_t read = query(h, "a");
+    assert_int_equal(h->reply_count, 0);
+    settle(h);
+    expect(h, id, QUO_NOT_REPLICA);
+    expect(h, read, QUO_NOT_REPLICA);
+    assert_int_equal(STAT(h, not_replica), 2);
+    assert_int_equal(STAT(h, committed), 0);
 }
 
-TEST(test_replicas_that_change_without_a_move)
+SERVER_TEST(test_replicas_that_change_without_a_move)
 {
-    struct harness h;
-    harness_start(&h);
-    h.entry = entry_of(2, SELF, SECOND, STRANGER);
-    expect(&h, put_synced(&h, "a", 1), QUO_WRONG_CLUSTER);
-    h.entry = entry_of(1, SELF, SECOND, STRANGER);
-    expect(&h, query(&h, "a"), QUO_WRONG_CLUSTER);
-    assert_int_equal(STAT(&h, wrong_cluster), 2);
-    assert_int_equal(STAT(&h, adopted), 0);
-    h.entry = entry_of(1, SELF, SECOND, THIRD);
-    expect_shown(&h, "a", 0);
-    harness_stop(&h);
+    struct harness *h = *state;
+    h->entry = entry_of(2, SELF, SECOND, STRANGER);
+    expect(h, put_synced(h, "a", 1), QUO_WRONG_CLUSTER);
+    h->entry = entry_of(1, SELF, SECOND, STRANGER);
+    expect(h, query(h, "a"), QUO_WRONG_CLUSTER);
+    assert_int_equal(STAT(h, wrong_cluster), 2);
+    assert_int_equal(STAT(h, adopted), 0);
+    h->entry = entry_of(1, SELF, SECOND, THIRD);
+    expect_shown(h, "a", 0);
 }
 
-TEST(test_several_adoptions_at_once)
+SERVER_TEST(test_several_adoptions_at_once)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     uint64_t ids[4];
     for (uint32_t i = 0; i < 4; i++) {
-        h.entry.epoch = 2 + i;
-        ids[i] = query(&h, "a");
+        h->entry.epoch = 2 + i;
+        ids[i] = query(h, "a");
         if (i % 2 == 0)
-            quo_server_end_turn(h.server);
+            quo_server_end_turn(h->server);
     }
-    settle(&h);
+    settle(h);
     /* When the others' wait was over the epoch had moved on. */
     for (uint32_t i = 0; i < 3; i++)
-        expect(&h, ids[i], QUO_WRONG_EPOCH);
-    expect(&h, ids[3], QUO_OK);
-    assert_int_equal(STAT(&h, adopted), 4);
-    harness_stop(&h);
+        expect(h, ids[i], QUO_WRONG_EPOCH);
+    expect(h, ids[3], QUO_OK);
+    assert_int_equal(STAT(h, adopted), 4);
 }
 
-TEST(test_adoption_lost_with_the_commit)
+SERVER_TEST(test_adoption_lost_with_the_commit)
 {
-    struct harness h;
-    harness_start(&h);
-    fail_commit(&h, 2, QUO_DISK_FULL);
-    h.entry.epoch = 2;
-    uint64_t kept = query(&h, "a");
-    quo_server_end_turn(h.server);
-    h.entry.epoch = 3;
-    uint64_t lost = query(&h, "a");
-    h.entry.epoch = 4;
-    uint64_t lost_too = put_synced(&h, "a", 1);
-    settle(&h);
+    struct harness *h = *state;
+    fail_commit(h, 2, QUO_DISK_FULL);
+    h->entry.epoch = 2;
+    uint64_t kept = query(h, "a");
+    quo_server_end_turn(h->server);
+    h->entry.epoch = 3;
+    uint64_t lost = query(h, "a");
+    h->entry.epoch = 4;
+    uint64_t lost_too = put_synced(h, "a", 1);
+    settle(h);
     /* 4 was in force when its wait was over, and nobody hears of it. */
-    expect(&h, kept, QUO_DISK_FULL);
-    expect(&h, lost, QUO_DISK_FULL);
-    expect(&h, lost_too, QUO_DISK_FULL);
+    expect(h, kept, QUO_DISK_FULL);
+    expect(h, lost, QUO_DISK_FULL);
+    expect(h, lost_too, QUO_DISK_FULL);
     /* What is on disk is in force again: 2, no more and no less. */
-    h.entry.epoch = 2;
-    expect_shown(&h, "a", 0);
-    h.entry.epoch = 1;
-    expect(&h, query(&h, "a"), QUO_WRONG_EPOCH);
-    h.entry.epoch = 5;
-    expect(&h, query(&h, "a"), QUO_DISK_FULL);
-    h.mono_us += 1000000;
-    uint64_t again = query(&h, "a");
-    settle(&h);
-    expect(&h, again, QUO_OK);
-    harness_stop(&h);
+    h->entry.epoch = 2;
+    expect_shown(h, "a", 0);
+    h->entry.epoch = 1;
+    expect(h, query(h, "a"), QUO_WRONG_EPOCH);
+    h->entry.epoch = 5;
+    expect(h, query(h, "a"), QUO_DISK_FULL);
+    h->mono_us += 1000000;
+    uint64_t again = query(h, "a");
+    settle(h);
+    expect(h, again, QUO_OK);
 }
 
-TEST(test_all_adoptions_lost)
+SERVER_TEST(test_all_adoptions_lost)
 {
-    struct harness h;
-    harness_start(&h);
-    fail_commit(&h, 1, QUO_IO_ERROR);
+    struct harness *h = *state;
+    fail_commit(h, 1, QUO_IO_ERROR);
     for (uint32_t epoch = 2; epoch < 5; epoch++) {
-        h.entry.epoch = epoch;
-        query(&h, "a");
-        quo_server_end_turn(h.server);
+        h->entry.epoch = epoch;
+        query(h, "a");
+        quo_server_end_turn(h->server);
     }
-    settle(&h);
-    h.entry.epoch = 1;
-    expect_shown(&h, "a", 0);
-    h.entry.epoch = 2;
-    expect(&h, query(&h, "a"), QUO_READ_ONLY);
-    harness_stop(&h);
+    settle(h);
+    h->entry.epoch = 1;
+    expect_shown(h, "a", 0);
+    h->entry.epoch = 2;
+    expect(h, query(h, "a"), QUO_READ_ONLY);
 }
 
-TEST(test_store_that_waited_for_a_load_meets_a_newer_epoch)
+SERVER_TEST(test_store_that_waited_for_a_load_meets_a_newer_epoch)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "a", 5);
-    settle(&h);
-    quo_store_memory_faults(h.store)->get_would_block = true;
-    uint64_t store = put_synced(&h, "a", 6);
-    uint64_t read = query(&h, "a");
-    h.entry.epoch = 2;
-    uint64_t adopting = query(&h, "b");
-    run_tasks(&h);
-    assert_false(answered(&h, store));
-    expect_version(&h, read, QUO_OK, 5, true); /* nobody has an answer in the newer one yet */
-    settle(&h);
-    expect(&h, store, QUO_WRONG_EPOCH);
-    expect(&h, adopting, QUO_OK);
-    quo_store_memory_faults(h.store)->get_would_block = false;
-    expect_shown(&h, "a", 5);
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_synced(h, "a", 5);
+    settle(h);
+    quo_store_memory_faults(h->store)->get_would_block = true;
+    uint64_t store = put_synced(h, "a", 6);
+    uint64_t read = query(h, "a");
+    h->entry.epoch = 2;
+    uint64_t adopting = query(h, "b");
+    run_tasks(h);
+    assert_false(answered(h, store));
+    expect_version(h, read, QUO_OK, 5, true); /* nobody has an answer in the newer one yet */
+    settle(h);
+    expect(h, store, QUO_WRONG_EPOCH);
+    expect(h, adopting, QUO_OK);
+    quo_store_memory_faults(h->store)->get_would_block = false;
+    expect_shown(h, "a", 5);
 }
 
 /* The load is started in the newer epoch, which is lost and carried anew meanwhile. */
-TEST(test_query_that_waited_for_a_load_carries_its_epoch_again)
+SERVER_TEST(test_query_that_waited_for_a_load_carries_its_epoch_again)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "a", 5);
-    settle(&h);
-    quo_store_memory_faults(h.store)->get_would_block = true;
-    uint64_t read = query(&h, "a");
-    h.entry.epoch = 2;
-    uint64_t store = put_synced(&h, "a", 6); /* waits for a load, and for the adoption */
-    run_tasks(&h);
-    expect_version(&h, read, QUO_OK, 5, true);
-    assert_false(answered(&h, store));
-    uint64_t newer = query(&h, "a");
-    settle(&h);
-    expect_version(&h, store, QUO_OK, 6, true);
-    expect_version(&h, newer, QUO_OK, 6, true);
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_synced(h, "a", 5);
+    settle(h);
+    quo_store_memory_faults(h->store)->get_would_block = true;
+    uint64_t read = query(h, "a");
+    h->entry.epoch = 2;
+    uint64_t store = put_synced(h, "a", 6); /* waits for a load, and for the adoption */
+    run_tasks(h);
+    expect_version(h, read, QUO_OK, 5, true);
+    assert_false(answered(h, store));
+    uint64_t newer = query(h, "a");
+    settle(h);
+    expect_version(h, store, QUO_OK, 6, true);
+    expect_version(h, newer, QUO_OK, 6, true);
 }
 
-TEST(test_bad_kind_waits_for_the_epoch_too)
+SERVER_TEST(test_bad_kind_waits_for_the_epoch_too)
 {
-    struct harness h;
-    harness_start(&h);
-    h.entry.epoch = 2;
-    uint64_t id = put_value(&h, NS_CAS, "a", 1, QUO_STORE_SYNC, quo_slice_of("x"));
-    assert_false(answered(&h, id));
-    settle(&h);
-    expect(&h, id, QUO_BAD_KIND);
-    harness_stop(&h);
+    struct harness *h = *state;
+    h->entry.epoch = 2;
+    uint64_t id = put_value(h, NS_CAS, "a", 1, QUO_STORE_SYNC, quo_slice_of("x"));
+    assert_false(answered(h, id));
+    settle(h);
+    expect(h, id, QUO_BAD_KIND);
 }
 
 TEST(test_nothing_is_served_before_the_map_is_stored)
@@ -362,23 +330,21 @@ static void start_with(struct harness *h, enum quo_status expected, const char *
     }
 }
 
-TEST(test_maps_that_are_refused)
+SERVER_TEST(test_maps_that_are_refused)
 {
-    struct harness h;
-    harness_start(&h);
-    h.map->entries[6] = entry_of(2, SELF, SECOND, STRANGER);
-    start_with(&h, QUO_INVALID, "partition 6: the map names other replicas");
-    h.map->entries[2] = entry_of(1, SELF, SECOND, STRANGER);
-    start_with(&h, QUO_INVALID, "partition 2");
-    h.map->partition_count = PARTITIONS * 2;
-    start_with(&h, QUO_INVALID, "more partitions");
-    h.map->partition_count = PARTITIONS / 2;
-    start_with(&h, QUO_INVALID, "fewer");
-    map_fill(h.map, 2);
-    start_with(&h, QUO_OK, NULL);
-    h.map->entries[6] = entry_of(4, SELF, SECOND, STRANGER);
-    start_with(&h, QUO_OK, NULL);
-    harness_stop(&h);
+    struct harness *h = *state;
+    h->map->entries[6] = entry_of(2, SELF, SECOND, STRANGER);
+    start_with(h, QUO_INVALID, "partition 6: the map names other replicas");
+    h->map->entries[2] = entry_of(1, SELF, SECOND, STRANGER);
+    start_with(h, QUO_INVALID, "partition 2");
+    h->map->partition_count = PARTITIONS * 2;
+    start_with(h, QUO_INVALID, "more partitions");
+    h->map->partition_count = PARTITIONS / 2;
+    start_with(h, QUO_INVALID, "fewer");
+    map_fill(h->map, 2);
+    start_with(h, QUO_OK, NULL);
+    h->map->entries[6] = entry_of(4, SELF, SECOND, STRANGER);
+    start_with(h, QUO_OK, NULL);
 }
 
 /* Where nobody moves partitions, no epoch makes other replicas good: neither in the map nor in a
@@ -423,21 +389,19 @@ static void expect_taken(struct harness *h, struct quo_entry entry, enum quo_sta
 }
 
 /* Other replicas are taken at the operator's word if one that stays has each strong write. */
-TEST(test_new_replicas)
+SERVER_TEST(test_new_replicas)
 {
-    struct harness h;
+    struct harness *h = *state;
     char why[800];
-    harness_start(&h);
-    expect_taken(&h, entry_of(9, SELF, SECOND, STRANGER), QUO_OK);
-    expect_taken(&h, entry_of(9, STRANGER, SELF, SECOND), QUO_OK);
-    expect_taken(&h, entry_of(9, SELF, STRANGER, STRANGER + 1), QUO_INVALID);
-    expect_taken(&h, entry_of(1, SELF, SECOND, STRANGER), QUO_INVALID);
+    expect_taken(h, entry_of(9, SELF, SECOND, STRANGER), QUO_OK);
+    expect_taken(h, entry_of(9, STRANGER, SELF, SECOND), QUO_OK);
+    expect_taken(h, entry_of(9, SELF, STRANGER, STRANGER + 1), QUO_INVALID);
+    expect_taken(h, entry_of(1, SELF, SECOND, STRANGER), QUO_INVALID);
     /* The only replica of a namespace is the first of the partition. */
-    expect_taken(&h, entry_of(9, STRANGER, SELF, SECOND), QUO_OK);
-    h.map->namespaces[1].n = h.map->namespaces[1].ws = 1;
-    assert_int_equal(quo_server_check_map(h.store, h.map, SELF, true, why, sizeof why),
+    expect_taken(h, entry_of(9, STRANGER, SELF, SECOND), QUO_OK);
+    h->map->namespaces[1].n = h->map->namespaces[1].ws = 1;
+    assert_int_equal(quo_server_check_map(h->store, h->map, SELF, true, why, sizeof why),
                      QUO_INVALID);
-    harness_stop(&h);
 }
 
 /* A joint entry says that quorums of both sets are asked: it may come. */

@@ -7,118 +7,108 @@ static void fail_commit(struct harness *h, uint64_t countdown, enum quo_status s
     quo_store_memory_faults(h->store)->commit_status = status;
 }
 
-TEST(test_full_disk_applies_nothing)
+SERVER_TEST(test_full_disk_applies_nothing)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "a", 1);
-    settle(&h);
-    fail_commit(&h, 1, QUO_DISK_FULL);
-    uint64_t id = put_synced(&h, "a", 2);
-    uint64_t superseded = put_synced(&h, "a", 1);
-    settle(&h);
-    expect(&h, id, QUO_DISK_FULL);
+    struct harness *h = *state;
+    put_synced(h, "a", 1);
+    settle(h);
+    fail_commit(h, 1, QUO_DISK_FULL);
+    uint64_t id = put_synced(h, "a", 2);
+    uint64_t superseded = put_synced(h, "a", 1);
+    settle(h);
+    expect(h, id, QUO_DISK_FULL);
     /* It was to be superseded by what did not come. */
-    expect(&h, superseded, QUO_DISK_FULL);
-    assert_false(quo_server_writable(h.server));
-    assert_true(quo_server_serving(h.server));
-    expect_shown(&h, "a", 1);
-    assert_int_equal(STAT(&h, disk_full), 1);
-    harness_stop(&h);
+    expect(h, superseded, QUO_DISK_FULL);
+    assert_false(quo_server_writable(h->server));
+    assert_true(quo_server_serving(h->server));
+    expect_shown(h, "a", 1);
+    assert_int_equal(STAT(h, disk_full), 1);
 }
 
-TEST(test_full_disk_is_tried_again_once_a_second)
+SERVER_TEST(test_full_disk_is_tried_again_once_a_second)
 {
-    struct harness h;
-    harness_start(&h);
-    fail_commit(&h, 1, QUO_DISK_FULL);
-    put_synced(&h, "a", 1);
-    settle(&h);
-    uint64_t commits = quo_store_memory_commits(h.store);
-    expect(&h, put_synced(&h, "a", 2), QUO_DISK_FULL);
-    h.mono_us += 999999;
-    expect(&h, put_synced(&h, "a", 3), QUO_DISK_FULL);
-    h.mono_us += 1;
-    fail_commit(&h, 1, QUO_DISK_FULL);
-    uint64_t probe = put_synced(&h, "a", 4);
-    assert_false(answered(&h, probe));
-    uint64_t along = put_synced(&h, "b", 4); /* what gathers with it costs nothing */
-    quo_server_end_turn(h.server);
-    expect(&h, put_synced(&h, "c", 4), QUO_DISK_FULL); /* one at a time */
-    settle(&h);
-    expect(&h, probe, QUO_DISK_FULL);
-    expect(&h, along, QUO_DISK_FULL);
-    assert_false(quo_server_writable(h.server));
-    h.mono_us += 1000000;
-    uint64_t second = put_synced(&h, "a", 5);
-    settle(&h);
-    expect_version(&h, second, QUO_OK, 5, true);
-    assert_true(quo_server_writable(h.server));
-    uint64_t normal = put_synced(&h, "a", 6);
-    settle(&h);
-    expect_version(&h, normal, QUO_OK, 6, true);
-    assert_int_equal(quo_store_memory_commits(h.store), commits + 2);
-    harness_stop(&h);
+    struct harness *h = *state;
+    fail_commit(h, 1, QUO_DISK_FULL);
+    put_synced(h, "a", 1);
+    settle(h);
+    uint64_t commits = quo_store_memory_commits(h->store);
+    expect(h, put_synced(h, "a", 2), QUO_DISK_FULL);
+    h->mono_us += 999999;
+    expect(h, put_synced(h, "a", 3), QUO_DISK_FULL);
+    h->mono_us += 1;
+    fail_commit(h, 1, QUO_DISK_FULL);
+    uint64_t probe = put_synced(h, "a", 4);
+    assert_false(answered(h, probe));
+    uint64_t along = put_synced(h, "b", 4); /* what gathers with it costs nothing */
+    quo_server_end_turn(h->server);
+    expect(h, put_synced(h, "c", 4), QUO_DISK_FULL); /* one at a time */
+    settle(h);
+    expect(h, probe, QUO_DISK_FULL);
+    expect(h, along, QUO_DISK_FULL);
+    assert_false(quo_server_writable(h->server));
+    h->mono_us += 1000000;
+    uint64_t second = put_synced(h, "a", 5);
+    settle(h);
+    expect_version(h, second, QUO_OK, 5, true);
+    assert_true(quo_server_writable(h->server));
+    uint64_t normal = put_synced(h, "a", 6);
+    settle(h);
+    expect_version(h, normal, QUO_OK, 6, true);
+    assert_int_equal(quo_store_memory_commits(h->store), commits + 2);
 }
 
-TEST(test_probe_that_writes_nothing_does_not_block_the_next)
+SERVER_TEST(test_probe_that_writes_nothing_does_not_block_the_next)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "a", 5);
-    settle(&h);
-    fail_commit(&h, 1, QUO_DISK_FULL);
-    put_synced(&h, "a", 6);
-    settle(&h);
-    h.mono_us += 1000000;
-    expect_version(&h, put_synced(&h, "a", 4), QUO_SUPERSEDED, 5, true);
-    assert_false(quo_server_writable(h.server));
-    uint64_t id = put_synced(&h, "a", 7);
-    settle(&h);
-    expect_version(&h, id, QUO_OK, 7, true);
-    assert_true(quo_server_writable(h.server));
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_synced(h, "a", 5);
+    settle(h);
+    fail_commit(h, 1, QUO_DISK_FULL);
+    put_synced(h, "a", 6);
+    settle(h);
+    h->mono_us += 1000000;
+    expect_version(h, put_synced(h, "a", 4), QUO_SUPERSEDED, 5, true);
+    assert_false(quo_server_writable(h->server));
+    uint64_t id = put_synced(h, "a", 7);
+    settle(h);
+    expect_version(h, id, QUO_OK, 7, true);
+    assert_true(quo_server_writable(h->server));
 }
 
-TEST(test_writes_wait_while_a_table_is_mended)
+SERVER_TEST(test_writes_wait_while_a_table_is_mended)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "a", 1);
-    settle(&h);
-    fail_commit(&h, 1, QUO_BUSY);
-    uint64_t id = put_synced(&h, "a", 2);
-    settle(&h);
-    expect(&h, id, QUO_BUSY);
-    expect(&h, put_synced(&h, "a", 3), QUO_BUSY);
-    expect_shown(&h, "a", 1);
-    assert_false(quo_server_writable(h.server));
-    h.mono_us += 1000000;
-    id = put_synced(&h, "a", 4);
-    settle(&h);
-    expect_version(&h, id, QUO_OK, 4, true);
-    assert_true(quo_server_writable(h.server));
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_synced(h, "a", 1);
+    settle(h);
+    fail_commit(h, 1, QUO_BUSY);
+    uint64_t id = put_synced(h, "a", 2);
+    settle(h);
+    expect(h, id, QUO_BUSY);
+    expect(h, put_synced(h, "a", 3), QUO_BUSY);
+    expect_shown(h, "a", 1);
+    assert_false(quo_server_writable(h->server));
+    h->mono_us += 1000000;
+    id = put_synced(h, "a", 4);
+    settle(h);
+    expect_version(h, id, QUO_OK, 4, true);
+    assert_true(quo_server_writable(h->server));
 }
 
-TEST(test_io_error_ends_writing_for_ever)
+SERVER_TEST(test_io_error_ends_writing_for_ever)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "a", 1);
-    settle(&h);
-    fail_commit(&h, 1, QUO_IO_ERROR);
-    uint64_t id = put_synced(&h, "a", 2);
-    settle(&h);
-    expect(&h, id, QUO_IO_ERROR);
-    assert_false(quo_server_writable(h.server));
-    expect(&h, put_synced(&h, "a", 3), QUO_READ_ONLY);
-    h.mono_us += 100000000;
-    expect(&h, put(&h, "b", 3, 0), QUO_READ_ONLY);
-    expect_shown(&h, "a", 1);
-    assert_int_equal(STAT(&h, io_errors), 1);
-    assert_true(quo_server_idle(h.server));
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_synced(h, "a", 1);
+    settle(h);
+    fail_commit(h, 1, QUO_IO_ERROR);
+    uint64_t id = put_synced(h, "a", 2);
+    settle(h);
+    expect(h, id, QUO_IO_ERROR);
+    assert_false(quo_server_writable(h->server));
+    expect(h, put_synced(h, "a", 3), QUO_READ_ONLY);
+    h->mono_us += 100000000;
+    expect(h, put(h, "b", 3, 0), QUO_READ_ONLY);
+    expect_shown(h, "a", 1);
+    assert_int_equal(STAT(h, io_errors), 1);
+    assert_true(quo_server_idle(h->server));
 }
 
 /* Three groups: one under way, one full, one gathering. Whichever commit fails takes everything
@@ -164,44 +154,40 @@ TEST(test_commit_fails_at_each_position)
     }
 }
 
-TEST(test_stores_that_wait_for_a_load_when_the_storage_fails)
+SERVER_TEST(test_stores_that_wait_for_a_load_when_the_storage_fails)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "a", 1);
-    settle(&h);
-    fail_commit(&h, 1, QUO_IO_ERROR);
-    put_synced(&h, "b", 1);
-    quo_server_end_turn(h.server);
-    quo_store_memory_faults(h.store)->get_would_block = true;
-    uint64_t id = put_synced(&h, "a", 2);
-    run_tasks(&h);
-    expect(&h, id, QUO_READ_ONLY);
-    assert_true(quo_server_idle(h.server));
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_synced(h, "a", 1);
+    settle(h);
+    fail_commit(h, 1, QUO_IO_ERROR);
+    put_synced(h, "b", 1);
+    quo_server_end_turn(h->server);
+    quo_store_memory_faults(h->store)->get_would_block = true;
+    uint64_t id = put_synced(h, "a", 2);
+    run_tasks(h);
+    expect(h, id, QUO_READ_ONLY);
+    assert_true(quo_server_idle(h->server));
 }
 
-TEST(test_drain)
+SERVER_TEST(test_drain)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t under_way = put_synced(&h, "a", 1);
-    quo_server_end_turn(h.server);
-    uint64_t gathered = put_synced(&h, "a", 2);
-    quo_server_drain(h.server);
-    assert_false(quo_server_writable(h.server));
-    assert_false(quo_server_idle(h.server));
-    expect(&h, put_synced(&h, "a", 3), QUO_READ_ONLY);
-    settle(&h);
-    expect_version(&h, under_way, QUO_OK, 1, true);
-    expect_version(&h, gathered, QUO_OK, 2, true);
-    assert_true(quo_server_idle(h.server));
-    expect_shown(&h, "a", 2);
+    struct harness *h = *state;
+    uint64_t under_way = put_synced(h, "a", 1);
+    quo_server_end_turn(h->server);
+    uint64_t gathered = put_synced(h, "a", 2);
+    quo_server_drain(h->server);
+    assert_false(quo_server_writable(h->server));
+    assert_false(quo_server_idle(h->server));
+    expect(h, put_synced(h, "a", 3), QUO_READ_ONLY);
+    settle(h);
+    expect_version(h, under_way, QUO_OK, 1, true);
+    expect_version(h, gathered, QUO_OK, 2, true);
+    assert_true(quo_server_idle(h->server));
+    expect_shown(h, "a", 2);
     /* A read may not leave anything to write either. */
-    h.entry.epoch = 2;
-    expect(&h, query(&h, "a"), QUO_READ_ONLY);
-    assert_true(quo_server_idle(h.server));
-    harness_stop(&h);
+    h->entry.epoch = 2;
+    expect(h, query(h, "a"), QUO_READ_ONLY);
+    assert_true(quo_server_idle(h->server));
 }
 
 TEST(test_start_on_a_full_disk)

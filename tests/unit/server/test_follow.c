@@ -36,39 +36,35 @@ static void start(struct harness *h)
     harness_open(h);
 }
 
-TEST(test_a_new_namespace_is_served)
+SERVER_TEST(test_a_new_namespace_is_served)
 {
-    struct harness h;
-    harness_start(&h);
-    assert_int_equal(status_of(&h, put_new(&h, "key", 1)), QUO_BAD_KIND);
+    struct harness *h = *state;
+    assert_int_equal(status_of(h, put_new(h, "key", 1)), QUO_BAD_KIND);
     /* Ids in any order. */
-    add_namespace(&h, 9);
-    add_namespace(&h, NS_NEW);
-    follow(&h);
-    assert_int_equal(status_of(&h, put_new(&h, "key", 1)), QUO_OK);
+    add_namespace(h, 9);
+    add_namespace(h, NS_NEW);
+    follow(h);
+    assert_int_equal(status_of(h, put_new(h, "key", 1)), QUO_OK);
     for (uint32_t ns = NS_LWW; ns <= NS_CRDT; ns++)
-        assert_int_equal(status_of(&h, query_of(&h, ns, "key", 10)), QUO_OK);
-    harness_stop(&h);
+        assert_int_equal(status_of(h, query_of(h, ns, "key", 10)), QUO_OK);
 }
 
 /* A write that waits for the disk points to its namespace. */
-TEST(test_limits_change_and_what_is_under_way_goes_on)
+SERVER_TEST(test_limits_change_and_what_is_under_way_goes_on)
 {
     static const uint8_t bytes[2 * VALUE_MAX_OF_LWW];
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     const struct quo_slice large = quo_slice(bytes, sizeof bytes);
-    assert_int_equal(status_of(&h, put_value(&h, NS_LWW, "key", 1, QUO_STORE_SYNC, large)),
+    assert_int_equal(status_of(h, put_value(h, NS_LWW, "key", 1, QUO_STORE_SYNC, large)),
                      QUO_MALFORMED);
-    const uint64_t under_way = put_synced(&h, "other", 1), prepared = prep(&h, "key", 1);
-    add_namespace(&h, NS_NEW);
-    for (uint32_t i = 0; i < h.map->namespace_count; i++)
-        h.map->namespaces[i].value_max = sizeof bytes;
-    follow(&h);
-    assert_int_equal(status_of(&h, under_way), QUO_OK);
-    assert_int_equal(status_of(&h, prepared), QUO_OK);
-    assert_int_equal(status_of(&h, put_value(&h, NS_LWW, "key", 1, QUO_STORE_SYNC, large)), QUO_OK);
-    harness_stop(&h);
+    const uint64_t under_way = put_synced(h, "other", 1), prepared = prep(h, "key", 1);
+    add_namespace(h, NS_NEW);
+    for (uint32_t i = 0; i < h->map->namespace_count; i++)
+        h->map->namespaces[i].value_max = sizeof bytes;
+    follow(h);
+    assert_int_equal(status_of(h, under_way), QUO_OK);
+    assert_int_equal(status_of(h, prepared), QUO_OK);
+    assert_int_equal(status_of(h, put_value(h, NS_LWW, "key", 1, QUO_STORE_SYNC, large)), QUO_OK);
 }
 
 /* A map without the namespace was in force for a time: its records were in no tree. */

@@ -79,18 +79,6 @@ static bool first_proxy(struct quo_transport *transport, uint64_t *ret_peer)
     return true;
 }
 
-/* A proxy is sent no replies only. */
-static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, uint64_t id)
-{
-    struct harness *h = QUO_CONTAINER_OF(transport, struct harness, transport);
-    if (type != QUO_MESSAGE_MEND) {
-        harness_seal(transport, peer, type, id);
-        return;
-    }
-    free(h->reserved);
-    h->reserved = NULL;
-}
-
 static uint32_t times_asked(const struct harness *h)
 {
     return (uint32_t)atomic_load(&quo_server_stats(h->server)->mends_asked);
@@ -106,11 +94,10 @@ static void pass_time(struct harness *h, uint64_t ms)
 /* Also after a restart, and only for as long as it is there. */
 TEST(that_stay_are_told_to_a_proxy)
 {
-    static const struct quo_transport_ops transport_ops = {harness_reserve, seal};
     struct harness h;
     char why[200];
     harness_prepare(&h);
-    h.transport.ops = &transport_ops;
+    h.other_type = QUO_MESSAGE_MEND;
     h.any_proxy = first_proxy;
     harness_open(&h);
     hears(&h, hold_key(&h, "k", 5, true), QUO_OK);

@@ -5,19 +5,6 @@
 #include "tests/unit/server/harness.h"
 
 static struct harness h;
-static int pages;
-
-static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, uint64_t id)
-{
-    if (type == QUO_MESSAGE_SCANNED) {
-        free(h.reserved);
-        h.reserved = NULL;
-        pages++;
-    } else {
-        harness_seal(transport, peer, type, id);
-    }
-}
-static const struct quo_transport_ops ops = {harness_reserve, seal};
 
 static uint64_t scan(uint64_t countdown)
 {
@@ -51,7 +38,7 @@ TEST(each_allocation_fails_once)
     uint64_t countdown;
 
     harness_prepare(&h);
-    h.transport.ops = &ops;
+    h.other_type = QUO_MESSAGE_SCANNED;
     harness_open(&h);
     heap_watch(&h.transport);
     for (int i = 0; i < 50; i++) {
@@ -60,15 +47,15 @@ TEST(each_allocation_fails_once)
     }
     settle(&h);
     for (countdown = 1; struck; countdown++) {
-        const int before = pages;
+        const size_t before = h.other_count;
         const uint64_t id = scan(countdown);
         struck = heap.has_failed;
-        if (pages == before)
+        if (h.other_count == before)
             expect(&h, id, QUO_BUSY);
-        assert_true(struck || pages > before);
+        assert_true(struck || h.other_count > before);
         assert_true(quo_server_idle(h.server));
         scan(0);
-        assert_int_equal(pages, before + (struck ? 1 : 2));
+        assert_int_equal(h.other_count, before + (struck ? 1 : 2));
     }
     assert_in_range(countdown, 4, 100);
     harness_stop(&h);

@@ -13,36 +13,32 @@ static const struct quo_msg_reply *hears(struct harness *h, uint64_t id, enum qu
     return expect(h, id, status);
 }
 
-TEST(are_kept_and_shown)
+SERVER_TEST(are_kept_and_shown)
 {
-    struct harness h;
+    struct harness *h = *state;
     const struct quo_slice value = quo_slice(note, QUO_NOTE_VALUE_SIZE);
-    harness_start(&h);
     for (uint32_t ns = NS_CAS; ns <= NS_MIXED; ns++) {
-        hears(&h, query_of(&h, NOTES(ns), "n", 100), QUO_OK);
-        hears(&h, put_value(&h, NOTES(ns), "n", 5, QUO_STORE_SYNC, value), QUO_OK);
+        hears(h, query_of(h, NOTES(ns), "n", 100), QUO_OK);
+        hears(h, put_value(h, NOTES(ns), "n", 5, QUO_STORE_SYNC, value), QUO_OK);
         /* Whoever notes it makes the same bytes. */
-        hears(&h, put_value(&h, NOTES(ns), "n", 5, QUO_STORE_SYNC, value), QUO_OK);
-        const struct quo_msg_reply *shown = hears(&h, query_of(&h, NOTES(ns), "n", 100), QUO_OK);
+        hears(h, put_value(h, NOTES(ns), "n", 5, QUO_STORE_SYNC, value), QUO_OK);
+        const struct quo_msg_reply *shown = hears(h, query_of(h, NOTES(ns), "n", 100), QUO_OK);
         assert_true(quo_version_equal(shown->version, version_of(5)));
         assert_int_equal(shown->flags, QUO_REPLY_DURABLE | QUO_REPLY_VALUE);
     }
-    harness_stop(&h);
 }
 
-TEST(are_nothing_else)
+SERVER_TEST(are_nothing_else)
 {
-    struct harness h;
+    struct harness *h = *state;
     const struct quo_slice value = quo_slice(note, QUO_NOTE_VALUE_SIZE);
-    harness_start(&h);
-    hears(&h, prep_of(&h, NOTES(NS_CAS), "n", 5, 100), QUO_BAD_KIND);
-    hears(&h, acc_value(&h, NOTES(NS_CAS), "n", 5, 0, value), QUO_BAD_KIND);
-    hears(&h, put_value(&h, NOTES(NS_CAS), "n", 5, QUO_STORE_SYNC, quo_slice(note, sizeof note)),
+    hears(h, prep_of(h, NOTES(NS_CAS), "n", 5, 100), QUO_BAD_KIND);
+    hears(h, acc_value(h, NOTES(NS_CAS), "n", 5, 0, value), QUO_BAD_KIND);
+    hears(h, put_value(h, NOTES(NS_CAS), "n", 5, QUO_STORE_SYNC, quo_slice(note, sizeof note)),
           QUO_MALFORMED);
-    hears(&h, put_value(&h, NS_CAS, "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
-    hears(&h, put_value(&h, NOTES(NS_LWW), "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
-    hears(&h, put_value(&h, NOTES(NS_CRDT), "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
-    harness_stop(&h);
+    hears(h, put_value(h, NS_CAS, "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
+    hears(h, put_value(h, NOTES(NS_LWW), "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
+    hears(h, put_value(h, NOTES(NS_CRDT), "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
 }
 
 static uint32_t there_is_a_first_release(struct quo_transport *transport)

@@ -59,17 +59,15 @@ TEST(test_query_loads)
     harness_stop(&h);
 }
 
-TEST(test_query_loads_a_miss)
+SERVER_TEST(test_query_loads_a_miss)
 {
-    struct harness h;
-    harness_start(&h);
-    faults(&h)->get_in = 1;
-    faults(&h)->get_status = QUO_WOULD_BLOCK;
-    uint64_t id = query(&h, "nobody");
-    assert_false(answered(&h, id));
-    run_tasks(&h);
-    expect_version(&h, id, QUO_OK, 0, true);
-    harness_stop(&h);
+    struct harness *h = *state;
+    faults(h)->get_in = 1;
+    faults(h)->get_status = QUO_WOULD_BLOCK;
+    uint64_t id = query(h, "nobody");
+    assert_false(answered(h, id));
+    run_tasks(h);
+    expect_version(h, id, QUO_OK, 0, true);
 }
 
 TEST(test_many_queries_load_apart)
@@ -190,19 +188,17 @@ TEST(test_failed_gets)
     }
 }
 
-TEST(test_stored_bytes_that_are_no_record)
+SERVER_TEST(test_stored_bytes_that_are_no_record)
 {
-    struct harness h;
-    harness_start(&h);
-    put_to_store(&h, QUO_FAMILY_DATA, NS_LWW, "a", quo_slice_of("rubbish"));
-    expect(&h, query(&h, "a"), QUO_CORRUPT);
-    expect(&h, put_synced(&h, "a", 1), QUO_CORRUPT);
-    faults(&h)->get_would_block = true;
-    uint64_t id = query(&h, "a");
-    run_tasks(&h);
-    expect(&h, id, QUO_CORRUPT);
-    assert_int_equal(STAT(&h, corrupt), 3);
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_to_store(h, QUO_FAMILY_DATA, NS_LWW, "a", quo_slice_of("rubbish"));
+    expect(h, query(h, "a"), QUO_CORRUPT);
+    expect(h, put_synced(h, "a", 1), QUO_CORRUPT);
+    faults(h)->get_would_block = true;
+    uint64_t id = query(h, "a");
+    run_tasks(h);
+    expect(h, id, QUO_CORRUPT);
+    assert_int_equal(STAT(h, corrupt), 3);
 }
 
 TEST(test_promise_gates_stores_before_what_is_held)
@@ -234,73 +230,65 @@ TEST(test_promise_gates_stores_before_what_is_held)
     }
 }
 
-TEST(test_lww_never_looks_for_promises)
+SERVER_TEST(test_lww_never_looks_for_promises)
 {
-    struct harness h;
-    harness_start(&h);
-    promise(&h, NS_LWW, "a", 8);
-    uint64_t id = put_synced(&h, "a", 7);
-    settle(&h);
-    expect_version(&h, id, QUO_OK, 7, true);
-    assert_true(quo_version_is_none(expect(&h, query(&h, "a"), QUO_OK)->promised));
-    harness_stop(&h);
+    struct harness *h = *state;
+    promise(h, NS_LWW, "a", 8);
+    uint64_t id = put_synced(h, "a", 7);
+    settle(h);
+    expect_version(h, id, QUO_OK, 7, true);
+    assert_true(quo_version_is_none(expect(h, query(h, "a"), QUO_OK)->promised));
 }
 
-TEST(test_promise_alone_is_shown)
+SERVER_TEST(test_promise_alone_is_shown)
 {
-    struct harness h;
-    harness_start(&h);
-    promise(&h, NS_CAS, "a", 8);
-    const struct quo_msg_reply *reply = expect(&h, query_of(&h, NS_CAS, "a", 100), QUO_OK);
+    struct harness *h = *state;
+    promise(h, NS_CAS, "a", 8);
+    const struct quo_msg_reply *reply = expect(h, query_of(h, NS_CAS, "a", 100), QUO_OK);
     assert_true(quo_version_is_none(reply->version));
     assert_int_equal(reply->promised.hlc, HLC(8));
-    harness_stop(&h);
 }
 
-TEST(test_promise_that_cannot_be_read)
+SERVER_TEST(test_promise_that_cannot_be_read)
 {
-    struct harness h;
-    harness_start(&h);
-    put_value(&h, NS_MIXED, "a", 5, QUO_STORE_SYNC, quo_slice_of("x"));
-    settle(&h);
-    put_to_store(&h, QUO_FAMILY_PROMISE, NS_MIXED, "a", quo_slice_of("rubbish"));
-    expect(&h, query_of(&h, NS_MIXED, "a", 100), QUO_CORRUPT);
+    struct harness *h = *state;
+    put_value(h, NS_MIXED, "a", 5, QUO_STORE_SYNC, quo_slice_of("x"));
+    settle(h);
+    put_to_store(h, QUO_FAMILY_PROMISE, NS_MIXED, "a", quo_slice_of("rubbish"));
+    expect(h, query_of(h, NS_MIXED, "a", 100), QUO_CORRUPT);
     /* The first get looks for the promise, the second for the record. */
     for (uint64_t which = 1; which <= 2; which++) {
-        faults(&h)->get_in = which;
-        faults(&h)->get_status = QUO_IO_ERROR;
-        expect(&h, query_of(&h, NS_MIXED, "b", 100), QUO_IO_ERROR);
+        faults(h)->get_in = which;
+        faults(h)->get_status = QUO_IO_ERROR;
+        expect(h, query_of(h, NS_MIXED, "b", 100), QUO_IO_ERROR);
     }
-    harness_stop(&h);
 }
 
-TEST(test_promise_and_record_are_loaded_one_after_the_other)
+SERVER_TEST(test_promise_and_record_are_loaded_one_after_the_other)
 {
-    struct harness h;
-    harness_start(&h);
-    promise(&h, NS_MIXED, "a", 3);
-    put_value(&h, NS_MIXED, "a", 5, QUO_STORE_SYNC, quo_slice_of("x"));
-    settle(&h);
+    struct harness *h = *state;
+    promise(h, NS_MIXED, "a", 3);
+    put_value(h, NS_MIXED, "a", 5, QUO_STORE_SYNC, quo_slice_of("x"));
+    settle(h);
     for (uint64_t which = 1; which <= 2; which++) {
-        faults(&h)->get_in = which;
-        faults(&h)->get_status = QUO_WOULD_BLOCK;
-        uint64_t id = query_of(&h, NS_MIXED, "a", 100);
-        run_tasks(&h);
-        assert_false(answered(&h, id));
-        run_tasks(&h);
-        const struct quo_msg_reply *reply = expect(&h, id, QUO_OK);
+        faults(h)->get_in = which;
+        faults(h)->get_status = QUO_WOULD_BLOCK;
+        uint64_t id = query_of(h, NS_MIXED, "a", 100);
+        run_tasks(h);
+        assert_false(answered(h, id));
+        run_tasks(h);
+        const struct quo_msg_reply *reply = expect(h, id, QUO_OK);
         assert_int_equal(reply->promised.hlc, HLC(3));
         assert_int_equal(reply->version.hlc, HLC(5));
     }
     for (uint64_t which = 1; which <= 2; which++) {
-        faults(&h)->get_in = 1;
-        faults(&h)->load_in = which;
-        faults(&h)->load_status = QUO_IO_ERROR;
-        uint64_t id = query_of(&h, NS_MIXED, "a", 100);
-        settle(&h);
-        expect(&h, id, QUO_IO_ERROR);
+        faults(h)->get_in = 1;
+        faults(h)->load_in = which;
+        faults(h)->load_status = QUO_IO_ERROR;
+        uint64_t id = query_of(h, NS_MIXED, "a", 100);
+        settle(h);
+        expect(h, id, QUO_IO_ERROR);
     }
-    harness_stop(&h);
 }
 
 TEST(test_too_many_loads)

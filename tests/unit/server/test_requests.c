@@ -65,54 +65,49 @@ static size_t make_body(uint8_t type, uint8_t *out)
     return quo_msg_store_size(&store);
 }
 
-TEST(test_truncated_bodies)
+SERVER_TEST(test_truncated_bodies)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     for (size_t i = 0; i < QUO_COUNT(types); i++) {
         uint8_t body[4096];
         size_t len = make_body(types[i], body);
         for (size_t cut = 0; cut < len; cut++) {
-            send_frame(&h, types[i], body, cut);
-            expect(&h, h.last_id, QUO_MALFORMED);
+            send_frame(h, types[i], body, cut);
+            expect(h, h->last_id, QUO_MALFORMED);
         }
         body[len] = 0;
-        send_frame(&h, types[i], body, len + 1);
-        expect(&h, h.last_id, QUO_MALFORMED);
-        send_frame(&h, types[i], body, len);
-        settle(&h);
-        expect(&h, h.last_id, QUO_OK);
+        send_frame(h, types[i], body, len + 1);
+        expect(h, h->last_id, QUO_MALFORMED);
+        send_frame(h, types[i], body, len);
+        settle(h);
+        expect(h, h->last_id, QUO_OK);
     }
-    harness_stop(&h);
 }
 
 /* Any byte may be anything; the server must answer once and stay sane. Sanitizers watch. */
-TEST(test_flipped_bytes)
+SERVER_TEST(test_flipped_bytes)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     for (size_t i = 0; i < QUO_COUNT(types); i++) {
         uint8_t body[4096];
         size_t len = make_body(types[i], body);
         for (size_t at = 0; at < len; at++) {
             for (unsigned flip = 1; flip < 256; flip += 2) {
                 body[at] ^= (uint8_t)flip;
-                send_frame(&h, types[i], body, len);
+                send_frame(h, types[i], body, len);
                 body[at] ^= (uint8_t)flip;
             }
-            settle(&h);
-            h.mono_us += 1000000;
+            settle(h);
+            h->mono_us += 1000000;
         }
     }
-    assert_int_equal(h.reply_count, h.last_id);
-    assert_true(STAT(&h, malformed) > 1000);
-    harness_stop(&h);
+    assert_int_equal(h->reply_count, h->last_id);
+    assert_true(STAT(h, malformed) > 1000);
 }
 
-TEST(test_record_that_no_blind_write_made)
+SERVER_TEST(test_record_that_no_blind_write_made)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     uint8_t bytes[QUO_RECORD_OVERHEAD_MAX];
     struct quo_record record = {.version = {HLC(5), 7}, .hist_from = {HLC(5), 7}};
     quo_record_encode(&record, bytes);
@@ -122,17 +117,15 @@ TEST(test_record_that_no_blind_write_made)
         .key = quo_slice_of("a"),
         .record = quo_slice(bytes, quo_record_size(&record)),
     };
-    expect(&h, send_store(&h, &message), QUO_MALFORMED);
+    expect(h, send_store(h, &message), QUO_MALFORMED);
     record.flags = QUO_RECORD_BLIND;
     quo_record_encode(&record, bytes);
-    expect(&h, send_store(&h, &message), QUO_OK);
-    harness_stop(&h);
+    expect(h, send_store(h, &message), QUO_OK);
 }
 
-TEST(test_record_that_no_read_modify_write_made)
+SERVER_TEST(test_record_that_no_read_modify_write_made)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     uint8_t bytes[QUO_RECORD_OVERHEAD_MAX];
     size_t len = make_record(bytes, version_of(5), quo_slice_of("x"));
     struct quo_msg_acc message = {
@@ -141,69 +134,59 @@ TEST(test_record_that_no_read_modify_write_made)
         .key = quo_slice_of("a"),
         .record = quo_slice(bytes, len),
     };
-    expect(&h, send_acc(&h, &message), QUO_MALFORMED);
+    expect(h, send_acc(h, &message), QUO_MALFORMED);
     message.record = quo_slice_of("rubbish");
-    expect(&h, send_acc(&h, &message), QUO_MALFORMED);
-    assert_true(quo_server_idle(h.server));
-    harness_stop(&h);
+    expect(h, send_acc(h, &message), QUO_MALFORMED);
+    assert_true(quo_server_idle(h->server));
 }
 
-TEST(test_ballots_that_cannot_be)
+SERVER_TEST(test_ballots_that_cannot_be)
 {
-    struct harness h;
-    harness_start(&h);
-    expect(&h, prep(&h, "a", 0), QUO_MALFORMED);
+    struct harness *h = *state;
+    expect(h, prep(h, "a", 0), QUO_MALFORMED);
     for (uint64_t next = 4; next <= 5; next++) /* at the record's version and below */
-        expect(&h, acc_value(&h, NS_CAS, "a", 5, next, quo_slice_of("x")), QUO_MALFORMED);
-    uint64_t id = acc_value(&h, NS_CAS, "a", 5, 6, quo_slice_of("x"));
-    settle(&h);
-    expect(&h, id, QUO_OK);
-    harness_stop(&h);
+        expect(h, acc_value(h, NS_CAS, "a", 5, next, quo_slice_of("x")), QUO_MALFORMED);
+    uint64_t id = acc_value(h, NS_CAS, "a", 5, 6, quo_slice_of("x"));
+    settle(h);
+    expect(h, id, QUO_OK);
 }
 
-TEST(test_unknown_message)
+SERVER_TEST(test_unknown_message)
 {
-    struct harness h;
-    harness_start(&h);
-    send_frame(&h, 200, "x", 1);
-    expect(&h, h.last_id, QUO_MALFORMED);
-    send_frame(&h, QUO_MESSAGE_REPLY, "", 0);
-    expect(&h, h.last_id, QUO_MALFORMED);
-    assert_int_equal(STAT(&h, malformed), 2);
-    harness_stop(&h);
+    struct harness *h = *state;
+    send_frame(h, 200, "x", 1);
+    expect(h, h->last_id, QUO_MALFORMED);
+    send_frame(h, QUO_MESSAGE_REPLY, "", 0);
+    expect(h, h->last_id, QUO_MALFORMED);
+    assert_int_equal(STAT(h, malformed), 2);
 }
 
-TEST(test_partition_that_does_not_exist)
+SERVER_TEST(test_partition_that_does_not_exist)
 {
-    struct harness h;
-    harness_start(&h);
-    h.partition = PARTITIONS;
-    expect(&h, query(&h, "a"), QUO_MALFORMED);
-    expect(&h, put_synced(&h, "a", 1), QUO_MALFORMED);
-    h.partition = PARTITIONS - 1;
-    expect_shown(&h, "a", 0);
-    harness_stop(&h);
+    struct harness *h = *state;
+    h->partition = PARTITIONS;
+    expect(h, query(h, "a"), QUO_MALFORMED);
+    expect(h, put_synced(h, "a", 1), QUO_MALFORMED);
+    h->partition = PARTITIONS - 1;
+    expect_shown(h, "a", 0);
 }
 
-TEST(test_unknown_flags)
+SERVER_TEST(test_unknown_flags)
 {
-    struct harness h;
-    harness_start(&h);
-    expect(&h, put(&h, "a", 1, 1u << 7), QUO_MALFORMED);
-    expect(&h, put(&h, "a", 1, QUO_STORE_WRITEBACK), QUO_OK);
-    harness_stop(&h);
+    struct harness *h = *state;
+    expect(h, put(h, "a", 1, 1u << 7), QUO_MALFORMED);
+    expect(h, put(h, "a", 1, QUO_STORE_WRITEBACK), QUO_OK);
 }
 
-TEST(test_kinds)
+SERVER_TEST(test_kinds)
 {
-    struct harness h;
-    harness_start(&h);
-    expect(&h, put_value(&h, NS_CAS, "a", 1, 0, quo_slice_of("x")), QUO_BAD_KIND);
-    expect(&h, query_of(&h, NS_CAS, "a", 0), QUO_OK);
-    expect(&h, put_value(&h, NS_MIXED, "a", 1, 0, quo_slice_of("x")), QUO_OK);
-    expect(&h, put_value(&h, NS_CRDT, "a", 1, 0, quo_slice_of("x")), QUO_OK);
-    expect(&h, put_value(&h, 9, "a", 1, 0, quo_slice_of("x")), QUO_BAD_KIND);
-    expect(&h, query_of(&h, 0, "a", 0), QUO_BAD_KIND);
+    struct harness *h = *state;
+    expect(h, put_value(h, NS_CAS, "a", 1, 0, quo_slice_of("x")), QUO_BAD_KIND);
+    expect(h, query_of(h, NS_CAS, "a", 0), QUO_OK);
+    expect(h, put_value(h, NS_MIXED, "a", 1, 0, quo_slice_of("x")), QUO_OK);
+    expect(h, put_value(h, NS_CRDT, "a", 1, 0, quo_slice_of("x")), QUO_OK);
+    expect(h, put_value(h, 9, "a", 1, 0, quo_slice_of("x")), QUO_BAD_KIND);
+    expect(h, query_of(h, 0, "a", 0), QUO_BAD_KIND);
     static const struct {
         uint32_t ns;
         enum quo_status status;
@@ -213,55 +196,50 @@ TEST(test_kinds)
                      {NS_CRDT, QUO_BAD_KIND},
                      {9, QUO_BAD_KIND}};
     for (size_t i = 0; i < QUO_COUNT(consensus); i++) {
-        uint64_t prepared = prep_of(&h, consensus[i].ns, "b", 1, 0);
-        uint64_t accepted = acc_value(&h, consensus[i].ns, "b", 1, 0, quo_slice_of("x"));
-        settle(&h);
-        expect(&h, prepared, consensus[i].status);
-        expect(&h, accepted, consensus[i].status);
+        uint64_t prepared = prep_of(h, consensus[i].ns, "b", 1, 0);
+        uint64_t accepted = acc_value(h, consensus[i].ns, "b", 1, 0, quo_slice_of("x"));
+        settle(h);
+        expect(h, prepared, consensus[i].status);
+        expect(h, accepted, consensus[i].status);
     }
-    assert_int_equal(STAT(&h, bad_kind), 9);
-    harness_stop(&h);
+    assert_int_equal(STAT(h, bad_kind), 9);
 }
 
-TEST(test_versions_from_the_future)
+SERVER_TEST(test_versions_from_the_future)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     uint64_t limit = (uint64_t)QUO_SKEW_MAX_MS << 16;
-    expect(&h, put(&h, "a", limit, 0), QUO_OK);
-    expect(&h, put(&h, "a", limit + (1u << 16), 0), QUO_SKEW);
-    h.wall_ms++;
-    expect(&h, put(&h, "a", limit + (1u << 16), 0), QUO_OK);
-    assert_int_equal(STAT(&h, skews), 1);
+    expect(h, put(h, "a", limit, 0), QUO_OK);
+    expect(h, put(h, "a", limit + (1u << 16), 0), QUO_SKEW);
+    h->wall_ms++;
+    expect(h, put(h, "a", limit + (1u << 16), 0), QUO_OK);
+    assert_int_equal(STAT(h, skews), 1);
     limit += 1u << 16;
     uint64_t over = limit + (1u << 16);
-    expect(&h, prep(&h, "a", over), QUO_SKEW);
-    expect(&h, acc(&h, "a", over), QUO_SKEW);
-    expect(&h, acc_value(&h, NS_CAS, "a", 1, over, quo_slice_of("x")), QUO_SKEW);
-    uint64_t ids[] = {prep(&h, "a", limit), acc(&h, "a", limit),
-                      acc_value(&h, NS_CAS, "b", 1, limit, quo_slice_of("x"))};
-    settle(&h);
+    expect(h, prep(h, "a", over), QUO_SKEW);
+    expect(h, acc(h, "a", over), QUO_SKEW);
+    expect(h, acc_value(h, NS_CAS, "a", 1, over, quo_slice_of("x")), QUO_SKEW);
+    uint64_t ids[] = {prep(h, "a", limit), acc(h, "a", limit),
+                      acc_value(h, NS_CAS, "b", 1, limit, quo_slice_of("x"))};
+    settle(h);
     for (size_t i = 0; i < QUO_COUNT(ids); i++)
-        expect(&h, ids[i], QUO_OK);
-    assert_int_equal(STAT(&h, skews), 4);
-    harness_stop(&h);
+        expect(h, ids[i], QUO_OK);
+    assert_int_equal(STAT(h, skews), 4);
 }
 
-TEST(test_value_limit_of_the_namespace)
+SERVER_TEST(test_value_limit_of_the_namespace)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     uint8_t value[VALUE_MAX_OF_LWW + 1] = {0};
-    expect(&h, put_value(&h, NS_LWW, "a", 1, 0, quo_slice(value, VALUE_MAX_OF_LWW)), QUO_OK);
-    expect(&h, put_value(&h, NS_LWW, "a", 2, 0, quo_slice(value, VALUE_MAX_OF_LWW + 1)),
+    expect(h, put_value(h, NS_LWW, "a", 1, 0, quo_slice(value, VALUE_MAX_OF_LWW)), QUO_OK);
+    expect(h, put_value(h, NS_LWW, "a", 2, 0, quo_slice(value, VALUE_MAX_OF_LWW + 1)),
            QUO_MALFORMED);
     uint8_t *large = calloc(1, 100001);
-    expect(&h, acc_value(&h, NS_CAS, "a", 1, 0, quo_slice(large, 100001)), QUO_MALFORMED);
-    uint64_t fits = acc_value(&h, NS_CAS, "a", 1, 0, quo_slice(large, 100000));
-    settle(&h);
-    expect(&h, fits, QUO_OK);
+    expect(h, acc_value(h, NS_CAS, "a", 1, 0, quo_slice(large, 100001)), QUO_MALFORMED);
+    uint64_t fits = acc_value(h, NS_CAS, "a", 1, 0, quo_slice(large, 100000));
+    settle(h);
+    expect(h, fits, QUO_OK);
     free(large);
-    harness_stop(&h);
 }
 
 static void start_small(struct harness *h, uint64_t memory_max)
@@ -398,25 +376,23 @@ TEST(test_large_values_fill_groups_by_bytes)
     harness_stop(&h);
 }
 
-TEST(test_peer_that_is_gone)
+SERVER_TEST(test_peer_that_is_gone)
 {
-    struct harness h;
-    harness_start(&h);
-    h.transport.events->on_up(h.transport.receiver, 77);
-    put_synced(&h, "a", 1);
-    query(&h, "a");
-    h.refuse = QUO_UNAVAILABLE;
-    h.transport.events->on_down(h.transport.receiver, 77);
-    settle(&h);
-    assert_int_equal(STAT(&h, dropped), 0);
-    h.refuse = QUO_BUSY;
-    put_synced(&h, "a", 2);
-    settle(&h);
-    assert_int_equal(STAT(&h, dropped), 1);
-    h.refuse = QUO_OK;
-    assert_int_equal(h.reply_count, 1);
-    expect_shown(&h, "a", 2);
-    harness_stop(&h);
+    struct harness *h = *state;
+    h->transport.events->on_up(h->transport.receiver, 77);
+    put_synced(h, "a", 1);
+    query(h, "a");
+    h->refuse = QUO_UNAVAILABLE;
+    h->transport.events->on_down(h->transport.receiver, 77);
+    settle(h);
+    assert_int_equal(STAT(h, dropped), 0);
+    h->refuse = QUO_BUSY;
+    put_synced(h, "a", 2);
+    settle(h);
+    assert_int_equal(STAT(h, dropped), 1);
+    h->refuse = QUO_OK;
+    assert_int_equal(h->reply_count, 1);
+    expect_shown(h, "a", 2);
 }
 
 TEST(test_free_of_nothing)

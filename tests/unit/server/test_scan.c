@@ -6,37 +6,11 @@
 
 static struct harness h;
 
-/* The last SCANNED that was sent. */
-static struct {
-    uint64_t id;
-    int count;
-    uint8_t *body;
-    struct quo_msg_scanned page;
-} got;
-
-static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, uint64_t id)
-{
-    if (type != QUO_MESSAGE_SCANNED) {
-        harness_seal(transport, peer, type, id);
-        return;
-    }
-    free(got.body);
-    got.body = h.reserved;
-    got.id = id;
-    got.count++;
-    h.reserved = NULL;
-    assert_int_equal(peer, 77);
-    assert_int_equal(quo_msg_scanned_decode(quo_slice(got.body, h.reserved_len), &got.page),
-                     QUO_OK);
-}
-static const struct quo_transport_ops ops = {harness_reserve, seal};
-
 static int setup(void **state)
 {
     (void)state;
-    memset(&got, 0, sizeof got);
     harness_prepare(&h);
-    h.transport.ops = &ops;
+    h.other_type = QUO_MESSAGE_SCANNED;
     harness_open(&h);
     return 0;
 }
@@ -44,7 +18,6 @@ static int teardown(void **state)
 {
     (void)state;
     harness_stop(&h);
-    free(got.body);
     return 0;
 }
 
@@ -78,13 +51,13 @@ static uint64_t send(struct quo_msg_scan message)
 /* Its answer is a page that a proxy would take. */
 static void scan(struct quo_msg_scan message)
 {
-    int before = got.count;
+    size_t before = h.other_count;
     uint64_t id = send(message);
     settle(&h);
-    assert_int_equal(got.count, before + 1);
-    assert_int_equal(got.id, id);
-    assert_int_equal(got.page.now_ms, h.wall_ms);
-    assert_true(quo_scan_items_check(got.page.items, message.prefix, message.after));
+    assert_int_equal(h.other_count, before + 1);
+    assert_int_equal(last_other(&h)->id, id);
+    assert_int_equal(last_other(&h)->scanned.now_ms, h.wall_ms);
+    assert_true(quo_scan_items_check(last_other(&h)->scanned.items, message.prefix, message.after));
 }
 
 /* The keys of the page, each with what is shown of it. */
@@ -95,7 +68,7 @@ static const char *shown(void)
     size_t at = 0, len = 0;
 
     text[0] = 0;
-    while (quo_scan_item_next(got.page.items, &at, &item))
+    while (quo_scan_item_next(last_other(&h)->scanned.items, &at, &item))
         len += (size_t)snprintf(text + len, sizeof text - len, "%.*s%s:%u%s ", (int)item.key.len,
                                 (const char *)item.key.data,
                                 (item.flags & QUO_RECORD_TOMBSTONE) != 0 ? "x" : "",
@@ -119,10 +92,10 @@ TEST(shows_keys_in_order)
     put_some(NS_CRDT, "d");
     scan(scan_of(NS_LWW, ""));
     assert_string_equal(shown(), "a:5! b:5! c:5! ");
-    assert_int_equal(got.page.more, 0);
+    assert_int_equal(last_other(&h)->scanned.more, 0);
     struct quo_scan_item item;
     size_t at = 0;
-    quo_scan_item_next(got.page.items, &at, &item);
+    quo_scan_item_next(last_other(&h)->scanned.items, &at, &item);
     assert_int_equal(item.version.hlc, HLC(2));
     assert_int_equal(STAT(&h, scans), 1);
     assert_int_equal(STAT(&h, scanned), 3);
@@ -185,7 +158,7 @@ TEST(prefix_and_after_bound_it)
     message.count_max = 1;
     scan(message);
     assert_string_equal(shown(), "ba:8! ");
-    assert_int_equal(got.page.more, 1);
+    assert_int_equal(last_other(&h)->scanned.more, 1);
 }
 
 TEST(pages_meet_without_a_gap)
@@ -199,13 +172,13 @@ TEST(pages_meet_without_a_gap)
         struct quo_scan_item item;
         size_t at = 0;
         scan(message);
-        while (quo_scan_item_next(got.page.items, &at, &item)) {
+        while (quo_scan_item_next(last_other(&h)->scanned.items, &at, &item)) {
             all[len++] = after[0] = (char)item.key.data[0];
         }
         message.after = quo_slice_of(after);
-    } while (got.page.more);
+    } while (last_other(&h)->scanned.more);
     assert_string_equal(all, "abcdefg");
-    assert_int_equal(got.count, 3);
+    assert_int_equal(h.other_count, 3);
 }
 
 TEST(long_records_show_all_but_themselves)
@@ -237,11 +210,11 @@ TEST(frames_have_an_end)
     struct quo_msg_scan message = scan_of(NS_CRDT, "");
     message.value_max = UINT32_MAX;
     scan(message);
-    assert_int_equal(got.page.more, 1);
-    assert_true(got.page.items.len <= QUO_SCAN_BYTES_MAX);
+    assert_int_equal(last_other(&h)->scanned.more, 1);
+    assert_true(last_other(&h)->scanned.items.len <= QUO_SCAN_BYTES_MAX);
     struct quo_scan_item item;
     size_t at = 0, count = 0;
-    while (quo_scan_item_next(got.page.items, &at, &item)) {
+    while (quo_scan_item_next(last_other(&h)->scanned.items, &at, &item)) {
         assert_true(item.record.len > 0);
         count++;
     }
@@ -270,7 +243,7 @@ TEST(a_record_longer_than_a_frame_is_not_shown)
     message.after = quo_slice_of("b");
     scan(message);
     assert_string_equal(shown(), "c:1! ");
-    assert_int_equal(got.page.more, 0);
+    assert_int_equal(last_other(&h)->scanned.more, 0);
     free(value);
 }
 
@@ -294,7 +267,7 @@ TEST(consensus_records_tell_their_etag_and_size)
     scan(asked);
     struct quo_scan_item item;
     size_t at = 0;
-    assert_true(quo_scan_item_next(got.page.items, &at, &item));
+    assert_true(quo_scan_item_next(last_other(&h)->scanned.items, &at, &item));
     assert_true(quo_version_equal(item.version, record.version));
     assert_true(quo_version_equal(item.changed, record.changed));
     assert_int_equal(item.value_len, 5);
@@ -321,10 +294,10 @@ TEST(what_is_not_on_disk_is_not_shown)
 {
     put_some(NS_LWW, "a");
     put(&h, "b", 9, 0);
-    int before = got.count;
+    size_t before = h.other_count;
     send(scan_of(NS_LWW, ""));
     run_tasks(&h); /* the range, but no turn's end: nothing is committed */
-    assert_int_equal(got.count, before + 1);
+    assert_int_equal(h.other_count, before + 1);
     assert_string_equal(shown(), "a:5! ");
     settle(&h);
     scan(scan_of(NS_LWW, ""));
@@ -340,10 +313,10 @@ TEST(sealed_is_what_was_so_before_it_read)
     send(scan_of(NS_LWW, ""));
     *sealed = version_of(9);
     settle(&h);
-    assert_int_equal(got.count, 1);
-    assert_int_equal(got.page.sealed.hlc, HLC(5));
+    assert_int_equal(h.other_count, 1);
+    assert_int_equal(last_other(&h)->scanned.sealed.hlc, HLC(5));
     scan(scan_of(NS_LWW, ""));
-    assert_int_equal(got.page.sealed.hlc, HLC(9));
+    assert_int_equal(last_other(&h)->scanned.sealed.hlc, HLC(9));
 }
 
 TEST(bad_questions_are_refused)
@@ -366,7 +339,7 @@ TEST(bad_questions_are_refused)
     expect(&h, send(message), QUO_BAD_KIND);
     send_frame(&h, QUO_MESSAGE_SCAN, "junk", 4);
     expect(&h, h.last_id, QUO_MALFORMED);
-    assert_int_equal(got.count, 0);
+    assert_int_equal(h.other_count, 0);
 }
 
 TEST(epochs_are_obeyed)
@@ -376,9 +349,9 @@ TEST(epochs_are_obeyed)
     h.entry = entry_of(3, SELF, SECOND, THIRD);
     uint64_t id = send(scan_of(NS_LWW, ""));
     run_tasks(&h);
-    assert_int_equal(got.count, 0);
+    assert_int_equal(h.other_count, 0);
     settle(&h);
-    assert_int_equal(got.id, id);
+    assert_int_equal(last_other(&h)->id, id);
     assert_string_equal(shown(), "a:5! ");
     h.entry = entry_of(1, SELF, SECOND, THIRD);
     const struct quo_msg_reply *reply = expect(&h, send(scan_of(NS_LWW, "")), QUO_WRONG_EPOCH);
@@ -399,7 +372,7 @@ TEST(an_epoch_that_comes_while_it_reads_is_obeyed)
     query(&h, "a");
     settle(&h);
     expect(&h, id, QUO_WRONG_EPOCH);
-    assert_int_equal(got.count, 0);
+    assert_int_equal(h.other_count, 0);
 }
 
 TEST(failures_of_the_disk_are_told)
@@ -428,7 +401,7 @@ TEST(only_so_many_read_at_once_and_others_wait)
     assert_false(quo_server_idle(h.server));
     expect(&h, send(scan_of(NS_LWW, "")), QUO_BUSY);
     settle(&h);
-    assert_int_equal(got.count, all);
+    assert_int_equal(h.other_count, all);
     assert_true(quo_server_idle(h.server));
     scan(scan_of(NS_LWW, ""));
 }
@@ -444,7 +417,7 @@ TEST(an_epoch_that_comes_while_it_waits_is_obeyed)
     query(&h, "a");
     settle(&h);
     expect(&h, id, QUO_WRONG_EPOCH);
-    assert_int_equal(got.count, 0);
+    assert_int_equal(h.other_count, 0);
 }
 
 TEST(a_node_that_ends_forgets_those_that_wait)
@@ -463,7 +436,7 @@ TEST(those_of_a_proxy_that_has_gone_are_not_begun)
     assert_int_equal(h.server->scan_waiting_count, 10);
     h.transport.events->on_down(h.transport.receiver, 77);
     settle(&h);
-    assert_int_equal(got.count, QUO_NODE_SCANS_MAX);
+    assert_int_equal(h.other_count, QUO_NODE_SCANS_MAX);
 }
 
 TEST(an_outbox_that_is_full_loses_the_answer)
@@ -472,7 +445,7 @@ TEST(an_outbox_that_is_full_loses_the_answer)
     send(scan_of(NS_LWW, ""));
     h.refuse = QUO_BUSY;
     settle(&h);
-    assert_int_equal(got.count, 0);
+    assert_int_equal(h.other_count, 0);
     assert_int_equal(STAT(&h, dropped), 1);
     h.refuse = QUO_OK;
 }

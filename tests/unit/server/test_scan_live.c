@@ -9,34 +9,11 @@ enum { DELETED = 2000 };
 static struct harness h;
 static struct late_store late;
 
-/* The last SCANNED that was sent. */
-static struct {
-    int count;
-    uint8_t *body;
-    struct quo_msg_scanned page;
-} got;
-
-static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, uint64_t id)
-{
-    if (type != QUO_MESSAGE_SCANNED) {
-        harness_seal(transport, peer, type, id);
-        return;
-    }
-    free(got.body);
-    got.body = h.reserved;
-    got.count++;
-    h.reserved = NULL;
-    assert_int_equal(quo_msg_scanned_decode(quo_slice(got.body, h.reserved_len), &got.page),
-                     QUO_OK);
-}
-static const struct quo_transport_ops ops = {harness_reserve, seal};
-
 static int setup(void **state)
 {
     (void)state;
-    memset(&got, 0, sizeof got);
     harness_prepare(&h);
-    h.transport.ops = &ops;
+    h.other_type = QUO_MESSAGE_SCANNED;
     h.mesh = harness_empty_mesh(); /* with hash trees, as in life */
     late_store_init(&late, h.store);
     h.store = &late.store;
@@ -49,7 +26,6 @@ static int teardown(void **state)
     (void)state;
     h.store = late.inner;
     harness_stop(&h);
-    free(got.body);
     return 0;
 }
 
@@ -92,17 +68,18 @@ static void ask(const char *prefix, const char *after, uint16_t count_max, uint6
 static const char *scan(const char *prefix, const char *after, uint16_t count_max, uint64_t now_ms)
 {
     static char text[1024];
-    const int before = got.count;
+    const size_t before = h.other_count;
     struct quo_scan_item item;
     size_t at = 0, len = 0;
 
     looked_at = 0;
     ask(prefix, after, count_max, now_ms);
     settle(&h);
-    assert_int_equal(got.count, before + 1);
-    assert_true(quo_scan_items_check(got.page.items, quo_slice_of(prefix), quo_slice_of(after)));
+    assert_int_equal(h.other_count, before + 1);
+    assert_true(quo_scan_items_check(last_other(&h)->scanned.items, quo_slice_of(prefix),
+                                     quo_slice_of(after)));
     text[0] = 0;
-    while (quo_scan_item_next(got.page.items, &at, &item))
+    while (quo_scan_item_next(last_other(&h)->scanned.items, &at, &item))
         len += (size_t)snprintf(text + len, sizeof text - len, "%.*s ", (int)item.key.len,
                                 (const char *)item.key.data);
     return text;
@@ -146,7 +123,7 @@ TEST(deleted_and_expired_keys_are_left_out)
     assert_string_equal(scan("", "c", 10, START_MS + 1000), "d ");
     assert_string_equal(scan("c", "", 10, START_MS + 1000), "c ");
     assert_string_equal(scan("", "", 1, START_MS + 1000), "c ");
-    assert_int_equal(got.page.more, 1);
+    assert_int_equal(last_other(&h)->scanned.more, 1);
     h.partition = 4;
     assert_string_equal(scan("", "", 10, START_MS), "");
 }
@@ -205,7 +182,7 @@ TEST(what_is_written_meanwhile_is_shown_next)
     late_store_finish(&late, true);
     late_store_finish(&late, false);
     late.lazy = false;
-    assert_int_equal(got.page.items.len, 0);
+    assert_int_equal(last_other(&h)->scanned.items.len, 0);
     assert_string_equal(scan("", "", 10, START_MS), "k1000 ");
     assert_string_equal(scan("", "", 10, START_MS), "k1000 ");
     assert_int_equal(looked_at, 1);
@@ -255,5 +232,5 @@ TEST(bad_questions_are_refused)
     settle(&h);
     send_frame(&h, QUO_MESSAGE_SCAN_LIVE, "junk", 4);
     settle(&h);
-    assert_int_equal(got.count, 0);
+    assert_int_equal(h.other_count, 0);
 }

@@ -96,82 +96,74 @@ static uint64_t query_slot(struct harness *h, uint64_t replica)
     return h->last_id;
 }
 
-TEST(test_answers_when_on_disk)
+SERVER_TEST(test_answers_when_on_disk)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t id = add(&h, 5);
-    assert_false(answered(&h, id));
-    settle(&h);
-    expect_added(&h, id, 5, 0);
-    uint64_t shown = query_slot(&h, SELF);
-    assert_int_equal(value_of(expect(&h, shown, QUO_OK)->record), 5);
-    id = add(&h, -7);
-    settle(&h);
-    expect_added(&h, id, -2, 0);
-    assert_int_equal(STAT(&h, additions), 2);
-    harness_stop(&h);
+    struct harness *h = *state;
+    uint64_t id = add(h, 5);
+    assert_false(answered(h, id));
+    settle(h);
+    expect_added(h, id, 5, 0);
+    uint64_t shown = query_slot(h, SELF);
+    assert_int_equal(value_of(expect(h, shown, QUO_OK)->record), 5);
+    id = add(h, -7);
+    settle(h);
+    expect_added(h, id, -2, 0);
+    assert_int_equal(STAT(h, additions), 2);
 }
 
 /* Those that come while a commit is under way add to each other, and none of them waits for the
  * others' answers. */
-TEST(test_many_in_a_group)
+SERVER_TEST(test_many_in_a_group)
 {
-    struct harness h;
+    struct harness *h = *state;
     uint64_t ids[100];
-    harness_start(&h);
     for (int i = 0; i < 100; i++) {
-        ids[i] = add(&h, i);
+        ids[i] = add(h, i);
         if (i % 10 == 0)
-            turn(&h);
+            turn(h);
     }
-    settle(&h);
+    settle(h);
     for (int i = 0, sum = 0; i < 100; i++) {
         sum += i;
-        expect_added(&h, ids[i], sum, 0);
+        expect_added(h, ids[i], sum, 0);
     }
-    assert_int_equal(reply_to(&h, ids[99])->version.hlc, (h.wall_ms << 16) + 99);
-    harness_stop(&h);
+    assert_int_equal(reply_to(h, ids[99])->version.hlc, (h->wall_ms << 16) + 99);
 }
 
-TEST(test_finds_itself)
+SERVER_TEST(test_finds_itself)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t first = add_keyed(&h, 5, 1), again = add_keyed(&h, 5, 1), other = add_keyed(&h, 6, 1);
-    assert_false(answered(&h, again));
-    assert_false(answered(&h, other));
-    settle(&h);
-    expect_added(&h, first, 5, 0);
-    expect_added(&h, again, 5, QUO_REPLY_FOUND);
-    expect(&h, other, QUO_KEY_REUSED);
-    again = add_keyed(&h, 5, 1);
-    assert_true(answered(&h, again));
-    expect_added(&h, again, 5, QUO_REPLY_FOUND);
+    struct harness *h = *state;
+    uint64_t first = add_keyed(h, 5, 1), again = add_keyed(h, 5, 1), other = add_keyed(h, 6, 1);
+    assert_false(answered(h, again));
+    assert_false(answered(h, other));
+    settle(h);
+    expect_added(h, first, 5, 0);
+    expect_added(h, again, 5, QUO_REPLY_FOUND);
+    expect(h, other, QUO_KEY_REUSED);
+    again = add_keyed(h, 5, 1);
+    assert_true(answered(h, again));
+    expect_added(h, again, 5, QUO_REPLY_FOUND);
     /* It shows what was added since, too. */
-    add(&h, 10);
-    again = add_keyed(&h, 5, 1);
-    settle(&h);
-    expect_added(&h, again, 15, QUO_REPLY_FOUND);
-    harness_stop(&h);
+    add(h, 10);
+    again = add_keyed(h, 5, 1);
+    settle(h);
+    expect_added(h, again, 15, QUO_REPLY_FOUND);
 }
 
 /* The record that it would show is with a group that is gone before the epoch is on disk. */
 /* The answer to who came again takes the record that all of them waited for. */
-TEST(test_those_that_wait_for_one_load_add_to_each_other)
+SERVER_TEST(test_those_that_wait_for_one_load_add_to_each_other)
 {
-    struct harness h;
-    harness_start(&h);
-    add_keyed(&h, 5, 1);
-    settle(&h);
-    quo_store_memory_faults(h.store)->get_would_block = true;
-    uint64_t again = add_keyed(&h, 5, 1), next = add(&h, 10), last = add_keyed(&h, 5, 1);
-    assert_false(answered(&h, again));
-    settle(&h);
-    expect_added(&h, again, 5, QUO_REPLY_FOUND);
-    expect_added(&h, next, 15, 0);
-    expect_added(&h, last, 15, QUO_REPLY_FOUND);
-    harness_stop(&h);
+    struct harness *h = *state;
+    add_keyed(h, 5, 1);
+    settle(h);
+    quo_store_memory_faults(h->store)->get_would_block = true;
+    uint64_t again = add_keyed(h, 5, 1), next = add(h, 10), last = add_keyed(h, 5, 1);
+    assert_false(answered(h, again));
+    settle(h);
+    expect_added(h, again, 5, QUO_REPLY_FOUND);
+    expect_added(h, next, 15, 0);
+    expect_added(h, last, 15, QUO_REPLY_FOUND);
 }
 
 /* Whatever comes again, waits for the disk or shares a commit: each key counts once. */
@@ -221,55 +213,49 @@ TEST(test_random_additions_add_up)
     }
 }
 
-TEST(test_finds_itself_in_a_newer_epoch)
+SERVER_TEST(test_finds_itself_in_a_newer_epoch)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t first = add_keyed(&h, 5, 1);
-    quo_server_end_turn(h.server);
-    h.entry = entry_of(2, SELF, SECOND, THIRD);
-    uint64_t again = add_keyed(&h, 5, 1), other = add(&h, 1);
-    run_tasks(&h);
-    assert_true(answered(&h, first));
-    assert_false(answered(&h, again));
-    settle(&h);
-    expect_added(&h, first, 5, 0);
-    expect_added(&h, again, 6, QUO_REPLY_FOUND);
-    expect_added(&h, other, 6, 0);
-    harness_stop(&h);
+    struct harness *h = *state;
+    uint64_t first = add_keyed(h, 5, 1);
+    quo_server_end_turn(h->server);
+    h->entry = entry_of(2, SELF, SECOND, THIRD);
+    uint64_t again = add_keyed(h, 5, 1), other = add(h, 1);
+    run_tasks(h);
+    assert_true(answered(h, first));
+    assert_false(answered(h, again));
+    settle(h);
+    expect_added(h, first, 5, 0);
+    expect_added(h, again, 6, QUO_REPLY_FOUND);
+    expect_added(h, other, 6, 0);
 }
 
 /* What a lost group was to bring is not there for those that stood on it either. */
-TEST(test_lost_with_its_group)
+SERVER_TEST(test_lost_with_its_group)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t first = add_keyed(&h, 5, 1);
-    settle(&h);
-    expect_added(&h, first, 5, 0);
-    *quo_store_memory_faults(h.store) =
+    struct harness *h = *state;
+    uint64_t first = add_keyed(h, 5, 1);
+    settle(h);
+    expect_added(h, first, 5, 0);
+    *quo_store_memory_faults(h->store) =
         (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
-    uint64_t second = add_keyed(&h, 6, 2), again = add_keyed(&h, 6, 2),
-             reused = add_keyed(&h, 9, 2);
-    settle(&h);
-    expect(&h, second, QUO_DISK_FULL);
-    expect(&h, again, QUO_DISK_FULL);
-    expect(&h, reused, QUO_DISK_FULL);
-    h.mono_us += 2000000;
-    second = add_keyed(&h, 6, 2);
-    settle(&h);
-    expect_added(&h, second, 11, 0);
-    harness_stop(&h);
+    uint64_t second = add_keyed(h, 6, 2), again = add_keyed(h, 6, 2), reused = add_keyed(h, 9, 2);
+    settle(h);
+    expect(h, second, QUO_DISK_FULL);
+    expect(h, again, QUO_DISK_FULL);
+    expect(h, reused, QUO_DISK_FULL);
+    h->mono_us += 2000000;
+    second = add_keyed(h, 6, 2);
+    settle(h);
+    expect_added(h, second, 11, 0);
 }
 
 /* An older copy of our own slot changes nothing; one of another replica is another key. */
-TEST(test_copies)
+SERVER_TEST(test_copies)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t id = add(&h, 5);
-    settle(&h);
-    const struct quo_msg_reply *reply = expect(&h, id, QUO_OK);
+    struct harness *h = *state;
+    uint64_t id = add(h, 5);
+    settle(h);
+    const struct quo_msg_reply *reply = expect(h, id, QUO_OK);
     struct quo_msg_store store = {
         .ns = NS_COUNTERS,
         .kind = QUO_KIND_CRDT,
@@ -277,29 +263,27 @@ TEST(test_copies)
         .key = slot_key(SELF),
         .record = reply->record,
     };
-    add(&h, 1);
-    settle(&h);
-    uint64_t stored = send_store(&h, &store);
-    settle(&h);
-    expect(&h, stored, QUO_SUPERSEDED);
+    add(h, 1);
+    settle(h);
+    uint64_t stored = send_store(h, &store);
+    settle(h);
+    expect(h, stored, QUO_SUPERSEDED);
     store.key = slot_key(SECOND);
-    stored = send_store(&h, &store);
-    settle(&h);
-    expect(&h, stored, QUO_OK);
-    id = add(&h, 1);
-    settle(&h);
-    expect_added(&h, id, 7, 0);
-    assert_int_equal(value_of(expect(&h, query_slot(&h, SECOND), QUO_OK)->record), 5);
-    harness_stop(&h);
+    stored = send_store(h, &store);
+    settle(h);
+    expect(h, stored, QUO_OK);
+    id = add(h, 1);
+    settle(h);
+    expect_added(h, id, 7, 0);
+    assert_int_equal(value_of(expect(h, query_slot(h, SECOND), QUO_OK)->record), 5);
 }
 
 /* Our own slot, newer than we knew it, is on its way to disk: its bytes are there only then. */
-TEST(test_meets_a_copy_on_its_way_to_disk)
+SERVER_TEST(test_meets_a_copy_on_its_way_to_disk)
 {
-    struct harness h;
+    struct harness *h = *state;
     struct quo_slot slot = {.added = 100};
     uint8_t value[QUO_SLOT_HEADER], bytes[256];
-    harness_start(&h);
     quo_slot_encode(&slot, value);
     size_t len = make_record(bytes, version_of(9), quo_slice(value, sizeof value));
     struct quo_msg_store store = {
@@ -309,27 +293,24 @@ TEST(test_meets_a_copy_on_its_way_to_disk)
         .key = slot_key(SELF),
         .record = quo_slice(bytes, len),
     };
-    send_store(&h, &store);
-    uint64_t id = add(&h, 1), next = add(&h, 1);
-    settle(&h);
-    expect_added(&h, id, 101, 0);
-    expect_added(&h, next, 102, 0);
-    harness_stop(&h);
+    send_store(h, &store);
+    uint64_t id = add(h, 1), next = add(h, 1);
+    settle(h);
+    expect_added(h, id, 101, 0);
+    expect_added(h, next, 102, 0);
 }
 
-TEST(test_survives_a_restart)
+SERVER_TEST(test_survives_a_restart)
 {
-    struct harness h;
-    harness_start(&h);
-    add_keyed(&h, 5, 1);
-    settle(&h);
-    quo_server_free(h.server);
-    harness_open(&h);
-    uint64_t again = add_keyed(&h, 5, 1), more = add(&h, 1);
-    settle(&h);
-    expect_added(&h, again, 5, QUO_REPLY_FOUND);
-    expect_added(&h, more, 6, 0);
-    harness_stop(&h);
+    struct harness *h = *state;
+    add_keyed(h, 5, 1);
+    settle(h);
+    quo_server_free(h->server);
+    harness_open(h);
+    uint64_t again = add_keyed(h, 5, 1), more = add(h, 1);
+    settle(h);
+    expect_added(h, again, 5, QUO_REPLY_FOUND);
+    expect_added(h, more, 6, 0);
 }
 
 TEST(test_remembers_more_than_a_client_may_write)
@@ -361,16 +342,14 @@ TEST(test_remembers_more_than_a_client_may_write)
     harness_stop(&h);
 }
 
-TEST(test_bounds)
+SERVER_TEST(test_bounds)
 {
-    struct harness h;
-    harness_start(&h);
-    uint64_t most = add(&h, INT64_MAX), one = add(&h, 1), less = add(&h, -1);
-    settle(&h);
-    expect_added(&h, most, INT64_MAX, 0);
-    expect(&h, one, QUO_OUT_OF_BOUNDS);
-    expect_added(&h, less, INT64_MAX - 1, 0);
-    harness_stop(&h);
+    struct harness *h = *state;
+    uint64_t most = add(h, INT64_MAX), one = add(h, 1), less = add(h, -1);
+    settle(h);
+    expect_added(h, most, INT64_MAX, 0);
+    expect(h, one, QUO_OUT_OF_BOUNDS);
+    expect_added(h, less, INT64_MAX - 1, 0);
 }
 
 static void expect_refused(struct harness *h, const struct addition *addition,
@@ -381,87 +360,81 @@ static void expect_refused(struct harness *h, const struct addition *addition,
     expect(h, id, status);
 }
 
-TEST(test_refusals)
+SERVER_TEST(test_refusals)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     const struct addition good = {.by = 1, .ns = NS_COUNTERS, .kind = QUO_KIND_CRDT};
     struct addition bad = good;
     static char longest[3 + QUO_COLLECTION_NAME_MAX] = {4, 1};
     bad.ns = NS_CRDT;
-    expect_refused(&h, &bad, QUO_MALFORMED);
+    expect_refused(h, &bad, QUO_MALFORMED);
     bad.ns = quo_collection_ns(NS_CRDT, QUO_COLLECTION_SET);
-    expect_refused(&h, &bad, QUO_MALFORMED);
+    expect_refused(h, &bad, QUO_MALFORMED);
     bad.ns = quo_collection_ns(NS_CAS, QUO_COLLECTION_COUNTER);
     bad.kind = QUO_KIND_CAS;
-    expect_refused(&h, &bad, QUO_BAD_KIND);
+    expect_refused(h, &bad, QUO_BAD_KIND);
     bad = good;
     bad.kind = QUO_KIND_MIXED;
-    expect_refused(&h, &bad, QUO_BAD_KIND);
+    expect_refused(h, &bad, QUO_BAD_KIND);
     bad = good;
     bad.prefix = "\0\4hit";
     bad.prefix_len = 5;
-    expect_refused(&h, &bad, QUO_MALFORMED);
+    expect_refused(h, &bad, QUO_MALFORMED);
     bad.prefix = "\0\0";
     bad.prefix_len = 2;
-    expect_refused(&h, &bad, QUO_MALFORMED);
+    expect_refused(h, &bad, QUO_MALFORMED);
     bad.prefix = longest;
     bad.prefix_len = sizeof longest;
-    expect_refused(&h, &bad, QUO_MALFORMED);
-    h.entry = entry_of(2, SECOND, THIRD, STRANGER);
-    expect_refused(&h, &good, QUO_WRONG_CLUSTER);
-    harness_stop(&h);
+    expect_refused(h, &bad, QUO_MALFORMED);
+    h->entry = entry_of(2, SECOND, THIRD, STRANGER);
+    expect_refused(h, &good, QUO_WRONG_CLUSTER);
 }
 
 /* Who joins may have had a slot once, and does not know yet what is in it. */
-TEST(test_not_while_joining)
+SERVER_TEST(test_not_while_joining)
 {
-    struct harness h;
-    harness_start(&h);
+    struct harness *h = *state;
     const struct addition good = {.by = 1, .ns = NS_COUNTERS, .kind = QUO_KIND_CRDT};
-    h.entry = (struct quo_entry){.epoch = 3,
-                                 .state = QUO_ENTRY_JOINT,
-                                 .n = 2,
-                                 .n_next = 2,
-                                 .replicas = {SECOND, THIRD},
-                                 .next = {SELF, SECOND}};
-    expect_refused(&h, &good, QUO_BUSY);
-    rest(&h);
-    expect_refused(&h, &good, QUO_NOT_REPLICA);
-    h.entry = entry_of(4, SECOND, THIRD, SELF);
-    expect_refused(&h, &good, QUO_WRONG_CLUSTER);
-    h.entry = (struct quo_entry){
+    h->entry = (struct quo_entry){.epoch = 3,
+                                  .state = QUO_ENTRY_JOINT,
+                                  .n = 2,
+                                  .n_next = 2,
+                                  .replicas = {SECOND, THIRD},
+                                  .next = {SELF, SECOND}};
+    expect_refused(h, &good, QUO_BUSY);
+    rest(h);
+    expect_refused(h, &good, QUO_NOT_REPLICA);
+    h->entry = entry_of(4, SECOND, THIRD, SELF);
+    expect_refused(h, &good, QUO_WRONG_CLUSTER);
+    h->entry = (struct quo_entry){
         .epoch = 4, .state = QUO_ENTRY_NORMAL, .n = 2, .replicas = {SELF, SECOND}};
-    expect_refused(&h, &good, QUO_OK);
-    harness_stop(&h);
+    expect_refused(h, &good, QUO_OK);
 }
 
-TEST(test_a_clock_ahead)
+SERVER_TEST(test_a_clock_ahead)
 {
-    struct harness h;
-    harness_start(&h);
-    h.wall_ms += QUO_SKEW_MAX_MS + 1;
+    struct harness *h = *state;
+    h->wall_ms += QUO_SKEW_MAX_MS + 1;
     const struct addition good = {.by = 1, .ns = NS_COUNTERS, .kind = QUO_KIND_CRDT};
-    uint64_t real = h.wall_ms;
-    uint64_t id = send_addition(&h, &good);
-    settle(&h);
-    expect_added(&h, id, 1, 0);
+    uint64_t real = h->wall_ms;
+    uint64_t id = send_addition(h, &good);
+    settle(h);
+    expect_added(h, id, 1, 0);
     /* The asker's clock is as far ahead of ours as ours was moved. */
-    h.wall_ms = real - QUO_SKEW_MAX_MS - 1;
+    h->wall_ms = real - QUO_SKEW_MAX_MS - 1;
     uint8_t entry[QUO_ENTRY_SIZE_MAX], body[512];
-    quo_entry_encode(&h.entry, entry);
+    quo_entry_encode(&h->entry, entry);
     struct quo_msg_slot message = {
-        .partition = h.partition,
+        .partition = h->partition,
         .ns = NS_COUNTERS,
         .kind = QUO_KIND_CRDT,
-        .entry = quo_slice(entry, quo_entry_size(&h.entry)),
+        .entry = quo_slice(entry, quo_entry_size(&h->entry)),
         .by = 1,
         .since = real << 16,
         .key = quo_slice("\0\4hits", 6),
     };
     quo_msg_slot_encode(&message, body);
-    send_frame(&h, QUO_MESSAGE_SLOT, body, quo_msg_slot_size(&message));
-    settle(&h);
-    expect(&h, h.last_id, QUO_SKEW);
-    harness_stop(&h);
+    send_frame(h, QUO_MESSAGE_SLOT, body, quo_msg_slot_size(&message));
+    settle(h);
+    expect(h, h->last_id, QUO_SKEW);
 }

@@ -77,15 +77,13 @@ static uint64_t hash_of(const struct harness *h, uint32_t ns, const char *key, u
                          flags);
 }
 
-TEST(test_without_a_mesh_there_are_none)
+SERVER_TEST(test_without_a_mesh_there_are_none)
 {
-    struct harness h;
-    harness_start(&h);
-    put_synced(&h, "k", 1);
-    settle(&h);
-    assert_null(h.server->background->trees);
-    assert_int_equal(quo_server_deadline(h.server), UINT64_MAX);
-    harness_stop(&h);
+    struct harness *h = *state;
+    put_synced(h, "k", 1);
+    settle(h);
+    assert_null(h->server->background->trees);
+    assert_int_equal(quo_server_deadline(h->server), UINT64_MAX);
 }
 
 TEST(test_a_tree_speaks_of_what_is_on_disk)

@@ -4,54 +4,14 @@
 
 enum { ALICE = 77, BOB = 78 };
 
-static struct {
-    uint64_t peer;
-    struct quo_msg_woken message;
-    uint8_t body[64];
-} woken[8];
-static size_t woken_count;
-
-/* Keeps WOKEN apart from the replies. */
-static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, uint64_t id)
-{
-    struct harness *h = QUO_CONTAINER_OF(transport, struct harness, transport);
-
-    if (type != QUO_MESSAGE_WOKEN) {
-        harness_seal(transport, peer, type, id);
-        return;
-    }
-    assert_in_range(woken_count, 0, QUO_COUNT(woken) - 1);
-    assert_in_range(h->reserved_len, 1, sizeof woken->body);
-    memcpy(woken[woken_count].body, h->reserved, h->reserved_len);
-    woken[woken_count].peer = peer;
-    assert_int_equal(quo_msg_woken_decode(quo_slice(woken[woken_count].body, h->reserved_len),
-                                          &woken[woken_count].message),
-                     QUO_OK);
-    woken_count++;
-    free(h->reserved);
-    h->reserved = NULL;
-}
-
-static const struct quo_transport_ops ops = {harness_reserve, seal};
-
 static int setup(void **state)
 {
-    static struct harness harness;
-
-    harness_start(&harness);
-    harness.transport.ops = &ops;
-    woken_count = 0;
-    *state = &harness;
+    harness_setup(state);
+    ((struct harness *)*state)->other_type = QUO_MESSAGE_WOKEN;
     return 0;
 }
 
-static int teardown(void **state)
-{
-    harness_stop(*state);
-    return 0;
-}
-
-AROUND_EACH_TEST(setup, teardown);
+AROUND_EACH_TEST(setup, harness_teardown);
 
 static void send_watch(struct harness *h, uint64_t peer, const char *key, bool is_prefix)
 {
@@ -101,18 +61,18 @@ TEST(all_who_watch_a_key_are_told_once)
     watch(h, BOB, "a");
     watch(h, BOB, "b");
     write_key(h, "c", 1);
-    assert_int_equal(woken_count, 0);
+    assert_int_equal(h->other_count, 0);
     write_key(h, "a", 2);
-    assert_int_equal(woken_count, 2);
-    assert_int_equal(woken[0].peer + woken[1].peer, ALICE + BOB);
-    for (size_t i = 0; i < woken_count; i++) {
-        assert_int_equal(woken[i].message.ns, NS_LWW);
-        assert_true(quo_slice_equal(woken[i].message.key, quo_slice_of("a")));
+    assert_int_equal(h->other_count, 2);
+    assert_int_equal(h->others[0].peer + h->others[1].peer, ALICE + BOB);
+    for (size_t i = 0; i < h->other_count; i++) {
+        assert_int_equal(h->others[i].woken.ns, NS_LWW);
+        assert_true(quo_slice_equal(h->others[i].woken.key, quo_slice_of("a")));
     }
     write_key(h, "a", 3);
-    assert_int_equal(woken_count, 2);
+    assert_int_equal(h->other_count, 2);
     write_key(h, "b", 1);
-    assert_int_equal(woken_count, 3);
+    assert_int_equal(h->other_count, 3);
 }
 
 TEST(so_are_those_who_watch_how_it_begins)
@@ -124,11 +84,11 @@ TEST(so_are_those_who_watch_how_it_begins)
     send_watch(h, BOB, "", true);
     send_watch(h, BOB, "app/colour/", true);
     write_key(h, "app/colour", 1);
-    assert_int_equal(woken_count, 2);
-    assert_int_equal(woken[0].peer + woken[1].peer, ALICE + BOB);
-    assert_int_equal(woken[0].message.key.len + woken[1].message.key.len, strlen("app/"));
+    assert_int_equal(h->other_count, 2);
+    assert_int_equal(h->others[0].peer + h->others[1].peer, ALICE + BOB);
+    assert_int_equal(h->others[0].woken.key.len + h->others[1].woken.key.len, strlen("app/"));
     write_key(h, "app/colour", 2);
-    assert_int_equal(woken_count, 2);
+    assert_int_equal(h->other_count, 2);
     send_watch(h, ALICE, "first", true);
     for (uint32_t i = 0; i < QUO_PREFIX_WATCHES_MAX; i++) {
         char prefix[16];
@@ -136,9 +96,9 @@ TEST(so_are_those_who_watch_how_it_begins)
         send_watch(h, ALICE, prefix, true);
     }
     write_key(h, "first", 1);
-    assert_int_equal(woken_count, 2);
+    assert_int_equal(h->other_count, 2);
     write_key(h, "p255", 1);
-    assert_int_equal(woken_count, 5);
+    assert_int_equal(h->other_count, 5);
 }
 
 /* Whoever reads a timeline, set or counter has read many records: any of them counts. */
@@ -156,13 +116,13 @@ TEST(so_are_those_who_watch_a_collection)
     h->transport.events->on_frame(h->transport.receiver, ALICE, &frame);
     store_element(h, ns, "\0\2sa", 4, 1);
     store_element(h, quo_collection_ns(NS_CRDT, QUO_COLLECTION_TIMELINE), "\0\1sa", 4, 1);
-    assert_int_equal(woken_count, 0);
+    assert_int_equal(h->other_count, 0);
     store_element(h, ns, "\0\1sa", 4, 1);
-    assert_int_equal(woken_count, 1);
-    assert_int_equal(woken[0].message.ns, ns);
-    assert_true(quo_slice_equal(woken[0].message.key, message.key));
+    assert_int_equal(h->other_count, 1);
+    assert_int_equal(h->others[0].woken.ns, ns);
+    assert_true(quo_slice_equal(h->others[0].woken.key, message.key));
     store_element(h, ns, "\0\1sb", 4, 1);
-    assert_int_equal(woken_count, 1);
+    assert_int_equal(h->other_count, 1);
 }
 
 /* Else who reads what is on disk would read too early, and hear no more of it. */
@@ -173,9 +133,9 @@ TEST(they_are_told_when_it_is_on_disk)
     watch(h, ALICE, "a");
     put_synced(h, "a", 1);
     turn(h);
-    assert_int_equal(woken_count, 0);
+    assert_int_equal(h->other_count, 0);
     turn(h);
-    assert_int_equal(woken_count, 1);
+    assert_int_equal(h->other_count, 1);
 }
 
 TEST(what_is_no_change_tells_nobody)
@@ -185,7 +145,7 @@ TEST(what_is_no_change_tells_nobody)
     write_key(h, "a", 5);
     watch(h, ALICE, "a");
     write_key(h, "a", 4); /* older than what is there */
-    assert_int_equal(woken_count, 0);
+    assert_int_equal(h->other_count, 0);
 }
 
 TEST(a_watch_ends)
@@ -196,9 +156,9 @@ TEST(a_watch_ends)
     h->mono_us += QUO_WATCH_MS * UINT64_C(1000);
     watch(h, ALICE, "b");
     write_key(h, "a", 1);
-    assert_int_equal(woken_count, 0);
+    assert_int_equal(h->other_count, 0);
     write_key(h, "b", 1);
-    assert_int_equal(woken_count, 1);
+    assert_int_equal(h->other_count, 1);
 }
 
 TEST(the_oldest_gives_way)
@@ -213,7 +173,7 @@ TEST(the_oldest_gives_way)
         watch(h, ALICE, key);
     }
     write_key(h, "first", 1);
-    assert_int_equal(woken_count, 0);
+    assert_int_equal(h->other_count, 0);
     write_key(h, "second", 1);
-    assert_int_equal(woken_count, 1);
+    assert_int_equal(h->other_count, 1);
 }

@@ -37,16 +37,8 @@ static inline void cw_init(struct world *w, uint64_t seed)
     world_init(w, 0, 1);
     w->random = seed * 7919 + 1;
     w->map.partition_count = 1;
-    w->map.namespace_count = 1;
-    w->map.namespaces[0] = (struct quo_namespace){.id = 3,
-                                                  .kind = QUO_KIND_CRDT,
-                                                  .n = 3,
-                                                  .rs = 2,
-                                                  .ws = 2,
-                                                  .read_level = QUO_LEVEL_QUORUM,
-                                                  .write_level = QUO_LEVEL_STRONG,
-                                                  .timeout_ms = 1000,
-                                                  .value_max = 1000};
+    w->map.namespace_count = 0;
+    small_map_add_kind(&w->map, 3, QUO_KIND_CRDT, 1000)->read_level = QUO_LEVEL_QUORUM;
     for (int i = 0; i < CW_PROXIES; i++)
         world_start(w, i, 0);
 }

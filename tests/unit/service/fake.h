@@ -2,6 +2,7 @@
 #ifndef QUORATE_TESTS_SERVICE_FAKE_H
 #define QUORATE_TESTS_SERVICE_FAKE_H
 
+#include "tests/support/small_map.h"
 #include "tests/support/test.h"
 #include "tests/unit/service/answer.h"
 
@@ -71,8 +72,8 @@ static inline void fake_seal(struct quo_transport *t, uint64_t peer, uint8_t typ
 static const struct quo_env_ops fake_env_ops = {fake_mono, fake_wall, fake_random};
 static const struct quo_transport_ops fake_transport_ops = {fake_reserve, fake_seal};
 
-/* Four nodes with replica ids 101 to 104, one partition on the first three, namespaces "default"
- * (lww) and "bank" (cas). */
+/* Four nodes with replica ids 101 to 104, one partition on the first three, and the namespaces
+ * "lww" and "cas". */
 static inline void fake_init(struct fake *f)
 {
     memset(f, 0, sizeof *f);
@@ -80,26 +81,10 @@ static inline void fake_init(struct fake *f)
     f->transport.ops = &fake_transport_ops;
     f->mono_us = 1000000;
     f->wall_ms = 5000;
-    f->map.cluster = 7;
-    f->map.epoch = 1;
-    f->map.replicas = 3;
-    f->map.partition_count = 1;
-    f->map.node_count = 4;
-    for (uint32_t i = 0; i < 4; i++)
-        f->map.nodes[i].replica = 101 + i;
-    f->map.namespace_count = 2;
-    for (uint32_t i = 0; i < 2; i++) {
-        struct quo_namespace *ns = &f->map.namespaces[i];
-        *ns = (struct quo_namespace){.id = i + 1,
-                                     .kind = i == 0 ? QUO_KIND_LWW : QUO_KIND_CAS,
-                                     .n = 3,
-                                     .rs = 2,
-                                     .ws = 2,
-                                     .read_level = QUO_LEVEL_STRONG,
-                                     .write_level = QUO_LEVEL_STRONG,
-                                     .timeout_ms = 1000,
-                                     .value_max = QUO_VALUE_MAX};
-    }
+    small_map_begin(&f->map, 1, 1, 101);
+    small_map_add_node(&f->map, 104, "node-4");
+    small_map_add_kind(&f->map, 1, QUO_KIND_LWW, QUO_VALUE_MAX);
+    small_map_add_kind(&f->map, 2, QUO_KIND_CAS, QUO_VALUE_MAX);
     f->map.entries[0] = (struct quo_entry){
         .epoch = 1, .state = QUO_ENTRY_NORMAL, .n = 3, .replicas = {101, 102, 103}};
 }

@@ -4,6 +4,7 @@
 #ifndef QUORATE_TESTS_SERVICE_WORLD_H
 #define QUORATE_TESTS_SERVICE_WORLD_H
 
+#include "tests/support/small_map.h"
 #include "tests/support/test.h"
 #include "tests/unit/service/answer.h"
 #include "tests/unit/service/replica.h"
@@ -330,25 +331,9 @@ static inline void world_init_map(struct quo_map *map, uint32_t proxies)
 {
     static const enum quo_kind kinds[] = {QUO_KIND_CAS, QUO_KIND_MIXED, QUO_KIND_LWW};
 
-    map->cluster = 7;
-    map->epoch = 1;
-    map->replicas = WORLD_REPLICAS;
-    map->partition_count = 4;
-    map->node_count = WORLD_REPLICAS;
-    for (uint32_t i = 0; i < WORLD_REPLICAS; i++)
-        map->nodes[i].replica = 101 + i;
-    map->namespace_count = QUO_COUNT(kinds);
+    small_map_begin(map, 1, 4, 101);
     for (uint32_t i = 0; i < QUO_COUNT(kinds); i++)
-        map->namespaces[i] = (struct quo_namespace){.id = i + 1,
-                                                    .kind = kinds[i],
-                                                    .n = 3,
-                                                    .rs = 2,
-                                                    .ws = 2,
-                                                    .read_level = QUO_LEVEL_STRONG,
-                                                    .write_level = QUO_LEVEL_STRONG,
-                                                    .timeout_ms = 1000,
-                                                    .value_max = 1000000,
-                                                    .retention_s = 600};
+        small_map_add_kind(map, i + 1, kinds[i], 1000000);
     for (uint32_t i = 0; i < map->partition_count; i++)
         map->entries[i] = (struct quo_entry){
             .epoch = 1, .state = QUO_ENTRY_NORMAL, .n = 3, .replicas = {101, 102, 103}};

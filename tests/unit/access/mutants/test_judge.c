@@ -2,9 +2,6 @@
 #include "quorate/testpoints.h"
 #include "tests/unit/access/fixture.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 static int teardown(void **state)
 {
     (void)state;

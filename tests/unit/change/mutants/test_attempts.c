@@ -13,9 +13,6 @@
 #include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum {
     HISTORIES = 3000,
     HISTORIES_MUTANT = 20000, /* within which a mutant must be caught */

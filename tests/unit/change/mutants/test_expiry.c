@@ -5,9 +5,6 @@
 #include "quorate/testpoints.h"
 #include "tests/support/test.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 #define MORNING_MS UINT64_C(1700000000000)
 enum { TTL_MS = 1000, RETENTION_S = 100 };
 

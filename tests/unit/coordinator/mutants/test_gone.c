@@ -3,9 +3,6 @@
 #include "quorate/testpoints.h"
 #include "tests/support/test.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum { A = 1, B, C, D };
 
 /* C may be running and reach proxies, though not who moves the partition: what it alone has taken

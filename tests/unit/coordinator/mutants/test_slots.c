@@ -10,9 +10,6 @@
 #include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum {
     HISTORIES = 2000,
     REPLICAS = 3,

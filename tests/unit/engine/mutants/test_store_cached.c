@@ -12,9 +12,6 @@
 #include "tests/unit/heap.h"
 #include "tests/unit/xorshift.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 #ifdef QUO_SANITIZED
 #define HISTORIES 3000u
 #else

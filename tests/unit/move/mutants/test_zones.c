@@ -5,9 +5,6 @@
 
 enum { A = 1, B, C, D, E };
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 /* Returns the replicas of a partition after its first step, of which A is to go to the zone of B,
  * and B to another one. */
 static struct quo_entry begin_move(void)

@@ -23,9 +23,6 @@
 #define DAY CERTIFICATE_DAY
 #define OUR_NAMES "DNS:localhost,DNS:5f2a90c1d3e47b68"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 static char folder[] = "/tmp/quorate-links-XXXXXX";
 static struct signer authority, stranger;
 static int log_file, kept_stderr;

@@ -13,9 +13,6 @@
 #include "quorate/testpoints.h"
 #include "tests/support/seeds.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 #ifdef QUO_SANITIZED
 #define HISTORIES 500
 #else

@@ -8,9 +8,6 @@
 #include "tests/support/seeds.h"
 #include "tests/unit/server/cluster.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum { HISTORIES = 12, HINTS = 60, KEEPER = 0, TARGET = 2 };
 
 static struct cluster c;

@@ -5,41 +5,16 @@
 #include "tests/unit/server/harness.h"
 #include "tests/unit/server/late_store.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 #define PATIENCE_MS 500u
 
 static struct harness h;
 static struct late_store late;
 
-/* The last LISTED that was sent. */
-static struct {
-    int count;
-    uint8_t *body;
-    struct quo_msg_listed page;
-} got;
-
-static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, uint64_t id)
-{
-    if (type != QUO_MESSAGE_LISTED) {
-        harness_seal(transport, peer, type, id);
-        return;
-    }
-    free(got.body);
-    got.body = h.reserved;
-    got.count++;
-    h.reserved = NULL;
-    assert_int_equal(quo_msg_listed_decode(quo_slice(got.body, h.reserved_len), &got.page), QUO_OK);
-}
-static const struct quo_transport_ops ops = {harness_reserve, seal};
-
 static int setup(void **state)
 {
     (void)state;
-    memset(&got, 0, sizeof got);
     harness_prepare(&h);
-    h.transport.ops = &ops;
+    h.other_type = QUO_MESSAGE_LISTED;
     h.mesh = harness_empty_mesh(); /* with hash trees, as in life */
     late_store_init(&late, h.store);
     h.store = &late.store;
@@ -52,7 +27,6 @@ static int teardown(void **state)
     quo_mutant_planted = QUO_MUTANT_NONE;
     h.store = late.inner;
     harness_stop(&h);
-    free(got.body);
     return 0;
 }
 
@@ -91,11 +65,11 @@ static void ask(struct quo_slice after, uint16_t count_max, uint64_t deleted_ms,
 
 static void list(struct quo_slice after, uint16_t count_max, uint64_t deleted_ms, uint32_t epoch)
 {
-    const int before = got.count;
+    const size_t before = h.other_count;
 
     ask(after, count_max, deleted_ms, epoch);
     settle(&h);
-    assert_int_equal(got.count, before + 1);
+    assert_int_equal(h.other_count, before + 1);
 }
 
 /* The first letters of the keys of the page. */
@@ -105,8 +79,8 @@ static const char *shown(void)
     struct quo_scan_item item;
     size_t at = 0, len = 0;
 
-    assert_int_equal(got.page.status, QUO_OK);
-    while (quo_scan_item_next(got.page.items, &at, &item))
+    assert_int_equal(last_other(&h)->listed.status, QUO_OK);
+    while (quo_scan_item_next(last_other(&h)->listed.items, &at, &item))
         text[len++] = (char)item.key.data[0];
     text[len] = 0;
     return text;
@@ -140,7 +114,7 @@ TEST(deleted_keys_are_left_out)
     assert_string_equal(shown(), "d");
     list(quo_slice_of(""), 2, START_MS + 1000, 1);
     assert_string_equal(shown(), "d");
-    assert_int_equal(got.page.more, 0);
+    assert_int_equal(last_other(&h)->listed.more, 0);
     /* By the reader's clock, not by the node's. */
     h.wall_ms += 5000;
     list(quo_slice_of(""), 2, START_MS + 999, 1);
@@ -168,15 +142,15 @@ TEST(a_page_ends_among_many_deleted_keys)
     list(quo_slice_of(""), 10, START_MS, 1);
     while (strcmp(shown(), "b") != 0) {
         assert_string_equal(shown(), "a");
-        assert_int_equal(got.page.more, 1);
+        assert_int_equal(last_other(&h)->listed.more, 1);
         at = 0;
-        quo_scan_item_next(got.page.items, &at, &item);
+        quo_scan_item_next(last_other(&h)->listed.items, &at, &item);
         assert_int_equal(item.flags & QUO_RECORD_TOMBSTONE, QUO_RECORD_TOMBSTONE);
         memcpy(after, item.key.data, item.key.len);
         list(quo_slice(after, item.key.len), 10, START_MS, 1);
         assert_true(++pages < 4);
     }
-    assert_int_equal(got.page.more, 0);
+    assert_int_equal(last_other(&h)->listed.more, 0);
     assert_true(pages > 0);
     /* They are not gone through again. */
     list(quo_slice_of(""), 10, START_MS, 1);
@@ -197,7 +171,7 @@ TEST(what_is_written_meanwhile_is_shown_next)
     run_tasks(&h);
     store(quo_slice_of("100"), 1100, 0, 0);
     late_store_finish(&late, true);
-    assert_int_equal(got.count, 0);
+    assert_int_equal(h.other_count, 0);
     late_store_finish(&late, false);
     assert_string_equal(shown(), "");
     late.lazy = false;
@@ -241,11 +215,11 @@ TEST(what_was_passed_over_hides_nothing)
             if (now_ms >= ends_ms[i])
                 continue;
             snprintf(name, sizeof name, "%03u", (unsigned)i);
-            assert_true(quo_scan_item_next(got.page.items, &at, &item));
+            assert_true(quo_scan_item_next(last_other(&h)->listed.items, &at, &item));
             assert_true(quo_slice_equal(item.key, quo_slice_of(name)));
             found++;
         }
-        assert_false(quo_scan_item_next(got.page.items, &at, &item));
+        assert_false(quo_scan_item_next(last_other(&h)->listed.items, &at, &item));
     }
 }
 
@@ -253,8 +227,8 @@ TEST(only_who_has_the_same_entries_is_answered)
 {
     store(quo_slice_of("a"), 1, 0, 0);
     list(quo_slice_of(""), 1, START_MS, 2);
-    assert_int_equal(got.page.status, QUO_WRONG_EPOCH);
-    assert_true(got.page.entries.len > 0);
+    assert_int_equal(last_other(&h)->listed.status, QUO_WRONG_EPOCH);
+    assert_true(last_other(&h)->listed.entries.len > 0);
     quo_mutant_planted = QUO_MUTANT_LIST_OF_ANY_EPOCH;
     list(quo_slice_of(""), 1, START_MS, 2);
     assert_string_equal(shown(), "a");
@@ -292,9 +266,9 @@ TEST(entries_that_come_while_it_reads_are_noticed)
     h.entry.epoch = 2;
     store(quo_slice_of("b"), 2, 0, 0);
     late_store_finish(&late, true);
-    assert_int_equal(got.count, 0);
+    assert_int_equal(h.other_count, 0);
     late_store_finish(&late, false);
-    assert_int_equal(got.count, 1);
-    assert_int_equal(got.page.status, QUO_WRONG_EPOCH);
+    assert_int_equal(h.other_count, 1);
+    assert_int_equal(last_other(&h)->listed.status, QUO_WRONG_EPOCH);
     late.lazy = false;
 }

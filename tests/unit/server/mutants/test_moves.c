@@ -5,9 +5,6 @@
 #include "storage-node/background/internal.h"
 #include "tests/unit/server/moves.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 static void write_at(struct cluster *c, uint32_t node, const char *key, uint64_t n)
 {
     client_put(c, node, MOVED, NS_LWW, key, n, quo_slice_of("v"));

@@ -6,9 +6,6 @@
 
 #include "quorate/testpoints.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 #define SECOND_US UINT64_C(1000000)
 
 static struct fake f;

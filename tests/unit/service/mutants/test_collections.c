@@ -6,9 +6,6 @@
 #include "quorate/testpoints.h"
 #include "tests/support/seeds.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 static struct world w;
 
 static void deliver_or_lose(uint64_t at, bool is_delivered)

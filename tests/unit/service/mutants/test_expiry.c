@@ -2,9 +2,6 @@
 #include "quorate/testpoints.h"
 #include "tests/unit/service/fake.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 static struct fake f; /* the map alone is 8 MB */
 static struct kept_answer a;
 

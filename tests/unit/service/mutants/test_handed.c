@@ -6,9 +6,6 @@
 #include "quorate/testpoints.h"
 #include "tests/unit/service/world.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum { CAS = 0, MIXED = 1, HOME = 2 };
 
 static struct world w;

@@ -8,9 +8,6 @@
 #include "quorate/scan.h"
 #include "quorate/testpoints.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum { NODES = 4, PARTITIONS = 8, KEYS = 40, MANY = 99, KEY_SIZE = 8, LWW = 1 };
 enum { PASSED_MAX = 12 }; /* deleted keys that a node passes over for one answer */
 

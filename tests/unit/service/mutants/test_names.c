@@ -6,9 +6,6 @@
 #include "tests/support/seeds.h"
 #include "tests/unit/service/collection_world.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum { NAMES = 6, ENTRIES = 40 };
 
 /* In the order of their bytes, which is not that of their records. */

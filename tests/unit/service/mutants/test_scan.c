@@ -9,9 +9,6 @@
 #include "tests/support/seeds.h"
 #include "tests/unit/xorshift.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum { WORLDS = 300, KEYS = 40, WRITES = 120, LWW = 1 };
 
 static struct scan_world w;

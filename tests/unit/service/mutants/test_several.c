@@ -12,9 +12,6 @@
 #include "tests/support/seeds.h"
 #include "tests/unit/service/mutants/whole_keys.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 enum {
     HISTORIES = 6000,
     HISTORIES_MUTANT = 30000, /* within which a mutant must be caught */

@@ -4,9 +4,6 @@
 
 #include "quorate/testpoints.h"
 
-enum quo_mutant quo_mutant_planted;
-uint64_t quo_probe_counts[QUO_PROBE_COUNT];
-
 #define WAIT_MS 60000u
 #define NOTHING UINT64_C(1) /* the version that a client knows which has read nothing */
 
