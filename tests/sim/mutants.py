@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""mutants.py [--renew | --search] QUORATE-SIM [ARGUMENTS]: switches off one rule after the other
-and demands that the simulator notices.
+"""mutants.py [--renew | --search | --tests] QUORATE-SIM [ARGUMENTS]: switches off one rule after
+the other and demands that something notices.
 
 For each rule of mutants.def, and for each way in which the simulated world can lie, it tries the
 seeds of mutant_seeds.txt: one with all checkers, and one judged by what clients saw alone. A seed
@@ -9,15 +9,22 @@ useless, or of the product. With --renew others are searched for those, with --s
 written into the file; then only a rule that nothing shows fails. The budgets are some ten times
 what was measured, so that a change of the swarm does not make this a lottery. Further arguments go
 to the simulator.
+
+A rule needs no seeds if a unit test or a schedule switches it off, unless it is in SPECIAL. --tests
+prints an expression for `ctest -R` that matches those tests.
 """
+import collections
 import concurrent.futures
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 
-SEEDS = pathlib.Path(__file__).with_name("mutant_seeds.txt")
+TESTS = pathlib.Path(__file__).resolve().parent.parent
+SEEDS = TESTS / "sim/mutant_seeds.txt"
+OPTIONS = ("--renew", "--search", "--tests")
 
 VIOLATION = (127, 128, 129)
 NONE = "-"
@@ -130,62 +137,22 @@ AUDITED = {"READ_QUORUM_MINUS_ONE": LWW, "NO_WRITE_BACK": LWW, "VOTES_AT_ONCE": 
 SPECIAL |= {f"audit-{name}": (kind, 30000, 0) for name, kind in AUDITED.items()}
 HIDDEN_FROM_CLIENTS |= {f"audit-{name}" for name in AUDITED}
 
-# Random seeds miss these for millions: test_schedules.c plays them.
-DIRECTED = {"RETAG_AFTER_NACK", "ACCEPT_SKIPPED_AFTER_SENT", "STAYER_NOT_TOLD",
-            "SESSION_WRITE_UNSYNCED"}
 
-# Values with a time to live, which the simulated clients do not write: mutants of
-# tests/unit/change and tests/unit/service.
-ELSEWHERE = {"EXPIRED_IS_THERE", "EXPIRED_IS_SHOWN", "TTL_OF_BALLOT"}
-# Likewise those of bounded reads, there and in tests/unit/server/mutants.
-ELSEWHERE |= {"BOUND_NOT_PROVEN", "BOUND_IGNORES_VERSION", "FRESH_BY_ONE_PEER",
-              "FRESH_ACROSS_EPOCHS", "BOUND_FROM_THE_END"}
-# What harms one history in hundreds of thousands.
-ELSEWHERE |= {"SILENT_VOTES", "FLOOR_FORGOTTEN"}
-# What several replicas of one partition have to move for: tests/unit/move/mutants.
-ELSEWHERE |= {"ANYBODY_LEAVES_FIRST"}
-# Additions to counters that merge, and appends, that are tried again under their key, which the
-# simulated clients do not do: tests/unit/coordinator/mutants and tests/unit/service/mutants.
-ELSEWHERE |= {"SLOT_FORGETS", "SLOT_ANYWHERE"}
-ELSEWHERE |= {"CLAIM_IGNORED", "CLAIM_BEFORE_ENTRY", "CLAIM_NOT_SOUGHT", "PAGE_READ_ONCE"}
-# Likewise elements that are added through one proxy while they are removed through another, and
-# what a removal leaves half done until the next repair.
-ELSEWHERE |= {"DOT_SHARED", "REMOVAL_BY_CLOCK", "REMOVAL_LEFT_HALF"}
-# Likewise those of scans: tests/unit/service/mutants. Of writes that are handed on, what needs a
-# proxy that answers late is played there as well.
-ELSEWHERE |= {"FENCE_FORGOTTEN", "HANDED_TWICE"}
-ELSEWHERE |= {"SCAN_PAST_A_PAGE", "SCAN_UNREPAIRED"}
-ELSEWHERE |= {"LIST_OF_ANY_EPOCH", "LIST_WITHOUT_QUORUM", "NAME_OF_ONE_REPLICA",
-              "KEY_OF_ONE_REPLICA"}
-# Of collecting deletes, those that need a message late by more than its sender waits, or a promise
-# that nobody follows up for as long as a delete is kept: tests/unit/server/mutants.
-ELSEWHERE |= {"DROP_IGNORES_PROMISE", "COPY_BELOW_SEAL"}
-# Or one that is just there before a gate: likewise.
-ELSEWHERE |= {"EQUAL_TO_ONE"}
+def read_planters():
+    """Returns {rule: the names under which ctest runs the programs that switch it off}."""
+    found = collections.defaultdict(list)
+    for path in [*sorted(TESTS.glob("unit/**/test_*.c")), TESTS / "sim/test_schedules.c"]:
+        name = ".".join([*path.parent.relative_to(TESTS).parts, path.stem.removeprefix("test_")])
+        code = re.sub(r"/\*.*?\*/", "", path.read_text(encoding="utf-8"), flags=re.DOTALL)
+        for rule in set(re.findall(r"\bQUO_MUTANT_(\w+)", code)):
+            found[rule].append(name)
+    return found
 
-# Who may do what is the proxy's own affair: tests/unit/access/mutants.
-ELSEWHERE |= {"ACCESS_ANY_NAMESPACE", "ACCESS_ANY_KEY", "CERTIFICATE_UNTRUSTED"}
-# Of reads that wait for a change, what makes news late by no more than the time after which they
-# read anyway: tests/unit/service/mutants.
-ELSEWHERE |= {"WAIT_SLEEPS_ON", "WAIT_OUTLIVES_VALUE"}
 
-# A replica that nobody but the others tells that it is one is met too seldom: likewise.
-ELSEWHERE |= {"EPOCH_NOT_TOLD"}
-
-# Damaged blocks, which the simulated disks do not have: tests/unit/server/mutants.
-ELSEWHERE |= {"LOST_IS_ABSENT", "HEALED_BY_ONE"}
-
-# Who comes to a partition: likewise.
-ELSEWHERE |= {"FILLED_FROM_ONE", "FILLED_ACROSS_EPOCHS", "JOINS_WITH_LEFTOVERS",
-              "GATE_LEFT_BEHIND", "LEAVERS_HINT_DROPPED", "KEY_IN_OWN_SLOT_ONLY",
-              "KEYED_BEFORE_EQUAL", "LEAVERS_SLOT_RESENT", "HORIZON_OUTLIVES_EMPTYING"}
-
-# Writes of several keys, where one rule makes up for another, or that are sent again much later:
-# tests/unit/service/mutants.
-ELSEWHERE |= {"INTENT_UNSHARED", "HELD_ANEW", "DECISION_FORGOTTEN", "ANSWERED_HALF_CARRIED"}
-
-# Certificates, which simulated connections do without: tests/unit/runtime/mutants.
-ELSEWHERE |= {"CERTIFICATE_OF_ANYBODY"}
+def left_to_tests(rules, stored, planters):
+    """Returns {rule: its tests} for the rules that the simulator need not notice."""
+    return {rule: planters[rule] for rule in rules
+            if rule in planters and rule not in stored and rule not in SPECIAL}
 
 
 def run(program, arguments, budget):
@@ -237,24 +204,29 @@ def read_seeds():
 
 
 def write_seeds(found):
-    """Of rules that nothing shows there is no line."""
+    """A rule that no seed has ever shown gets no line."""
     comments = [line for line in SEEDS.read_text(encoding="utf-8").splitlines()
                 if line.startswith("#")]
-    lines = [f"{name} {seeds[0]} {seeds[1]}" for name, seeds in sorted(found.items())
+    lines = [f"{name} {seeds[0]} {seeds[1] or NONE}" for name, seeds in sorted(found.items())
              if seeds is not None]
     SEEDS.write_text("\n".join(comments + lines) + "\n", encoding="utf-8")
 
 
 def main():
     search, renew = "--search" in sys.argv, "--renew" in sys.argv
-    program, *extra = [argument for argument in sys.argv[1:]
-                       if argument not in ("--search", "--renew")]
+    program, *extra = [argument for argument in sys.argv[1:] if argument not in OPTIONS]
     listed = subprocess.run([program, "--list-mutants"], capture_output=True, text=True, check=True)
     names = [line.split()[0] for line in listed.stdout.splitlines()]
-    cases = {name: ["--mutant", name] for name in names if name not in ELSEWHERE | DIRECTED}
+    stored = read_seeds()
+    tested = left_to_tests(names, stored, read_planters())
+    if "--tests" in sys.argv:
+        tests = sorted({test for its in tested.values() for test in its})
+        print(f"^({'|'.join(map(re.escape, tests))})$")
+        return 0
+    cases = {name: ["--mutant", name] for name in names if name not in tested}
     cases |= {f"unsafe-{lie}": ["--unsafe", lie] for lie in ("disk", "amnesia")}
     cases |= {f"audit-{name}": ["--mutant", name, "--audit-only"] for name in AUDITED}
-    known = {} if search else read_seeds()
+    known = {} if search else stored
 
     def try_case(name):
         special, *budgets = SPECIAL.get(name, (LWW, BUDGET, BUDGET_CLIENTS))
@@ -264,13 +236,15 @@ def main():
     print(f"{'rule switched off':28} {'seed':>13} {'for clients':>13}")
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = dict(zip(cases, pool.map(try_case, cases)))
+    for name, its in tested.items():
+        print(f"{name:56}  left to {', '.join(its)}")
     hidden = [name for name, seeds in found.items() if seeds is None]
     if search or renew:
-        write_seeds(found)
+        write_seeds({name: seeds or stored.get(name) for name, seeds in found.items()})
     if hidden and (search or renew):
         print("no seed shows:", ", ".join(hidden), file=sys.stderr)
     elif hidden:
-        print("the stored seeds do not show:", ", ".join(hidden), "\nTo search for others:",
+        print("no stored seed shows:", ", ".join(hidden), "\nTo search for seeds:",
               pathlib.Path(__file__).resolve(), "--renew", program, *extra, file=sys.stderr)
     return 1 if hidden else 0
 

@@ -2,6 +2,7 @@
  * be noted and recalled, and what the ring keeps of it. */
 #include "proxy/change/change.h"
 #include "quorate/note.h"
+#include "quorate/testpoints.h"
 #include "tests/support/test.h"
 
 enum { RETENTION_S = 100, MAX = 6 };
@@ -292,9 +293,8 @@ TEST_WITH(a_note_is_the_same_for_everybody, NULL, NULL)
 }
 
 /* The first record was collected, and a warm start sees no floor. */
-TEST(a_record_made_above_a_floor_does_not_claim_what_is_below)
+static enum quo_decision resolve_below_floor(struct world *w)
 {
-    struct world *w = *state;
     const struct quo_write anew = add_of(2, 900000);
     const struct quo_write ask = {
         .type = QUO_CHANGE_RESOLVE, .opid = keyed(1), .since = hlc_at(1000)};
@@ -302,7 +302,20 @@ TEST(a_record_made_above_a_floor_does_not_claim_what_is_below)
     w->context.floor = at(2000);
     assert_int_equal(decide(w, &anew, 900000), QUO_DECISION_WRITE);
     w->context.floor = QUO_VERSION_NONE;
-    assert_int_equal(decide(w, &ask, 900001), QUO_DECISION_UNPROVABLE);
+    return decide(w, &ask, 900001);
+}
+
+TEST(a_record_made_above_a_floor_does_not_claim_what_is_below)
+{
+    assert_int_equal(resolve_below_floor(*state), QUO_DECISION_UNPROVABLE);
+}
+
+TEST(one_that_forgets_the_floor_fences_what_may_have_happened)
+{
+    quo_mutant_planted = QUO_MUTANT_FLOOR_FORGOTTEN;
+    const enum quo_decision decision = resolve_below_floor(*state);
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    assert_int_equal(decision, QUO_DECISION_WRITE);
 }
 
 static struct quo_write step_of(const struct quo_part *part, uint64_t ms)
