@@ -17,6 +17,7 @@
  *   failed R [round=N]       its connection broke
  *   unsent RS                the requests to these did not leave
  *   time US       the clock moves on and the coordinator is told
+ *   stall US      it moves on, and the next event comes before the timer
  *   hedge         the budget allows it
  *   repair [kept]            it may be; the record is still there
  *   tagged N [next=M]
@@ -504,6 +505,10 @@ static void run_command(struct script *s, struct words *w)
     }
     if (strcmp(w->at[0], "state") == 0) {
         run_state(s);
+        return;
+    }
+    if (strcmp(w->at[0], "stall") == 0) {
+        s->now_us += strtoull(w->at[1], NULL, 10);
         return;
     }
     if (strcmp(w->at[0], "failed") == 0) {
