@@ -178,18 +178,25 @@ quo_layer(quo_cluster proxy/cluster FOLDERS state DEPENDS quo_service quo_cluste
 quo_layer(quo_etcd proxy/cluster/state/etcd DEPENDS quo_runtime quo_text PkgConfig::CURL)
 quo_layer(quo_proposers proxy/proposers DEPENDS quo_service quo_runtime)
 quo_layer(quo_http_syntax proxy/http/syntax DEPENDS quo_version quo_text)
-quo_layer(quo_http_request proxy/http/request FOLDERS body DEPENDS quo_http_syntax quo_cluster quo_session)
-quo_layer(quo_http_answer proxy/http/answer DEPENDS quo_http_request quo_listing quo_atomic quo_runtime quo_access)
-quo_layer(quo_http proxy/http DEPENDS quo_http_answer quo_access)
+quo_layer(quo_http_common proxy/http/common DEPENDS quo_http_syntax quo_service quo_session quo_runtime)
+quo_layer(quo_http_health proxy/http/health DEPENDS quo_http_syntax quo_service quo_access quo_runtime)
+quo_layer(quo_http_server proxy/http/server DEPENDS quo_http_common quo_http_health quo_cluster)
 # What a header of h2o includes and its package lacks.
-target_include_directories(quo_http SYSTEM PRIVATE ${CMAKE_SOURCE_DIR}/proxy/http/klib)
-# Its bytes are part of the object, by way of the assembler.
-set_source_files_properties(${CMAKE_SOURCE_DIR}/proxy/http/openapi.c PROPERTIES
-    OBJECT_DEPENDS ${CMAKE_SOURCE_DIR}/api/http/openapi.yaml COMPILE_OPTIONS -fno-lto)
+target_include_directories(quo_http_server SYSTEM PRIVATE ${CMAKE_SOURCE_DIR}/proxy/http/server/klib)
+quo_layer(quo_http_keys proxy/http/keys DEPENDS quo_http_server quo_collections)
+quo_layer(quo_http_listings proxy/http/listings DEPENDS quo_http_server quo_listing)
+quo_layer(quo_http_collections proxy/http/collections DEPENDS quo_http_server quo_collections)
+quo_layer(quo_http_batches proxy/http/batches DEPENDS quo_http_keys quo_atomic)
+quo_layer(quo_http_sessions proxy/http/sessions DEPENDS quo_http_server)
+quo_layer(quo_http_cluster proxy/http/cluster DEPENDS quo_http_server)
+quo_layer(quo_http_pages proxy/http/pages DEPENDS quo_http_server)
+# Their bytes are part of the object, by way of the assembler.
+file(GLOB page_parts CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/proxy/http/pages/browser/*)
+set_source_files_properties(${CMAKE_SOURCE_DIR}/proxy/http/pages/files.c PROPERTIES
+    OBJECT_DEPENDS "${page_parts};${CMAKE_SOURCE_DIR}/api/http/openapi.yaml" COMPILE_OPTIONS -fno-lto)
+quo_layer(quo_http proxy/http DEPENDS quo_http_listings quo_http_collections quo_http_batches quo_http_sessions
+    quo_http_cluster quo_http_pages)
 quo_layer(quo_proxy proxy FOLDERS program DEPENDS quo_http quo_proposers quo_access_file quo_etcd)
-file(GLOB page_parts CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/proxy/http/page/*)
-set_source_files_properties(${CMAKE_SOURCE_DIR}/proxy/http/page.c PROPERTIES
-    OBJECT_DEPENDS "${page_parts}" COMPILE_OPTIONS -fno-lto)
 quo_program(quorate-proxy proxy/main.c quo_proxy)
 
 quo_pure_layer(quo_replica storage-node/replica DEPENDS quo_rpc)

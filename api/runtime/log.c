@@ -184,3 +184,13 @@ const char *quo_log_quote(struct quo_slice text, char *out, size_t size)
     out[at] = '\0';
     return out;
 }
+
+bool quo_log_gate_opens(struct quo_log_gate *gate, uint64_t now_us)
+{
+    if (gate->opened_us != 0 && now_us - gate->opened_us < 1000000) {
+        gate->refused++;
+        return false;
+    }
+    *gate = (struct quo_log_gate){.opened_us = now_us, .left_out = gate->refused};
+    return true;
+}

@@ -33,4 +33,13 @@ void quo_log(enum quo_log_level level, const char *event, const char *format, ..
  * to fit. Returns out. */
 const char *quo_log_quote(struct quo_slice text, char *out, size_t size);
 
+/* Lets one line a second through, for events that outsiders can cause. Zero-initialise. */
+struct quo_log_gate {
+    uint64_t opened_us; /* 0: never */
+    uint64_t refused;   /* lines since then */
+    uint64_t left_out;  /* lines before that, for the line to tell */
+};
+/* Whether a line may be written now. `now_us` is monotonic. */
+bool quo_log_gate_opens(struct quo_log_gate *gate, uint64_t now_us);
+
 #endif

@@ -3,9 +3,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "quorate/log.h"
-
-#define EVERY_US 1000000u
 #define REPLICAS_MAX 512u
 
 static const char *describe_finding(enum quo_audit_kind kind)
@@ -42,14 +39,11 @@ void quo_audit_log(void *context, const struct quo_audit_finding *finding)
     struct quo_audit_log *log = context;
     const struct quo_namespace *ns = quo_map_namespace_by_id(log->map, finding->ns);
     const struct quo_receipt *receipt = finding->receipt;
-    const uint64_t now_us = quo_mono_us(log->env);
     char key[256], shown[QUO_VERSION_TEXT + 1], expected[QUO_VERSION_TEXT + 1];
     char replicas[REPLICAS_MAX];
 
-    if (log->logged_us != 0 && now_us - log->logged_us < EVERY_US) {
-        log->unlogged++;
+    if (!quo_log_gate_opens(&log->gate, quo_mono_us(log->env)))
         return;
-    }
     quo_version_format(receipt->version, shown);
     quo_version_format(finding->expected, expected);
     quo_log(QUO_LOG_ERROR, "audit.violation",
@@ -62,7 +56,5 @@ void quo_audit_log(void *context, const struct quo_audit_finding *finding)
             finding->is_write ? "write" : "read", quo_level_name(receipt->level),
             describe_finding(finding->kind), shown, receipt->epoch,
             list_replicas(receipt, log->map, replicas), expected, finding->expected_epoch,
-            finding->ago_us / 1000, log->unlogged);
-    log->logged_us = now_us;
-    log->unlogged = 0;
+            finding->ago_us / 1000, log->gate.left_out);
 }

@@ -6,12 +6,12 @@
 #define QUORATE_PROGRAM_AUDIT_LOG_H
 
 #include "proxy/service/service.h"
+#include "quorate/log.h"
 
 struct quo_audit_log {
     const struct quo_map *map;
     struct quo_env *env;
-    uint64_t logged_us; /* 0: nothing was */
-    uint64_t unlogged;  /* findings since then: one a second is written */
+    struct quo_log_gate gate;
 };
 
 /* A quo_audit_fn; `context`: a struct quo_audit_log. */

@@ -3,8 +3,8 @@
 #define QUORATE_PROGRAM_COMMON_H
 
 #include "proxy/cluster/state/etcd/etcd.h"
-#include "proxy/http/request/origins.h"
-#include "proxy/http/server.h"
+#include "proxy/http/common/cors.h"
+#include "proxy/http/server/server.h"
 #include "proxy/program/places.h"
 #include "quorate/listen.h"
 

@@ -2,9 +2,11 @@
 
 #include <stdlib.h>
 
+#include "proxy/service/asker.h"
 #include "proxy/service/drive.h"
 #include "proxy/service/nodes/ready.h"
 #include "proxy/service/receive.h"
+#include "proxy/service/scan/survey.h"
 #include "proxy/service/start.h"
 #include "proxy/service/submit.h"
 
@@ -104,6 +106,10 @@ void quo_service_abandon(struct quo_service *service, quo_ticket ticket)
 
     if (quo_waits_own(ticket)) {
         quo_waits_abandon(service, ticket);
+        return;
+    }
+    if (quo_asker_of(ticket) == QUO_ASKER_SURVEY) {
+        quo_service_survey_abandon(service, ticket);
         return;
     }
     struct quo_op *op = quo_ops_find(&service->ops, ticket, &round);

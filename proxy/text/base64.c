@@ -60,3 +60,13 @@ bool quo_base64_decode(struct quo_slice text, uint8_t *out, size_t *ret_len)
     *ret_len = len;
     return true;
 }
+
+void quo_base64_swap(char *text, size_t len, const char *from, const char *to)
+{
+    for (size_t i = 0; i < len; i++) {
+        const char *at = text[i] != 0 ? strchr(from, text[i]) : NULL;
+
+        if (at != NULL)
+            text[i] = to[at - from];
+    }
+}

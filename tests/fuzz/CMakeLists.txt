@@ -6,7 +6,7 @@
 
 # What a fuzzer links; quo_rpc where nothing is said.
 set(fuzz_libs_access_file quo_access_file)
-set(fuzz_libs_authorization quo_http_request)
+set(fuzz_libs_authorization quo_http_syntax)
 set(fuzz_libs_collection quo_http)
 set(fuzz_libs_config quo_runtime)
 set(fuzz_libs_json_text quo_http)

@@ -2,7 +2,7 @@
  */
 #include "tests/fuzz/fuzz.h"
 
-#include "proxy/http/request/authorization.h"
+#include "proxy/http/syntax/headers.h"
 #include "quorate/limits.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

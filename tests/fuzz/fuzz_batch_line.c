@@ -2,8 +2,8 @@
  * hold, and one and the same line always makes the same. */
 #include "tests/fuzz/fuzz.h"
 
-#include "proxy/http/request/body/batch_line.h"
-#include "proxy/http/request/route.h"
+#include "proxy/http/batches/batches.h"
+#include "proxy/http/common/route.h"
 
 static void check_target(struct quo_slice target)
 {

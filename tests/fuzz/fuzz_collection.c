@@ -7,7 +7,7 @@
 
 #include "proxy/collections/rules/set.h"
 #include "proxy/collections/rules/timeline.h"
-#include "proxy/http/request/body/set_body.h"
+#include "proxy/http/collections/collections.h"
 
 static void try_id(struct quo_slice bytes)
 {

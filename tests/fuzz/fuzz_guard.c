@@ -3,7 +3,7 @@
 
 #include <nghttp2/nghttp2.h>
 
-#include "proxy/http/guard.h"
+#include "proxy/http/syntax/guard.h"
 
 #define FRAME_HEAD 9u
 

@@ -5,12 +5,15 @@
  *   \n
  *   body
  */
+#include "proxy/http/dispatch.h"
+#include "proxy/http/keys/keys.h"
+#include "proxy/http/listings/listings.h"
 #include "tests/fuzz/fuzz.h"
 
 #include <stdlib.h>
 
-#include "proxy/http/request/ask.h"
-#include "proxy/http/request/request.h"
+#include "proxy/http/common/ask.h"
+#include "proxy/http/common/wish.h"
 #include "proxy/http/syntax/etag.h"
 #include "proxy/http/syntax/sf.h"
 
@@ -96,7 +99,10 @@ static void parse_request(struct quo_slice bytes)
     problem.type = QUO_PROBLEM_NONE;
     if (quo_request_parse(&request, the_map(), &wish, &problem)) {
         QUO_INVARIANT(problem.type == QUO_PROBLEM_NONE);
-        if (quo_route_is_data(wish.route) && wish.method != QUO_METHOD_OPTIONS)
+        const enum quo_route route = wish.route;
+        if (wish.method != QUO_METHOD_OPTIONS &&
+            (route == QUO_ROUTE_KEY || route == QUO_ROUTE_ADD || route == QUO_ROUTE_COUNTER ||
+             route == QUO_ROUTE_OPERATION || route == QUO_ROUTE_RESOLVE))
             check_submission(&wish, bytes);
         return;
     }
@@ -170,7 +176,7 @@ static void parse_fields(struct quo_slice bytes)
     parse_query(bytes);
     /* A weak match is at least as easy as a strong one. */
     QUO_INVARIANT(!quo_etag_listed(bytes, "\"0\"", false) || quo_etag_listed(bytes, "\"0\"", true));
-    quo_request_id_usable(bytes);
+    quo_is_token(bytes, QUO_REQUEST_ID_MAX);
     parse_names(bytes);
     parse_cursor(bytes);
 }

@@ -4,42 +4,43 @@
  */
 #include "tests/fuzz/fuzz.h"
 
-#include "proxy/http/request/body/json_body.h"
+#include "proxy/http/common/read_json.h"
 #include "proxy/text/utf8.h"
 
-static int on_string(void *context, const unsigned char *text, size_t len)
+static size_t marks;
+
+static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
+                      struct quo_slice text)
 {
-    size_t *marks = context;
-
-    QUO_INVARIANT(quo_utf8_is_valid(quo_slice(text, len)));
-    for (size_t i = 0; i < len; i++)
-        *marks += text[i] == '?';
-    return 1;
+    (void)reader, (void)part;
+    QUO_INVARIANT(quo_utf8_is_valid(text));
+    for (size_t i = 0; i < text.len; i++)
+        marks += text.data[i] == '?';
+    return true;
 }
-
-static const yajl_callbacks callbacks = {.yajl_string = on_string, .yajl_map_key = on_string};
 
 /* As such, or as the escape that names it. */
 static size_t count_marks(struct quo_slice text)
 {
-    size_t marks = 0;
+    size_t count = 0;
 
     for (size_t i = 0; i < text.len; i++) {
-        marks += text.data[i] == '?';
-        marks += text.len - i >= 4 && memcmp(text.data + i, "003", 3) == 0 &&
+        count += text.data[i] == '?';
+        count += text.len - i >= 4 && memcmp(text.data + i, "003", 3) == 0 &&
                  (text.data[i + 3] | 0x20) == 'f';
     }
-    return marks;
+    return count;
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    static const struct quo_json_form form = {"body", "JSON was expected"};
     const struct quo_slice bytes = quo_slice(data, size);
     struct quo_problem problem = {.type = QUO_PROBLEM_NONE};
-    size_t marks = 0;
+    struct quo_json_reader reader = {
+        .what = "body", .wanted = "JSON was expected", .take = take_part, .problem = &problem};
 
-    if (!quo_json_body_read(bytes, &form, &callbacks, &marks, &problem)) {
+    marks = 0;
+    if (!quo_json_body_read(bytes, &reader)) {
         QUO_INVARIANT(problem.type == QUO_PROBLEM_BAD_BODY);
         for (const char *c = problem.detail; *c != 0; c++)
             QUO_INVARIANT(*c >= 0x20 && *c <= 0x7e);

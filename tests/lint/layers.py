@@ -145,4 +145,6 @@ def _judge_folder(layers, path, name):
     layer, owner = layers.of_file(path), layers.of_file(name)
     if layer is None or owner is None or owner.name in layers.closure(layer.name):
         return None
+    if name == "proxy/http/routes.def":  # a table, of which only dispatch.c takes the handlers
+        return None
     return f'"{name}" is of {owner.name}, which {layer.name} does not build on'

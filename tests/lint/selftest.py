@@ -70,7 +70,7 @@ CLEAN = {
     "proxy/seats/seats.c": "#include \"quorate/loop.h\"\n#include <sys/socket.h>\n",
     "proxy/service/service.c": "#include \"proxy/coordinator/plan.h\"\n#include \"quorate/env.h\"\n"
                                "#include <stdlib.h>\n",
-    "proxy/http/server_h2o.c": "#include \"quorate/loop.h\"\n#include <h2o.h>\n",
+    "proxy/http/server/server_h2o.c": "#include \"quorate/loop.h\"\n#include <h2o.h>\n",
 }
 
 
@@ -318,7 +318,7 @@ class HeadersTest(Planted):
 class FormatTest(Planted):
     def test_clean(self):
         self.plant("proxy/service/service.c", "#include <stdlib.h>\n")
-        self.plant("proxy/http/server_h2o.c", "#include <stdlib.h>\n")
+        self.plant("proxy/http/server/server_h2o.c", "#include <stdlib.h>\n")
         self.assert_clean(formatting)
 
     def test_found(self):

@@ -1,7 +1,7 @@
 /* Clients with a session token: what they ask for with it, what it learns, and whether the four
  * guarantees held. */
 #include "../support/checker/session.h"
-#include "proxy/http/request/session.h"
+#include "proxy/http/common/session.h"
 #include "sim.h"
 
 #define VISIT_PERMILLE 80u /* of operations, after which a session has met many other keys */

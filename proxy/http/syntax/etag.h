@@ -1,8 +1,8 @@
 /* Entity tags: "<32 hexadecimal digits of the version>", strong and opaque. What a server in
  * between adds after the digits when it compresses an answer ("...-gzip") is ignored. Pure.
  */
-#ifndef QUORATE_HTTP_ETAG_H
-#define QUORATE_HTTP_ETAG_H
+#ifndef QUORATE_HTTP_SYNTAX_ETAG_H
+#define QUORATE_HTTP_SYNTAX_ETAG_H
 
 #include "quorate/base.h"
 #include "quorate/version.h"

@@ -2,8 +2,8 @@
  * Two programs that disagree about it take one request for two: whatever can be read in two ways is
  * refused, and what follows it is never looked at. Pure.
  */
-#ifndef QUORATE_HTTP_FRAMING_H
-#define QUORATE_HTTP_FRAMING_H
+#ifndef QUORATE_HTTP_SYNTAX_FRAMING_H
+#define QUORATE_HTTP_SYNTAX_FRAMING_H
 
 #include "proxy/http/syntax/headers.h"
 

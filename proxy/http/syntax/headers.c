@@ -2,6 +2,8 @@
 
 #include <strings.h>
 
+#include "quorate/limits.h"
+
 size_t quo_request_header_count(const struct quo_http_request *request, const char *name)
 {
     struct quo_slice wanted = quo_slice_of(name);
@@ -58,4 +60,78 @@ bool quo_is_media_type(struct quo_slice field, const char *type)
     while (len < field.len && (field.data[len] == ' ' || field.data[len] == '\t'))
         len++;
     return len == field.len || field.data[len] == ';';
+}
+
+/* Takes what stands before the next `end` outside quotes, which is dropped, or everything. */
+static struct quo_slice take(struct quo_slice *rest, uint8_t end)
+{
+    struct quo_slice taken = *rest;
+    bool quoted = false;
+
+    for (size_t i = 0; i < rest->len; i++) {
+        uint8_t c = rest->data[i];
+
+        if (quoted && c == '\\')
+            i++;
+        else if (c == '"')
+            quoted = !quoted;
+        else if (c == end && !quoted) {
+            taken.len = i;
+            *rest = quo_slice(rest->data + i + 1, rest->len - i - 1);
+            return quo_slice_trim(taken, " \t");
+        }
+    }
+    *rest = quo_slice(NULL, 0);
+    return quo_slice_trim(taken, " \t");
+}
+
+static bool same(struct quo_slice text, const char *word)
+{
+    return text.len == strlen(word) && strncasecmp((const char *)text.data, word, text.len) == 0;
+}
+
+bool quo_prefers_representation(const struct quo_http_request *request)
+{
+    for (size_t i = 0; i < request->header_count; i++) {
+        struct quo_slice field = request->headers[i].value;
+
+        if (!quo_slice_is(request->headers[i].name, "prefer"))
+            continue;
+        while (field.len > 0) {
+            struct quo_slice preference = take(&field, ',');
+            struct quo_slice value = take(&preference, ';'); /* parameters say nothing to us */
+            struct quo_slice name = take(&value, '=');
+
+            value = quo_slice_trim(value, " \t");
+            /* "If any preference is specified more than once, only the first is considered." */
+            if (same(name, "return"))
+                return same(value, "representation") || same(value, "\"representation\"");
+        }
+    }
+    return false;
+}
+
+static bool is_of_token(uint8_t c)
+{
+    const uint8_t lower = c | 0x20;
+
+    return (c >= '0' && c <= '9') || (lower >= 'a' && lower <= 'z' && c < 0x80) ||
+           (c != 0 && strchr("-._~+/=", c) != NULL);
+}
+
+bool quo_authorization_token(struct quo_slice value, struct quo_slice *ret)
+{
+    static const char scheme[] = "Bearer ";
+    size_t begin = sizeof scheme - 1;
+
+    if (value.len < begin || strncasecmp((const char *)value.data, scheme, begin) != 0)
+        return false;
+    while (begin < value.len && value.data[begin] == ' ')
+        begin++;
+    for (size_t i = begin; i < value.len; i++) {
+        if (!is_of_token(value.data[i]))
+            return false;
+    }
+    *ret = quo_slice(value.data + begin, value.len - begin);
+    return ret->len >= QUO_BEARER_MIN && ret->len <= QUO_BEARER_MAX;
 }

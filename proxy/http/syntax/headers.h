@@ -1,9 +1,9 @@
 /* The header fields of a request. Pure.
  */
-#ifndef QUORATE_HTTP_HEADERS_H
-#define QUORATE_HTTP_HEADERS_H
+#ifndef QUORATE_HTTP_SYNTAX_HEADERS_H
+#define QUORATE_HTTP_SYNTAX_HEADERS_H
 
-#include "quorate/base.h"
+#include "proxy/text/words.h"
 
 struct quo_http_header {
     struct quo_slice name; /* lower case */
@@ -49,5 +49,20 @@ bool quo_is_token(struct quo_slice text, size_t max);
 
 /* Whether `field` names the media type `type` (lower case), whatever its parameters. */
 bool quo_is_media_type(struct quo_slice field, const char *type);
+
+/* The Prefer header (RFC 7240). Pure.
+ */
+
+/* Whether the client prefers the value in the answer to a write: return=representation, and no
+ * other `return` before it. What cannot be understood is ignored, as RFC 7240 has it. */
+bool quo_prefers_representation(const struct quo_http_request *request);
+
+/* "Authorization: Bearer TOKEN" (RFC 6750 section 2.1). Pure.
+ */
+
+/* Finds the token in the value of the field. Returns false for another scheme, and for what is no
+ * token: QUO_BEARER_MIN to QUO_BEARER_MAX letters, digits and - . _ ~ + / =. Nothing of such a
+ * value may be shown to anybody: it may be a token in the wrong place. */
+bool quo_authorization_token(struct quo_slice value, struct quo_slice *ret);
 
 #endif

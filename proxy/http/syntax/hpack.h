@@ -1,8 +1,8 @@
 /* Counts the fields of an HTTP/2 header block (RFC 7541 section 6) as its bytes arrive, without
  * decoding them. Pure.
  */
-#ifndef QUORATE_HTTP_HPACK_H
-#define QUORATE_HTTP_HPACK_H
+#ifndef QUORATE_HTTP_SYNTAX_HPACK_H
+#define QUORATE_HTTP_SYNTAX_HPACK_H
 
 #include "quorate/base.h"
 

@@ -3,8 +3,8 @@
  *
  * Pure: nothing is allocated; what is read borrows from the input.
  */
-#ifndef QUORATE_HTTP_SF_H
-#define QUORATE_HTTP_SF_H
+#ifndef QUORATE_HTTP_SYNTAX_SF_H
+#define QUORATE_HTTP_SYNTAX_SF_H
 
 #include "proxy/text/digits.h"
 

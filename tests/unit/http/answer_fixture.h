@@ -2,7 +2,8 @@
 #ifndef QUORATE_TESTS_ANSWER_FIXTURE_H
 #define QUORATE_TESTS_ANSWER_FIXTURE_H
 
-#include "proxy/http/answer/answer.h"
+#include "proxy/http/common/answer.h"
+#include "proxy/http/keys/keys.h"
 #include "tests/support/test.h"
 
 #define TAG "\"0000000000000a000000000000000b00\""

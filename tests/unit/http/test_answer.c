@@ -168,7 +168,7 @@ TEST(caches_ask_before_they_show_a_copy)
     assert_string_equal(header("cache-control"), "no-cache");
     assert_null(header("vary"));
     quo_problem_set(&problem, QUO_PROBLEM_KEY_TOO_LONG, "x");
-    quo_answer_problem(&problem, 0, &facts, &answer);
+    quo_answer_problem(&problem, &facts, &answer);
     assert_int_equal(answer.status, 414);
     assert_string_equal(header("cache-control"), "no-cache");
 }
@@ -498,17 +498,18 @@ TEST(problems_and_options_list_methods)
     struct quo_problem problem;
 
     quo_problem_set(&problem, QUO_PROBLEM_METHOD_NOT_ALLOWED, "x");
-    quo_answer_problem(&problem, QUO_METHOD_GET | QUO_METHOD_OPTIONS, &facts, &answer);
+    problem.allowed = QUO_METHOD_GET | QUO_METHOD_OPTIONS;
+    quo_answer_problem(&problem, &facts, &answer);
     assert_int_equal(answer.status, 405);
     assert_string_equal(header("allow"), "GET, OPTIONS");
     assert_string_equal(header("content-type"), "application/problem+json");
     assert_string_equal(header("server-timing"), "total;dur=1234.567");
     quo_problem_set(&problem, QUO_PROBLEM_BAD_KEY, "x");
-    quo_answer_problem(&problem, 0, &facts, &answer);
+    quo_answer_problem(&problem, &facts, &answer);
     assert_null(header("allow"));
     assert_null(header("accept-patch"));
     quo_problem_set(&problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED, "x");
-    quo_answer_problem(&problem, 0, &facts, &answer);
+    quo_answer_problem(&problem, &facts, &answer);
     assert_int_equal(answer.status, 415);
     assert_string_equal(header("accept-patch"), "application/merge-patch+json");
     quo_answer_options(QUO_METHOD_PUT, &facts, &answer);

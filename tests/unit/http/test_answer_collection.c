@@ -1,4 +1,4 @@
-#include "proxy/http/answer/answer_collection.h"
+#include "proxy/http/collections/collections.h"
 #include "proxy/text/utf8.h"
 #include "tests/support/test.h"
 
@@ -6,11 +6,11 @@
 
 static struct quo_map *map;
 static struct quo_answer answer;
-static struct quo_collection_body body;
+static struct quo_text body;
 static struct quo_operation operation;
 static const struct quo_answer_facts facts = {.request_id = "id-1", .total_us = 1234};
 static const struct quo_entry_id id = {.version = {0xa00, 0xb00}};
-static struct quo_collection_case of;
+static struct quo_answer_case of;
 
 static int setup(void **state)
 {
@@ -20,14 +20,14 @@ static int setup(void **state)
     map->namespace_count = 1;
     map->namespaces[0] = (struct quo_namespace){.id = 1, .kind = QUO_KIND_CRDT, .n = 3};
     snprintf(map->namespaces[0].name, QUO_NAME_MAX, "social");
-    body.generator = NULL;
+    body = (struct quo_text){0};
     return 0;
 }
 
 static int teardown(void **state)
 {
     (void)state;
-    quo_collection_body_free(&body);
+    quo_text_free(&body);
     free(map);
     return 0;
 }
@@ -43,11 +43,11 @@ static void ask(enum quo_route route, enum quo_method method)
         .ns = &map->namespaces[0],
         .key = quo_slice_of("a/b"),
         .ask = {.has_level = true, .level = QUO_LEVEL_QUORUM, .r = -1},
-    };
-    of = (struct quo_collection_case){
-        .operation = &operation,
         .limit = 7,
         .element = quo_slice_of("e\"1"),
+    };
+    of = (struct quo_answer_case){
+        .operation = &operation,
         .map = map,
         .facts = &facts,
     };
@@ -180,7 +180,7 @@ TEST(a_page_shows_values_as_what_they_are)
                         "</v1/timelines/social/a%2Fb?level=quorum&limit=7&before=" ID
                         ">; rel=\"next\"");
     assert_non_null(strstr(header("consistency-receipt"), "stable"));
-    quo_collection_body_free(&body);
+    quo_text_free(&body);
     page.count = 0;
     page.before = page.sealed = QUO_VERSION_NONE;
     quo_answer_timeline(&of, &page, &body, &answer);
@@ -211,7 +211,7 @@ TEST(a_page_is_text_whatever_was_stored)
     assert_true(body_has("\"content-type\":\"a/b; name=caf\xc3\xa9\",\"encoding\":\"text\""));
     assert_true(body_has("\"encoding\":\"base64\",\"value\":\"IsCvIg==\"}"));
     assert_true(body_has("\"encoding\":\"json\",\"value\":1}"));
-    quo_collection_body_free(&body);
+    quo_text_free(&body);
 }
 
 TEST(a_set_shows_its_elements)
@@ -233,12 +233,12 @@ TEST(a_set_shows_its_elements)
     snprintf(text, sizeof text,
              "</v1/sets/social/a%%2Fb?level=quorum&limit=7&cursor=%s>; rel=\"next\"", cursor);
     assert_string_equal(header("link"), text);
-    quo_collection_body_free(&body);
+    quo_text_free(&body);
     ask(QUO_ROUTE_ELEMENT, QUO_METHOD_GET);
     quo_answer_element(&of, &list, &body, &answer);
     assert_int_equal(answer.status, 200);
     assert_body("{\"element\":\"e\\\"1\"}");
-    quo_collection_body_free(&body);
+    quo_text_free(&body);
     list.count = 0;
     quo_answer_element(&of, &list, &body, &answer);
     assert_int_equal(answer.status, 404);
@@ -255,7 +255,7 @@ static struct quo_slice tag_of_timeline(const struct quo_page_answer *page)
     char *tag = tags[next++ % 4];
 
     quo_answer_timeline(&of, page, &body, &answer);
-    quo_collection_body_free(&body);
+    quo_text_free(&body);
     snprintf(tag, sizeof tags[0], "%s", header("etag"));
     return quo_slice_of(tag);
 }
@@ -309,7 +309,7 @@ TEST(the_tag_of_a_set_is_that_of_its_elements)
     quo_answer_set(&of, &list, &body, &answer);
     snprintf(tag, sizeof tag, "%s", header("etag"));
     operation.if_none_match = quo_slice_of(tag);
-    quo_collection_body_free(&body);
+    quo_text_free(&body);
     quo_answer_set(&of, &list, &body, &answer);
     assert_int_equal(answer.status, 304);
     assert_false(quo_answer_set_is_news(&operation, &list));
@@ -324,7 +324,7 @@ TEST(the_tag_of_a_set_is_that_of_its_elements)
     list.count = 1;
     assert_true(quo_answer_set_is_news(&operation, &list));
     quo_answer_element(&of, &list, &body, &answer);
-    quo_collection_body_free(&body);
+    quo_text_free(&body);
     snprintf(tag, sizeof tag, "%s", header("etag"));
     operation.if_none_match = quo_slice_of(tag);
     list.after = quo_slice("\0\1a\0", 4);

@@ -1,4 +1,4 @@
-#include "proxy/http/answer/answer_list.h"
+#include "proxy/http/listings/listings.h"
 #include "proxy/http/syntax/etag.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/answer_fixture.h"

@@ -1,4 +1,4 @@
-#include "proxy/http/request/ask.h"
+#include "proxy/http/common/ask.h"
 #include "tests/support/test.h"
 
 enum { OK = QUO_PROBLEM_NONE, QUERY = QUO_PROBLEM_BAD_QUERY };

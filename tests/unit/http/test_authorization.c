@@ -1,4 +1,4 @@
-#include "proxy/http/request/authorization.h"
+#include "proxy/http/syntax/headers.h"
 #include "quorate/limits.h"
 #include "tests/support/test.h"
 

@@ -1,7 +1,7 @@
 /* Lines of the answer to a batch. */
 #include "tests/unit/http/answer_fixture.h"
 
-#include "proxy/http/answer/batch_answer.h"
+#include "proxy/http/batches/batches.h"
 
 static struct quo_text out;
 static struct quo_batch_sum sum;

@@ -1,5 +1,5 @@
 /* Which bodies are batches, and what their lines are. */
-#include "proxy/http/request/body/batch_body.h"
+#include "proxy/http/batches/batches.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 

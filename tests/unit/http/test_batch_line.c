@@ -1,9 +1,9 @@
 /* Lines of a batch: which request each stands for. */
-#include "proxy/http/request/body/batch_line.h"
-#include "proxy/http/request/body/counter_body.h"
-#include "proxy/http/request/body/set_body.h"
-#include "proxy/http/request/idempotency.h"
-#include "proxy/http/request/route.h"
+#include "proxy/http/batches/batches.h"
+#include "proxy/http/collections/collections.h"
+#include "proxy/http/common/route.h"
+#include "proxy/http/common/wish.h"
+#include "proxy/http/keys/keys.h"
 #include "proxy/text/percent.h"
 #include "tests/support/test.h"
 

@@ -1,7 +1,5 @@
 /* Debt and equality: what is made of what nodes say, and of what is asked. */
-#include "proxy/http/answer/debt.h"
-#include "proxy/http/answer/equality.h"
-#include "proxy/http/request/cluster_request.h"
+#include "proxy/http/cluster/cluster.h"
 #include "tests/support/test.h"
 
 static struct quo_map map;
@@ -9,7 +7,10 @@ static struct quo_map map;
 static int setup(void **state)
 {
     (void)state;
-    map = (struct quo_map){.partition_count = 8, .node_count = 3, .namespace_count = 2};
+    memset(&map, 0, sizeof map);
+    map.partition_count = 8;
+    map.node_count = 3;
+    map.namespace_count = 2;
     for (uint32_t i = 0; i < 3; i++) {
         map.nodes[i].replica = 101 + i;
         snprintf(map.nodes[i].name, sizeof map.nodes[i].name, "node-%u", (unsigned)(i + 1));
@@ -198,7 +199,9 @@ static bool parse(enum quo_route route, const char *query, struct quo_wish *wish
 
     memset(wish, 0, sizeof *wish);
     wish->route = route;
-    if (quo_cluster_parse(quo_slice_of(query), &map, wish, &problem))
+    wish->map = &map;
+    wish->target.query = quo_slice_of(query);
+    if (quo_cluster_parse(wish, &problem))
         return true;
     assert_true(problem.type == QUO_PROBLEM_BAD_QUERY ||
                 problem.type == QUO_PROBLEM_BAD_CONSISTENCY);

@@ -1,4 +1,5 @@
-#include "proxy/http/request/collection_request.h"
+#include "proxy/http/collections/collections.h"
+#include "proxy/http/dispatch.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 

@@ -1,4 +1,4 @@
-#include "proxy/http/request/conditions.h"
+#include "proxy/http/common/wish.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 

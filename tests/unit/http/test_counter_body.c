@@ -1,4 +1,4 @@
-#include "proxy/http/request/body/counter_body.h"
+#include "proxy/http/keys/keys.h"
 #include "tests/support/test.h"
 
 TEST(bodies_are_read)

@@ -1,6 +1,5 @@
 /* Which writes a browser may send for a page. */
-#include "proxy/http/request/cross_site.h"
-#include "proxy/http/request/origins.h"
+#include "proxy/http/common/cors.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 

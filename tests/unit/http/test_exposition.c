@@ -1,4 +1,4 @@
-#include "proxy/http/stats.h"
+#include "proxy/http/health/health.h"
 #include "tests/support/test.h"
 
 static struct quo_service_stats service[2];

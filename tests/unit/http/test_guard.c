@@ -1,4 +1,4 @@
-#include "proxy/http/guard.h"
+#include "proxy/http/syntax/guard.h"
 #include "tests/support/test.h"
 
 enum { DATA = 0, HEADERS = 1, PRIORITY = 2, RST_STREAM = 3, SETTINGS = 4, PING = 6 };

@@ -1,6 +1,6 @@
 /* What is made of what each replica says of a key. */
 #include "proxy/change/intent.h"
-#include "proxy/http/answer/key_replicas.h"
+#include "proxy/http/keys/replicas.h"
 #include "tests/support/test.h"
 
 #define NOW_MS 1000000u
@@ -11,7 +11,8 @@ static struct quo_key_replicas replicas;
 static int setup(void **state)
 {
     (void)state;
-    map = (struct quo_map){.node_count = 3};
+    memset(&map, 0, sizeof map);
+    map.node_count = 3;
     replicas = (struct quo_key_replicas){.count = 3};
     for (uint8_t i = 0; i < 3; i++) {
         map.nodes[i].replica = replicas.of[i].replica = 101u + i;

@@ -1,4 +1,4 @@
-#include "proxy/http/request/list_cursor.h"
+#include "proxy/http/listings/listings.h"
 #include "tests/support/test.h"
 
 static struct quo_map *map;

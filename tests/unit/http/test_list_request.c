@@ -1,4 +1,6 @@
-#include "proxy/http/request/request.h"
+#include "proxy/http/common/wish.h"
+#include "proxy/http/dispatch.h"
+#include "proxy/http/listings/listings.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 

@@ -1,5 +1,5 @@
-#include "proxy/http/openapi.h"
-#include "proxy/http/request/request.h"
+#include "proxy/http/common/wish.h"
+#include "proxy/http/pages/files.h"
 #include "tests/support/test.h"
 
 static char *document;
@@ -48,13 +48,14 @@ TEST(it_is_the_file)
 
 TEST(it_lists_what_the_tables_list)
 {
-#define QUO_ROUTE(name, pattern, methods, access, text) assert_documented("\n  " pattern ":\n");
-#include "proxy/http/request/routes.def"
+#define QUO_ROUTE(name, pattern, methods, access, handler, text)                                   \
+    assert_documented("\n  " pattern ":\n");
+#include "proxy/http/routes.def"
 #undef QUO_ROUTE
 #define QUO_PROBLEM(name, slug, status, retry, title, meaning, advice)                             \
     assert_documented("\n            - /problems/" slug "\n");                                     \
     assert_documented("`" slug "`");
-#include "proxy/http/request/problems.def"
+#include "proxy/http/common/problems.def"
 #undef QUO_PROBLEM
 }
 

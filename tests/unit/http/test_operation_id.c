@@ -1,4 +1,4 @@
-#include "proxy/http/request/operation_id.h"
+#include "proxy/http/common/operation_id.h"
 #include "tests/support/test.h"
 
 #define DECIDED "81112233445566778899aabbccddeeff0190000000000001"

@@ -1,5 +1,5 @@
 /* Whose web pages may use the API, and how a wrong setting is refused. */
-#include "proxy/http/request/origins.h"
+#include "proxy/http/common/cors.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 

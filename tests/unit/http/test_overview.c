@@ -1,5 +1,5 @@
 /* How the cluster is: what counts as wrong, and what the document says of each node. */
-#include "proxy/http/answer/overview.h"
+#include "proxy/http/cluster/cluster.h"
 #include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"

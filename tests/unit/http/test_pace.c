@@ -1,5 +1,5 @@
 /* Who is called slow: only a node that is late for long. */
-#include "proxy/http/answer/pace.h"
+#include "proxy/http/health/health.h"
 #include "tests/support/test.h"
 
 enum { FAST_US = 900, LATE_US = 30000 };

@@ -1,5 +1,5 @@
-#include "proxy/http/request/ask.h"
-#include "proxy/http/request/paging.h"
+#include "proxy/http/common/ask.h"
+#include "proxy/http/common/query.h"
 #include "tests/support/test.h"
 
 #define LISTING                                                                                    \

@@ -1,5 +1,5 @@
 /* What operators read of a plan: what it costs, and whom it waits for. */
-#include "proxy/http/answer/plan_answer.h"
+#include "proxy/http/cluster/plans.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 

@@ -1,5 +1,5 @@
 /* What somebody wants of the cluster, as it is written in JSON. */
-#include "proxy/http/request/body/plan_body.h"
+#include "proxy/http/cluster/plans.h"
 #include "tests/support/test.h"
 
 static struct quo_plan_wish wish;

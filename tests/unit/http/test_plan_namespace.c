@@ -1,6 +1,5 @@
 /* Namespaces that a plan adds or changes: with the next map, or not at all. */
-#include "proxy/http/answer/plan_answer.h"
-#include "proxy/http/request/body/plan_body.h"
+#include "proxy/http/cluster/plans.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 

@@ -1,4 +1,4 @@
-#include "proxy/http/request/preferences.h"
+#include "proxy/http/syntax/headers.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 

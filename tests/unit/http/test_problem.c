@@ -1,7 +1,7 @@
 #include <yajl/yajl_tree.h>
 
-#include "proxy/http/request/operation_id.h"
-#include "proxy/http/request/problem.h"
+#include "proxy/http/common/operation_id.h"
+#include "proxy/http/common/problem.h"
 #include "tests/support/test.h"
 
 static yajl_val parse(const char *document, size_t len)

@@ -1,5 +1,5 @@
 /* What operators are told of the promises that a proxy has kept. */
-#include "proxy/http/answer/promises.h"
+#include "proxy/http/cluster/cluster.h"
 #include "tests/support/test.h"
 
 TEST(sentences_say_what_was_found)

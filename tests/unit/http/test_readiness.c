@@ -1,4 +1,4 @@
-#include "proxy/http/readiness.h"
+#include "proxy/http/health/health.h"
 #include "tests/support/test.h"
 
 #define WALL_MS UINT64_C(1700000000000)

@@ -1,4 +1,5 @@
-#include "proxy/http/request/request.h"
+#include "proxy/http/common/wish.h"
+#include "proxy/http/dispatch.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
@@ -82,9 +83,9 @@ TEST(pages_have_their_slug)
 
     assert_true(parse("GET", "/problems/a-b?x=1", NULL, 0, &wish, &problem));
     assert_int_equal(wish.route, QUO_ROUTE_PROBLEM);
-    assert_true(quo_slice_equal(wish.slug, quo_slice_of("a-b")));
+    assert_true(quo_slice_equal(wish.target.captures[0], quo_slice_of("a-b")));
     assert_true(parse("GET", "/rels/operation", NULL, 0, &wish, &problem));
-    assert_true(quo_slice_equal(wish.slug, quo_slice_of("operation")));
+    assert_true(quo_slice_equal(wish.target.captures[0], quo_slice_of("operation")));
 }
 
 TEST(parameters_without_a_meaning_are_refused)
@@ -433,15 +434,15 @@ TEST(request_ids_are_tokens)
     char id[QUO_REQUEST_ID_MAX + 2];
 
     memset(id, 'a', sizeof id);
-    assert_true(quo_request_id_usable(quo_slice(id, QUO_REQUEST_ID_MAX)));
-    assert_false(quo_request_id_usable(quo_slice(id, QUO_REQUEST_ID_MAX + 1)));
-    assert_true(quo_request_id_usable(quo_slice_of("0aZ!#$%&'*+-.^_`|~9")));
-    assert_false(quo_request_id_usable(quo_slice_of("")));
+    assert_true(quo_is_token(quo_slice(id, QUO_REQUEST_ID_MAX), QUO_REQUEST_ID_MAX));
+    assert_false(quo_is_token(quo_slice(id, QUO_REQUEST_ID_MAX + 1), QUO_REQUEST_ID_MAX));
+    assert_true(quo_is_token(quo_slice_of("0aZ!#$%&'*+-.^_`|~9"), QUO_REQUEST_ID_MAX));
+    assert_false(quo_is_token(quo_slice_of(""), QUO_REQUEST_ID_MAX));
     for (int c = 0; c < 256; c++) {
         uint8_t byte = (uint8_t)c;
         bool token = c > 0x20 && c < 0x7f && strchr("\"(),/:;<=>?@[\\]{}", c) == NULL;
 
-        assert_true(quo_request_id_usable(quo_slice(&byte, 1)) == token);
+        assert_true(quo_is_token(quo_slice(&byte, 1), QUO_REQUEST_ID_MAX) == token);
     }
 }
 

@@ -1,4 +1,4 @@
-#include "proxy/http/request/route.h"
+#include "proxy/http/common/route.h"
 #include "tests/support/test.h"
 
 TEST(routes_are_found)
@@ -108,9 +108,9 @@ TEST(methods_are_known)
 
 TEST(data_has_a_namespace_and_a_key)
 {
-    assert_true(quo_route_is_data(QUO_ROUTE_KEY) && quo_route_is_data(QUO_ROUTE_ADD));
-    assert_true(quo_route_is_data(QUO_ROUTE_OPERATION) && quo_route_is_data(QUO_ROUTE_RESOLVE));
-    assert_false(quo_route_is_data(QUO_ROUTE_METRICS) || quo_route_is_data(QUO_ROUTE_NONE));
+    assert_true(quo_route_has_key(QUO_ROUTE_KEY) && quo_route_has_key(QUO_ROUTE_ADD));
+    assert_true(quo_route_has_key(QUO_ROUTE_OPERATION) && quo_route_has_key(QUO_ROUTE_RESOLVE));
+    assert_false(quo_route_has_key(QUO_ROUTE_METRICS) || quo_route_has_key(QUO_ROUTE_LIST));
 }
 
 TEST(the_index_names_every_route)
@@ -119,9 +119,9 @@ TEST(the_index_names_every_route)
     size_t len = quo_routes_page(page, sizeof page);
 
     assert_true(len < sizeof page);
-#define QUO_ROUTE(name, pattern, methods, access, text)                                            \
+#define QUO_ROUTE(name, pattern, methods, access, handler, text)                                   \
     assert_non_null(strstr(page, pattern));                                                        \
     assert_non_null(strstr(page, text));
-#include "proxy/http/request/routes.def"
+#include "proxy/http/routes.def"
 #undef QUO_ROUTE
 }

@@ -1,5 +1,6 @@
 /* Session tokens of requests and answers. */
-#include "proxy/http/request/session.h"
+#include "proxy/http/common/session.h"
+#include "proxy/http/sessions/merge.h"
 #include "tests/support/test.h"
 
 static struct quo_token_secret secret;

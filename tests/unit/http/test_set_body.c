@@ -1,4 +1,4 @@
-#include "proxy/http/request/body/set_body.h"
+#include "proxy/http/collections/collections.h"
 #include "tests/support/test.h"
 
 /* Room for exactly what the function may use, so that a sanitizer sees any byte more. */

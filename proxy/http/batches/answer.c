@@ -1,0 +1,92 @@
+#include "proxy/http/batches/batches.h"
+#include "proxy/http/common/write_json.h"
+#include "proxy/text/utf8.h"
+
+/* What an answer says of its own request, connection or body is no part of a line. */
+static const char *const left_out[] = {
+    "request-id",
+    "server-timing",
+    "cache-control",
+    "vary",
+    "x-content-type-options",
+    "content-security-policy",
+    "preference-applied",
+    "content-location",
+    "allow",
+    "accept-patch",
+};
+
+static bool is_left_out(const struct quo_answer *answer, struct quo_slice name)
+{
+    for (size_t i = 0; i < QUO_COUNT(left_out); i++) {
+        if (quo_slice_is(name, left_out[i]))
+            return true;
+    }
+    /* Of a document of ours, which stands there as JSON. */
+    return answer->body.data == (const uint8_t *)answer->document &&
+           quo_slice_is(name, "content-type");
+}
+
+/* Others are escaped by six characters, and hardly meant to be read. */
+static bool is_text(struct quo_slice bytes)
+{
+    for (size_t i = 0; i < bytes.len; i++) {
+        const uint8_t byte = bytes.data[i];
+
+        if ((byte < 0x20 && byte != '\n' && byte != '\r' && byte != '\t') || byte == 0x7f)
+            return false;
+    }
+    return quo_utf8_is_valid(bytes);
+}
+
+static void add_body(struct quo_json_writer *w, const struct quo_answer *answer)
+{
+    const struct quo_slice body = answer->body;
+
+    if (body.data == (const uint8_t *)answer->document && body.len > 0)
+        quo_json_raw(w, answer->status >= 400 ? "problem" : "document", quo_slice_trim(body, "\n"));
+    else if (!is_text(body))
+        quo_json_base64(w, "base64", body);
+    else if (body.len > 0 || (answer->status == 200 && answer->has_length))
+        quo_json_bytes(w, "value", body);
+}
+
+static void count(const struct quo_answer *answer, bool is_write, struct quo_batch_sum *sum)
+{
+    sum->lines++;
+    if (answer->status < 400)
+        sum->succeeded++;
+    else
+        sum->failed++;
+    if (is_write && answer->outcome == QUO_UNKNOWN)
+        sum->unknown++;
+}
+
+void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct quo_text *out,
+                          struct quo_batch_sum *sum)
+{
+    struct quo_json_writer writer, *w = &writer;
+
+    count(answer, is_write, sum);
+    quo_json_begin(w, out);
+    quo_json_signed(w, "status", answer->status);
+    if (is_write)
+        quo_json_string(w, "outcome", quo_effectuality_name(answer->outcome));
+    for (size_t i = 0; i < answer->header_count; i++) {
+        const struct quo_http_header *header = &answer->headers[i];
+
+        /* Names are literals. The Content-Type that came with a value need not be text. */
+        if (!is_left_out(answer, header->name))
+            (header->value.len <= QUO_CONTENT_TYPE_MAX ? quo_json_any : quo_json_bytes)(
+                w, (const char *)header->name.data, header->value);
+    }
+    add_body(w, answer);
+    quo_json_finish(w, "\n");
+}
+
+void quo_batch_answer_sum(const struct quo_batch_sum *sum, struct quo_text *out)
+{
+    quo_text_add(out,
+                 "{\"summary\":{\"lines\":%u,\"succeeded\":%u,\"failed\":%u,\"unknown\":%u}}\n",
+                 sum->lines, sum->succeeded, sum->failed, sum->unknown);
+}

@@ -1,0 +1,247 @@
+/* POST /v1/batch?atomic=1: the lines are read as those of any batch, but all are one operation. */
+#include <stdlib.h>
+
+#include "proxy/atomic/atomic.h"
+#include "proxy/http/batches/batches.h"
+#include "proxy/http/keys/keys.h"
+#include "proxy/http/server/exchange.h"
+
+/* While the request is read. */
+struct line {
+    struct quo_batch_line text;
+    struct quo_wish wish;
+};
+
+struct lines {
+    size_t count; /* one more than there may be: there are too many */
+    struct line *list;
+    const struct quo_wish *wishes[QUO_ATOMIC_MAX + 1];
+};
+
+/* In the request's pool, until the answer. */
+struct kept {
+    size_t count;
+    struct quo_operation operations[QUO_ATOMIC_MAX];
+};
+
+/* ---- the answer ---- */
+
+/* As of a batch whose lines all have succeeded. */
+static void answer_lines(struct quo_http_exchange *exchange, const struct quo_atomic_answer *answer)
+{
+    const struct kept *kept = exchange->kept;
+    struct quo_http *http = exchange->http;
+    struct quo_batch_sum sum = {0};
+
+    for (size_t i = 0; i < kept->count; i++) {
+        const struct quo_operation *operation = &kept->operations[i];
+
+        quo_answer_data(operation, answer->responses[i], http->options.map,
+                        quo_http_exchange_facts(exchange), &http->answer);
+        quo_batch_answer_add(&http->answer, quo_method_is_write(operation->method), &http->text,
+                             &sum);
+    }
+    quo_batch_answer_sum(&sum, &http->text);
+    /* Should memory be short, this decides whether the problem says "applied". */
+    exchange->operation.method = kept->operations[0].method;
+    quo_send_text(exchange, 200, QUO_HTTP_BATCH_TYPE);
+}
+
+static void answer_too_old(struct quo_http_exchange *exchange)
+{
+    struct quo_problem problem;
+
+    quo_problem_set(&problem, QUO_PROBLEM_RELEASE_TOO_OLD,
+                    "A node or proxy of a release that knows no atomic batches is connected to the "
+                    "nodes.");
+    problem.title = "The release of a node or proxy does not support atomic batches";
+    problem.advice = "Operators: install this release on all nodes and proxies, and restart them. "
+                     "Then send the request again.";
+    quo_send_problem(exchange, &problem);
+}
+
+static void answer_failure(struct quo_http_exchange *exchange,
+                           const struct quo_atomic_answer *answer)
+{
+    const struct quo_response *response = answer->responses[answer->line];
+    const struct kept *kept = exchange->kept;
+    struct quo_http *http = exchange->http;
+
+    if (response->verdict == QUO_VERDICT_REFUSED && response->refusal == QUO_BAD_KIND) {
+        answer_too_old(exchange);
+        return;
+    }
+    /* The value itself, which a line may prefer, could not say which line it is. */
+    struct quo_operation operation = kept->operations[answer->line];
+    operation.prefers_representation = false;
+    exchange->facts.line = answer->line + 1u;
+    quo_answer_data(&operation, response, http->options.map, quo_http_exchange_facts(exchange),
+                    &http->answer);
+    quo_send_answer(exchange, 0);
+}
+
+static void on_written(void *context, const struct quo_atomic_answer *answer)
+{
+    struct quo_http_exchange *exchange = context;
+
+    if (!quo_http_exchange_resume(exchange, &answer->responses[answer->line]->receipt))
+        return;
+    if (answer->ending == QUO_ATOMIC_WRITTEN)
+        answer_lines(exchange, answer);
+    else
+        answer_failure(exchange, answer);
+}
+
+static void on_read(void *context, const struct quo_atomic_answer *answer)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_problem problem;
+
+    if (answer->ending != QUO_ATOMIC_LATE) {
+        on_written(context, answer);
+        return;
+    }
+    if (!quo_http_exchange_resume(exchange, NULL))
+        return;
+    quo_problem_set(&problem, QUO_PROBLEM_KEYS_CHANGING,
+                    "The %u keys were read again and again, and each time one had changed.",
+                    answer->count);
+    quo_send_problem(exchange, &problem);
+}
+
+/* ---- the request ---- */
+
+static void free_lines(struct lines *lines)
+{
+    for (size_t i = 0; i < lines->count; i++)
+        quo_batch_line_free(&lines->list[i].text);
+    free(lines->list);
+}
+
+/* Each line has the Idempotency-Key of the batch, as if it came alone. */
+static bool take_key(const struct quo_http_request *input, struct quo_batch_line *line,
+                     struct quo_problem *problem)
+{
+    const struct quo_http_header *key = quo_request_header(input, "idempotency-key");
+
+    if (quo_request_header(&line->request, "idempotency-key") != NULL)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
+                        "An atomic batch has one Idempotency-Key, as a header of the request.");
+    if (!quo_method_is_write(quo_method_parse(line->request.method)))
+        return true;
+    if (key == NULL)
+        return QUO_FAIL(problem, QUO_PROBLEM_IDEMPOTENCY_KEY_REQUIRED,
+                        "An atomic batch that writes needs an Idempotency-Key, by which a further "
+                        "attempt finds what the first one has done.");
+    QUO_INVARIANT(line->request.header_count < QUO_BATCH_HEADERS_MAX);
+    line->headers[line->request.header_count++] = *key;
+    return true;
+}
+
+static bool parse_line(struct quo_http_exchange *exchange, struct quo_slice text, struct line *ret,
+                       struct quo_problem *problem)
+{
+    struct quo_http *http = exchange->http;
+
+    return quo_batch_line_parse(text, &ret->text, problem) &&
+           take_key(http->wish.request, &ret->text, problem) &&
+           http->ops->accept(exchange, &ret->text.request, &ret->wish, problem) &&
+           quo_atomic_check_line(&ret->text.request, &ret->wish, problem);
+}
+
+/* *ret_line: the one that the problem is about, from 1; 0: none. */
+static bool parse_lines(struct quo_http_exchange *exchange, struct quo_slice rest,
+                        struct lines *lines, uint32_t *ret_line, struct quo_problem *problem)
+{
+    struct quo_slice text;
+
+    while (lines->count <= QUO_ATOMIC_MAX && quo_batch_take_line(&rest, &text)) {
+        struct line *line = &lines->list[lines->count];
+
+        line->text = (struct quo_batch_line){.members = NULL};
+        lines->wishes[lines->count++] = &line->wish;
+        *ret_line = (uint32_t)lines->count;
+        if (lines->count <= QUO_ATOMIC_MAX && !parse_line(exchange, text, line, problem))
+            return false;
+    }
+    return quo_atomic_check(lines->wishes, lines->count, ret_line, problem);
+}
+
+static uint32_t timeout_of(const struct lines *lines, uint32_t timeout_ms)
+{
+    uint32_t longest_ms = 0;
+
+    for (size_t i = 0; i < lines->count; i++)
+        longest_ms = QUO_MAX(longest_ms, lines->wishes[i]->ns->timeout_ms);
+    return timeout_ms != 0 ? timeout_ms : longest_ms;
+}
+
+static void keep_operations(struct quo_http_exchange *exchange, const struct lines *lines)
+{
+    struct kept *kept = quo_http_exchange_alloc(exchange, sizeof *kept);
+
+    kept->count = lines->count;
+    for (size_t i = 0; i < lines->count; i++) {
+        const struct quo_wish *wish = lines->wishes[i];
+
+        kept->operations[i] = quo_operation_of(wish);
+        kept->operations[i].consistency = quo_atomic_request_consistency(wish, 0);
+        kept->operations[i].key =
+            quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
+    }
+    exchange->kept = kept;
+}
+
+static void submit_lines(struct quo_http_exchange *exchange, const struct lines *lines,
+                         uint32_t timeout_ms)
+{
+    const bool is_write = quo_method_is_write(lines->wishes[0]->method);
+    struct quo_request requests[QUO_ATOMIC_MAX];
+    struct quo_atomic_request request = {
+        .lines = requests, .count = (uint8_t)lines->count, .timeout_ms = timeout_ms};
+    struct quo_begun begun = {0};
+
+    for (size_t i = 0; i < lines->count; i++) {
+        const struct quo_wish *wish = lines->wishes[i];
+
+        requests[i] = quo_wish_submission(wish, lines->list[i].text.request.body);
+        requests[i].consistency = quo_atomic_request_consistency(wish, timeout_ms);
+    }
+    if (is_write) {
+        request.opid = requests[0].write.opid;
+        quo_opid_make_atomic(&request.opid);
+        request.digest = quo_atomic_digest(lines->wishes, lines->count);
+    }
+    quo_http_exchange_wait(exchange);
+    struct quo_service *service = exchange->http->options.service;
+    const enum quo_status status =
+        is_write ? quo_service_write_atomic(service, &request, on_written, exchange, &begun.job)
+                 : quo_service_read_atomic(service, &request, on_read, exchange, &begun.job);
+    quo_http_exchange_begun(exchange, status, &begun);
+}
+
+void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
+{
+    struct lines lines = {.list = malloc((QUO_ATOMIC_MAX + 1) * sizeof *lines.list)};
+    struct quo_problem problem;
+    uint32_t line = 0;
+
+    if (lines.list == NULL) {
+        quo_send_no_memory(exchange);
+        return;
+    }
+    exchange->reads_lines = true;
+    const bool is_fine = parse_lines(exchange, text, &lines, &line, &problem);
+    exchange->reads_lines = false;
+    if (!is_fine) {
+        exchange->facts.line = line;
+        quo_send_problem(exchange, &problem);
+    } else if (quo_method_is_write(lines.wishes[0]->method) &&
+               !quo_service_writes_atomic(exchange->http->options.service)) {
+        answer_too_old(exchange);
+    } else if (quo_http_exchange_has_room(exchange)) {
+        keep_operations(exchange, &lines);
+        submit_lines(exchange, &lines, timeout_of(&lines, exchange->http->wish.ask.timeout_ms));
+    }
+    free_lines(&lines);
+}

@@ -1,0 +1,128 @@
+/* Inlined so that this object needs no symbol of a library. */
+/* Inlined so that this object needs no symbol of a library. */
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "proxy/http/batches/batches.h"
+#include "proxy/http/common/ask.h"
+
+static bool refuse(struct quo_problem *problem, const char *why)
+{
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "%s", why);
+}
+
+static bool is_write(const struct quo_wish *wish)
+{
+    return quo_method_is_write(wish->method);
+}
+
+/* Level all is more than is needed, and may be asked for. */
+static bool check_ask(const struct quo_ask *ask, struct quo_problem *problem)
+{
+    const bool is_strong = ask->level == QUO_LEVEL_STRONG || ask->level == QUO_LEVEL_ALL;
+
+    if (ask->timeout_ms != 0)
+        return refuse(problem, "The time is one for all lines of an atomic batch: say timeout= in "
+                               "its query.");
+    if (quo_ask_is_nothing(ask) || (ask->has_level && is_strong && ask->r < 0 && ask->w < 0 &&
+                                    ask->dw < 0 && !ask->sloppy && ask->fallback == 0))
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                    "The lines of an atomic batch are of level strong or all; leave out the level, "
+                    "else and all numbers.");
+}
+
+/* Headers that mean nothing for a part of the whole. */
+static bool check_headers(const struct quo_http_request *line, bool writes,
+                          struct quo_problem *problem)
+{
+    if (quo_request_header(line, "session-token") != NULL)
+        return refuse(problem, "An atomic batch is of no session: it sees every strong write.");
+    if (!writes && (quo_request_header(line, "if-match") != NULL ||
+                    quo_request_header(line, "if-none-match") != NULL))
+        return refuse(problem, "The reads of an atomic batch have no conditions.");
+    return true;
+}
+
+bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo_wish *wish,
+                           struct quo_problem *problem)
+{
+    if (wish->route != QUO_ROUTE_KEY && wish->route != QUO_ROUTE_ADD)
+        return refuse(problem, "The lines of an atomic batch are get, or put, delete, patch and "
+                               "add.");
+    if (wish->ns->kind != QUO_KIND_CAS)
+        return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
+                        "Namespace %s is of kind %s; all keys of an atomic batch are of kind cas.",
+                        wish->ns->name, quo_kind_name(wish->ns->kind));
+    if (wish->wait_ms > 0)
+        return refuse(problem, "The reads of an atomic batch do not wait for a change.");
+    return check_ask(&wish->ask, problem) && check_headers(line, is_write(wish), problem);
+}
+
+static bool is_same_key(const struct quo_wish *a, const struct quo_wish *b)
+{
+    return a->ns == b->ns && a->key_len == b->key_len && memcmp(a->key, b->key, a->key_len) == 0;
+}
+
+bool quo_atomic_check(const struct quo_wish *const *wishes, size_t count, uint32_t *ret_line,
+                      struct quo_problem *problem)
+{
+    *ret_line = 0;
+    if (count < 2 || count > QUO_ATOMIC_MAX)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
+                        "An atomic batch has 2 to %u lines; this one has %zu%s.", QUO_ATOMIC_MAX,
+                        QUO_MIN(count, QUO_ATOMIC_MAX + 1u),
+                        count > QUO_ATOMIC_MAX ? " or more" : "");
+    for (size_t i = 1; i < count; i++) {
+        *ret_line = (uint32_t)(i + 1);
+        if (is_write(wishes[i]) != is_write(wishes[0]))
+            return refuse(problem, "An atomic batch only reads or only writes: its get lines make "
+                                   "a batch of their own.");
+        for (size_t j = 0; j < i; j++) {
+            if (!is_same_key(wishes[i], wishes[j]))
+                continue;
+            return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
+                            "Lines %zu and %zu are of the same key; an atomic batch has one line "
+                            "for each key.",
+                            j + 1, i + 1);
+        }
+    }
+    return true;
+}
+
+struct quo_consistency quo_atomic_request_consistency(const struct quo_wish *wish,
+                                                      uint32_t timeout_ms)
+{
+    const struct quo_ask ask = {
+        .has_level = true,
+        .level = wish->ask.has_level ? wish->ask.level : QUO_LEVEL_STRONG,
+        .r = -1,
+        .w = -1,
+        .dw = -1,
+        .timeout_ms = timeout_ms,
+    };
+    struct quo_consistency ret;
+    char why[256];
+
+    QUO_INVARIANT(quo_consistency_resolve(wish->ns, &ask, is_write(wish), &ret, why, sizeof why) ==
+                  QUO_OK);
+    return ret;
+}
+
+uint64_t quo_atomic_digest(const struct quo_wish *const *wishes, size_t count)
+{
+    XXH3_state_t state;
+
+    XXH3_INITSTATE(&state);
+    XXH3_64bits_reset(&state);
+    for (size_t i = 0; i < count; i++) {
+        uint8_t numbers[8 + 4 + 4];
+
+        quo_put_u64(numbers, wishes[i]->write.digest);
+        quo_put_u32(numbers + 8, wishes[i]->ns->id);
+        quo_put_u32(numbers + 12, (uint32_t)wishes[i]->key_len);
+        XXH3_64bits_update(&state, numbers, sizeof numbers);
+        XXH3_64bits_update(&state, wishes[i]->key, wishes[i]->key_len);
+    }
+    return XXH3_64bits_digest(&state) & ~(uint64_t)QUO_PART_LINES;
+}

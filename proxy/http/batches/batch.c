@@ -1,0 +1,219 @@
+#include <stdlib.h>
+
+#include "proxy/http/batches/batches.h"
+#include "proxy/http/server/exchange.h"
+
+/* Bytes of answers that wait for the client to take them, beyond which no further line is begun. */
+#define HELD_HIGH (256u * 1024)
+/* Bytes that the first answers are taken to have: a few begin, and show how large they are. */
+#define FIRST_EXPECTED (HELD_HIGH / 4)
+/* Lines begun before others get their turn. */
+#define LINES_PER_TURN 64u
+
+enum line_state { LINE_FREE = 0, LINE_RUNNING, LINE_DONE };
+
+struct quo_line {
+    struct quo_http_batch *batch;
+    enum line_state state;
+    struct quo_http_exchange *exchange; /* RUNNING */
+    struct quo_text text;               /* DONE: its answer */
+};
+
+/* Goes with its request. Line i is in slot i % QUO_HTTP_BATCH_WINDOW until its answer is in `out`.
+ */
+struct quo_http_batch {
+    struct quo_http_exchange *exchange;
+    struct quo_slice rest; /* of the body: lines that were not begun */
+    uint32_t begun, told;  /* lines */
+    uint32_t running;
+    struct quo_line lines[QUO_HTTP_BATCH_WINDOW];
+    struct quo_batch_sum sum;
+    struct quo_text out;
+    struct quo_text sending; /* the library has it while `is_sending` */
+    bool is_sending;
+    uint64_t held;     /* bytes of answers that the client has not taken */
+    uint64_t expected; /* bytes of the next answer, going by those that came */
+    bool is_complete;  /* the last line is in `out` */
+    char body[];       /* a copy: the connection's buffer moves when that reads on */
+};
+
+/* A line has its answer, in http->answer. */
+static void on_line_answered(struct quo_http_exchange *exchange)
+{
+    struct quo_line *line = exchange->line;
+    struct quo_http_batch *batch = line->batch;
+    struct quo_http *http = batch->exchange->http;
+    bool is_write = quo_method_is_write(exchange->operation.method);
+
+    quo_batch_answer_add(&http->answer, is_write, &line->text, &batch->sum);
+    line->state = LINE_DONE;
+    line->exchange = NULL;
+    batch->held += line->text.size;
+    batch->expected = QUO_MAX(batch->expected - batch->expected / 4, line->text.size);
+    batch->running--;
+    /* The answers of this moment leave together, and no line begins inside the answer of another.
+     */
+    quo_pieces_wake(batch->exchange);
+}
+
+static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
+{
+    struct quo_line *line = &batch->lines[batch->begun % QUO_HTTP_BATCH_WINDOW];
+    struct quo_batch_line parsed;
+    struct quo_problem problem;
+
+    QUO_INVARIANT(line->state == LINE_FREE);
+    batch->begun++;
+    quo_count(&batch->exchange->http->stats.lines, 1);
+    *line = (struct quo_line){.batch = batch};
+    line->exchange = quo_pieces_new_line(batch->exchange, line);
+    line->state = LINE_RUNNING;
+    batch->running++;
+    if (!quo_batch_line_parse(text, &parsed, &problem)) {
+        line->exchange->operation.method =
+            QUO_METHOD_POST; /* so it says that nothing was written */
+        quo_send_problem(line->exchange, &problem);
+        return;
+    }
+    batch->exchange->http->ops->serve(line->exchange, &parsed.request);
+    quo_batch_line_free(&parsed);
+}
+
+/* Answers leave in the order of the lines. */
+static void collect(struct quo_http_batch *batch)
+{
+    for (; batch->told < batch->begun; batch->told++) {
+        struct quo_line *line = &batch->lines[batch->told % QUO_HTTP_BATCH_WINDOW];
+
+        if (line->state != LINE_DONE || batch->out.size >= HELD_HIGH)
+            return;
+        if (line->text.failed)
+            batch->out.failed = true;
+        else
+            quo_text_append(&batch->out, line->text.data, line->text.size);
+        quo_text_free(&line->text);
+        line->state = LINE_FREE;
+    }
+}
+
+/* Others' operations on this connection count as well; ours will end. Answers that are expected
+ * count as those that are there: many large ones at once would keep the loop from all others. */
+static bool may_begin(const struct quo_http_batch *batch)
+{
+    bool is_full = quo_http_exchange_is_full(batch->exchange);
+    uint64_t coming = batch->running * batch->expected;
+
+    return batch->begun - batch->told < QUO_HTTP_BATCH_WINDOW && batch->held < HELD_HIGH &&
+           (batch->running == 0 || (!is_full && batch->held + coming < HELD_HIGH));
+}
+
+/* Whoever reads `sending` must be through with it. */
+static void send_some(struct quo_http_batch *batch)
+{
+    struct quo_text sent = batch->sending;
+
+    batch->sending = batch->out;
+    batch->out = sent;
+    batch->out.size = 0;
+    batch->is_sending = true;
+    quo_pieces_send(batch->exchange, quo_slice(batch->sending.data, batch->sending.size),
+                    batch->is_complete);
+}
+
+static void take_turn(struct quo_http_exchange *exchange, bool was_taken)
+{
+    struct quo_http_batch *batch = exchange->work;
+    struct quo_slice text;
+
+    if (was_taken) {
+        batch->is_sending = false;
+        batch->held -= QUO_MIN(batch->held, batch->sending.size);
+    }
+    collect(batch);
+    for (uint32_t i = 0; may_begin(batch) && quo_batch_take_line(&batch->rest, &text); i++) {
+        begin_line(batch, text);
+        collect(batch);
+        if (i == LINES_PER_TURN) {
+            quo_pieces_wake(batch->exchange);
+            break;
+        }
+    }
+    if (batch->rest.len == 0 && batch->told == batch->begun && !batch->is_complete) {
+        quo_batch_answer_sum(&batch->sum, &batch->out);
+        batch->is_complete = true;
+    }
+    /* A line that is missing would make all that follow answer others. */
+    if (batch->out.failed)
+        quo_pieces_cut(batch->exchange);
+    else if (!batch->is_sending && batch->out.size > 0)
+        send_some(batch);
+}
+
+/* The request is gone, and so is the batch. Returns whether it had not ended. */
+static bool on_request_gone(struct quo_http_exchange *exchange)
+{
+    struct quo_http_batch *batch = exchange->work;
+    bool is_open = !batch->is_complete;
+
+    for (size_t i = 0; i < QUO_HTTP_BATCH_WINDOW; i++) {
+        struct quo_line *line = &batch->lines[i];
+
+        if (line->state == LINE_RUNNING) {
+            line->exchange->request = NULL;
+            line->exchange->line = NULL;
+        }
+        quo_text_free(&line->text);
+    }
+    quo_text_free(&batch->out);
+    quo_text_free(&batch->sending);
+    return is_open;
+}
+
+/* What is said of all lines together. */
+static bool parse_batch(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const unsigned allowed = QUO_PARAMETER_BIT(ATOMIC) | QUO_PARAMETER_BIT(TIMEOUT);
+    struct quo_query_string query;
+
+    if (!quo_query_parse(ret->target.query, allowed, &query, problem))
+        return QUO_FAIL(
+            problem, QUO_PROBLEM_BAD_QUERY,
+            "A batch has the query parameter atomic and, with atomic=1, timeout. If you "
+            "mean others, say them in its lines.");
+    if (!quo_query_switch(&query, QUO_PARAMETER_ATOMIC, &ret->is_atomic, problem))
+        return false;
+    if (ret->is_atomic || !quo_query_has(&query, QUO_PARAMETER_TIMEOUT))
+        return quo_ask_of_query(&query, &ret->ask, problem);
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                    "Only an atomic batch has a timeout; say it in the lines of others.");
+}
+
+static void begin_batch(struct quo_http_exchange *exchange)
+{
+    static const struct quo_pieces_ops ops = {take_turn, on_line_answered, on_request_gone};
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct quo_problem problem;
+    struct quo_slice lines;
+
+    if (!quo_batch_body_check(wish->request, wish->is_atomic, &lines, &problem)) {
+        quo_send_problem(exchange, &problem);
+        return;
+    }
+    if (wish->is_atomic) {
+        quo_atomic_begin(exchange, lines);
+        return;
+    }
+    struct quo_http_batch *batch = exchange->work = malloc(sizeof *batch + lines.len);
+    if (batch == NULL) {
+        quo_send_no_memory(exchange);
+        return;
+    }
+    *batch = (struct quo_http_batch){.exchange = exchange,
+                                     .rest = quo_slice(batch->body, lines.len),
+                                     .expected = FIRST_EXPECTED};
+    if (lines.len > 0)
+        memcpy(batch->body, lines.data, lines.len);
+    quo_pieces_begin(exchange, QUO_HTTP_BATCH_TYPE, &ops);
+}
+
+const struct quo_handler quo_batch_handler = {parse_batch, begin_batch};

@@ -1,0 +1,63 @@
+#include "proxy/http/batches/batches.h"
+#include "proxy/http/common/read_json.h"
+#include "proxy/text/json/text.h"
+
+bool quo_batch_take_line(struct quo_slice *rest, struct quo_slice *ret)
+{
+    while (rest->len > 0) {
+        *ret = quo_slice_trim(quo_slice_cut(rest, '\n'), " \t\r");
+        if (ret->len > 0)
+            return true;
+    }
+    return false;
+}
+
+static bool is_for_lines(const struct quo_http_request *request, bool is_atomic,
+                         struct quo_problem *problem)
+{
+    static const char *const others[] = {"idempotency-key", "consistency", "if-match",
+                                         "if-none-match", "session-token"};
+
+    if (!quo_json_type_check(request, "a batch", problem))
+        return false;
+    for (size_t i = is_atomic; i < QUO_COUNT(others); i++) {
+        if (quo_request_header(request, others[i]) == NULL)
+            continue;
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "%s is for single requests; say it in the lines of the batch.", others[i]);
+    }
+    return true;
+}
+
+static bool is_short(struct quo_slice body, struct quo_problem *problem)
+{
+    struct quo_slice rest = body, line;
+    size_t lines = 0;
+
+    if (body.len > QUO_HTTP_BATCH_BODY_MAX)
+        return QUO_FAIL_FOR_SIZE(
+            problem, body.len, QUO_HTTP_BATCH_BODY_MAX, QUO_PROBLEM_VALUE_TOO_LARGE,
+            "The body has %zu bytes; a batch may have %u.", body.len, QUO_HTTP_BATCH_BODY_MAX);
+    while (quo_batch_take_line(&rest, &line))
+        lines++;
+    if (lines <= QUO_HTTP_BATCH_LINES_MAX)
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_VALUE_TOO_LARGE,
+                    "The body has %zu lines; a batch may have %u.", lines,
+                    QUO_HTTP_BATCH_LINES_MAX);
+}
+
+bool quo_batch_body_check(const struct quo_http_request *request, bool is_atomic,
+                          struct quo_slice *ret_lines, struct quo_problem *problem)
+{
+    const struct quo_slice lines = quo_json_text(request->body);
+
+    if (!is_for_lines(request, is_atomic, problem) || !is_short(request->body, problem))
+        return false;
+    /* No line of it could be read. */
+    if (quo_json_is_utf16(lines))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
+                        "The body is UTF-16; a batch is sent as UTF-8.");
+    *ret_lines = lines;
+    return true;
+}

@@ -1,0 +1,141 @@
+#include "proxy/http/batches/members.h"
+
+#include <stdio.h>
+
+#include "proxy/http/common/read_json.h"
+
+#define WANTED                                                                                     \
+    "an object was expected, and all of it in one line: "                                          \
+    "{\"op\": \"get\", \"ns\": \"default\", \"key\": \"a\"}"
+/* Mostly it is the next line. */
+#define MORE                                                                                       \
+    "something stands behind an object, and each needs a line of its own. curl -d removes the "    \
+    "ends of lines; --data-binary keeps them"
+
+struct reader {
+    struct quo_json_reader reader;
+    struct quo_batch_object *object;
+    uint8_t *arena;
+    size_t used;
+
+    struct quo_slice name; /* of the value that comes next */
+    bool in_list;
+    size_t list_at; /* where in the arena the list begins */
+};
+
+/* No text is longer without its escapes, so all of a line's find room. */
+static struct quo_slice keep(struct reader *r, const void *text, size_t len)
+{
+    uint8_t *out = r->arena + r->used;
+
+    if (len > 0)
+        memcpy(out, text, len);
+    r->used += len;
+    return quo_slice(out, len);
+}
+
+/* Writes a text as JSON in the shortest way, so that it takes no more room than it did. */
+static void keep_quoted(struct reader *r, const unsigned char *text, size_t len)
+{
+    static const char letters[] = "btn\0fr"; /* of the escapes for 8 to 13 */
+    char escape[8];
+
+    keep(r, "\"", 1);
+    for (size_t i = 0; i < len; i++) {
+        const unsigned char c = text[i];
+        if (c == '"' || c == '\\')
+            keep(r, escape, (size_t)snprintf(escape, sizeof escape, "\\%c", c));
+        else if (c >= '\b' && c <= '\r' && letters[c - '\b'] != 0)
+            keep(r, escape, (size_t)snprintf(escape, sizeof escape, "\\%c", letters[c - '\b']));
+        else if (c < ' ')
+            keep(r, escape, (size_t)snprintf(escape, sizeof escape, "\\u%04x", c));
+        else
+            keep(r, &c, 1);
+    }
+    keep(r, "\"", 1);
+}
+
+static bool take_name(struct reader *r, struct quo_slice name)
+{
+    for (size_t i = 0; i < r->object->count; i++) {
+        if (quo_slice_equal(r->object->members[i].name, name))
+            return QUO_JSON_FAIL(&r->reader, "the member %s is given twice", QUO_QUOTE(name));
+    }
+    if (r->object->count == QUO_BATCH_MEMBERS_MAX)
+        return QUO_JSON_FAIL(&r->reader, "%s", "it has too many members");
+    r->name = keep(r, name.data, name.len);
+    return true;
+}
+
+static bool add_member(struct reader *r, enum quo_json_part type, struct quo_slice value)
+{
+    r->object->members[r->object->count++] = (struct quo_batch_member){r->name, type, value};
+    return true;
+}
+
+static bool take_listed(struct reader *r, enum quo_json_part part, struct quo_slice text)
+{
+    if (part == QUO_JSON_PART_LIST_END) {
+        keep(r, "]", 1);
+        r->in_list = false;
+        return add_member(r, QUO_JSON_PART_LIST,
+                          quo_slice(r->arena + r->list_at, r->used - r->list_at));
+    }
+    if (part != QUO_JSON_PART_TEXT)
+        return QUO_JSON_FAIL(&r->reader, "%s is a list with something else than texts",
+                             QUO_QUOTE(r->name));
+    if (r->used > r->list_at + 1)
+        keep(r, ",", 1);
+    keep_quoted(r, text.data, text.len);
+    return true;
+}
+
+static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
+                      struct quo_slice text)
+{
+    struct reader *r = QUO_CONTAINER_OF(reader, struct reader, reader);
+
+    if (r->in_list)
+        return take_listed(r, part, text);
+    switch (part) {
+    case QUO_JSON_PART_NAME:
+        return take_name(r, text);
+    case QUO_JSON_PART_OBJECT:
+        return QUO_JSON_FAIL(reader,
+                             "%s is an object; write JSON as a text, as in \"{\\\"a\\\": 1}\"",
+                             QUO_QUOTE(r->name));
+    case QUO_JSON_PART_NULL:
+        return QUO_JSON_FAIL(reader, "%s is null; leave it out if nothing is meant",
+                             QUO_QUOTE(r->name));
+    case QUO_JSON_PART_LIST:
+        r->in_list = true;
+        r->list_at = r->used;
+        keep(r, "[", 1);
+        return true;
+    default:
+        return add_member(r, part, keep(r, text.data, text.len));
+    }
+}
+
+bool quo_batch_json_parse(struct quo_slice line, uint8_t *arena, struct quo_batch_object *ret,
+                          struct quo_problem *problem)
+{
+    struct reader r = {
+        .reader = {.what = "line", .wanted = WANTED, .take = take_part, .problem = problem},
+        .object = ret,
+        .arena = arena};
+
+    ret->count = 0;
+    return quo_json_body_read(line, &r.reader) ||
+           (r.reader.has_ended && QUO_JSON_FAIL(&r.reader, "%s", MORE));
+}
+
+const struct quo_batch_member *quo_batch_json_find(const struct quo_batch_object *object,
+                                                   const char *name)
+{
+    for (size_t i = 0; i < object->count; i++) {
+        if (quo_slice_is(object->members[i].name, name))
+            return &object->members[i];
+    }
+    return NULL;
+}

@@ -1,0 +1,299 @@
+/* What is asked of several nodes rather than of a key: how they are, debt, and equality. */
+#include "proxy/http/cluster/cluster.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proxy/http/common/ask.h"
+#include "proxy/http/health/health.h"
+#include "proxy/http/server/exchange.h"
+#include "proxy/service/scan/survey.h"
+
+/* Writes that are under way are on some replicas for a moment: it looks so often. */
+#define LOOKS_MAX 3u
+
+/* The replicas of one partition being compared, group by group. */
+struct equality_work {
+    struct quo_equality equality;
+    struct quo_entry entry;
+    uint32_t group; /* being asked */
+    uint32_t looks;
+    uint32_t timeout_ms;
+};
+
+/* How the cluster is, and debt */
+
+/* A node is up if any loop reaches it. */
+static bool is_up(const struct quo_http_sources *sources, uint32_t node)
+{
+    bool up = false;
+
+    for (uint32_t i = 0; i < sources->loops; i++)
+        up = up || quo_counted(&sources->at[i].service->node_up[node]) > 0;
+    return up;
+}
+
+static void look_at(const struct quo_http *http, uint32_t index, struct quo_node_view *ret)
+{
+    const uint64_t now_us = quo_mono_us(http->env);
+
+    if (is_up(http->options.sources, index)) {
+        ret->state = quo_pace_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
+        ret->latency_us = quo_service_latency_us(http->options.service, index);
+    } else {
+        ret->silent_s =
+            quo_sights_silent_s(&http->options.shared->sights, index, http->began_us, now_us);
+    }
+    ret->knows_clock = quo_node_clocks_ahead(http->options.sources->clocks, index,
+                                             quo_wall_ms(http->env), now_us, &ret->ahead_ms);
+    for (int gauge = 0; gauge < QUO_GAUGE_COUNT; gauge++)
+        ret->gauges[gauge] =
+            quo_node_gauge(&http->options.shared->gauges, index, (enum quo_gauge)gauge);
+}
+
+/* Of a partition that moves, those who leave and those who come count. */
+static void count_partitions(const struct quo_http *http, struct quo_overview *ret)
+{
+    const struct quo_map *map = http->options.map;
+
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        const struct quo_entry *entry = quo_service_replicas(http->options.service, (uint16_t)i);
+        for (uint32_t node = 0; node < map->node_count; node++)
+            ret->nodes[node].partitions += quo_entry_has(entry, map->nodes[node].replica);
+    }
+}
+
+/* What this proxy sees of the cluster without asking anybody: all but the debts. */
+static void view_cluster(const struct quo_http *http, struct quo_overview *ret)
+{
+    *ret = (struct quo_overview){.build = http->options.sources->build,
+                                 .map = http->options.map,
+                                 .refusing = (uint32_t)quo_http_map_refused(http->options.sources),
+                                 .promises = quo_http_promises(http->options.sources)};
+    quo_http_shortage(http->options.sources, &ret->shortage);
+    ret->is_alone = true;
+    for (uint32_t i = 0; i < http->options.map->node_count; i++) {
+        look_at(http, i, &ret->nodes[i]);
+        ret->is_alone = ret->is_alone && ret->nodes[i].state == QUO_NODE_SILENT &&
+                        quo_counted(&http->options.shared->sights.seen_us[i]) == 0;
+    }
+    count_partitions(http, ret);
+}
+
+static void render_overview(struct quo_http *http, const struct quo_node_debt *debts,
+                            uint32_t count, struct quo_text *text)
+{
+    struct quo_cluster_state *state = http->options.updates->state;
+    struct quo_overview overview;
+
+    quo_http_look(http);
+    view_cluster(http, &overview);
+    overview.state_service = state->service;
+    overview.is_elsewhere = quo_state_is_elsewhere(state);
+    if (state->service != NULL)
+        state->ops->describe_trouble(state, &overview.state_trouble);
+    overview.debts = debts;
+    overview.debt_count = count;
+    quo_overview_render(&overview, text);
+}
+
+static void on_debts(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_node_debt debts[QUO_NODES_MAX];
+
+    if (!quo_http_exchange_resume(exchange, NULL))
+        return;
+    for (uint32_t i = 0; i < count; i++)
+        debts[i] = quo_debt_read(answers[i].node, answers[i].body);
+    if (exchange->operation.route == QUO_ROUTE_CLUSTER)
+        render_overview(exchange->http, debts, count, &exchange->http->text);
+    else
+        quo_debt_render(debts, count, exchange->http->options.map, &exchange->http->text);
+    quo_send_text(exchange, 200, "application/json");
+}
+
+static void ask_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
+{
+    struct quo_http *http = exchange->http;
+    const struct quo_map *map = http->options.map;
+    const struct quo_msg_debt message = {.now_ms = quo_wall_ms(http->env)};
+    uint8_t body[8];
+    uint32_t nodes[QUO_NODES_MAX];
+    struct quo_begun begun = {0};
+    struct quo_survey_question question = {
+        .type = QUO_MESSAGE_DEBT,
+        .answer_type = QUO_MESSAGE_DEBTS,
+        .body = quo_slice(body, quo_msg_debt_size(&message)),
+        .nodes = nodes,
+        .timeout_ms = timeout_ms,
+    };
+
+    QUO_INVARIANT(question.body.len <= sizeof body);
+    quo_msg_debt_encode(&message, body);
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0)
+            nodes[question.node_count++] = i;
+    }
+    quo_http_exchange_begun(
+        exchange,
+        quo_service_survey(http->options.service, &question, on_debts, exchange, &begun.ticket),
+        &begun);
+}
+
+/* What the proxy heard some seconds ago may be of before a restart: an operator who is told that
+ * all is well could go on to the next node, while the last one has not caught up yet. */
+static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_http_exchange *exchange = context;
+
+    quo_node_gauges_hear(&exchange->http->options.shared->gauges, answers, count);
+    ask_debts(exchange, exchange->operation.ask.timeout_ms / 2);
+}
+
+/* Equality */
+
+static void ask_group(struct quo_http_exchange *exchange);
+
+static void compare_next(struct quo_http_exchange *exchange)
+{
+    struct equality_work *work = exchange->work;
+
+    if (work->group < work->equality.group_count) {
+        ask_group(exchange);
+    } else if (quo_http_exchange_resume(exchange, NULL)) {
+        quo_equality_render(&work->equality, exchange->http->options.map, &exchange->http->text);
+        quo_send_text(exchange, 200, "application/json");
+    }
+}
+
+static void on_digests(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_http_exchange *exchange = context;
+    struct equality_work *work = exchange->work;
+    struct quo_equality_group *group = &work->equality.groups[work->group];
+
+    for (uint32_t i = 0; i < count; i++)
+        group->digests[i] = quo_equality_read(answers[i].node, answers[i].body);
+    if (++work->looks == LOOKS_MAX || quo_equality_of_group(group) == QUO_EQUAL_YES) {
+        work->group++;
+        work->looks = 0;
+    }
+    compare_next(exchange);
+}
+
+static void ask_group(struct quo_http_exchange *exchange)
+{
+    struct equality_work *work = exchange->work;
+    struct quo_equality_group *group = &work->equality.groups[work->group];
+    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_ENTRY_SIZE_MAX + 16];
+    uint32_t nodes[QUO_REPLICAS_MAX];
+    struct quo_begun begun = {0};
+    const struct quo_msg_digest message = {
+        .partition = (uint16_t)work->equality.partition,
+        .entry = quo_slice(entry, quo_entry_size(&work->entry)),
+        .replicas = group->replicas,
+    };
+    const struct quo_survey_question question = {
+        .type = QUO_MESSAGE_DIGEST,
+        .answer_type = QUO_MESSAGE_DIGESTED,
+        .body = quo_slice(body, quo_msg_digest_size(&message)),
+        .node_count = group->replicas,
+        .nodes = nodes,
+        .timeout_ms = work->timeout_ms,
+    };
+
+    QUO_INVARIANT(question.body.len <= sizeof body);
+    quo_entry_encode(&work->entry, entry);
+    quo_msg_digest_encode(&message, body);
+    for (uint8_t i = 0; i < group->replicas; i++)
+        nodes[i] = group->digests[i].node;
+    quo_http_exchange_begun(exchange,
+                            quo_service_survey(exchange->http->options.service, &question,
+                                               on_digests, exchange, &begun.ticket),
+                            &begun);
+}
+
+static void begin_equality(struct quo_http_exchange *exchange)
+{
+    struct quo_http *http = exchange->http;
+    struct equality_work *work = exchange->work = malloc(sizeof *work);
+
+    if (work == NULL) {
+        quo_send_no_memory(exchange);
+        return;
+    }
+    *work = (struct equality_work){
+        .entry = *quo_service_replicas(http->options.service, http->wish.partition),
+        .timeout_ms = http->wish.ask.timeout_ms,
+    };
+    quo_equality_init(&work->equality, http->options.map, http->wish.partition, &work->entry);
+    quo_http_exchange_wait(exchange);
+    compare_next(exchange);
+}
+
+static void begin_cluster(struct quo_http_exchange *exchange)
+{
+    const struct quo_http *http = exchange->http;
+    const uint32_t timeout_ms = http->wish.ask.timeout_ms;
+    struct quo_begun begun = {0};
+
+    exchange->operation = quo_operation_of(&http->wish);
+    quo_http_exchange_wait(exchange);
+    if (http->wish.route == QUO_ROUTE_DEBT)
+        ask_debts(exchange, timeout_ms);
+    else
+        quo_http_exchange_begun(exchange,
+                                quo_node_gauges_ask(http->options.service, http->options.map,
+                                                    timeout_ms / 2, on_gauges, exchange,
+                                                    &begun.ticket),
+                                &begun);
+}
+
+static void show_map(struct quo_http_exchange *exchange)
+{
+    const struct quo_slice map = (*exchange->http->options.snapshot)->text;
+
+    quo_text_append(&exchange->http->text, map.data, map.len);
+    quo_send_text(exchange, 200, "application/json");
+}
+
+const struct quo_handler quo_cluster_handler = {quo_cluster_parse, begin_cluster};
+const struct quo_handler quo_equality_handler = {quo_cluster_parse, begin_equality};
+const struct quo_handler quo_map_handler = {NULL, show_map};
+
+#define TIMEOUT_DEFAULT_MS 5000u
+#define PARTITION_DIGITS_MAX 32u
+
+static bool parse_partition(const struct quo_query_string *query, struct quo_wish *ret,
+                            struct quo_problem *problem)
+{
+    uint8_t digits[PARTITION_DIGITS_MAX];
+    struct quo_slice text;
+    char wanted[64];
+    uint64_t number;
+
+    if (!quo_query_has(query, QUO_PARAMETER_PARTITION))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "The partition is missing, as in partition=0; there are %u.",
+                        ret->map->partition_count);
+    if (!quo_query_word(query, QUO_PARAMETER_PARTITION, digits, sizeof digits, &text, problem))
+        return false;
+    if (quo_query_number(text, &number) && number < ret->map->partition_count) {
+        ret->partition = (uint16_t)number;
+        return true;
+    }
+    snprintf(wanted, sizeof wanted, "it is none of 0 to %u", ret->map->partition_count - 1);
+    return quo_query_refuse(query, QUO_PARAMETER_PARTITION, wanted, problem);
+}
+
+bool quo_cluster_parse(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const unsigned partition = ret->route == QUO_ROUTE_EQUALITY ? QUO_PARAMETER_BIT(PARTITION) : 0;
+    struct quo_query_string query;
+
+    return quo_query_parse(ret->target.query, QUO_PARAMETER_BIT(TIMEOUT) | partition, &query,
+                           problem) &&
+           quo_request_parse_timeout(&query, TIMEOUT_DEFAULT_MS, ret, problem) &&
+           (partition == 0 || parse_partition(&query, ret, problem));
+}

@@ -1,0 +1,197 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/http/cluster/cluster.h"
+#include "proxy/http/common/write_json.h"
+
+#define TARGET_SIZE 32u /* see DEBTS in messages.def */
+
+struct quo_node_debt quo_debt_read(uint32_t node, struct quo_slice body)
+{
+    struct quo_node_debt debt = {.node = node};
+
+    debt.is_known = body.len > 0 && quo_msg_debts_decode(body, &debt.says) == QUO_OK &&
+                    debt.says.status == QUO_OK && debt.says.hints.len % TARGET_SIZE == 0;
+    return debt;
+}
+
+static uint64_t add(uint64_t a, uint64_t b)
+{
+    return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+static uint64_t target_at(const struct quo_msg_debts *says, size_t at)
+{
+    return quo_get_u64(says->hints.data + at);
+}
+
+static struct quo_debt_hints hints_at(const struct quo_msg_debts *says, size_t at)
+{
+    const uint8_t *bytes = says->hints.data + at;
+    const uint64_t oldest_ms = quo_get_u64(bytes + 24);
+
+    return (struct quo_debt_hints){
+        .count = quo_get_u64(bytes + 8),
+        .bytes = quo_get_u64(bytes + 16),
+        .age_s = oldest_ms != 0 && oldest_ms < says->now_ms ? (says->now_ms - oldest_ms) / 1000 : 0,
+    };
+}
+
+static void add_hints(struct quo_debt_hints *sum, struct quo_debt_hints one)
+{
+    sum->count = add(sum->count, one.count);
+    sum->bytes = add(sum->bytes, one.bytes);
+    sum->age_s = QUO_MAX(sum->age_s, one.age_s);
+}
+
+static struct quo_debt_hints all_hints(const struct quo_msg_debts *says)
+{
+    struct quo_debt_hints sum = {.count = 0};
+
+    for (size_t at = 0; at < says->hints.len; at += TARGET_SIZE)
+        add_hints(&sum, hints_at(says, at));
+    return sum;
+}
+
+struct quo_debt_hints quo_debt_hints_for(const struct quo_node_debt *debts, uint32_t count,
+                                         uint64_t replica)
+{
+    struct quo_debt_hints sum = {.count = 0};
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct quo_msg_debts *says = &debts[i].says;
+        for (size_t at = 0; debts[i].is_known && at < says->hints.len; at += TARGET_SIZE) {
+            if (target_at(says, at) == replica)
+                add_hints(&sum, hints_at(says, at));
+        }
+    }
+    return sum;
+}
+
+bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint64_t *ret_s)
+{
+    uint64_t seconds = 0;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct quo_msg_debts *says = &debts[i].says;
+        if (!debts[i].is_known)
+            return false;
+        const uint64_t hints = all_hints(says).count;
+        if (hints == 0 && says->differing == 0 && says->trees == 0)
+            continue;
+        /* Nodes of earlier releases do not measure how fast they get on, and leave hints out. */
+        const bool omits_hints = hints > 0 && says->round_ms == QUO_EXCHANGE_EVERY_MS;
+        if (says->round_ms == 0 || (omits_hints && says->drained == 0))
+            return false;
+        if (omits_hints)
+            seconds = QUO_MAX(seconds, QUO_MIN(hints, UINT64_MAX / 60) * 60 / says->drained + 1);
+        if (!omits_hints || says->differing > 0 || says->trees > 0)
+            seconds = QUO_MAX(seconds, says->round_ms / 1000 + 1);
+    }
+    *ret_s = seconds;
+    return true;
+}
+
+/* The document */
+
+static void put_node(struct quo_json_writer *w, const struct quo_map *map, uint64_t replica)
+{
+    const int node = quo_map_node(map, replica);
+
+    if (node >= 0)
+        quo_json_string(w, "node", map->nodes[node].name);
+    else
+        quo_json_format(w, "node", "%016" PRIx64, replica);
+}
+
+static void put_hints(struct quo_json_writer *w, const struct quo_debt_hints *hints)
+{
+    quo_json_number(w, "hints", hints->count);
+    quo_json_number(w, "hint_bytes", hints->bytes);
+    quo_json_number(w, "oldest_hint_seconds", hints->age_s);
+}
+
+static void put_comparisons(struct quo_json_writer *w, const struct quo_msg_debts *says)
+{
+    quo_json_number(w, "hints_delivered_last_minute", says->drained);
+    quo_json_number(w, "pairs", says->pairs);
+    quo_json_number(w, "pairs_differing", says->differing);
+    quo_json_number(w, "unequal_seconds", says->unequal_ms / 1000);
+    quo_json_number(w, "trees_not_ready", says->trees);
+    quo_json_number(w, "tombstones", says->tombstones);
+}
+
+static void put_targets(struct quo_json_writer *w, const struct quo_map *map,
+                        const struct quo_msg_debts *says)
+{
+    quo_json_list(w, "hints_for");
+    for (size_t at = 0; at < says->hints.len; at += TARGET_SIZE) {
+        const struct quo_debt_hints one = hints_at(says, at);
+        quo_json_object(w, NULL);
+        put_node(w, map, target_at(says, at));
+        put_hints(w, &one);
+        quo_json_end(w);
+    }
+    quo_json_end(w);
+}
+
+static void put_debt(struct quo_json_writer *w, const struct quo_map *map,
+                     const struct quo_node_debt *debt)
+{
+    quo_json_object(w, NULL);
+    quo_json_string(w, "node", map->nodes[debt->node].name);
+    quo_json_bool(w, "reachable", debt->is_known);
+    if (debt->is_known) {
+        const struct quo_debt_hints sum = all_hints(&debt->says);
+        put_hints(w, &sum);
+        put_targets(w, map, &debt->says);
+        put_comparisons(w, &debt->says);
+        quo_json_signed(w, "clock_ahead_ms", (int64_t)debt->says.ahead_ms);
+    }
+    quo_json_end(w);
+}
+
+static void put_total(struct quo_json_writer *w, const struct quo_node_debt *debts, uint32_t count)
+{
+    struct quo_msg_debts total = {.status = QUO_OK};
+    struct quo_debt_hints hints = {.count = 0};
+    uint32_t away = 0;
+    uint64_t seconds;
+
+    for (uint32_t i = 0; i < count; i++) {
+        const struct quo_msg_debts *says = &debts[i].says;
+        away += !debts[i].is_known;
+        if (!debts[i].is_known)
+            continue;
+        add_hints(&hints, all_hints(says));
+        total.drained = add(total.drained, says->drained);
+        total.pairs += says->pairs;
+        total.differing += says->differing;
+        total.unequal_ms = QUO_MAX(total.unequal_ms, says->unequal_ms);
+        total.trees += says->trees;
+        total.tombstones = add(total.tombstones, says->tombstones);
+    }
+    quo_json_number(w, "unreachable", away);
+    put_hints(w, &hints);
+    put_comparisons(w, &total);
+    if (quo_debt_converges(debts, count, &seconds))
+        quo_json_number(w, "converged_in_seconds", seconds);
+    else
+        quo_json_null(w, "converged_in_seconds");
+}
+
+void quo_debt_render(const struct quo_node_debt *debts, uint32_t count, const struct quo_map *map,
+                     struct quo_text *text)
+{
+    struct quo_json_writer writer, *w = &writer;
+
+    quo_json_begin(w, text);
+    quo_json_number(w, "partitions", map->partition_count);
+    quo_json_number(w, "nodes_asked", count);
+    put_total(w, debts, count);
+    quo_json_list(w, "nodes");
+    for (uint32_t i = 0; i < count; i++)
+        put_debt(w, map, &debts[i]);
+    quo_json_end(w);
+    quo_json_finish(w, "\n");
+}

@@ -1,0 +1,274 @@
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/map/spread.h"
+#include "api/map/zone_loss.h"
+#include "proxy/http/cluster/cluster.h"
+#include "proxy/http/common/write_json.h"
+#include "proxy/text/amount.h"
+#include "quorate/own_namespace.h"
+
+#define TROUBLES_SHOWN_MAX 32u
+/* Of a clock: below this nobody needs to know. */
+#define AHEAD_TOLD_MS 500
+
+static void put_address(struct quo_json_writer *w, const char *host, uint16_t port)
+{
+    quo_json_format(w, "address", strchr(host, ':') != NULL ? "[%s]:%u" : "%s:%u", host,
+                    (unsigned)port);
+}
+
+static void put_gauge(struct quo_json_writer *w, const char *name, uint64_t value)
+{
+    if (value != QUO_GAUGE_UNKNOWN)
+        quo_json_number(w, name, value);
+    else
+        quo_json_null(w, name);
+}
+
+static void put_measures(struct quo_json_writer *w, const struct quo_node_view *node)
+{
+    const uint64_t takes_writes = node->gauges[QUO_GAUGE_TAKES_WRITES];
+
+    put_gauge(w, "latency_us", node->latency_us != 0 ? node->latency_us : QUO_GAUGE_UNKNOWN);
+    if (node->knows_clock)
+        quo_json_signed(w, "clock_ahead_ms", node->ahead_ms);
+    else
+        quo_json_null(w, "clock_ahead_ms");
+    put_gauge(w, "disk_free_bytes", node->gauges[QUO_GAUGE_DISK_FREE]);
+    put_gauge(w, "disk_bytes", node->gauges[QUO_GAUGE_DISK_SIZE]);
+    if (takes_writes != QUO_GAUGE_UNKNOWN)
+        quo_json_bool(w, "takes_writes", takes_writes != 0);
+    else
+        quo_json_null(w, "takes_writes");
+    put_gauge(w, "partitions_not_voting", node->gauges[QUO_GAUGE_NOT_VOTING]);
+}
+
+/* What is worth a word only now and then. */
+static void put_remarks(struct quo_json_writer *w, const struct quo_node_view *node, uint64_t hints)
+{
+    const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
+    const long long ahead_ms = node->knows_clock ? llabs(node->ahead_ms) : 0;
+
+    quo_json_list(w, "remarks");
+    if (hints > 0)
+        quo_json_format(w, NULL, "%" PRIu64 " write%s behind", hints, quo_plural_ending(hints));
+    if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
+        quo_json_format(w, NULL, "catching up in %" PRIu64 " partition%s", not_voting,
+                        quo_plural_ending(not_voting));
+    if (ahead_ms >= AHEAD_TOLD_MS)
+        quo_json_format(w, NULL, "clock %lld.%lld s %s", ahead_ms / 1000, ahead_ms % 1000 / 100,
+                        node->ahead_ms > 0 ? "ahead" : "behind");
+    quo_json_end(w);
+}
+
+static void put_node(struct quo_json_writer *w, const struct quo_overview *overview, uint32_t index)
+{
+    static const char *const states[] = {
+        [QUO_NODE_SILENT] = "silent", [QUO_NODE_SLOW] = "slow", [QUO_NODE_UP] = "up"};
+    const struct quo_node_info *info = &overview->map->nodes[index];
+    const struct quo_node_view *node = &overview->nodes[index];
+    const struct quo_debt_hints hints =
+        quo_debt_hints_for(overview->debts, overview->debt_count, info->replica);
+
+    quo_json_object(w, NULL);
+    quo_json_string(w, "name", info->name);
+    put_address(w, info->host, info->port);
+    quo_json_format(w, "replica", "%016" PRIx64, info->replica);
+    quo_json_number(w, "weight", info->weight);
+    if (info->zone[0] != '\0')
+        quo_json_string(w, "zone", info->zone);
+    quo_json_number(w, "partitions", node->partitions);
+    quo_json_string(w, "state", states[node->state]);
+    if (node->state == QUO_NODE_SILENT)
+        quo_json_number(w, "silent_seconds", node->silent_s);
+    put_measures(w, node);
+    quo_json_number(w, "hints_waiting", hints.count);
+    quo_json_number(w, "hint_bytes_waiting", hints.bytes);
+    quo_json_number(w, "oldest_hint_seconds", hints.age_s);
+    put_remarks(w, node, hints.count);
+    quo_json_end(w);
+}
+
+static void put_nodes(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    quo_json_list(w, "nodes");
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        if (quo_overview_has(overview, i))
+            put_node(w, overview, i);
+    }
+    quo_json_end(w);
+}
+
+static void put_proxies(struct quo_json_writer *w, const struct quo_map *map)
+{
+    quo_json_list(w, "proxies");
+    for (uint32_t i = 0; i < map->proxy_count; i++) {
+        quo_json_object(w, NULL);
+        quo_json_string(w, "name", map->proxies[i].name);
+        put_address(w, map->proxies[i].host, map->proxies[i].port);
+        quo_json_end(w);
+    }
+    quo_json_end(w);
+}
+
+/* In one line what an operator wants to know first. */
+static void put_summary(struct quo_json_writer *w, const struct quo_overview *overview,
+                        char (*troubles)[QUO_TROUBLE_MAX], size_t count)
+{
+    char line[QUO_TROUBLE_MAX + 96];
+    const char *slow = NULL;
+    uint32_t nodes = 0;
+    bool has_silent = false;
+
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        if (!quo_overview_has(overview, i))
+            continue;
+        nodes++;
+        has_silent |= overview->nodes[i].state == QUO_NODE_SILENT;
+        if (overview->nodes[i].state == QUO_NODE_SLOW)
+            slow = overview->map->nodes[i].name;
+    }
+    const bool is_served = has_silent && overview->shortage.partitions == 0 &&
+                           overview->refusing == 0 && !overview->is_alone;
+    const char *comfort = is_served ? " Every key still has its quorum." : "";
+    if (count > 1)
+        snprintf(line, sizeof line, "%.*s There %s %zu more problem%s.%s", (int)QUO_TROUBLE_MAX,
+                 troubles[0], count == 2 ? "is" : "are", count - 1, quo_plural_ending(count - 1),
+                 comfort);
+    else if (count == 1)
+        snprintf(line, sizeof line, "%.*s%s", (int)QUO_TROUBLE_MAX, troubles[0], comfort);
+    else if (slow != NULL) /* no request fails for that, and a node far away is always so */
+        snprintf(line, sizeof line,
+                 "%" PRIu32 " nodes are up, and every key has its quorum, but %s answers slowly. "
+                 "Look at its load, its disk and its network.",
+                 nodes, slow);
+    else if (nodes == 1)
+        snprintf(line, sizeof line, "All is well: the only node is up.");
+    else
+        snprintf(line, sizeof line,
+                 "All is well: %" PRIu32 " nodes are up, and every key has its quorum.", nodes);
+    quo_json_bool(w, "well", count == 0);
+    quo_json_string(w, "summary", line);
+}
+
+static void put_troubles(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    char troubles[TROUBLES_SHOWN_MAX][QUO_TROUBLE_MAX];
+    const size_t count = quo_overview_troubles(overview, troubles, TROUBLES_SHOWN_MAX);
+
+    put_summary(w, overview, troubles, count);
+    quo_json_list(w, "troubles");
+    for (size_t i = 0; i < QUO_MIN(count, TROUBLES_SHOWN_MAX); i++)
+        quo_json_string(w, NULL, troubles[i]);
+    quo_json_end(w);
+}
+
+static void put_repair(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    uint64_t seconds = 0, differing = 0;
+    const bool converges = quo_debt_converges(overview->debts, overview->debt_count, &seconds);
+    struct quo_text text = {0};
+
+    for (uint32_t i = 0; i < overview->debt_count; i++)
+        differing += overview->debts[i].is_known ? overview->debts[i].says.differing : 0;
+    quo_json_number(w, "pairs_differing", differing);
+    put_gauge(w, "converged_in_seconds", converges ? seconds : QUO_GAUGE_UNKNOWN);
+    quo_overview_describe_repair(overview, differing, converges ? &seconds : NULL, &text);
+    if (text.size > 0 && !text.failed) /* without the space at its end */
+        quo_json_bytes(w, "repair", quo_slice(text.data, text.size - 1));
+    else
+        quo_json_null(w, "repair");
+    quo_text_free(&text);
+}
+
+static void put_promises(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    const struct quo_promises *promises = &overview->promises;
+    char text[QUO_PROMISES_TEXT_MAX];
+
+    quo_json_number(w, "answers_checked", promises->checked);
+    quo_json_number(w, "answers_wrong", promises->violations);
+    quo_json_string(w, "promises", quo_promises_text(promises, text)[0] != 0 ? text : NULL);
+}
+
+static void put_state(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    if (overview->state_service != NULL)
+        quo_json_string(w, "state", overview->state_service);
+    else
+        quo_json_string(w, "state",
+                        quo_map_cluster_namespace(overview->map) != NULL ? "nodes" : "file");
+    if (overview->state_trouble.us == 0)
+        return;
+    quo_json_number(
+        w, overview->state_trouble.answers ? "state_read_only_seconds" : "state_silent_seconds",
+        quo_trouble_seconds(&overview->state_trouble));
+    quo_json_string(w, "state_trouble", overview->state_trouble.why);
+}
+
+static void put_plan(struct quo_json_writer *w, const struct quo_map *map)
+{
+    if (map->plan.id != 0)
+        quo_json_format(w, "plan", "/v1/cluster/plans/%" PRIu32, map->plan.id);
+    else
+        quo_json_null(w, "plan");
+}
+
+/* Of the namespaces whose requests fail. */
+static void put_shortage(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    quo_json_list(w, "namespaces_without_quorum");
+    for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
+        const struct quo_namespace *ns = &overview->map->namespaces[i];
+        const uint32_t partitions = quo_shortage_of(&overview->shortage, ns);
+        if (partitions == 0 || ns == quo_map_cluster_namespace(overview->map))
+            continue;
+        quo_json_object(w, NULL);
+        quo_json_string(w, "name", ns->name);
+        quo_json_number(w, "partitions", partitions);
+        quo_json_end(w);
+    }
+    quo_json_end(w);
+}
+
+/* How well replicas are spread over zones; nothing if there are none. */
+static void put_zones(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    const struct quo_zone_loss loss = quo_overview_weigh_zones(overview);
+
+    if (loss.zone[0] == '\0')
+        return;
+    quo_json_number(w, "partitions_not_spread", quo_map_count_not_spread(overview->map));
+    quo_json_object(w, "zone_loss");
+    quo_json_string(w, "zone", loss.zone);
+    quo_json_number(w, "partitions_without_quorum", loss.without_quorum);
+    quo_json_number(w, "partitions_losing_writes", loss.losing_writes);
+    quo_json_end(w);
+}
+
+void quo_overview_render(const struct quo_overview *overview, struct quo_text *text)
+{
+    const struct quo_map *map = overview->map;
+    struct quo_json_writer writer, *w = &writer;
+
+    quo_json_begin(w, text);
+    put_troubles(w, overview);
+    quo_json_format(w, "cluster", "%016" PRIx64, map->cluster);
+    quo_json_number(w, "epoch", map->epoch);
+    quo_json_string(w, "release", QUO_RELEASE);
+    quo_json_string(w, "build", overview->build);
+    put_state(w, overview);
+    put_plan(w, map);
+    quo_json_number(w, "replicas", map->replicas);
+    quo_json_number(w, "partitions", map->partition_count);
+    quo_json_number(w, "partitions_without_quorum", overview->shortage.partitions);
+    put_shortage(w, overview);
+    put_zones(w, overview);
+    put_repair(w, overview);
+    put_promises(w, overview);
+    put_nodes(w, overview);
+    put_proxies(w, map);
+    quo_json_finish(w, "\n");
+}

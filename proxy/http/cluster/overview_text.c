@@ -1,0 +1,313 @@
+/* What an operator is told of the cluster, in sentences. */
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/map/spread.h"
+#include "proxy/http/cluster/cluster.h"
+#include "proxy/http/health/health.h"
+#include "proxy/text/amount.h"
+#include "quorate/base.h"
+
+/* Of a disk: whoever has so little left has to do something soon. */
+#define FREE_PERCENT_MIN 5u
+#define NAMES_MAX 100u /* bytes of the names of nodes in one sentence */
+#define NEXT_MAX (QUO_NAME_MAX + 100u)
+
+struct troubles {
+    char (*ret)[QUO_TROUBLE_MAX];
+    size_t max, count;
+};
+
+__attribute__((format(printf, 2, 3))) static void add(struct troubles *troubles, const char *format,
+                                                      ...)
+{
+    if (troubles->count < troubles->max) {
+        va_list arguments;
+        va_start(arguments, format);
+        vsnprintf(troubles->ret[troubles->count], QUO_TROUBLE_MAX, format, arguments);
+        va_end(arguments);
+    }
+    troubles->count++;
+}
+
+static bool is_nearly_full(const struct quo_node_view *node)
+{
+    const uint64_t size = node->gauges[QUO_GAUGE_DISK_SIZE],
+                   left = node->gauges[QUO_GAUGE_DISK_FREE];
+
+    return size != QUO_GAUGE_UNKNOWN && size > 0 && left / FREE_PERCENT_MIN < size / 100;
+}
+
+static void add_disk(struct troubles *troubles, const struct quo_node_view *node, const char *name)
+{
+    if (node->gauges[QUO_GAUGE_TAKES_WRITES] == 0)
+        add(troubles, "%s refuses writes: its disk is full or broken. Its log says which.", name);
+    else if (is_nearly_full(node))
+        add(troubles, "The disk of %s is nearly full: less than %u %% is free.", name,
+            FREE_PERCENT_MIN);
+}
+
+static void add_node(struct troubles *troubles, const struct quo_node_view *node, const char *name)
+{
+    const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
+    char text[QUO_AMOUNT_TEXT_MAX];
+
+    if (node->state == QUO_NODE_SILENT) {
+        add(troubles, "%s has been silent for %s.", name, quo_duration_text(node->silent_s, text));
+        return;
+    }
+    add_disk(troubles, node, name);
+    if (node->knows_clock && llabs(node->ahead_ms) > QUO_SKEW_MAX_MS)
+        add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.", name,
+            quo_duration_text((uint64_t)llabs(node->ahead_ms) / 1000, text),
+            node->ahead_ms > 0 ? "ahead of" : "behind");
+    if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
+        add(troubles, "%s is catching up, and does not vote yet in %" PRIu64 " partitions.", name,
+            not_voting);
+}
+
+static bool is_silent(const struct quo_overview *overview, uint32_t node)
+{
+    return overview->nodes[node].state == QUO_NODE_SILENT;
+}
+
+/* Whether the node is silent like all of its zone, and nodes of other zones are not. */
+static bool is_lost_with_zone(const struct quo_overview *overview, uint32_t node)
+{
+    const struct quo_map *map = overview->map;
+    bool others_are_up = false;
+
+    for (uint32_t i = 0; i < map->node_count && map->nodes[node].zone[0] != '\0'; i++) {
+        const bool is_up = quo_overview_has(overview, i) && !is_silent(overview, i);
+        if (is_up && quo_same_zone(&map->nodes[i], &map->nodes[node]))
+            return false;
+        others_are_up = others_are_up || is_up;
+    }
+    return others_are_up;
+}
+
+struct quo_zone_loss quo_overview_weigh_zones(const struct quo_overview *overview)
+{
+    bool away[QUO_NODES_MAX];
+
+    for (uint32_t i = 0; i < overview->map->node_count; i++)
+        away[i] = is_silent(overview, i);
+    return quo_map_weigh_zones(overview->map, false, away);
+}
+
+/* What the loss of one more zone would mean, while every key has its quorum. */
+static void describe_next_loss(const struct quo_overview *overview, char out[NEXT_MAX])
+{
+    const struct quo_zone_loss next = quo_overview_weigh_zones(overview);
+
+    out[0] = '\0';
+    if (overview->shortage.partitions == 0 && next.without_quorum > 0)
+        snprintf(out, NEXT_MAX,
+                 " If zone %s is lost too, strong requests will fail in %u of %u partitions.",
+                 next.zone, next.without_quorum, overview->map->partition_count);
+}
+
+/* One sentence for all nodes of the zone, of which `first` is the first. */
+static void add_lost_zone(struct troubles *troubles, const struct quo_overview *overview,
+                          uint32_t first)
+{
+    const struct quo_map *map = overview->map;
+    const char *zone = map->nodes[first].zone;
+    uint64_t silent_s = UINT64_MAX;
+    char names[NAMES_MAX] = "", next[NEXT_MAX], text[QUO_AMOUNT_TEXT_MAX];
+    size_t len = 0;
+
+    describe_next_loss(overview, next);
+    for (uint32_t i = first; i < map->node_count; i++) {
+        if (!quo_overview_has(overview, i) || !quo_same_zone(&map->nodes[first], &map->nodes[i]))
+            continue;
+        silent_s = QUO_MIN(silent_s, overview->nodes[i].silent_s);
+        if (len < sizeof names)
+            len += (size_t)snprintf(names + len, sizeof names - len, "%s%s", len > 0 ? ", " : "",
+                                    map->nodes[i].name);
+    }
+    add(troubles,
+        "Zone %s has been silent for %s: %s%s.%s Start its nodes; if they are gone for good: "
+        "quorate remove --zone %s.",
+        zone, quo_duration_text(silent_s, text), names, len < sizeof names ? "" : "...", next,
+        zone);
+}
+
+static bool is_first_of_zone(const struct quo_overview *overview, uint32_t node)
+{
+    uint32_t first = 0;
+
+    while (!quo_overview_has(overview, first) ||
+           !quo_same_zone(&overview->map->nodes[first], &overview->map->nodes[node]))
+        first++;
+    return first == node;
+}
+
+static void add_nodes(struct troubles *troubles, const struct quo_overview *overview)
+{
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        if (!quo_overview_has(overview, i))
+            continue;
+        if (!is_lost_with_zone(overview, i))
+            add_node(troubles, &overview->nodes[i], overview->map->nodes[i].name);
+        else if (is_first_of_zone(overview, i))
+            add_lost_zone(troubles, overview, i);
+    }
+}
+
+static void add_shortage(struct troubles *troubles, const struct quo_overview *overview)
+{
+    char whose[QUO_SHORTAGE_TEXT_MAX];
+
+    quo_shortage_text(overview->map, &overview->shortage, true, whose);
+    add(troubles, "%u of %u partitions lack a quorum%s: strong requests %s.",
+        overview->shortage.partitions, overview->map->partition_count, whose,
+        whose[0] == '\0' ? "fail there" : "for these keys fail");
+}
+
+/* After a map file has named other zones: a plan that names them spreads replicas. */
+static void add_crowded(struct troubles *troubles, const struct quo_map *map)
+{
+    const bool is_settled = map->plan.id == 0 && quo_map_has_zones(map);
+    const uint32_t crowded = is_settled ? quo_map_count_not_spread(map) : 0;
+
+    if (crowded > 0)
+        add(troubles,
+            "%u of %u partitions have several replicas in one zone, though another zone could have "
+            "one of them. Run quorate zones again to spread them.",
+            crowded, map->partition_count);
+}
+
+size_t quo_overview_troubles(const struct quo_overview *overview, char (*ret)[QUO_TROUBLE_MAX],
+                             size_t max)
+{
+    const struct quo_map *map = overview->map;
+    const struct quo_state_trouble *trouble = &overview->state_trouble;
+    struct troubles troubles = {.ret = ret, .max = max};
+    char text[QUO_AMOUNT_TEXT_MAX];
+
+    if (overview->refusing > 0)
+        add(&troubles,
+            "Nodes refuse this proxy's cluster map in %u of %u partitions. Give it the nodes' map "
+            "and restart it.",
+            overview->refusing, map->partition_count);
+    if (overview->is_alone)
+        add(&troubles,
+            "No node of cluster map %u has answered this proxy since it started. If other proxies "
+            "serve, give it their map and restart it.",
+            map->epoch);
+    if (overview->shortage.partitions > 0)
+        add_shortage(&troubles, overview);
+    add_crowded(&troubles, map);
+    add_nodes(&troubles, overview);
+    if (trouble->us > 0)
+        add(&troubles, "%s %s for %s: %s. %s", overview->state_service,
+            trouble->answers ? "has refused changes to the cluster" : "has been unavailable",
+            quo_duration_text(quo_trouble_seconds(trouble), text), trouble->why,
+            "Reads and writes do not need it.");
+    if (overview->is_elsewhere)
+        add(&troubles,
+            "Other proxies keep the cluster's state in %s. Give it their settings etcd.* and "
+            "restart it.",
+            overview->state_service != NULL ? "another etcd than this one"
+                                            : "etcd, and this one does not");
+    return troubles.count;
+}
+
+void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t differing,
+                                  const uint64_t *seconds, struct quo_text *text)
+{
+    char amount[QUO_AMOUNT_TEXT_MAX];
+    bool all_answer = true;
+    uint64_t pairs = 0;
+
+    for (uint32_t i = 0; i < overview->debt_count; i++) {
+        all_answer = all_answer && overview->debts[i].is_known;
+        pairs += overview->debts[i].is_known ? overview->debts[i].says.pairs : 0;
+    }
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        const struct quo_debt_hints hints = quo_debt_hints_for(
+            overview->debts, overview->debt_count, overview->map->nodes[i].replica);
+
+        if (quo_overview_has(overview, i) && hints.count > 0)
+            quo_text_add(text, "%s has still to get %" PRIu64 " write%s (%s). ",
+                         overview->map->nodes[i].name, hints.count, quo_plural_ending(hints.count),
+                         quo_bytes_text(hints.bytes, amount));
+    }
+    if (differing > 0)
+        quo_text_add(text,
+                     "%" PRIu64 " of %" PRIu64 " pair%s of replicas %s not known to be equal yet. ",
+                     differing, pairs, quo_plural_ending(pairs), differing == 1 ? "is" : "are");
+    if (!all_answer)
+        quo_text_add(
+            text,
+            "Silent nodes may be missing writes; how many will be known when they are back. ");
+    else if (text->size > 0 && seconds != NULL && *seconds > 0)
+        quo_text_add(text, "All will be equal in about %s. ", quo_duration_text(*seconds, amount));
+}
+
+#define GROUPED_MAX 32u
+
+/* "2,104,331" */
+static const char *group_digits(uint64_t number, char out[GROUPED_MAX])
+{
+    char digits[GROUPED_MAX];
+    const int len = snprintf(digits, sizeof digits, "%" PRIu64, number);
+    size_t at = 0;
+
+    for (int i = 0; i < len; i++) {
+        if (i > 0 && (len - i) % 3 == 0)
+            out[at++] = ',';
+        out[at++] = digits[i];
+    }
+    out[at] = 0;
+    return out;
+}
+
+static size_t tell_checks(const struct quo_promises *promises, char out[QUO_PROMISES_TEXT_MAX])
+{
+    const bool is_one = promises->checked == 1;
+    char checked[GROUPED_MAX], wrong[GROUPED_MAX];
+
+    if (promises->checked == 0)
+        return 0;
+    group_digits(promises->checked, checked);
+    if (promises->violations == 0)
+        return (size_t)snprintf(out, QUO_PROMISES_TEXT_MAX,
+                                "%s live answer%s %s checked, with no consistency violation. ",
+                                checked, quo_plural_ending(promises->checked),
+                                is_one ? "was" : "were");
+    return (size_t)snprintf(out, QUO_PROMISES_TEXT_MAX,
+                            "%s of %s live answers that were checked violated their consistency "
+                            "level: see audit.violation in the log. ",
+                            group_digits(promises->violations, wrong), checked);
+}
+
+/* Never 100 % while one was behind. */
+static size_t tell_reads(const struct quo_promises *promises, char *out, size_t size)
+{
+    const uint64_t all = promises->current + promises->behind;
+    const uint64_t share = all > 0 ? promises->current * UINT64_C(10000) / all : 0;
+
+    if (all == 0)
+        return 0;
+    if (promises->behind == 0)
+        return (size_t)snprintf(out, size,
+                                "All eventual reads that were checked were up to date. ");
+    return (size_t)snprintf(out, size,
+                            "%" PRIu64 ".%02" PRIu64 " %% of eventual reads were up to date; "
+                            "the others were a median of %" PRIu64 " ms behind. ",
+                            share / 100, share % 100, (promises->behind_us + 999) / 1000);
+}
+
+const char *quo_promises_text(const struct quo_promises *promises, char out[QUO_PROMISES_TEXT_MAX])
+{
+    size_t len = tell_checks(promises, out);
+
+    len += tell_reads(promises, out + len, QUO_PROMISES_TEXT_MAX - len);
+    QUO_INVARIANT(len < QUO_PROMISES_TEXT_MAX);
+    out[len > 0 ? len - 1 : 0] = 0; /* without the space at the end */
+    return out;
+}

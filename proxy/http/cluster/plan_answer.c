@@ -1,0 +1,279 @@
+#include <stdio.h>
+
+#include "api/map/zone_loss.h"
+#include "proxy/http/cluster/plans.h"
+#include "proxy/http/common/write_json.h"
+#include "proxy/text/amount.h"
+
+#define WHY_MAX 512u
+
+static void put_zone_loss(struct quo_json_writer *w, const char *name,
+                          const struct quo_zone_loss *loss)
+{
+    quo_json_object(w, name);
+    quo_json_string(w, "zone", loss->zone);
+    quo_json_number(w, "partitions_without_quorum", loss->without_quorum);
+    quo_json_number(w, "partitions_losing_writes", loss->losing_writes);
+    quo_json_end(w);
+}
+
+/* Before and after the plan; nothing without zones. */
+static void put_zone_losses(struct quo_json_writer *w, const struct quo_map *next)
+{
+    if (next->plan.id == 0 || !quo_map_has_zones(next)) /* 0: it only changes a namespace */
+        return;
+    const struct quo_zone_loss before = quo_map_weigh_zones(next, false, NULL);
+    const struct quo_zone_loss after = quo_map_weigh_zones(next, true, NULL);
+
+    quo_json_object(w, "zone_loss");
+    put_zone_loss(w, "before", &before);
+    put_zone_loss(w, "after", &after);
+    quo_json_end(w);
+}
+
+void quo_plan_render_proposal(const char *name, const struct quo_map *next,
+                              const struct quo_plan_size *size, struct quo_text *text)
+{
+    struct quo_json_writer writer, *w = &writer;
+
+    quo_json_begin(w, text);
+    quo_json_string(w, "id", name);
+    quo_json_string(w, "state", "proposed");
+    quo_json_number(w, "partitions", next->partition_count);
+    quo_json_number(w, "moving", size->moving);
+    quo_json_number(w, "replicas", next->replicas);
+    quo_json_number(w, "fewest_replicas", size->fewest);
+    quo_json_number(w, "partitions_without_quorum", size->lacking);
+    if (size->is_sampled) {
+        quo_json_number(w, "bytes", size->bytes);
+        quo_json_number(w, "seconds", size->seconds);
+    }
+    put_zone_losses(w, next);
+    quo_json_list(w, "nodes");
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        if (size->gets[i] == 0 && size->gives[i] == 0 && !next->nodes[i].leaving)
+            continue;
+        quo_json_object(w, NULL);
+        quo_json_string(w, "name", next->nodes[i].name);
+        quo_json_number(w, "gets", size->gets[i]);
+        quo_json_number(w, "gives", size->gives[i]);
+        if (next->nodes[i].zone[0] != '\0') {
+            quo_json_number(w, "holds", size->holds[i]);
+            quo_json_string(w, "zone", next->nodes[i].zone);
+        }
+        quo_json_bool(w, "leaves", next->nodes[i].leaving);
+        quo_json_end(w);
+    }
+    quo_json_end(w);
+    quo_json_finish(w, "\n");
+}
+
+/* Why something waits, with %s for the node, and for the other one that it concerns. */
+static const char *const causes[] = {
+    [QUO_MOVE_FOR_NOTHING] = "is about to move on",
+    [QUO_MOVE_FOR_ITS_TURN] = "waits for its turn",
+    [QUO_MOVE_FOR_STAYING] = "waits for %s, which does not answer; start it, or if it is gone for "
+                             "good, cancel the plan and replace this node first",
+    [QUO_MOVE_FOR_COMING] = "waits for the new node %s, which does not answer; start it, or cancel "
+                            "the plan and name another",
+    [QUO_MOVE_FOR_LEAVING] = "waits for %s, which is being removed and has just stopped answering",
+    [QUO_MOVE_FOR_ADOPTION] = "waits for %s to know of the move",
+    [QUO_MOVE_FOR_EMPTYING] = "waits for %s to delete its old records",
+    [QUO_MOVE_FOR_FILLING] = "waits for %s to have all records that %s has",
+    [QUO_MOVE_FOR_QUORUM] = "waits for %s: without it writes may be lost; if it is gone for good, "
+                            "cancel the plan, and remove the node with accept_loss (--accept-loss)",
+    [QUO_MOVE_FOR_DESTRUCTION] =
+        "waits for %s, which could come back and serve old values; if it never runs again, ask for "
+        "the same change once more with destroyed (--destroyed)",
+    [QUO_MOVE_FOR_HINTS] = "waits for %s to deliver its hints",
+};
+
+static const char starting[] = "waits for %s, which runs and does not serve; its log says why";
+static const char catching_up[] = "waits for %s, which may have forgotten writes and first catches "
+                                  "up with the others; its /readyz says how far it is";
+
+static const char *name_of(const struct quo_map *map, uint64_t replica)
+{
+    const int node = quo_map_node(map, replica);
+
+    if (replica == 0)
+        return "everybody else";
+    return node >= 0 ? map->nodes[node].name : "nobody";
+}
+
+/* Whether the plan waits for a node that cannot be reached. */
+static bool is_for_silent(const struct quo_map *map, const struct quo_move_reports *reports,
+                          const struct quo_plan_silence *silences, const struct quo_move_wait *wait)
+{
+    const int node = quo_map_node(map, wait->replica);
+
+    return node >= 0 && !reports->nodes[node].answers && !silences[node].is_starting &&
+           !silences[node].catches_up;
+}
+
+static void describe_wait(const struct quo_map *map, const struct quo_plan_silence *silences,
+                          const struct quo_move_wait *wait, char text[WHY_MAX])
+{
+    const int node = quo_map_node(map, wait->replica);
+    const bool is_starting = node >= 0 && silences[node].is_starting;
+    const bool catches_up = node >= 0 && silences[node].catches_up;
+    const char *form = is_starting ? starting : catches_up ? catching_up : causes[wait->cause];
+    const char *first = strstr(form, "%s");
+    const char *second = first != NULL ? strstr(first + 2, "%s") : NULL;
+    size_t len = 0;
+
+    if (first != NULL) {
+        len = (size_t)snprintf(text, WHY_MAX, "%.*s%s", (int)(first - form), form,
+                               name_of(map, wait->replica));
+        form = first + 2;
+    }
+    if (second != NULL) {
+        len += (size_t)snprintf(text + len, WHY_MAX - len, "%.*s%s", (int)(second - form), form,
+                                name_of(map, wait->other));
+        form = second + 2;
+    }
+    snprintf(text + len, WHY_MAX - len, "%s", form);
+}
+
+static void put_wait(struct quo_json_writer *w, const struct quo_map *map,
+                     const struct quo_move_reports *reports,
+                     const struct quo_plan_silence *silences, const struct quo_move_wait *wait)
+{
+    char text[WHY_MAX];
+
+    describe_wait(map, silences, wait, text);
+    quo_json_object(w, NULL);
+    if (wait->cause != QUO_MOVE_FOR_HINTS)
+        quo_json_number(w, "partition", wait->partition);
+    if (wait->replica != 0)
+        quo_json_string(w, "node", name_of(map, wait->replica));
+    quo_json_string(w, "why", text);
+    if (is_for_silent(map, reports, silences, wait))
+        quo_json_number(w, "silent_seconds", silences[quo_map_node(map, wait->replica)].seconds);
+    quo_json_end(w);
+}
+
+static void describe_trouble(const char *service, const struct quo_state_trouble *trouble,
+                             char text[WHY_MAX])
+{
+    snprintf(text, WHY_MAX, "waits for %s, which keeps the cluster's state and %s: %s", service,
+             trouble->answers ? "takes no changes" : "does not serve this proxy", trouble->why);
+}
+
+/* What is said of a plan that is under way. */
+struct progress_text {
+    uint32_t id;
+    const struct quo_map *map;
+    const char *service;
+    const struct quo_state_trouble *trouble;
+    uint32_t left, moving; /* partitions */
+    const struct quo_move_wait *waits;
+    uint32_t wait_count;
+};
+
+static void put_trouble(struct quo_json_writer *w, const char *service,
+                        const struct quo_state_trouble *trouble)
+{
+    char text[WHY_MAX];
+
+    describe_trouble(service, trouble, text);
+    quo_json_object(w, NULL);
+    quo_json_string(w, "why", text);
+    quo_json_end(w);
+}
+
+/* What to tell first: a node that does not answer, else whatever waits. NULL: nothing waits. */
+static const struct quo_move_wait *choose_wait(const struct quo_map *map,
+                                               const struct quo_move_reports *reports,
+                                               const struct quo_plan_silence *silences,
+                                               const struct quo_move_wait *waits, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (is_for_silent(map, reports, silences, &waits[i]))
+            return &waits[i];
+    }
+    return count > 0 ? &waits[0] : NULL;
+}
+
+/* How far the plan is. While partitions move, each waits for something now and then, which is no
+ * news unless a node does not answer. */
+static void put_summary(struct quo_json_writer *w, const struct progress_text *of,
+                        const struct quo_move_reports *reports,
+                        const struct quo_plan_silence *silences)
+{
+    const struct quo_move_wait *wait =
+        choose_wait(of->map, reports, silences, of->waits, of->wait_count);
+    const bool is_silent = wait != NULL && is_for_silent(of->map, reports, silences, wait);
+    char why[WHY_MAX], amount[QUO_AMOUNT_TEXT_MAX];
+    struct quo_text text = {0};
+
+    quo_text_add(&text, "plan %u: %u of %u partitions are where they should be", (unsigned)of->id,
+                 (unsigned)(of->map->partition_count - of->left), of->map->partition_count);
+    if (of->trouble->us > 0) { /* all of the plan waits for that */
+        describe_trouble(of->service, of->trouble, why);
+        quo_text_add(&text, "; it %s", why);
+    } else if (wait != NULL && (is_silent || of->moving == 0)) {
+        describe_wait(of->map, silences, wait, why);
+        if (wait->cause == QUO_MOVE_FOR_HINTS)
+            quo_text_add(&text, "; it %s", why);
+        else
+            quo_text_add(&text, "; partition %u %s", (unsigned)wait->partition, why);
+        if (is_silent)
+            quo_text_add(
+                &text, " (silent for %s)",
+                quo_duration_text(silences[quo_map_node(of->map, wait->replica)].seconds, amount));
+    }
+    if (!text.failed)
+        quo_json_string(w, "summary", text.data);
+    quo_text_free(&text);
+}
+
+void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char *service,
+                              const struct quo_state_trouble *trouble,
+                              struct quo_move_reports *reports,
+                              const struct quo_plan_silence *silences, struct quo_text *text)
+{
+    const bool is_new = id > map->epoch; /* this proxy does not have its map yet */
+    const bool is_running = map->plan.id == id || is_new;
+    struct quo_move_wait waits[QUO_PLAN_WAITS_SHOWN];
+    struct quo_move_progress progress = {0};
+    struct quo_json_writer writer, *w = &writer;
+
+    quo_json_begin(w, text);
+    quo_json_number(w, "id", id);
+    quo_json_string(w, "state",
+                    is_running             ? "running"
+                    : map->cancelled == id ? "cancelled"
+                                           : "ended");
+    quo_json_number(w, "partitions", map->partition_count);
+    if (is_running) {
+        const uint32_t count =
+            quo_move_explain(map, reports, &progress, waits, QUO_PLAN_WAITS_SHOWN);
+        const struct progress_text of = {
+            .id = id,
+            .map = map,
+            .service = service,
+            .trouble = trouble,
+            .left = is_new ? map->partition_count : progress.left,
+            .moving = progress.moving,
+            .waits = waits,
+            .wait_count = QUO_MIN(count, QUO_PLAN_WAITS_SHOWN),
+        };
+
+        put_summary(w, &of, reports, silences);
+        quo_json_number(w, "left", of.left);
+        quo_json_number(w, "moving", progress.moving);
+        quo_json_number(w, "records", progress.records);
+        quo_json_number(w, "waiting", count + (trouble->us > 0));
+        quo_json_list(w, "waits");
+        if (trouble->us > 0)
+            put_trouble(w, service, trouble);
+        for (uint32_t i = 0; i < of.wait_count; i++)
+            put_wait(w, map, reports, silences, &waits[i]);
+        quo_json_end(w);
+    } else {
+        quo_json_format(w, "summary", "plan %u %s", (unsigned)id,
+                        map->cancelled == id ? "was cancelled" : "is over");
+    }
+    quo_json_finish(w, "\n");
+}

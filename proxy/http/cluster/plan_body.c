@@ -1,0 +1,420 @@
+#include <stdio.h>
+#include <stdlib.h>
+#include <yajl/yajl_tree.h>
+
+#include "api/map/names.h"
+#include "proxy/http/cluster/plans.h"
+#include "proxy/http/common/read_json.h"
+#include "proxy/text/base64.h"
+#include "proxy/text/json/text.h"
+
+struct reader {
+    struct quo_plan_wish *wish;
+    struct quo_problem *problem;
+};
+
+#define REFUSE(r, ...) QUO_FAIL((r)->problem, QUO_PROBLEM_BAD_BODY, __VA_ARGS__)
+
+static bool take_text(struct reader *r, const char *member, yajl_val value, char *out, size_t size)
+{
+    const char *text = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
+
+    if (text[0] == '\0' || strlen(text) >= size)
+        return REFUSE(r, "The %s of a node must be text of 1 to %zu bytes.", member, size - 1);
+    memcpy(out, text, strlen(text) + 1);
+    return true;
+}
+
+static bool take_number(struct reader *r, const char *what, yajl_val value, uint32_t max,
+                        uint32_t *ret)
+{
+    const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
+
+    if (number < 1 || number > max)
+        return REFUSE(r, "The %s of a node must be a whole number from 1 to %u.", what,
+                      (unsigned)max);
+    *ret = (uint32_t)number;
+    return true;
+}
+
+static bool take_replica(struct reader *r, yajl_val value, uint64_t *ret)
+{
+    const char *text = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
+
+    *ret = strspn(text, "0123456789abcdefABCDEF") == strlen(text) && strlen(text) <= 16
+               ? strtoull(text, NULL, 16)
+               : 0;
+    return *ret != 0 ||
+           REFUSE(r, "The replica of a node must be 1 to 16 hexadecimal digits, not all 0.");
+}
+
+static bool take_zone(struct reader *r, const char *text, char ret[QUO_NAME_MAX + 1])
+{
+    if (strlen(text) <= QUO_NAME_MAX)
+        memcpy(ret, text, strlen(text) + 1);
+    return (strlen(text) <= QUO_NAME_MAX && quo_zone_valid(ret)) ||
+           REFUSE(r,
+                  "%s is no name of a zone, which is at most %u of a-z, 0-9, _, . and -, first a "
+                  "letter or a digit.",
+                  QUO_QUOTE(quo_slice_of(text)), QUO_NAME_MAX);
+}
+
+static bool take_member(struct reader *r, const char *name, yajl_val value,
+                        struct quo_node_info *ret)
+{
+    uint32_t port;
+
+    if (strcmp(name, "name") == 0)
+        return take_text(r, name, value, ret->name, sizeof ret->name);
+    if (strcmp(name, "host") == 0)
+        return take_text(r, name, value, ret->host, sizeof ret->host);
+    if (strcmp(name, "replica") == 0)
+        return take_replica(r, value, &ret->replica);
+    if (strcmp(name, "zone") == 0)
+        return take_zone(r, YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "", ret->zone);
+    if (strcmp(name, "weight") == 0)
+        return take_number(r, name, value, QUO_WEIGHT_MAX, &ret->weight);
+    if (strcmp(name, "port") != 0)
+        return REFUSE(r,
+                      "A node has no member %s; it has name, host, port, replica, weight and "
+                      "zone.",
+                      QUO_QUOTE(quo_slice_of(name)));
+    if (!take_number(r, name, value, UINT16_MAX, &port))
+        return false;
+    ret->port = (uint16_t)port;
+    return true;
+}
+
+static bool take_node(struct reader *r, yajl_val value, struct quo_node_info *ret)
+{
+    if (!YAJL_IS_OBJECT(value))
+        return REFUSE(r, "A node that comes must be an object with name, host and port.");
+    for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
+        if (!take_member(r, YAJL_GET_OBJECT(value)->keys[i], YAJL_GET_OBJECT(value)->values[i],
+                         ret))
+            return false;
+    }
+    if (ret->name[0] == '\0' || ret->host[0] == '\0' || ret->port == 0)
+        return REFUSE(r, "A node that comes needs a name, a host and a port.");
+    return quo_host_fault(ret->host) == NULL ||
+           REFUSE(r, "Of a node that comes the %s.", quo_host_fault(ret->host));
+}
+
+/* Returns NULL with the problem if there are too many. */
+static struct quo_plan_change *next_change(struct reader *r, enum quo_plan_change_type type)
+{
+    if (r->wish->count == QUO_PLAN_CHANGES_MAX) {
+        quo_problem_set(r->problem, QUO_PROBLEM_BAD_BODY,
+                        "A plan changes %u nodes at most; make several.", QUO_PLAN_CHANGES_MAX);
+        return NULL;
+    }
+    struct quo_plan_change *change = &r->wish->changes[r->wish->count++];
+    change->type = type;
+    return change;
+}
+
+static bool take_named(struct reader *r, enum quo_plan_change_type type, const char *name,
+                       yajl_val value)
+{
+    struct quo_plan_change *change = next_change(r, type);
+
+    if (change == NULL)
+        return false;
+    if (strlen(name) >= sizeof change->name)
+        return REFUSE(r, "%s is too long for the name of a node.", QUO_QUOTE(quo_slice_of(name)));
+    memcpy(change->name, name, strlen(name) + 1);
+    if (type == QUO_PLAN_REPLACE)
+        return take_node(r, value, &change->node);
+    return type != QUO_PLAN_WEIGH ||
+           take_number(r, "weight", value, QUO_WEIGHT_MAX, &change->weight);
+}
+
+static bool has_zone(const struct quo_plan_wish *wish, const char *node)
+{
+    for (uint32_t i = 0; i < wish->count; i++) {
+        if (wish->changes[i].type == QUO_PLAN_NAME_ZONE && strcmp(wish->changes[i].name, node) == 0)
+            return true;
+    }
+    return false;
+}
+
+static bool take_nodes_of_zone(struct reader *r, const char *name, yajl_val nodes)
+{
+    char zone[QUO_NAME_MAX + 1] = {0};
+
+    if (!take_zone(r, name, zone))
+        return false;
+    if (!YAJL_IS_ARRAY(nodes))
+        return REFUSE(r, "A zone must be a list of names of nodes.");
+    for (size_t i = 0; i < YAJL_GET_ARRAY(nodes)->len; i++) {
+        yajl_val node = YAJL_GET_ARRAY(nodes)->values[i];
+        if (!YAJL_IS_STRING(node))
+            return REFUSE(r, "A zone must be a list of names of nodes.");
+        if (has_zone(r->wish, YAJL_GET_STRING(node)))
+            return REFUSE(r, "%s is named twice in zones.",
+                          QUO_QUOTE(quo_slice_of(YAJL_GET_STRING(node))));
+        if (!take_named(r, QUO_PLAN_NAME_ZONE, YAJL_GET_STRING(node), NULL))
+            return false;
+        memcpy(r->wish->changes[r->wish->count - 1].node.zone, zone, sizeof zone);
+    }
+    return true;
+}
+
+static bool take_zones(struct reader *r, yajl_val value)
+{
+    if (!YAJL_IS_OBJECT(value))
+        return REFUSE(r, "zones must be an object whose members are named as zones.");
+    for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
+        if (!take_nodes_of_zone(r, YAJL_GET_OBJECT(value)->keys[i],
+                                YAJL_GET_OBJECT(value)->values[i]))
+            return false;
+    }
+    return true;
+}
+
+static bool take_all(struct reader *r, const char *member, enum quo_plan_change_type type,
+                     yajl_val value)
+{
+    if (type == QUO_PLAN_REPLACE || type == QUO_PLAN_WEIGH) {
+        if (!YAJL_IS_OBJECT(value))
+            return REFUSE(r, "%s must be an object whose members are named as nodes.", member);
+        for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
+            if (!take_named(r, type, YAJL_GET_OBJECT(value)->keys[i],
+                            YAJL_GET_OBJECT(value)->values[i]))
+                return false;
+        }
+        return true;
+    }
+    if (!YAJL_IS_ARRAY(value))
+        return REFUSE(r, "%s must be a list.", member);
+    for (size_t i = 0; i < YAJL_GET_ARRAY(value)->len; i++) {
+        yajl_val item = YAJL_GET_ARRAY(value)->values[i];
+        struct quo_plan_change *change;
+        if (type == QUO_PLAN_REMOVE && !YAJL_IS_STRING(item))
+            return REFUSE(r, "%s must be a list of names of nodes.", member);
+        if (type == QUO_PLAN_REMOVE && !take_named(r, type, YAJL_GET_STRING(item), NULL))
+            return false;
+        if (type == QUO_PLAN_ADD &&
+            ((change = next_change(r, type)) == NULL || !take_node(r, item, &change->node)))
+            return false;
+    }
+    return true;
+}
+
+static bool take_switch(struct reader *r, const char *member, yajl_val value, bool *ret)
+{
+    if (!YAJL_IS_TRUE(value) && !YAJL_IS_FALSE(value))
+        return REFUSE(r, "%s must be true or false.", member);
+    *ret = YAJL_IS_TRUE(value);
+    return true;
+}
+
+static bool take_replicas(struct reader *r, yajl_val value)
+{
+    const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
+
+    if (number < 1 || number > QUO_REPLICAS_MAX)
+        return REFUSE(r, "replicas must be a whole number from 1 to %u.", QUO_REPLICAS_MAX);
+    r->wish->replicas = (uint8_t)number;
+    return true;
+}
+
+static bool take_namespace_name(yajl_val value, struct quo_namespace_wish *ret, struct reader *r)
+{
+    const char *name = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
+
+    if (name[0] == '\0' || strlen(name) >= sizeof ret->ns.name)
+        return REFUSE(r, "The name of a namespace must be text of 1 to %u bytes.", QUO_NAME_MAX);
+    memcpy(ret->ns.name, name, strlen(name) + 1);
+    return true;
+}
+
+static bool take_namespace_number(const struct quo_namespace_member *member, yajl_val value,
+                                  void *out, struct reader *r)
+{
+    const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
+    const uint32_t u32 = (uint32_t)number;
+    const uint8_t u8 = (uint8_t)number;
+
+    if (number < 1 || number > member->max)
+        return REFUSE(r, "The %s of a namespace must be a whole number from 1 to %u.", member->name,
+                      (unsigned)member->max);
+    QUO_INVARIANT(member->size == sizeof u8 || member->size == sizeof u32);
+    memcpy(out, member->size == sizeof u8 ? (const void *)&u8 : &u32, member->size);
+    return true;
+}
+
+static bool take_namespace_value(const struct quo_namespace_member *member, yajl_val value,
+                                 void *out, struct reader *r)
+{
+    const struct quo_slice text = quo_slice_of(YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "");
+
+    switch (member->type) {
+    case QUO_NAMESPACE_NUMBER:
+        return take_namespace_number(member, value, out, r);
+    case QUO_NAMESPACE_KIND:
+        return quo_kind_parse(text, out) ||
+               REFUSE(r, "The kind of a namespace must be lww, cas, mixed or crdt.");
+    case QUO_NAMESPACE_LEVEL:
+        return quo_level_parse(text, out) ||
+               REFUSE(r,
+                      "The default level %s of a namespace must be eventual, session, quorum, "
+                      "strong or all, or bounded for reads.",
+                      member->name);
+    case QUO_NAMESPACE_SWITCH:
+        *(bool *)out = YAJL_IS_TRUE(value);
+        return YAJL_IS_TRUE(value) || YAJL_IS_FALSE(value) ||
+               REFUSE(r, "The %s of a namespace must be true or false.", member->name);
+    }
+    QUO_UNREACHABLE();
+}
+
+static bool refuse_namespace_member(const char *name, struct reader *r)
+{
+    char names[256];
+    int at = 0;
+
+    for (size_t i = 0; i < QUO_NAMESPACE_MEMBERS; i++)
+        at +=
+            snprintf(names + at, sizeof names - (size_t)at, ", %s", quo_namespace_members[i].name);
+    return REFUSE(r, "A namespace has no member %s that a plan sets; it has name%s.",
+                  QUO_QUOTE(quo_slice_of(name)), names);
+}
+
+static bool take_namespace_member(const char *name, yajl_val value, struct quo_namespace_wish *ret,
+                                  struct reader *r)
+{
+    if (strcmp(name, "name") == 0)
+        return take_namespace_name(value, ret, r);
+    for (size_t i = 0; i < QUO_NAMESPACE_MEMBERS; i++) {
+        const struct quo_namespace_member *member = &quo_namespace_members[i];
+        if (strcmp(name, member->name) != 0)
+            continue;
+        ret->said |= UINT32_C(1) << i;
+        return take_namespace_value(member, value, (char *)&ret->ns + member->offset, r);
+    }
+    return refuse_namespace_member(name, r);
+}
+
+/* What its numbers and levels mean together is judged by quo_namespace_change. */
+static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
+                           struct quo_namespace_wish *ret, struct reader *r)
+{
+    if (!YAJL_IS_OBJECT(value))
+        return REFUSE(r, "A namespace must be an object with its name.");
+    if (ret->verb != QUO_NAMESPACE_KEEP)
+        return REFUSE(r, "A plan changes one namespace; make several.");
+    ret->verb = verb;
+    for (size_t i = 0; i < YAJL_GET_OBJECT(value)->len; i++) {
+        if (!take_namespace_member(YAJL_GET_OBJECT(value)->keys[i],
+                                   YAJL_GET_OBJECT(value)->values[i], ret, r))
+            return false;
+    }
+    if (ret->ns.name[0] == '\0')
+        return REFUSE(r, "Which namespace is meant? It needs a name.");
+    if (verb == QUO_NAMESPACE_ADD && ret->ns.kind == 0)
+        return REFUSE(r, "A new namespace needs a kind: lww, cas, mixed or crdt.");
+    return verb == QUO_NAMESPACE_ADD || ret->said != 0 ||
+           REFUSE(r, "Nothing of the namespace is to change.");
+}
+
+static bool take_wish(struct reader *r, const char *name, yajl_val value)
+{
+    static const struct {
+        const char *name;
+        enum quo_plan_change_type type;
+    } members[] = {{"replace", QUO_PLAN_REPLACE},
+                   {"add", QUO_PLAN_ADD},
+                   {"remove", QUO_PLAN_REMOVE},
+                   {"weights", QUO_PLAN_WEIGH}};
+
+    for (size_t i = 0; i < QUO_COUNT(members); i++) {
+        if (strcmp(name, members[i].name) == 0)
+            return take_all(r, name, members[i].type, value);
+    }
+    if (strcmp(name, "add_namespace") == 0)
+        return take_namespace(value, QUO_NAMESPACE_ADD, &r->wish->ns, r);
+    if (strcmp(name, "set_namespace") == 0)
+        return take_namespace(value, QUO_NAMESPACE_SET, &r->wish->ns, r);
+    if (strcmp(name, "zones") == 0)
+        return take_zones(r, value);
+    if (strcmp(name, "replicas") == 0)
+        return take_replicas(r, value);
+    if (strcmp(name, "destroyed") == 0)
+        return take_switch(r, name, value, &r->wish->destroyed);
+    if (strcmp(name, "accept_loss") == 0)
+        return take_switch(r, name, value, &r->wish->accept_loss);
+    return REFUSE(
+        r,
+        "There is no member %s; there are replace, add, remove, weights, zones, replicas, "
+        "destroyed, accept_loss, add_namespace and set_namespace.",
+        QUO_QUOTE(quo_slice_of(name)));
+}
+
+static bool take_document(struct reader *r, yajl_val document)
+{
+    if (!YAJL_IS_OBJECT(document))
+        return REFUSE(r, "The body must be an object like {\"remove\": [\"node-2\"]}.");
+    for (size_t i = 0; i < YAJL_GET_OBJECT(document)->len; i++) {
+        if (!take_wish(r, YAJL_GET_OBJECT(document)->keys[i], YAJL_GET_OBJECT(document)->values[i]))
+            return false;
+    }
+    if (r->wish->ns.verb != QUO_NAMESPACE_KEEP)
+        return YAJL_GET_OBJECT(document)->len == 1 ||
+               REFUSE(r, "A plan changes nodes or a namespace; make two.");
+    return r->wish->count > 0 || r->wish->replicas != 0 ||
+           REFUSE(r, "The plan changes no node, and not the number of replicas.");
+}
+
+bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_wish *ret,
+                         struct quo_problem *problem)
+{
+    struct reader r = {ret, problem};
+    const struct quo_slice json = quo_json_text(body);
+    char text[QUO_PLAN_BODY_MAX + 1], why[200];
+
+    memset(ret, 0, sizeof *ret);
+    if (body.len > QUO_PLAN_BODY_MAX)
+        return QUO_FAIL(problem, QUO_PROBLEM_VALUE_TOO_LARGE,
+                        "The plan has %zu bytes; at most %u are allowed.", body.len,
+                        QUO_PLAN_BODY_MAX);
+    if (!quo_json_body_check(body, "body", problem))
+        return false;
+    if (json.len > 0)
+        memcpy(text, json.data, json.len);
+    text[json.len] = '\0';
+    yajl_val document = yajl_tree_parse(text, why, sizeof why);
+    if (document == NULL)
+        return REFUSE(&r, "The body is no JSON: %s.", QUO_QUOTE(quo_slice_of(why)));
+    const bool is_good = take_document(&r, document);
+    yajl_tree_free(document);
+    return is_good;
+}
+
+/* Names */
+
+void quo_plan_name_write(struct quo_slice body, char out[QUO_PLAN_NAME_MAX])
+{
+    out[quo_base64_encode(body, out)] = '\0';
+    quo_base64_swap(out, strlen(out), "+/=", "-_~");
+}
+
+bool quo_plan_name_read(struct quo_slice name, uint32_t *ret_number,
+                        uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len)
+{
+    char text[QUO_PLAN_NAME_MAX], *end;
+
+    *ret_len = 0;
+    if (name.len == 0 || name.len >= sizeof text || name.data[0] == '0')
+        return false;
+    memcpy(text, name.data, name.len);
+    text[name.len] = '\0';
+    if (strspn(text, "0123456789") == name.len) {
+        const unsigned long number = strtoul(text, &end, 10);
+        *ret_number = (uint32_t)number;
+        return number <= UINT32_MAX;
+    }
+    *ret_number = 0;
+    quo_base64_swap(text, name.len, "-_~", "+/=");
+    return quo_base64_decode(quo_slice_of(text), out, ret_len);
+}

@@ -1,0 +1,663 @@
+/* Plans that change the cluster: what one would do, its beginning, its progress, its end. A
+ * proposal is kept nowhere: its name says all of it. */
+#include "proxy/http/cluster/plans.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proxy/cluster/inquiry.h"
+#include "proxy/cluster/rules/releases.h"
+#include "proxy/cluster/safety.h"
+#include "proxy/cluster/sample.h"
+#include "proxy/http/common/answer.h"
+#include "proxy/http/common/read_json.h"
+#include "proxy/http/health/health.h"
+#include "proxy/http/server/exchange.h"
+#include "quorate/greeting.h"
+
+#define PATH "/v1/cluster/plans/"
+#define GAUGES_MS 1000u
+
+/* Lives until the last thing that it has begun has ended, whatever becomes of the request. */
+struct work {
+    struct quo_http *http;
+    struct quo_http_exchange *exchange; /* NULL: nobody waits for it any more */
+    enum quo_route route;
+    uint32_t number; /* of a plan that was begun; 0: `wish` is a proposal */
+    char name[QUO_PLAN_NAME_MAX];
+    struct quo_plan_wish wish;
+    uint32_t greeted; /* changes whose nodes were asked who they are */
+    struct quo_plan_disk guests[QUO_PLAN_CHANGES_MAX]; /* of those nodes */
+    uint64_t guests_know[QUO_PLAN_CHANGES_MAX];        /* likewise (releases.h) */
+    struct quo_inquiry inquiry;
+    struct quo_map *next; /* with which it begins */
+    struct quo_plan_size size;
+    struct quo_sample sample;
+    enum quo_plan_fault fault;
+    struct quo_safety safety;
+    uint32_t joined; /* the plan that was under way and does what is wished; 0: none */
+    bool is_alone;   /* it begins without the state of the cluster */
+    char why[QUO_PROBLEM_DETAIL_MAX];
+};
+
+static bool changes_namespace(const struct work *work)
+{
+    return work->wish.ns.verb != QUO_NAMESPACE_KEEP;
+}
+
+static void free_work(struct work *work)
+{
+    quo_inquiry_free(&work->inquiry);
+    quo_map_free(work->next);
+    free(work);
+}
+
+/* Answers */
+
+/* Frees the work. Returns the exchange to be answered; NULL: nobody waits any more. */
+static struct quo_http_exchange *end_work(struct work *work)
+{
+    struct quo_http_exchange *exchange = work->exchange;
+
+    free_work(work);
+    return exchange != NULL && quo_http_exchange_resume(exchange, NULL) ? exchange : NULL;
+}
+
+static void refuse(struct work *work, const struct quo_problem *problem)
+{
+    struct quo_http_exchange *exchange = end_work(work);
+
+    if (exchange != NULL)
+        quo_send_problem(exchange, problem);
+}
+
+/* Sends http->text. */
+static void respond(struct work *work, int status, const char *name)
+{
+    struct quo_http *http = work->http;
+    char location[sizeof PATH + QUO_PLAN_NAME_MAX];
+
+    snprintf(location, sizeof location, PATH "%s", name);
+    struct quo_http_exchange *exchange = end_work(work);
+    if (exchange == NULL) {
+        quo_text_free(&http->text);
+        return;
+    }
+    quo_answer_page(status, "application/json", quo_slice(http->text.data, http->text.size),
+                    quo_http_exchange_facts(exchange), &http->answer);
+    if (status != 200)
+        quo_answer_add_copy(&http->answer, "location", location);
+    quo_send_answer(exchange, 0);
+}
+
+static void refuse_plan(struct work *work)
+{
+    static const enum quo_problem_type types[] = {
+        [QUO_PLAN_BUSY] = QUO_PROBLEM_PLAN_UNDER_WAY,
+        [QUO_PLAN_NO_NODE] = QUO_PROBLEM_NODE_UNKNOWN,
+        [QUO_PLAN_NO_NAMESPACE] = QUO_PROBLEM_NAMESPACE_NOT_FOUND,
+        [QUO_PLAN_TOO_FEW] = QUO_PROBLEM_TOO_FEW_REPLICAS,
+        [QUO_PLAN_NO_ROOM] = QUO_PROBLEM_TOO_LITTLE_ROOM,
+        [QUO_PLAN_NO_QUORUM] = QUO_PROBLEM_TOO_FEW_REPLICAS,
+        [QUO_PLAN_OLD_RELEASE] = QUO_PROBLEM_RELEASE_TOO_OLD,
+        [QUO_PLAN_SILENT_NODE] = QUO_PROBLEM_NODE_UNREACHABLE,
+        [QUO_PLAN_INVALID] = QUO_PROBLEM_BAD_BODY,
+    };
+    struct quo_problem problem;
+
+    quo_problem_set(&problem, types[work->fault], "%s", work->why);
+    if (work->fault == QUO_PLAN_INVALID) {
+        problem.title = "The cluster cannot be changed in this way";
+        problem.advice = changes_namespace(work)
+                             ? "Correct what the detail names. quorate namespace list shows what "
+                               "there is."
+                             : "Correct what the detail names. quorate status lists the nodes.";
+    }
+    if (work->fault == QUO_PLAN_SILENT_NODE) {
+        problem.title = "A node does not answer";
+        problem.advice = "Start the node, or replace it if it is lost, and try again.";
+    }
+    if (work->fault == QUO_PLAN_TOO_FEW)
+        problem.advice = "Add a node first, or put a new one in its place: quorate replace.";
+    refuse(work, &problem);
+}
+
+/* Beginning and stopping */
+
+static void answer_begun(struct work *work, uint32_t id)
+{
+    const struct quo_map *map = &(*work->http->options.snapshot)->map;
+    char name[16];
+
+    snprintf(name, sizeof name, "%u", (unsigned)id);
+    quo_text_add(&work->http->text, "{\"id\":%u,\"state\":\"%s\",\"partitions\":%u}\n",
+                 (unsigned)id, work->route == QUO_ROUTE_PLAN_CANCEL ? "cancelled" : "running",
+                 (unsigned)map->partition_count);
+    respond(work, 202, name);
+}
+
+/* Nothing was changed. */
+static void explain_service(struct quo_cluster_state *state, struct quo_problem *problem)
+{
+    struct quo_state_trouble trouble;
+
+    state->ops->describe_trouble(state, &trouble);
+    if (trouble.us == 0) /* it is over by now, or this proxy had no room to ask */
+        snprintf(trouble.why, sizeof trouble.why, "try again");
+    quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
+                    "%s, which keeps the state of the cluster, %s, and nothing was changed: %s.",
+                    state->service,
+                    trouble.answers ? "takes no changes of it" : "does not serve this proxy",
+                    trouble.why);
+    problem->title = "The cluster cannot be changed now";
+    problem->advice = "Correct what the detail names, then try again. Reads and writes go on.";
+}
+
+/* Whoever keeps the state of the cluster did not say that the change took effect. */
+static void refuse_unkept(struct work *work, enum quo_update_result result)
+{
+    struct quo_cluster_state *state = work->http->options.updates->state;
+    const char *service = state->service;
+    struct quo_problem problem;
+
+    if (result == QUO_UPDATE_UNKNOWN)
+        quo_problem_set(&problem, QUO_PROBLEM_OUTCOME_UNKNOWN,
+                        "%s stopped answering meanwhile: the change may still take effect. "
+                        "GET /v1/cluster names the plan that is under way.",
+                        service != NULL ? service : "The nodes that keep the cluster's state");
+    else if (quo_state_is_elsewhere(state))
+        quo_problem_set(&problem, QUO_PROBLEM_STATE_ELSEWHERE,
+                        "Other proxies keep the state of this cluster in %s.",
+                        service != NULL ? "another etcd than this one"
+                                        : "etcd, and this one does not");
+    else if (service != NULL)
+        explain_service(state, &problem);
+    else
+        quo_problem_set(
+            &problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
+            "The state of the cluster, which is kept by its own nodes, lacks a quorum.");
+    refuse(work, &problem);
+}
+
+static bool start_plan(void *context, const struct quo_map *map, struct quo_map *next)
+{
+    struct work *work = context;
+
+    work->fault = quo_plan_start(map, &work->wish, next, work->why, sizeof work->why);
+    work->joined = map->plan.id;
+    return work->fault == QUO_PLAN_FINE && next->epoch > map->epoch;
+}
+
+static void on_started(void *context, enum quo_update_result result, uint32_t epoch);
+
+/* The state itself may be among what has lost its quorum, if the cluster's nodes keep it. */
+static bool may_start_alone(const struct work *work)
+{
+    return work->wish.accept_loss && work->size.lacking > 0 && !work->is_alone &&
+           work->http->options.updates->survivors != NULL;
+}
+
+static void start_alone(struct work *work)
+{
+    work->is_alone = true;
+    quo_update_begin_alone(work->http->options.updates, start_plan, on_started, work);
+}
+
+static void on_started(void *context, enum quo_update_result result, uint32_t epoch)
+{
+    struct work *work = context;
+
+    if (result == QUO_UPDATE_AWAY && may_start_alone(work))
+        start_alone(work);
+    else if (result == QUO_UPDATE_AWAY || result == QUO_UPDATE_UNKNOWN)
+        refuse_unkept(work, result);
+    else if (work->fault != QUO_PLAN_FINE)
+        refuse_plan(work);
+    else
+        answer_begun(work, work->joined != 0 ? work->joined : epoch);
+}
+
+static bool stop_plan(void *context, const struct quo_map *map, struct quo_map *next)
+{
+    return quo_plan_stop(map, ((struct work *)context)->number, next);
+}
+
+static void refuse_number(struct work *work)
+{
+    struct quo_problem problem;
+
+    quo_problem_set(&problem, QUO_PROBLEM_PLAN_NOT_FOUND, "Plan %u is not under way.",
+                    (unsigned)work->number);
+    refuse(work, &problem);
+}
+
+static void on_stopped(void *context, enum quo_update_result result, uint32_t epoch)
+{
+    struct work *work = context;
+
+    (void)epoch;
+    if (result == QUO_UPDATE_DONE)
+        answer_begun(work, work->number);
+    else if (result == QUO_UPDATE_NOTHING)
+        refuse_number(work);
+    else
+        refuse_unkept(work, result);
+}
+
+/* What nodes say */
+
+static void show_progress(struct work *work)
+{
+    const struct quo_http *http = work->http;
+    const struct quo_map *map = &(*http->options.snapshot)->map;
+    struct quo_move_reports *reports = calloc(1, sizeof *reports);
+    struct quo_cluster_state *state = http->options.updates->state;
+    struct quo_state_trouble trouble = {0};
+    struct quo_plan_silence silences[QUO_NODES_MAX] = {0};
+
+    work->http->text.failed = reports == NULL;
+    if (state->service != NULL)
+        state->ops->describe_trouble(state, &trouble);
+    if (reports != NULL) {
+        quo_inquiry_report(&work->inquiry, map, reports);
+        for (uint32_t i = 0; i < map->node_count; i++) {
+            const int own = quo_map_node(http->options.map, map->nodes[i].replica);
+            reports->nodes[i].silent = !reports->nodes[i].answers;
+            if (own < 0)
+                continue;
+            silences[i].is_starting = work->inquiry.nodes[own].is_starting;
+            silences[i].catches_up = work->inquiry.nodes[own].catches_up;
+            silences[i].seconds = quo_sights_silent_s(&http->options.shared->sights, (uint32_t)own,
+                                                      http->began_us, quo_mono_us(http->env));
+        }
+        quo_plan_render_progress(work->number, map, state->service, &trouble, reports, silences,
+                                 &work->http->text);
+    }
+    free(reports);
+    respond(work, 200, "");
+}
+
+/* Names a node that is there and does not understand the question; NULL: there is none. */
+static const char *find_old_release(const struct work *work)
+{
+    const struct quo_map *map = work->http->options.map;
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (work->inquiry.nodes[i].is_old)
+            return map->nodes[i].name;
+    }
+    return NULL;
+}
+
+/* One that has been emptied answers, and lacks what the others have. */
+static bool lacks_records(const struct quo_http *http, uint32_t node)
+{
+    const uint64_t not_voting =
+        quo_node_gauge(&http->options.shared->gauges, node, QUO_GAUGE_NOT_VOTING);
+
+    return not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN;
+}
+
+/* Nodes that come have answered a moment ago. */
+static void note_who_answers(const struct work *work, bool up[QUO_NODES_MAX])
+{
+    for (uint32_t i = 0; i < work->next->node_count; i++) {
+        const int own = quo_map_node(work->http->options.map, work->next->nodes[i].replica);
+        up[i] = own < 0 ||
+                (work->inquiry.nodes[own].answers && !lacks_records(work->http, (uint32_t)own));
+    }
+}
+
+static struct quo_plan_disk find_disk(const struct work *work, uint64_t replica)
+{
+    const struct quo_node_gauges *gauges = &work->http->options.shared->gauges;
+    const int own = quo_map_node(work->http->options.map, replica);
+
+    for (uint32_t i = 0; i < work->wish.count; i++) {
+        if (quo_plan_brings_node(&work->wish.changes[i]) &&
+            work->wish.changes[i].node.replica == replica)
+            return work->guests[i];
+    }
+    if (own < 0)
+        return (struct quo_plan_disk){QUO_GAUGE_UNKNOWN, QUO_GAUGE_UNKNOWN};
+    return (struct quo_plan_disk){quo_node_gauge(gauges, (uint32_t)own, QUO_GAUGE_DISK_ROOM),
+                                  quo_node_gauge(gauges, (uint32_t)own, QUO_GAUGE_DISK_HELD)};
+}
+
+static uint64_t find_release(const struct work *work, uint64_t replica)
+{
+    const struct quo_node_gauges *gauges = &work->http->options.shared->gauges;
+    const int own = quo_map_node(work->http->options.map, replica);
+
+    for (uint32_t i = 0; i < work->wish.count; i++) {
+        if (quo_plan_brings_node(&work->wish.changes[i]) &&
+            work->wish.changes[i].node.replica == replica)
+            return work->guests_know[i];
+    }
+    return own < 0
+               ? QUO_GAUGE_UNKNOWN
+               : quo_release_known(quo_node_gauge(gauges, (uint32_t)own, QUO_GAUGE_OLDEST_PEER),
+                                   quo_node_gauge(gauges, (uint32_t)own, QUO_GAUGE_TAKES_WRITES));
+}
+
+static void check_releases(struct work *work)
+{
+    uint64_t known[QUO_NODES_MAX];
+
+    for (uint32_t i = 0; i < work->next->node_count; i++)
+        known[i] = find_release(work, work->next->nodes[i].replica);
+    const enum quo_plan_fault fault = quo_releases_check(
+        &(*work->http->options.snapshot)->map, work->next, known, work->why, sizeof work->why);
+    if (fault != QUO_PLAN_FINE)
+        work->fault = fault;
+}
+
+static void check_room(struct work *work, struct quo_plan_size *size)
+{
+    struct quo_plan_disk disks[QUO_NODES_MAX];
+
+    for (uint32_t i = 0; i < work->next->node_count; i++)
+        disks[i] = find_disk(work, work->next->nodes[i].replica);
+    work->fault = quo_plan_check_room(work->next, size, disks, work->why, sizeof work->why);
+}
+
+static void judge_proposal(struct work *work, struct quo_plan_size *ret)
+{
+    const struct quo_map *map = &(*work->http->options.snapshot)->map;
+    bool up[QUO_NODES_MAX];
+
+    work->fault = quo_plan_start(map, &work->wish, work->next, work->why, sizeof work->why);
+    if (work->fault != QUO_PLAN_FINE)
+        return;
+    if (changes_namespace(work)) { /* which moves nothing */
+        *ret = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
+        return;
+    }
+    note_who_answers(work, up);
+    work->fault = quo_plan_measure(work->next, up, ret, work->why, sizeof work->why);
+    if (work->fault == QUO_PLAN_FINE)
+        check_room(work, ret);
+    if (work->fault == QUO_PLAN_FINE)
+        check_releases(work);
+    if (map->plan.id != 0) /* it was judged before it began */
+        work->fault = QUO_PLAN_FINE;
+}
+
+static void answer_proposal(struct work *work)
+{
+    quo_plan_render_proposal(work->name, work->next, &work->size, &work->http->text);
+    respond(work, work->route == QUO_ROUTE_PLANS ? 201 : 200, work->name);
+}
+
+static void on_sampled(void *context)
+{
+    struct work *work = context;
+
+    quo_sample_estimate(&work->sample, work->next->node_count, &work->size);
+    answer_proposal(work);
+}
+
+static void on_safety(void *context)
+{
+    struct work *work = context;
+    struct quo_env *env = work->http->options.updates->env;
+
+    quo_safety_describe(&work->safety, quo_wall_ms(env), work->why, sizeof work->why);
+    refuse_plan(work);
+}
+
+static bool change_nothing(void *context, const struct quo_map *map, struct quo_map *next)
+{
+    (void)context, (void)map, (void)next;
+    return false;
+}
+
+static void on_prepared(void *context, enum quo_update_result result, uint32_t epoch)
+{
+    struct work *work = context;
+
+    (void)result, (void)epoch;
+    quo_update_begin(work->http->options.updates, start_plan, on_started, work);
+}
+
+/* The first change of a cluster makes the state, which takes a quorum, too. Where a service keeps
+ * it, the nodes have to say which one (handover.h). */
+static void start(struct work *work)
+{
+    const struct quo_http_options *options = &work->http->options;
+
+    if (may_start_alone(work) && !quo_updates_keep_map(options->updates))
+        start_alone(work);
+    else if (quo_updates_keep_map(options->updates) &&
+             !quo_updates_keep_map(options->nodes_updates))
+        quo_update_begin(options->nodes_updates, change_nothing, on_prepared, work);
+    else
+        on_prepared(work, QUO_UPDATE_NOTHING, 0);
+}
+
+static void on_asked(void *context)
+{
+    struct work *work = context;
+    const struct quo_http_options *options = &work->http->options;
+    const char *old = find_old_release(work);
+    struct quo_problem problem;
+
+    if (work->route == QUO_ROUTE_PLAN && work->number != 0) {
+        show_progress(work);
+        return;
+    }
+    if (old != NULL) {
+        quo_problem_set(&problem, QUO_PROBLEM_RELEASE_TOO_OLD, "%s does not know of plans.", old);
+        refuse(work, &problem);
+        return;
+    }
+    judge_proposal(work, &work->size);
+    if (work->fault == QUO_PLAN_NO_QUORUM)
+        quo_safety_begin(&work->safety, options->service, options->map, on_safety, work);
+    else if (work->fault != QUO_PLAN_FINE)
+        refuse_plan(work);
+    else if (work->route == QUO_ROUTE_PLAN_APPLY)
+        start(work);
+    else if (changes_namespace(work))
+        answer_proposal(work);
+    else
+        quo_sample_begin(&work->sample, options->service, options->map, work->next, on_sampled,
+                         work);
+}
+
+static void ask_for_moves(struct work *work)
+{
+    const struct quo_http_options *options = &work->http->options;
+
+    quo_inquiry_begin(&work->inquiry, options->service, options->map, on_asked, work);
+}
+
+static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct work *work = context;
+
+    quo_node_gauges_hear(&work->http->options.shared->gauges, answers, count);
+    ask_for_moves(work);
+}
+
+static void ask_nodes(struct work *work)
+{
+    const struct quo_http_options *options = &work->http->options;
+    quo_ticket ticket;
+
+    if (work->number != 0 || quo_node_gauges_ask(options->service, options->map, GAUGES_MS,
+                                                 on_gauges, work, &ticket) != QUO_OK)
+        ask_for_moves(work);
+}
+
+/* Who comes */
+
+static void greet_next(struct work *work);
+
+static void on_greeted(void *context, const struct quo_greeted *greeted)
+{
+    struct work *work = context;
+    struct quo_node_info *node = &work->wish.changes[work->greeted].node;
+    struct quo_problem problem;
+
+    if (greeted->replica == 0) {
+        quo_problem_set(&problem, QUO_PROBLEM_NODE_UNREACHABLE, "%s at %s port %u: %s.", node->name,
+                        node->host, (unsigned)node->port, greeted->why);
+        refuse(work, &problem);
+        return;
+    }
+    if (node->replica != 0 && node->replica != greeted->replica) {
+        quo_problem_set(&problem, QUO_PROBLEM_NODE_UNREACHABLE,
+                        "%s at %s port %u: it is another replica than the plan names.", node->name,
+                        node->host, (unsigned)node->port);
+        refuse(work, &problem);
+        return;
+    }
+    node->replica = greeted->replica;
+    work->guests_know[work->greeted] = quo_release_known(greeted->gauges[QUO_GAUGE_OLDEST_PEER],
+                                                         greeted->gauges[QUO_GAUGE_TAKES_WRITES]);
+    work->guests[work->greeted++] = (struct quo_plan_disk){greeted->gauges[QUO_GAUGE_DISK_ROOM],
+                                                           greeted->gauges[QUO_GAUGE_DISK_HELD]};
+    greet_next(work);
+}
+
+/* The same command once more joins its plan, even if the new node has died since. */
+static bool comes_already(const struct work *work, struct quo_node_info *node)
+{
+    const struct quo_map *map = &(*work->http->options.snapshot)->map;
+
+    for (uint32_t i = 0; i < map->node_count && map->plan.id != 0; i++) {
+        const struct quo_node_info *known = &map->nodes[i];
+        if (strcmp(known->name, node->name) == 0 && strcmp(known->host, node->host) == 0 &&
+            known->port == node->port && (node->replica == 0 || node->replica == known->replica)) {
+            node->replica = known->replica;
+            return true;
+        }
+    }
+    return false;
+}
+
+static void greet_next(struct work *work)
+{
+    const struct quo_http_options *options = &work->http->options;
+    struct quo_problem problem;
+
+    while (work->greeted < work->wish.count &&
+           (!quo_plan_brings_node(&work->wish.changes[work->greeted]) ||
+            comes_already(work, &work->wish.changes[work->greeted].node)))
+        work->greeted++;
+    if (work->greeted == work->wish.count) {
+        ask_nodes(work);
+        return;
+    }
+    const struct quo_node_info *node = &work->wish.changes[work->greeted].node;
+    const struct quo_greeting greeting = {
+        .loop = options->loop,
+        .tls = options->links,
+        .cluster = options->map->cluster,
+        .epoch = options->map->epoch,
+        .host = node->host,
+        .port = node->port,
+    };
+    if (quo_greet(&greeting, on_greeted, work))
+        return;
+    (void)QUO_FAIL_FOR_MEMORY(&problem);
+    refuse(work, &problem);
+}
+
+/* Requests */
+
+static bool read_proposal(struct work *work, struct quo_slice body, struct quo_problem *problem)
+{
+    if (!quo_plan_body_parse(body, &work->wish, problem))
+        return false;
+    quo_plan_name_write(body, work->name);
+    return true;
+}
+
+static bool read_name(struct work *work, struct quo_slice name, struct quo_problem *problem)
+{
+    uint8_t body[QUO_PLAN_BODY_ROOM];
+    size_t len;
+
+    if (!quo_plan_name_read(name, &work->number, body, &len) ||
+        (work->number == 0 && work->route == QUO_ROUTE_PLAN_CANCEL))
+        return QUO_FAIL(problem, QUO_PROBLEM_PLAN_NOT_FOUND, "%s names no plan that was begun.",
+                        QUO_QUOTE(name));
+    return work->number != 0 || read_proposal(work, quo_slice(body, len), problem);
+}
+
+static void on_newest_known(void *context, enum quo_update_result result, uint32_t epoch)
+{
+    struct work *work = context;
+
+    if (result == QUO_UPDATE_NOTHING && epoch < work->number)
+        refuse_number(work);
+    else
+        ask_nodes(work);
+}
+
+/* A plan has the number of its first map, which this proxy may not have yet. */
+static void show_plan(struct work *work)
+{
+    struct quo_updates *updates = work->http->options.updates;
+
+    if (work->number > (*work->http->options.snapshot)->map.epoch && quo_updates_keep_map(updates))
+        quo_update_begin(updates, change_nothing, on_newest_known, work);
+    else
+        ask_nodes(work);
+}
+
+/* What is wrong whoever the nodes are that come: they are not asked then. */
+static bool is_hopeless(struct work *work)
+{
+    const struct quo_map *map = &(*work->http->options.snapshot)->map;
+
+    work->fault = quo_plan_start(map, &work->wish, work->next, work->why, sizeof work->why);
+    return work->fault != QUO_PLAN_FINE &&
+           (work->fault != QUO_PLAN_INVALID || changes_namespace(work));
+}
+
+static void begin(struct work *work)
+{
+    if (work->route == QUO_ROUTE_PLAN_CANCEL && !quo_updates_keep_map(work->http->options.updates))
+        refuse_number(work);
+    else if (work->route == QUO_ROUTE_PLAN_CANCEL)
+        quo_update_begin(work->http->options.updates, stop_plan, on_stopped, work);
+    else if (work->number == 0 && is_hopeless(work))
+        refuse_plan(work);
+    else if (work->number == 0)
+        greet_next(work);
+    else if (work->route == QUO_ROUTE_PLAN)
+        show_plan(work);
+    else if ((*work->http->options.snapshot)->map.plan.id == work->number)
+        answer_begun(work, work->number);
+    else
+        refuse_number(work);
+}
+
+static void begin_plan(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct work *work = calloc(1, sizeof *work);
+    struct quo_problem problem;
+
+    if (work == NULL || (work->next = quo_map_new()) == NULL) {
+        free(work);
+        quo_send_no_memory(exchange);
+        return;
+    }
+    work->http = exchange->http;
+    work->route = wish->route;
+    work->exchange = exchange;
+    exchange->holder = &work->exchange;
+    quo_http_exchange_wait(exchange);
+    if (wish->route == QUO_ROUTE_PLANS ? quo_json_type_check(wish->request, "plan", &problem) &&
+                                             read_proposal(work, wish->request->body, &problem)
+                                       : read_name(work, wish->target.captures[0], &problem))
+        begin(work);
+    else
+        refuse(work, &problem);
+}
+
+const struct quo_handler quo_plan_handler = {NULL, begin_plan};

@@ -1,0 +1,282 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/http/collections/collections.h"
+#include "proxy/http/common/answer.h"
+#include "proxy/http/common/ask.h"
+#include "proxy/http/common/page.h"
+#include "proxy/text/percent.h"
+
+/* Of every path: what stands round the names, each byte of the name escaped, and the query. */
+#define PATH_MAX_BYTES                                                                             \
+    (64u + QUO_NAME_MAX + 3u * QUO_COLLECTION_NAME_MAX + QUO_ASK_TEXT_MAX + QUO_SET_CURSOR_MAX)
+
+_Static_assert(PATH_MAX_BYTES < QUO_OPERATION_PATH_MAX, "an answer has room for one");
+
+static struct quo_answer_case case_of(const struct quo_answer_case *of,
+                                      const struct quo_response *response)
+{
+    return (struct quo_answer_case){of->operation, response, of->map, of->facts};
+}
+
+/* Writes the path of the collection. Returns its length. */
+static size_t put_path(const struct quo_answer_case *of, char *out)
+{
+    const enum quo_collection collection = quo_route_collection(of->operation->route);
+    const char *kind = collection == QUO_COLLECTION_TIMELINE ? "timelines" : "sets";
+    const size_t len =
+        (size_t)snprintf(out, 16 + QUO_NAME_MAX, "/v1/%s/%s/", kind, of->operation->ns->name);
+
+    return len + quo_percent_encode(of->operation->key, out + len);
+}
+
+static void put_entry_path(const struct quo_answer_case *of, const struct quo_entry_id *id,
+                           char *out)
+{
+    const size_t len = put_path(of, out);
+
+    memcpy(out + len, "/entries/", 9);
+    quo_entry_id_format(id, out + len + 9);
+}
+
+/* The Link to the page that follows (RFC 8288). */
+static void add_next(const struct quo_answer_case *of, const char *start, const char *cursor,
+                     struct quo_answer *ret)
+{
+    char link[PATH_MAX_BYTES];
+    size_t len = 1;
+
+    link[0] = '<';
+    len += put_path(of, link + len);
+    link[len++] = '?';
+    len += quo_ask_format(&of->operation->ask, link + len);
+    snprintf(link + len, sizeof link - len, "limit=%u&%s%s=%s>; rel=\"next\"", of->operation->limit,
+             of->operation->wants_bytes ? "values=bytes&" : "", start, cursor);
+    quo_answer_add_copy(ret, "link", link);
+}
+
+/* The ETags */
+
+/* What `complete-before` says moves on by itself, so it is left out, and the ETag is weak. */
+static struct quo_version tag_of_page(const struct quo_operation *operation,
+                                      const struct quo_page_answer *page)
+{
+    const uint8_t about[] = {!quo_version_is_none(page->before), operation->wants_bytes};
+    struct quo_page_tag tag;
+
+    quo_page_tag_begin(&tag);
+    quo_page_tag_add(&tag, about, sizeof about);
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct quo_page_entry *entry = &page->entries[i];
+        /* Whatever else there is to an entry never changes. */
+        uint8_t shown[QUO_VERSION_SIZE + 1] = {0};
+        quo_version_encode(entry->id.version, shown);
+        shown[QUO_VERSION_SIZE] = quo_value_is_shown(entry->value_len, entry->record);
+        quo_page_tag_add(&tag, shown, sizeof shown);
+    }
+    return quo_page_tag_end(&tag);
+}
+
+bool quo_answer_timeline_is_news(const struct quo_operation *operation,
+                                 const struct quo_page_answer *page)
+{
+    return quo_answer_tag_is_news(operation, true, tag_of_page(operation, page));
+}
+
+static struct quo_version tag_of_set(const struct quo_operation *operation,
+                                     const struct quo_set_list *list)
+{
+    /* Behind a single element there is nothing that is shown. */
+    const uint8_t more = operation->route == QUO_ROUTE_SET && list->after.len > 0;
+    struct quo_page_tag tag;
+
+    quo_page_tag_begin(&tag);
+    quo_page_tag_add(&tag, &more, sizeof more);
+    quo_page_tag_add(&tag, list->elements.data, list->elements.len);
+    return quo_page_tag_end(&tag);
+}
+
+bool quo_answer_set_is_news(const struct quo_operation *operation, const struct quo_set_list *list)
+{
+    const bool is_there = operation->route == QUO_ROUTE_SET || list->count > 0;
+
+    return quo_answer_tag_is_news(operation, is_there, tag_of_set(operation, list));
+}
+
+static void put_entries(struct quo_json_writer *w, const struct quo_page_answer *page,
+                        bool as_bytes)
+{
+    char id[QUO_ENTRY_ID_MAX + 1];
+
+    quo_json_list(w, "entries");
+    for (uint32_t i = 0; i < page->count; i++) {
+        const struct quo_page_entry *entry = &page->entries[i];
+
+        quo_entry_id_format(&entry->id, id);
+        quo_json_object(w, NULL);
+        quo_json_string(w, "id", id);
+        quo_json_moment(w, "time", quo_version_ms(entry->id.version));
+        quo_value_put(w, entry->value_len, entry->expires_ms, entry->record, as_bytes);
+        quo_json_end(w);
+    }
+    quo_json_end(w);
+}
+
+static void finish_body(struct quo_json_writer *w, struct quo_answer *ret)
+{
+    const size_t len = quo_json_finish(w, "");
+
+    quo_answer_add_json(ret, quo_slice(w->text->data, len));
+}
+
+void quo_answer_timeline(const struct quo_answer_case *of, const struct quo_page_answer *page,
+                         struct quo_text *body, struct quo_answer *ret)
+{
+    const struct quo_answer_case as_case = case_of(of, &QUO_RESPONSE_OF_PAGE(page));
+    const bool more = !quo_version_is_none(page->before);
+    char before[QUO_VERSION_TEXT + 1], sealed[QUO_VERSION_TEXT + 1];
+    struct quo_json_writer w;
+
+    if (!quo_answer_begin_page(&as_case, ret) ||
+        !quo_answer_meets(&as_case, quo_answer_add_weak_etag(ret, tag_of_page(of->operation, page)),
+                          ret))
+        return;
+    quo_version_format(page->before, before);
+    quo_version_format(page->sealed, sealed);
+    if (more)
+        add_next(of, "before", before, ret);
+    quo_json_begin(&w, body);
+    put_entries(&w, page, of->operation->wants_bytes);
+    quo_json_string(&w, "before", more ? before : NULL);
+    quo_json_string(&w, "complete-before", quo_version_is_none(page->sealed) ? NULL : sealed);
+    finish_body(&w, ret);
+}
+
+/* The entry can be asked for, whatever became of the append. */
+static void add_entry_link(const struct quo_answer_case *of, const struct quo_entry_id *id,
+                           struct quo_problem *problem, char *path)
+{
+    if (quo_version_is_none(id->version) || quo_problem_info(problem->type)->status != 504)
+        return;
+    put_entry_path(of, id, path);
+    problem->operation = quo_slice_of(path);
+}
+
+void quo_answer_appended(const struct quo_answer_case *of, const struct quo_append_answer *appended,
+                         struct quo_answer *ret)
+{
+    const struct quo_answer_case as_case = case_of(of, appended->response);
+    char path[PATH_MAX_BYTES], id[QUO_ENTRY_ID_MAX + 1];
+    struct quo_problem problem;
+
+    if (appended->response->verdict == QUO_VERDICT_DECLINED) {
+        quo_answer_declined(&as_case, ret);
+        return;
+    }
+    if (appended->response->verdict != QUO_VERDICT_WRITTEN) {
+        quo_failure_problem(&as_case, &problem);
+        quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, &as_case);
+        add_entry_link(of, &appended->id, &problem, path);
+        quo_answer_add_failure(ret, &as_case, &problem);
+        return;
+    }
+    quo_answer_begin_data(ret, 201, &as_case);
+    put_entry_path(of, &appended->id, path);
+    quo_answer_add_copy(ret, "location", path);
+    quo_answer_add_etag(ret, appended->id.version);
+    if (appended->is_replayed)
+        quo_answer_add(ret, "idempotent-replayed", quo_slice_of("?1"));
+    quo_entry_id_format(&appended->id, id);
+    quo_answer_print_json(ret, "{\"id\":\"%s\"}\n", id);
+}
+
+/* What failed can be done again without harm, so there is nothing to ask about. */
+static void answer_failed(const struct quo_answer_case *as_case, struct quo_answer *ret)
+{
+    struct quo_problem problem;
+
+    quo_failure_problem(as_case, &problem);
+    quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, as_case);
+    quo_answer_add_failure(ret, as_case, &problem);
+}
+
+void quo_answer_entry(const struct quo_answer_case *of, const struct quo_response *response,
+                      struct quo_answer *ret)
+{
+    const struct quo_answer_case as_case = case_of(of, response);
+
+    switch (response->verdict) {
+    case QUO_VERDICT_FOUND:
+    case QUO_VERDICT_ABSENT:
+        quo_answer_read(&as_case, ret);
+        break;
+    case QUO_VERDICT_WRITTEN:
+        quo_answer_written(&as_case, ret);
+        break;
+    default:
+        answer_failed(&as_case, ret);
+        break;
+    }
+}
+
+void quo_answer_set_changed(const struct quo_answer_case *of, const struct quo_set_changed *changed,
+                            struct quo_answer *ret)
+{
+    const struct quo_answer_case as_case = case_of(of, changed->response);
+    const char *what = of->operation->route == QUO_ROUTE_SET_ADD ? "added" : "removed";
+
+    if (changed->response->verdict != QUO_VERDICT_WRITTEN) {
+        answer_failed(&as_case, ret);
+        return;
+    }
+    quo_answer_begin_data(ret, 200, &as_case);
+    quo_answer_print_json(ret, "{\"%s\":%" PRIu32 "}\n", what, changed->count);
+}
+
+void quo_answer_set(const struct quo_answer_case *of, const struct quo_set_list *list,
+                    struct quo_text *body, struct quo_answer *ret)
+{
+    const struct quo_answer_case as_case = case_of(of, &QUO_RESPONSE_OF_PAGE(list));
+    const bool more = list->after.len > 0;
+    const uint8_t *at = list->elements.data;
+    char cursor[QUO_SET_CURSOR_MAX + 1];
+    struct quo_json_writer w;
+
+    if (!quo_answer_begin_page(&as_case, ret) ||
+        !quo_answer_meets(&as_case, quo_answer_add_etag(ret, tag_of_set(of->operation, list)), ret))
+        return;
+    if (more) {
+        quo_set_cursor_format(of->operation->ns->id, of->operation->key, list->after, cursor);
+        add_next(of, "cursor", cursor, ret);
+    }
+    quo_json_begin(&w, body);
+    quo_json_list(&w, "elements");
+    for (uint32_t i = 0; i < list->count; i++, at += 2 + quo_get_u16(at))
+        quo_json_any(&w, NULL, quo_slice(at + 2, quo_get_u16(at)));
+    quo_json_end(&w);
+    quo_json_string(&w, "cursor", more ? cursor : NULL);
+    finish_body(&w, ret);
+}
+
+void quo_answer_element(const struct quo_answer_case *of, const struct quo_set_list *list,
+                        struct quo_text *body, struct quo_answer *ret)
+{
+    const struct quo_answer_case as_case = case_of(of, &QUO_RESPONSE_OF_PAGE(list));
+    struct quo_problem problem;
+    struct quo_json_writer w;
+
+    if (!quo_answer_begin_page(&as_case, ret))
+        return;
+    if (list->count == 0) {
+        quo_problem_set(&problem, QUO_PROBLEM_KEY_NOT_FOUND,
+                        "The element is not in the set at level %s: %u of %u replicas were asked.",
+                        quo_level_name(list->receipt.level), list->receipt.replies,
+                        list->receipt.n);
+        quo_answer_add_document(ret, &problem, of->facts);
+    } else if (quo_answer_meets(&as_case, quo_answer_add_etag(ret, tag_of_set(of->operation, list)),
+                                ret)) {
+        quo_json_begin(&w, body);
+        quo_json_any(&w, "element", of->operation->element);
+        finish_body(&w, ret);
+    }
+}

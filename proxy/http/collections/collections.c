@@ -1,0 +1,219 @@
+/* Requests for timelines and sets: from the wish to jobs of the service, and back. */
+#include "proxy/http/collections/collections.h"
+
+#include "proxy/http/server/exchange.h"
+
+#define CASE_OF(exchange)                                                                          \
+    (&(struct quo_answer_case){&(exchange)->operation, NULL, (exchange)->http->options.map,        \
+                               quo_http_exchange_facts(exchange)})
+
+static void on_appended(void *context, const struct quo_append_answer *appended)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+
+    if (!quo_http_exchange_resume(exchange, &appended->response->receipt))
+        return;
+    quo_answer_appended(CASE_OF(exchange), appended, &http->answer);
+    quo_send_answer(exchange, appended->id.version.hlc);
+}
+
+static void on_entry(void *context, const struct quo_response *response)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+
+    if (!quo_http_exchange_resume(exchange, &response->receipt))
+        return;
+    quo_answer_entry(CASE_OF(exchange), response, &http->answer);
+    quo_send_answer(exchange, response->receipt.version.hlc);
+}
+
+static void on_page(void *context, const struct quo_page_answer *page)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+
+    if (!quo_http_exchange_resume(exchange, &page->receipt))
+        return;
+    quo_answer_timeline(CASE_OF(exchange), page, &http->text, &http->answer);
+    quo_send_answer(exchange, page->count > 0 ? page->entries[0].id.version.hlc : 0);
+}
+
+static void on_set_changed(void *context, const struct quo_set_changed *changed)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+
+    if (!quo_http_exchange_resume(exchange, &changed->response->receipt))
+        return;
+    quo_answer_set_changed(CASE_OF(exchange), changed, &http->answer);
+    quo_send_answer(exchange, changed->response->receipt.version.hlc);
+}
+
+static void on_set(void *context, const struct quo_set_list *list)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+
+    if (!quo_http_exchange_resume(exchange, &list->receipt))
+        return;
+    (exchange->operation.route == QUO_ROUTE_ELEMENT ? quo_answer_element : quo_answer_set)(
+        CASE_OF(exchange), list, &http->text, &http->answer);
+    quo_send_answer(exchange, 0);
+}
+
+static enum quo_status append_entry(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                    struct quo_job **ret_job)
+{
+    const struct quo_append_request request = {
+        .ns = wish->ns,
+        .name = exchange->operation.key,
+        .consistency = wish->consistency,
+        .content_type = wish->write.content_type,
+        .value = wish->request->body,
+        .ttl_ms = wish->ask.ttl_ms,
+        .ends_ms = wish->ask.expires_ms,
+        .above = exchange->in_session ? exchange->token.max_hlc : 0,
+        .has_opid = wish->write.has_opid,
+        .opid = wish->write.opid,
+        .digest = wish->write.digest,
+    };
+
+    return quo_service_append(exchange->http->options.service, &request, on_appended, exchange,
+                              ret_job);
+}
+
+static enum quo_status reach_entry(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                   struct quo_job **ret_job)
+{
+    const struct quo_entry_request request = {
+        .is_delete = wish->method == QUO_METHOD_DELETE,
+        .ns = wish->ns,
+        .name = exchange->operation.key,
+        .id = wish->entry,
+        .consistency = wish->consistency,
+        .above = exchange->in_session ? exchange->token.max_hlc : 0,
+    };
+
+    return quo_service_entry(exchange->http->options.service, &request, on_entry, exchange,
+                             ret_job);
+}
+
+static bool is_other_page(void *context, const struct quo_page_answer *page)
+{
+    const struct quo_http_exchange *exchange = context;
+
+    /* What was asked went with the request. */
+    return exchange->request == NULL || quo_answer_timeline_is_news(&exchange->operation, page);
+}
+
+static bool is_other_set(void *context, const struct quo_set_list *list)
+{
+    const struct quo_http_exchange *exchange = context;
+
+    return exchange->request == NULL || quo_answer_set_is_news(&exchange->operation, list);
+}
+
+static enum quo_status read_page(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                 struct quo_begun *ret)
+{
+    struct quo_service *service = exchange->http->options.service;
+    const struct quo_page_request request = {
+        .ns = wish->ns,
+        .name = exchange->operation.key,
+        .before = wish->before,
+        .limit = wish->limit,
+        .consistency = wish->consistency,
+    };
+
+    if (wish->wait_ms > 0)
+        return quo_service_page_wait(service, &request, wish->wait_ms, is_other_page, on_page,
+                                     exchange, &ret->ticket);
+    return quo_service_page(service, &request, on_page, exchange, &ret->job);
+}
+
+static enum quo_status change_set(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                  struct quo_slice elements, uint32_t count,
+                                  struct quo_job **ret_job)
+{
+    const struct quo_set_change_request request = {
+        .is_remove = wish->route == QUO_ROUTE_SET_REMOVE,
+        .ns = wish->ns,
+        .name = exchange->operation.key,
+        .elements = elements,
+        .count = count,
+        .consistency = wish->consistency,
+        .above = exchange->in_session ? exchange->token.max_hlc : 0,
+    };
+
+    return quo_service_set_change(exchange->http->options.service, &request, on_set_changed,
+                                  exchange, ret_job);
+}
+
+static enum quo_status list_set(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                struct quo_begun *ret)
+{
+    struct quo_service *service = exchange->http->options.service;
+    const struct quo_set_list_request request = {
+        .ns = wish->ns,
+        .name = exchange->operation.key,
+        .element = quo_slice(wish->element, wish->element_len),
+        .after = quo_slice(wish->after, wish->after_len),
+        .limit = wish->route == QUO_ROUTE_ELEMENT ? 1 : wish->limit,
+        .consistency = wish->consistency,
+    };
+
+    if (wish->wait_ms > 0)
+        return quo_service_set_wait(service, &request, wish->wait_ms, is_other_set, on_set,
+                                    exchange, &ret->ticket);
+    return quo_service_set_list(service, &request, on_set, exchange, &ret->job);
+}
+
+static enum quo_status start_job(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                 struct quo_slice elements, uint32_t element_count,
+                                 struct quo_begun *ret)
+{
+    switch (wish->route) {
+    case QUO_ROUTE_TIMELINE:
+        return wish->method == QUO_METHOD_POST ? append_entry(exchange, wish, &ret->job)
+                                               : read_page(exchange, wish, ret);
+    case QUO_ROUTE_ENTRY:
+        return reach_entry(exchange, wish, &ret->job);
+    case QUO_ROUTE_SET_ADD:
+    case QUO_ROUTE_SET_REMOVE:
+        return change_set(exchange, wish, elements, element_count, &ret->job);
+    default:
+        return list_set(exchange, wish, ret);
+    }
+}
+
+static void begin_collection(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct quo_problem problem;
+    struct quo_begun begun = {0};
+    uint8_t *elements = NULL;
+    uint32_t count = 0;
+    size_t len = 0;
+
+    if (!quo_http_exchange_admit(exchange))
+        return;
+    if (wish->route == QUO_ROUTE_SET_ADD || wish->route == QUO_ROUTE_SET_REMOVE) {
+        elements = quo_http_exchange_alloc(exchange, wish->request->body.len + 1);
+        if (!quo_set_body_parse(wish->request->body, elements, &count, &len, &problem)) {
+            quo_send_problem(exchange, &problem);
+            return;
+        }
+    }
+    exchange->operation.key = quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
+    exchange->operation.element =
+        quo_http_exchange_keep(exchange, quo_slice(wish->element, wish->element_len));
+    if (wish->route != QUO_ROUTE_ENTRY)
+        exchange->operation.if_match = quo_slice(NULL, 0); /* which is for writes */
+    quo_http_exchange_wait(exchange);
+    quo_http_exchange_begun(
+        exchange, start_job(exchange, wish, quo_slice(elements, len), count, &begun), &begun);
+}
+
+const struct quo_handler quo_collection_handler = {quo_collection_request_parse, begin_collection};

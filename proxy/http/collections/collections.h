@@ -1,0 +1,55 @@
+/* Timelines and sets: request.c parses, collections.c begins a job of proxy/collections/, and
+ * answer.c answers. */
+#ifndef QUORATE_HTTP_COLLECTIONS_COLLECTIONS_H
+#define QUORATE_HTTP_COLLECTIONS_COLLECTIONS_H
+
+#include "proxy/collections/set.h"
+#include "proxy/collections/timeline.h"
+#include "proxy/http/common/answer.h"
+#include "proxy/http/common/problem.h"
+#include "proxy/http/common/wish.h"
+
+/* From the bytes of a request for a timeline or a set to what is wanted. Pure.
+ */
+
+/* As `parse` of a handler. The elements of :add and :remove stay in the body. */
+bool quo_collection_request_parse(struct quo_wish *ret, struct quo_problem *problem);
+
+/* The body that adds elements to a set, or removes them:
+ *
+ *   {"elements": ["ada", "grace"]}
+ *
+ * Pure, but that the JSON library allocates.
+ */
+
+/* Reads a JSON object whose one member, `elements`, is an array of 1 to QUO_ELEMENTS_MAX strings of
+ * 1 to QUO_ELEMENT_MAX bytes. Writes each as be16 length | bytes to `out`, which has room for
+ * body.len bytes: more than a string takes as JSON.
+ * Returns true with the number of strings and of bytes written, or false with the problem. */
+bool quo_set_body_parse(struct quo_slice body, uint8_t *out, uint32_t *ret_count, size_t *ret_len,
+                        struct quo_problem *problem);
+
+/* The answers to requests for timelines and sets. Pure, but for the JSON library's memory.
+ */
+
+/* Each makes a whole answer; `of` needs no response. A long body goes into `body`. */
+void quo_answer_appended(const struct quo_answer_case *of, const struct quo_append_answer *appended,
+                         struct quo_answer *ret);
+void quo_answer_entry(const struct quo_answer_case *of, const struct quo_response *response,
+                      struct quo_answer *ret);
+void quo_answer_timeline(const struct quo_answer_case *of, const struct quo_page_answer *page,
+                         struct quo_text *body, struct quo_answer *ret);
+void quo_answer_set_changed(const struct quo_answer_case *of, const struct quo_set_changed *changed,
+                            struct quo_answer *ret);
+void quo_answer_set(const struct quo_answer_case *of, const struct quo_set_list *list,
+                    struct quo_text *body, struct quo_answer *ret);
+void quo_answer_element(const struct quo_answer_case *of, const struct quo_set_list *list,
+                        struct quo_text *body, struct quo_answer *ret);
+
+/* Whether a page, FOUND, is another answer than that whose ETag the client sends. */
+bool quo_answer_timeline_is_news(const struct quo_operation *operation,
+                                 const struct quo_page_answer *page);
+/* Likewise of a set, or of whether an element is in it, as the operation's route says. */
+bool quo_answer_set_is_news(const struct quo_operation *operation, const struct quo_set_list *list);
+
+#endif

@@ -1,0 +1,213 @@
+#include "proxy/coordinator/scan.h"
+#include "proxy/http/collections/collections.h"
+#include "proxy/http/common/ask.h"
+#include "proxy/http/common/query.h"
+#include "proxy/http/common/read_json.h"
+#include "proxy/http/common/wish.h"
+#include "proxy/text/percent.h"
+
+static bool check_name(const struct quo_wish *wish, struct quo_problem *problem)
+{
+    if (wish->key_len <= QUO_COLLECTION_NAME_MAX)
+        return true;
+    return QUO_FAIL_FOR_SIZE(problem, wish->key_len, QUO_COLLECTION_NAME_MAX,
+                             QUO_PROBLEM_KEY_TOO_LONG,
+                             "The name has %zu bytes; of a timeline or set at most %u are allowed.",
+                             wish->key_len, QUO_COLLECTION_NAME_MAX);
+}
+
+static bool parse_entry(struct quo_slice text, struct quo_wish *ret, struct quo_problem *problem)
+{
+    if (quo_entry_id_parse(text, &ret->entry))
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_NOT_FOUND,
+                    "%s is not the id of an entry, which has 32 or 64 digits 0-9a-f.",
+                    QUO_QUOTE(text));
+}
+
+static bool parse_element(struct quo_slice text, struct quo_wish *ret, struct quo_problem *problem)
+{
+    size_t at = 0;
+    const enum quo_status status =
+        quo_percent_decode(text, ret->element, sizeof ret->element, &ret->element_len, &at);
+
+    if (status == QUO_OK && ret->element_len > 0)
+        return true;
+    if (status == QUO_TOO_LARGE) {
+        quo_problem_set(problem, QUO_PROBLEM_KEY_TOO_LONG,
+                        "The element has %zu bytes; at most %u are allowed.", ret->element_len,
+                        QUO_ELEMENT_MAX);
+        problem->limit = QUO_ELEMENT_MAX;
+        problem->actual = (int64_t)ret->element_len;
+    } else if (status == QUO_OK) {
+        quo_problem_set(problem, QUO_PROBLEM_BAD_KEY, "The element is empty.");
+    } else {
+        quo_problem_set(problem, QUO_PROBLEM_BAD_KEY,
+                        "The percent-escape at offset %zu of the element is broken.", at);
+    }
+    return false;
+}
+
+/* Where a page starts, and of how many it is. */
+static bool parse_page(const struct quo_query_string *query, struct quo_wish *ret,
+                       struct quo_problem *problem)
+{
+    const struct quo_slice name = quo_slice(ret->key, ret->key_len);
+    struct quo_entry_id id;
+    struct quo_paging paging;
+
+    if (!quo_paging_of_query(query, &paging, problem) ||
+        !quo_paging_values(query, &ret->wants_values, &ret->wants_bytes, problem))
+        return false;
+    if (quo_query_has(query, QUO_PARAMETER_VALUES) && !ret->wants_values)
+        return quo_query_refuse(query, QUO_PARAMETER_VALUES,
+                                "entries are shown with their values, so 1 or bytes was expected",
+                                problem);
+    ret->limit = paging.limit;
+    if (paging.before.len > 0) {
+        if (!quo_entry_id_parse(paging.before, &id))
+            return quo_query_refuse(query, QUO_PARAMETER_BEFORE, "the id of an entry was expected",
+                                    problem);
+        ret->before = id.version;
+    }
+    return paging.cursor.len == 0 ||
+           quo_set_cursor_parse(paging.cursor, ret->ns->id, name, ret->after, &ret->after_len) ||
+           quo_query_refuse(query, QUO_PARAMETER_CURSOR,
+                            "a cursor from a page of this set was expected", problem);
+}
+
+static unsigned parameters_of(enum quo_route route)
+{
+    const unsigned of_all = QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(WAIT);
+
+    switch (route) {
+    case QUO_ROUTE_TIMELINE:
+        return of_all | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(BEFORE) |
+               QUO_PARAMETER_BIT(VALUES);
+    case QUO_ROUTE_SET:
+        return of_all | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(CURSOR);
+    default:
+        return of_all;
+    }
+}
+
+static bool parse_wait(const struct quo_query_string *query, struct quo_wish *ret,
+                       struct quo_problem *problem)
+{
+    if (!quo_query_has(query, QUO_PARAMETER_WAIT))
+        return true;
+    if (ret->route == QUO_ROUTE_ENTRY)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "An entry never changes, so there is nothing to wait for: use wait with "
+                        "its timeline, which answers when entries are added or removed.");
+    return quo_ask_wait_of_query(query, &ret->wait_ms, problem);
+}
+
+static bool parse_read(struct quo_wish *ret, struct quo_problem *problem)
+{
+    struct quo_query_string query;
+
+    if (!quo_query_parse(ret->target.query, parameters_of(ret->route), &query, problem) ||
+        !parse_page(&query, ret, problem) || !parse_wait(&query, ret, problem) ||
+        !quo_request_parse_ask(&query, ret, problem))
+        return false;
+    return quo_request_resolve_scan(ret, problem);
+}
+
+/* Entries and elements are there or not; a write cannot ask for more. */
+static bool check_conditions(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const bool may_be_keyed = ret->route == QUO_ROUTE_TIMELINE;
+
+    if (!quo_conditions_parse(ret->request, &ret->write, &ret->has_weak_tag, problem))
+        return false;
+    if (ret->write.condition != QUO_CONDITION_NONE)
+        return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
+                        "The write has a condition, but writes to timelines and sets do not read "
+                        "the existing data.");
+    ret->write.has_opid = quo_request_header(ret->request, "idempotency-key") != NULL;
+    if (!ret->write.has_opid || may_be_keyed)
+        return !ret->write.has_opid ||
+               quo_idempotency_parse(ret->request, &ret->write.opid, problem);
+    return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
+                    "The write has an Idempotency-Key, but writes to sets take none: to repeat "
+                    "one, send it again without.");
+}
+
+static bool parse_write(struct quo_wish *ret, struct quo_problem *problem)
+{
+    struct quo_query_string query;
+    char why[256];
+
+    if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK, &query, problem) ||
+        !quo_request_parse_ask(&query, ret, problem) || !check_conditions(ret, problem) ||
+        !quo_body_check(ret, problem))
+        return false;
+    if ((ret->route == QUO_ROUTE_SET_ADD || ret->route == QUO_ROUTE_SET_REMOVE) &&
+        !quo_json_size_check(ret->request, ret->route == QUO_ROUTE_SET_ADD ? ":add" : ":remove",
+                             QUO_SET_BODY_MAX, problem))
+        return false;
+    if (ret->write.has_opid)
+        ret->write.digest = quo_idempotency_digest(ret, ret->request->body);
+    if (quo_consistency_resolve(ret->ns, &ret->ask, true, &ret->consistency, why, sizeof why) ==
+        QUO_OK)
+        return quo_kinds_check_fallback(ret, problem);
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
+}
+
+bool quo_collection_request_parse(struct quo_wish *ret, struct quo_problem *problem)
+{
+    if (!quo_request_find_namespace(ret, problem) || !quo_collection_check_kind(ret, problem) ||
+        !quo_request_parse_key(ret, problem) || !check_name(ret, problem))
+        return false;
+    if (ret->route == QUO_ROUTE_ENTRY && !parse_entry(ret->target.captures[2], ret, problem))
+        return false;
+    if (ret->route == QUO_ROUTE_ELEMENT && !parse_element(ret->target.captures[2], ret, problem))
+        return false;
+    return quo_method_is_write(ret->method) ? parse_write(ret, problem) : parse_read(ret, problem);
+}
+
+struct elements {
+    uint8_t *out;
+    size_t room, len;
+    uint32_t count;
+};
+
+static bool refuse(struct quo_problem *problem, const char *what, size_t limit, size_t actual)
+{
+    return QUO_FAIL_FOR_SIZE(problem, actual, limit, QUO_PROBLEM_BAD_BODY,
+                             "%s; at most %zu are allowed.", what, limit);
+}
+
+static bool take(void *context, struct quo_slice element, struct quo_problem *problem)
+{
+    struct elements *e = context;
+
+    if (element.len == 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "An element is empty.");
+    if (element.len > QUO_ELEMENT_MAX)
+        return refuse(problem, "An element has too many bytes", QUO_ELEMENT_MAX, element.len);
+    if (e->count == QUO_ELEMENTS_MAX)
+        return refuse(problem, "There are too many elements", QUO_ELEMENTS_MAX,
+                      QUO_ELEMENTS_MAX + 1);
+    QUO_INVARIANT(2 + element.len <= e->room - e->len);
+    quo_put_u16(e->out + e->len, (uint16_t)element.len);
+    memcpy(e->out + e->len + 2, element.data, element.len);
+    e->len += 2 + element.len;
+    e->count++;
+    return true;
+}
+
+bool quo_set_body_parse(struct quo_slice body, uint8_t *out, uint32_t *ret_count, size_t *ret_len,
+                        struct quo_problem *problem)
+{
+    struct elements e = {.out = out, .room = body.len};
+
+    if (!quo_string_list_parse(body, "elements", take, &e, problem))
+        return false;
+    if (e.count == 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "There are no elements.");
+    *ret_count = e.count;
+    *ret_len = e.len;
+    return true;
+}

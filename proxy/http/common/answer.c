@@ -1,0 +1,354 @@
+#include "proxy/http/common/answer.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "proxy/http/common/wish.h"
+#include "proxy/http/syntax/etag.h"
+#include "proxy/text/digits.h"
+
+#define TIMING_MAX 96u
+#define RELATION ">; rel=\"/rels/operation\""
+
+/* Room in answer->text for a value of at most `size` bytes. */
+static char *reserve(struct quo_answer *answer, size_t size)
+{
+    QUO_INVARIANT(size <= QUO_ANSWER_TEXT_MAX - answer->text_len);
+    return answer->text + answer->text_len;
+}
+
+static inline struct quo_slice add_reserved(struct quo_answer *answer, const char *name, size_t len)
+{
+    struct quo_slice value = quo_slice(answer->text + answer->text_len, len);
+
+    quo_answer_add(answer, name, value);
+    answer->text_len += len;
+    return value;
+}
+
+void quo_answer_add_copy(struct quo_answer *answer, const char *name, const char *value)
+{
+    size_t len = strlen(value);
+
+    memcpy(reserve(answer, len), value, len);
+    add_reserved(answer, name, len);
+}
+
+/* Microseconds are thousandths of what is shown. */
+static char *put_duration(char *out, const char *metric, size_t metric_len, uint64_t us)
+{
+    memcpy(out, metric, metric_len);
+    return out + metric_len + quo_put_thousandths(out + metric_len, us);
+}
+
+void quo_answer_add_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
+                           const uint64_t *quorum_us)
+{
+    static const char total[] = "total;dur=", quorum[] = ", quorum;dur=";
+    char *out = reserve(answer, TIMING_MAX);
+    char *end = put_duration(out, total, sizeof total - 1, facts->total_us);
+
+    if (quorum_us != NULL)
+        end = put_duration(end, quorum, sizeof quorum - 1, *quorum_us);
+    add_reserved(answer, "server-timing", (size_t)(end - out));
+}
+
+void quo_answer_add_caching(struct quo_answer *answer)
+{
+    quo_answer_add(answer, "cache-control", quo_slice_of("no-cache"));
+}
+
+void quo_answer_begin(struct quo_answer *answer, int status, const struct quo_answer_facts *facts)
+{
+    answer->status = status;
+    answer->outcome = status < 400 ? QUO_APPLIED : QUO_NOT_APPLIED;
+    answer->has_length = true;
+    answer->lacks_memory = false;
+    answer->body = quo_slice(NULL, 0);
+    answer->header_count = 0;
+    answer->passing = 0;
+    answer->text_len = 0;
+    quo_answer_add_copy(answer, "request-id", facts->request_id);
+}
+
+static void add_receipt(struct quo_answer *answer, const struct quo_answer_case *of)
+{
+    size_t len = quo_receipt_format(of->response, &of->operation->consistency,
+                                    quo_method_is_write(of->operation->method), of->map,
+                                    reserve(answer, QUO_RECEIPT_MAX));
+
+    add_reserved(answer, "consistency-receipt", len);
+}
+
+static void add_operation_name(struct quo_answer *answer, const struct quo_response *response)
+{
+    struct quo_operation_id id;
+    size_t len;
+
+    if (!response->is_consensus || !quo_operation_id_of(response, &id))
+        return;
+    len = quo_operation_id_format(&id, reserve(answer, QUO_OPERATION_ID_MAX + 1));
+    add_reserved(answer, "operation-id", len);
+}
+
+void quo_answer_begin_data(struct quo_answer *answer, int status, const struct quo_answer_case *of)
+{
+    quo_answer_begin(answer, status, of->facts);
+    quo_answer_add_timing(answer, of->facts, &of->response->elapsed_us);
+    add_receipt(answer, of);
+    const bool is_write = quo_method_is_write(of->operation->method);
+    if (is_write)
+        add_operation_name(answer, of->response);
+    quo_answer_add_caching(answer);
+    if (!is_write)
+        quo_answer_add(answer, "vary", quo_slice_of(QUO_VARY_READS));
+}
+
+void quo_answer_add_ttl(struct quo_answer *answer, const struct quo_response *response)
+{
+    if (response->left_ms == 0)
+        return;
+    add_reserved(answer, "quorate-ttl",
+                 quo_put_thousandths(reserve(answer, QUO_DECIMAL_MAX + 1), response->left_ms));
+}
+
+const char *quo_answer_add_etag(struct quo_answer *answer, struct quo_version version)
+{
+    char *etag = reserve(answer, QUO_ETAG_SIZE + 1);
+
+    quo_etag_format(version, etag);
+    quo_answer_add(answer, "etag", quo_slice(etag, QUO_ETAG_SIZE));
+    answer->text_len += QUO_ETAG_SIZE + 1;
+    return etag;
+}
+
+const char *quo_answer_add_weak_etag(struct quo_answer *answer, struct quo_version version)
+{
+    char *etag = reserve(answer, 2 + QUO_ETAG_SIZE + 1);
+
+    memcpy(etag, "W/", 2);
+    quo_etag_format(version, etag + 2);
+    quo_answer_add(answer, "etag", quo_slice(etag, 2 + QUO_ETAG_SIZE));
+    answer->text_len += 2 + QUO_ETAG_SIZE + 1;
+    return etag + 2;
+}
+
+void quo_answer_add_change(struct quo_answer *answer, const struct quo_response *response)
+{
+    const struct quo_record *value = quo_response_value(response);
+    struct quo_version changed = quo_response_changed(response);
+
+    if (!quo_version_is_none(changed))
+        quo_answer_add_etag(answer, changed);
+    /* Of what another write has made since nothing is to be told. */
+    if (value != NULL && quo_version_equal(value->changed, changed))
+        quo_answer_add_ttl(answer, response);
+}
+
+void quo_answer_add_location(struct quo_answer *answer, const struct quo_operation *operation)
+{
+    size_t len =
+        quo_key_path(operation->ns->name, operation->key, reserve(answer, QUO_OPERATION_PATH_MAX));
+
+    add_reserved(answer, "content-location", len);
+}
+
+struct quo_slice quo_answer_add_operation_link(struct quo_answer *answer,
+                                               const struct quo_operation *operation,
+                                               const struct quo_operation_id *id)
+{
+    char *out = reserve(answer, QUO_OPERATION_PATH_MAX + sizeof RELATION);
+    size_t len;
+
+    out[0] = '<';
+    len = quo_operation_path(operation->ns->name, operation->key, id, out + 1);
+    memcpy(out + 1 + len, RELATION, sizeof RELATION - 1);
+    add_reserved(answer, "link", 1 + len + sizeof RELATION - 1);
+    return quo_slice(out + 1, len);
+}
+
+/* Whether a browser shows it as it is, whatever it holds: such types need no further header. */
+static bool is_no_page(struct quo_slice type)
+{
+    return type.len == 0 || quo_is_media_type(type, "application/json") ||
+           quo_is_media_type(type, "text/plain") ||
+           quo_is_media_type(type, "application/octet-stream");
+}
+
+void quo_answer_add_value(struct quo_answer *answer, const struct quo_record *record)
+{
+    if (record->content_type.len > 0)
+        quo_answer_add_passing(answer, "content-type", record->content_type);
+    else
+        quo_answer_add(answer, "content-type", quo_slice_of("application/octet-stream"));
+    /* The bytes are a client's; no browser may guess them to be a page of ours. */
+    quo_answer_add(answer, "x-content-type-options", quo_slice_of("nosniff"));
+    /* Nor may a page that somebody stored run scripts that act for its reader. */
+    if (!is_no_page(record->content_type))
+        quo_answer_add(answer, "content-security-policy", quo_slice_of("sandbox"));
+    answer->body = record->value;
+}
+
+void quo_answer_add_document(struct quo_answer *answer, const struct quo_problem *problem,
+                             const struct quo_answer_facts *facts)
+{
+    const struct quo_problem_info *info = quo_problem_info(problem->type);
+
+    answer->status = info->status;
+    answer->outcome = problem->outcome;
+    const uint32_t retry_after_s =
+        problem->retry_after_s != 0 ? problem->retry_after_s : info->retry_after_s;
+    if (retry_after_s > 0)
+        add_reserved(answer, "retry-after",
+                     quo_put_decimal(reserve(answer, QUO_DECIMAL_MAX), retry_after_s));
+    quo_answer_add(answer, "content-type", quo_slice_of("application/problem+json"));
+    answer->body = quo_slice(answer->document, quo_problem_render(problem, facts->request_id,
+                                                                  facts->line, answer->document));
+}
+
+struct quo_version quo_response_changed(const struct quo_response *response)
+{
+    return response->is_consensus ? response->change.changed : response->receipt.version;
+}
+
+const struct quo_record *quo_response_record(const struct quo_response *response)
+{
+    return quo_version_is_none(response->record.version) ? NULL : &response->record;
+}
+
+const struct quo_record *quo_response_value(const struct quo_response *response)
+{
+    const struct quo_record *record = quo_response_record(response);
+
+    return record != NULL && (record->flags & QUO_RECORD_TOMBSTONE) == 0 ? record : NULL;
+}
+
+void quo_answer_add_json(struct quo_answer *answer, struct quo_slice json)
+{
+    quo_answer_add(answer, "content-type", quo_slice_of("application/json"));
+    answer->body = json;
+    answer->lacks_memory = json.len == 0;
+}
+
+void quo_answer_print_json(struct quo_answer *answer, const char *format, ...)
+{
+    va_list arguments;
+
+    va_start(arguments, format);
+    const int len = vsnprintf(answer->document, sizeof answer->document, format, arguments);
+    va_end(arguments);
+    quo_answer_add_json(answer, quo_slice(answer->document, (size_t)len));
+}
+
+void quo_answer_problem(const struct quo_problem *problem, const struct quo_answer_facts *facts,
+                        struct quo_answer *ret)
+{
+    quo_answer_begin(ret, quo_problem_info(problem->type)->status, facts);
+    quo_answer_add_timing(ret, facts, NULL);
+    quo_answer_add_caching(ret);
+    if (problem->allowed != 0) {
+        char list[QUO_ALLOW_MAX];
+
+        quo_methods_format(problem->allowed, list);
+        quo_answer_add_copy(ret, "allow", list);
+    }
+    if (problem->type == QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED)
+        quo_answer_add(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
+    if (problem->challenge != NULL)
+        quo_answer_add(ret, "www-authenticate", quo_slice_of(problem->challenge));
+    quo_answer_add_document(ret, problem, facts);
+}
+
+void quo_answer_page(int status, const char *type, struct quo_slice body,
+                     const struct quo_answer_facts *facts, struct quo_answer *ret)
+{
+    quo_answer_begin(ret, status, facts);
+    quo_answer_add(ret, "content-type", quo_slice_of(type));
+    quo_answer_add_caching(ret);
+    ret->body = body;
+}
+
+void quo_answer_index(struct quo_slice body, const char *policy,
+                      const struct quo_answer_facts *facts, struct quo_answer *ret)
+{
+    quo_answer_page(200, policy != NULL ? "text/html; charset=utf-8" : "text/plain; charset=utf-8",
+                    body, facts, ret);
+    quo_answer_add(ret, "vary", quo_slice_of(QUO_VARY_INDEX));
+    if (policy == NULL)
+        return;
+    quo_answer_add_copy(ret, "content-security-policy", policy);
+    quo_answer_add(ret, "x-content-type-options", quo_slice_of("nosniff"));
+    quo_answer_add(ret, "referrer-policy", quo_slice_of("no-referrer"));
+}
+
+void quo_answer_options(uint32_t allowed, const struct quo_answer_facts *facts,
+                        struct quo_answer *ret)
+{
+    char list[QUO_ALLOW_MAX];
+
+    quo_answer_begin(ret, 204, facts);
+    quo_answer_add_caching(ret);
+    ret->has_length = false;
+    quo_methods_format(allowed, list);
+    quo_answer_add_copy(ret, "allow", list);
+    if ((allowed & QUO_METHOD_PATCH) != 0)
+        quo_answer_add(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
+}
+
+struct quo_operation quo_operation_of(const struct quo_wish *wish)
+{
+    return (struct quo_operation){
+        .route = wish->route,
+        .method = wish->method,
+        .consistency = wish->consistency,
+        .ns = wish->ns,
+        .condition = wish->write.condition,
+        .has_weak_tag = wish->has_weak_tag,
+        .prefers_representation = wish->prefers_representation,
+        .numbers_are_text = wish->numbers_are_text,
+        .id = wish->operation,
+        .limit = wish->limit,
+        .listed = wish->listed,
+        .ask = wish->ask,
+        .wants_values = wish->wants_values,
+        .wants_bytes = wish->wants_bytes,
+        .wants_lines = wish->wants_lines,
+        .partitions = wish->partitions,
+    };
+}
+
+/* A cache that several clients share would hand one's session to the others. */
+static void make_private(struct quo_answer *answer)
+{
+    for (size_t i = 0; i < answer->header_count; i++) {
+        if (quo_slice_is(answer->headers[i].name, "cache-control"))
+            answer->headers[i].value = quo_slice_of("private, no-cache");
+    }
+}
+
+void quo_answer_add_token(struct quo_answer *answer, const struct quo_token *token,
+                          const struct quo_token_secret *secret)
+{
+    char text[QUO_TOKEN_TEXT_MAX + 1];
+
+    if (quo_token_encode(token, secret, text) != QUO_OK)
+        return;
+    quo_answer_add_copy(answer, "session-token", text);
+    make_private(answer);
+}
+
+void quo_answer_merged(const struct quo_token *token, const struct quo_token_secret *secret,
+                       const struct quo_answer_facts *facts, struct quo_answer *ret)
+{
+    char text[QUO_TOKEN_TEXT_MAX + 1];
+
+    quo_answer_begin(ret, 200, facts);
+    ret->lacks_memory = quo_token_encode(token, secret, text) != QUO_OK;
+    if (ret->lacks_memory)
+        return;
+    quo_answer_add_timing(ret, facts, NULL);
+    quo_answer_add_caching(ret);
+    quo_answer_print_json(ret, "{\"token\":\"%s\"}\n", text);
+    quo_answer_add_copy(ret, "session-token", text);
+    make_private(ret);
+}

@@ -1,0 +1,308 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/http/common/answer.h"
+
+static enum quo_problem_type refusal_problem(enum quo_status refusal)
+{
+    switch (refusal) {
+    case QUO_BUSY:
+    case QUO_NO_MEMORY:
+        return QUO_PROBLEM_OVERLOADED;
+    case QUO_DISK_FULL:
+        return QUO_PROBLEM_STORAGE_FULL;
+    case QUO_READ_ONLY:
+        return QUO_PROBLEM_READ_ONLY;
+    case QUO_IO_ERROR:
+    case QUO_CORRUPT:
+        return QUO_PROBLEM_STORAGE_FAILED;
+    case QUO_WRONG_EPOCH:
+    case QUO_NOT_REPLICA:
+    case QUO_WRONG_CLUSTER:
+        return QUO_PROBLEM_MAP_OUTDATED;
+    case QUO_BAD_KIND:
+        return QUO_PROBLEM_MAPS_DIFFER;
+    case QUO_SKEW:
+        return QUO_PROBLEM_CLOCK_SKEW;
+    case QUO_NACK:
+    case QUO_SUPERSEDED:
+        return QUO_PROBLEM_CONTENTION;
+    case QUO_OUT_OF_BOUNDS:
+        return QUO_PROBLEM_COUNTER_BOUND;
+    case QUO_KEY_REUSED:
+        return QUO_PROBLEM_IDEMPOTENCY_KEY_REUSED;
+    case QUO_RING_FULL:
+        return QUO_PROBLEM_TOO_MANY_KEYS;
+    case QUO_HISTORY_LOST:
+        return QUO_PROBLEM_HISTORY_LOST;
+    default:
+        return QUO_PROBLEM_INTERNAL;
+    }
+}
+
+/* The names of the nodes that are missing: "node-2, node-3". Returns how many there are. */
+static unsigned list_missing(const struct quo_answer_case *of, bool is_down,
+                             char out[QUO_PROBLEM_DETAIL_MAX])
+{
+    const struct quo_receipt *receipt = &of->response->receipt;
+    unsigned count = 0;
+    size_t at = 0;
+
+    out[0] = 0;
+    for (uint8_t i = 0; i < receipt->missing_count; i++) {
+        if (receipt->is_down[i] != is_down || receipt->missing[i] >= of->map->node_count)
+            continue;
+        const int len = snprintf(out + at, QUO_PROBLEM_DETAIL_MAX - at, "%s%s", at > 0 ? ", " : "",
+                                 of->map->nodes[receipt->missing[i]].name);
+        at = QUO_MIN(at + (size_t)len, QUO_PROBLEM_DETAIL_MAX - 1);
+        count++;
+    }
+    return count;
+}
+
+/* "2 of 3 replicas were needed, 1 answered", for reads and writes, and who did not. */
+static void set_shortage(struct quo_problem *problem, enum quo_problem_type type,
+                         const struct quo_answer_case *of, const char *because)
+{
+    const struct quo_consistency *want = &of->operation->consistency;
+    const struct quo_receipt *receipt = &of->response->receipt;
+    bool write = quo_method_is_write(of->operation->method);
+    unsigned n = receipt->n != 0 ? receipt->n : want->n;
+    unsigned need = receipt->need;
+    unsigned got = write && receipt->replies == 0 ? receipt->acks : receipt->replies;
+    char down[QUO_PROBLEM_DETAIL_MAX], silent[QUO_PROBLEM_DETAIL_MAX];
+    const unsigned down_count = list_missing(of, true, down);
+    const bool is_silent = list_missing(of, false, silent) > 0;
+    /* Those who refused have answered, if not as they were to. */
+    const char *are_silent = of->response->refusal == QUO_OK ? " No answer yet: " : " Missing: ";
+
+    quo_problem_set(problem, type,
+                    "Level %s needs %u of %u replicas; %u answered within %" PRIu64
+                    " ms%s%s.%s%s%s%s%s%s",
+                    quo_level_name(want->level), need, n, got, of->response->elapsed_us / 1000,
+                    because[0] ? ": " : "", because, down_count > 0 ? " Cannot be reached: " : "",
+                    down, down_count > 0 ? "." : "", is_silent ? are_silent : "",
+                    is_silent ? silent : "", is_silent ? "." : "");
+    problem->need = need;
+    problem->got = got;
+}
+
+static bool is_slots(const struct quo_operation *operation)
+{
+    return quo_counter_has_slots(operation->ns, operation->route);
+}
+
+/* Enough replicas are there for the level, but not the one that an addition belongs to. */
+static void set_keeper_away(struct quo_problem *problem, const char *down)
+{
+    quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
+                    "An addition with this Idempotency-Key belongs to one replica, which is among "
+                    "those that this proxy cannot reach: %s.",
+                    down);
+    problem->need = 1;
+    problem->got = 0;
+    problem->advice = "Send it again with the same Idempotency-Key until that replica is back: "
+                      "another replica might count it twice.";
+}
+
+/* Nobody was asked, or waited for: it was clear from the beginning. */
+static void set_unreachable(struct quo_problem *problem, const struct quo_answer_case *of)
+{
+    const struct quo_consistency *want = &of->operation->consistency;
+    const struct quo_receipt *receipt = &of->response->receipt;
+    const unsigned n = receipt->n != 0 ? receipt->n : want->n;
+    char down[QUO_PROBLEM_DETAIL_MAX];
+    const unsigned down_count = list_missing(of, true, down);
+
+    if (down_count == 0) {
+        set_shortage(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE, of, "the others cannot be reached");
+        return;
+    }
+    if (is_slots(of->operation) && quo_method_is_write(of->operation->method) &&
+        down_count + receipt->need <= n) {
+        set_keeper_away(problem, down);
+        return;
+    }
+    quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
+                    "Level %s needs %u of %u replicas, and this proxy cannot reach %s.",
+                    quo_level_name(want->level), receipt->need, n, down);
+    problem->need = receipt->need;
+    problem->got = n - QUO_MIN(down_count, n);
+}
+
+/* A proxy asks nodes for nothing that its own map forbids. */
+static void set_maps_differ(struct quo_problem *problem, const struct quo_answer_case *of)
+{
+    const struct quo_namespace *ns = of->operation->ns;
+
+    quo_problem_set(problem, QUO_PROBLEM_MAPS_DIFFER,
+                    "This proxy's cluster map has a namespace %s (id %u) of kind %s, and that of "
+                    "the nodes does not.",
+                    ns->name, ns->id, quo_kind_name(ns->kind));
+}
+
+/* Enough answered for anybody who had seen nothing. */
+static void set_unsatisfied(struct quo_problem *problem, const struct quo_answer_case *of)
+{
+    const struct quo_receipt *receipt = &of->response->receipt;
+
+    quo_problem_set(
+        problem, QUO_PROBLEM_SESSION_UNSATISFIED,
+        "%u of %u replicas answered within %" PRIu64
+        " ms, but they may lack something of this key that the session has already seen.",
+        receipt->replies, receipt->n, of->response->elapsed_us / 1000);
+}
+
+/* Refused by the one replica whose word counts, for what it holds. */
+static bool is_slots_own(enum quo_status refusal)
+{
+    return refusal == QUO_OUT_OF_BOUNDS || refusal == QUO_KEY_REUSED || refusal == QUO_RING_FULL ||
+           refusal == QUO_HISTORY_LOST;
+}
+
+uint32_t quo_answer_room_s(const struct quo_answer_case *of)
+{
+    const uint64_t room_ms = of->response->room_ms;
+
+    /* At the latest. */
+    if (room_ms == 0)
+        return (uint32_t)(quo_ring_keyed_ms(of->operation->ns->retention_s) / 1000);
+    return (uint32_t)((room_ms + 999) / 1000);
+}
+
+static void set_declined(struct quo_problem *problem, const struct quo_answer_case *of)
+{
+    const struct quo_response *response = of->response;
+    const enum quo_problem_type type = refusal_problem(response->refusal);
+
+    quo_problem_set(problem, type, "The replica that has to count this addition refused it: %s.",
+                    quo_status_text(response->refusal));
+    problem->outcome = response->outcome;
+    if (response->refusal == QUO_RING_FULL)
+        problem->retry_after_s = quo_answer_room_s(of);
+    /* This attempt did nothing; an earlier one of the same operation may have. */
+    if (response->refusal == QUO_HISTORY_LOST)
+        problem->outcome = QUO_UNKNOWN;
+}
+
+/* Why a replica, or this proxy, did nothing. A node without a vote says that it is busy. */
+static const char *refusal_text(enum quo_status refusal)
+{
+    if (refusal == QUO_BUSY)
+        return "a limit is reached, or a replica is catching up after a loss; nothing was done";
+    return refusal != QUO_OK ? quo_status_text(refusal) : "";
+}
+
+/* Why a write is not decided although enough replicas answered. */
+static const char *obstacle(const struct quo_response *response)
+{
+    if (response->change.code == QUO_CHANGE_HISTORY_LOST)
+        return "it is no longer known what earlier attempts did";
+    return "other operations on the key were in the way";
+}
+
+void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *problem)
+{
+    const struct quo_response *response = of->response;
+    bool unknown = quo_method_is_write(of->operation->method) && response->outcome == QUO_UNKNOWN;
+    const char *refusal = refusal_text(response->refusal);
+
+    if (refusal[0] == 0 && response->is_consensus &&
+        response->receipt.replies >= response->receipt.need)
+        refusal = obstacle(response);
+    if (unknown && refusal[0] == 0 && is_slots(of->operation))
+        refusal = "if it is sent again with its Idempotency-Key, it counts once; without one, it "
+                  "may count twice";
+    if (unknown) {
+        /* A status of "nothing happened" would be a lie when something may have. */
+        set_shortage(problem, QUO_PROBLEM_OUTCOME_UNKNOWN, of, refusal);
+        problem->outcome = QUO_UNKNOWN;
+        return;
+    }
+    if (response->verdict == QUO_VERDICT_REFUSED && is_slots_own(response->refusal)) {
+        set_declined(problem, of);
+        return;
+    }
+    switch (response->verdict) {
+    case QUO_VERDICT_UNAVAILABLE:
+        set_unreachable(problem, of);
+        break;
+    case QUO_VERDICT_TIMEOUT:
+        set_shortage(problem, QUO_PROBLEM_TIMEOUT, of, refusal);
+        break;
+    case QUO_VERDICT_UNSATISFIED:
+        set_unsatisfied(problem, of);
+        break;
+    case QUO_VERDICT_REFUSED:
+        if (response->refusal == QUO_BAD_KIND)
+            set_maps_differ(problem, of);
+        else
+            set_shortage(problem, refusal_problem(response->refusal), of, refusal);
+        break;
+    default:
+        QUO_UNREACHABLE();
+    }
+    problem->outcome = response->outcome;
+}
+
+/* Where to ask what becomes of a write that was not answered in time. */
+static void add_operation(struct quo_problem *problem, const struct quo_answer_case *of,
+                          struct quo_answer *ret)
+{
+    struct quo_operation_id id;
+
+    /* An addition to a slot is known by its Idempotency-Key alone. */
+    if (quo_problem_info(problem->type)->status != 504 || is_slots(of->operation) ||
+        !quo_method_is_write(of->operation->method) || !quo_operation_id_of(of->response, &id))
+        return;
+    problem->operation = quo_answer_add_operation_link(ret, of->operation, &id);
+}
+
+/* What to do when the time was over; NULL: as the type says, follow the link to the operation. */
+static const char *advice_when_late(const struct quo_answer_case *of,
+                                    const struct quo_problem *problem)
+{
+    const enum quo_route route = of->operation->route;
+
+    if (!quo_method_is_write(of->operation->method))
+        return "Send the request again.";
+    if (problem->outcome == QUO_NOT_APPLIED)
+        return "Nothing was written: send the request again.";
+    const bool is_named = problem->operation.len > 0;
+    if (route == QUO_ROUTE_TIMELINE && is_named)
+        return "GET the path in the member operation to see whether the entry exists. If the "
+               "append had an Idempotency-Key, you can also send it again.";
+    if (is_named)
+        return NULL;
+    if (route == QUO_ROUTE_ADD || route == QUO_ROUTE_TIMELINE)
+        return "If it had an Idempotency-Key, send it again with the same key: it takes effect "
+               "once. Without a key it may take effect twice.";
+    return "Send the request again: doing it twice has the same effect as doing it once.";
+}
+
+void quo_answer_add_failure(struct quo_answer *answer, const struct quo_answer_case *of,
+                            struct quo_problem *problem)
+{
+    if (quo_problem_info(problem->type)->status == 504)
+        problem->advice = advice_when_late(of, problem);
+    quo_answer_add_document(answer, problem, of->facts);
+}
+
+void quo_answer_failure(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    struct quo_problem problem;
+
+    quo_failure_problem(of, &problem);
+    quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, of);
+    add_operation(&problem, of, ret);
+    quo_answer_add_failure(ret, of, &problem);
+}
+
+bool quo_answer_begin_page(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    if (of->response->verdict == QUO_VERDICT_FOUND)
+        quo_answer_begin_data(ret, 200, of);
+    else
+        quo_answer_failure(of, ret);
+    return of->response->verdict == QUO_VERDICT_FOUND;
+}

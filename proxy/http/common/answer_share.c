@@ -1,0 +1,55 @@
+/* What browsers want to read before they let a page of another origin use an answer. */
+#include "proxy/http/common/answer.h"
+
+/* For how long a browser need not ask again, seconds: the most that any of them takes. */
+#define ASK_AGAIN "86400"
+/* All headers of requests. '*' does not cover Authorization, and old browsers take it for a name.
+ */
+#define REQUEST_HEADERS                                                                            \
+    "authorization, consistency, content-type, idempotency-key, if-match, if-none-match, prefer, " \
+    "request-id, session-token, *"
+/* All headers of answers but those that pages may always read. */
+#define ANSWER_HEADERS                                                                             \
+    "accept-patch, allow, consistency-receipt, content-location, date, etag, "                     \
+    "idempotent-replayed, "                                                                        \
+    "link, location, operation-id, preference-applied, quorate-ttl, request-id, retry-after, "     \
+    "server-timing, session-token, www-authenticate"
+
+static struct quo_http_header *find(struct quo_answer *answer, const char *name)
+{
+    for (size_t i = 0; i < answer->header_count; i++) {
+        if (quo_slice_is(answer->headers[i].name, name))
+            return &answer->headers[i];
+    }
+    return NULL;
+}
+
+/* Caches must not show one page what was allowed to another. */
+static void vary(struct quo_answer *answer)
+{
+    struct quo_http_header *before = find(answer, "vary");
+
+    if (before == NULL)
+        quo_answer_add(answer, "vary", quo_slice_of("origin"));
+    else if (quo_slice_is(before->value, QUO_VARY_INDEX))
+        before->value = quo_slice_of(QUO_VARY_INDEX ", origin");
+    else
+        before->value = quo_slice_of(QUO_VARY_READS ", origin");
+}
+
+void quo_answer_share(struct quo_answer *answer, struct quo_slice origin)
+{
+    const struct quo_http_header *allowed = find(answer, "allow");
+
+    vary(answer);
+    if (origin.len == 0)
+        return;
+    quo_answer_add(answer, "access-control-allow-origin", origin);
+    if (allowed == NULL || answer->status != 204) {
+        quo_answer_add(answer, "access-control-expose-headers", quo_slice_of(ANSWER_HEADERS));
+        return;
+    }
+    quo_answer_add(answer, "access-control-allow-methods", allowed->value);
+    quo_answer_add(answer, "access-control-allow-headers", quo_slice_of(REQUEST_HEADERS));
+    quo_answer_add(answer, "access-control-max-age", quo_slice_of(ASK_AGAIN));
+}

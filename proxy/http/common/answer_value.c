@@ -1,0 +1,263 @@
+/* The answers to reads and writes of one value: of a key, or of an entry of a timeline. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/http/common/answer.h"
+#include "proxy/http/syntax/etag.h"
+
+void quo_answer_mismatch(const char *etag, bool has_weak_tag, struct quo_problem *ret)
+{
+    if (etag[0] == 0) {
+        quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
+                        "The value has no ETag, so only If-Match: * is met.");
+        return;
+    }
+    if (!has_weak_tag) {
+        quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
+                        "The value has the ETag %s, which If-Match does not list.", etag);
+        return;
+    }
+    quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
+                    "The value has the ETag %s. If-Match lists a weak tag, W/\"...\", which never "
+                    "matches: whatever compresses answers on their way to the client makes their "
+                    "ETags weak.",
+                    etag);
+    ret->advice = "Send the tag without the W/ in front of it, or switch off compression for this "
+                  "API in the HTTP proxy that does it.";
+}
+
+bool quo_answer_meets(const struct quo_answer_case *of, const char *etag, struct quo_answer *ret)
+{
+    const struct quo_slice if_match = of->operation->if_match;
+    const struct quo_slice if_none_match = of->operation->if_none_match;
+    struct quo_problem problem;
+
+    if (if_match.len > 0 && !quo_etag_listed(if_match, etag, false)) {
+        quo_answer_mismatch(etag, quo_etag_listed(if_match, etag, true), &problem);
+        quo_answer_add_document(ret, &problem, of->facts);
+        return false;
+    }
+    if (if_none_match.len > 0 && quo_etag_listed(if_none_match, etag, true)) {
+        ret->status = 304;
+        ret->has_length = false;
+        return false;
+    }
+    return true;
+}
+
+bool quo_answer_tag_is_news(const struct quo_operation *operation, bool is_there,
+                            struct quo_version tag)
+{
+    const struct quo_slice if_match = operation->if_match, known = operation->if_none_match;
+    char etag[QUO_ETAG_SIZE + 1];
+
+    /* curl's --etag-compare sends an empty tag when it has none. */
+    if (!is_there)
+        return known.len > 0 && !quo_slice_is(known, "\"\"");
+    quo_etag_format(tag, etag);
+    return !quo_etag_listed(known, etag, true) ||
+           (if_match.len > 0 && !quo_etag_listed(if_match, etag, false));
+}
+
+bool quo_answer_is_news(const struct quo_operation *operation, const struct quo_response *response)
+{
+    return quo_answer_tag_is_news(operation, response->verdict == QUO_VERDICT_FOUND,
+                                  response->record.changed);
+}
+
+static void answer_found(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    const struct quo_record *record = &of->response->record;
+    const char *etag = quo_answer_add_etag(ret, record->changed);
+
+    quo_answer_add_ttl(ret, of->response);
+    if (quo_answer_meets(of, etag, ret))
+        quo_answer_add_value(ret, record);
+}
+
+/* Whatever the conditions: they are for answers that would succeed (RFC 9110 section 13.2.1). */
+static void answer_absent(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    const struct quo_receipt *receipt = &of->response->receipt;
+    struct quo_problem problem;
+
+    quo_problem_set(&problem, QUO_PROBLEM_KEY_NOT_FOUND,
+                    "There is no such key at level %s: %u of %u replicas were asked.",
+                    quo_level_name(receipt->level), receipt->replies, receipt->n);
+    quo_answer_add_document(ret, &problem, of->facts);
+}
+
+void quo_answer_read(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    quo_answer_begin_data(ret, 200, of);
+    if (of->response->verdict == QUO_VERDICT_FOUND)
+        answer_found(of, ret);
+    else
+        answer_absent(of, ret);
+}
+
+enum quo_problem_type quo_declined_problem(enum quo_change_code code)
+{
+    switch (code) {
+    case QUO_CHANGE_CONDITION:
+        return QUO_PROBLEM_PRECONDITION_FAILED;
+    case QUO_CHANGE_BOUND:
+        return QUO_PROBLEM_COUNTER_BOUND;
+    case QUO_CHANGE_NOT_A_COUNTER:
+        return QUO_PROBLEM_NOT_A_COUNTER;
+    case QUO_CHANGE_NOT_JSON:
+        return QUO_PROBLEM_NOT_JSON;
+    case QUO_CHANGE_TOO_LARGE:
+        return QUO_PROBLEM_VALUE_TOO_LARGE;
+    case QUO_CHANGE_FENCED:
+        return QUO_PROBLEM_OPERATION_FENCED;
+    case QUO_CHANGE_KEY_REUSED:
+        return QUO_PROBLEM_IDEMPOTENCY_KEY_REUSED;
+    case QUO_CHANGE_RING_FULL:
+        return QUO_PROBLEM_TOO_MANY_KEYS;
+    case QUO_CHANGE_HISTORY_LOST:
+        return QUO_PROBLEM_HISTORY_LOST;
+    case QUO_CHANGE_NO_MEMORY:
+        return QUO_PROBLEM_OVERLOADED;
+    case QUO_CHANGE_DONE:
+    case QUO_CHANGE_STORED_COUNT:
+        break;
+    }
+    QUO_UNREACHABLE();
+}
+
+void quo_answer_add_replayed(struct quo_answer *answer, const struct quo_response *response)
+{
+    if (response->change.replayed)
+        quo_answer_add(answer, "idempotent-replayed", quo_slice_of("?1"));
+}
+
+/* The present value in the answer to a write (RFC 7240 section 4.2; RFC 8144 section 3 with 412).
+ */
+static void add_representation(const struct quo_answer_case *of, const struct quo_record *record,
+                               struct quo_answer *ret)
+{
+    quo_answer_add(ret, "preference-applied", quo_slice_of("return=representation"));
+    quo_answer_add_location(ret, of->operation);
+    quo_answer_add_value(ret, record);
+}
+
+void quo_answer_written(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    const struct quo_response *response = of->response;
+    const struct quo_record *value = quo_response_value(response);
+    struct quo_version changed = quo_response_changed(response);
+
+    quo_answer_begin_data(ret, 200, of);
+    quo_answer_add_replayed(ret, response);
+    quo_answer_add_change(ret, response);
+    if (of->operation->prefers_representation && response->is_consensus && value != NULL &&
+        quo_version_equal(value->changed, changed)) {
+        /* What another write has replaced since the first attempt is not what this one made. */
+        add_representation(of, value, ret);
+    } else {
+        ret->status = 204;
+        ret->has_length = false;
+    }
+}
+
+static void describe_condition(const struct quo_answer_case *of, struct quo_problem *ret)
+{
+    const struct quo_record *value = quo_response_value(of->response);
+    char etag[QUO_ETAG_SIZE + 1] = "";
+
+    if (value != NULL)
+        quo_etag_format(value->changed, etag);
+    if (of->response->change.replayed)
+        quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
+                        "An earlier attempt with this Idempotency-Key found that the key did not "
+                        "meet the condition.");
+    else if (quo_version_is_none(of->response->change.changed) &&
+             (value != NULL || of->operation->condition == QUO_CONDITION_ABSENT))
+        quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
+                        "The key did not meet the condition, and has been written since.");
+    else if (of->operation->condition == QUO_CONDITION_ABSENT)
+        quo_problem_set(
+            ret, QUO_PROBLEM_PRECONDITION_FAILED,
+            "The key has a value with the ETag %s, and If-None-Match: * requires that it has none.",
+            etag);
+    else if (value == NULL)
+        quo_problem_set(ret, QUO_PROBLEM_PRECONDITION_FAILED,
+                        "There is no such key, so If-Match cannot be met.");
+    else
+        quo_answer_mismatch(etag, of->operation->has_weak_tag, ret);
+}
+
+static void describe_bound(const struct quo_answer_case *of, struct quo_problem *ret)
+{
+    const struct quo_change_result *change = &of->response->change;
+
+    /* The counter may have changed since the first attempt. */
+    if (change->replayed)
+        quo_problem_set(ret, QUO_PROBLEM_COUNTER_BOUND,
+                        "An earlier attempt with this Idempotency-Key was refused: the counter was "
+                        "%" PRId64 " then, and the sum would have left its bounds.",
+                        change->counter);
+    else
+        quo_problem_set(ret, QUO_PROBLEM_COUNTER_BOUND,
+                        "The counter is %" PRId64 "; the sum would leave its bounds.",
+                        change->counter);
+    ret->has_value = change->has_counter;
+    ret->value = change->counter;
+    ret->value_is_text = of->operation->numbers_are_text;
+}
+
+static void describe(const struct quo_answer_case *of, struct quo_problem *ret)
+{
+    const struct quo_change_result *change = &of->response->change;
+    enum quo_problem_type type = quo_declined_problem(change->code);
+
+    switch (change->code) {
+    case QUO_CHANGE_CONDITION:
+        describe_condition(of, ret);
+        break;
+    case QUO_CHANGE_BOUND:
+        describe_bound(of, ret);
+        break;
+    case QUO_CHANGE_TOO_LARGE:
+        quo_problem_set(ret, type,
+                        "The new value would be larger than the %u bytes of namespace %s.",
+                        of->operation->ns->value_max, of->operation->ns->name);
+        ret->limit = of->operation->ns->value_max;
+        break;
+    case QUO_CHANGE_RING_FULL:
+        quo_problem_set(ret, type,
+                        "The key remembers at most %u writes with an Idempotency-Key, each for %u "
+                        "s, the retention of namespace %s.",
+                        QUO_RING_KEYED_MAX, of->operation->ns->retention_s,
+                        of->operation->ns->name);
+        ret->retry_after_s = quo_answer_room_s(of);
+        break;
+    default:
+        quo_problem_set(ret, type, "%s.", quo_problem_info(type)->title);
+        break;
+    }
+    /* This attempt did nothing; an earlier one of the same operation may have. */
+    if (change->code == QUO_CHANGE_HISTORY_LOST)
+        ret->outcome = QUO_UNKNOWN;
+}
+
+void quo_answer_declined(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    const struct quo_response *response = of->response;
+    const struct quo_record *value = quo_response_value(response);
+    struct quo_problem problem;
+
+    describe(of, &problem);
+    quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, of);
+    quo_answer_add_replayed(ret, response);
+    bool is_of_now =
+        response->change.code != QUO_CHANGE_BOUND || !quo_version_is_none(response->change.changed);
+    if (ret->status == 412 && value != NULL && is_of_now)
+        quo_answer_add_etag(ret, value->changed);
+    if (response->change.code == QUO_CHANGE_CONDITION && value != NULL &&
+        of->operation->prefers_representation)
+        add_representation(of, value, ret);
+    else
+        quo_answer_add_document(ret, &problem, of->facts);
+}

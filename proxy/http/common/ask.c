@@ -1,0 +1,306 @@
+#include "proxy/http/common/ask.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/http/syntax/sf.h"
+#include "proxy/text/moment.h"
+
+#define VALUE_MAX 36u        /* bytes of a parameter's value: all that mean something are shorter */
+#define COUNT_MAX 999999999u /* of replicas: whatever is above is none */
+
+static bool parse_level(struct quo_slice name, enum quo_level *ret, struct quo_problem *problem)
+{
+    if (quo_level_parse(name, ret))
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                    "There is no level %s; the levels are eventual, session, bounded, quorum, "
+                    "strong and all.",
+                    QUO_QUOTE(name));
+}
+
+static bool set_level(struct quo_slice name, struct quo_ask *ask, struct quo_problem *problem)
+{
+    ask->has_level = parse_level(name, &ask->level, problem);
+    return ask->has_level;
+}
+
+/* What stands before a number of which UINT64_MAX is all that is known. */
+static const char *at_least(uint64_t number)
+{
+    return number == UINT64_MAX ? "at least " : "";
+}
+
+static bool set_duration(enum quo_parameter parameter, uint64_t ms, struct quo_ask *ask,
+                         struct quo_problem *problem)
+{
+    const bool is_timeout = parameter == QUO_PARAMETER_TIMEOUT,
+               is_within = parameter == QUO_PARAMETER_WITHIN;
+    const uint32_t min = is_timeout ? QUO_TIMEOUT_MIN_MS : 1;
+    const uint32_t max = is_timeout || is_within ? QUO_TIMEOUT_MAX_MS : QUO_STALE_MAX_MS;
+
+    if (ms >= min && ms <= max) {
+        *(is_timeout  ? &ask->timeout_ms
+          : is_within ? &ask->within_ms
+                      : &ask->stale_ms) = (uint32_t)ms;
+        return true;
+    }
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                    "%s %s%" PRIu64 " ms%s; it must be from %u to %u ms.",
+                    is_timeout  ? "A timeout of"
+                    : is_within ? "within cannot be"
+                                : "A max-stale of",
+                    at_least(ms), ms, is_within ? "" : " is not allowed", min, max);
+}
+
+static bool set_ttl(uint64_t ms, struct quo_ask *ask, struct quo_problem *problem)
+{
+    if (ms > 0 && ms <= QUO_TTL_MAX_MS) {
+        ask->ttl_ms = ms;
+        return true;
+    }
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                    "A ttl of %s%" PRIu64 " ms is not allowed; it must be from 1ms to %" PRIu64
+                    "d.",
+                    at_least(ms), ms, (uint64_t)(QUO_TTL_MAX_MS / 86400000));
+}
+
+static void set_count(enum quo_parameter parameter, uint32_t count, struct quo_ask *ask)
+{
+    if (parameter == QUO_PARAMETER_R)
+        ask->r = (int32_t)count;
+    else if (parameter == QUO_PARAMETER_W)
+        ask->w = (int32_t)count;
+    else
+        ask->dw = (int32_t)count;
+}
+
+static bool is_duration(enum quo_parameter parameter)
+{
+    return parameter == QUO_PARAMETER_TIMEOUT || parameter == QUO_PARAMETER_WITHIN ||
+           parameter == QUO_PARAMETER_MAX_STALE;
+}
+
+/* "250ms" or "2s"; "5m", "1h" or "30d" of what is longer than a wait; "250" of what is mostly said
+ * in milliseconds. */
+static bool parse_duration(struct quo_slice text, enum quo_parameter parameter, uint64_t *ret_ms)
+{
+    static const struct {
+        const char *name;
+        uint64_t ms;
+    } units[] = {{"ms", 1}, {"s", 1000}, {"m", 60000}, {"h", 3600000}, {"d", 86400000}};
+    const size_t unit_count =
+        parameter == QUO_PARAMETER_TIMEOUT || parameter == QUO_PARAMETER_WITHIN ? 2
+                                                                                : QUO_COUNT(units);
+    uint64_t scale = parameter == QUO_PARAMETER_TTL || parameter == QUO_PARAMETER_WAIT ? 0 : 1;
+    size_t digits = 0;
+    uint64_t number;
+
+    while (digits < text.len && text.data[digits] >= '0' && text.data[digits] <= '9')
+        digits++;
+    struct quo_slice unit = quo_slice(text.data + digits, text.len - digits);
+    for (size_t i = 0; i < unit_count && unit.len > 0; i++) {
+        if (quo_slice_is(unit, units[i].name)) {
+            scale = units[i].ms;
+            unit.len = 0;
+        }
+    }
+    if (unit.len > 0 || scale == 0 || !quo_query_number(quo_slice(text.data, digits), &number))
+        return false;
+    if (__builtin_mul_overflow(number, scale, ret_ms))
+        *ret_ms = UINT64_MAX;
+    return true;
+}
+
+static bool set_count_of(enum quo_parameter parameter, const struct quo_query_string *query,
+                         struct quo_slice value, struct quo_ask *ask, struct quo_problem *problem)
+{
+    uint64_t count;
+
+    if (!quo_query_number(value, &count))
+        return quo_query_refuse(query, parameter, "a decimal number of replicas was expected",
+                                problem);
+    if (count > COUNT_MAX)
+        return quo_query_refuse(query, parameter, "there are not so many replicas", problem);
+    set_count(parameter, (uint32_t)count, ask);
+    return true;
+}
+
+static bool set_expires(const struct quo_query_string *query, struct quo_slice value,
+                        struct quo_ask *ask, struct quo_problem *problem)
+{
+    uint64_t ms;
+
+    if (!quo_moment_parse(value, &ms))
+        return quo_query_refuse(query, QUO_PARAMETER_EXPIRES,
+                                "a moment like 2026-12-18T19:00:09.828Z was expected", problem);
+    ask->expires_ms = QUO_MAX(ms, 1); /* 0: nothing was said */
+    return true;
+}
+
+static bool set_parameter(enum quo_parameter parameter, const struct quo_query_string *query,
+                          struct quo_ask *ask, struct quo_problem *problem)
+{
+    uint8_t decoded[VALUE_MAX];
+    struct quo_slice value;
+    uint64_t ms;
+
+    if (!quo_query_word(query, parameter, decoded, sizeof decoded, &value, problem))
+        return false;
+    if (parameter == QUO_PARAMETER_LEVEL)
+        return set_level(value, ask, problem);
+    if (parameter == QUO_PARAMETER_ELSE)
+        return parse_level(value, &ask->fallback, problem);
+    if (is_duration(parameter)) {
+        if (!parse_duration(value, parameter, &ms))
+            return quo_query_refuse(query, parameter,
+                                    "a duration like 250ms, 2s or 250 (milliseconds) was expected",
+                                    problem);
+        return set_duration(parameter, ms, ask, problem);
+    }
+    if (parameter == QUO_PARAMETER_SLOPPY) {
+        ask->sloppy = quo_slice_is(value, "1");
+        return ask->sloppy || quo_slice_is(value, "0") ||
+               quo_query_refuse(query, parameter, "1 or 0 was expected", problem);
+    }
+    if (parameter == QUO_PARAMETER_TTL) {
+        if (!parse_duration(value, parameter, &ms))
+            return quo_query_refuse(query, parameter,
+                                    "a duration like 500ms, 30s, 5m, 12h or 30d was expected",
+                                    problem);
+        return set_ttl(ms, ask, problem);
+    }
+    if (parameter == QUO_PARAMETER_EXPIRES)
+        return set_expires(query, value, ask, problem);
+    return set_count_of(parameter, query, value, ask, problem);
+}
+
+bool quo_ask_of_query(const struct quo_query_string *query, struct quo_ask *ret,
+                      struct quo_problem *problem)
+{
+    unsigned rest = query->given & QUO_PARAMETERS_OF_ASK;
+    struct quo_ask ask = QUO_ASK_NOTHING;
+
+    for (int i = 0; rest != 0; i++, rest >>= 1) {
+        if ((rest & 1) != 0 && !set_parameter((enum quo_parameter)i, query, &ask, problem))
+            return false;
+    }
+    *ret = ask;
+    return true;
+}
+
+bool quo_ask_wait_of_query(const struct quo_query_string *query, uint32_t *ret_ms,
+                           struct quo_problem *problem)
+{
+    uint8_t decoded[VALUE_MAX];
+    struct quo_slice value;
+    uint64_t ms;
+
+    if (!quo_query_word(query, QUO_PARAMETER_WAIT, decoded, sizeof decoded, &value, problem))
+        return false;
+    if (!parse_duration(value, QUO_PARAMETER_WAIT, &ms) || ms > QUO_WAIT_MAX_MS)
+        return quo_query_refuse(query, QUO_PARAMETER_WAIT,
+                                "a duration like 500ms, 50s or 2m was expected, 5m at most",
+                                problem);
+    *ret_ms = (uint32_t)ms;
+    return true;
+}
+
+static bool set_header_member(const struct quo_sf_parameter *member, unsigned *seen,
+                              struct quo_ask *ask, struct quo_problem *problem)
+{
+    const unsigned others =
+        QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(TTL) | QUO_PARAMETER_BIT(EXPIRES);
+    const bool is_number = member->value.type == QUO_SF_INTEGER && member->value.integer >= 0;
+    enum quo_parameter parameter;
+
+    const char *quoted = QUO_QUOTE(member->key);
+    if (!quo_parameter_find(member->key, &parameter) ||
+        ((QUO_PARAMETERS_OF_ASK & ~others) >> parameter & 1) == 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "Consistency has no parameter %s; there are r, w, dw, timeout, max-stale, "
+                        "sloppy, else, "
+                        "within.",
+                        quoted);
+    if (*seen & 1u << parameter)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "The parameter %s of Consistency is given twice.", quoted);
+    *seen |= 1u << parameter;
+    if (parameter == QUO_PARAMETER_ELSE && member->value.type == QUO_SF_TOKEN)
+        return parse_level(member->value.text, &ask->fallback, problem);
+    if (parameter == QUO_PARAMETER_ELSE)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "The parameter else of Consistency must be a level, as in else=eventual.");
+    if (parameter == QUO_PARAMETER_SLOPPY && member->value.type == QUO_SF_BOOLEAN) {
+        ask->sloppy = member->value.boolean;
+        return true;
+    }
+    if (parameter == QUO_PARAMETER_SLOPPY)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "The parameter sloppy of Consistency is there or not: it has no value.");
+    if (is_number && is_duration(parameter))
+        return set_duration(parameter, (uint64_t)member->value.integer, ask, problem);
+    if (!is_number || member->value.integer > COUNT_MAX)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "The parameter %s of Consistency must be a whole number%s.", quoted,
+                        is_duration(parameter) ? " of milliseconds" : " of replicas");
+    set_count(parameter, (uint32_t)member->value.integer, ask);
+    return true;
+}
+
+bool quo_ask_parse_header(struct quo_slice field, struct quo_ask *ret, struct quo_problem *problem)
+{
+    struct quo_ask ask = QUO_ASK_NOTHING;
+    struct quo_sf_item item;
+    const char *why = NULL;
+    unsigned seen = 0;
+    size_t at = 0;
+
+    if (!quo_sf_parse_item(field, &item, &at, &why))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Consistency: %s at offset %zu.", why, at);
+    if (item.value.type != QUO_SF_TOKEN)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "Consistency must begin with a level, as in strong;timeout=250.");
+    if (!set_level(item.value.text, &ask, problem))
+        return false;
+    for (size_t i = 0; i < item.count; i++) {
+        if (!set_header_member(&item.parameters[i], &seen, &ask, problem))
+            return false;
+    }
+    *ret = ask;
+    return true;
+}
+
+bool quo_ask_is_nothing(const struct quo_ask *ask)
+{
+    struct quo_ask nothing = QUO_ASK_NOTHING;
+
+    return quo_ask_equal(ask, &nothing);
+}
+
+bool quo_ask_equal(const struct quo_ask *a, const struct quo_ask *b)
+{
+    return a->has_level == b->has_level && (!a->has_level || a->level == b->level) &&
+           a->r == b->r && a->w == b->w && a->dw == b->dw && a->timeout_ms == b->timeout_ms &&
+           a->stale_ms == b->stale_ms && a->sloppy == b->sloppy && a->fallback == b->fallback &&
+           a->within_ms == b->within_ms;
+}
+
+size_t quo_ask_format(const struct quo_ask *ask, char out[QUO_ASK_TEXT_MAX])
+{
+    int len = 0;
+
+    out[0] = 0;
+    if (ask->has_level)
+        len += snprintf(out, QUO_ASK_TEXT_MAX, "level=%s&", quo_level_name(ask->level));
+    if (ask->r >= 0)
+        len += snprintf(out + len, QUO_ASK_TEXT_MAX - (size_t)len, "r=%d&", ask->r);
+    if (ask->timeout_ms != 0)
+        len += snprintf(out + len, QUO_ASK_TEXT_MAX - (size_t)len, "timeout=%u&", ask->timeout_ms);
+    if (ask->fallback != 0)
+        len += snprintf(out + len, QUO_ASK_TEXT_MAX - (size_t)len, "else=%s&",
+                        quo_level_name(ask->fallback));
+    if (ask->within_ms != 0)
+        len += snprintf(out + len, QUO_ASK_TEXT_MAX - (size_t)len, "within=%u&", ask->within_ms);
+    return (size_t)len;
+}

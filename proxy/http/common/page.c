@@ -1,0 +1,58 @@
+#include "proxy/http/common/page.h"
+
+#include "proxy/change/merge_patch.h"
+#include "proxy/http/syntax/headers.h"
+#include "proxy/text/json/text.h"
+#include "proxy/text/utf8.h"
+
+#define ANY_TYPE "application/octet-stream"
+
+static bool is_json(const struct quo_record *record)
+{
+    const struct quo_slice type = record->content_type;
+    char why[8];
+
+    return quo_is_media_type(type, "application/json") && record->value.len > 0 &&
+           quo_json_check(record->value, why, sizeof why) == QUO_OK;
+}
+
+/* Writes the member `text`, or `base64` if the bytes are no text. */
+static void put_bytes(struct quo_json_writer *w, const char *text, const char *base64,
+                      struct quo_slice bytes)
+{
+    if (quo_utf8_is_valid(bytes))
+        quo_json_bytes(w, text, bytes);
+    else
+        quo_json_base64(w, base64, bytes);
+}
+
+void quo_value_put_write(struct quo_json_writer *w, struct quo_slice key,
+                         const struct quo_record *record, uint64_t expires_ms)
+{
+    put_bytes(w, "key", "key-base64", key);
+    if (record->content_type.len > 0 && !quo_slice_is(record->content_type, ANY_TYPE))
+        quo_json_any(w, "content-type", record->content_type);
+    quo_json_moment(w, "expires", expires_ms);
+    put_bytes(w, "value", "base64", record->value);
+}
+
+void quo_value_put(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
+                   struct quo_slice bytes, bool as_bytes)
+{
+    struct quo_record record;
+
+    quo_json_number(w, "size", len);
+    quo_json_moment(w, "expires", expires_ms);
+    if (!quo_value_is_shown(len, bytes) || quo_record_decode(bytes, &record) != QUO_OK)
+        return;
+    quo_json_any(w, "content-type",
+                 record.content_type.len > 0 ? record.content_type : quo_slice_of(ANY_TYPE));
+    if (!as_bytes && is_json(&record)) {
+        quo_json_string(w, "encoding", "json");
+        quo_json_raw(w, "value", quo_json_text(record.value));
+        return;
+    }
+    const bool is_text = quo_utf8_is_valid(record.value);
+    quo_json_string(w, "encoding", is_text ? "text" : "base64");
+    (is_text ? quo_json_bytes : quo_json_base64)(w, "value", record.value);
+}

@@ -1,0 +1,56 @@
+/* Values in JSON documents: JSON as it is, text as a string, and everything else as base64.
+ */
+#ifndef QUORATE_HTTP_COMMON_PAGE_H
+#define QUORATE_HTTP_COMMON_PAGE_H
+
+/* Inlined so that this object needs no symbol of a library. */
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "proxy/http/common/write_json.h"
+#include "quorate/limits.h"
+#include "quorate/record.h"
+#include "quorate/version.h"
+
+/* Whether a page shows a value of so many bytes, if its record has come with the page: a longer one
+ * is read by itself. */
+static inline bool quo_value_is_shown(uint32_t len, struct quo_slice record)
+{
+    return len <= QUO_PAGE_VALUE_MAX && record.len > 0;
+}
+
+/* Writes the members size and expires and, if the value is shown, content-type, encoding and value.
+ * `bytes`: its record. `as_bytes`: never as JSON, of which the blanks around it are lost. */
+void quo_value_put(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
+                   struct quo_slice bytes, bool as_bytes);
+/* Writes the members of a line of a batch that puts the record, but for op and ns. */
+void quo_value_put_write(struct quo_json_writer *w, struct quo_slice key,
+                         const struct quo_record *record, uint64_t expires_ms);
+
+/* The ETag of an answer that is made of many records: a hash of what it shows, so that it is the
+ * same from every proxy. Pure.
+ */
+
+struct quo_page_tag {
+    XXH3_state_t state;
+};
+
+static inline void quo_page_tag_begin(struct quo_page_tag *tag)
+{
+    XXH3_128bits_reset(&tag->state);
+}
+
+/* Requires that where one piece ends can be told from the pieces. */
+static inline void quo_page_tag_add(struct quo_page_tag *tag, const void *bytes, size_t len)
+{
+    XXH3_128bits_update(&tag->state, bytes, len);
+}
+
+static inline struct quo_version quo_page_tag_end(const struct quo_page_tag *tag)
+{
+    const XXH128_hash_t hash = XXH3_128bits_digest(&tag->state);
+
+    return (struct quo_version){hash.high64, hash.low64};
+}
+
+#endif

@@ -1,0 +1,111 @@
+/* The one way in which query strings are read, on all routes that have parameters. Pure.
+ *
+ *   ?prefix=old+stuff%2F&limit=100&level=quorum
+ *
+ * A '+' is a space, as HTML forms and the libraries of most languages write it; a real one comes as
+ * %2B. (In a path a plus is a plus.) A parameter that is unknown or given twice is refused. One
+ * without a value is what its type makes of it: no prefix and no cursor are fine, no level is none.
+ */
+#ifndef QUORATE_HTTP_COMMON_QUERY_H
+#define QUORATE_HTTP_COMMON_QUERY_H
+
+#include "proxy/http/common/problem.h"
+
+enum quo_parameter {
+    QUO_PARAMETER_LEVEL,
+    QUO_PARAMETER_R,
+    QUO_PARAMETER_W,
+    QUO_PARAMETER_DW,
+    QUO_PARAMETER_TIMEOUT,
+    QUO_PARAMETER_MAX_STALE,
+    QUO_PARAMETER_SLOPPY,
+    QUO_PARAMETER_ELSE,
+    QUO_PARAMETER_WITHIN,
+    QUO_PARAMETER_TTL,
+    QUO_PARAMETER_EXPIRES,
+    QUO_PARAMETER_WAIT,
+    QUO_PARAMETER_LIMIT,
+    QUO_PARAMETER_PREFIX,
+    QUO_PARAMETER_CURSOR,
+    QUO_PARAMETER_BEFORE,
+    QUO_PARAMETER_AFTER,
+    QUO_PARAMETER_ORDER,
+    QUO_PARAMETER_VALUES,
+    QUO_PARAMETER_PARTITION,
+    QUO_PARAMETER_PARTITIONS,
+    QUO_PARAMETER_NUMBERS,
+    QUO_PARAMETER_QUORUM,
+    QUO_PARAMETER_ATOMIC,
+    QUO_PARAMETER_AS,
+    QUO_PARAMETER_COUNT
+};
+
+#define QUO_PARAMETER_BIT(name) (1u << QUO_PARAMETER_##name)
+/* Those that struct quo_ask is made of. */
+#define QUO_PARAMETERS_OF_ASK                                                                      \
+    (QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(R) | QUO_PARAMETER_BIT(W) |                      \
+     QUO_PARAMETER_BIT(DW) | QUO_PARAMETER_BIT(TIMEOUT) | QUO_PARAMETER_BIT(MAX_STALE) |           \
+     QUO_PARAMETER_BIT(SLOPPY) | QUO_PARAMETER_BIT(ELSE) | QUO_PARAMETER_BIT(WITHIN) |             \
+     QUO_PARAMETER_BIT(TTL) | QUO_PARAMETER_BIT(EXPIRES))
+
+struct quo_query_string {
+    unsigned given;                               /* bits; the values of others are not set */
+    struct quo_slice values[QUO_PARAMETER_COUNT]; /* as they stand, borrowed */
+};
+
+/* Returns false, *ret untouched, for an unknown name. */
+bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret);
+
+/* Splits what follows the '?'. `allowed`: bits. Returns false with a BAD_QUERY problem. */
+bool quo_query_parse(struct quo_slice text, unsigned allowed, struct quo_query_string *ret,
+                     struct quo_problem *problem);
+
+/* Reads one parameter, and passes over all others: probes may be asked with anything. As above. */
+bool quo_query_parse_one(struct quo_slice text, enum quo_parameter parameter,
+                         struct quo_query_string *ret, struct quo_problem *problem);
+
+static inline bool quo_query_has(const struct quo_query_string *query, enum quo_parameter parameter)
+{
+    return (query->given >> parameter & 1) != 0;
+}
+
+/* Decodes the value of a parameter that is given, of which no valid one is longer than `size`.
+ * Returns false with a BAD_QUERY problem. */
+bool quo_query_word(const struct quo_query_string *query, enum quo_parameter parameter,
+                    uint8_t *out, size_t size, struct quo_slice *ret, struct quo_problem *problem);
+
+/* Refuses a value: "NAME=VALUE is not valid: WANTED." Returns false. */
+bool quo_query_refuse(const struct quo_query_string *query, enum quo_parameter parameter,
+                      const char *wanted, struct quo_problem *problem);
+
+/* Reads decimal digits and nothing else; of a number above UINT64_MAX it makes that. Returns false
+ * for anything else. */
+bool quo_query_number(struct quo_slice text, uint64_t *ret);
+
+/* Reads 1 or 0, if the parameter is given. Returns false with a BAD_QUERY problem. */
+bool quo_query_switch(const struct quo_query_string *query, enum quo_parameter parameter, bool *ret,
+                      struct quo_problem *problem);
+
+/* What a request for a page says in its query string beside its consistency. Pure.
+ *
+ *   ?prefix=user%2F&limit=100&cursor=...&level=quorum
+ */
+
+struct quo_paging {
+    uint32_t limit; /* 1 to QUO_SCAN_COUNT_MAX; QUO_PAGE_DEFAULT unless it was said */
+    size_t prefix_len;
+    struct quo_slice cursor, before; /* as they stand, borrowed; empty: not there */
+    uint8_t prefix[QUO_KEY_MAX];     /* decoded */
+};
+
+/* Takes them out of a query. Returns true with *ret; or false with BAD_QUERY, or BAD_KEY for the
+ * prefix. */
+bool quo_paging_of_query(const struct quo_query_string *query, struct quo_paging *ret,
+                         struct quo_problem *problem);
+
+/* Reads `values`, if it is given: "1" for values as they are easiest to read, "bytes" for values as
+ * text or base64, "0" for none. Returns false with a BAD_QUERY problem. */
+bool quo_paging_values(const struct quo_query_string *query, bool *ret_values, bool *ret_bytes,
+                       struct quo_problem *problem);
+
+#endif

@@ -1,0 +1,192 @@
+#include "proxy/http/common/read_json.h"
+
+#include <stdio.h>
+#include <yajl/yajl_parse.h>
+
+#include "proxy/text/json/text.h"
+
+bool quo_json_body_check(struct quo_slice text, const char *what, struct quo_problem *problem)
+{
+    struct quo_json_fault fault;
+
+    if (quo_json_text_check(text, &fault))
+        return true;
+    if (fault.name.len > 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
+                        "The %s is not valid: at byte %zu, in the member %s, stands %s.", what,
+                        fault.at, QUO_QUOTE(fault.name), fault.what);
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "The %s is not valid: at byte %zu stands %s.",
+                    what, fault.at, fault.what);
+}
+
+static int take_part(struct quo_json_reader *reader, enum quo_json_part part, const void *text,
+                     size_t len)
+{
+    if (reader->depth == 0)
+        return QUO_JSON_FAIL(reader, "%s", reader->wanted);
+    return reader->take(reader, part, quo_slice(text, len));
+}
+
+static int on_null(void *reader)
+{
+    return take_part(reader, QUO_JSON_PART_NULL, NULL, 0);
+}
+
+static int on_boolean(void *reader, int value)
+{
+    return take_part(reader, QUO_JSON_PART_BOOLEAN, value ? "1" : "0", 1);
+}
+
+static int on_number(void *reader, const char *text, size_t len)
+{
+    return take_part(reader, QUO_JSON_PART_NUMBER, text, len);
+}
+
+static int on_string(void *reader, const unsigned char *text, size_t len)
+{
+    return take_part(reader, QUO_JSON_PART_TEXT, text, len);
+}
+
+static int on_name(void *reader, const unsigned char *text, size_t len)
+{
+    return take_part(reader, QUO_JSON_PART_NAME, text, len);
+}
+
+static int on_list(void *reader)
+{
+    return take_part(reader, QUO_JSON_PART_LIST, NULL, 0);
+}
+
+static int on_list_end(void *reader)
+{
+    return take_part(reader, QUO_JSON_PART_LIST_END, NULL, 0);
+}
+
+static int on_object(void *context)
+{
+    struct quo_json_reader *reader = context;
+
+    return reader->depth++ == 0 || take_part(reader, QUO_JSON_PART_OBJECT, NULL, 0);
+}
+
+static int on_object_end(void *context)
+{
+    struct quo_json_reader *reader = context;
+
+    reader->has_ended = --reader->depth == 0;
+    return 1;
+}
+
+bool quo_json_body_read(struct quo_slice text, struct quo_json_reader *reader)
+{
+    static const yajl_callbacks callbacks = {
+        .yajl_null = on_null,
+        .yajl_boolean = on_boolean,
+        .yajl_number = on_number,
+        .yajl_string = on_string,
+        .yajl_start_map = on_object,
+        .yajl_map_key = on_name,
+        .yajl_end_map = on_object_end,
+        .yajl_start_array = on_list,
+        .yajl_end_array = on_list_end,
+    };
+    const struct quo_slice document = quo_json_text(text);
+
+    if (!quo_json_body_check(text, reader->what, reader->problem))
+        return false;
+    yajl_handle handle = yajl_alloc(&callbacks, NULL, reader);
+    if (handle == NULL)
+        return QUO_FAIL_FOR_MEMORY(reader->problem);
+    yajl_status status = yajl_parse(handle, document.data, document.len);
+    if (status == yajl_status_ok)
+        status = yajl_complete_parse(handle);
+    yajl_free(handle);
+    if (status == yajl_status_client_canceled)
+        return false;
+    return (status == yajl_status_ok && reader->has_ended) ||
+           QUO_JSON_FAIL(reader, "%s", reader->wanted);
+}
+
+struct string_list {
+    struct quo_json_reader reader;
+    const char *member;
+    quo_string_take_fn *take;
+    void *context;
+    enum quo_json_part last; /* 0: nothing has come yet */
+};
+
+static bool take_listed(struct quo_json_reader *reader, enum quo_json_part part,
+                        struct quo_slice text)
+{
+    struct string_list *list = QUO_CONTAINER_OF(reader, struct string_list, reader);
+    const enum quo_json_part last = list->last;
+    const bool in_list = last == QUO_JSON_PART_LIST || last == QUO_JSON_PART_TEXT;
+
+    list->last = part;
+    if (part == QUO_JSON_PART_TEXT && in_list)
+        return list->take(list->context, text, reader->problem);
+    return (part == QUO_JSON_PART_NAME && last == 0 && quo_slice_is(text, list->member)) ||
+           (part == QUO_JSON_PART_LIST && last == QUO_JSON_PART_NAME) ||
+           part == QUO_JSON_PART_LIST_END || QUO_JSON_FAIL(reader, "%s", reader->wanted);
+}
+
+bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string_take_fn *take,
+                           void *context, struct quo_problem *problem)
+{
+    char wanted[96];
+    struct string_list list = {
+        .reader = {.what = "body", .wanted = wanted, .take = take_listed, .problem = problem},
+        .member = member,
+        .take = take,
+        .context = context};
+
+    snprintf(wanted, sizeof wanted, "an object like {\"%s\": [\"...\", \"...\"]} was expected",
+             member);
+    return quo_json_body_read(body, &list.reader) &&
+           (list.last != 0 || QUO_JSON_FAIL(&list.reader, "%s", wanted));
+}
+
+bool quo_may_be_json(const struct quo_http_request *request)
+{
+    static const char *const types[] = {
+        "application/json",
+        "text/json",
+        "application/x-ndjson",
+        "application/ndjson",
+        "application/jsonl",
+        "application/x-jsonlines",
+        /* What says nothing of the body */
+        "application/x-www-form-urlencoded",
+        "text/plain",
+        "application/octet-stream",
+    };
+    const struct quo_http_header *type = quo_request_header(request, "content-type");
+
+    if (type == NULL || type->value.len == 0)
+        return true;
+    for (size_t i = 0; i < QUO_COUNT(types); i++) {
+        if (quo_is_media_type(type->value, types[i]))
+            return true;
+    }
+    return false;
+}
+
+bool quo_json_type_check(const struct quo_http_request *request, const char *what,
+                         struct quo_problem *problem)
+{
+    if (quo_may_be_json(request))
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_BODY_TYPE_UNSUPPORTED,
+                    "The Content-Type of %s is %s, and it takes JSON only.", what,
+                    QUO_QUOTE(quo_request_header(request, "content-type")->value));
+}
+
+bool quo_json_size_check(const struct quo_http_request *request, const char *what, uint32_t max,
+                         struct quo_problem *problem)
+{
+    return quo_json_type_check(request, what, problem) &&
+           (request->body.len <= max ||
+            QUO_FAIL_FOR_SIZE(problem, request->body.len, max, QUO_PROBLEM_VALUE_TOO_LARGE,
+                              "The body has %zu bytes; %s allows at most %u.", request->body.len,
+                              what, max));
+}

@@ -1,0 +1,97 @@
+/* From the method and the target of a request to a route of routes.def. Pure.
+ */
+#ifndef QUORATE_HTTP_COMMON_ROUTE_H
+#define QUORATE_HTTP_COMMON_ROUTE_H
+
+#include "proxy/http/common/problem.h"
+#include "proxy/text/words.h"
+#include "quorate/cluster.h"
+
+enum quo_method {
+    QUO_METHOD_GET = 1u << 0,
+    QUO_METHOD_HEAD = 1u << 1,
+    QUO_METHOD_PUT = 1u << 2,
+    QUO_METHOD_DELETE = 1u << 3,
+    QUO_METHOD_PATCH = 1u << 4,
+    QUO_METHOD_POST = 1u << 5,
+    QUO_METHOD_OPTIONS = 1u << 6, /* everywhere */
+    QUO_METHOD_OTHER = 1u << 7,
+};
+
+#define QUO_METHODS_READ (QUO_METHOD_GET | QUO_METHOD_HEAD)
+
+enum quo_route {
+    QUO_ROUTE_NONE = 0,
+#define QUO_ROUTE(name, pattern, methods, access, handler, text) QUO_ROUTE_##name,
+#include "proxy/http/routes.def"
+#undef QUO_ROUTE
+    QUO_ROUTE_COUNT
+};
+
+/* Who may come to a route; see routes.def. */
+enum quo_route_access {
+    QUO_ROUTE_IS_OPEN = 1,
+    QUO_ROUTE_IS_KNOWN,
+    QUO_ROUTE_IS_DATA,
+    QUO_ROUTE_IS_CLUSTER,
+};
+
+#define QUO_CAPTURES_MAX 3u
+
+struct quo_target {
+    enum quo_route route;
+    struct quo_slice path;                       /* without scheme and authority */
+    struct quo_slice query;                      /* what follows the '?' */
+    struct quo_slice captures[QUO_CAPTURES_MAX]; /* of the pattern's {x}, as they stand */
+};
+
+/* Returns QUO_METHOD_OTHER for an unknown name. */
+enum quo_method quo_method_parse(struct quo_slice name);
+
+static inline bool quo_method_is_write(enum quo_method method)
+{
+    return method == QUO_METHOD_PUT || method == QUO_METHOD_DELETE || method == QUO_METHOD_PATCH ||
+           method == QUO_METHOD_POST;
+}
+
+/* Splits a request target, origin or absolute form (RFC 9112 section 3.2), and finds its route;
+ * QUO_ROUTE_NONE when there is none. Never normalises: keys may hold %2F and "..". */
+struct quo_target quo_route_find(struct quo_slice target);
+
+/* Whether each parameter of a query must have a meaning there: on all routes of /v1 but that of
+ * merging sessions. Balancers, monitoring and browsers may ask the others with anything. */
+bool quo_route_reads_query(enum quo_route route);
+
+/* Whether its path names a key. Requires a route. */
+bool quo_route_has_key(enum quo_route route);
+
+/* Requires a route. */
+enum quo_route_access quo_route_access(enum quo_route route);
+
+/* The methods of a route without OPTIONS. */
+uint32_t quo_route_methods(enum quo_route route);
+
+/* Writes "GET, HEAD, OPTIONS" for Allow. */
+#define QUO_ALLOW_MAX 64u
+void quo_methods_format(uint32_t methods, char out[QUO_ALLOW_MAX]);
+
+/* Writes the plain text of "/": every route with what it is. Returns its length. */
+size_t quo_routes_page(char *out, size_t size);
+
+/* How long the body of a request may be, known before the body is there. Pure.
+ */
+
+#define QUO_PLAN_BODY_MAX 4096u
+
+/* The longest body of any request. */
+size_t quo_body_limit_of_all(const struct quo_map *map);
+
+/* The longest body that a request to `target` may have; that of all where none is wanted, since
+ * such requests are refused for other reasons, or do not look at it. */
+size_t quo_body_limit(struct quo_slice target, const struct quo_map *map);
+
+/* Why a body is not read: it is longer than that; too many others are held (bytes in all). */
+void quo_problem_too_large(struct quo_problem *problem, uint64_t size, uint64_t limit);
+void quo_problem_no_memory_for_body(struct quo_problem *problem, uint64_t max);
+
+#endif

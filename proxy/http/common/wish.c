@@ -1,0 +1,237 @@
+#include "proxy/http/common/wish.h"
+
+#include <inttypes.h>
+
+#include "proxy/coordinator/scan.h"
+#include "proxy/http/common/ask.h"
+#include "proxy/text/json/text.h"
+#include "proxy/text/percent.h"
+#include "proxy/text/utf8.h"
+
+bool quo_request_find_namespace(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const struct quo_slice name = ret->target.captures[0];
+
+    ret->ns = quo_map_namespace(ret->map, name);
+    if (ret->ns != NULL)
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_NAMESPACE_NOT_FOUND, "There is no namespace %s.",
+                    QUO_QUOTE(name));
+}
+
+bool quo_request_parse_key(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const struct quo_slice text = ret->target.captures[1];
+    const uint8_t *slash = text.len > 0 ? memchr(text.data, '/', text.len) : NULL;
+    size_t at = 0;
+
+    if (slash != NULL)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_KEY,
+                        "There is a '/' at offset %zu of the key; write it as %%2F.",
+                        (size_t)(slash - text.data));
+    switch (quo_percent_decode(text, ret->key, sizeof ret->key, &ret->key_len, &at)) {
+    case QUO_OK:
+        break;
+    case QUO_MALFORMED:
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_KEY,
+                        "The percent-escape at offset %zu of the key is broken; "
+                        "two hexadecimal digits must follow the '%%'.",
+                        at);
+    default:
+        return QUO_FAIL_FOR_SIZE(problem, ret->key_len, QUO_KEY_MAX, QUO_PROBLEM_KEY_TOO_LONG,
+                                 "The key has %zu bytes; at most %u are allowed.", ret->key_len,
+                                 QUO_KEY_MAX);
+    }
+    if (ret->key_len == 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_KEY, "The key is empty.");
+    return true;
+}
+
+static bool parse_ask(const struct quo_http_request *request, const struct quo_query_string *query,
+                      struct quo_ask *ret, struct quo_problem *problem)
+{
+    const struct quo_http_header *header = quo_request_header(request, "consistency");
+    struct quo_ask from_header;
+
+    if (!quo_ask_of_query(query, ret, problem))
+        return false;
+    if (header == NULL)
+        return true;
+    if (quo_request_header_count(request, "consistency") > 1)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Consistency is given twice.");
+    if (!quo_ask_parse_header(header->value, &from_header, problem))
+        return false;
+    if (!quo_ask_is_nothing(ret) && !quo_ask_equal(ret, &from_header))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                        "The Consistency header and the query string say different things; "
+                        "use one of them.");
+    from_header.ttl_ms = ret->ttl_ms;
+    from_header.expires_ms = ret->expires_ms;
+    *ret = from_header;
+    return true;
+}
+
+/* Only a value that is written has a time to live. */
+static bool check_ttl(const struct quo_wish *wish, struct quo_problem *problem)
+{
+    bool is_value = wish->route == QUO_ROUTE_KEY &&
+                    (wish->method == QUO_METHOD_PUT || wish->method == QUO_METHOD_PATCH);
+    bool is_entry = wish->route == QUO_ROUTE_TIMELINE && wish->method == QUO_METHOD_POST;
+
+    if (wish->ask.ttl_ms != 0 && wish->ask.expires_ms != 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "ttl and expires both say when the value ends: leave one of them out.");
+    if ((wish->ask.ttl_ms == 0 && wish->ask.expires_ms == 0) || is_value || is_entry)
+        return true;
+    return QUO_FAIL(
+        problem, QUO_PROBLEM_BAD_QUERY,
+        "%s is only for requests that write a value: PUT, PATCH, and appending to a timeline.",
+        wish->ask.ttl_ms != 0 ? "A ttl" : "expires");
+}
+
+bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_wish *wish,
+                           struct quo_problem *problem)
+{
+    return parse_ask(wish->request, query, &wish->ask, problem) && check_ttl(wish, problem);
+}
+
+bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t default_ms,
+                               struct quo_wish *wish, struct quo_problem *problem)
+{
+    if (!quo_ask_of_query(query, &wish->ask, problem))
+        return false;
+    if (wish->ask.timeout_ms == 0)
+        wish->ask.timeout_ms = default_ms;
+    return true;
+}
+
+bool quo_request_resolve_scan(struct quo_wish *wish, struct quo_problem *problem)
+{
+    char why[256];
+
+    return quo_scan_resolve(wish->ns, &wish->ask, &wish->consistency, why, sizeof why) == QUO_OK ||
+           QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
+}
+
+bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem *problem)
+{
+    const uint64_t expires_ms = wish->ask.expires_ms;
+
+    if (wish->route == QUO_ROUTE_OPERATION && wish->method != QUO_METHOD_OPTIONS &&
+        !wish->operation.is_blind)
+        wish->operation.is_old =
+            (wish->operation.since >> 16) + 2 * quo_ring_keyed_ms(wish->ns->retention_s) < now_ms;
+    if (expires_ms == 0)
+        return true;
+    const uint64_t left_ms = expires_ms > now_ms ? expires_ms - now_ms : 1;
+    if (left_ms > QUO_TTL_MAX_MS)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "expires is %" PRIu64 " days from now; it must be within %" PRIu64 ".",
+                        left_ms / 86400000, (uint64_t)(QUO_TTL_MAX_MS / 86400000));
+    wish->ask.ttl_ms = wish->write.ttl_ms = left_ms;
+    wish->write.ends_ms = expires_ms;
+    return true;
+}
+
+static enum quo_request_type submission_type(const struct quo_wish *wish)
+{
+    switch (wish->method) {
+    case QUO_METHOD_PUT:
+        return QUO_REQUEST_PUT;
+    case QUO_METHOD_DELETE:
+        return QUO_REQUEST_DELETE;
+    case QUO_METHOD_PATCH:
+        return QUO_REQUEST_PATCH;
+    case QUO_METHOD_POST:
+        return wish->route == QUO_ROUTE_ADD ? QUO_REQUEST_ADD : QUO_REQUEST_RESOLVE;
+    default:
+        return QUO_REQUEST_GET;
+    }
+}
+
+struct quo_request quo_wish_submission(const struct quo_wish *wish, struct quo_slice body)
+{
+    enum quo_request_type type = submission_type(wish);
+    struct quo_request ret = {
+        .type = type,
+        .ns = wish->ns,
+        .key = quo_slice(wish->key, wish->key_len),
+        .consistency = wish->consistency,
+        .write = wish->write,
+    };
+
+    if (type == QUO_REQUEST_PUT)
+        ret.write.value = body;
+    else if (type == QUO_REQUEST_PATCH)
+        ret.write.value = quo_json_text(body);
+    if (quo_counter_has_slots(wish->ns, wish->route)) {
+        ret.collection = QUO_COLLECTION_COUNTER;
+        ret.key = quo_slice(wish->prefix, wish->prefix_len);
+    }
+    return ret;
+}
+
+static bool is_field_text(struct quo_slice text)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if ((text.data[i] < 0x20 && text.data[i] != '\t') || text.data[i] == 0x7f)
+            return false;
+    }
+    return true;
+}
+
+static bool parse_content_type(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const struct quo_http_header *type = quo_request_header(ret->request, "content-type");
+
+    if (type == NULL)
+        return true;
+    if (type->value.len > QUO_CONTENT_TYPE_MAX)
+        return QUO_FAIL_FOR_SIZE(problem, type->value.len, QUO_CONTENT_TYPE_MAX,
+                                 QUO_PROBLEM_BAD_HEADER,
+                                 "Content-Type has %zu bytes; at most %u are kept.",
+                                 type->value.len, QUO_CONTENT_TYPE_MAX);
+    if (!is_field_text(type->value))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Content-Type holds a control character.");
+    if (ret->route == QUO_ROUTE_TIMELINE && !quo_utf8_is_valid(type->value))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "Content-Type holds bytes that are no UTF-8, and pages of the timeline "
+                        "show it as text.");
+    ret->write.content_type = type->value;
+    return true;
+}
+
+/* What a value cannot come back as, and what is no JSON. */
+static bool check_encoding(const struct quo_http_request *request, struct quo_problem *problem)
+{
+    const struct quo_http_header *encoding = quo_request_header(request, "content-encoding");
+
+    if (encoding != NULL && !quo_slice_is(encoding->value, "identity"))
+        return QUO_FAIL(problem, QUO_PROBLEM_ENCODING_UNSUPPORTED,
+                        "Content-Encoding %s is not kept with a value.",
+                        QUO_QUOTE(encoding->value));
+    if (quo_request_header(request, "content-range") != NULL)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "Content-Range: a value can only be written whole.");
+    return true;
+}
+
+bool quo_body_check_size(const struct quo_http_request *request, const char *what,
+                         const struct quo_namespace *ns, struct quo_problem *problem)
+{
+    return request->body.len <= ns->value_max ||
+           QUO_FAIL_FOR_SIZE(problem, request->body.len, ns->value_max, QUO_PROBLEM_VALUE_TOO_LARGE,
+                             "The %s has %zu bytes; namespace %s allows at most %u.", what,
+                             request->body.len, ns->name, ns->value_max);
+}
+
+bool quo_body_check(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const bool is_value = ret->method == QUO_METHOD_PUT || ret->route == QUO_ROUTE_TIMELINE;
+
+    if (ret->method == QUO_METHOD_DELETE)
+        return true;
+    return check_encoding(ret->request, problem) &&
+           (!is_value || (parse_content_type(ret, problem) &&
+                          quo_body_check_size(ret->request, "value", ret->ns, problem)));
+}

@@ -1,0 +1,186 @@
+#include "proxy/http/common/write_json.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <yajl/yajl_gen.h>
+
+#include "proxy/http/syntax/etag.h"
+#include "proxy/text/base64.h"
+#include "proxy/text/moment.h"
+#include "proxy/text/percent.h"
+#include "proxy/text/utf8.h"
+#include "quorate/collection.h"
+
+static void print_text(void *context, const char *bytes, size_t len)
+{
+    struct quo_json_writer *w = context;
+
+    QUO_INVARIANT(w->text != &w->fixed || len < w->fixed.capacity - w->fixed.size);
+    quo_text_append(w->text, bytes, len);
+}
+
+/* Returns whether anything can be written. */
+static bool put_name(struct quo_json_writer *w, const char *name)
+{
+    if (w->gen != NULL && name != NULL)
+        yajl_gen_string(w->gen, (const unsigned char *)name, strlen(name));
+    return w->gen != NULL;
+}
+
+void quo_json_begin(struct quo_json_writer *w, struct quo_text *text)
+{
+    w->gen = yajl_gen_alloc(NULL);
+    w->text = text;
+    w->lists = 0;
+    if (w->gen != NULL)
+        yajl_gen_config(w->gen, yajl_gen_print_callback, print_text, w);
+    else
+        text->failed = true;
+    quo_json_object(w, NULL);
+}
+
+void quo_json_begin_in(struct quo_json_writer *w, char *out, size_t size)
+{
+    w->fixed = (struct quo_text){.data = out, .capacity = size};
+    quo_json_begin(w, &w->fixed);
+}
+
+void quo_json_next(struct quo_json_writer *w, const char *ending)
+{
+    quo_json_end(w);
+    if (w->gen != NULL)
+        yajl_gen_reset(w->gen, ending);
+    quo_json_object(w, NULL);
+}
+
+size_t quo_json_finish(struct quo_json_writer *w, const char *ending)
+{
+    quo_json_end(w);
+    if (w->gen != NULL)
+        yajl_gen_free(w->gen);
+    print_text(w, ending, strlen(ending));
+    return w->text->failed ? 0 : w->text->size;
+}
+
+void quo_json_object(struct quo_json_writer *w, const char *name)
+{
+    w->lists <<= 1;
+    if (put_name(w, name))
+        yajl_gen_map_open(w->gen);
+}
+
+void quo_json_list(struct quo_json_writer *w, const char *name)
+{
+    w->lists = w->lists << 1 | 1;
+    if (put_name(w, name))
+        yajl_gen_array_open(w->gen);
+}
+
+void quo_json_end(struct quo_json_writer *w)
+{
+    if (w->gen != NULL)
+        ((w->lists & 1) != 0 ? yajl_gen_array_close : yajl_gen_map_close)(w->gen);
+    w->lists >>= 1;
+}
+
+void quo_json_bytes(struct quo_json_writer *w, const char *name, struct quo_slice text)
+{
+    if (put_name(w, name))
+        yajl_gen_string(w->gen, text.len > 0 ? text.data : (const uint8_t *)"", text.len);
+}
+
+void quo_json_string(struct quo_json_writer *w, const char *name, const char *text)
+{
+    if (text != NULL)
+        quo_json_bytes(w, name, quo_slice_of(text));
+    else
+        quo_json_null(w, name);
+}
+
+void quo_json_format(struct quo_json_writer *w, const char *name, const char *format, ...)
+{
+    char text[1024];
+    va_list arguments;
+
+    va_start(arguments, format);
+    vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    quo_json_string(w, name, text);
+}
+
+void quo_json_raw(struct quo_json_writer *w, const char *name, struct quo_slice json)
+{
+    if (put_name(w, name))
+        yajl_gen_number(w->gen, (const char *)json.data, json.len); /* which copies any text */
+}
+
+void quo_json_signed(struct quo_json_writer *w, const char *name, int64_t number)
+{
+    if (put_name(w, name))
+        yajl_gen_integer(w->gen, number);
+}
+
+void quo_json_number(struct quo_json_writer *w, const char *name, uint64_t number)
+{
+    quo_json_signed(w, name, (int64_t)QUO_MIN(number, (uint64_t)INT64_MAX));
+}
+
+void quo_json_bool(struct quo_json_writer *w, const char *name, bool value)
+{
+    if (put_name(w, name))
+        yajl_gen_bool(w->gen, value);
+}
+
+void quo_json_null(struct quo_json_writer *w, const char *name)
+{
+    if (put_name(w, name))
+        yajl_gen_null(w->gen);
+}
+
+void quo_json_base64(struct quo_json_writer *w, const char *name, struct quo_slice bytes)
+{
+    char small[QUO_BASE64_SIZE(QUO_KEY_MAX)];
+    char *text = bytes.len <= QUO_KEY_MAX ? small : malloc(QUO_BASE64_SIZE(bytes.len));
+
+    if (text != NULL)
+        quo_json_bytes(w, name, quo_slice(text, quo_base64_encode(bytes, text)));
+    else
+        w->text->failed = true;
+    if (text != small)
+        free(text);
+}
+
+void quo_json_any(struct quo_json_writer *w, const char *name, struct quo_slice bytes)
+{
+    char text[2 * QUO_MAX(QUO_ELEMENT_MAX, QUO_CONTENT_TYPE_MAX)];
+
+    QUO_REQUIRE(bytes.len <= sizeof text / 2);
+    quo_json_bytes(w, name, quo_slice(text, quo_utf8_of_any(bytes, text)));
+}
+
+void quo_json_percent(struct quo_json_writer *w, const char *name, struct quo_slice key)
+{
+    char text[3 * QUO_KEY_MAX];
+
+    QUO_REQUIRE(key.len <= QUO_KEY_MAX);
+    quo_json_bytes(w, name, quo_slice(text, quo_percent_encode(key, text)));
+}
+
+void quo_json_etag(struct quo_json_writer *w, const char *name, struct quo_version version)
+{
+    char text[QUO_ETAG_SIZE + 1];
+
+    quo_etag_format(version, text);
+    quo_json_string(w, name, text);
+}
+
+void quo_json_moment(struct quo_json_writer *w, const char *name, uint64_t ms)
+{
+    char text[QUO_MOMENT_SIZE + 1];
+
+    if (ms == UINT64_MAX)
+        return;
+    quo_moment_format(ms, text);
+    quo_json_string(w, name, text);
+}

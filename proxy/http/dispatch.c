@@ -1,0 +1,178 @@
+#include "proxy/http/dispatch.h"
+
+#include "proxy/http/common/cors.h"
+#include "proxy/http/server/exchange.h"
+
+/* Several routes may name the same handler. */
+#pragma GCC diagnostic ignored "-Wredundant-decls"
+#define QUO_ROUTE(name, pattern, methods, access, handler, text)                                   \
+    extern const struct quo_handler handler;
+#include "proxy/http/routes.def"
+#undef QUO_ROUTE
+
+static const struct quo_handler *const handlers[QUO_ROUTE_COUNT] = {
+#define QUO_ROUTE(name, pattern, methods, access, handler, text) [QUO_ROUTE_##name] = &(handler),
+#include "proxy/http/routes.def"
+#undef QUO_ROUTE
+};
+
+#define WRITES (QUO_METHOD_PUT | QUO_METHOD_PATCH | QUO_METHOD_DELETE)
+
+static const struct {
+    enum quo_route route;
+    uint32_t methods;
+    const char *text;
+} advice[] = {
+    /* A POST is what curl -d sends unless it is told otherwise. */
+    {QUO_ROUTE_KEY, QUO_METHOD_POST, " A value is written with PUT: curl -X PUT -d ..."},
+    {QUO_ROUTE_REPLICAS, WRITES | QUO_METHOD_POST,
+     " If /replicas is the end of your key, write that '/' as %2F."},
+    {QUO_ROUTE_LIST, WRITES | QUO_METHOD_POST,
+     " This is the listing of a namespace. To write a value, append its key: /v1/kv/{ns}/{key}"},
+    {QUO_ROUTE_COUNTER, QUO_METHOD_POST, " To add to it, append :add to the path."},
+    {QUO_ROUTE_COUNTER, WRITES,
+     " A counter of kind cas or mixed is a key, which can be written and deleted at "
+     "/v1/kv/{ns}/{name}. One of kind crdt can only be added to: append :add to the path."},
+    {QUO_ROUTE_ADD, QUO_METHOD_GET | QUO_METHOD_HEAD, " To read it, leave out :add."},
+    {QUO_ROUTE_SET, QUO_METHOD_POST, " To add to it, append :add to the path."},
+    {QUO_ROUTE_SET, WRITES,
+     " Elements are added and removed with POST, and :add or :remove behind the path; a set "
+     "without elements is gone."},
+    {QUO_ROUTE_ELEMENT, WRITES | QUO_METHOD_POST,
+     " Elements are added and removed with POST to /v1/sets/{ns}/{name}:add or :remove."},
+    {QUO_ROUTE_TIMELINE, QUO_METHOD_PUT | QUO_METHOD_PATCH, " To append an entry, use POST."},
+    {QUO_ROUTE_TIMELINE, QUO_METHOD_DELETE,
+     " Entries are deleted one by one, with /entries/{id} behind the path; a timeline without "
+     "entries is gone."},
+    {QUO_ROUTE_BATCH, QUO_METHOD_PUT, " Send it with POST."},
+};
+
+/* Which request may have been meant: a sentence with a space before it, or "". */
+static const char *find_advice(enum quo_route route, uint32_t method)
+{
+    for (size_t i = 0; i < QUO_COUNT(advice); i++) {
+        if (advice[i].route == route && (advice[i].methods & method) != 0)
+            return advice[i].text;
+    }
+    return "";
+}
+
+static bool check_headers_size(const struct quo_http_request *request, struct quo_problem *problem)
+{
+    size_t total = 0;
+
+    for (size_t i = 0; i < request->header_count; i++)
+        total += request->headers[i].name.len + request->headers[i].value.len;
+    if (total <= QUO_HTTP_HEADERS_MAX)
+        return true;
+    return QUO_FAIL_FOR_SIZE(problem, total, QUO_HTTP_HEADERS_MAX, QUO_PROBLEM_HEADERS_TOO_LARGE,
+                             "The header fields hold %zu bytes; at most %u are allowed.", total,
+                             QUO_HTTP_HEADERS_MAX);
+}
+
+static bool refuse_method(const struct quo_wish *wish, struct quo_problem *problem)
+{
+    char list[QUO_ALLOW_MAX];
+
+    quo_methods_format(wish->allowed, list);
+    quo_problem_set(problem, QUO_PROBLEM_METHOD_NOT_ALLOWED, "%s is not one of %s.%s",
+                    QUO_QUOTE(wish->request->method), list, find_advice(wish->route, wish->method));
+    problem->allowed = wish->allowed;
+    return false;
+}
+
+bool quo_request_parse(const struct quo_http_request *request, const struct quo_map *map,
+                       struct quo_wish *ret, struct quo_problem *problem)
+{
+    struct quo_query_string query;
+
+    /* All but the key, which is large and knows its length. */
+    memset(ret, 0, offsetof(struct quo_wish, key));
+    ret->request = request;
+    ret->map = map;
+    ret->target = quo_route_find(request->target);
+    ret->method = quo_method_parse(request->method);
+    ret->route = ret->target.route;
+    ret->allowed = quo_route_methods(ret->route) | QUO_METHOD_OPTIONS;
+    if (!check_headers_size(request, problem))
+        return false;
+    if (ret->method == QUO_METHOD_OPTIONS && quo_slice_is(ret->target.path, "*")) {
+        ret->allowed = QUO_METHOD_OTHER - 1;
+        return true;
+    }
+    if (ret->route == QUO_ROUTE_NONE)
+        return QUO_FAIL(problem, QUO_PROBLEM_NOT_FOUND, "There is nothing at %s.",
+                        QUO_QUOTE(ret->target.path));
+    if ((ret->allowed & ret->method) == 0)
+        return refuse_method(ret, problem);
+    if (ret->method == QUO_METHOD_OPTIONS)
+        return true;
+    if (quo_method_is_write(ret->method) && !quo_cross_site_check(request, problem))
+        return false;
+    if (handlers[ret->route]->parse != NULL)
+        return handlers[ret->route]->parse(ret, problem);
+    return !quo_route_reads_query(ret->route) ||
+           quo_query_parse(ret->target.query, 0, &query, problem);
+}
+
+/* Until the nodes have confirmed the map, a namespace that it lacks may exist. */
+static void doubt_namespace(const struct quo_http *http, struct quo_problem *problem)
+{
+    if (problem->type != QUO_PROBLEM_NAMESPACE_NOT_FOUND || quo_http_knows_map(http))
+        return;
+    quo_problem_set(problem, QUO_PROBLEM_MAP_OUTDATED,
+                    "This proxy's cluster map has no such namespace, but since its start too few "
+                    "nodes have answered to tell whether there is a newer map.");
+    problem->title = "This proxy's cluster map may be older than the nodes'";
+    problem->advice = "Check the name of the namespace, and retry. Operators: make sure that this "
+                      "proxy can reach the nodes.";
+}
+
+static bool accept_request(struct quo_http_exchange *exchange,
+                           const struct quo_http_request *request, struct quo_wish *ret,
+                           struct quo_problem *problem)
+{
+    const struct quo_http *http = exchange->http;
+    const bool is_understood =
+        quo_request_parse(request, http->options.map, ret, problem) &&
+        quo_request_date(ret, quo_service_now_ms(http->options.service), problem);
+
+    if (quo_http_logs_requests(http) && !exchange->reads_lines &&
+        (!is_understood || !quo_route_reads_query(ret->route)))
+        quo_http_exchange_forget_query(exchange);
+    if (http->access != NULL && (is_understood || problem->type != QUO_PROBLEM_HEADERS_TOO_LARGE) &&
+        !quo_access_admits(exchange, request, is_understood ? ret : NULL, problem))
+        return false;
+    if (!is_understood)
+        doubt_namespace(http, problem);
+    return is_understood;
+}
+
+static void serve_request(struct quo_http_exchange *exchange,
+                          const struct quo_http_request *request)
+{
+    struct quo_http *http = exchange->http;
+    struct quo_wish *wish = &http->wish;
+    struct quo_problem problem;
+    const bool is_accepted = accept_request(exchange, request, wish, &problem);
+
+    exchange->operation.method = wish->method;
+    if (!is_accepted) {
+        quo_send_problem(exchange, &problem);
+    } else if (wish->method == QUO_METHOD_OPTIONS) {
+        quo_answer_options(wish->allowed, quo_http_exchange_facts(exchange), &http->answer);
+        quo_send_answer(exchange, 0);
+    } else {
+        exchange->takes_its_time = wish->wait_ms > 0;
+        if (http->draining)
+            wish->wait_ms = 0;
+        handlers[wish->route]->begin(exchange);
+    }
+}
+
+struct quo_http *quo_http_new(const struct quo_http_options *options)
+{
+    static const struct quo_http_ops ops = {accept_request, serve_request};
+
+    return quo_http_serve(options, &ops);
+}

@@ -1,0 +1,459 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/http/health/health.h"
+#include "quorate/member_tls.h"
+#include "quorate/own_namespace.h"
+
+#define NODE_LABELS_MAX (QUO_NAME_MAX + 64u)
+
+static const char *const op_names[2] = {"read", "write"};
+
+/* Indexed by enum quo_verdict. */
+static const char *const verdict_names[] = {NULL,      "found",       "absent",
+                                            "written", "unavailable", "timeout",
+                                            "refused", "declined",    "unsatisfied"};
+
+enum part { PART_SERVICE, PART_NET, PART_HTTP };
+
+/* Where in a part a counter is. */
+struct place {
+    enum part part;
+    size_t offset;
+};
+
+#define SERVICE(field) ((struct place){PART_SERVICE, offsetof(struct quo_service_stats, field)})
+#define HTTP(field) ((struct place){PART_HTTP, offsetof(struct quo_http_stats, field)})
+
+/* The counter `index` places after `place`, summed over the loops. */
+static uint64_t sum(const struct quo_http_sources *sources, struct place place, size_t index)
+{
+    uint64_t total = 0;
+
+    for (uint32_t i = 0; i < sources->loops; i++) {
+        const void *const bases[] = {sources->at[i].service, sources->at[i].net,
+                                     sources->at[i].http};
+        const void *at = (const char *)bases[place.part] + place.offset;
+
+        total += quo_counted((const _Atomic uint64_t *)at + index);
+    }
+    return total;
+}
+
+static const struct {
+    struct place place;
+    const char *metric;
+    const char *help;
+} counters[] = {
+#define QUO_SERVICE_COUNTER(field, metric, help)                                                   \
+    {{PART_SERVICE, offsetof(struct quo_service_stats, field)}, metric, help},
+#define QUO_NET_COUNTER(field, metric, help)                                                       \
+    {{PART_NET, offsetof(struct quo_net_stats, field)}, metric, help},
+#define QUO_HTTP_COUNTER(field, metric, help)                                                      \
+    {{PART_HTTP, offsetof(struct quo_http_stats, field)}, metric, help},
+#include "proxy/http/health/counters.def"
+#undef QUO_SERVICE_COUNTER
+#undef QUO_NET_COUNTER
+#undef QUO_HTTP_COUNTER
+};
+
+static void add_counters(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    for (size_t i = 0; i < QUO_COUNT(counters); i++) {
+        quo_metric_head(text, counters[i].metric, "counter", counters[i].help);
+        quo_metric_value(text, counters[i].metric, "", sum(sources, counters[i].place, 0));
+    }
+}
+
+static void add_durations(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    const char *name = "quo_request_duration_seconds";
+    const struct quo_histogram *histograms[QUO_LOOPS_MAX];
+    char labels[64];
+
+    quo_metric_head(text, name, "histogram", "Time from submission to answer of data operations.");
+    for (int op = 0; op < 2; op++) {
+        for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_ALL; level++) {
+            for (uint32_t i = 0; i < sources->loops; i++)
+                histograms[i] = &sources->at[i].service->latency[op][level];
+            snprintf(labels, sizeof labels, "op=\"%s\",level=\"%s\"", op_names[op],
+                     quo_level_name((enum quo_level)level));
+            quo_metric_histogram(text, name, labels, histograms, sources->loops);
+        }
+    }
+}
+
+/* A read never ends as written or declined, a write never as found, absent or unsatisfied, nor does
+ * a read at another level than session. */
+static bool may_end(bool is_write, int level, int verdict)
+{
+    switch (verdict) {
+    case QUO_VERDICT_UNSATISFIED:
+        return !is_write && level == QUO_LEVEL_SESSION;
+    case QUO_VERDICT_FOUND:
+    case QUO_VERDICT_ABSENT:
+        return !is_write;
+    case QUO_VERDICT_WRITTEN:
+    case QUO_VERDICT_DECLINED:
+        return is_write;
+    default:
+        return true;
+    }
+}
+
+static void add_verdicts(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    const char *name = "quo_requests_total";
+    char labels[96];
+
+    quo_metric_head(text, name, "counter", "Data operations by how they ended.");
+    for (int op = 0; op < 2; op++) {
+        for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_ALL; level++) {
+            for (int verdict = QUO_VERDICT_FOUND; verdict < (int)QUO_VERDICTS; verdict++) {
+                uint64_t count = sum(sources, SERVICE(verdicts[op][level]), (size_t)verdict);
+
+                if (count == 0 && !may_end(op == 1, level, verdict))
+                    continue;
+                snprintf(labels, sizeof labels, "op=\"%s\",level=\"%s\",verdict=\"%s\"",
+                         op_names[op], quo_level_name((enum quo_level)level),
+                         verdict_names[verdict]);
+                quo_metric_value(text, name, labels, count);
+            }
+        }
+    }
+}
+
+static void add_fallbacks(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    const char *name = "quo_fallbacks_total";
+    char labels[64];
+
+    quo_metric_head(text, name, "counter",
+                    "Answers at a weaker level than the one asked for, which the request allowed.");
+    for (int asked = QUO_LEVEL_SESSION; asked <= QUO_LEVEL_ALL; asked++) {
+        for (int level = QUO_LEVEL_EVENTUAL; level < asked; level++) {
+            snprintf(labels, sizeof labels, "asked=\"%s\",level=\"%s\"",
+                     quo_level_name((enum quo_level)asked), quo_level_name((enum quo_level)level));
+            quo_metric_value(text, name, labels,
+                             sum(sources, SERVICE(fallbacks[asked]), (size_t)level));
+        }
+    }
+}
+
+/* Of reads after which all replicas were asked. */
+static void add_behind(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    const char *behind = "quo_read_behind_seconds", *current = "quo_reads_current_total";
+    const struct quo_histogram *histograms[QUO_LOOPS_MAX];
+    char labels[32];
+
+    quo_metric_head(text, behind, "histogram",
+                    "Of reads that missed something: how long before them it was written.");
+    for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_BOUNDED; level++) {
+        for (uint32_t i = 0; i < sources->loops; i++)
+            histograms[i] = &sources->at[i].service->behind[level];
+        snprintf(labels, sizeof labels, "level=\"%s\"", quo_level_name((enum quo_level)level));
+        quo_metric_histogram(text, behind, labels, histograms, sources->loops);
+    }
+    quo_metric_head(text, current, "counter", "Reads that missed nothing, as all replicas showed.");
+    for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_BOUNDED; level++) {
+        snprintf(labels, sizeof labels, "level=\"%s\"", quo_level_name((enum quo_level)level));
+        quo_metric_value(text, current, labels, sum(sources, SERVICE(not_behind), (size_t)level));
+    }
+}
+
+static void add_scans(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    const char *name = "quo_scans_total", *duration = "quo_scan_duration_seconds";
+    static const enum quo_verdict ends[] = {QUO_VERDICT_FOUND, QUO_VERDICT_UNAVAILABLE,
+                                            QUO_VERDICT_TIMEOUT, QUO_VERDICT_REFUSED};
+    const struct quo_histogram *histograms[QUO_LOOPS_MAX];
+    char labels[32];
+
+    quo_metric_head(text, name, "counter", "Scans of a partition by how they ended.");
+    for (size_t i = 0; i < QUO_COUNT(ends); i++) {
+        snprintf(labels, sizeof labels, "verdict=\"%s\"", verdict_names[ends[i]]);
+        quo_metric_value(text, name, labels, sum(sources, SERVICE(scan_verdicts), ends[i]));
+    }
+    quo_metric_head(text, duration, "histogram", "Time from a scan's beginning to its answer.");
+    for (uint32_t i = 0; i < sources->loops; i++)
+        histograms[i] = &sources->at[i].service->scan_latency;
+    quo_metric_histogram(text, duration, "", histograms, sources->loops);
+}
+
+static void add_responses(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    const char *name = "quo_http_responses_total";
+    char labels[32];
+
+    quo_metric_head(text, name, "counter", "Responses by status code.");
+    for (int status = 100; status < 600; status++) {
+        uint64_t count = sum(sources, HTTP(responses), (size_t)status);
+
+        if (count == 0)
+            continue;
+        snprintf(labels, sizeof labels, "code=\"%d\"", status);
+        quo_metric_value(text, name, labels, count);
+    }
+}
+
+static void add_floods(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    const char *name = "quo_http_floods_total";
+    char labels[32];
+
+    quo_metric_head(text, name, "counter", "HTTP/2 connections closed for a flood of frames.");
+    for (int flood = QUO_FLOOD_NONE + 1; flood < QUO_FLOOD_COUNT; flood++) {
+        snprintf(labels, sizeof labels, "kind=\"%s\"", quo_flood_name((enum quo_flood)flood));
+        quo_metric_value(text, name, labels, sum(sources, HTTP(floods), (size_t)flood));
+    }
+}
+
+uint64_t quo_http_lacking(const struct quo_http_sources *sources)
+{
+    uint64_t most = 0;
+
+    for (uint32_t i = 0; i < sources->loops; i++)
+        most = QUO_MAX(most, quo_counted(&sources->at[i].http->lacking));
+    return most;
+}
+
+void quo_http_shortage(const struct quo_http_sources *sources, struct quo_shortage *ret)
+{
+    *ret = (struct quo_shortage){.partitions = (uint32_t)quo_http_lacking(sources)};
+    for (uint32_t i = 0; i < sources->loops; i++) {
+        for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
+            for (uint8_t need = 1; need <= QUO_REPLICAS_MAX; need++) {
+                const uint32_t seen = atomic_load_explicit(&sources->at[i].http->below[n][need],
+                                                           memory_order_relaxed);
+                ret->below[n][need] = QUO_MAX(ret->below[n][need], seen);
+            }
+        }
+    }
+}
+
+/* The bound of the bucket in which the middle one stands, in us; of the last, its lower bound. */
+static uint64_t median_us(const uint64_t counts[QUO_HISTOGRAM_BUCKETS], uint64_t total)
+{
+    uint64_t passed = 0;
+    size_t bucket = 0;
+
+    while (bucket < QUO_HISTOGRAM_BUCKETS - 2 && (passed += counts[bucket]) * 2 < total)
+        bucket++;
+    return quo_histogram_bounds_us[bucket];
+}
+
+struct quo_promises quo_http_promises(const struct quo_http_sources *sources)
+{
+    struct quo_promises ret = {
+        .checked = sum(sources, SERVICE(audit_checked), 0),
+        .violations = sum(sources, SERVICE(audit_violations), 0),
+        .current = sum(sources, SERVICE(not_behind), QUO_LEVEL_EVENTUAL),
+    };
+    uint64_t counts[QUO_HISTOGRAM_BUCKETS];
+
+    for (size_t i = 0; i < QUO_HISTOGRAM_BUCKETS; i++) {
+        counts[i] = sum(sources, SERVICE(behind[QUO_LEVEL_EVENTUAL].buckets), i);
+        ret.behind += counts[i];
+    }
+    ret.behind_us = ret.behind > 0 ? median_us(counts, ret.behind) : 0;
+    return ret;
+}
+
+uint64_t quo_http_map_refused(const struct quo_http_sources *sources)
+{
+    uint64_t most = 0;
+
+    for (uint32_t i = 0; i < sources->loops; i++)
+        most = QUO_MAX(most, quo_counted(&sources->at[i].service->map_refused));
+    return most;
+}
+
+static void add_gauge(struct quo_text *text, const char *name, const char *help, uint64_t value)
+{
+    quo_metric_head(text, name, "gauge", help);
+    quo_metric_value(text, name, "", value);
+}
+
+static void add_gauges(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    /* What ends is read before what begins, so that no difference is below zero. */
+    uint64_t closed = sum(sources, HTTP(closed), 0);
+    uint64_t tls_closed = sum(sources, HTTP(tls_closed), 0);
+    uint64_t ended = sum(sources, HTTP(cancelled), 0);
+
+    for (size_t status = 100; status < 600; status++)
+        ended += sum(sources, HTTP(responses), status);
+    add_gauge(text, "quo_http_connections", "Connections that are open.",
+              sum(sources, HTTP(accepted), 0) - closed);
+    add_gauge(text, "quo_tls_connections", "Open connections that speak TLS.",
+              sum(sources, HTTP(tls_handshakes), 0) - tls_closed);
+    add_gauge(text, "quo_http_requests_waiting", "Requests that wait for their answer.",
+              sum(sources, HTTP(requests), 0) - ended);
+    add_gauge(text, "quo_partitions_lacking_quorum",
+              "Partitions in which strong operations of some namespace would fail now.",
+              quo_http_lacking(sources));
+    add_gauge(text, "quo_partitions_refusing_map",
+              "Partitions whose nodes refuse this proxy's cluster map, as far as requests have met "
+              "them: it needs the nodes' map and a restart.",
+              quo_http_map_refused(sources));
+    if (sources->tls != NULL)
+        add_gauge(text, "quo_tls_certificate_expires_seconds",
+                  "When the certificate in use ends, in seconds since 1970.",
+                  (uint64_t)quo_tls_expires(sources->tls));
+    add_gauge(text, "quo_links_plain",
+              "Connections with nodes and other proxies, from here or to here, that are up without "
+              "TLS.",
+              quo_links_plain());
+    if (sources->links != NULL)
+        add_gauge(text, "quo_links_certificate_expires_seconds",
+                  "When the certificate ends that this proxy shows nodes and other proxies, in "
+                  "seconds since 1970.",
+                  (uint64_t)quo_member_tls_expires(sources->links));
+}
+
+static void add_namespaces(const struct quo_http_sources *sources, const struct quo_map *map,
+                           struct quo_text *text)
+{
+    static const char metric[] = "quo_namespace_partitions_lacking_quorum";
+    struct quo_shortage shortage;
+    char labels[QUO_NAME_MAX + 16];
+
+    quo_http_shortage(sources, &shortage);
+    quo_metric_head(text, metric, "gauge",
+                    "Partitions in which strong operations of the namespace would fail now.");
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        if (&map->namespaces[i] == quo_map_cluster_namespace(map))
+            continue;
+        snprintf(labels, sizeof labels, "namespace=\"%s\"", map->namespaces[i].name);
+        quo_metric_value(text, metric, labels, quo_shortage_of(&shortage, &map->namespaces[i]));
+    }
+}
+
+static void add_open(const struct quo_http_open *open, struct quo_text *text)
+{
+    static const char metric[] = "quo_open";
+
+    quo_metric_head(text, metric, "gauge",
+                    "Whether anybody on another machine can bypass all access rules; the log has a "
+                    "warning of the same name, which says what to do.");
+    quo_metric_value(text, metric, "warning=\"access.open\"", open->access_open);
+    quo_metric_value(text, metric, "warning=\"access.readable\"", open->access_readable);
+    quo_metric_value(text, metric, "warning=\"cluster.open\"", open->cluster_open);
+}
+
+static const char *node_labels(const struct quo_node_info *node, char out[NODE_LABELS_MAX])
+{
+    snprintf(out, NODE_LABELS_MAX, "node=\"%s\",replica=\"%016" PRIx64 "\"", node->name,
+             node->replica);
+    return out;
+}
+
+static void add_nodes(const struct quo_http_sources *sources, const struct quo_map *map,
+                      struct quo_env *env, struct quo_text *text)
+{
+    static const char loops[] = "quo_node_connections", clock[] = "quo_node_clock_offset_seconds";
+    char labels[NODE_LABELS_MAX];
+
+    quo_metric_head(text, "quo_node_up", "gauge", "Whether this proxy reaches the storage node.");
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0)
+            quo_metric_value(text, "quo_node_up", node_labels(&map->nodes[i], labels),
+                             sum(sources, SERVICE(node_up), i) > 0);
+    }
+
+    quo_metric_head(text, loops, "gauge",
+                    "Event loops of this proxy that are connected to the storage node.");
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0)
+            quo_metric_value(text, loops, node_labels(&map->nodes[i], labels),
+                             sum(sources, SERVICE(node_up), i));
+    }
+    quo_metric_head(text, clock, "gauge",
+                    "By how much the storage node's clock is ahead of this proxy's, as of its last "
+                    "answer; above 5 or below -5 one of the clocks is wrong.");
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        int64_t ahead_ms;
+
+        if (map->nodes[i].port != 0 && quo_node_clocks_ahead(sources->clocks, i, quo_wall_ms(env),
+                                                             quo_mono_us(env), &ahead_ms))
+            quo_metric_signed_ms(text, clock, node_labels(&map->nodes[i], labels), ahead_ms);
+    }
+}
+
+static void add_build(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    char labels[128];
+
+    snprintf(labels, sizeof labels, "release=\"%s\",build=\"%s\"", QUO_RELEASE, sources->build);
+    quo_metric_head(text, "quo_build_info", "gauge",
+                    "Always 1; the labels are the release and its commit.");
+    quo_metric_value(text, "quo_build_info", labels, 1);
+}
+
+void quo_http_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
+                         struct quo_env *env, struct quo_text *text)
+{
+    add_build(sources, text);
+    add_durations(sources, text);
+    add_verdicts(sources, text);
+    add_fallbacks(sources, text);
+    add_behind(sources, text);
+    add_scans(sources, text);
+    add_counters(sources, text);
+    add_gauges(sources, text);
+    add_namespaces(sources, map, text);
+    add_open(&sources->open, text);
+    add_nodes(sources, map, env, text);
+    add_responses(sources, text);
+    add_floods(sources, text);
+    quo_metric_process(text);
+}
+
+static void add_refusals(const struct quo_http_sources *sources, struct quo_text *text)
+{
+    const char *name = "quo_refused_total";
+    char labels[48];
+
+    quo_metric_head(text, name, "counter",
+                    "Requests, and lines of batches, that were refused for who sent them.");
+    for (int why = QUO_REFUSAL_NONE + 1; why < QUO_REFUSAL_COUNT; why++) {
+        uint64_t count = 0;
+
+        for (uint32_t i = 0; i < sources->loops; i++)
+            count += quo_counted(&sources->at[i].http->refusals[why]);
+        snprintf(labels, sizeof labels, "why=\"%s\"", quo_refusal_name((enum quo_refusal)why));
+        quo_metric_value(text, name, labels, count);
+    }
+}
+
+static void add_identities(const struct quo_access *access, struct quo_text *text)
+{
+    const char *name = "quo_identity_requests_total";
+    char labels[QUO_IDENTITY_NAME_MAX + 16];
+
+    quo_metric_head(text, name, "counter",
+                    "Requests, and lines of batches, by the identity that sent them, refused ones "
+                    "as well.");
+    for (uint32_t i = 0; i < access->identity_count; i++) {
+        const struct quo_identity *identity = &access->identities[i];
+
+        snprintf(labels, sizeof labels, "identity=\"%s\"", identity->name);
+        quo_metric_value(text, name, labels,
+                         atomic_load_explicit(&identity->meter->requests, memory_order_relaxed));
+    }
+}
+
+void quo_http_access_exposition(const struct quo_http_sources *sources,
+                                const struct quo_access *access, struct quo_text *text)
+{
+    char labels[2 * QUO_SHA256_SIZE + 16];
+
+    quo_metric_head(text, "quo_access_info", "gauge",
+                    "Always 1; the label is the SHA-256 of the access file in force, which should "
+                    "be the same at all proxies.");
+    snprintf(labels, sizeof labels, "sha256=\"%s\"", access->sha256);
+    quo_metric_value(text, "quo_access_info", labels, 1);
+    add_refusals(sources, text);
+    add_identities(access, text);
+}

@@ -1,0 +1,182 @@
+/* What the proxy keeps of each node: its gauges, its pace, and when it was last reached. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/http/health/health.h"
+#include "proxy/service/nodes/gauges.h"
+#include "proxy/service/scan/survey.h"
+
+#define ASK_EVERY_US UINT64_C(15000000)
+#define ASK_AGAIN_US UINT64_C(2000000)
+#define TIMEOUT_MS 5000u
+
+uint64_t quo_node_gauge(const struct quo_node_gauges *gauges, uint32_t node, enum quo_gauge gauge)
+{
+    return atomic_load_explicit(&gauges->more[node][gauge], memory_order_relaxed) - 1;
+}
+
+void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_survey_answer *answers,
+                          uint32_t count)
+{
+    uint64_t values[QUO_GAUGE_COUNT];
+
+    for (uint32_t i = 0; i < count; i++) {
+        (void)quo_gauges_read(&answers[i], values);
+        for (size_t at = 0; at < QUO_GAUGE_COUNT; at++)
+            atomic_store_explicit(&gauges->more[answers[i].node][at], values[at] + 1,
+                                  memory_order_relaxed);
+    }
+}
+
+enum quo_status quo_node_gauges_ask(struct quo_service *service, const struct quo_map *map,
+                                    uint32_t timeout_ms, quo_survey_fn *done, void *context,
+                                    quo_ticket *ret_ticket)
+{
+    uint32_t nodes[QUO_NODES_MAX], count = 0;
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0)
+            nodes[count++] = i;
+    }
+    return quo_gauges_ask(service, nodes, count, timeout_ms, done, context, ret_ticket);
+}
+
+static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    quo_node_gauges_hear(context, answers, count);
+}
+
+/* Sooner if a node is there that did not say anything when it was asked last. */
+static bool is_due(const struct quo_node_gauges *gauges, const struct quo_service *service,
+                   const struct quo_map *map, uint64_t passed_us)
+{
+    const struct quo_service_stats *stats = quo_service_stats(service);
+    bool is_complete = true;
+
+    for (uint32_t i = 0; i < map->node_count; i++)
+        is_complete = is_complete && (quo_counted(&stats->node_up[i]) == 0 ||
+                                      quo_counted(&gauges->more[i][QUO_GAUGE_TAKES_WRITES]) > 0);
+    return passed_us >= (is_complete ? ASK_EVERY_US : ASK_AGAIN_US);
+}
+
+void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *service,
+                          const struct quo_map *map, uint64_t now_us)
+{
+    uint64_t asked_us = atomic_load(&gauges->asked_us);
+    quo_ticket ticket = 0;
+
+    /* Of all loops, the one that notes the moment asks. */
+    if ((asked_us != 0 && !is_due(gauges, service, map, now_us - asked_us)) ||
+        !atomic_compare_exchange_strong(&gauges->asked_us, &asked_us, now_us))
+        return;
+    /* While nobody can be reached, as at the start, the next look tries again. */
+    if (quo_node_gauges_ask(service, map, TIMEOUT_MS, on_gauges, gauges, &ticket) != QUO_OK ||
+        ticket == 0)
+        atomic_store(&gauges->asked_us, 0);
+}
+
+static void add_gauge(const struct quo_node_gauges *gauges, const struct quo_map *map,
+                      enum quo_gauge gauge, const char *metric, struct quo_text *text)
+{
+    char labels[QUO_NAME_MAX + 64];
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const uint64_t value = quo_node_gauge(gauges, i, gauge);
+        if (map->nodes[i].port == 0 || value == QUO_GAUGE_UNKNOWN)
+            continue;
+        snprintf(labels, sizeof labels, "node=\"%s\",replica=\"%016" PRIx64 "\"",
+                 map->nodes[i].name, map->nodes[i].replica);
+        quo_metric_value(text, metric, labels, value);
+    }
+}
+
+void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,
+                                struct quo_text *text)
+{
+    static const char left[] = "quo_node_disk_free_bytes", size[] = "quo_node_disk_bytes";
+
+    quo_metric_head(text, left, "gauge",
+                    "Bytes that are free on the storage node's disk, as it said within the last 15 "
+                    "seconds.");
+    add_gauge(gauges, map, QUO_GAUGE_DISK_FREE, left, text);
+    quo_metric_head(text, size, "gauge", "Bytes of the storage node's disk.");
+    add_gauge(gauges, map, QUO_GAUGE_DISK_SIZE, size, text);
+}
+
+/* The shorter of two ways, of which 0 is none. */
+static uint32_t choose_way(uint32_t a, uint32_t b)
+{
+    return a == 0 || (b != 0 && b < a) ? b : a;
+}
+
+static void note_ways(struct quo_pace *pace, const uint32_t *way_us, uint32_t count,
+                      uint64_t now_us)
+{
+    if (now_us - pace->way_since_us >= QUO_PACE_WAY_US) {
+        memcpy(pace->way_before_us, pace->way_us, sizeof pace->way_us);
+        memset(pace->way_us, 0, sizeof pace->way_us);
+        pace->way_since_us = now_us;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        pace->way_us[i] = choose_way(pace->way_us[i], way_us[i]);
+}
+
+void quo_pace_look(struct quo_pace *pace, const uint32_t *latency_us, const uint32_t *way_us,
+                   uint32_t count, uint64_t now_us)
+{
+    uint64_t best_us = UINT32_MAX;
+
+    if (now_us - pace->looked_us < QUO_PACE_LOOK_US)
+        return;
+    pace->looked_us = now_us;
+    note_ways(pace, way_us, count, now_us);
+    for (uint32_t i = 0; i < count; i++) {
+        if (latency_us[i] > 0)
+            best_us = QUO_MIN(best_us, latency_us[i]);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const uint64_t usual_us =
+            QUO_MAX(best_us, choose_way(pace->way_us[i], pace->way_before_us[i]));
+        const bool is_late =
+            latency_us[i] >= QUO_PACE_LATE_US && latency_us[i] >= QUO_PACE_FACTOR * usual_us;
+        if (!is_late)
+            pace->late[i] = 0;
+        else if (latency_us[i] != pace->latency_us[i])
+            pace->late[i] = (uint8_t)QUO_MIN(pace->late[i] + 1u, QUO_PACE_LOOKS);
+        pace->latency_us[i] = latency_us[i];
+    }
+}
+
+void quo_sights_look(struct quo_sights *sights, const struct quo_service *service,
+                     const struct quo_map *map, uint64_t now_us)
+{
+    const struct quo_service_stats *stats = quo_service_stats(service);
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (quo_counted(&stats->node_up[i]) > 0)
+            atomic_store_explicit(&sights->seen_us[i], now_us, memory_order_relaxed);
+    }
+}
+
+uint64_t quo_sights_silent_s(const struct quo_sights *sights, uint32_t node, uint64_t began_us,
+                             uint64_t now_us)
+{
+    const uint64_t since_us = QUO_MAX(quo_counted(&sights->seen_us[node]), began_us);
+
+    return now_us > since_us ? (now_us - since_us) / 1000000 : 0;
+}
+
+void quo_http_view_pace(const struct quo_service *service, const struct quo_peers *nodes,
+                        const struct quo_map *map, uint64_t now_us, struct quo_pace *pace)
+{
+    const struct quo_service_stats *stats = quo_service_stats(service);
+    uint32_t latency_us[QUO_NODES_MAX] = {0}, way_us[QUO_NODES_MAX] = {0};
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (quo_counted(&stats->node_up[i]) == 0)
+            continue;
+        latency_us[i] = quo_service_latency_us(service, i);
+        way_us[i] = quo_peers_way_us(nodes, i);
+    }
+    quo_pace_look(pace, latency_us, way_us, map->node_count, now_us);
+}

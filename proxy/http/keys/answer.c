@@ -1,0 +1,274 @@
+/* The answers for keys, counters, and the operations of keys. Pure. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/change/counter.h"
+#include "proxy/http/common/answer.h"
+#include "proxy/http/common/write_json.h"
+#include "proxy/http/keys/keys.h"
+
+static void add_value(const struct quo_answer_case *of, struct quo_answer *ret, int64_t value)
+{
+    const char *quote = of->operation->numbers_are_text ? "\"" : "";
+    quo_answer_print_json(ret, "{\"value\":%s%" PRId64 "%s}\n", quote, value, quote);
+}
+
+static void answer_added(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    const struct quo_response *response = of->response;
+
+    quo_answer_begin_data(ret, 200, of);
+    quo_answer_add_replayed(ret, response);
+    if (response->change.has_counter) {
+        quo_answer_add_change(ret, response);
+        add_value(of, ret, response->change.counter);
+        return;
+    }
+    /* In kind crdt, what the others have added is not known here. And the key of a line may have
+     * forgotten an atomic batch that is sent again. */
+    ret->status = 204;
+    ret->has_length = false;
+}
+
+/* The value of a key that is a counter. */
+static void answer_found(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    const struct quo_record *record = &of->response->record;
+    struct quo_problem problem;
+    int64_t value;
+
+    if (quo_counter_parse(record->value, &value)) {
+        const char *etag = quo_answer_add_etag(ret, record->changed);
+        quo_answer_add_ttl(ret, of->response);
+        if (quo_answer_meets(of, etag, ret))
+            add_value(of, ret, value);
+        return;
+    }
+    quo_problem_set(&problem, QUO_PROBLEM_NOT_A_COUNTER, "The value of the key is no number.");
+    quo_answer_add_document(ret, &problem, of->facts);
+}
+
+static void answer_counter(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    if (of->response->verdict != QUO_VERDICT_FOUND) {
+        quo_answer_read(of, ret);
+        return;
+    }
+    quo_answer_begin_data(ret, 200, of);
+    answer_found(of, ret);
+}
+
+/* No version names what all replicas together have, so the number does. */
+static struct quo_version tag_of_sum(const struct quo_operation *operation, int64_t value)
+{
+    return (struct quo_version){operation->numbers_are_text, (uint64_t)value};
+}
+
+bool quo_answer_sum_is_news(const struct quo_operation *operation,
+                            const struct quo_response *response, const struct quo_slot_sum *sum)
+{
+    const bool is_there = response->verdict == QUO_VERDICT_FOUND;
+    int64_t value = 0;
+
+    return (is_there && !quo_slot_sum_value(sum, &value)) ||
+           quo_answer_tag_is_news(operation, is_there, tag_of_sum(operation, value));
+}
+
+void quo_answer_sum(const struct quo_operation *operation, const struct quo_response *response,
+                    const struct quo_slot_sum *sum, const struct quo_map *map,
+                    const struct quo_answer_facts *facts, struct quo_answer *ret)
+{
+    const struct quo_answer_case of = {operation, response, map, facts};
+    struct quo_problem problem;
+    int64_t value;
+
+    if (response->verdict != QUO_VERDICT_FOUND) {
+        quo_answer_data(operation, response, map, facts, ret);
+        return;
+    }
+    quo_answer_begin_data(ret, 200, &of);
+    if (quo_slot_sum_value(sum, &value)) {
+        const char *etag = quo_answer_add_etag(ret, tag_of_sum(operation, value));
+        if (quo_answer_meets(&of, etag, ret))
+            add_value(&of, ret, value);
+        return;
+    }
+    quo_problem_set(&problem, QUO_PROBLEM_NOT_A_COUNTER,
+                    "The sum of what the replicas have added does not fit into 64 bits. Add in the "
+                    "other direction.");
+    quo_answer_add_document(ret, &problem, facts);
+}
+
+/* What is told of a write. */
+struct story {
+    enum quo_operation_state state;
+    bool has_code; /* it was decided, by consensus */
+    enum quo_change_code code;
+    struct quo_version changed; /* of an applied one: its ETag */
+    bool has_value;
+    int64_t value; /* of a counter that refused */
+};
+
+/* A blind write is seen by its version. Below the version that is there it can never be seen any
+ * more: whether it ever was is not known. */
+static struct story tell_blind(const struct quo_record *record, struct quo_version version)
+{
+    struct story ret = {.state = QUO_OPERATION_IN_FLIGHT, .changed = version};
+
+    if (record != NULL && quo_version_equal(record->changed, version))
+        ret.state = QUO_OPERATION_APPLIED;
+    else if (record != NULL && quo_version_compare(record->version, version) > 0)
+        ret.state = QUO_OPERATION_EXPIRED;
+    return ret;
+}
+
+/* Of a write that the record does not show: whether it can no longer be under way. One whose id
+ * came with its decision may have gone with its record, or be a batch that another key refused.
+ * Only a key that stays held keeps an old one open. */
+static bool is_long_over(const struct quo_operation_id *id, const struct quo_record *record)
+{
+    if (id->since == QUO_SINCE_EVER)
+        return record == NULL || quo_opid_is_atomic(&id->opid);
+    return id->is_old && (record == NULL || (record->flags & QUO_RECORD_INTENT) == 0);
+}
+
+static struct story tell_read(const struct quo_answer_case *of)
+{
+    const struct quo_operation *operation = of->operation;
+    const struct quo_record *record = quo_response_record(of->response);
+    struct quo_ring_entry entry = {0};
+    struct story ret = {0};
+
+    if (operation->id.is_blind)
+        return tell_blind(record, operation->id.version);
+    ret.state = quo_change_state(record, &operation->id.opid, operation->id.since,
+                                 operation->ns->retention_s, &entry);
+    if (ret.state == QUO_OPERATION_IN_FLIGHT && is_long_over(&operation->id, record))
+        ret.state = QUO_OPERATION_EXPIRED;
+    ret.has_code = ret.state == QUO_OPERATION_APPLIED || ret.state == QUO_OPERATION_NOT_APPLIED;
+    ret.code = entry.code;
+    ret.changed = entry.at;
+    ret.has_value = ret.has_code && entry.code == QUO_CHANGE_BOUND;
+    ret.value = entry.result;
+    return ret;
+}
+
+/* Whether a resolution decided nothing: the one who asked must do something else first. */
+static bool is_undecided(enum quo_change_code code)
+{
+    return code == QUO_CHANGE_RING_FULL || code == QUO_CHANGE_NO_MEMORY ||
+           code == QUO_CHANGE_KEY_REUSED;
+}
+
+static struct story tell_resolved(const struct quo_change_result *change)
+{
+    if (change->code == QUO_CHANGE_HISTORY_LOST)
+        return (struct story){.state = QUO_OPERATION_EXPIRED};
+    return (struct story){
+        .state =
+            change->code == QUO_CHANGE_DONE ? QUO_OPERATION_APPLIED : QUO_OPERATION_NOT_APPLIED,
+        .has_code = true,
+        .code = change->code,
+        .changed = change->changed,
+        .has_value = change->has_counter && change->code == QUO_CHANGE_BOUND,
+        .value = change->counter,
+    };
+}
+
+static const char *state_name(enum quo_operation_state state)
+{
+    switch (state) {
+    case QUO_OPERATION_APPLIED:
+        return "applied";
+    case QUO_OPERATION_NOT_APPLIED:
+        return "not-applied";
+    case QUO_OPERATION_IN_FLIGHT:
+        return "in-flight";
+    case QUO_OPERATION_EXPIRED:
+        break;
+    }
+    return "unknown";
+}
+
+static const char *code_name(enum quo_change_code code)
+{
+    return code == QUO_CHANGE_DONE ? "done" : quo_problem_info(quo_declined_problem(code))->slug;
+}
+
+static void tell_story(const struct quo_operation *operation, const struct story *story,
+                       struct quo_answer *ret)
+{
+    char path[QUO_OPERATION_PATH_MAX];
+    struct quo_json_writer writer, *w = &writer;
+
+    quo_json_begin_in(w, ret->document, sizeof ret->document);
+    quo_json_bytes(w, "operation",
+                   quo_slice(path, quo_operation_path(operation->ns->name, operation->key,
+                                                      &operation->id, path)));
+    quo_json_string(w, "state", state_name(story->state));
+    if (story->has_code)
+        quo_json_string(w, "code", code_name(story->code));
+    if (story->state == QUO_OPERATION_APPLIED && !quo_version_is_none(story->changed))
+        quo_json_etag(w, "etag", story->changed);
+    if (story->has_value && operation->numbers_are_text)
+        quo_json_format(w, "value", "%" PRId64, story->value);
+    else if (story->has_value)
+        quo_json_signed(w, "value", story->value);
+    quo_answer_add_json(ret, quo_slice(ret->document, quo_json_finish(w, "\n")));
+}
+
+static void answer_operation(const struct quo_answer_case *of, struct quo_answer *ret)
+{
+    const struct quo_response *response = of->response;
+    bool is_read = of->operation->route == QUO_ROUTE_OPERATION;
+    struct story story;
+
+    if (!is_read && is_undecided(response->change.code)) {
+        quo_answer_declined(of, ret);
+        return;
+    }
+    story = is_read ? tell_read(of) : tell_resolved(&response->change);
+    quo_answer_begin_data(ret, 200, of);
+    tell_story(of->operation, &story, ret);
+}
+
+/* A resolution that found out that nothing can be told any more. */
+static bool is_untold(const struct quo_answer_case *of)
+{
+    return of->operation->route == QUO_ROUTE_RESOLVE &&
+           of->response->verdict == QUO_VERDICT_TIMEOUT &&
+           of->response->change.code == QUO_CHANGE_HISTORY_LOST;
+}
+
+void quo_answer_data(const struct quo_operation *operation, const struct quo_response *response,
+                     const struct quo_map *map, const struct quo_answer_facts *facts,
+                     struct quo_answer *ret)
+{
+    const struct quo_answer_case of = {operation, response, map, facts};
+    bool is_key = operation->route != QUO_ROUTE_OPERATION && operation->route != QUO_ROUTE_RESOLVE;
+
+    switch (response->verdict) {
+    case QUO_VERDICT_FOUND:
+    case QUO_VERDICT_ABSENT:
+        if (operation->route == QUO_ROUTE_COUNTER)
+            answer_counter(&of, ret);
+        else
+            (is_key ? quo_answer_read : answer_operation)(&of, ret);
+        break;
+    case QUO_VERDICT_WRITTEN:
+        if (operation->route == QUO_ROUTE_ADD)
+            answer_added(&of, ret);
+        else
+            (is_key ? quo_answer_written : answer_operation)(&of, ret);
+        break;
+    case QUO_VERDICT_DECLINED:
+        (is_key ? quo_answer_declined : answer_operation)(&of, ret);
+        break;
+    case QUO_VERDICT_UNAVAILABLE:
+    case QUO_VERDICT_TIMEOUT:
+    case QUO_VERDICT_REFUSED:
+    case QUO_VERDICT_UNSATISFIED:
+        (is_untold(&of) ? answer_operation : quo_answer_failure)(&of, ret);
+        break;
+    }
+}

@@ -1,0 +1,171 @@
+/* Parses what is special about counters. Pure, but that the JSON library allocates. */
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proxy/change/counter.h"
+#include "proxy/coordinator/scan.h"
+#include "proxy/http/common/read_json.h"
+#include "proxy/http/keys/keys.h"
+
+static bool check_name(struct quo_wish *wish, struct quo_problem *problem)
+{
+    if (wish->key_len <= QUO_COLLECTION_NAME_MAX) {
+        wish->prefix_len = quo_collection_prefix(quo_slice(wish->key, wish->key_len), wish->prefix);
+        return true;
+    }
+    return QUO_FAIL_FOR_SIZE(
+        problem, wish->key_len, QUO_COLLECTION_NAME_MAX, QUO_PROBLEM_KEY_TOO_LONG,
+        "The counter's name has %zu bytes; at most %u are allowed in kind crdt.", wish->key_len,
+        QUO_COLLECTION_NAME_MAX);
+}
+
+static bool has_meaning(enum quo_level level)
+{
+    return level == QUO_LEVEL_EVENTUAL || level == QUO_LEVEL_QUORUM || level == QUO_LEVEL_ALL;
+}
+
+static enum quo_status resolve_addition(const struct quo_wish *wish, struct quo_consistency *ret,
+                                        char *why, size_t why_size)
+{
+    struct quo_ask ask = wish->ask;
+    struct quo_consistency c;
+
+    if (!ask.has_level && ask.w < 0 && ask.dw < 0) {
+        ask.has_level = true;
+        ask.level = has_meaning(wish->ns->write_level) ? wish->ns->write_level : QUO_LEVEL_QUORUM;
+    }
+    enum quo_status status = quo_consistency_resolve(wish->ns, &ask, true, &c, why, why_size);
+    if (status != QUO_OK)
+        return status;
+    /* Numbers that make a quorum make no more than that. */
+    if (c.level == QUO_LEVEL_STRONG)
+        c.level = QUO_LEVEL_QUORUM;
+    c.strong = false;
+    c.r = 0;
+    *ret = c;
+    return QUO_OK;
+}
+
+static bool resolve(struct quo_wish *wish, struct quo_problem *problem)
+{
+    const struct quo_ask *ask = &wish->ask;
+    char why[256];
+    enum quo_status status;
+
+    if (ask->has_level && !has_meaning(ask->level))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                        "A counter of kind crdt is the sum of what each replica has added. It has "
+                        "no single state, which level %s needs: use eventual, quorum (%u of %u "
+                        "replicas to write, %u to read) or all, or a counter of kind cas or mixed.",
+                        quo_level_name(ask->level), wish->ns->ws, wish->ns->n, wish->ns->rs);
+    status = wish->route == QUO_ROUTE_ADD
+                 ? resolve_addition(wish, &wish->consistency, why, sizeof why)
+                 : quo_scan_resolve(wish->ns, ask, &wish->consistency, why, sizeof why);
+    if (status != QUO_OK)
+        quo_problem_set(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
+    return status == QUO_OK;
+}
+
+static bool refuse(const struct quo_wish *wish, const char *what, struct quo_problem *problem)
+{
+    return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
+                    "The addition has %s, which needs consensus, but the replicas of namespace %s, "
+                    "of kind crdt, add without asking each other. Kinds cas and mixed allow it.",
+                    what, wish->ns->name);
+}
+
+bool quo_counter_check(struct quo_wish *ret, struct quo_problem *problem)
+{
+    if (ret->write.condition != QUO_CONDITION_NONE)
+        return refuse(ret, "a condition", problem);
+    return check_name(ret, problem) && resolve(ret, problem);
+}
+
+bool quo_counter_check_body(const struct quo_wish *wish, struct quo_problem *problem)
+{
+    return !wish->write.has_min && !wish->write.has_max ? true : refuse(wish, "bounds", problem);
+}
+
+#define WANTED "an object like {\"by\": 1, \"min\": 0, \"max\": 100} was expected"
+#define NUMBER_MAX 20u /* characters of "-9223372036854775808" */
+
+struct addition {
+    struct quo_json_reader reader;
+    struct quo_write write;
+    bool has_by;
+    const char *name; /* of the member whose value comes next */
+    int64_t *member;
+};
+
+static bool take_name(struct addition *a, struct quo_slice name)
+{
+    const struct {
+        const char *name;
+        bool *has;
+        int64_t *member;
+    } members[] = {
+        {"by", &a->has_by, &a->write.by},
+        {"min", &a->write.has_min, &a->write.min},
+        {"max", &a->write.has_max, &a->write.max},
+    };
+
+    for (size_t i = 0; i < QUO_COUNT(members); i++) {
+        if (!quo_slice_is(name, members[i].name))
+            continue;
+        if (*members[i].has)
+            return QUO_JSON_FAIL(&a->reader, "the member %s is given twice", QUO_QUOTE(name));
+        *members[i].has = true;
+        a->name = members[i].name;
+        a->member = members[i].member;
+        return true;
+    }
+    return QUO_JSON_FAIL(&a->reader, "there is no member %s; there are by, min, max",
+                         QUO_QUOTE(name));
+}
+
+static bool parse_number(struct quo_slice text, int64_t *ret)
+{
+    char copy[NUMBER_MAX + 1] = "", *end;
+
+    if (text.len > NUMBER_MAX)
+        return false;
+    memcpy(copy, text.data, text.len);
+    errno = 0;
+    *ret = strtoll(copy, &end, 10);
+    return errno == 0 && *end == 0;
+}
+
+/* JavaScript can write a number above 2^53 only as text. */
+static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
+                      struct quo_slice text)
+{
+    struct addition *a = QUO_CONTAINER_OF(reader, struct addition, reader);
+
+    if (part == QUO_JSON_PART_NAME)
+        return take_name(a, text);
+    if (part != QUO_JSON_PART_NUMBER && part != QUO_JSON_PART_TEXT)
+        return QUO_JSON_FAIL(reader, "%s", WANTED);
+    return (part == QUO_JSON_PART_NUMBER ? parse_number : quo_counter_parse)(text, a->member) ||
+           QUO_JSON_FAIL(reader, "%s is %s, and must be a whole number of 64 bits", a->name,
+                         QUO_QUOTE(text));
+}
+
+bool quo_counter_body_parse(struct quo_slice body, struct quo_write *ret,
+                            struct quo_problem *problem)
+{
+    struct addition a = {
+        .reader = {.what = "body", .wanted = WANTED, .take = take_part, .problem = problem},
+        .write = *ret};
+
+    a.write.by = a.write.min = a.write.max = 0;
+    a.write.has_min = a.write.has_max = false;
+    if (!quo_json_body_read(body, &a.reader))
+        return false;
+    if (!a.has_by)
+        return QUO_JSON_FAIL(&a.reader, "%s", "the member by is missing");
+    if (a.write.has_min && a.write.has_max && a.write.min > a.write.max)
+        return QUO_JSON_FAIL(&a.reader, "%s", "min is above max");
+    *ret = a.write;
+    return true;
+}

@@ -1,0 +1,213 @@
+/* Serves keys, counters, and the operations of keys. */
+#include "proxy/http/keys/keys.h"
+
+#include "proxy/collections/sum.h"
+#include "proxy/http/common/session.h"
+#include "proxy/http/server/exchange.h"
+#include "quorate/note.h"
+
+static void answer_key(struct quo_http_exchange *exchange, const struct quo_response *response)
+{
+    struct quo_http *http = exchange->http;
+    const struct quo_operation *operation = &exchange->operation;
+
+    if (!quo_http_exchange_resume(exchange, &response->receipt))
+        return;
+    const bool has_slots = quo_counter_has_slots(operation->ns, operation->route);
+    quo_answer_data(operation, response, http->options.map, quo_http_exchange_facts(exchange),
+                    &http->answer);
+    if (exchange->in_session && !has_slots)
+        quo_session_learn(&exchange->token, exchange->session_key, response);
+    quo_send_answer(exchange, has_slots ? response->receipt.version.hlc : 0);
+}
+
+/* An operation that the record of its key no longer remembers takes a second read, of its note. */
+
+/* In the request's pool, until the note is there. */
+struct asking {
+    struct quo_response response; /* to the read of the key; only the record's past is left of it */
+    uint8_t ring[];
+};
+
+/* Whether the operation that is asked about may be noted, where the record of its key does not show
+ * it (quorate/note.h). */
+static bool may_be_noted(const struct quo_operation *operation, const struct quo_response *response)
+{
+    const bool is_read =
+        response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
+
+    return operation->route == QUO_ROUTE_OPERATION && is_read && !operation->id.is_blind &&
+           quo_change_may_be_noted(&response->record, &operation->id.opid, operation->id.since,
+                                   operation->ns->retention_s);
+}
+
+/* As if the record remembered what the note says. */
+static void take_note(struct asking *asking, const struct quo_operation *operation,
+                      const struct quo_response *response)
+{
+    struct quo_ring_past past = {.ring = quo_slice(NULL, 0)};
+    struct quo_ring_entry entry;
+
+    if (quo_note_decode(&response->record, &operation->id.opid, &entry) == QUO_OK &&
+        quo_ring_append(&past, &entry, operation->ns->retention_s, asking->ring, &past) == QUO_OK)
+        asking->response.record.ring = past.ring;
+}
+
+static void on_note(void *context, const struct quo_response *response)
+{
+    struct quo_http_exchange *exchange = context;
+    struct asking *asking;
+
+    /* With the request goes what it has kept. */
+    if (exchange->request == NULL) {
+        quo_http_exchange_resume(exchange, NULL);
+        return;
+    }
+    asking = exchange->kept;
+    if (response->verdict == QUO_VERDICT_FOUND) {
+        take_note(asking, &exchange->operation, response);
+    } else if (response->verdict == QUO_VERDICT_REFUSED && response->refusal == QUO_BAD_KIND) {
+        /* Replicas of an older release know of no notes: the record is all there is. */
+        asking->response.record.ring = quo_slice(NULL, 0);
+    } else if (response->verdict != QUO_VERDICT_ABSENT) {
+        answer_key(exchange, response);
+        return;
+    }
+    answer_key(exchange, &asking->response);
+}
+
+static uint32_t left_ms(const struct quo_http_exchange *exchange)
+{
+    const uint64_t spent_ms =
+        (quo_mono_us(exchange->http->env) - exchange->started_us) / 1000 + QUO_TIMEOUT_MIN_MS;
+    const uint32_t timeout_ms = exchange->operation.consistency.timeout_ms;
+
+    return spent_ms < timeout_ms ? timeout_ms - (uint32_t)spent_ms : QUO_TIMEOUT_MIN_MS;
+}
+
+/* Reads the note, and answers as if the record showed what that says. */
+static void ask_for_note(struct quo_http_exchange *exchange, const struct quo_response *response)
+{
+    const struct quo_operation *operation = &exchange->operation;
+    const struct quo_ask ask = {.has_level = true,
+                                .level = QUO_LEVEL_QUORUM,
+                                .r = -1,
+                                .w = -1,
+                                .dw = -1,
+                                .timeout_ms = left_ms(exchange)};
+    struct quo_request request = {
+        .type = QUO_REQUEST_GET, .ns = operation->ns, .collection = QUO_COLLECTION_NOTES};
+    uint8_t key[QUO_NOTE_KEY_SIZE];
+    const struct quo_slice ring = response->record.ring;
+    struct asking *asking = quo_http_exchange_alloc(exchange, sizeof *asking + ring.len);
+    struct quo_begun begun = {0};
+    char why[256];
+
+    QUO_INVARIANT(quo_consistency_resolve(operation->ns, &ask, false, &request.consistency, why,
+                                          sizeof why) == QUO_OK);
+    quo_note_key(operation->ns->id, operation->key, &operation->id.opid, key);
+    request.key = quo_slice(key, sizeof key);
+    memcpy(asking->ring, ring.data, ring.len);
+    asking->response = *response;
+    asking->response.record.ring = quo_slice(asking->ring, ring.len);
+    asking->response.record.value = asking->response.record.content_type = quo_slice(NULL, 0);
+    exchange->kept = asking;
+    quo_http_exchange_begun(exchange,
+                            quo_service_submit(exchange->http->options.service, &request, on_note,
+                                               exchange, &begun.ticket),
+                            &begun);
+}
+
+/* Keys */
+
+static void on_answer(void *context, const struct quo_response *response)
+{
+    struct quo_http_exchange *exchange = context;
+
+    if (exchange->request != NULL && may_be_noted(&exchange->operation, response))
+        ask_for_note(exchange, response);
+    else
+        answer_key(exchange, response);
+}
+
+static bool is_news(void *context, const struct quo_response *response)
+{
+    const struct quo_http_exchange *exchange = context;
+
+    /* What was asked went with the request. */
+    return exchange->request == NULL || quo_answer_is_news(&exchange->operation, response);
+}
+
+static enum quo_status submit_key(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                  struct quo_begun *ret)
+{
+    struct quo_service *service = exchange->http->options.service;
+    struct quo_request request = quo_wish_submission(wish, wish->request->body);
+
+    if (exchange->in_session) {
+        quo_session_ask(&exchange->token, exchange->session_key, &request);
+        exchange->operation.consistency = request.consistency;
+    }
+    if (wish->wait_ms == 0)
+        return quo_service_submit(service, &request, on_answer, exchange, &ret->ticket);
+    return quo_service_wait(service, &request, wish->wait_ms, is_news, on_answer, exchange,
+                            &ret->ticket);
+}
+
+/* Counters of kind crdt, which are the sum of their slots */
+
+static void on_sum(void *context, const struct quo_sum_answer *found)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+
+    if (!quo_http_exchange_resume(exchange, &found->response->receipt))
+        return;
+    quo_answer_sum(&exchange->operation, found->response, &found->sum, http->options.map,
+                   quo_http_exchange_facts(exchange), &http->answer);
+    quo_send_answer(exchange, found->newest);
+}
+
+static bool is_other_sum(void *context, const struct quo_sum_answer *found)
+{
+    const struct quo_http_exchange *exchange = context;
+
+    return exchange->request == NULL ||
+           quo_answer_sum_is_news(&exchange->operation, found->response, &found->sum);
+}
+
+static enum quo_status read_sum(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                struct quo_begun *ret)
+{
+    struct quo_service *service = exchange->http->options.service;
+    const struct quo_sum_request request = {
+        .ns = wish->ns,
+        .name = quo_slice(wish->key, wish->key_len),
+        .consistency = wish->consistency,
+    };
+
+    if (wish->wait_ms == 0)
+        return quo_service_sum(service, &request, on_sum, exchange, &ret->job);
+    return quo_service_sum_wait(service, &request, wish->wait_ms, is_other_sum, on_sum, exchange,
+                                &ret->ticket);
+}
+
+static void begin_key(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    const bool is_sum =
+        wish->route == QUO_ROUTE_COUNTER && quo_counter_has_slots(wish->ns, wish->route);
+    struct quo_begun begun = {0};
+
+    if (!quo_http_exchange_admit(exchange))
+        return;
+    /* The answer to a read of a value does not name its key. */
+    if (quo_method_is_write(wish->method) || wish->route == QUO_ROUTE_OPERATION)
+        exchange->operation.key =
+            quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
+    quo_http_exchange_wait(exchange);
+    quo_http_exchange_begun(exchange, (is_sum ? read_sum : submit_key)(exchange, wish, &begun),
+                            &begun);
+}
+
+const struct quo_handler quo_key_handler = {quo_key_parse, begin_key};

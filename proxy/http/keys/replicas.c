@@ -1,0 +1,190 @@
+/* GET /v1/kv/{ns}/{key}/replicas: one question to each replica, and nothing is written back. */
+#include "proxy/http/keys/replicas.h"
+
+#include <stdlib.h>
+
+#include "proxy/coordinator/plan.h"
+#include "proxy/http/server/exchange.h"
+#include "proxy/service/scan/survey.h"
+
+/* A move may change the replicas while they are asked: they say so, and are asked anew. */
+#define ENTRIES_MAX 4u
+
+struct work {
+    struct quo_key_replicas replicas;
+    struct quo_entry entry;
+    uint32_t entries;               /* how many were gone by */
+    uint8_t asked[QUO_MEMBERS_MAX]; /* places in `replicas`, in the order of the survey's nodes */
+    const struct quo_namespace *ns;
+    uint16_t partition;
+    uint64_t deadline_us;
+    size_t key_len;
+    uint8_t key[];
+};
+
+static void finish_exchange(struct quo_http_exchange *exchange)
+{
+    struct quo_http *http = exchange->http;
+    const struct work *work = exchange->work;
+
+    if (!quo_http_exchange_resume(exchange, NULL))
+        return;
+    quo_key_replicas_render(&work->replicas, http->options.map,
+                            quo_service_now_ms(http->options.service), &http->text);
+    quo_send_text(exchange, 200, "application/json");
+}
+
+/* The replicas that the entry names, of which nothing is known yet. */
+static void use_entry(struct work *work, const struct quo_entry *entry, const struct quo_map *map)
+{
+    struct quo_plan plan;
+
+    work->entry = *entry;
+    work->entries++;
+    quo_plan_init(&plan, entry, work->ns);
+    work->replicas = (struct quo_key_replicas){.count = plan.count};
+    for (uint8_t i = 0; i < plan.count; i++) {
+        work->replicas.of[i].replica = plan.replica[i];
+        work->replicas.of[i].node = quo_map_node(map, plan.replica[i]);
+    }
+}
+
+static void ask_all(struct quo_http_exchange *exchange);
+
+/* Asks for the whole record where no replica has shown it: only that says when the value changed.
+ * Returns whether there was something to ask. */
+static bool ask_rest(struct quo_http_exchange *exchange);
+
+static void on_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_http_exchange *exchange = context;
+    struct work *work = exchange->work;
+    struct quo_entry newer = work->entry, entry;
+    struct quo_slice bytes;
+
+    for (uint32_t i = 0; i < count; i++) {
+        quo_key_replicas_hear(&work->replicas, work->asked[i], answers[i].body, answers[i].took_us,
+                              &bytes);
+        if (bytes.len > 0 && quo_entry_decode(bytes, &entry) == QUO_OK && entry.epoch > newer.epoch)
+            newer = entry;
+    }
+    if (newer.epoch > work->entry.epoch && work->entries < ENTRIES_MAX) {
+        use_entry(work, &newer, exchange->http->options.map);
+        ask_all(exchange);
+    } else if (!ask_rest(exchange)) {
+        finish_exchange(exchange);
+    }
+}
+
+/* For how long to wait for answers. If a replica is silent, some time must be left to ask another
+ * one for the whole record. */
+static uint32_t wait_ms(const struct quo_http_exchange *exchange, bool in_full)
+{
+    const struct work *work = exchange->work;
+    const uint64_t now_us = quo_mono_us(exchange->http->env);
+    const uint64_t left_us = now_us < work->deadline_us ? work->deadline_us - now_us : 0;
+
+    return (uint32_t)(((in_full ? left_us : left_us / 4 * 3) + 999) / 1000);
+}
+
+/* Asks the replicas at the `count` places in work->asked. */
+static void ask_replicas(struct quo_http_exchange *exchange, uint32_t count, bool in_full)
+{
+    struct work *work = exchange->work;
+    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_KEY_MAX + QUO_ENTRY_SIZE_MAX + 32];
+    uint32_t nodes[QUO_MEMBERS_MAX];
+    struct quo_begun begun = {0};
+    const struct quo_msg_query message = {
+        .partition = work->partition,
+        .ns = work->ns->id,
+        .kind = (uint8_t)work->ns->kind,
+        .entry = quo_slice(entry, quo_entry_size(&work->entry)),
+        .value_max = in_full ? UINT32_MAX : QUO_INLINE_VALUE_MAX,
+        .key = quo_slice(work->key, work->key_len),
+    };
+    const struct quo_survey_question question = {
+        .type = QUO_MESSAGE_QUERY,
+        .answer_type = QUO_MESSAGE_REPLY,
+        .body = quo_slice(body, quo_msg_query_size(&message)),
+        .node_count = count,
+        .nodes = nodes,
+        .timeout_ms = wait_ms(exchange, in_full),
+    };
+
+    QUO_INVARIANT(question.body.len <= sizeof body);
+    quo_entry_encode(&work->entry, entry);
+    quo_msg_query_encode(&message, body);
+    for (uint32_t i = 0; i < count; i++)
+        nodes[i] = (uint32_t)work->replicas.of[work->asked[i]].node;
+    quo_http_exchange_begun(exchange,
+                            quo_service_survey(exchange->http->options.service, &question,
+                                               on_answers, exchange, &begun.ticket),
+                            &begun);
+}
+
+static void ask_all(struct quo_http_exchange *exchange)
+{
+    struct work *work = exchange->work;
+    uint32_t count = 0;
+
+    for (uint8_t i = 0; i < work->replicas.count; i++) {
+        if (work->replicas.of[i].node >= 0)
+            work->asked[count++] = i;
+    }
+    if (count == 0)
+        finish_exchange(exchange);
+    else
+        ask_replicas(exchange, count, false);
+}
+
+static bool ask_rest(struct quo_http_exchange *exchange)
+{
+    struct work *work = exchange->work;
+    const int unknown = quo_key_replicas_unknown(&work->replicas);
+
+    if (unknown < 0 || quo_mono_us(exchange->http->env) >= work->deadline_us)
+        return false;
+    work->replicas.of[unknown].was_asked_in_full = true;
+    work->asked[0] = (uint8_t)unknown;
+    ask_replicas(exchange, 1, true);
+    return true;
+}
+
+/* Of each replica by itself there is no level. */
+static bool parse_replicas(struct quo_wish *ret, struct quo_problem *problem)
+{
+    struct quo_query_string query;
+
+    return quo_request_find_namespace(ret, problem) && quo_request_parse_key(ret, problem) &&
+           quo_query_parse(ret->target.query, QUO_PARAMETER_BIT(TIMEOUT), &query, problem) &&
+           quo_request_parse_timeout(&query, ret->ns->timeout_ms, ret, problem);
+}
+
+static void begin_replicas(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct quo_http *http = exchange->http;
+    const struct quo_slice key = quo_slice(wish->key, wish->key_len);
+
+    if (!quo_http_exchange_has_room(exchange))
+        return;
+    struct work *work = malloc(sizeof *work + key.len);
+    if (work == NULL) {
+        quo_send_no_memory(exchange);
+        return;
+    }
+    *work = (struct work){
+        .ns = wish->ns,
+        .partition = quo_map_partition(http->options.map, wish->ns->id, key),
+        .deadline_us = exchange->started_us + wish->ask.timeout_ms * UINT64_C(1000),
+        .key_len = key.len,
+    };
+    memcpy(work->key, key.data, key.len);
+    use_entry(work, quo_service_replicas(http->options.service, work->partition),
+              http->options.map);
+    quo_http_exchange_wait(exchange);
+    exchange->work = work;
+    ask_all(exchange);
+}
+
+const struct quo_handler quo_replicas_handler = {parse_replicas, begin_replicas};

@@ -1,0 +1,324 @@
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/change/intent.h"
+#include "proxy/coordinator/query.h"
+#include "proxy/http/common/write_json.h"
+#include "proxy/http/keys/replicas.h"
+#include "proxy/text/digits.h"
+
+enum state {
+    STATE_NEWEST,
+    STATE_DELETED,
+    STATE_EXPIRED,
+    STATE_ABSENT,
+    STATE_OLDER,
+    STATE_REFUSED,
+    STATE_SILENT,
+    STATE_COUNT,
+};
+
+/* In the document; and in its summary, behind the names of several replicas and of one. */
+static const struct {
+    const char *name, *many, *one;
+} states[STATE_COUNT] = {
+    [STATE_NEWEST] = {"newest", "have the newest value", "has the newest value"},
+    [STATE_DELETED] = {"deleted", "have the delete", "has the delete"},
+    [STATE_EXPIRED] = {"expired", "have the value, which has expired",
+                       "has the value, which has expired"},
+    [STATE_ABSENT] = {"absent", "have nothing", "has nothing"},
+    [STATE_OLDER] = {"older", "have something older", "has something older"},
+    [STATE_REFUSED] = {"refused", "refused to say", "refused to say"},
+    [STATE_SILENT] = {"silent", "did not answer", "did not answer"},
+};
+
+/* What they say */
+
+static void learn_holder(struct quo_key_holder *holder, const struct quo_record *record)
+{
+    struct quo_intent intent;
+
+    if (!quo_intent_of(record, &intent))
+        return;
+    holder->of = record->version;
+    holder->id = (struct quo_operation_id){.opid = intent.opid, .since = intent.next.version.hlc};
+    holder->ns = intent.ns;
+    holder->key_len = intent.key.len;
+    memcpy(holder->key, intent.key.data, intent.key.len);
+}
+
+static void learn_record(struct quo_key_replicas *replicas, const struct quo_record *record)
+{
+    if (quo_version_compare(record->version, replicas->holder.of) > 0)
+        learn_holder(&replicas->holder, record);
+    for (uint8_t i = 0; i < replicas->count; i++) {
+        struct quo_key_replica *one = &replicas->of[i];
+        if (!quo_version_equal(one->version, record->version))
+            continue;
+        one->is_known = true;
+        one->flags = record->flags;
+        one->changed = record->changed;
+        one->size = record->value.len;
+        one->expires_ms = quo_record_expires_ms(record);
+    }
+}
+
+/* Two replies may have come in any order: what one has shown is true of the others too. */
+static void learn_of_others(struct quo_key_replicas *replicas, uint8_t i)
+{
+    for (uint8_t k = 0; k < replicas->count; k++) {
+        const struct quo_key_replica *other = &replicas->of[k];
+        if (k == i || !other->is_known ||
+            !quo_version_equal(other->version, replicas->of[i].version))
+            continue;
+        replicas->of[i].is_known = true;
+        replicas->of[i].flags = other->flags;
+        replicas->of[i].changed = other->changed;
+        replicas->of[i].size = other->size;
+        replicas->of[i].expires_ms = other->expires_ms;
+    }
+}
+
+void quo_key_replicas_hear(struct quo_key_replicas *replicas, uint8_t i, struct quo_slice body,
+                           uint64_t took_us, struct quo_slice *ret_entry)
+{
+    struct quo_key_replica *one = &replicas->of[i];
+    struct quo_msg_reply reply;
+    struct quo_record record;
+
+    *ret_entry = quo_slice(NULL, 0);
+    if (!one->is_heard)
+        one->took_us = took_us;
+    if (body.len == 0 || quo_msg_reply_decode(body, &reply) != QUO_OK ||
+        !quo_status_on_wire(reply.status))
+        return;
+    const enum quo_status status = quo_query_judge(&reply);
+    if (status == QUO_WRONG_EPOCH)
+        *ret_entry = reply.entry;
+    /* What it has shown before it goes on to be true of it. */
+    if (status != QUO_OK && one->is_heard)
+        return;
+    one->is_heard = true;
+    one->refusal = status;
+    if (status != QUO_OK)
+        return;
+    one->is_known = false;
+    one->version = reply.version;
+    one->on_disk = (reply.flags & QUO_REPLY_DURABLE) != 0;
+    if ((reply.flags & QUO_REPLY_VALUE) != 0 && quo_record_decode(reply.record, &record) == QUO_OK)
+        learn_record(replicas, &record);
+    else
+        learn_of_others(replicas, i);
+}
+
+static bool shows_record(const struct quo_key_replica *one)
+{
+    return one->is_heard && one->refusal == QUO_OK && !quo_version_is_none(one->version);
+}
+
+int quo_key_replicas_unknown(const struct quo_key_replicas *replicas)
+{
+    for (uint8_t i = 0; i < replicas->count; i++) {
+        const struct quo_key_replica *one = &replicas->of[i];
+        if (shows_record(one) && !one->is_known && !one->was_asked_in_full)
+            return i;
+    }
+    return -1;
+}
+
+/* What that means */
+
+/* A record of consensus that says that nothing ever was. */
+static bool is_nothing(const struct quo_key_replica *one)
+{
+    return !shows_record(one) || (one->is_known && quo_version_is_none(one->changed));
+}
+
+/* The one with the newest record; NULL: none has any. */
+static const struct quo_key_replica *find_newest(const struct quo_key_replicas *replicas)
+{
+    const struct quo_key_replica *newest = NULL;
+
+    for (uint8_t i = 0; i < replicas->count; i++) {
+        const struct quo_key_replica *one = &replicas->of[i];
+        if (shows_record(one) &&
+            (newest == NULL || quo_version_compare(one->version, newest->version) > 0))
+            newest = one;
+    }
+    return newest;
+}
+
+/* A consensus write that changed nothing makes a newer record of the same value. */
+static bool is_same_value(const struct quo_key_replica *a, const struct quo_key_replica *b)
+{
+    return quo_version_equal(a->version, b->version) ||
+           (a->is_known && b->is_known && quo_version_equal(a->changed, b->changed));
+}
+
+static enum state state_of(const struct quo_key_replica *one, const struct quo_key_replica *newest,
+                           uint64_t now_ms)
+{
+    if (!one->is_heard)
+        return STATE_SILENT;
+    if (one->refusal != QUO_OK)
+        return STATE_REFUSED;
+    if (is_nothing(one))
+        return STATE_ABSENT;
+    if (!is_same_value(one, newest))
+        return STATE_OLDER;
+    if (one->is_known && (one->flags & QUO_RECORD_TOMBSTONE) != 0)
+        return STATE_DELETED;
+    if (one->is_known && QUO_MAX(now_ms, quo_version_ms(one->version)) >= one->expires_ms)
+        return STATE_EXPIRED;
+    return STATE_NEWEST;
+}
+
+struct findings {
+    enum state of[QUO_MEMBERS_MAX];
+    uint8_t counts[STATE_COUNT];
+    enum state best; /* of what the newest record says */
+    uint8_t agree;   /* replicas by which a read is answered as by the newest record */
+};
+
+static struct findings judge_replicas(const struct quo_key_replicas *replicas, uint64_t now_ms)
+{
+    const struct quo_key_replica *newest = find_newest(replicas);
+    struct findings ret = {.best = STATE_ABSENT};
+
+    if (newest != NULL)
+        ret.best = state_of(newest, newest, now_ms);
+    for (uint8_t i = 0; i < replicas->count; i++) {
+        ret.of[i] = state_of(&replicas->of[i], newest, now_ms);
+        ret.counts[ret.of[i]]++;
+    }
+    ret.agree = ret.counts[ret.best];
+    if (ret.best == STATE_DELETED || ret.best == STATE_EXPIRED)
+        ret.agree += ret.counts[STATE_ABSENT];
+    return ret;
+}
+
+/* The document */
+
+static const char *name_of(const struct quo_key_replica *one, const struct quo_map *map,
+                           char out[QUO_HEX_TEXT + 1])
+{
+    if (one->node >= 0 && (uint32_t)one->node < map->node_count)
+        return map->nodes[one->node].name;
+    quo_put_hex(out, one->replica);
+    out[QUO_HEX_TEXT] = 0;
+    return out;
+}
+
+/* "; node-2 and node-3 have something older" */
+static void say_others(struct quo_text *sentence, const struct quo_key_replicas *replicas,
+                       const struct findings *found, enum state state, const struct quo_map *map)
+{
+    const uint8_t count = found->counts[state];
+    uint8_t said = 0;
+    char hex[QUO_HEX_TEXT + 1];
+
+    if (count == 0 || state == found->best)
+        return;
+    for (uint8_t i = 0; i < replicas->count; i++) {
+        if (found->of[i] != state)
+            continue;
+        const char *before = said == 0 ? "; " : said + 1 == count ? " and " : ", ";
+        quo_text_add(sentence, "%s%s", before, name_of(&replicas->of[i], map, hex));
+        said++;
+    }
+    quo_text_add(sentence, " %s", count == 1 ? states[state].one : states[state].many);
+}
+
+static void write_summary(struct quo_text *sentence, const struct quo_key_replicas *replicas,
+                          const struct findings *found, const struct quo_map *map)
+{
+    const uint8_t like_best = found->counts[found->best];
+
+    if (like_best == replicas->count)
+        quo_text_add(sentence, "All %u replicas %s", replicas->count, states[found->best].many);
+    else
+        quo_text_add(sentence, "%u of %u replicas %s", like_best, replicas->count,
+                     like_best == 1 ? states[found->best].one : states[found->best].many);
+    for (int state = 0; state < STATE_COUNT; state++)
+        say_others(sentence, replicas, found, (enum state)state, map);
+    quo_text_add(sentence, ".");
+    /* Those who look here mostly ask why they have read something else. */
+    const unsigned others = found->counts[STATE_OLDER] +
+                            (found->best == STATE_NEWEST ? found->counts[STATE_ABSENT] : 0u);
+    if (others > 0)
+        quo_text_add(sentence, " A read at level eventual may show that.");
+}
+
+/* What is known of the value. */
+static void put_value(struct quo_json_writer *w, const struct quo_key_replica *one)
+{
+    if (!one->is_known)
+        return;
+    quo_json_etag(w, "etag", one->changed);
+    quo_json_moment(w, "changed", quo_version_ms(one->changed));
+    if ((one->flags & QUO_RECORD_TOMBSTONE) != 0)
+        return;
+    quo_json_number(w, "size", one->size);
+    quo_json_moment(w, "expires", one->expires_ms);
+}
+
+static void put_replica(struct quo_json_writer *w, const struct quo_map *map,
+                        const struct quo_key_replica *one, enum state state)
+{
+    char text[QUO_HEX_TEXT + 1], ms[32];
+
+    quo_json_object(w, NULL);
+    quo_json_string(w, "node", name_of(one, map, text));
+    quo_json_string(w, "state", states[state].name);
+    if (state == STATE_REFUSED)
+        quo_json_string(w, "reason", quo_status_text(one->refusal));
+    if (one->is_heard && one->refusal == QUO_OK && !is_nothing(one)) {
+        put_value(w, one);
+        quo_json_bool(w, "disk", one->on_disk);
+    }
+    const int len = snprintf(ms, sizeof ms, "%" PRIu64 ".%" PRIu64, one->took_us / 1000,
+                             one->took_us % 1000 / 100);
+    quo_json_raw(w, "ms", quo_slice(ms, (size_t)len));
+    quo_json_end(w);
+}
+
+/* Only what the newest record says counts. */
+static void put_holder(struct quo_json_writer *w, const struct quo_key_replicas *replicas,
+                       const struct quo_map *map)
+{
+    const struct quo_key_holder *holder = &replicas->holder;
+    const struct quo_key_replica *newest = find_newest(replicas);
+    const struct quo_namespace *ns = quo_map_namespace_by_id(map, holder->ns);
+    char path[QUO_OPERATION_PATH_MAX];
+
+    if (newest == NULL || ns == NULL || !quo_version_equal(newest->version, holder->of))
+        return;
+    const size_t len =
+        quo_operation_path(ns->name, quo_slice(holder->key, holder->key_len), &holder->id, path);
+    quo_json_object(w, "held");
+    quo_json_moment(w, "since", holder->id.since >> 16);
+    quo_json_bytes(w, "operation", quo_slice(path, len));
+    quo_json_end(w);
+}
+
+void quo_key_replicas_render(const struct quo_key_replicas *replicas, const struct quo_map *map,
+                             uint64_t now_ms, struct quo_text *text)
+{
+    const struct findings found = judge_replicas(replicas, now_ms);
+    struct quo_json_writer writer, *w = &writer;
+    struct quo_text summary = {0};
+
+    write_summary(&summary, replicas, &found, map);
+    quo_json_begin(w, text);
+    quo_json_number(w, "n", replicas->count);
+    quo_json_number(w, "agree", found.agree);
+    quo_json_string(w, "summary", summary.data);
+    text->failed |= summary.failed;
+    quo_text_free(&summary);
+    put_holder(w, replicas, map);
+    quo_json_list(w, "replicas");
+    for (uint8_t i = 0; i < replicas->count; i++)
+        put_replica(w, map, &replicas->of[i], found.of[i]);
+    quo_json_end(w);
+    quo_json_finish(w, "\n");
+}

@@ -1,0 +1,211 @@
+/* Parses requests for keys, counters, and the operations of keys. Pure. */
+#include "proxy/change/merge_patch.h"
+#include "proxy/http/common/read_json.h"
+#include "proxy/http/keys/keys.h"
+#include "proxy/text/json/text.h"
+
+/* A JSON Patch (RFC 6902), which some clients call application/json, is an array. */
+static bool is_object(struct quo_slice body)
+{
+    const struct quo_slice text = quo_json_text(body);
+    size_t at = 0;
+
+    while (at < text.len && memchr(" \t\r\n", text.data[at], 4) != NULL)
+        at++;
+    return at < text.len && text.data[at] == '{';
+}
+
+static bool check_patch(const struct quo_wish *wish, struct quo_problem *problem)
+{
+    const struct quo_http_header *type = quo_request_header(wish->request, "content-type");
+    char why[256];
+    const bool is_said = type != NULL && quo_is_media_type(type->value, QUO_PATCH_TYPE);
+
+    if (!is_said && !quo_may_be_json(wish->request))
+        return QUO_FAIL(problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
+                        "The Content-Type of a PATCH must be " QUO_PATCH_TYPE ", not %s.",
+                        QUO_QUOTE(type->value));
+    if (!quo_body_check_size(wish->request, "patch", wish->ns, problem))
+        return false;
+    switch (quo_json_check(wish->request->body, why, sizeof why)) {
+    case QUO_OK:
+        if (is_said || is_object(wish->request->body))
+            return true;
+        return QUO_FAIL(problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
+                        "The patch is no JSON object, and would replace the whole value. If that "
+                        "is meant, say Content-Type: " QUO_PATCH_TYPE ", or use PUT.");
+    case QUO_NO_MEMORY:
+        return QUO_FAIL_FOR_MEMORY(problem);
+    default:
+        return quo_json_body_check(wish->request->body, "patch", problem) &&
+               QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "The patch is not JSON: %s", why);
+    }
+}
+
+static bool check_body(struct quo_wish *ret, struct quo_problem *problem)
+{
+    if (!quo_body_check(ret, problem))
+        return false;
+    if (ret->method == QUO_METHOD_PATCH)
+        return check_patch(ret, problem);
+    return ret->method != QUO_METHOD_POST ||
+           (quo_json_size_check(ret->request, ":add", QUO_COUNTER_BODY_MAX, problem) &&
+            quo_counter_body_parse(ret->request->body, &ret->write, problem));
+}
+
+/* The level that is asked for: by name, or as nothing else is said. 0: numbers ask for another one.
+ */
+static int asked_level(const struct quo_wish *wish, bool is_write)
+{
+    const struct quo_ask *ask = &wish->ask;
+
+    if (ask->has_level)
+        return (int)ask->level;
+    if (is_write ? ask->w >= 0 || ask->dw >= 0 : ask->r >= 0)
+        return 0;
+    return (int)(is_write ? wish->ns->write_level : wish->ns->read_level);
+}
+
+/* `decided`: the request makes sense by consensus, or as a strong read, only; it is so unless it
+ * says something else. A write of a session is always allowed to be more. */
+static bool resolve_consistency(struct quo_wish *wish, bool decided, struct quo_problem *problem)
+{
+    bool is_write = quo_method_is_write(wish->method);
+    int level = asked_level(wish, is_write);
+    bool is_raised = decided && is_write && level == QUO_LEVEL_SESSION;
+    struct quo_ask ask = wish->ask;
+    char why[256];
+
+    if (is_raised || (decided && !ask.has_level && level != 0)) {
+        int least = is_write ? QUO_LEVEL_QUORUM : QUO_LEVEL_STRONG;
+
+        ask.has_level = true;
+        ask.level = level >= least ? (enum quo_level)level : QUO_LEVEL_STRONG;
+    }
+    if (quo_consistency_resolve(wish->ns, &ask, is_write, &wish->consistency, why, sizeof why) ==
+        QUO_OK) {
+        if (is_raised)
+            wish->consistency.level = QUO_LEVEL_SESSION;
+        return true;
+    }
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
+}
+
+static bool parse_idempotency(struct quo_wish *ret, struct quo_problem *problem)
+{
+    ret->write.has_opid = quo_request_header(ret->request, "idempotency-key") != NULL;
+    return !ret->write.has_opid || quo_idempotency_parse(ret->request, &ret->write.opid, problem);
+}
+
+static bool check_write(struct quo_wish *wish, struct quo_problem *problem)
+{
+    return quo_kinds_check_write(wish, problem) &&
+           resolve_consistency(
+               wish, quo_kinds_needs_consensus(wish) || wish->ns->kind == QUO_KIND_CAS, problem) &&
+           quo_kinds_check_consistency(wish, problem);
+}
+
+static bool parse_write(struct quo_wish *ret, struct quo_problem *problem)
+{
+    bool has_slots = quo_counter_has_slots(ret->ns, ret->route);
+
+    if (!quo_conditions_parse(ret->request, &ret->write, &ret->has_weak_tag, problem) ||
+        !parse_idempotency(ret, problem))
+        return false;
+    if (has_slots ? !quo_counter_check(ret, problem) : !check_write(ret, problem))
+        return false;
+    if (!quo_kinds_check_fallback(ret, problem))
+        return false;
+    if (!check_body(ret, problem) || (has_slots && !quo_counter_check_body(ret, problem)))
+        return false;
+    ret->prefers_representation = quo_prefers_representation(ret->request);
+    if (ret->write.has_opid)
+        ret->write.digest = quo_idempotency_digest(ret, ret->request->body);
+    return true;
+}
+
+static bool parse_operation(struct quo_slice id, struct quo_wish *ret, struct quo_problem *problem)
+{
+    if (!quo_operation_id_parse(id, &ret->operation))
+        return QUO_FAIL(problem, QUO_PROBLEM_NOT_FOUND,
+                        "%s is not the id of a write, which has 48 digits 0-9a-f, or a v and 32.",
+                        QUO_QUOTE(id));
+    if (ret->write.by != 0 && !quo_opid_is_atomic(&ret->operation.opid))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "This write is no atomic batch: only of these can be said what they came "
+                        "to. Leave out as.");
+    if (!quo_kinds_check_operation(ret, problem) || !resolve_consistency(ret, true, problem))
+        return false;
+    if (!ret->consistency.strong || ret->consistency.fallback != 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                        "What became of a write can be read only at levels strong and all.");
+    ret->write.has_opid = true;
+    ret->write.opid = ret->operation.opid;
+    ret->write.since = ret->operation.since;
+    return true;
+}
+
+/* Whether there is something whose change can be waited for. */
+static bool may_wait(const struct quo_wish *wish)
+{
+    return (wish->route == QUO_ROUTE_KEY || wish->route == QUO_ROUTE_COUNTER) &&
+           !quo_method_is_write(wish->method);
+}
+
+/* What to take for true of an atomic batch, should nobody know what became of it. */
+static bool parse_as(const struct quo_query_string *query, struct quo_wish *ret,
+                     struct quo_problem *problem)
+{
+    if (!quo_query_has(query, QUO_PARAMETER_AS))
+        return true;
+    const struct quo_slice value = query->values[QUO_PARAMETER_AS];
+    if (quo_slice_is(value, "applied"))
+        ret->write.by = 1;
+    else if (quo_slice_is(value, "not-applied"))
+        ret->write.by = -1;
+    else
+        return quo_query_refuse(query, QUO_PARAMETER_AS, "applied or not-applied was expected",
+                                problem);
+    return true;
+}
+
+/* How numbers are to be shown and for how long to wait, besides what is said of consistency. */
+static bool parse_query(struct quo_slice text, struct quo_wish *ret,
+                        struct quo_query_string *ret_query, struct quo_problem *problem)
+{
+    const unsigned numbers = ret->route == QUO_ROUTE_KEY ? 0 : QUO_PARAMETER_BIT(NUMBERS);
+    const unsigned wait = may_wait(ret) ? QUO_PARAMETER_BIT(WAIT) : 0;
+    const unsigned as = ret->route == QUO_ROUTE_RESOLVE ? QUO_PARAMETER_BIT(AS) : 0;
+
+    if (!quo_query_parse(text, QUO_PARAMETERS_OF_ASK | numbers | wait | as, ret_query, problem) ||
+        !parse_as(ret_query, ret, problem))
+        return false;
+    if (quo_query_has(ret_query, QUO_PARAMETER_WAIT) &&
+        !quo_ask_wait_of_query(ret_query, &ret->wait_ms, problem))
+        return false;
+    if (!quo_query_has(ret_query, QUO_PARAMETER_NUMBERS))
+        return true;
+    const struct quo_slice value = ret_query->values[QUO_PARAMETER_NUMBERS];
+    ret->numbers_are_text = quo_slice_is(value, "text");
+    return ret->numbers_are_text ||
+           quo_query_refuse(ret_query, QUO_PARAMETER_NUMBERS, "text was expected", problem);
+}
+
+bool quo_key_parse(struct quo_wish *ret, struct quo_problem *problem)
+{
+    struct quo_query_string query;
+
+    if (!quo_request_find_namespace(ret, problem) || !quo_request_parse_key(ret, problem) ||
+        !parse_query(ret->target.query, ret, &query, problem) ||
+        !quo_request_parse_ask(&query, ret, problem))
+        return false;
+    ret->write.ttl_ms = ret->ask.ttl_ms;
+    if (ret->route == QUO_ROUTE_OPERATION || ret->route == QUO_ROUTE_RESOLVE)
+        return parse_operation(ret->target.captures[2], ret, problem);
+    if (quo_method_is_write(ret->method))
+        return parse_write(ret, problem);
+    if (ret->route == QUO_ROUTE_COUNTER && !quo_kinds_check_counter(ret, problem))
+        return false;
+    return quo_counter_has_slots(ret->ns, ret->route) ? quo_counter_check(ret, problem)
+                                                      : resolve_consistency(ret, false, problem);
+}

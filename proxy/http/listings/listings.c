@@ -1,0 +1,95 @@
+#include "proxy/http/listings/listings.h"
+
+#include "proxy/http/server/exchange.h"
+#include "proxy/listing/names.h"
+
+static void on_answer(void *context, const struct quo_list_answer *list)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+
+    if (!quo_http_exchange_resume(exchange, &list->receipt))
+        return;
+    quo_answer_list(&exchange->operation, list, http->options.map,
+                    quo_http_exchange_facts(exchange), &http->text, &http->answer);
+    quo_send_answer(exchange, list->newest.hlc);
+}
+
+static struct quo_list_request request_of(const struct quo_operation *operation)
+{
+    return (struct quo_list_request){
+        .ns = operation->ns,
+        .prefix = operation->key,
+        .end = operation->partitions.end,
+        .limit = operation->limit,
+        .consistency = operation->consistency,
+    };
+}
+
+/* Of a listing whose order nobody has asked for: nodes of earlier releases know none, so then it
+ * goes partition by partition, in the time that is left. */
+static void on_sorted(void *context, const struct quo_list_answer *list)
+{
+    struct quo_http_exchange *exchange = context;
+    const bool has_failed =
+        list->verdict == QUO_VERDICT_UNAVAILABLE || list->verdict == QUO_VERDICT_REFUSED;
+    const uint64_t elapsed_ms = list->elapsed_us / 1000;
+
+    if (!has_failed || exchange->request == NULL ||
+        elapsed_ms >= exchange->operation.consistency.timeout_ms) {
+        on_answer(context, list);
+        return;
+    }
+    struct quo_list_request request = request_of(&exchange->operation);
+    request.consistency.timeout_ms -= (uint32_t)elapsed_ms;
+    struct quo_begun begun = {0};
+    quo_http_exchange_begun(exchange,
+                            quo_service_list(exchange->http->options.service, &request, 0,
+                                             on_answer, exchange, &begun.job),
+                            &begun);
+}
+
+static bool is_news(void *context, const struct quo_list_answer *list)
+{
+    const struct quo_http_exchange *exchange = context;
+
+    /* What was asked went with the request. */
+    return exchange->request == NULL || quo_answer_list_is_news(&exchange->operation, list);
+}
+
+static enum quo_status start_job(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                                 struct quo_begun *ret)
+{
+    struct quo_service *service = exchange->http->options.service;
+    struct quo_list_request request = request_of(&exchange->operation);
+    const uint32_t value_max =
+        wish->wants_values ? QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX : 0;
+
+    request.collection = wish->listed;
+    request.partition = wish->place.partition;
+    request.after = quo_slice(wish->place.after, wish->place.after_len);
+    if (wish->route != QUO_ROUTE_LIST)
+        return quo_service_names(service, &request, on_answer, exchange, &ret->job);
+    if (!wish->place.is_sorted)
+        return quo_service_list(service, &request, value_max, on_answer, exchange, &ret->job);
+    if (wish->wait_ms > 0)
+        return quo_service_list_wait(service, &request, value_max, wish->wait_ms, is_news,
+                                     on_answer, exchange, &ret->ticket);
+    return quo_service_list_sorted(service, &request, value_max,
+                                   wish->wants_order ? on_answer : on_sorted, exchange, &ret->job);
+}
+
+static void begin_listing(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct quo_begun begun = {0};
+
+    if (!quo_http_exchange_admit(exchange))
+        return;
+    exchange->operation.if_match = quo_slice(NULL, 0); /* which is for writes */
+    exchange->operation.key = quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
+    quo_http_exchange_wait(exchange);
+    quo_http_exchange_begun(exchange, start_job(exchange, wish, &begun), &begun);
+}
+
+const struct quo_handler quo_listing_handler = {quo_listing_parse, begin_listing};

@@ -1,0 +1,197 @@
+#include <stdio.h>
+
+#include "proxy/coordinator/scan.h"
+#include "proxy/http/common/ask.h"
+#include "proxy/http/common/query.h"
+#include "proxy/http/common/wish.h"
+#include "proxy/http/listings/listings.h"
+#include "proxy/text/percent.h"
+
+#define PARAMETERS                                                                                 \
+    (QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(PREFIX) |                \
+     QUO_PARAMETER_BIT(CURSOR) | QUO_PARAMETER_BIT(AFTER) | QUO_PARAMETER_BIT(WAIT))
+#define PARAMETERS_OF_KEYS                                                                         \
+    (QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(VALUES) | QUO_PARAMETER_BIT(PARTITIONS))
+
+/* Which names are listed. Returns false if the namespace has none such. */
+static bool set_listed(struct quo_wish *ret, struct quo_problem *problem)
+{
+    ret->listed = QUO_COLLECTION_NONE;
+    if (ret->route == QUO_ROUTE_LIST)
+        return true;
+    if (ret->route == QUO_ROUTE_COUNTERS) {
+        if (quo_counter_has_slots(ret->ns, ret->route))
+            ret->listed = QUO_COLLECTION_COUNTER;
+        return quo_kinds_check_counter(ret, problem);
+    }
+    ret->listed = quo_route_collection(ret->route);
+    return quo_collection_check_kind(ret, problem);
+}
+
+/* Every write to any collection may bring or take a name, and to see whether it did each name is
+ * looked up: one client that waits would have a busy namespace read all the time. */
+static bool set_wait(const struct quo_query_string *query, struct quo_wish *ret,
+                     struct quo_problem *problem)
+{
+    if (!quo_query_has(query, QUO_PARAMETER_WAIT))
+        return true;
+    if (ret->route == QUO_ROUTE_LIST)
+        return quo_ask_wait_of_query(query, &ret->wait_ms, problem);
+    return QUO_FAIL(
+        problem, QUO_PROBLEM_BAD_QUERY,
+        "A listing of names cannot wait, because any write may change it: repeat it from time to "
+        "time, or write a key for each name and use wait with a listing of these keys.");
+}
+
+static bool set_values(const struct quo_query_string *query, struct quo_wish *ret,
+                       struct quo_problem *problem)
+{
+    const struct quo_slice text = query->values[QUO_PARAMETER_VALUES];
+
+    ret->wants_lines = quo_query_has(query, QUO_PARAMETER_VALUES) && quo_slice_is(text, "lines");
+    ret->wants_values = ret->wants_bytes = ret->wants_lines;
+    return ret->wants_lines ||
+           quo_paging_values(query, &ret->wants_values, &ret->wants_bytes, problem) ||
+           quo_query_refuse(query, QUO_PARAMETER_VALUES, "lines, 1, bytes or 0 was expected",
+                            problem);
+}
+
+/* "0-255", or "7". */
+static bool parse_partitions(struct quo_slice text, uint32_t count, struct quo_list_partitions *ret)
+{
+    const struct quo_slice from = quo_slice_cut(&text, '-');
+    uint64_t first, last;
+
+    if (!quo_query_number(from, &first) ||
+        !quo_query_number(text.data != NULL ? text : from, &last) || first > last || last >= count)
+        return false;
+    *ret = (struct quo_list_partitions){(uint32_t)first, (uint32_t)last + 1};
+    return true;
+}
+
+static bool set_partitions(const struct quo_query_string *query, struct quo_wish *ret,
+                           struct quo_problem *problem)
+{
+    const unsigned sorting =
+        QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(AFTER) | QUO_PARAMETER_BIT(WAIT);
+    const struct quo_slice text = query->values[QUO_PARAMETER_PARTITIONS];
+    char wanted[96];
+
+    ret->partitions = (struct quo_list_partitions){0, 0};
+    if (!quo_query_has(query, QUO_PARAMETER_PARTITIONS))
+        return true;
+    if ((query->given & sorting) != 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "With partitions the keys come in the internal order, but order, after and "
+                        "wait need them sorted: leave out one or the other.");
+    ret->wants_order = false;
+    snprintf(wanted, sizeof wanted, "a number or a range within 0-%u was expected",
+             ret->map->partition_count - 1);
+    return parse_partitions(text, ret->map->partition_count, &ret->partitions) ||
+           quo_query_refuse(query, QUO_PARAMETER_PARTITIONS, wanted, problem);
+}
+
+static bool set_order(const struct quo_query_string *query, struct quo_wish *ret,
+                      struct quo_problem *problem)
+{
+    const struct quo_slice order = query->values[QUO_PARAMETER_ORDER];
+
+    if (quo_query_has(query, QUO_PARAMETER_ORDER) && !quo_slice_is(order, "key"))
+        return quo_query_refuse(query, QUO_PARAMETER_ORDER, "key was expected", problem);
+    if (!set_values(query, ret, problem))
+        return false;
+    ret->wants_order = ret->route != QUO_ROUTE_LIST || ret->wants_values ||
+                       quo_query_has(query, QUO_PARAMETER_ORDER) ||
+                       quo_query_has(query, QUO_PARAMETER_AFTER) ||
+                       quo_query_has(query, QUO_PARAMETER_WAIT);
+    return set_wait(query, ret, problem);
+}
+
+/* A key before the prefix leaves out nothing, and behind one that comes after all of them there is
+ * nothing. */
+static bool set_after(const struct quo_query_string *query, struct quo_wish *ret,
+                      struct quo_problem *problem)
+{
+    const struct quo_slice text = query->values[QUO_PARAMETER_AFTER];
+    struct quo_list_place *place = &ret->place;
+    size_t at = 0;
+
+    if (!quo_query_has(query, QUO_PARAMETER_AFTER))
+        return true;
+    if (quo_percent_decode_form(text, place->after, sizeof place->after, &place->after_len, &at) !=
+        QUO_OK)
+        return quo_query_refuse(query, QUO_PARAMETER_AFTER, "a percent-encoded key was expected",
+                                problem);
+    const size_t shared = QUO_MIN(place->after_len, ret->key_len);
+    const int order = shared == 0 ? 0 : memcmp(place->after, ret->key, shared);
+    if (order > 0)
+        return quo_query_refuse(query, QUO_PARAMETER_AFTER,
+                                "it comes after all keys with the prefix", problem);
+    if (order < 0 || place->after_len < ret->key_len)
+        place->after_len = 0;
+    return true;
+}
+
+static bool refuse_cursor(const char *why, struct quo_problem *problem)
+{
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_CURSOR, "%s", why);
+}
+
+static bool find_place(const struct quo_query_string *query, struct quo_wish *ret,
+                       struct quo_problem *problem)
+{
+    const struct quo_list_scope scope = {ret->map, quo_collection_ns(ret->ns->id, ret->listed),
+                                         quo_slice(ret->key, ret->key_len)};
+    const struct quo_slice cursor = quo_query_has(query, QUO_PARAMETER_CURSOR)
+                                        ? query->values[QUO_PARAMETER_CURSOR]
+                                        : quo_slice(NULL, 0);
+    const struct quo_list_partitions range = ret->partitions;
+
+    ret->place.is_sorted = ret->wants_order || (ret->key_len > 0 && range.end == 0);
+    ret->place.partition = (uint16_t)range.first;
+    ret->place.after_len = 0;
+    if (cursor.len == 0)
+        return set_after(query, ret, problem);
+    if (quo_query_has(query, QUO_PARAMETER_AFTER))
+        return refuse_cursor(
+            "cursor and after both say where the page begins: leave one of them out.", problem);
+    if (!quo_list_cursor_parse(&scope, cursor, &ret->place))
+        return refuse_cursor("The cursor is damaged, or of another namespace or prefix.", problem);
+    if (ret->wants_order && !ret->place.is_sorted)
+        return refuse_cursor("The cursor is of a listing without order=key.", problem);
+    if (range.end != 0 && (ret->place.is_sorted || ret->place.partition < range.first ||
+                           ret->place.partition >= range.end))
+        return refuse_cursor("The cursor is of a listing of other partitions.", problem);
+    ret->wants_order = ret->place.is_sorted;
+    return true;
+}
+
+/* Of a name longer than any there is, nothing but its beginning matters. */
+static bool fit_names(struct quo_wish *ret, struct quo_problem *problem)
+{
+    if (ret->listed == QUO_COLLECTION_NONE)
+        return true;
+    ret->place.after_len = QUO_MIN(ret->place.after_len, QUO_COLLECTION_NAME_MAX);
+    if (ret->key_len <= QUO_COLLECTION_NAME_MAX)
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                    "The prefix has %zu bytes; names have at most %u.", ret->key_len,
+                    QUO_COLLECTION_NAME_MAX);
+}
+
+bool quo_listing_parse(struct quo_wish *ret, struct quo_problem *problem)
+{
+    struct quo_paging paging;
+    struct quo_query_string query;
+    const unsigned of_keys = ret->route == QUO_ROUTE_LIST ? PARAMETERS_OF_KEYS : 0;
+    if (!quo_request_find_namespace(ret, problem) || !set_listed(ret, problem) ||
+        !quo_query_parse(ret->target.query, PARAMETERS | of_keys, &query, problem) ||
+        !quo_paging_of_query(&query, &paging, problem) || !set_order(&query, ret, problem) ||
+        !set_partitions(&query, ret, problem) || !quo_request_parse_ask(&query, ret, problem))
+        return false;
+    ret->limit = paging.limit;
+    ret->key_len = paging.prefix_len;
+    memcpy(ret->key, paging.prefix, paging.prefix_len);
+    return quo_request_resolve_scan(ret, problem) && find_place(&query, ret, problem) &&
+           fit_names(ret, problem);
+}

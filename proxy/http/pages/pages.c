@@ -1,0 +1,169 @@
+/* What the proxy says of itself: the index, health, metrics, and the pages that answers link to. */
+#include "proxy/http/health/health.h"
+#include "proxy/http/pages/files.h"
+#include "proxy/http/server/exchange.h"
+
+#define PAGE_MAX 8192u
+#define PLAIN "text/plain; charset=utf-8"
+
+/* Only browsers name this type; others take anything, or nothing in particular. */
+static bool parse_index(struct quo_wish *ret, struct quo_problem *problem)
+{
+    static const char type[] = "text/html";
+    const struct quo_http_header *accept = quo_request_header(ret->request, "accept");
+
+    (void)problem;
+    ret->wants_page = accept != NULL &&
+                      memmem(accept->value.data, accept->value.len, type, sizeof type - 1) != NULL;
+    return true;
+}
+
+static void show_index(struct quo_http_exchange *exchange)
+{
+    struct quo_http *http = exchange->http;
+    char page[PAGE_MAX], policy[QUO_PAGE_POLICY_MAX];
+
+    if (http->wish.wants_page && quo_page_policy(policy))
+        quo_answer_index(quo_page(), policy, quo_http_exchange_facts(exchange), &http->answer);
+    else
+        quo_answer_index(quo_slice(page, quo_routes_page(page, sizeof page)), NULL,
+                         quo_http_exchange_facts(exchange), &http->answer);
+    quo_send_answer(exchange, 0);
+}
+
+static void show_page(struct quo_http_exchange *exchange, const char *type, struct quo_slice page)
+{
+    quo_answer_page(200, type, page, quo_http_exchange_facts(exchange), &exchange->http->answer);
+    quo_send_answer(exchange, 0);
+}
+
+static void show_openapi(struct quo_http_exchange *exchange)
+{
+    show_page(exchange, "application/yaml", quo_openapi());
+}
+
+static void show_life(struct quo_http_exchange *exchange)
+{
+    show_page(exchange, PLAIN, quo_slice_of("alive\n"));
+}
+
+/* Somebody was told "ready", perhaps one who will be told when it is not so any more. */
+static void note_watcher(struct quo_http *http)
+{
+    struct quo_http_shared *shared = http->options.shared;
+    const uint64_t now_us = quo_mono_us(http->env);
+    const uint64_t before_us = atomic_exchange(&shared->ready_us, now_us);
+
+    if (before_us != 0 && now_us - before_us < QUO_HTTP_WATCH_US)
+        atomic_store(&shared->watched_us, now_us);
+}
+
+/* A proxy that has just started reaches one node after the other. */
+static bool is_connecting(struct quo_http *http)
+{
+    struct quo_http_shared *shared = http->options.shared;
+
+    if (quo_http_lacking(http->options.sources) == 0)
+        atomic_store(&shared->complete, true);
+    return !atomic_load(&shared->complete) &&
+           quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US;
+}
+
+static bool parse_ready(struct quo_wish *ret, struct quo_problem *problem)
+{
+    struct quo_query_string query;
+
+    return quo_query_parse_one(ret->target.query, QUO_PARAMETER_QUORUM, &query, problem) &&
+           quo_query_switch(&query, QUO_PARAMETER_QUORUM, &ret->needs_quorum, problem);
+}
+
+static void show_readiness(struct quo_http_exchange *exchange)
+{
+    struct quo_http *http = exchange->http;
+    struct quo_text *text = &http->text;
+    bool ready = false;
+
+    quo_http_look(http);
+    if (atomic_load(&http->options.shared->stopping))
+        quo_text_add(text, "not ready: stopping\n");
+    else if (quo_http_lacking(http->options.sources) == 0 && !quo_http_knows_map(http) &&
+             quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US)
+        quo_text_add(text, "not ready: asking the nodes for their cluster map\n");
+    else
+        ready = quo_http_readiness(http->options.sources, http->options.map,
+                                   http->wish.needs_quorum || is_connecting(http),
+                                   http->access == NULL, http->env, text);
+    if (ready)
+        note_watcher(http);
+    quo_send_text(exchange, ready ? 200 : 503, PLAIN);
+}
+
+static void refuse_name(struct quo_http_exchange *exchange, const char *what)
+{
+    struct quo_problem problem;
+
+    quo_problem_set(&problem, QUO_PROBLEM_NOT_FOUND, "There is no %s %s.", what,
+                    QUO_QUOTE(exchange->http->wish.target.captures[0]));
+    quo_send_problem(exchange, &problem);
+}
+
+static void show_problem(struct quo_http_exchange *exchange)
+{
+    const enum quo_problem_type type = quo_problem_by_slug(exchange->http->wish.target.captures[0]);
+    char page[PAGE_MAX];
+
+    if (type != QUO_PROBLEM_NONE)
+        show_page(exchange, PLAIN, quo_slice(page, quo_problem_page(type, page, sizeof page)));
+    else
+        refuse_name(exchange, "problem");
+}
+
+static const char relation_page[] =
+    "operation\n\n"
+    "The write that was answered with this link. GET tells what became of it: applied, "
+    "not-applied,\n"
+    "in-flight (it has not taken effect and may yet) or unknown (nothing can be told any more).\n"
+    "POST to the same path with :resolve behind it has it decided: it took effect, or it never "
+    "will.\n";
+
+static void show_relation(struct quo_http_exchange *exchange)
+{
+    if (quo_slice_is(exchange->http->wish.target.captures[0], "operation"))
+        show_page(exchange, PLAIN, quo_slice_of(relation_page));
+    else
+        refuse_name(exchange, "relation");
+}
+
+static void add_state(struct quo_cluster_state *state, struct quo_text *text)
+{
+    static const char name[] = "quo_cluster_state_unavailable_seconds";
+    struct quo_state_trouble trouble;
+
+    if (state->service == NULL)
+        return;
+    state->ops->describe_trouble(state, &trouble);
+    quo_metric_head(text, name, "gauge",
+                    "For how long etcd has not served this proxy, or has taken no changes of the "
+                    "cluster, which wait for it; 0: it does both.");
+    quo_metric_value(text, name, "", (trouble.us + 999999) / 1000000);
+}
+
+static void show_metrics(struct quo_http_exchange *exchange)
+{
+    struct quo_http *http = exchange->http;
+
+    quo_http_exposition(http->options.sources, http->options.map, http->env, &http->text);
+    quo_node_gauges_exposition(&http->options.shared->gauges, http->options.map, &http->text);
+    add_state(http->options.updates->state, &http->text);
+    if (http->access != NULL)
+        quo_http_access_exposition(http->options.sources, http->access, &http->text);
+    quo_send_text(exchange, 200, "text/plain; version=0.0.4; charset=utf-8");
+}
+
+const struct quo_handler quo_index_handler = {parse_index, show_index};
+const struct quo_handler quo_openapi_handler = {NULL, show_openapi};
+const struct quo_handler quo_live_handler = {NULL, show_life};
+const struct quo_handler quo_ready_handler = {parse_ready, show_readiness};
+const struct quo_handler quo_metrics_handler = {NULL, show_metrics};
+const struct quo_handler quo_problem_handler = {NULL, show_problem};
+const struct quo_handler quo_relation_handler = {NULL, show_relation};

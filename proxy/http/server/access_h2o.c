@@ -1,0 +1,440 @@
+/* Who sends a request, and whether he may have what it asks for. */
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "proxy/http/server/server_h2o.h"
+#include "proxy/http/syntax/headers.h"
+#include "proxy/text/percent.h"
+#include "quorate/log.h"
+#include "quorate/sha256.h"
+
+#define FIELD_MAX (QUO_BEARER_MAX + 16u)
+/* Kept out of what every request runs through, which is slower with their variables. */
+#define RARE __attribute__((noinline))
+
+/* Of a connection: who has sent its last request that was not refused, and by what field. */
+struct quo_credential {
+    struct quo_caller caller;
+    size_t len; /* of the field; 0: there was none */
+    uint8_t field[FIELD_MAX];
+};
+
+/* What a request wants to do. */
+struct want {
+    enum quo_route_access access;
+    enum quo_right right;
+    struct quo_slice ns;  /* DATA */
+    struct quo_slice key; /* DATA, if `has_key` */
+    bool has_key;
+};
+
+/* Who */
+
+/* The field Authorization, and how many there are. */
+static struct quo_slice find_field(const struct quo_http_request *input, size_t *ret_count)
+{
+    static const char name[] = "authorization";
+    struct quo_slice ret = {NULL, 0};
+    size_t count = 0;
+
+    for (size_t i = 0; i < input->header_count; i++) {
+        const struct quo_http_header *header = &input->headers[i];
+
+        if (header->name.len != sizeof name - 1 ||
+            memcmp(header->name.data, name, sizeof name - 1) != 0)
+            continue;
+        ret = header->value;
+        count++;
+    }
+    *ret_count = count;
+    return ret;
+}
+
+typedef uint64_t pair __attribute__((vector_size(16)));
+
+static inline pair difference(const uint8_t *a, const uint8_t *b)
+{
+    pair x, y;
+
+    memcpy(&x, a, sizeof x);
+    memcpy(&y, b, sizeof y);
+    return x ^ y;
+}
+
+/* Takes as long for any two of the same length: whoever shares a connection with others, behind a
+ * balancer, must not find out their tokens by it. */
+static inline bool is_same(const uint8_t *a, const uint8_t *b, size_t len)
+{
+    if (len < sizeof(pair))
+        return len == 0; /* no token is so short */
+    const size_t last = len - sizeof(pair);
+    pair all = difference(a + last, b + last);
+    for (size_t i = 0; i < last; i += sizeof(pair))
+        all |= difference(a + i, b + i);
+    return (all[0] | all[1]) == 0;
+}
+
+static enum quo_refusal find_identity(const struct quo_connection *connection,
+                                      struct quo_caller *caller)
+{
+    const struct quo_http *http = connection->http;
+    struct quo_shown shown = {.sha256 = caller->has_token ? caller->sha256 : NULL};
+    enum quo_refusal refusal;
+
+    quo_secure_show(connection, &shown);
+    refusal = quo_access_identify(http->access, &shown, &caller->who);
+    if (refusal == QUO_REFUSAL_NONE)
+        caller->table = http->server->access_table;
+    return refusal;
+}
+
+/* Of a request that does not come with what the last one of its connection came with. */
+RARE static enum quo_refusal identify_anew(struct quo_connection *connection,
+                                           struct quo_slice field, size_t field_count)
+{
+    struct quo_credential *credential = connection->credential;
+    struct quo_caller caller = {.has_token = field_count > 0};
+    struct quo_slice token;
+    enum quo_refusal refusal;
+
+    if (field_count > 1 || (caller.has_token && !quo_authorization_token(field, &token)))
+        return QUO_REFUSAL_MALFORMED;
+    if (caller.has_token && !quo_sha256(token, caller.sha256))
+        return QUO_REFUSAL_TOKEN;
+    refusal = find_identity(connection, &caller);
+    if (refusal != QUO_REFUSAL_NONE)
+        return refusal;
+    credential->caller = caller;
+    credential->len = QUO_MIN(field.len, FIELD_MAX);
+    if (field.len <= FIELD_MAX && field.len > 0)
+        memcpy(credential->field, field.data, field.len);
+    else if (field.len > 0)
+        credential->caller.table = 0; /* many spaces before the token: look again next time */
+    return QUO_REFUSAL_NONE;
+}
+
+static enum quo_refusal identify(struct quo_connection *connection,
+                                 const struct quo_http_request *input,
+                                 const struct quo_identity **ret)
+{
+    struct quo_credential *credential = connection->credential;
+    size_t count;
+    const struct quo_slice field = find_field(input, &count);
+    enum quo_refusal refusal = QUO_REFUSAL_NONE;
+
+    if (credential == NULL) {
+        credential = connection->credential = h2o_mem_alloc(sizeof *credential);
+        *credential = (struct quo_credential){.len = 0};
+    }
+    if (credential->caller.table != connection->http->server->access_table ||
+        count != (size_t)credential->caller.has_token || field.len != credential->len ||
+        !is_same(field.data, credential->field, field.len))
+        refusal = identify_anew(connection, field, count);
+    if (refusal == QUO_REFUSAL_NONE)
+        *ret = credential->caller.who;
+    return refusal;
+}
+
+static bool is_line(const struct quo_http_exchange *exchange)
+{
+    return exchange->line != NULL || exchange->reads_lines;
+}
+
+/* Lines are sent by who has sent the batch, with the rights that he has at the moment. */
+static enum quo_refusal identify_line(struct quo_http_exchange *exchange,
+                                      const struct quo_identity **ret)
+{
+    struct quo_caller *caller = &exchange->caller;
+    enum quo_refusal refusal = QUO_REFUSAL_NONE;
+
+    if (caller->table != exchange->http->server->access_table)
+        refusal = find_identity(exchange->connection, caller);
+    if (refusal == QUO_REFUSAL_NONE)
+        *ret = caller->who;
+    return refusal;
+}
+
+/* What */
+
+static enum quo_right right_of(enum quo_route_access access, enum quo_method method)
+{
+    const bool reads = method == QUO_METHOD_GET || method == QUO_METHOD_HEAD;
+
+    if (access == QUO_ROUTE_IS_CLUSTER)
+        return reads ? QUO_RIGHT_WATCH : QUO_RIGHT_OPERATE;
+    return reads ? QUO_RIGHT_READ : QUO_RIGHT_WRITE;
+}
+
+static struct want want_of_wish(const struct quo_wish *wish)
+{
+    struct want ret = {.access = QUO_ROUTE_IS_OPEN};
+
+    if (wish->method == QUO_METHOD_OPTIONS)
+        return ret;
+    ret.access = quo_route_access(wish->route);
+    ret.right = right_of(ret.access, wish->method);
+    if (ret.access == QUO_ROUTE_IS_DATA) {
+        ret.ns = wish->target.captures[0];
+        ret.key = quo_slice(wish->key, wish->key_len);
+        ret.has_key = true;
+    }
+    return ret;
+}
+
+/* Of a request that was not understood, and of whose wish nothing can be relied on: what is wrong
+ * with it may tell of its namespace. The key counts if it can be read; it is written to `key`. */
+RARE static struct want want_of_target(const struct quo_http_request *input,
+                                       uint8_t key[QUO_KEY_MAX])
+{
+    const struct quo_target target = quo_route_find(input->target);
+    const enum quo_method method = quo_method_parse(input->method);
+    struct want ret = {.access = QUO_ROUTE_IS_OPEN};
+
+    if (target.route == QUO_ROUTE_NONE || method == QUO_METHOD_OPTIONS)
+        return ret;
+    ret.access = quo_route_access(target.route);
+    ret.right = right_of(ret.access, method);
+    ret.ns = target.captures[0];
+    if (ret.access == QUO_ROUTE_IS_DATA && quo_route_has_key(target.route)) {
+        size_t len, at;
+
+        ret.has_key = quo_percent_decode(target.captures[1], key, QUO_KEY_MAX, &len, &at) == QUO_OK;
+        ret.key = quo_slice(key, ret.has_key ? len : 0);
+    }
+    return ret;
+}
+
+static bool has_right(const struct quo_identity *who, const struct want *want)
+{
+    switch (want->access) {
+    case QUO_ROUTE_IS_OPEN:
+    case QUO_ROUTE_IS_KNOWN:
+        return true;
+    case QUO_ROUTE_IS_DATA:
+        return quo_identity_may(who, want->right, want->ns, want->has_key, want->key);
+    case QUO_ROUTE_IS_CLUSTER:
+        return quo_identity_has(who, want->right);
+    }
+    QUO_UNREACHABLE();
+}
+
+/* Refusals */
+
+static const char *name_of(enum quo_right right)
+{
+    switch (right) {
+    case QUO_RIGHT_READ:
+        return "read";
+    case QUO_RIGHT_WRITE:
+        return "write";
+    case QUO_RIGHT_WATCH:
+        return "watch";
+    case QUO_RIGHT_OPERATE:
+        return "operate";
+    }
+    QUO_UNREACHABLE();
+}
+
+#define CHALLENGE "Bearer realm=\"quorate\""
+#define LACKS(scope) CHALLENGE ", error=\"insufficient_scope\", scope=\"" scope "\""
+
+static const char *challenge_for(enum quo_right right)
+{
+    switch (right) {
+    case QUO_RIGHT_READ:
+        return LACKS("read");
+    case QUO_RIGHT_WRITE:
+        return LACKS("write");
+    case QUO_RIGHT_WATCH:
+        return LACKS("watch");
+    case QUO_RIGHT_OPERATE:
+        return LACKS("operate");
+    }
+    QUO_UNREACHABLE();
+}
+
+/* `"default" at "cart"`, with text from outside made printable. */
+#define WHAT_MAX (2 * QUO_PROBLEM_QUOTE_MAX + 16u)
+static const char *describe_want(const struct want *want, char out[WHAT_MAX])
+{
+    char ns[QUO_PROBLEM_QUOTE_MAX], key[QUO_PROBLEM_QUOTE_MAX];
+
+    quo_problem_quote(want->ns, ns);
+    if (want->access != QUO_ROUTE_IS_DATA)
+        snprintf(out, WHAT_MAX, "the cluster");
+    else if (!want->has_key)
+        snprintf(out, WHAT_MAX, "%s", ns);
+    else if (want->key.len == 0) /* a listing without a prefix */
+        snprintf(out, WHAT_MAX, "all of %s", ns);
+    else
+        snprintf(out, WHAT_MAX, "%s at %s", ns, quo_problem_quote(want->key, key));
+    return out;
+}
+
+static void describe_lack(const struct quo_identity *who, bool is_anyone, const struct want *want,
+                          struct quo_problem *problem)
+{
+    const char *right = name_of(want->right);
+    char what[WHAT_MAX], rights[256];
+
+    describe_want(want, what);
+    quo_identity_describe(who, rights, sizeof rights);
+    if (is_anyone) {
+        quo_problem_set(
+            problem, QUO_PROBLEM_UNAUTHENTICATED,
+            "To %s %s, send the header Authorization: Bearer TOKEN. Rights without a token: %s.",
+            right, what, rights);
+        problem->challenge = CHALLENGE;
+        return;
+    }
+    quo_problem_set(problem, QUO_PROBLEM_FORBIDDEN, "%s may not %s %s. Its rights: %s.", who->name,
+                    right, what, rights);
+    problem->challenge = challenge_for(want->right);
+}
+
+static void describe_certificate(const struct quo_connection *connection,
+                                 struct quo_problem *problem)
+{
+    char text[256];
+
+    quo_problem_set(problem, QUO_PROBLEM_UNAUTHENTICATED, "%s",
+                    quo_secure_fault(connection, text, sizeof text));
+}
+
+static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_refusal refusal,
+                             const struct quo_identity *who, const struct want *want,
+                             struct quo_problem *problem)
+{
+    switch (refusal) {
+    case QUO_REFUSAL_NOTHING_SHOWN:
+        quo_problem_set(problem, QUO_PROBLEM_UNAUTHENTICATED,
+                        "The request has no header Authorization: Bearer TOKEN.");
+        problem->challenge = CHALLENGE;
+        return;
+    case QUO_REFUSAL_MALFORMED:
+        quo_problem_set(problem, QUO_PROBLEM_UNAUTHENTICATED,
+                        "Authorization has to be given once, as the word Bearer and a token of %u "
+                        "to %u letters, digits and -._~+/=.",
+                        QUO_BEARER_MIN, QUO_BEARER_MAX);
+        break;
+    case QUO_REFUSAL_TOKEN:
+        quo_problem_set(problem, QUO_PROBLEM_UNAUTHENTICATED, "No identity has this token.");
+        break;
+    case QUO_REFUSAL_CERTIFICATE:
+        describe_certificate(exchange->connection, problem);
+        break;
+    case QUO_REFUSAL_NO_RIGHT:
+        describe_lack(who, who == exchange->http->access->anyone, want, problem);
+        return;
+    case QUO_REFUSAL_RATE:
+        quo_problem_set(problem, QUO_PROBLEM_RATE_EXCEEDED,
+                        "%s may send %u requests a second to this proxy.", who->name, who->rate);
+        return;
+    case QUO_REFUSAL_NONE:
+    case QUO_REFUSAL_COUNT:
+        QUO_UNREACHABLE();
+    }
+    problem->challenge = CHALLENGE ", error=\"invalid_token\"";
+}
+
+static void log_refusal(const struct quo_http_exchange *exchange,
+                        const struct quo_http_request *input, enum quo_refusal refusal,
+                        const struct quo_identity *who, const struct want *want)
+{
+    struct quo_http *http = exchange->http;
+    char from[QUO_FROM_MAX], method[32], ns[2 * QUO_NAME_MAX];
+
+    if (!quo_log_gate_opens(&http->server->refusal_log, quo_mono_us(http->env)))
+        return;
+    quo_log(QUO_LOG_WARN, "access.refused",
+            "identity=%s from=%s method=%s namespace=%s why=%s suppressed=%" PRIu64
+            " do=\"nothing if that is right; else change the access file, and send SIGHUP\"",
+            who != NULL ? who->name : "-", quo_connection_from(exchange->connection, from),
+            quo_log_quote(input->method, method, sizeof method),
+            want->access == QUO_ROUTE_IS_DATA ? quo_log_quote(want->ns, ns, sizeof ns) : "-",
+            quo_refusal_name(refusal), http->server->refusal_log.left_out);
+}
+
+/* Interface */
+
+static struct want want_of(struct quo_http *http, const struct quo_http_request *input,
+                           const struct quo_wish *wish)
+{
+    return wish != NULL ? want_of_wish(wish) : want_of_target(input, http->wish.key);
+}
+
+static enum quo_refusal judge_request(struct quo_http_exchange *exchange,
+                                      const struct quo_http_request *input, const struct want *want)
+{
+    struct quo_http *http = exchange->http;
+    const enum quo_refusal refusal = is_line(exchange)
+                                         ? identify_line(exchange, &http->who)
+                                         : identify(exchange->connection, input, &http->who);
+    const struct quo_identity *who = http->who;
+
+    if (refusal != QUO_REFUSAL_NONE)
+        return refusal;
+    atomic_fetch_add_explicit(&who->meter->requests, 1, memory_order_relaxed);
+    if (!has_right(who, want))
+        return QUO_REFUSAL_NO_RIGHT;
+    if (who->rate != 0 && !quo_rate_take(&who->meter->due_ns, who->rate, exchange->started_us))
+        return QUO_REFUSAL_RATE;
+    return QUO_REFUSAL_NONE;
+}
+
+RARE static void explain_refusal(struct quo_http_exchange *exchange,
+                                 const struct quo_http_request *input, const struct quo_wish *wish,
+                                 enum quo_refusal refusal, struct quo_problem *problem)
+{
+    struct quo_http *http = exchange->http;
+    const struct want want = want_of(http, input, wish);
+
+    quo_count(&http->stats.refusals[refusal], 1);
+    describe_refusal(exchange, refusal, http->who, &want, problem);
+    log_refusal(exchange, input, refusal, http->who, &want);
+}
+
+bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http_request *input,
+                       const struct quo_wish *wish, struct quo_problem *problem)
+{
+    struct quo_http *http = exchange->http;
+    const struct want want = want_of(http, input, wish);
+    enum quo_refusal refusal;
+
+    http->who = NULL;
+    if (want.access == QUO_ROUTE_IS_OPEN)
+        return true;
+    refusal = judge_request(exchange, input, &want);
+    if (quo_http_logs_requests(http) && http->who != NULL && !is_line(exchange))
+        exchange->identity = quo_http_exchange_keep(exchange, quo_slice_of(http->who->name));
+    if (refusal != QUO_REFUSAL_NONE) {
+        explain_refusal(exchange, input, wish, refusal, problem);
+        return false;
+    }
+    if (want.access == QUO_ROUTE_IS_KNOWN && !is_line(exchange))
+        exchange->caller = exchange->connection->credential->caller;
+    return true;
+}
+
+void quo_access_look_again(struct quo_http *http)
+{
+    http->server->access_table++;
+    http->who = NULL;
+    /* Whoever waits may have lost his right, and shows it when he asks again. */
+    quo_service_end_waits(http->options.service);
+}
+
+void quo_http_set_access(struct quo_http *http, const struct quo_access *access)
+{
+    QUO_REQUIRE(http->access != NULL && access != NULL);
+    http->access = access;
+    quo_access_look_again(http);
+}
+
+void quo_credential_free(struct quo_connection *connection)
+{
+    if (connection->credential == NULL)
+        return;
+    explicit_bzero(connection->credential, sizeof *connection->credential);
+    free(connection->credential);
+}

@@ -1,0 +1,283 @@
+/* What all connections have in common: their beginning, their time limits, their end. */
+#include <linux/tcp.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+
+#include "proxy/http/server/server_h2o.h"
+#include "quorate/log.h"
+
+#define PREFACE_START "PRI" /* of HTTP/2; no HTTP/1 method is called so */
+#define PREFACE_START_LEN 3u
+/* While stopping: how long a client may neither send the rest of a request nor take an answer. */
+#define PATIENCE_STOPPING_US 1000000u
+
+struct quo_connection *quo_connection_of_socket(h2o_socket_t *socket)
+{
+    return socket->on_close.data;
+}
+
+struct quo_connection *quo_connection_of(h2o_req_t *request)
+{
+    return quo_connection_of_socket(request->conn->callbacks->get_socket(request->conn));
+}
+
+static void on_close(void *data)
+{
+    struct quo_connection *connection = data;
+    struct quo_http *http = connection->http;
+
+    if (connection->ret_closed != NULL)
+        *connection->ret_closed = true;
+    quo_http_exchange_disown(connection);
+    h2o_linklist_unlink(&connection->link);
+    if (h2o_linklist_is_linked(&connection->attended))
+        h2o_linklist_unlink(&connection->attended);
+    quo_count(&http->stats.closed, 1);
+    if (connection->guard != NULL)
+        http->server->body_bytes -= quo_guard_held(connection->guard);
+    quo_http_release(http, connection->held);
+    free(connection->guard);
+    quo_credential_free(connection);
+    quo_secure_free(connection);
+    if (connection->kept_fd >= 0)
+        quo_linger_begin(http, connection->kept_fd);
+    quo_room_leave(connection);
+    free(connection);
+}
+
+const char *quo_connection_from(const struct quo_connection *connection, char out[QUO_FROM_MAX])
+{
+    struct sockaddr_storage address;
+    struct sockaddr *at = (struct sockaddr *)&address;
+    char host[NI_MAXHOST] = "?";
+
+    _Static_assert(sizeof host <= QUO_FROM_MAX, "any address fits");
+    if (h2o_socket_getpeername(connection->socket, at) > 0)
+        h2o_socket_getnumerichost(at, sizeof address, host);
+    memcpy(out, host, strlen(host) + 1);
+    return out;
+}
+
+void quo_connection_cut(struct quo_connection *connection)
+{
+    /* Reads and writes fail from now on; whoever reads next cleans up. */
+    connection->cut = true;
+    shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
+    if (connection->http1 != NULL)
+        quo_http1_notice_end(connection->http1);
+}
+
+void quo_connection_flooded(struct quo_connection *connection, enum quo_flood flood)
+{
+    struct quo_http *http = connection->http;
+
+    if (connection->cut)
+        return;
+    quo_count(&http->stats.floods[flood], 1);
+    if (quo_log_gate_opens(&http->server->flood_log, quo_mono_us(http->env)))
+        quo_log(QUO_LOG_WARN, "http.flood",
+                "kind=%s"
+                " do=\"see the access log for the client, and block it if it means harm\"",
+                quo_flood_name(flood));
+    quo_connection_cut(connection);
+}
+
+/* By what has come so far. */
+static enum quo_http_version version_of(const struct quo_connection *connection)
+{
+    const h2o_buffer_t *input = connection->socket->input;
+    size_t known = QUO_MIN(input->size, PREFACE_START_LEN);
+
+    if (known == 0)
+        return QUO_HTTP_UNKNOWN;
+    if (connection->secure != NULL)
+        return quo_secure_version(connection);
+    if (connection->http->options.http1_only || memcmp(input->bytes, PREFACE_START, known) != 0)
+        return QUO_HTTP_1;
+    return known == PREFACE_START_LEN ? QUO_HTTP_2 : QUO_HTTP_UNKNOWN;
+}
+
+static void on_first_bytes(h2o_socket_t *socket, const char *err)
+{
+    struct quo_connection *connection = quo_connection_of_socket(socket);
+    uint64_t now_ms = quo_wall_ms(connection->http->env);
+    struct timeval now = {.tv_sec = (time_t)(now_ms / 1000),
+                          .tv_usec = (suseconds_t)(now_ms % 1000 * 1000)};
+
+    if (err != NULL || connection->cut) {
+        h2o_socket_close(socket);
+        return;
+    }
+    connection->version = version_of(connection);
+    if (connection->version == QUO_HTTP_1)
+        quo_http1_begin(connection);
+    else if (connection->version == QUO_HTTP_2)
+        quo_http2_begin(connection, now);
+}
+
+void quo_connection_await_first_bytes(struct quo_connection *connection)
+{
+    h2o_socket_t *socket = connection->socket;
+
+    h2o_socket_read_start(socket, on_first_bytes);
+    if (socket->input->size > 0)
+        on_first_bytes(socket, NULL);
+}
+
+void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t *socket)
+{
+    struct quo_http *http = listener->http;
+    struct quo_connection *connection = h2o_mem_alloc(sizeof *connection);
+
+    memset(connection, 0, sizeof *connection);
+    connection->http = http;
+    connection->socket = socket;
+    connection->kept_fd = -1;
+    connection->quiet_since = connection->read_us = quo_mono_us(http->env);
+    TAILQ_INIT(&connection->pending);
+    h2o_linklist_insert(&http->server->connections, &connection->link);
+    quo_count(&http->stats.accepted, 1);
+    socket->on_close.cb = on_close;
+    socket->on_close.data = connection;
+    quo_room_enter(connection);
+    if (listener->secure)
+        quo_secure_begin(connection);
+    else
+        quo_connection_await_first_bytes(connection);
+}
+
+static void cut_counted(struct quo_connection *connection, _Atomic uint64_t *counter)
+{
+    quo_count(counter, 1);
+    quo_connection_cut(connection);
+}
+
+/* Ends an idle connection at once: a request that is on its way then has no effect, and its client
+ * is told so by the end of the connection. Whether that was begun only now; the connection may be
+ * gone.
+ */
+static bool retire(struct quo_connection *connection)
+{
+    h2o_socket_t *socket = connection->socket;
+
+    if (connection->secure != NULL)
+        return quo_secure_retire(connection);
+    if (h2o_socket_is_reading(socket))
+        socket->_cb.read(socket, h2o_socket_error_closed);
+    else
+        quo_connection_cut(connection);
+    return true;
+}
+
+static void sweep_handshake(struct quo_connection *connection, uint64_t now_us)
+{
+    struct quo_http *http = connection->http;
+
+    if (http->draining)
+        quo_connection_cut(connection);
+    else if (now_us - connection->quiet_since > (uint64_t)http->options.request_timeout_ms * 1000)
+        cut_counted(connection, &http->stats.tls_slow);
+}
+
+/* The library says goodbye to an idle connection properly, and listens until then; what is left
+ * after that is a write. */
+static void sweep_http2(struct quo_connection *connection, uint64_t now_us)
+{
+    struct quo_http *http = connection->http;
+
+    quo_http2_attend(connection);
+    if (h2o_socket_is_reading(connection->socket))
+        connection->partial_since = 0;
+    else if (connection->partial_since == 0)
+        connection->partial_since = now_us;
+    else if (now_us - connection->partial_since > (uint64_t)http->options.write_timeout_ms * 1000)
+        cut_counted(connection, &http->stats.stuck_writes);
+}
+
+/* Between requests: idle too long, or a request that does not arrive? */
+static void sweep_waiting(struct quo_connection *connection, uint64_t now_us)
+{
+    struct quo_http *http = connection->http;
+
+    if (connection->http1 != NULL && quo_http1_is_parked(connection->http1)) {
+        connection->partial_since = 0;
+    } else if (connection->socket->input->size == 0) {
+        uint64_t limit_us = (uint64_t)http->options.idle_timeout_ms * 1000;
+
+        connection->partial_since = 0;
+        if (now_us - connection->quiet_since > limit_us && retire(connection))
+            quo_count(&http->stats.idle_closed, 1);
+    } else if (connection->partial_since == 0) {
+        connection->partial_since = now_us;
+    } else if (now_us - connection->partial_since >
+               (uint64_t)http->options.request_timeout_ms * 1000) {
+        cut_counted(connection, &http->stats.slow_requests);
+    }
+}
+
+uint64_t quo_connection_sweep(struct quo_connection *connection, uint64_t now_us)
+{
+    const uint64_t held = connection->socket->input->size;
+
+    if (connection->cut)
+        return 0;
+    if (quo_secure_shaking(connection)) {
+        sweep_handshake(connection, now_us);
+        return 0;
+    }
+    if (connection->version == QUO_HTTP_2) {
+        sweep_http2(connection, now_us);
+        return quo_guard_held(connection->guard) + held;
+    }
+    if (connection->open > 0)
+        return 0;
+    sweep_waiting(connection, now_us);
+    return held;
+}
+
+void quo_connection_end_outlived(struct quo_connection *connection, uint64_t now_us)
+{
+    if (connection->cut)
+        return;
+    if (connection->version == QUO_HTTP_2)
+        quo_http2_drain(connection, now_us);
+    else if (connection->open > 0 || connection->socket->input->size == 0)
+        quo_secure_retire(connection);
+}
+
+/* Stopping */
+
+/* Whether it is the client that keeps us, since it neither sends nor takes anything. What waits for
+ * it may grow meanwhile, and on a busy machine does so for long. */
+static bool is_stuck(struct quo_connection *connection, uint64_t now_us)
+{
+    struct tcp_info info = {0};
+    socklen_t len = sizeof info;
+
+    getsockopt(h2o_socket_get_fd(connection->socket), IPPROTO_TCP, TCP_INFO, &info, &len);
+    if (info.tcpi_bytes_acked != connection->taken) {
+        connection->taken = info.tcpi_bytes_acked;
+        connection->read_us = now_us;
+    }
+    return connection->operations == 0 &&
+           now_us - QUO_MAX(connection->read_us, connection->http->server->drain_us) >
+               PATIENCE_STOPPING_US;
+}
+
+void quo_connection_drain(struct quo_connection *connection, uint64_t now_us)
+{
+    const bool is_idle = connection->version != QUO_HTTP_2 && connection->open == 0 &&
+                         connection->socket->input->size == 0;
+
+    if (connection->cut)
+        return;
+    if (quo_secure_shaking(connection))
+        quo_connection_cut(connection);
+    else if (is_idle && now_us - connection->http->server->drain_us >= QUO_HTTP_GAP_US)
+        retire(connection);
+    else if (is_stuck(connection, now_us))
+        quo_connection_cut(connection);
+    else if (connection->version == QUO_HTTP_2)
+        quo_http2_drain(connection, now_us);
+}

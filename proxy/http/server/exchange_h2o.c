@@ -1,0 +1,494 @@
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "proxy/http/common/cors.h"
+#include "proxy/http/common/session.h"
+#include "proxy/http/server/server_h2o.h"
+
+h2o_generator_t quo_http_exchange_generator = {NULL, NULL};
+
+/* In the request's pool: knows when the request goes. */
+struct anchor {
+    struct quo_http_exchange *exchange;
+};
+
+/* In the pool of a request whose answer is sent in pieces. */
+struct quo_pieces {
+    h2o_generator_t generator;
+    h2o_timeout_entry_t timer; /* for the next turn of the loop */
+    struct quo_http_exchange *exchange;
+    uint64_t bytes; /* sent so far */
+};
+
+static void free_exchange(struct quo_http_exchange *exchange)
+{
+    free(exchange->work);
+    h2o_mem_free_recycle(&exchange->http->server->exchanges, exchange);
+}
+
+/* A client that takes nothing for too long is cut off. */
+static void mark_unsent(struct quo_http_exchange *exchange)
+{
+    quo_http2_attend(exchange->connection);
+    exchange->answered_us = quo_mono_us(exchange->http->env);
+    exchange->is_unsent = true;
+    TAILQ_INSERT_TAIL(&exchange->http->server->unsent, exchange, link);
+}
+
+static void mark_sent(struct quo_http_exchange *exchange)
+{
+    if (exchange->is_unsent)
+        TAILQ_REMOVE(&exchange->http->server->unsent, exchange, link);
+    exchange->is_unsent = false;
+}
+
+/* A client that asks much and waits for nothing is a flood. */
+static void count_cancelled(struct quo_http_exchange *exchange, uint64_t now_us)
+{
+    struct quo_connection *connection = exchange->connection;
+
+    quo_count(&exchange->http->stats.cancelled, 1);
+    if (connection->guard != NULL && !connection->cut) {
+        enum quo_flood flood = quo_guard_cancelled(connection->guard, now_us);
+
+        if (flood != QUO_FLOOD_NONE)
+            quo_connection_flooded(connection, flood);
+    }
+}
+
+static void on_request_gone(void *data)
+{
+    struct quo_http_exchange *exchange = ((struct anchor *)data)->exchange;
+    struct quo_connection *connection = exchange->connection;
+    uint64_t now_us = quo_mono_us(exchange->http->env);
+
+    exchange->request = NULL;
+    connection->open--;
+    connection->quiet_since = now_us;
+    connection->partial_since = 0;
+    if (connection->secure != NULL)
+        quo_secure_request_gone(connection);
+    if (exchange->pieces != NULL && h2o_timeout_is_linked(&exchange->pieces->timer))
+        h2o_timeout_unlink(&exchange->pieces->timer);
+    if (exchange->is_pending || (exchange->pieces != NULL && exchange->pieces_ops->gone(exchange)))
+        count_cancelled(exchange, now_us);
+    if (exchange->is_pending) {
+        quo_service_hurry(exchange->http->options.service, exchange->begun.ticket);
+        return;
+    }
+    mark_sent(exchange);
+    free_exchange(exchange);
+}
+
+static struct quo_http_exchange *
+make_exchange(struct quo_http *http, struct quo_connection *connection, h2o_req_t *request)
+{
+    struct quo_http_exchange *exchange =
+        h2o_mem_alloc_recycle(&http->server->exchanges, sizeof *exchange);
+
+    memset(exchange, 0, offsetof(struct quo_http_exchange, request_id));
+    exchange->http = http;
+    exchange->connection = connection;
+    exchange->request = request;
+    exchange->facts.request_id = exchange->request_id;
+    exchange->started_us = quo_mono_us(http->env);
+    return exchange;
+}
+
+/* Beginning */
+
+void *quo_http_exchange_alloc(struct quo_http_exchange *exchange, size_t size)
+{
+    return h2o_mem_alloc_pool(&exchange->request->pool, size);
+}
+
+struct quo_slice quo_http_exchange_keep(struct quo_http_exchange *exchange, struct quo_slice bytes)
+{
+    return quo_slice(h2o_strdup(&exchange->request->pool, (const char *)bytes.data, bytes.len).base,
+                     bytes.len);
+}
+
+static struct quo_http_exchange *open_exchange(struct quo_http *http, h2o_req_t *request,
+                                               const struct quo_http_request *input)
+{
+    struct quo_http_exchange *exchange = make_exchange(http, quo_connection_of(request), request);
+    struct anchor *anchor = h2o_mem_alloc_shared(&request->pool, sizeof *anchor, on_request_gone);
+    const struct quo_http_header *id = quo_request_header(input, "request-id");
+
+    quo_count(&http->stats.requests, 1);
+    exchange->connection->open++;
+    anchor->exchange = exchange;
+    exchange->origin = quo_origins_of_page(input);
+    if (quo_http_logs_requests(http)) {
+        exchange->method = quo_http_exchange_keep(exchange, input->method);
+        exchange->target = quo_http_exchange_keep(exchange, input->target);
+    }
+    if (id != NULL && quo_is_token(id->value, QUO_REQUEST_ID_MAX)) {
+        memcpy(exchange->request_id, id->value.data, id->value.len);
+        exchange->request_id[id->value.len] = 0;
+    } else {
+        quo_http_make_id(http, exchange->request_id);
+    }
+    return exchange;
+}
+
+void quo_http_exchange_forget_query(struct quo_http_exchange *exchange)
+{
+    struct quo_slice target = exchange->target;
+
+    exchange->target = quo_slice_cut(&target, '?');
+}
+
+void quo_http_take(struct quo_http *http, h2o_req_t *request, const struct quo_http_request *input,
+                   size_t header_count)
+{
+    struct quo_http_exchange *exchange = open_exchange(http, request, input);
+    struct quo_problem problem;
+
+    if (header_count <= QUO_HTTP_HEADER_COUNT_MAX) {
+        http->ops->serve(exchange, input);
+        return;
+    }
+    exchange->operation.method = quo_method_parse(input->method);
+    quo_http_exchange_forget_query(exchange);
+    quo_problem_set(&problem, QUO_PROBLEM_HEADERS_TOO_LARGE,
+                    "The request has %zu header fields; at most %u are allowed.", header_count,
+                    QUO_HTTP_HEADER_COUNT_MAX);
+    quo_send_problem(exchange, &problem);
+}
+
+void quo_http_reject(struct quo_http *http, h2o_req_t *request,
+                     const struct quo_http_request *input, const struct quo_problem *problem)
+{
+    struct quo_http_exchange *exchange = open_exchange(http, request, input);
+    struct quo_problem other;
+
+    exchange->operation.method = quo_method_parse(input->method);
+    quo_http_exchange_forget_query(exchange);
+    /* How long a value may be tells of its namespace. */
+    if (http->access != NULL && problem->type == QUO_PROBLEM_VALUE_TOO_LARGE &&
+        !quo_access_admits(exchange, input, NULL, &other))
+        problem = &other;
+    quo_send_problem(exchange, problem);
+}
+
+bool quo_http_exchange_is_full(const struct quo_http_exchange *exchange)
+{
+    return exchange->connection->operations >= QUO_HTTP_CONN_OPS_MAX;
+}
+
+bool quo_http_exchange_has_room(struct quo_http_exchange *exchange)
+{
+    struct quo_problem problem;
+
+    if (!quo_http_exchange_is_full(exchange))
+        return true;
+    quo_count(&exchange->http->stats.refused_in_flight, 1);
+    quo_problem_set(&problem, QUO_PROBLEM_TOO_MANY_IN_FLIGHT,
+                    "This connection has %u operations under way; at most %u are allowed.",
+                    exchange->connection->operations, QUO_HTTP_CONN_OPS_MAX);
+    quo_send_problem(exchange, &problem);
+    return false;
+}
+
+static struct quo_slice keep_header(struct quo_http_exchange *exchange, const char *name)
+{
+    const struct quo_http_request *input = exchange->http->wish.request;
+    const size_t len = quo_request_join(input, name, NULL, 0);
+    char *out = len > 0 ? quo_http_exchange_alloc(exchange, len) : NULL;
+
+    return quo_slice(out, len > 0 ? quo_request_join(input, name, out, len) : 0);
+}
+
+bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct quo_problem problem;
+    bool has_token;
+
+    if (!quo_http_exchange_has_room(exchange))
+        return false;
+    if (!quo_session_parse(wish->request, exchange->http->options.secret, &has_token,
+                           &exchange->token, &problem)) {
+        quo_send_problem(exchange, &problem);
+        return false;
+    }
+    /* A session begins without a token. */
+    exchange->in_session = has_token || wish->consistency.level == QUO_LEVEL_SESSION ||
+                           wish->consistency.fallback == QUO_LEVEL_SESSION;
+    exchange->session_key = quo_token_key(wish->ns->id, quo_slice(wish->key, wish->key_len));
+    exchange->operation = quo_operation_of(wish);
+    if (!quo_method_is_write(wish->method)) {
+        exchange->operation.if_match = keep_header(exchange, "if-match");
+        exchange->operation.if_none_match = keep_header(exchange, "if-none-match");
+    }
+    return true;
+}
+
+/* Waiting */
+
+void quo_http_exchange_wait(struct quo_http_exchange *exchange)
+{
+    exchange->is_pending = true;
+    exchange->connection->operations++;
+    TAILQ_INSERT_TAIL(&exchange->connection->pending, exchange, link);
+}
+
+void quo_http_exchange_begun(struct quo_http_exchange *exchange, enum quo_status status,
+                             const struct quo_begun *begun)
+{
+    struct quo_problem problem;
+
+    if (status == QUO_OK && (begun->job != NULL || begun->ticket != 0))
+        exchange->begun = *begun;
+    if (status == QUO_OK || !quo_http_exchange_resume(exchange, NULL))
+        return;
+    quo_count(&exchange->http->stats.refused_service, 1);
+    quo_problem_set(&problem, status == QUO_SKEW ? QUO_PROBLEM_CLOCK_SKEW : QUO_PROBLEM_OVERLOADED,
+                    "The proxy cannot take the operation: %s.", quo_status_text(status));
+    quo_send_problem(exchange, &problem);
+}
+
+static bool is_slow(const struct quo_http_exchange *exchange, uint64_t now_us)
+{
+    const uint64_t slow_us = exchange->http->options.slow_us;
+
+    return slow_us != 0 && !exchange->takes_its_time && now_us - exchange->started_us >= slow_us;
+}
+
+bool quo_http_exchange_resume(struct quo_http_exchange *exchange, const struct quo_receipt *receipt)
+{
+    const struct quo_http *http = exchange->http;
+    char names[QUO_WAITED_MAX];
+
+    exchange->is_pending = false;
+    exchange->connection->operations--;
+    TAILQ_REMOVE(&exchange->connection->pending, exchange, link);
+    if (exchange->request == NULL) {
+        free_exchange(exchange);
+        return false;
+    }
+    if (receipt != NULL && http->options.slow_us != 0 && is_slow(exchange, quo_mono_us(http->env)))
+        exchange->waited_for = quo_http_exchange_keep(
+            exchange, quo_slice(names, quo_waited_for(receipt, http->options.map, names)));
+    return true;
+}
+
+void quo_http_exchange_hurry(struct quo_connection *connection)
+{
+    const struct quo_http_exchange *exchange;
+
+    TAILQ_FOREACH(exchange, &connection->pending, link)
+    quo_service_hurry(connection->http->options.service, exchange->begun.ticket);
+}
+
+void quo_http_exchange_disown(struct quo_connection *connection)
+{
+    struct quo_http_exchange *exchange;
+
+    while ((exchange = TAILQ_FIRST(&connection->pending)) != NULL) {
+        QUO_INVARIANT(exchange->request == NULL);
+        if (exchange->holder != NULL)
+            *exchange->holder = NULL;
+        else if (exchange->begun.job != NULL)
+            quo_job_abandon(exchange->begun.job);
+        else
+            quo_service_abandon(connection->http->options.service, exchange->begun.ticket);
+        quo_http_exchange_resume(exchange, NULL);
+    }
+}
+
+/* Ending */
+
+static void log_answer(const struct quo_http_exchange *exchange, int status, uint64_t bytes)
+{
+    struct quo_http *http = exchange->http;
+    const bool slow = is_slow(exchange, exchange->answered_us) &&
+                      quo_log_gate_opens(&http->server->slow_log, exchange->answered_us);
+    char target[256], method[32], from[QUO_FROM_MAX], request[QUO_FROM_MAX + 640],
+        names[QUO_WAITED_MAX + 2];
+
+    if (!http->options.access_log && !slow)
+        return;
+    snprintf(request, sizeof request,
+             "request_id=%s method=%s target=%s status=%d bytes=%" PRIu64 " us=%" PRIu64
+             " from=%s identity=%.*s",
+             exchange->request_id, quo_log_quote(exchange->method, method, sizeof method),
+             quo_log_quote(exchange->target, target, sizeof target), status, bytes,
+             exchange->answered_us - exchange->started_us,
+             quo_connection_from(exchange->connection, from),
+             exchange->identity.len > 0 ? (int)exchange->identity.len : 1,
+             exchange->identity.len > 0 ? (const char *)exchange->identity.data : "-");
+    if (http->options.access_log)
+        quo_log(QUO_LOG_INFO, "http.access", "%s", request);
+    if (slow)
+        quo_log(QUO_LOG_WARN, "http.slow",
+                "%s waited_for=%s others=%" PRIu64
+                " do=\"look at the nodes that it waited for: disk, network, load\"",
+                request, quo_log_quote(exchange->waited_for, names, sizeof names),
+                http->server->slow_log.left_out);
+}
+
+const struct quo_answer_facts *quo_http_exchange_facts(struct quo_http_exchange *exchange)
+{
+    exchange->facts.total_us = quo_mono_us(exchange->http->env) - exchange->started_us;
+    return &exchange->facts;
+}
+
+static void send_head(struct quo_http_exchange *exchange, h2o_generator_t *generator)
+{
+    struct quo_http *http = exchange->http;
+
+    quo_count(&http->stats.responses[http->answer.status], 1);
+    /* Tells an HTTP/1 client that the connection ends with this answer. */
+    if ((http->draining || quo_secure_has_outlived(exchange->connection)) &&
+        exchange->request->version < 0x200)
+        exchange->request->http1_is_persistent = 0;
+    if (http->options.origins != NULL)
+        quo_answer_share(&http->answer, exchange->origin);
+    quo_head_put(&http->server->names, exchange->request, &http->answer);
+    h2o_start_response(exchange->request, generator);
+}
+
+static void deliver_answer(struct quo_http_exchange *exchange)
+{
+    struct quo_http *http = exchange->http;
+    struct quo_text text = http->text;
+    h2o_iovec_t body = {NULL, 0};
+
+    http->text = (struct quo_text){0};
+    if (exchange->line != NULL) {
+        exchange->pieces_ops->answered(exchange);
+        free_exchange(exchange);
+    } else {
+        mark_unsent(exchange);
+        log_answer(exchange, http->answer.status, http->answer.body.len);
+        send_head(exchange, &quo_http_exchange_generator);
+        if (exchange->operation.method != QUO_METHOD_HEAD && http->answer.body.len > 0) {
+            body = h2o_iovec_init(quo_http_exchange_alloc(exchange, http->answer.body.len),
+                                  http->answer.body.len);
+            memcpy(body.base, http->answer.body.data, body.len);
+        }
+        h2o_send(exchange->request, &body, body.len > 0 ? 1 : 0, H2O_SEND_STATE_FINAL);
+    }
+    free(text.data);
+}
+
+void quo_send_problem(struct quo_http_exchange *exchange, const struct quo_problem *problem)
+{
+    quo_answer_problem(problem, quo_http_exchange_facts(exchange), &exchange->http->answer);
+    deliver_answer(exchange);
+}
+
+static void refuse_for_memory(struct quo_http_exchange *exchange, enum quo_effectuality outcome)
+{
+    struct quo_problem problem;
+
+    (void)QUO_FAIL_FOR_MEMORY(&problem);
+    problem.outcome = outcome;
+    quo_send_problem(exchange, &problem);
+}
+
+void quo_send_no_memory(struct quo_http_exchange *exchange)
+{
+    refuse_for_memory(exchange, QUO_NOT_APPLIED);
+}
+
+void quo_send_answer(struct quo_http_exchange *exchange, uint64_t seen)
+{
+    struct quo_http *http = exchange->http;
+
+    if (http->text.failed || http->answer.lacks_memory) {
+        refuse_for_memory(exchange, quo_method_is_write(exchange->operation.method)
+                                        ? http->answer.outcome
+                                        : QUO_NOT_APPLIED);
+        return;
+    }
+    if (exchange->in_session) {
+        quo_token_raise(&exchange->token, seen);
+        quo_answer_add_token(&http->answer, &exchange->token, http->options.secret);
+    }
+    deliver_answer(exchange);
+}
+
+void quo_send_text(struct quo_http_exchange *exchange, int status, const char *type)
+{
+    struct quo_http *http = exchange->http;
+
+    quo_answer_page(status, type, quo_slice(http->text.data, http->text.size),
+                    quo_http_exchange_facts(exchange), &http->answer);
+    quo_send_answer(exchange, 0);
+}
+
+/* An answer in pieces */
+
+static void on_woken(h2o_timeout_entry_t *timer)
+{
+    struct quo_http_exchange *exchange =
+        QUO_CONTAINER_OF(timer, struct quo_pieces, timer)->exchange;
+
+    exchange->pieces_ops->go_on(exchange, false);
+}
+
+static void on_taken(h2o_generator_t *generator, h2o_req_t *request)
+{
+    struct quo_http_exchange *exchange =
+        QUO_CONTAINER_OF(generator, struct quo_pieces, generator)->exchange;
+
+    (void)request;
+    mark_sent(exchange);
+    exchange->pieces_ops->go_on(exchange, true);
+}
+
+void quo_pieces_begin(struct quo_http_exchange *exchange, const char *type,
+                      const struct quo_pieces_ops *ops)
+{
+    exchange->pieces_ops = ops;
+    exchange->pieces = quo_http_exchange_alloc(exchange, sizeof *exchange->pieces);
+    *exchange->pieces = (struct quo_pieces){
+        .generator.proceed = on_taken, .timer.cb = on_woken, .exchange = exchange};
+    quo_answer_page(200, type, quo_slice(NULL, 0), quo_http_exchange_facts(exchange),
+                    &exchange->http->answer);
+    exchange->http->answer.has_length = false;
+    send_head(exchange, &exchange->pieces->generator);
+    quo_pieces_wake(exchange);
+}
+
+void quo_pieces_wake(struct quo_http_exchange *exchange)
+{
+    h2o_context_t *context = &exchange->http->server->context;
+
+    if (!h2o_timeout_is_linked(&exchange->pieces->timer))
+        h2o_timeout_link(context->loop, &context->zero_timeout, &exchange->pieces->timer);
+}
+
+void quo_pieces_send(struct quo_http_exchange *exchange, struct quo_slice bytes, bool is_last)
+{
+    h2o_iovec_t piece = h2o_iovec_init(bytes.data, bytes.len);
+
+    exchange->pieces->bytes += bytes.len;
+    mark_unsent(exchange);
+    if (is_last)
+        log_answer(exchange, 200, exchange->pieces->bytes);
+    h2o_send(exchange->request, &piece, 1,
+             is_last ? H2O_SEND_STATE_FINAL : H2O_SEND_STATE_IN_PROGRESS);
+}
+
+void quo_pieces_cut(struct quo_http_exchange *exchange)
+{
+    if (!exchange->connection->cut)
+        quo_connection_cut(exchange->connection);
+}
+
+struct quo_http_exchange *quo_pieces_new_line(struct quo_http_exchange *exchange, void *line)
+{
+    struct quo_http_exchange *ret =
+        make_exchange(exchange->http, exchange->connection, exchange->request);
+
+    ret->line = line;
+    ret->pieces_ops = exchange->pieces_ops;
+    memcpy(ret->request_id, exchange->request_id, sizeof ret->request_id);
+    if (exchange->http->access != NULL)
+        ret->caller = exchange->caller;
+    return ret;
+}

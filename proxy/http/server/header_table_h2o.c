@@ -1,0 +1,52 @@
+/* HTTP/2 clients that keep no header table, or a small one. The library compresses for one of 4,096
+ * bytes whatever they say. For them it is made to compress without a table, which has to be told at
+ * the beginning of the first head (RFC 7541 section 4.2).
+ */
+#include <h2o.h>
+#include <h2o/http2.h>
+#include <h2o/http2_internal.h>
+
+#include "proxy/http/server/server_h2o.h"
+
+#define NO_TABLE 0x20 /* "from here on the table has 0 bytes" */
+
+/* Stands before the library's own stream of the answer, which writes the head at once. */
+static void write_first_head(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t *bufs,
+                             size_t count, h2o_send_state_t state)
+{
+    h2o_http2_conn_t *conn = (h2o_http2_conn_t *)(void *)request->conn;
+    h2o_buffer_t **out = &conn->_write.buf;
+    const size_t before = (*out)->size;
+    const bool is_first = conn->_output_header_table.hpack_capacity != 0;
+    uint8_t *frame;
+    uint32_t len;
+
+    conn->_output_header_table.hpack_capacity = 0;
+    h2o_ostream_send_next(stream, request, bufs, count, state);
+    if (!is_first || (*out)->size == before)
+        return;
+    h2o_buffer_reserve(out, 1);
+    frame = (uint8_t *)(*out)->bytes + before;
+    len = ((uint32_t)frame[0] << 16 | (uint32_t)frame[1] << 8 | frame[2]) + 1;
+    memmove(frame + H2O_HTTP2_FRAME_HEADER_SIZE + 1, frame + H2O_HTTP2_FRAME_HEADER_SIZE,
+            (*out)->size - before - H2O_HTTP2_FRAME_HEADER_SIZE);
+    frame[0] = (uint8_t)(len >> 16);
+    frame[1] = (uint8_t)(len >> 8);
+    frame[2] = (uint8_t)len;
+    frame[H2O_HTTP2_FRAME_HEADER_SIZE] = NO_TABLE;
+    (*out)->size++;
+}
+
+void quo_http2_mind_table(h2o_req_t *request)
+{
+    const h2o_http2_conn_t *conn = (h2o_http2_conn_t *)(void *)request->conn;
+    const h2o_hpack_header_table_t *table = &conn->_output_header_table;
+    h2o_ostream_t *stream;
+
+    /* Who changes its mind after the first answer keeps what it had. */
+    if (conn->peer_settings.header_table_size >= table->hpack_capacity || table->num_entries > 0)
+        return;
+    stream = h2o_mem_alloc_pool(&request->pool, sizeof *stream);
+    *stream = (h2o_ostream_t){.next = request->_ostr_top, .do_send = write_first_head};
+    request->_ostr_top = stream;
+}

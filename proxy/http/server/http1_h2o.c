@@ -1,0 +1,597 @@
+/* Connections that speak HTTP/1: from bytes to requests, and from answers to bytes.
+ *
+ * The library's own server of HTTP/1 is not used, for two reasons that nothing around it can mend.
+ * It takes what RFC 9112 forbids (two lengths, a chunk size with letters behind it), and then sees
+ * other requests than whoever stands in front of us. And it closes as soon as it has answered, so
+ * that a client which is still sending loses the answer. Here syntax/framing judges, linger_h2o.c
+ * closes, and the library has the sockets, the request objects and the streams of the answers.
+ *
+ * A request is in the socket's buffer until it is dispatched, and nothing of it after that. While
+ * it is answered the connection is read on, so that a client that goes is noticed; what comes
+ * waits.
+ */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "proxy/http/common/route.h"
+#include "proxy/http/server/server_h2o.h"
+#include "proxy/http/syntax/framing.h"
+
+#define HEAD_FIXED_MAX 160u /* bytes of an answer's first lines, without the reason */
+#define PIECES_MAX 8u       /* of one write: the library's filters add three at most */
+
+enum stage {
+    STAGE_HEAD = 0,  /* waits for a request */
+    STAGE_BODY,      /* has its head, which begins the buffer */
+    STAGE_ANSWERING, /* `request` exists */
+};
+
+struct quo_http1 {
+    h2o_conn_t super;
+    struct quo_connection *connection;
+    h2o_ostream_t last; /* of the answer's streams: writes to the socket */
+    enum stage stage;
+    bool has_begun;    /* the answer's head was written */
+    bool has_ended;    /* the client sends no more */
+    bool may_send;     /* it may, though the connection ends after the answer */
+    bool continues;    /* waits for 100 Continue to be written */
+    bool is_parked;    /* there is no room for its request yet */
+    bool is_dismissed; /* nor will there be */
+    bool is_chunked;
+    struct quo_chunks chunks;
+    size_t known;     /* bytes of an unfinished head that were looked at */
+    size_t head_size; /* BODY */
+    size_t body_size; /* BODY: of its content, whole or so far */
+    uint64_t length;  /* BODY, not chunked */
+    uint64_t unread;  /* of a refused body, to be dropped before the next request */
+    uint64_t held;    /* of the memory for bodies */
+    h2o_req_t request;
+};
+
+static void take(struct quo_http1 *self);
+static void on_read(h2o_socket_t *socket, const char *err);
+
+static bool is_answering(const struct quo_http1 *self)
+{
+    return self->stage == STAGE_ANSWERING;
+}
+
+/* The end */
+
+static void end(struct quo_http1 *self, bool in_stages)
+{
+    struct quo_connection *connection = self->connection;
+
+    if (is_answering(self))
+        h2o_dispose_request(&self->request);
+    quo_http_release(connection->http, self->held);
+    connection->http1 = NULL;
+    free(self);
+    if (in_stages)
+        quo_connection_close_in_stages(connection);
+    else
+        h2o_socket_close(connection->socket);
+}
+
+/* Answers */
+
+static char *put(char *out, const char *text, size_t len)
+{
+    memcpy(out, text, len);
+    return out + len;
+}
+
+static h2o_iovec_t make_head(struct quo_http1 *self)
+{
+    h2o_req_t *request = &self->request;
+    h2o_context_t *context = self->super.ctx;
+    const h2o_res_t *res = &request->res;
+    const h2o_header_t *end = res->headers.entries + res->headers.size;
+    size_t size = HEAD_FIXED_MAX + strlen(res->reason);
+    char *base, *out;
+
+    for (const h2o_header_t *at = res->headers.entries; at < end; at++)
+        size += at->name->len + at->value.len + 4;
+    h2o_get_timestamp(context, NULL, NULL);
+    base = out = h2o_mem_alloc_pool(&request->pool, size);
+    out += snprintf(out, size, "HTTP/1.1 %d %s\r\nDate: %s\r\nConnection: %s\r\n", res->status,
+                    res->reason, context->_timestamp_cache.value->rfc1123,
+                    request->http1_is_persistent ? "keep-alive" : "close");
+    if (res->content_length != SIZE_MAX)
+        out += snprintf(out, size - (size_t)(out - base), "Content-Length: %zu\r\n",
+                        res->content_length);
+    for (const h2o_header_t *at = res->headers.entries; at < end; at++) {
+        out = put(out, at->name->base, at->name->len);
+        out = put(out, ": ", 2);
+        out = put(out, at->value.base, at->value.len);
+        out = put(out, "\r\n", 2);
+    }
+    out = put(out, "\r\n", 2);
+    QUO_INVARIANT((size_t)(out - base) <= size);
+    return h2o_iovec_init(base, out - base);
+}
+
+/* Without a length or chunks the end of the connection is the end of the answer. */
+static bool tells_its_end(const h2o_res_t *res)
+{
+    return res->content_length != SIZE_MAX || res->status == 204 || res->status == 304 ||
+           h2o_find_header(&res->headers, H2O_TOKEN_TRANSFER_ENCODING, -1) != -1;
+}
+
+static void finish_answer(struct quo_http1 *self)
+{
+    struct quo_connection *connection = self->connection;
+    h2o_socket_t *socket = connection->socket;
+
+    /* Who still sends would lose the answer if the connection just ended. */
+    if (!self->request.http1_is_persistent) {
+        end(self, self->may_send && !self->has_ended && !connection->cut);
+        return;
+    }
+    h2o_dispose_request(&self->request);
+    self->stage = STAGE_HEAD;
+    quo_http_release(connection->http, self->held);
+    self->held = 0;
+    if (!h2o_socket_is_reading(socket))
+        h2o_socket_read_start(socket, on_read);
+    take(self);
+}
+
+static void on_last_written(h2o_socket_t *socket, const char *err)
+{
+    struct quo_http1 *self = socket->data;
+
+    if (err != NULL)
+        end(self, false);
+    else
+        finish_answer(self);
+}
+
+static void on_written(h2o_socket_t *socket, const char *err)
+{
+    struct quo_http1 *self = socket->data;
+
+    if (err != NULL)
+        end(self, false);
+    else
+        h2o_proceed_response(&self->request);
+}
+
+static void write_answer(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t *bufs, size_t count,
+                         h2o_send_state_t state)
+{
+    struct quo_http1 *self = QUO_CONTAINER_OF(stream, struct quo_http1, last);
+    const bool is_last = !h2o_send_state_is_in_progress(state);
+    h2o_iovec_t pieces[PIECES_MAX];
+    size_t piece_count = 0;
+
+    QUO_INVARIANT(count < PIECES_MAX);
+    if (state == H2O_SEND_STATE_ERROR)
+        request->http1_is_persistent = 0;
+    if (!self->has_begun) {
+        if (!tells_its_end(&request->res))
+            request->http1_is_persistent = 0;
+        pieces[piece_count++] = make_head(self);
+        self->has_begun = true;
+    }
+    for (size_t i = 0; i < count; i++)
+        pieces[piece_count++] = bufs[i];
+    if (piece_count > 0)
+        h2o_socket_write(self->connection->socket, pieces, piece_count,
+                         is_last ? on_last_written : on_written);
+    else
+        finish_answer(self);
+}
+
+/* Requests */
+
+static void begin_request(struct quo_http1 *self, const struct quo_head *head)
+{
+    h2o_req_t *request = &self->request;
+    h2o_hostconf_t *host = self->super.hosts[0];
+
+    h2o_init_request(request, &self->super, NULL);
+    request->version = head->is_11 ? 0x101 : 0x100;
+    request->http1_is_persistent =
+        head->persists && !self->has_ended && !self->connection->is_extra;
+    /* Only whether it is HEAD matters to filters, and that after the buffer has moved. */
+    request->input.method = quo_slice_equal(head->method, quo_slice_of("HEAD"))
+                                ? h2o_iovec_init(H2O_STRLIT("HEAD"))
+                                : h2o_iovec_init(H2O_STRLIT("GET"));
+    h2o_req_bind_conf(request, host, &host->fallback_path);
+    request->_ostr_top = &self->last;
+    self->stage = STAGE_ANSWERING;
+    self->has_begun = false;
+    self->may_send = head->persists;
+}
+
+/* Answers without having looked at the body. `rest`: how much of it is still to come; if that is
+ * little the connection goes on after it, otherwise, as with UINT64_MAX, it ends. */
+static void refuse(struct quo_http1 *self, const struct quo_head *head,
+                   const struct quo_problem *problem, uint64_t rest)
+{
+    struct quo_connection *connection = self->connection;
+    h2o_buffer_t **input = &connection->socket->input;
+    const struct quo_http_request request = {
+        .method = head->method,
+        .target = head->target,
+        .headers = connection->http->server->headers,
+        .header_count = QUO_MIN(head->field_count, QUO_HTTP_HEADER_COUNT_MAX),
+        .origins = connection->http->options.origins,
+    };
+    const size_t here = rest == UINT64_MAX ? 0 : (size_t)QUO_MIN(rest, (*input)->size - head->size);
+    const bool goes_on = rest <= QUO_HTTP_UNREAD_MAX && head->persists;
+
+    begin_request(self, head);
+    if (!goes_on) {
+        self->may_send = true;
+        self->request.http1_is_persistent = 0;
+    }
+    quo_http_reject(connection->http, &self->request, &request, problem);
+    self->unread = goes_on ? rest - here : 0;
+    h2o_buffer_consume(input, goes_on ? head->size + here : (*input)->size);
+}
+
+static void refuse_framing(struct quo_http1 *self, const struct quo_head *head, const char *why)
+{
+    struct quo_problem problem;
+
+    quo_count(&self->connection->http->stats.framing_faults, 1);
+    quo_problem_set(&problem, QUO_PROBLEM_BAD_REQUEST, "%s", why);
+    refuse(self, head, &problem, UINT64_MAX);
+}
+
+static void refuse_size(struct quo_http1 *self, const struct quo_head *head, uint64_t size,
+                        uint64_t limit, uint64_t rest)
+{
+    struct quo_problem problem;
+
+    quo_problem_too_large(&problem, size, limit);
+    refuse(self, head, &problem, rest);
+}
+
+static void refuse_memory(struct quo_http1 *self, const struct quo_head *head, uint64_t rest)
+{
+    struct quo_http *http = self->connection->http;
+    struct quo_problem problem;
+
+    quo_count(&http->stats.refused_bodies, 1);
+    quo_problem_no_memory_for_body(&problem, http->options.shared->bodies_max);
+    refuse(self, head, &problem, rest);
+}
+
+static uint8_t *bytes_of(const struct quo_http1 *self)
+{
+    return (uint8_t *)self->connection->socket->input->bytes;
+}
+
+/* Heads */
+
+static void on_continue_written(h2o_socket_t *socket, const char *err)
+{
+    struct quo_http1 *self = socket->data;
+
+    self->continues = false;
+    if (err != NULL)
+        end(self, false);
+    else
+        take(self);
+}
+
+static void say_continue(struct quo_http1 *self)
+{
+    h2o_iovec_t text = h2o_iovec_init(H2O_STRLIT("HTTP/1.1 100 Continue\r\n\r\n"));
+
+    self->continues = true;
+    h2o_socket_write(self->connection->socket, &text, 1, on_continue_written);
+}
+
+/* The head is whole and well-formed. Whether its body is wanted; if not, that is answered. */
+static bool admit_body(struct quo_http1 *self, const struct quo_head *head)
+{
+    struct quo_http *http = self->connection->http;
+    /* Who waits for a word before it sends a body may send none now. */
+    const uint64_t rest = head->expects_continue ? UINT64_MAX : head->length;
+    struct quo_problem problem;
+    size_t limit;
+
+    if (head->expects_other) {
+        quo_problem_set(&problem, QUO_PROBLEM_EXPECTATION_FAILED,
+                        "The Expect header asks for something other than 100-continue.");
+        refuse(self, head, &problem, UINT64_MAX);
+        return false;
+    }
+    if (head->is_chunked || head->length <= QUO_HTTP_BODY_SMALL)
+        return true;
+    limit = quo_body_limit(head->target, http->options.map);
+    if (head->length > limit) {
+        refuse_size(self, head, head->length, limit, rest);
+        return false;
+    }
+    if (!quo_http_hold(http, head->length)) {
+        refuse_memory(self, head, rest);
+        return false;
+    }
+    self->held = head->length;
+    return true;
+}
+
+/* Drops the empty lines that some clients send after a body (RFC 9112 section 2.2). */
+static void drop_empty_lines(h2o_buffer_t **input)
+{
+    size_t count = 0;
+
+    while (count < (*input)->size &&
+           ((*input)->bytes[count] == '\r' || (*input)->bytes[count] == '\n'))
+        count++;
+    h2o_buffer_consume(input, count);
+}
+
+/* Whether there is room for the request. If not, it waits or is answered. */
+static bool admit(struct quo_http1 *self, const struct quo_head *head)
+{
+    struct quo_problem problem;
+
+    if (quo_room_admits(self->connection, head->target))
+        return true;
+    self->is_parked = !self->is_dismissed;
+    if (self->is_dismissed) {
+        quo_room_problem(self->connection->http, &problem);
+        refuse(self, head, &problem, UINT64_MAX);
+    }
+    return false;
+}
+
+/* Returns true with the head of a request whose body is wanted or absent. */
+static bool take_head(struct quo_http1 *self, struct quo_head *ret)
+{
+    struct quo_http *http = self->connection->http;
+    h2o_buffer_t **input = &self->connection->socket->input;
+    const char *why;
+
+    if (self->known == 0)
+        drop_empty_lines(input);
+    if (self->known > 0 && (*input)->size <= QUO_HTTP_HEAD_MAX &&
+        !quo_head_may_end(bytes_of(self), (*input)->size, self->known)) {
+        self->known = (*input)->size;
+        return false;
+    }
+    switch (quo_head_parse(bytes_of(self), QUO_MIN((*input)->size, (size_t)QUO_HTTP_HEAD_MAX),
+                           http->server->headers, QUO_HTTP_HEADER_COUNT_MAX, ret, &why)) {
+    case QUO_FRAMING_WHOLE:
+        break;
+    case QUO_FRAMING_MORE:
+        self->known = (*input)->size;
+        if (self->known > QUO_HTTP_HEAD_MAX) {
+            struct quo_problem problem;
+
+            quo_problem_set(&problem, QUO_PROBLEM_HEADERS_TOO_LARGE,
+                            "The request line and the header fields have more than %u bytes.",
+                            QUO_HTTP_HEAD_MAX);
+            refuse(self, ret, &problem, UINT64_MAX);
+        }
+        return false;
+    default:
+        refuse_framing(self, ret, why);
+        return false;
+    }
+    self->known = 0;
+    if (!admit(self, ret))
+        return false;
+    if ((ret->is_chunked || ret->length > 0) && !admit_body(self, ret))
+        return false;
+    self->head_size = ret->size;
+    self->length = ret->length;
+    self->is_chunked = ret->is_chunked;
+    self->chunks = (struct quo_chunks){0};
+    self->body_size = 0;
+    self->stage = STAGE_BODY;
+    return true;
+}
+
+/* Bodies */
+
+/* Of a request whose body is longer than one read: its head once more, since the buffer has moved
+ * and other requests have used the place for the fields. */
+static void read_head_again(struct quo_http1 *self, struct quo_head *ret)
+{
+    const char *why;
+    const enum quo_framing framing =
+        quo_head_parse(bytes_of(self), self->head_size, self->connection->http->server->headers,
+                       QUO_HTTP_HEADER_COUNT_MAX, ret, &why);
+
+    QUO_INVARIANT(framing == QUO_FRAMING_WHOLE);
+}
+
+/* More of a chunked body has come. */
+static bool grow(struct quo_http1 *self, size_t content)
+{
+    struct quo_http *http = self->connection->http;
+    struct quo_head head;
+    size_t limit;
+
+    self->body_size += content;
+    if (self->body_size <= QUO_HTTP_BODY_SMALL)
+        return true;
+    read_head_again(self, &head);
+    limit = quo_body_limit(head.target, http->options.map);
+    if (self->body_size > limit) {
+        refuse_size(self, &head, self->body_size, limit, UINT64_MAX);
+        return false;
+    }
+    if (!quo_http_hold(http, self->body_size - self->held)) {
+        refuse_memory(self, &head, UINT64_MAX);
+        return false;
+    }
+    self->held = self->body_size;
+    return true;
+}
+
+/* Returns true when the body is whole; its content then follows the head in the buffer. */
+static bool take_chunks(struct quo_http1 *self)
+{
+    h2o_buffer_t *input = self->connection->socket->input;
+    const size_t begin = self->head_size + self->body_size, len = input->size - begin;
+    uint8_t *bytes = (uint8_t *)input->bytes + begin;
+    size_t content, taken;
+    const char *why;
+    const enum quo_framing framing =
+        quo_chunks_decode(&self->chunks, bytes, len, &content, &taken, &why);
+
+    if (framing == QUO_FRAMING_BAD) {
+        struct quo_head head;
+
+        read_head_again(self, &head);
+        refuse_framing(self, &head, why);
+        return false;
+    }
+    memmove(bytes + content, bytes + taken, len - taken);
+    input->size -= taken - content;
+    return grow(self, content) && framing == QUO_FRAMING_WHOLE;
+}
+
+static bool take_body(struct quo_http1 *self)
+{
+    h2o_buffer_t **input = &self->connection->socket->input;
+
+    if (self->is_chunked)
+        return take_chunks(self);
+    self->body_size = (size_t)self->length;
+    if ((*input)->size - self->head_size >= self->body_size)
+        return true;
+    /* At once, instead of doubling again and again; pages that are not written cost nothing. */
+    h2o_buffer_reserve(input, self->head_size + self->body_size - (*input)->size);
+    return false;
+}
+
+/* Returns whether all of a refused body is gone. */
+static bool drop_unread(struct quo_http1 *self)
+{
+    h2o_buffer_t **input = &self->connection->socket->input;
+    const size_t count = (size_t)QUO_MIN(self->unread, (*input)->size);
+
+    h2o_buffer_consume(input, count);
+    self->unread -= count;
+    return self->unread == 0;
+}
+
+/* Does what can be done with the bytes that are there. */
+static void take(struct quo_http1 *self)
+{
+    struct quo_connection *connection = self->connection;
+    h2o_buffer_t **input = &connection->socket->input;
+    const bool is_new = self->stage == STAGE_HEAD;
+    struct quo_http_request request;
+    struct quo_head head;
+
+    if (!drop_unread(self) || (*input)->size == 0 || (is_new && !take_head(self, &head)))
+        return;
+    if (!take_body(self)) {
+        if (is_new && self->stage == STAGE_BODY && head.expects_continue && head.is_11 &&
+            (*input)->size == self->head_size)
+            say_continue(self);
+        return;
+    }
+    if (!is_new)
+        read_head_again(self, &head);
+    begin_request(self, &head);
+    request = (struct quo_http_request){
+        .method = head.method,
+        .target = head.target,
+        .authority = head.host,
+        .headers = connection->http->server->headers,
+        .header_count = QUO_MIN(head.field_count, QUO_HTTP_HEADER_COUNT_MAX),
+        .body = quo_slice(bytes_of(self) + self->head_size, self->body_size),
+        .origins = connection->http->options.origins,
+    };
+    quo_http_take(connection->http, &self->request, &request, head.field_count);
+    h2o_buffer_consume(input, self->head_size + self->body_size);
+}
+
+static void on_read(h2o_socket_t *socket, const char *err)
+{
+    struct quo_http1 *self = socket->data;
+
+    self->connection->read_us = quo_mono_us(self->connection->http->env);
+    /* What came before a connection was given up must not take effect any more. */
+    if (self->connection->cut || (err != NULL && !is_answering(self))) {
+        end(self, false);
+        return;
+    }
+    if (!is_answering(self) && !self->is_parked) {
+        if (!self->continues)
+            take(self);
+        return;
+    }
+    /* Further requests wait for their turn. A client that closed may have closed only its sending
+     * side, so it still gets its answer. */
+    h2o_socket_read_stop(socket);
+    if (err != NULL) {
+        self->has_ended = true;
+        self->request.http1_is_persistent = 0;
+        quo_http_exchange_hurry(self->connection);
+    }
+}
+
+/* Interface */
+
+void quo_http1_notice_end(struct quo_http1 *self)
+{
+    h2o_socket_read_start(self->connection->socket, on_read);
+}
+
+bool quo_http1_is_parked(const struct quo_http1 *self)
+{
+    return self->is_parked;
+}
+
+void quo_http1_unpark(struct quo_http1 *self)
+{
+    if (!self->is_parked)
+        return;
+    self->is_parked = false;
+    h2o_socket_read_start(self->connection->socket, on_read);
+    take(self);
+}
+
+void quo_http1_dismiss(struct quo_http1 *self)
+{
+    self->is_dismissed = true;
+    quo_http1_unpark(self);
+}
+
+static h2o_socket_t *get_socket(h2o_conn_t *conn)
+{
+    return QUO_CONTAINER_OF(conn, struct quo_http1, super)->connection->socket;
+}
+
+static socklen_t get_sockname(h2o_conn_t *conn, struct sockaddr *address)
+{
+    return h2o_socket_getsockname(get_socket(conn), address);
+}
+
+static socklen_t get_peername(h2o_conn_t *conn, struct sockaddr *address)
+{
+    return h2o_socket_getpeername(get_socket(conn), address);
+}
+
+void quo_http1_begin(struct quo_connection *connection)
+{
+    static const h2o_conn_callbacks_t callbacks = {
+        .get_sockname = get_sockname,
+        .get_peername = get_peername,
+        .get_socket = get_socket,
+    };
+    const h2o_accept_ctx_t *accept = &connection->http->server->accept;
+    struct quo_http1 *self = (struct quo_http1 *)(void *)h2o_create_connection(
+        sizeof *self, accept->ctx, accept->hosts, (struct timeval){0}, &callbacks);
+
+    memset((char *)self + sizeof self->super, 0,
+           offsetof(struct quo_http1, request) - sizeof self->super);
+    self->connection = connection;
+    self->last.do_send = write_answer;
+    connection->http1 = self;
+    connection->socket->data = self;
+    h2o_socket_read_start(connection->socket, on_read);
+    take(self);
+}

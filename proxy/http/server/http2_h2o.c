@@ -1,0 +1,432 @@
+/* Connections that speak HTTP/2: the library's server, with a guard before it and a gentle end.
+ *
+ * The library has no place for either, so this file looks into its connections and streams.
+ * `socket->_cb.read` tells whether its connection still exists: with TLS the socket outlives it.
+ */
+#include <h2o.h>
+#include <h2o/http2.h>
+#include <h2o/http2_internal.h>
+
+#include "proxy/http/common/route.h"
+#include "proxy/http/server/server_h2o.h"
+
+#define NO_ERROR 0
+/* Of a client that was refused and goes on sending. */
+#define REFUSED_PATIENCE_US 3000000u
+
+static void on_read(h2o_socket_t *socket, const char *err);
+
+/* The library's connection; NULL if it is gone, or if that cannot be told now. */
+static h2o_http2_conn_t *conn_of(const struct quo_connection *connection)
+{
+    const h2o_socket_t *socket = connection->socket;
+    const h2o_socket_cb reads = socket->_cb.read;
+
+    return reads == on_read || (reads != NULL && reads == connection->http->server->library_read)
+               ? socket->data
+               : NULL;
+}
+
+/* The guard */
+
+/* The library makes megabytes of a Cache-Digest, before anybody has looked at the request. Nothing
+ * here uses that field, and no browser sends it. */
+__attribute__((constructor)) static void refuse_cache_digests(void)
+{
+    H2O_TOKEN_CACHE_DIGEST->http2_should_reject = 1;
+}
+
+/* Tells the guard how many requests the library still keeps. */
+static void count_open(struct quo_connection *connection, const h2o_http2_conn_t *conn)
+{
+    struct quo_guard *guard = connection->guard;
+
+    if (conn == NULL || guard->head_bytes == 0)
+        return;
+    connection->http->server->body_bytes -= quo_guard_held(guard);
+    quo_guard_open(guard, conn->streams->size);
+    connection->http->server->body_bytes += quo_guard_held(guard);
+}
+
+/* Shows new bytes to the guard, and keeps the sum of all connections. */
+static enum quo_flood watch(struct quo_connection *connection, struct quo_slice bytes)
+{
+    struct quo_http *http = connection->http;
+    struct quo_guard *guard = connection->guard;
+    h2o_socket_t *socket = connection->socket;
+    bool deaf = h2o_socket_is_writing(socket) && socket->bytes_written == connection->bytes_written;
+    enum quo_flood flood;
+
+    connection->bytes_written = socket->bytes_written;
+    http->server->body_bytes -= quo_guard_held(guard);
+    flood = quo_guard_feed(guard, bytes, deaf, quo_mono_us(http->env));
+    http->server->body_bytes += quo_guard_held(guard);
+    if (flood == QUO_FLOOD_NONE && http->server->body_bytes > QUO_HTTP_INPUT_MAX &&
+        quo_guard_held(guard) > QUO_HTTP_INPUT_LARGE)
+        flood = guard->body_bytes > guard->head_bytes ? QUO_FLOOD_BODIES : QUO_FLOOD_HEADERS;
+    return flood;
+}
+
+void quo_http2_attend(struct quo_connection *connection)
+{
+    if (connection->version == QUO_HTTP_2 && !h2o_linklist_is_linked(&connection->attended))
+        h2o_linklist_insert(&connection->http->server->attended, &connection->attended);
+}
+
+/* While much waits to be written the library does not read, and then goes on with its own reader.
+ * The guard must see every byte: it is put back before more can come. */
+static bool put_guard_back(struct quo_connection *connection)
+{
+    h2o_socket_t *socket = connection->socket;
+
+    if (socket->_cb.read == NULL)
+        return false;
+    if (socket->_cb.read == connection->http->server->library_read)
+        socket->_cb.read = on_read;
+    return true;
+}
+
+/* Bodies */
+
+static bool takes_body(const h2o_http2_stream_t *stream)
+{
+    return stream->state == H2O_HTTP2_STREAM_STATE_RECV_BODY;
+}
+
+/* Notes what all streams hold; the library keeps a body until its request is gone. */
+static void hold_bodies(struct quo_connection *connection, const h2o_http2_conn_t *conn)
+{
+    const khash_t(h2o_http2_stream_t) *streams = conn->streams;
+    uint64_t bytes = 0;
+
+    for (khiter_t i = 0; i < kh_end(streams); i++) {
+        const h2o_http2_stream_t *stream = kh_exist(streams, i) ? kh_val(streams, i) : NULL;
+
+        if (stream != NULL && stream->_req_body != NULL &&
+            stream->_req_body->size > QUO_HTTP_BODY_SMALL)
+            bytes += stream->_req_body->size;
+    }
+    if (bytes == connection->held)
+        return;
+    quo_http_release(connection->http, connection->held);
+    quo_http_hold_anyway(connection->http, bytes);
+    connection->held = bytes;
+}
+
+/* Whether a body that has begun is wanted. */
+static bool admit_body(struct quo_connection *connection, const h2o_http2_stream_t *stream,
+                       struct quo_problem *problem)
+{
+    struct quo_http *http = connection->http;
+    const h2o_iovec_t *path = &stream->req.input.path;
+    const size_t come = stream->_req_body->size;
+    const size_t size = stream->_expected_content_length != SIZE_MAX
+                            ? QUO_MAX(stream->_expected_content_length, come)
+                            : come;
+    size_t limit;
+
+    if (size <= QUO_HTTP_BODY_SMALL)
+        return true;
+    limit = quo_body_limit(quo_slice(path->base, path->len), http->options.map);
+    if (size > limit) {
+        quo_problem_too_large(problem, size, limit);
+        return false;
+    }
+    if (quo_http_has_room(http, size - come))
+        return true;
+    quo_count(&http->stats.refused_bodies, 1);
+    quo_problem_no_memory_for_body(problem, http->options.shared->bodies_max);
+    return false;
+}
+
+static struct quo_http_request describe(struct quo_http *http, const h2o_req_t *request)
+{
+    struct quo_http_request ret = {
+        .method = quo_slice(request->input.method.base, request->input.method.len),
+        .target = quo_slice(request->input.path.base, request->input.path.len),
+        .authority = quo_slice(request->input.authority.base, request->input.authority.len),
+        .headers = http->server->headers,
+        .header_count = QUO_MIN(request->headers.size, QUO_HTTP_HEADER_COUNT_MAX),
+        .body = quo_slice(request->entity.base, request->entity.len),
+        .origins = http->options.origins,
+    };
+
+    for (size_t i = 0; i < ret.header_count; i++) {
+        const h2o_header_t *header = &request->headers.entries[i];
+
+        http->server->headers[i].name = quo_slice(header->name->base, header->name->len);
+        http->server->headers[i].value = quo_slice(header->value.base, header->value.len);
+    }
+    return ret;
+}
+
+/* Answers before a body has come. For the library the stream goes on receiving: it refuses with an
+ * error whatever comes after an answer of its own, and then clients forget the answer. */
+static void write_early(h2o_ostream_t *ostream, h2o_req_t *request, h2o_iovec_t *bufs, size_t count,
+                        h2o_send_state_t state)
+{
+    h2o_http2_stream_t *stream = QUO_CONTAINER_OF(request, h2o_http2_stream_t, req);
+    h2o_http2_conn_t *conn = (h2o_http2_conn_t *)(void *)request->conn;
+    h2o_buffer_t **out = &conn->_write.buf;
+    const size_t len = count > 0 ? bufs[0].len : 0;
+    const bool fits = h2o_http2_window_get_window(&conn->_write.window) >= (ssize_t)len &&
+                      h2o_http2_window_get_window(&stream->output_window) >= (ssize_t)len &&
+                      len <= conn->peer_settings.max_frame_size;
+    const size_t sent = fits ? len : 0;
+    h2o_timestamp_t now;
+    uint8_t *to;
+
+    QUO_INVARIANT(count <= 1 && state == H2O_SEND_STATE_FINAL);
+    (void)ostream;
+    h2o_get_timestamp(conn->super.ctx, &request->pool, &now);
+    h2o_hpack_flatten_response(out, &conn->_output_header_table, stream->stream_id,
+                               conn->peer_settings.max_frame_size, &request->res, &now,
+                               &conn->super.ctx->globalconf->server_name,
+                               fits ? request->res.content_length : SIZE_MAX);
+    to = (uint8_t *)h2o_buffer_reserve(out, H2O_HTTP2_FRAME_HEADER_SIZE + sent).base;
+    to = h2o_http2_encode_frame_header(to, sent, H2O_HTTP2_FRAME_TYPE_DATA,
+                                       H2O_HTTP2_FRAME_FLAG_END_STREAM, (int32_t)stream->stream_id);
+    if (sent > 0)
+        memcpy(to, bufs[0].base, sent);
+    (*out)->size += H2O_HTTP2_FRAME_HEADER_SIZE + sent;
+    h2o_http2_window_consume_window(&conn->_write.window, sent);
+    h2o_http2_window_consume_window(&stream->output_window, sent);
+    h2o_http2_conn_request_write(conn);
+}
+
+static bool is_answered(const h2o_http2_stream_t *stream)
+{
+    return stream->req.res.status != 0;
+}
+
+static void refuse(struct quo_connection *connection, const h2o_http2_conn_t *conn,
+                   h2o_http2_stream_t *stream, const struct quo_problem *problem)
+{
+    struct quo_http *http = connection->http;
+    h2o_req_t *request = &stream->req;
+    const struct quo_http_request input = describe(http, request);
+    h2o_ostream_t *early = h2o_mem_alloc_pool(&request->pool, sizeof *early);
+
+    *early = (h2o_ostream_t){.do_send = write_early};
+    request->_ostr_top = early;
+    stream->_expected_content_length = SIZE_MAX;
+    quo_guard_refused(connection->guard, stream->stream_id);
+    connection->refused_us = quo_mono_us(http->env);
+    h2o_req_bind_conf(request, conn->super.hosts[0], &conn->super.hosts[0]->fallback_path);
+    quo_http_reject(http, request, &input, problem);
+}
+
+static void reset(h2o_http2_stream_t *stream, int error)
+{
+    h2o_http2_conn_t *conn = (h2o_http2_conn_t *)(void *)stream->req.conn;
+
+    h2o_http2__encode_rst_stream_frame(&conn->_write.buf, stream->stream_id, error);
+    h2o_http2_conn_request_write(conn);
+    h2o_http2_stream_reset(conn, stream);
+}
+
+/* Drops what still comes of a body that was refused. Who does not stop by itself is told to,
+ * without an error, so that the answer counts (RFC 9113 section 8.1). */
+static void drop_body(struct quo_connection *connection, h2o_http2_stream_t *stream)
+{
+    h2o_buffer_consume(&stream->_req_body, stream->_req_body->size);
+    if (quo_mono_us(connection->http->env) - connection->refused_us > REFUSED_PATIENCE_US) {
+        quo_guard_stopped(connection->guard, stream->stream_id);
+        reset(stream, NO_ERROR);
+    }
+}
+
+static void look_at_bodies(struct quo_connection *connection, h2o_http2_conn_t *conn)
+{
+    const khash_t(h2o_http2_stream_t) *streams = conn->streams;
+    struct quo_problem problem;
+
+    for (khiter_t i = 0; i < kh_end(streams); i++) {
+        h2o_http2_stream_t *stream = kh_exist(streams, i) ? kh_val(streams, i) : NULL;
+
+        if (stream == NULL || !takes_body(stream))
+            continue;
+        if (!is_answered(stream) && !admit_body(connection, stream, &problem))
+            refuse(connection, conn, stream, &problem);
+        if (is_answered(stream))
+            drop_body(connection, stream);
+    }
+    hold_bodies(connection, conn);
+}
+
+/* Reading */
+
+/* Stands before the library's reader. */
+static void on_read(h2o_socket_t *socket, const char *err)
+{
+    struct quo_connection *connection = quo_connection_of_socket(socket);
+    const h2o_buffer_t *input = socket->input;
+    h2o_http2_conn_t *conn;
+    bool closed = false;
+
+    if (err != NULL) {
+        connection->cut = true;
+    } else if (connection->cut) {
+        /* What came before it was given up must not take effect any more. */
+        err = h2o_socket_error_closed;
+    } else if (socket->bytes_read > 0) {
+        count_open(connection, socket->data);
+        enum quo_flood flood =
+            watch(connection,
+                  quo_slice(input->bytes + input->size - socket->bytes_read, socket->bytes_read));
+
+        connection->read_us = quo_mono_us(connection->http->env);
+        if (flood != QUO_FLOOD_NONE) {
+            quo_connection_flooded(connection, flood);
+            err = h2o_socket_error_io;
+        }
+    }
+    connection->ret_closed = &closed;
+    connection->http->server->library_read(socket, err);
+    if (closed)
+        return;
+    connection->ret_closed = NULL;
+    conn = conn_of(connection);
+    if (conn != NULL && connection->guard->stream_count > 0)
+        look_at_bodies(connection, conn);
+    if (socket->_cb.read != on_read || connection->held > 0)
+        quo_http2_attend(connection);
+}
+
+/* Gives the connection to the library. That would begin at once to read what has come, but must be
+ * told first how many requests there may be. */
+static void hand_over(struct quo_connection *connection, struct timeval connected_at)
+{
+    struct quo_http *http = connection->http;
+    h2o_socket_t *socket = connection->socket;
+    const size_t come = socket->input->size;
+
+    socket->input->size = 0;
+    h2o_http2_accept(&http->server->accept, socket, connected_at);
+    socket->input->size = come;
+    quo_http2_raise_streams(connection, socket->data);
+    http->server->library_read = socket->_cb.read;
+    socket->_cb.read = on_read;
+}
+
+void quo_http2_begin(struct quo_connection *connection, struct timeval connected_at)
+{
+    struct quo_http *http = connection->http;
+    h2o_socket_t *socket = connection->socket;
+    h2o_http2_conn_t *conn;
+    bool closed = false;
+    enum quo_flood flood;
+
+    connection->guard = h2o_mem_alloc(sizeof *connection->guard);
+    quo_guard_init(connection->guard);
+    quo_count(&http->stats.http2, 1);
+    flood = watch(connection, quo_slice(socket->input->bytes, socket->input->size));
+    if (flood != QUO_FLOOD_NONE) {
+        quo_connection_flooded(connection, flood);
+        h2o_socket_close(socket);
+        return;
+    }
+    hand_over(connection, connected_at);
+    connection->ret_closed = &closed;
+    http->server->library_read(socket, NULL);
+    if (closed)
+        return;
+    connection->ret_closed = NULL;
+    conn = conn_of(connection);
+    if (conn != NULL && connection->guard->stream_count > 0)
+        look_at_bodies(connection, conn);
+}
+
+void quo_http2_end_turn(struct quo_http *http)
+{
+    h2o_linklist_t *at = http->server->attended.next;
+
+    while (at != &http->server->attended) {
+        struct quo_connection *connection = QUO_CONTAINER_OF(at, struct quo_connection, attended);
+        h2o_http2_conn_t *conn;
+
+        at = at->next;
+        if (!put_guard_back(connection))
+            continue;
+        conn = conn_of(connection);
+        count_open(connection, conn);
+        if (conn != NULL && (connection->held > 0 || connection->guard->stream_count > 0))
+            look_at_bodies(connection, conn);
+        h2o_linklist_unlink(&connection->attended);
+    }
+}
+
+/* Requests */
+
+static void answer(struct quo_http *http, h2o_req_t *request, const struct quo_http_request *input)
+{
+    struct quo_problem problem;
+
+    if (quo_room_admits(quo_connection_of(request), input->target)) {
+        quo_http_take(http, request, input, request->headers.size);
+        return;
+    }
+    quo_room_problem(http, &problem);
+    quo_http_reject(http, request, input, &problem);
+}
+
+int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request)
+{
+    struct quo_http *http = ((struct quo_library_handler *)(void *)handler)->http;
+    const struct quo_connection *connection = quo_connection_of(request);
+    h2o_http2_stream_t *stream = QUO_CONTAINER_OF(request, h2o_http2_stream_t, req);
+    const size_t length = stream->_expected_content_length;
+    const struct quo_http_request input = describe(http, request);
+
+    if (is_answered(stream)) {
+        /* Its body was refused, and has ended now. */
+        h2o_http2_stream_reset((h2o_http2_conn_t *)(void *)request->conn, stream);
+    } else if (connection->takes_no_more && stream->stream_id > connection->last_stream) {
+        /* The client was told that it has no effect, and may send it elsewhere. */
+        reset(stream, -H2O_HTTP2_ERROR_REFUSED_STREAM);
+    } else if (stream->_req_body == NULL && length != SIZE_MAX && length != 0) {
+        /* RFC 9113 section 8.1.1. The library compares the length with a body that there is. */
+        reset(stream, -H2O_HTTP2_ERROR_PROTOCOL);
+    } else {
+        quo_http2_mind_table(request);
+        answer(http, request, &input);
+    }
+    return 0;
+}
+
+/* The end */
+
+static void say_goodbye(h2o_http2_conn_t *conn, uint32_t last_stream)
+{
+    const struct quo_connection *connection = quo_connection_of_socket(conn->sock);
+    const char *why = connection->http->draining ? "stopping" : "certificate has expired";
+
+    h2o_http2_encode_goaway_frame(&conn->_write.buf, last_stream, NO_ERROR,
+                                  h2o_iovec_init(why, strlen(why)));
+    h2o_http2_conn_request_write(conn);
+}
+
+static bool is_quiet(const h2o_http2_conn_t *conn)
+{
+    return conn->num_streams.pull.open == 0 && conn->_write.buf->size == 0 &&
+           conn->_write.buf_in_flight == NULL && !h2o_socket_is_writing(conn->sock);
+}
+
+void quo_http2_drain(struct quo_connection *connection, uint64_t now_us)
+{
+    h2o_http2_conn_t *conn = conn_of(connection);
+
+    if (conn == NULL || conn->state != H2O_HTTP2_CONN_STATE_OPEN)
+        return;
+    if (connection->goodbye_us == 0) {
+        connection->goodbye_us = now_us;
+        say_goodbye(conn, INT32_MAX);
+    } else if (!connection->takes_no_more && now_us - connection->goodbye_us >= QUO_HTTP_GAP_US) {
+        connection->takes_no_more = true;
+        connection->last_stream = conn->pull_stream_ids.max_open;
+        say_goodbye(conn, connection->last_stream);
+    } else if (connection->takes_no_more && is_quiet(conn)) {
+        quo_connection_keep_for_stages(connection);
+        connection->http->server->library_read(connection->socket, h2o_socket_error_closed);
+    }
+}

@@ -1,0 +1,162 @@
+/* Who may connect. `connections_max` are served as they come. Some more are let in to be looked at:
+ * whoever asks how the proxy is doing gets its answer whatever the crowd, the others wait here for
+ * room, and the one that has waited longest leaves when there are too many of them. */
+#include <errno.h>
+
+#include "proxy/http/common/route.h"
+#include "proxy/http/server/server_h2o.h"
+#include "quorate/listen.h"
+
+#define ACCEPTS_PER_TURN 64
+
+static void pause_accepting(struct quo_http_listener *listener, _Atomic uint64_t *counter)
+{
+    h2o_socket_read_stop(listener->socket);
+    listener->accepting = false;
+    quo_count(counter, 1);
+}
+
+static bool may_accept(const struct quo_http_listener *listener)
+{
+    return !listener->secure || listener->http->server->handshakes < QUO_HTTP_HANDSHAKES_MAX;
+}
+
+static void on_accept(h2o_socket_t *listening, const char *err)
+{
+    struct quo_http_listener *listener = listening->data;
+    struct quo_http *http = listener->http;
+
+    if (err != NULL)
+        return;
+    for (int i = 0; i < ACCEPTS_PER_TURN; i++) {
+        h2o_socket_t *socket;
+
+        if (!may_accept(listener)) {
+            pause_accepting(listener, &http->stats.accept_pauses);
+            return;
+        }
+        socket = h2o_evloop_socket_accept(listening);
+        if (socket != NULL) {
+            quo_connection_open(listener, socket);
+        } else if (quo_accept_exhausted(errno)) {
+            pause_accepting(listener, &http->stats.accept_failures);
+            return;
+        } else if (errno == EAGAIN) {
+            return;
+        }
+    }
+}
+
+void quo_room_resume(struct quo_http *http)
+{
+    for (uint32_t i = 0; i < http->server->listener_count; i++) {
+        struct quo_http_listener *listener = &http->server->listeners[i];
+
+        if (listener->socket == NULL || listener->accepting || !may_accept(listener))
+            continue;
+        listener->accepting = true;
+        h2o_socket_read_start(listener->socket, on_accept);
+    }
+}
+
+void quo_room_open(struct quo_http *http, const struct quo_listeners *listeners, bool secure)
+{
+    for (uint32_t i = 0; i < listeners->count; i++) {
+        struct quo_http_listener *listener =
+            &http->server->listeners[http->server->listener_count++];
+
+        *listener = (struct quo_http_listener){.http = http, .secure = secure};
+        listener->socket = h2o_evloop_socket_create(quo_loop_native(http->options.loop),
+                                                    listeners->at[i], H2O_SOCKET_FLAG_DONT_READ);
+        listener->socket->data = listener;
+    }
+}
+
+void quo_room_close(struct quo_http_listener *listener)
+{
+    if (listener->socket == NULL)
+        return;
+    if (listener->accepting)
+        h2o_socket_read_stop(listener->socket);
+    h2o_socket_close(listener->socket);
+    listener->socket = NULL;
+}
+
+/* Places */
+
+bool quo_room_admits(const struct quo_connection *connection, struct quo_slice target)
+{
+    enum quo_route route;
+
+    if (!connection->is_extra)
+        return true;
+    route = quo_route_find(target).route;
+    return route == QUO_ROUTE_LIVE || route == QUO_ROUTE_READY || route == QUO_ROUTE_METRICS;
+}
+
+void quo_room_problem(const struct quo_http *http, struct quo_problem *ret)
+{
+    quo_problem_set(ret, QUO_PROBLEM_OVERLOADED,
+                    "All %u connections of this event loop (see connections_max) are taken, and "
+                    "others wait already.",
+                    http->options.connections_max);
+}
+
+static struct quo_connection *first_extra(const struct quo_http *http)
+{
+    return QUO_CONTAINER_OF(http->server->extras.next, struct quo_connection, extra);
+}
+
+/* Nothing of it has taken effect. */
+static void dismiss(struct quo_connection *connection)
+{
+    if (connection->http1 != NULL && quo_http1_is_parked(connection->http1))
+        quo_http1_dismiss(connection->http1);
+    else if (!connection->cut)
+        quo_connection_cut(connection);
+}
+
+void quo_room_enter(struct quo_connection *connection)
+{
+    struct quo_http *http = connection->http;
+
+    if (http->server->connection_count++ < http->options.connections_max)
+        return;
+    quo_count(&http->stats.accept_pauses, 1);
+    connection->is_extra = true;
+    h2o_linklist_insert(&http->server->extras, &connection->extra);
+    if (++http->server->extra_count <= http->options.extras_max)
+        return;
+    /* It stays until its end, but no longer as the oldest. */
+    connection = first_extra(http);
+    h2o_linklist_unlink(&connection->extra);
+    http->server->extra_count--;
+    dismiss(connection);
+}
+
+static void forget_extra(struct quo_connection *connection)
+{
+    if (!h2o_linklist_is_linked(&connection->extra))
+        return;
+    h2o_linklist_unlink(&connection->extra);
+    connection->http->server->extra_count--;
+}
+
+void quo_room_leave(struct quo_connection *connection)
+{
+    struct quo_http *http = connection->http;
+
+    http->server->connection_count--;
+    forget_extra(connection);
+    if (http->server->extra_count > 0 &&
+        http->server->connection_count - http->server->extra_count <
+            http->options.connections_max) {
+        struct quo_connection *next = first_extra(http);
+
+        forget_extra(next);
+        next->is_extra = false;
+        if (next->http1 != NULL)
+            quo_http1_unpark(next->http1);
+    }
+    quo_room_resume(http);
+}

@@ -1,0 +1,56 @@
+#include "proxy/http/sessions/merge.h"
+
+#include "proxy/http/common/read_json.h"
+#include "proxy/http/server/exchange.h"
+
+/* What reads the tokens of a body. */
+struct merger {
+    const struct quo_token_secret *secret;
+    struct quo_token *token;
+    bool has_any;
+};
+
+static bool take(void *context, struct quo_slice text, struct quo_problem *problem)
+{
+    struct merger *merger = context;
+
+    merger->has_any = true;
+    return quo_session_add(text, merger->secret, merger->token, problem);
+}
+
+bool quo_session_merge(const struct quo_http_request *request,
+                       const struct quo_token_secret *secret, struct quo_token *ret,
+                       struct quo_problem *problem)
+{
+    struct merger merger = {.secret = secret, .token = ret};
+    bool has_header;
+
+    if (!quo_session_parse(request, secret, &has_header, ret, problem))
+        return false;
+    if (request->body.len > 0 &&
+        (!quo_json_size_check(request, ":merge", QUO_SESSION_BODY_MAX, problem) ||
+         !quo_string_list_parse(request->body, "tokens", take, &merger, problem)))
+        return false;
+    if (has_header || merger.has_any)
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
+                    "There is no token: send each one in a header Session-Token, or all as "
+                    "{\"tokens\": [...]}.");
+}
+
+static void merge_sessions(struct quo_http_exchange *exchange)
+{
+    struct quo_http *http = exchange->http;
+    struct quo_problem problem;
+    struct quo_token token;
+
+    if (!quo_session_merge(http->wish.request, http->options.secret, &token, &problem)) {
+        quo_send_problem(exchange, &problem);
+        return;
+    }
+    quo_answer_merged(&token, http->options.secret, quo_http_exchange_facts(exchange),
+                      &http->answer);
+    quo_send_answer(exchange, 0);
+}
+
+const struct quo_handler quo_session_handler = {NULL, merge_sessions};

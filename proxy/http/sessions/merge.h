@@ -1,0 +1,14 @@
+/* POST /v1/sessions:merge, with a body like {"tokens": ["AfW3...", ...]}. */
+#ifndef QUORATE_HTTP_SESSIONS_MERGE_H
+#define QUORATE_HTTP_SESSIONS_MERGE_H
+
+#include "proxy/http/common/session.h"
+
+#define QUO_SESSION_BODY_MAX 32768u /* bytes of the JSON that names tokens */
+
+/* As quo_session_parse, with the tokens of the body as well; there must be some. */
+bool quo_session_merge(const struct quo_http_request *request,
+                       const struct quo_token_secret *secret, struct quo_token *ret,
+                       struct quo_problem *problem);
+
+#endif
