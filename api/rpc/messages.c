@@ -91,9 +91,7 @@ static uint8_t *put_u64(uint8_t *out, uint64_t v)
 static uint8_t *put_bytes(uint8_t *out, struct quo_slice bytes)
 {
     out = put_u32(out, (uint32_t)bytes.len);
-    if (bytes.len > 0)
-        memcpy(out, bytes.data, bytes.len);
-    return out + bytes.len;
+    return out + quo_slice_copy(out, bytes).len;
 }
 
 #define QUO_MESSAGE(NAME, name, type)                                                              \

@@ -71,10 +71,7 @@ size_t quo_record_size(const struct quo_record *record)
 /* Returns where the next bytes go. */
 static uint8_t *put_slice(uint8_t *out, struct quo_slice bytes)
 {
-    /* memcpy from NULL is undefined even for no bytes, and an empty slice may hold NULL. */
-    if (bytes.len > 0)
-        memcpy(out, bytes.data, bytes.len);
-    return out + bytes.len;
+    return out + quo_slice_copy(out, bytes).len;
 }
 
 static uint8_t *put_lineage(uint8_t *out, const struct quo_record *record)

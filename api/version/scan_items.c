@@ -22,8 +22,7 @@ void quo_scan_item_encode(const struct quo_scan_item *item, uint8_t *out)
     QUO_REQUIRE(item->key.len <= QUO_KEY_MAX);
     quo_put_u16(out, (uint16_t)item->key.len);
     out += 2;
-    if (item->key.len > 0)
-        memcpy(out, item->key.data, item->key.len);
+    quo_slice_copy(out, item->key);
     out += item->key.len;
     quo_version_encode(item->version, out + IN_VERSION);
     quo_version_encode(item->changed, out + IN_CHANGED);
@@ -31,8 +30,7 @@ void quo_scan_item_encode(const struct quo_scan_item *item, uint8_t *out)
     quo_put_u64(out + IN_EXPIRES, item->expires_ms);
     quo_put_u32(out + IN_VALUE_LEN, item->value_len);
     quo_put_u32(out + IN_RECORD_LEN, (uint32_t)item->record.len);
-    if (item->record.len > 0)
-        memcpy(out + IN_RECORD, item->record.data, item->record.len);
+    quo_slice_copy(out + IN_RECORD, item->record);
 }
 
 bool quo_scan_item_next(struct quo_slice items, size_t *at, struct quo_scan_item *ret)

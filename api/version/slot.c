@@ -15,8 +15,7 @@ void quo_slot_encode(const struct quo_slot *slot, uint8_t *out)
     quo_put_u64(out + AT_ADDED, slot->added);
     quo_put_u64(out + AT_TAKEN, slot->taken);
     quo_version_encode(slot->keyed_from, out + AT_KEYED_FROM);
-    if (slot->ring.len > 0)
-        memcpy(out + QUO_SLOT_HEADER, slot->ring.data, slot->ring.len);
+    quo_slice_copy(out + QUO_SLOT_HEADER, slot->ring);
 }
 
 /* The difference of the two numbers; false: it has no 64 bits. */

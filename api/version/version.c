@@ -24,18 +24,6 @@ void quo_version_format(struct quo_version v, char out[QUO_VERSION_TEXT + 1])
     out[QUO_VERSION_TEXT] = '\0';
 }
 
-/* Returns the value of a hexadecimal digit, or -1. */
-static int digit_value(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    if (c >= 'A' && c <= 'F')
-        return c - 'A' + 10;
-    return -1;
-}
-
 bool quo_version_parse(const char *text, size_t len, struct quo_version *ret)
 {
     uint8_t bytes[QUO_VERSION_SIZE] = {0};
@@ -43,7 +31,7 @@ bool quo_version_parse(const char *text, size_t len, struct quo_version *ret)
     if (len != QUO_VERSION_TEXT)
         return false;
     for (size_t i = 0; i < len; i++) {
-        int value = digit_value(text[i]);
+        int value = quo_hex_digit(text[i]);
         if (value < 0)
             return false;
         bytes[i / 2] = (uint8_t)(bytes[i / 2] << 4 | value);

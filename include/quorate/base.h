@@ -32,6 +32,29 @@ static inline bool quo_slice_equal(struct quo_slice a, struct quo_slice b)
     return a.len == b.len && (a.len == 0 || memcmp(a.data, b.data, a.len) == 0);
 }
 
+/* Returns the copy. Unlike memcpy, it takes an empty slice whose `data` is NULL. */
+static inline struct quo_slice quo_slice_copy(void *out, struct quo_slice bytes)
+{
+    if (bytes.len > 0)
+        memcpy(out, bytes.data, bytes.len);
+    return quo_slice(out, bytes.len);
+}
+
+/* Copies to *at, and moves that on. Returns the copy. */
+static inline struct quo_slice quo_slice_put(uint8_t **at, struct quo_slice bytes)
+{
+    *at += bytes.len;
+    return quo_slice_copy(*at - bytes.len, bytes);
+}
+
+/* Returns the value of a hexadecimal digit; -1 for anything else. */
+static inline int quo_hex_digit(int c)
+{
+    if (c >= '0' && c <= '9')
+        return c - '0';
+    return (c | 0x20) >= 'a' && (c | 0x20) <= 'f' ? (c | 0x20) - 'a' + 10 : -1;
+}
+
 /* Reports a broken check on stderr and aborts. Never returns. */
 _Noreturn void quo_check_failed(const char *kind, const char *what, const char *file, int line);
 

@@ -18,16 +18,6 @@ size_t quo_atomic_lines_size(const struct quo_atomic_request *request)
     return size;
 }
 
-static struct quo_slice copy_bytes(struct quo_slice from, uint8_t **at)
-{
-    const struct quo_slice ret = quo_slice(*at, from.len);
-
-    if (from.len > 0)
-        memcpy(*at, from.data, from.len);
-    *at += from.len;
-    return ret;
-}
-
 enum quo_status quo_atomic_lines_copy(const struct quo_atomic_request *request,
                                       struct quo_atomic_lines *ret)
 {
@@ -41,9 +31,9 @@ enum quo_status quo_atomic_lines_copy(const struct quo_atomic_request *request,
         struct quo_request *line = &list[i].request;
 
         *line = request->lines[i];
-        line->key = copy_bytes(line->key, &at);
-        line->write.content_type = copy_bytes(line->write.content_type, &at);
-        line->write.value = copy_bytes(line->write.value, &at);
+        line->key = quo_slice_put(&at, line->key);
+        line->write.content_type = quo_slice_put(&at, line->write.content_type);
+        line->write.value = quo_slice_put(&at, line->write.value);
         ret->responses[i] = &list[i].response;
     }
     return QUO_OK;
@@ -90,8 +80,8 @@ void quo_atomic_keep(struct quo_job *job, struct quo_atomic_line *line,
         return;
     }
     uint8_t *at = line->kept;
-    ours->content_type = copy_bytes(record->content_type, &at);
-    ours->value = copy_bytes(record->value, &at);
+    ours->content_type = quo_slice_put(&at, record->content_type);
+    ours->value = quo_slice_put(&at, record->value);
 }
 
 void quo_atomic_keep_failure(const struct quo_job *job, struct quo_atomic_line *line,

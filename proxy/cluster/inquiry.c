@@ -21,8 +21,7 @@ static void keep_items(struct quo_inquiry_node *node, struct quo_slice items)
 
     if (all == NULL)
         return;
-    if (items.len > 0)
-        memcpy(all + node->len, items.data, items.len);
+    quo_slice_copy(all + node->len, items);
     node->items = all;
     node->len += items.len;
 }

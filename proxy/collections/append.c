@@ -319,10 +319,8 @@ static void copy(struct append *a, const struct quo_append_request *request)
     a->type_len = request->content_type.len;
     a->value_len = request->value.len;
     memcpy(out, request->name.data, a->name_len);
-    if (a->type_len > 0)
-        memcpy(out + a->name_len, request->content_type.data, a->type_len);
-    if (a->value_len > 0)
-        memcpy(out + a->name_len + a->type_len, request->value.data, a->value_len);
+    quo_slice_copy(out + a->name_len, request->content_type);
+    quo_slice_copy(out + a->name_len + a->type_len, request->value);
 }
 
 enum quo_status quo_service_append(struct quo_service *service,

@@ -107,13 +107,6 @@ static enum quo_status read_set(struct quo_job_wait *base, struct quo_job **ret_
     return quo_service_set_list(base->wait.service, &w->request, on_set, w, ret_job);
 }
 
-static struct quo_slice keep(struct quo_slice bytes, uint8_t *out)
-{
-    if (bytes.len > 0)
-        memcpy(out, bytes.data, bytes.len);
-    return quo_slice(out, bytes.len);
-}
-
 enum quo_status quo_service_set_wait(struct quo_service *service,
                                      const struct quo_set_list_request *request, uint32_t wait_ms,
                                      quo_set_news_fn *is_news, quo_set_list_fn *answer,
@@ -132,8 +125,8 @@ enum quo_status quo_service_set_wait(struct quo_service *service,
         .context = context,
     };
     w->base.wait = watch(service, request->ns, QUO_COLLECTION_SET, &w->request.name, w->bytes);
-    w->request.element = keep(request->element, w->bytes + prefix_len);
-    w->request.after = keep(request->after, w->bytes + prefix_len + request->element.len);
+    w->request.element = quo_slice_copy(w->bytes + prefix_len, request->element);
+    w->request.after = quo_slice_copy(w->bytes + prefix_len + request->element.len, request->after);
     return quo_job_wait_begin(&w->base, wait_ms, ret_ticket);
 }
 

@@ -144,9 +144,7 @@ static void on_scan(void *context, const struct quo_scan_answer *page)
     part->receipt = page->receipt;
     quo_job_lower(&l->want, &page->receipt);
     part->more = page->more;
-    part->upto_len = page->upto.len;
-    if (page->upto.len > 0)
-        memcpy(part->upto, page->upto.data, page->upto.len);
+    part->upto_len = quo_slice_copy(part->upto, page->upto).len;
     if (page->verdict == QUO_VERDICT_FOUND && !keep_items(part, page)) {
         part->verdict = QUO_VERDICT_REFUSED;
         part->refusal = QUO_NO_MEMORY;
@@ -220,9 +218,7 @@ static void ask(struct list *l)
 
 static void stand_after(struct list *l, struct quo_slice key)
 {
-    if (key.len > 0)
-        memcpy(l->after, key.data, key.len);
-    l->after_len = key.len;
+    l->after_len = quo_slice_copy(l->after, key).len;
 }
 
 /* Takes the keys of a partition, as many as are wanted. Returns whether all were. */
@@ -337,9 +333,7 @@ enum quo_status quo_service_list(struct quo_service *service,
     l->partition = l->first = request->partition;
     l->end = request->end != 0 ? request->end : service->map->partition_count;
     l->window = 1;
-    l->prefix_len = request->prefix.len;
-    if (request->prefix.len > 0)
-        memcpy(l->prefix, request->prefix.data, request->prefix.len);
+    l->prefix_len = quo_slice_copy(l->prefix, request->prefix).len;
     stand_after(l, request->after);
     l->parts = calloc(QUO_LIST_WINDOW, sizeof *l->parts);
     l->keys = calloc(l->limit, sizeof *l->keys);

@@ -93,9 +93,7 @@ static void finish(struct names *n, enum quo_verdict verdict, enum quo_status re
 
 static void stand_after(struct names *n, struct quo_slice name)
 {
-    if (name.len > 0)
-        memcpy(n->after, name.data, name.len);
-    n->request.after = quo_slice(n->after, name.len);
+    n->request.after = quo_slice_copy(n->after, name);
 }
 
 /* Taking a listing */
@@ -157,9 +155,7 @@ static bool take_list(struct names *n, const struct quo_list_answer *list)
         take_key(n, &list->keys[i], &out);
     n->newest = quo_version_max(n->newest, list->newest);
     n->is_last_page = !list->more;
-    n->upto_len = list->after.len;
-    if (list->after.len > 0)
-        memcpy(n->upto, list->after.data, list->after.len);
+    n->upto_len = quo_slice_copy(n->upto, list->after).len;
     return true;
 }
 
@@ -306,9 +302,7 @@ enum quo_status quo_service_names(struct quo_service *service,
     n->context = context;
     n->request = *request;
     n->limit = request->limit;
-    if (request->prefix.len > 0)
-        memcpy(n->prefix, request->prefix.data, request->prefix.len);
-    n->request.prefix = quo_slice(n->prefix, request->prefix.len);
+    n->request.prefix = quo_slice_copy(n->prefix, request->prefix);
     stand_after(n, request->after);
     n->candidates = calloc(QUO_SCAN_COUNT_MAX, sizeof *n->candidates);
     n->keys = calloc(n->limit, sizeof *n->keys);

@@ -102,13 +102,6 @@ static void release(struct quo_job *job)
     free(s);
 }
 
-static struct quo_slice keep(uint8_t *out, struct quo_slice bytes)
-{
-    if (bytes.len > 0)
-        memcpy(out, bytes.data, bytes.len);
-    return quo_slice(out, bytes.len);
-}
-
 static enum quo_status make(struct quo_service *service, const struct quo_list_request *request,
                             uint32_t value_max, struct quo_shared_list **ret)
 {
@@ -123,8 +116,8 @@ static enum quo_status make(struct quo_service *service, const struct quo_list_r
     struct quo_shared_list *s = QUO_CONTAINER_OF(job, struct quo_shared_list, job);
     job->release = release;
     s->request = *request;
-    s->request.prefix = keep(s->bytes, request->prefix);
-    s->request.after = keep(s->bytes + request->prefix.len, request->after);
+    s->request.prefix = quo_slice_copy(s->bytes, request->prefix);
+    s->request.after = quo_slice_copy(s->bytes + request->prefix.len, request->after);
     s->value_max = value_max;
     s->next = *first;
     s->link = first;

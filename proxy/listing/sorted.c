@@ -425,8 +425,7 @@ static struct quo_slice copy(struct block *block, size_t *at, struct quo_slice b
 {
     uint8_t *out = block->bytes + *at;
 
-    if (bytes.len > 0)
-        memcpy(out, bytes.data, bytes.len);
+    quo_slice_copy(out, bytes);
     *at += bytes.len;
     return quo_slice(out, bytes.len);
 }
@@ -747,12 +746,8 @@ enum quo_status quo_service_list_sorted(struct quo_service *service,
         .epoch = service->map->epoch,
         .stable = l->want.r >= l->ns->ws,
     };
-    l->prefix_len = request->prefix.len;
-    if (request->prefix.len > 0)
-        memcpy(l->prefix, request->prefix.data, request->prefix.len);
-    l->now.after_len = request->after.len;
-    if (request->after.len > 0)
-        memcpy(l->now.after, request->after.data, request->after.len);
+    l->prefix_len = quo_slice_copy(l->prefix, request->prefix).len;
+    l->now.after_len = quo_slice_copy(l->now.after, request->after).len;
     l->pages = calloc(service->map->node_count, sizeof *l->pages);
     l->keys = calloc(l->limit, sizeof *l->keys);
     quo_job_begin(job, ret_job);

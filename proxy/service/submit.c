@@ -128,13 +128,9 @@ static enum quo_status copy_request(struct quo_service *service, struct quo_op *
     enum quo_status status = quo_op_make(&service->ops, op, QUO_OP_REQUEST, size, &out);
     if (status != QUO_OK)
         return status;
-    if (home.len > 0)
-        memcpy(out + type.len + value.len, home.data, home.len);
-    op->several.key = quo_slice(out + type.len + value.len, home.len);
-    if (type.len > 0)
-        memcpy(out, type.data, type.len);
-    if (value.len > 0)
-        memcpy(out + type.len, value.data, value.len);
+    op->several.key = quo_slice_copy(out + type.len + value.len, home);
+    quo_slice_copy(out, type);
+    quo_slice_copy(out + type.len, value);
     op->write.content_type = quo_slice(out, type.len);
     op->write.value = quo_slice(out + type.len, value.len);
     return QUO_OK;

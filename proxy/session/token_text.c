@@ -1,4 +1,5 @@
 #include "proxy/session/token.h"
+#include "proxy/text/base64.h"
 
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
@@ -14,20 +15,10 @@
 _Static_assert(QUO_TOKEN_ENTRIES_MAX == 8, "one bit for each entry, in one byte");
 _Static_assert(FIRM_AT + 1 == QUO_TOKEN_HEAD, "the entries follow");
 
-static const char alphabet[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
 static const char derived[] = "quorate session token";
 
 _Static_assert(sizeof derived + sizeof(uint64_t) <= QUO_TOKEN_SECRET_DIGITS_MAX / 2,
                "a secret holds what is derived");
-
-static int digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : -1;
-}
 
 static uint32_t hash_of_cluster(uint64_t cluster)
 {
@@ -53,7 +44,7 @@ enum quo_status quo_token_secret(struct quo_slice digits, uint64_t cluster,
         digits.len % 2 != 0)
         return QUO_INVALID;
     for (size_t i = 0; i < digits.len; i += 2) {
-        int high = digit(digits.data[i]), low = digit(digits.data[i + 1]);
+        int high = quo_hex_digit(digits.data[i]), low = quo_hex_digit(digits.data[i + 1]);
 
         if (high < 0 || low < 0)
             return QUO_INVALID;
@@ -74,48 +65,6 @@ static enum quo_status sign(const uint8_t *raw, size_t size, const struct quo_to
     QUO_INVARIANT(len == MAC_WHOLE);
     memcpy(out, whole, QUO_TOKEN_MAC);
     return QUO_OK;
-}
-
-static size_t to_text(const uint8_t *raw, size_t size, char *out)
-{
-    uint32_t held = 0;
-    unsigned bits = 0;
-    size_t len = 0;
-
-    for (size_t i = 0; i < size; i++) {
-        held = held << 8 | raw[i];
-        for (bits += 8; bits >= 6; bits -= 6)
-            out[len++] = alphabet[held >> (bits - 6) & 63];
-    }
-    if (bits > 0)
-        out[len++] = alphabet[held << (6 - bits) & 63];
-    out[len] = '\0';
-    return len;
-}
-
-/* Returns false unless it is what to_text writes. */
-static bool to_raw(struct quo_slice text, uint8_t out[QUO_TOKEN_RAW_MAX], size_t *ret_size)
-{
-    uint32_t held = 0;
-    unsigned bits = 0;
-    size_t size = 0;
-
-    if (text.len > QUO_TOKEN_TEXT_MAX || text.len % 4 == 1)
-        return false;
-    for (size_t i = 0; i < text.len; i++) {
-        const char *at = memchr(alphabet, text.data[i], sizeof alphabet - 1);
-
-        if (at == NULL)
-            return false;
-        held = held << 6 | (uint32_t)(at - alphabet);
-        bits += 6;
-        if (bits >= 8) {
-            bits -= 8;
-            out[size++] = (uint8_t)(held >> bits);
-        }
-    }
-    *ret_size = size;
-    return (held & ((1u << bits) - 1)) == 0;
 }
 
 static size_t write_raw(const struct quo_token *token, uint32_t cluster, uint8_t *out)
@@ -148,7 +97,7 @@ enum quo_status quo_token_encode(const struct quo_token *token,
     enum quo_status status = sign(raw, size, secret, raw + size);
 
     if (status == QUO_OK)
-        to_text(raw, size + QUO_TOKEN_MAC, out);
+        out[quo_base64url_encode(quo_slice(raw, size + QUO_TOKEN_MAC), out)] = 0;
     return status;
 }
 
@@ -180,7 +129,8 @@ enum quo_status quo_token_decode(struct quo_slice text, const struct quo_token_s
     uint8_t raw[QUO_TOKEN_RAW_MAX], mac[QUO_TOKEN_MAC];
     size_t size;
 
-    if (!to_raw(text, raw, &size) || size < QUO_TOKEN_HEAD + QUO_TOKEN_MAC ||
+    if (text.len > QUO_TOKEN_TEXT_MAX || !quo_base64url_decode(text, raw, &size) ||
+        size < QUO_TOKEN_HEAD + QUO_TOKEN_MAC ||
         (size - QUO_TOKEN_HEAD - QUO_TOKEN_MAC) % QUO_TOKEN_ENTRY != 0 || raw[0] != FORMAT)
         return QUO_INVALID;
     if (quo_get_u32(raw + 1) != secret->cluster)

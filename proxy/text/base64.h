@@ -16,8 +16,8 @@ size_t quo_base64_encode(struct quo_slice bytes, char *out);
  * some bytes. */
 bool quo_base64_decode(struct quo_slice text, uint8_t *out, size_t *ret_len);
 
-/* Replaces each of the characters `from` by the one at its place in `to`. Some characters of base64
- * mean something else in a URL. */
-void quo_base64_swap(char *text, size_t len, const char *from, const char *to);
+/* The same with the alphabet for URLs (section 5), and without padding. */
+size_t quo_base64url_encode(struct quo_slice bytes, char *out);
+bool quo_base64url_decode(struct quo_slice text, uint8_t *out, size_t *ret_len);
 
 #endif

@@ -1,14 +1,5 @@
 #include "proxy/text/percent.h"
 
-/* Returns the value of a hexadecimal digit, -1 for anything else. */
-static int digit(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 /* `space`: what a '+' stands for. */
 static enum quo_status decode(struct quo_slice text, uint8_t space, uint8_t *out, size_t size,
                               size_t *ret_len, size_t *ret_at)
@@ -19,8 +10,8 @@ static enum quo_status decode(struct quo_slice text, uint8_t space, uint8_t *out
         uint8_t c = text.data[i];
 
         if (c == '%') {
-            int high = text.len - i > 2 ? digit(text.data[i + 1]) : -1;
-            int low = text.len - i > 2 ? digit(text.data[i + 2]) : -1;
+            int high = text.len - i > 2 ? quo_hex_digit(text.data[i + 1]) : -1;
+            int low = text.len - i > 2 ? quo_hex_digit(text.data[i + 2]) : -1;
 
             if (high < 0 || low < 0) {
                 *ret_at = i;

@@ -55,9 +55,7 @@ size_t quo_utf8_of_any(struct quo_slice bytes, char *out)
     size_t len = 0;
 
     if (quo_utf8_is_valid(bytes)) {
-        if (bytes.len > 0)
-            memcpy(out, bytes.data, bytes.len);
-        return bytes.len;
+        return quo_slice_copy(out, bytes).len;
     }
     for (size_t i = 0; i < bytes.len; i++) {
         const uint8_t byte = bytes.data[i];

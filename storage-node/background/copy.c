@@ -199,9 +199,7 @@ static void take_list(struct quo_copy_side *side, const struct quo_msg_leaf_keys
     if (page->status != QUO_OK || !is_proper(copy, page) ||
         (side->keys = malloc(page->keys.len + 1)) == NULL)
         return;
-    if (page->keys.len > 0)
-        memcpy(side->keys, page->keys.data, page->keys.len);
-    side->len = page->keys.len;
+    side->len = quo_slice_copy(side->keys, page->keys).len;
     side->at = 0;
     if (page->upto.len > 0 && quo_storage_key_compare(page->upto, quo_copy_hi(copy)) < 0)
         end_page_with(copy, page->upto);

@@ -26,8 +26,7 @@ struct quo_hole_entry *quo_holes_add(struct quo_hole_list *list, const struct qu
     entry = calloc(1, sizeof(*entry) + hole->lo.len + hole->hi.len);
     if (entry == NULL)
         return NULL;
-    if (hole->lo.len > 0)
-        memcpy(entry->keys, hole->lo.data, hole->lo.len);
+    quo_slice_copy(entry->keys, hole->lo);
     memcpy(entry->keys + hole->lo.len, hole->hi.data, hole->hi.len);
     entry->hole = (struct quo_hole){
         .family = hole->family,

@@ -32,8 +32,7 @@ size_t quo_merge_first(struct quo_merge *merge, uint32_t run, uint8_t *out)
     merge->passed = merge->taken = 0;
     merge->gap = 0;
     memcpy(out, head.data, head.len);
-    if (lo.len > 0)
-        memcpy(out + head.len, lo.data, lo.len);
+    quo_slice_copy(out + head.len, lo);
     return head.len + lo.len;
 }
 

@@ -37,8 +37,7 @@ static void seek_past(struct reading *r, size_t length, struct quo_slice name)
     size_t len = 2 + name.len;
 
     quo_put_u16(bytes, (uint16_t)length);
-    if (name.len > 0)
-        memcpy(bytes + 2, name.data, name.len);
+    quo_slice_copy(bytes + 2, name);
     while (bytes[len - 1] == UINT8_MAX) /* at the latest the first byte of the length is not */
         len--;
     bytes[len - 1]++;

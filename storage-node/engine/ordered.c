@@ -24,8 +24,7 @@ struct quo_shared *quo_shared_new(struct quo_slice bytes)
         return NULL;
     shared->refs = 1;
     shared->len = bytes.len;
-    if (bytes.len > 0)
-        memcpy(shared->bytes, bytes.data, bytes.len);
+    quo_slice_copy(shared->bytes, bytes);
     return shared;
 }
 
@@ -69,9 +68,7 @@ struct quo_ordered_pair *quo_pair_new(struct quo_slice key, struct quo_shared *v
     pair->value = value;
     pair->height = height;
     pair->key = (uint8_t *)&pair->next[height];
-    pair->key_len = key.len;
-    if (key.len > 0)
-        memcpy(pair->key, key.data, key.len);
+    pair->key_len = quo_slice_copy(pair->key, key).len;
     return pair;
 }
 

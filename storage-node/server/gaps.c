@@ -29,9 +29,7 @@ static struct quo_slice hi_of(const struct quo_gap *gap)
 
 static void set_lo(struct quo_gap *gap, struct quo_slice lo)
 {
-    if (lo.len > 0)
-        memcpy(gap->lo, lo.data, lo.len);
-    gap->lo_len = lo.len;
+    gap->lo_len = quo_slice_copy(gap->lo, lo).len;
 }
 
 static void set_hi(struct quo_gap *gap, struct quo_slice hi)
@@ -78,16 +76,6 @@ static uint32_t find(const struct quo_server *server, struct quo_passing_place p
     return count;
 }
 
-static struct quo_slice copy(uint8_t **out, struct quo_slice bytes)
-{
-    const struct quo_slice ret = quo_slice(*out, bytes.len);
-
-    if (bytes.len > 0)
-        memcpy(*out, bytes.data, bytes.len);
-    *out += bytes.len;
-    return ret;
-}
-
 struct quo_range_gap *quo_gaps_copy(const struct quo_server *server, struct quo_passing_place place,
                                     uint64_t now_ms, const struct quo_range *range,
                                     uint32_t *ret_count)
@@ -104,8 +92,8 @@ struct quo_range_gap *quo_gaps_copy(const struct quo_server *server, struct quo_
         return NULL;
     uint8_t *out = (uint8_t *)&gaps[count];
     for (uint32_t i = 0; i < count; i++) {
-        gaps[i].lo = copy(&out, lo_of(found[i]));
-        gaps[i].hi = copy(&out, hi_of(found[i]));
+        gaps[i].lo = quo_slice_put(&out, lo_of(found[i]));
+        gaps[i].hi = quo_slice_put(&out, hi_of(found[i]));
     }
     *ret_count = count;
     return gaps;

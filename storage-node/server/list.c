@@ -208,8 +208,7 @@ static void start(struct quo_key_list *list, const struct quo_msg_list *message,
     struct quo_server *server = list->server;
     const struct quo_slice from = message->after.len > 0 ? message->after : message->prefix;
 
-    if (from.len > 0)
-        memcpy(list->lo, from.data, from.len);
+    quo_slice_copy(list->lo, from);
     list->lo[from.len] = 0; /* of `after` this is the next key */
     list->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = was_read, .context = list},

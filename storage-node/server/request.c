@@ -30,8 +30,7 @@ enum quo_status quo_request_init(const struct quo_server *server, struct quo_dat
         return QUO_MALFORMED;
     quo_put_u16(out, request->partition);
     quo_put_u32(out + 2, request->ns_id);
-    if (key.len > 0)
-        memcpy(out + QUO_STORAGE_KEY_PREFIX, key.data, key.len);
+    quo_slice_copy(out + QUO_STORAGE_KEY_PREFIX, key);
     request->key = quo_slice(out, QUO_STORAGE_KEY_PREFIX + key.len);
     return quo_entry_decode(entry, &request->entry);
 }

@@ -167,9 +167,7 @@ static struct quo_page_scan *make(struct quo_server *server, const struct quo_da
     struct quo_data_request *own = &scanning->request;
     memcpy(scanning->prefix, request->key.data, request->key.len);
     own->key = quo_slice(scanning->prefix, request->key.len);
-    if (request->record.len > 0)
-        memcpy(scanning->after, request->record.data, request->record.len);
-    own->record = quo_slice(scanning->after, request->record.len);
+    own->record = quo_slice_copy(scanning->after, request->record);
     own->value_max = QUO_MIN(own->value_max, QUO_SCAN_BYTES_MAX);
     return scanning;
 }

@@ -121,8 +121,7 @@ static void add_prefix(struct quo_server *server, uint64_t peer,
     struct quo_prefix_watch *watch = malloc(sizeof *watch + message->key.len);
     if (watch == NULL)
         return;
-    if (message->key.len > 0)
-        memcpy(watch + 1, message->key.data, message->key.len);
+    quo_slice_copy(watch + 1, message->key);
     *watch = (struct quo_prefix_watch){
         .next = watches->prefixes,
         .peer = peer,

@@ -69,13 +69,8 @@ static bool is_letter(char c)
 /* Returns a digit's value in `base`, or -1. */
 static int digit_value(char c, int base)
 {
-    int value = -1;
-    if (is_digit(c))
-        value = c - '0';
-    else if (c >= 'a' && c <= 'f')
-        value = c - 'a' + 10;
-    else if (c >= 'A' && c <= 'F')
-        value = c - 'A' + 10;
+    const int value = quo_hex_digit(c);
+
     return value < base ? value : -1;
 }
 

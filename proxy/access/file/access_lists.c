@@ -48,20 +48,12 @@ bool quo_access_take_list(const struct quo_access_reader *r, const config_settin
 
 /* Tokens */
 
-static int digit_of(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static bool parse_sha256(const char *text, uint8_t out[QUO_SHA256_SIZE])
 {
     if (strlen(text) != 2 * QUO_SHA256_SIZE)
         return false;
     for (size_t i = 0; i < QUO_SHA256_SIZE; i++) {
-        const int high = digit_of(text[2 * i]), low = digit_of(text[2 * i + 1]);
+        const int high = quo_hex_digit(text[2 * i]), low = quo_hex_digit(text[2 * i + 1]);
 
         if (high < 0 || low < 0)
             return false;

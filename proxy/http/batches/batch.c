@@ -211,8 +211,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
     *batch = (struct quo_http_batch){.exchange = exchange,
                                      .rest = quo_slice(batch->body, lines.len),
                                      .expected = FIRST_EXPECTED};
-    if (lines.len > 0)
-        memcpy(batch->body, lines.data, lines.len);
+    quo_slice_copy(batch->body, lines);
     quo_pieces_begin(exchange, QUO_HTTP_BATCH_TYPE, &ops);
 }
 

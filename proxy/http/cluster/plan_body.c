@@ -380,8 +380,7 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_wish *ret,
                         QUO_PLAN_BODY_MAX);
     if (!quo_json_body_check(body, "body", problem))
         return false;
-    if (json.len > 0)
-        memcpy(text, json.data, json.len);
+    quo_slice_copy(text, json);
     text[json.len] = '\0';
     yajl_val document = yajl_tree_parse(text, why, sizeof why);
     if (document == NULL)
@@ -395,8 +394,11 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_wish *ret,
 
 void quo_plan_name_write(struct quo_slice body, char out[QUO_PLAN_NAME_MAX])
 {
-    out[quo_base64_encode(body, out)] = '\0';
-    quo_base64_swap(out, strlen(out), "+/=", "-_~");
+    size_t len = quo_base64url_encode(body, out);
+
+    while (len % 4 != 0)
+        out[len++] = '~';
+    out[len] = '\0';
 }
 
 bool quo_plan_name_read(struct quo_slice name, uint32_t *ret_number,
@@ -415,6 +417,5 @@ bool quo_plan_name_read(struct quo_slice name, uint32_t *ret_number,
         return number <= UINT32_MAX;
     }
     *ret_number = 0;
-    quo_base64_swap(text, name.len, "-_~", "+/=");
-    return quo_base64_decode(quo_slice_of(text), out, ret_len);
+    return quo_base64url_decode(quo_slice_trim(name, "~"), out, ret_len);
 }

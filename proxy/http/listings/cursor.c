@@ -20,11 +20,9 @@ static uint64_t hash_of(const struct quo_list_scope *scope, uint16_t partition,
     quo_put_u32(bytes, scope->ns);
     quo_put_u16(bytes + 4, partition);
     quo_put_u16(bytes + 6, (uint16_t)scope->prefix.len);
-    if (scope->prefix.len > 0)
-        memcpy(bytes + len, scope->prefix.data, scope->prefix.len);
+    quo_slice_copy(bytes + len, scope->prefix);
     len += scope->prefix.len;
-    if (after.len > 0)
-        memcpy(bytes + len, after.data, after.len);
+    quo_slice_copy(bytes + len, after);
     return XXH3_64bits_withSeed(bytes, len + after.len, scope->map->cluster);
 }
 
@@ -36,13 +34,8 @@ static size_t format(const struct quo_list_scope *scope, uint8_t how, uint16_t p
     bytes[0] = how;
     quo_put_u16(bytes + 1, partition);
     quo_put_u64(bytes + HASH_AT, hash_of(scope, partition, after));
-    if (after.len > 0)
-        memcpy(bytes + HEAD, after.data, after.len);
-    size_t len = quo_base64_encode(quo_slice(bytes, HEAD + after.len), out);
-    while (out[len - 1] == '=')
-        len--;
-    quo_base64_swap(out, len, "+/", "-_");
-    return len;
+    quo_slice_copy(bytes + HEAD, after);
+    return quo_base64url_encode(quo_slice(bytes, HEAD + after.len), out);
 }
 
 size_t quo_list_cursor_format(const struct quo_list_scope *scope, uint16_t partition,
@@ -73,17 +66,10 @@ static bool is_of_scope(const struct quo_list_scope *scope, const struct quo_lis
 bool quo_list_cursor_parse(const struct quo_list_scope *scope, struct quo_slice text,
                            struct quo_list_place *ret)
 {
-    char copy[QUO_LIST_CURSOR_MAX];
     uint8_t bytes[QUO_LIST_CURSOR_MAX / 4 * 3];
     size_t len = 0;
 
-    if (text.len == 0 || text.len > sizeof copy)
-        return false;
-    memset(copy, '=', sizeof copy);
-    memcpy(copy, text.data, text.len);
-    /* What belongs to the other alphabet becomes what belongs to neither. */
-    quo_base64_swap(copy, text.len, "+/-_", "==+/");
-    if (!quo_base64_decode(quo_slice(copy, (text.len + 3) / 4 * 4), bytes, &len) || len < HEAD ||
+    if (text.len > QUO_LIST_CURSOR_MAX || !quo_base64url_decode(text, bytes, &len) || len < HEAD ||
         len > HEAD + QUO_KEY_MAX || (bytes[0] != FORMAT && bytes[0] != FORMAT_SORTED))
         return false;
     ret->is_sorted = bytes[0] == FORMAT_SORTED;

@@ -379,17 +379,9 @@ enum chunk_state {
 static const char bad_size[] = "A chunk does not begin with its size in hexadecimal digits.";
 static const char bad_end[] = "A line of a chunk does not end with CR and LF.";
 
-static int digit_of(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static const char *read_size(struct quo_chunks *chunks, uint8_t c)
 {
-    const int digit = digit_of(c);
+    const int digit = quo_hex_digit(c);
 
     if (digit >= 0) {
         if (++chunks->digits > 15)

@@ -451,12 +451,8 @@ static void fill(struct quo_scanning *scanning, const struct quo_scan_request *r
     scanning->want = request->consistency;
     scanning->started_us = now_us;
     scanning->deadline_us = now_us + request->consistency.timeout_ms * UINT64_C(1000);
-    scanning->prefix_len = request->prefix.len;
-    if (request->prefix.len > 0)
-        memcpy(scanning->prefix, request->prefix.data, request->prefix.len);
-    scanning->after_len = request->after.len;
-    if (request->after.len > 0)
-        memcpy(scanning->after, request->after.data, request->after.len);
+    scanning->prefix_len = quo_slice_copy(scanning->prefix, request->prefix).len;
+    scanning->after_len = quo_slice_copy(scanning->after, request->after).len;
     scanning->from_len = scanning->after_len;
     memcpy(scanning->from, scanning->after, scanning->after_len);
 }

@@ -49,9 +49,7 @@ static enum quo_status copy(struct quo_service *service, struct quo_scanning *sc
         *chunk = (struct quo_scan_chunk){.next = scanning->chunks, .room = room};
         scanning->chunks = chunk;
     }
-    if (bytes.len > 0)
-        memcpy(chunk->bytes + chunk->len, bytes.data, bytes.len);
-    *ret = quo_slice(chunk->bytes + chunk->len, bytes.len);
+    *ret = quo_slice_copy(chunk->bytes + chunk->len, bytes);
     chunk->len += bytes.len;
     return QUO_OK;
 }
@@ -153,8 +151,7 @@ enum quo_status quo_scan_keep(struct quo_service *service, struct quo_scanning *
     uint8_t *bytes = take(service, scanning, message->items.len + 1, &why);
     if (bytes == NULL)
         return why;
-    if (message->items.len > 0)
-        memcpy(bytes, message->items.data, message->items.len);
+    quo_slice_copy(bytes, message->items);
     *reply = (struct quo_scan_reply){
         .bytes = bytes,
         .items = quo_slice(bytes, message->items.len),

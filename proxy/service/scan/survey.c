@@ -77,8 +77,7 @@ static bool ask(struct quo_service *service, const struct quo_survey *survey, ui
 
     if (t->ops->reserve(t, node, question->body.len, &out) != QUO_OK)
         return false;
-    if (question->body.len > 0)
-        memcpy(out, question->body.data, question->body.len);
+    quo_slice_copy(out, question->body);
     t->ops->seal(t, node, question->type, survey->id);
     return true;
 }

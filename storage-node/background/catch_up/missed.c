@@ -189,9 +189,7 @@ static void on_page(struct quo_server *server, struct quo_question *question,
         memcpy(lane->page, page.items.data, page.items.len);
         lane->len = page.items.len;
     }
-    if (page.upto.len > 0)
-        memcpy(lane->after, page.upto.data, page.upto.len);
-    lane->after_len = page.upto.len;
+    lane->after_len = quo_slice_copy(lane->after, page.upto).len;
     lane->differs = true;
     lane->more = page.more != 0;
     lane->wake_us = quo_mono_us(server->env) + QUO_MIN(page.wait_ms * MS, ANSWER_US);

@@ -29,9 +29,7 @@ size_t quo_missed_put(const struct quo_missed_item *item, uint8_t *out)
     memcpy(out + 2, item->key.data, item->key.len);
     quo_put_u32(out + 2 + item->key.len, item->size);
     out[head - 1] = item->record.len > 0;
-    if (item->record.len > 0)
-        memcpy(out + head, item->record.data, item->record.len);
-    return head + item->record.len;
+    return head + quo_slice_copy(out + head, item->record).len;
 }
 
 bool quo_recent_open(struct quo_server *server)

@@ -322,8 +322,7 @@ static void take(struct quo_server *server, struct quo_filling *filling, struct 
     uint8_t key[QUO_STORAGE_KEY_MAX];
     quo_put_u16(key, (uint16_t)filling->partition);
     quo_put_u32(key + 2, filling->ns);
-    if (user_key.len > 0)
-        memcpy(key + QUO_STORAGE_KEY_PREFIX, user_key.data, user_key.len);
+    quo_slice_copy(key + QUO_STORAGE_KEY_PREFIX, user_key);
     filling->question.waits++;
     if (!quo_write_copy(server, filling->question.id, entry_of(server, filling),
                         quo_slice(key, QUO_STORAGE_KEY_PREFIX + user_key.len), record))
@@ -393,9 +392,7 @@ static void take_page(struct quo_server *server, struct quo_filling *filling,
         try_another(server, filling);
         return;
     }
-    if (scanned->items.len > 0)
-        memcpy(filling->page, scanned->items.data, scanned->items.len);
-    filling->len = scanned->items.len;
+    filling->len = quo_slice_copy(filling->page, scanned->items).len;
     filling->at = 0;
     filling->more = scanned->more != 0;
 }

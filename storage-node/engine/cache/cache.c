@@ -296,8 +296,7 @@ struct quo_cached *quo_cache_make(struct quo_cache *cache, const struct quo_cach
     if (made == NULL)
         return NULL;
     *made = shape; /* no longer than the smallest chunk */
-    if (name->key.len > 0)
-        memcpy(made->bytes, name->key.data, name->key.len);
+    quo_slice_copy(made->bytes, name->key);
     if (shape.value_len > 0)
         memcpy(made->bytes + name->key.len, value->data, value->len);
     return made;
