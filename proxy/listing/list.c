@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proxy/service/state.h"
+#include "quorate/list.h"
 
 /* One partition's keys: encoded items (scan.h), as they came. */
 struct block {
@@ -56,11 +57,7 @@ struct list {
 
 static void free_blocks(struct block *block)
 {
-    while (block != NULL) {
-        struct block *next = block->next;
-        free(block);
-        block = next;
-    }
+    QUO_CHAIN_FREE(block);
 }
 
 static void release(struct quo_job *job)

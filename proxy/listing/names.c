@@ -12,6 +12,7 @@
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/listing/presence.h"
 #include "proxy/service/state.h"
+#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 /* Bytes of a counter's record that come with the listing. Few had so many writes of late that
@@ -59,11 +60,7 @@ static void release(struct quo_job *job)
 {
     struct names *n = QUO_CONTAINER_OF(job, struct names, job);
 
-    while (n->blocks != NULL) {
-        struct block *block = n->blocks;
-        n->blocks = block->next;
-        free(block);
-    }
+    QUO_CHAIN_FREE(n->blocks);
     free(n->candidates);
     free(n->keys);
     free(n);

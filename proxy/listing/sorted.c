@@ -16,6 +16,7 @@
 #include "proxy/listing/nodes.h"
 #include "proxy/service/scan/survey.h"
 #include "proxy/service/state.h"
+#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 struct block {
@@ -78,11 +79,7 @@ static void release(struct quo_job *job)
 {
     struct sorted_list *l = QUO_CONTAINER_OF(job, struct sorted_list, job);
 
-    while (l->blocks != NULL) {
-        struct block *block = l->blocks;
-        l->blocks = block->next;
-        free(block);
-    }
+    QUO_CHAIN_FREE(l->blocks);
     free(l->pages);
     free(l->keys);
     free(l);

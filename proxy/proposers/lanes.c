@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "proxy/proposers/seats.h"
+#include "quorate/list.h"
 
 /* Room for the frames of an ordinary turn. A frame that is larger has a chunk to itself. */
 #define CHUNK_CAPACITY (8u * 1024)
@@ -301,12 +302,7 @@ struct quo_transport *quo_lanes_transport(struct quo_lanes *lanes, uint32_t loop
 
 static void free_chunks(struct chunk *chunk)
 {
-    while (chunk != NULL) {
-        struct chunk *next = chunk->next;
-
-        free(chunk);
-        chunk = next;
-    }
+    QUO_CHAIN_FREE(chunk);
 }
 
 void quo_lanes_free(struct quo_lanes *lanes)

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proxy/service/state.h"
+#include "quorate/list.h"
 
 enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t bytes,
                             uint32_t timeout_ms, struct quo_job **ret)
@@ -22,10 +23,7 @@ enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t byt
     job->started_us = quo_mono_us(service->env);
     job->deadline_us = job->started_us + timeout_ms * UINT64_C(1000);
     job->is_wanted = true;
-    job->next = jobs->first;
-    if (jobs->first != NULL)
-        jobs->first->previous = job;
-    jobs->first = job;
+    QUO_LIST_PUSH(jobs->first, job);
     jobs->count++;
     jobs->bytes += bytes;
     *ret = job;
@@ -49,12 +47,7 @@ void quo_job_end(struct quo_job *job)
 {
     struct quo_jobs *jobs = &job->service->jobs;
 
-    if (job->next != NULL)
-        job->next->previous = job->previous;
-    if (job->previous != NULL)
-        job->previous->next = job->next;
-    else
-        jobs->first = job->next;
+    QUO_LIST_REMOVE(jobs->first, job);
     jobs->count--;
     jobs->bytes -= job->bytes;
     job->release(job);

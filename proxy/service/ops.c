@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "proxy/service/asker.h"
+#include "quorate/list.h"
 
 #define CHUNK 64u
 #define ROUND_BITS 12
@@ -31,11 +32,7 @@ void quo_ops_free(struct quo_ops *ops)
     }
     for (uint32_t chunk = 0; chunk * CHUNK < ops->made; chunk++)
         free(ops->chunks[chunk]);
-    while (ops->buffers != NULL) {
-        struct quo_op_buffer *next = ops->buffers->next;
-        free(ops->buffers);
-        ops->buffers = next;
-    }
+    QUO_CHAIN_FREE(ops->buffers);
     free(ops->chunks);
     *ops = (struct quo_ops){0};
 }
@@ -77,14 +74,7 @@ struct quo_op *quo_ops_acquire(struct quo_ops *ops)
 
 static void unlink_lingering(struct quo_ops *ops, struct quo_op *op)
 {
-    if (op->previous != NULL)
-        op->previous->next = op->next;
-    else
-        ops->linger_first = op->next;
-    if (op->next != NULL)
-        op->next->previous = op->previous;
-    else
-        ops->linger_last = op->previous;
+    QUO_QUEUE_REMOVE(ops->linger_first, ops->linger_last, op);
     op->lingers = false;
 }
 
@@ -203,11 +193,5 @@ void quo_ops_linger(struct quo_ops *ops, struct quo_op *op)
     if (op->lingers)
         return;
     op->lingers = true;
-    op->next = NULL;
-    op->previous = ops->linger_last;
-    if (ops->linger_last != NULL)
-        ops->linger_last->next = op;
-    else
-        ops->linger_first = op;
-    ops->linger_last = op;
+    QUO_QUEUE_APPEND(ops->linger_first, ops->linger_last, op);
 }

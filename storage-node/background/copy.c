@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "storage-node/background/internal.h"
 
 #define OURS_BYTES_MAX (1024u * 1024)
@@ -48,11 +49,7 @@ void quo_copy_stop(struct quo_copy *copy)
     for (size_t i = 0; i < QUO_EXCHANGE_WINDOW; i++)
         if (copy->copying[i].key != NULL)
             quo_copy_end_key(&copy->copying[i]);
-    while (copy->keys != NULL) {
-        struct quo_copy_key *key = copy->keys;
-        copy->keys = key->next;
-        free(key);
-    }
+    QUO_CHAIN_FREE(copy->keys);
     copy->step = QUO_COPY_REST;
 }
 

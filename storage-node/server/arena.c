@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "quorate/base.h"
+#include "quorate/list.h"
 
 struct quo_arena_chunk {
     struct quo_arena_chunk *next;
@@ -70,10 +71,6 @@ void quo_arena_reset(struct quo_arena *arena)
 void quo_arena_free(struct quo_arena *arena)
 {
     quo_arena_reset(arena);
-    while (arena->spare != NULL) {
-        struct quo_arena_chunk *chunk = arena->spare;
-        arena->spare = chunk->next;
-        free(chunk);
-    }
+    QUO_CHAIN_FREE(arena->spare);
     arena->spare_count = 0;
 }

@@ -3,6 +3,7 @@
  * and an idle server waits for nothing. */
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "storage-node/server/internal.h"
 
 #define SPARE_GROUPS_MAX 4u
@@ -11,11 +12,7 @@
 static void free_group(struct quo_group *group)
 {
     struct quo_store *store = group->server->store;
-    while (group->held != NULL) {
-        struct quo_parked *held = group->held;
-        group->held = held->next;
-        free(held);
-    }
+    QUO_CHAIN_FREE(group->held);
     for (size_t i = 0; i < group->waiter_count; i++)
         quo_pinned_release(group->server, &group->waiters[i].record);
     if (group->commit.batch != NULL)

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "quorate/collection.h"
+#include "quorate/list.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 #include "storage-node/server/items.h"
@@ -132,11 +133,8 @@ static void answer(struct quo_key_list *list)
 static void free_list(struct quo_key_list *list)
 {
     struct quo_server *server = list->server;
-    struct quo_key_list **link = &server->lists;
 
-    while (*link != list)
-        link = &(*link)->next;
-    *link = list->next;
+    QUO_CHAIN_REMOVE(server->lists, list);
     server->list_count--;
     if (list->now_ms != 0)
         quo_passing_end(server, &list->passing);

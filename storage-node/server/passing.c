@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 
@@ -68,11 +69,7 @@ void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
 
 void quo_passing_end(struct quo_server *server, struct quo_passing *passing)
 {
-    struct quo_passing **link = &server->passings;
-
-    while (*link != passing)
-        link = &(*link)->next;
-    *link = passing->next;
+    QUO_CHAIN_REMOVE(server->passings, passing);
     free(passing->gaps);
 }
 

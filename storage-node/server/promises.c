@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "quorate/limits.h"
+#include "quorate/list.h"
 
 #define SHORT_KEY 64u /* bytes; promises of keys up to this are used again */
 #define SPARE_MAX 1024u
@@ -13,20 +14,11 @@ enum quo_status quo_promises_init(struct quo_promises *promises)
     return quo_overlay_init(&promises->table);
 }
 
-static void free_list(struct quo_promised *first)
-{
-    while (first != NULL) {
-        struct quo_promised *next = first->next;
-        free(first);
-        first = next;
-    }
-}
-
 void quo_promises_free(struct quo_promises *promises)
 {
-    free_list(promises->kept.first);
-    free_list(promises->leaving.first);
-    free_list(promises->spare);
+    QUO_CHAIN_FREE(promises->kept.first);
+    QUO_CHAIN_FREE(promises->leaving.first);
+    QUO_CHAIN_FREE(promises->spare);
     quo_overlay_free(&promises->table);
     *promises = (struct quo_promises){.spare = NULL};
 }
@@ -41,25 +33,12 @@ static struct quo_promised_list *list_of(struct quo_promises *promises,
 
 static void link_last(struct quo_promised_list *list, struct quo_promised *promised)
 {
-    promised->previous = list->last;
-    promised->next = NULL;
-    if (list->last != NULL)
-        list->last->next = promised;
-    else
-        list->first = promised;
-    list->last = promised;
+    QUO_QUEUE_APPEND(list->first, list->last, promised);
 }
 
 static void unlink_promised(struct quo_promised_list *list, struct quo_promised *promised)
 {
-    if (promised->previous != NULL)
-        promised->previous->next = promised->next;
-    else
-        list->first = promised->next;
-    if (promised->next != NULL)
-        promised->next->previous = promised->previous;
-    else
-        list->last = promised->previous;
+    QUO_QUEUE_REMOVE(list->first, list->last, promised);
 }
 
 /* Making and dropping */
@@ -186,13 +165,7 @@ void quo_promises_revert(struct quo_promises *promises)
         struct quo_promised *at = promises->leaving.last;
         unlink_promised(&promises->leaving, at);
         at->sequence = 0;
-        at->previous = NULL;
-        at->next = promises->kept.first;
-        if (at->next != NULL)
-            at->next->previous = at;
-        else
-            promises->kept.last = at;
-        promises->kept.first = at;
+        QUO_QUEUE_PUSH(promises->kept.first, promises->kept.last, at);
     }
 }
 

@@ -1,6 +1,7 @@
 /* Reads of what the engine holds: at once when it is in memory, else off the loop. */
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "storage-node/server/internal.h"
 
 static enum quo_status parse_record(const struct quo_pinned *pinned, struct quo_replica_view *view)
@@ -129,11 +130,7 @@ struct quo_reading *quo_reading_new(struct quo_server *server, struct quo_slice 
         return NULL;
     server->reading_count++;
     reading->server = server;
-    reading->previous = NULL;
-    reading->next = server->readings;
-    if (reading->next != NULL)
-        reading->next->previous = reading;
-    server->readings = reading;
+    QUO_LIST_PUSH(server->readings, reading);
     reading->promises = promises;
     reading->waiting = NULL;
     reading->waiting_end = &reading->waiting;
@@ -163,12 +160,7 @@ void quo_reading_start(struct quo_reading *reading)
 void quo_reading_recycle(struct quo_reading *reading)
 {
     struct quo_server *server = reading->server;
-    if (reading->previous != NULL)
-        reading->previous->next = reading->next;
-    else
-        server->readings = reading->next;
-    if (reading->next != NULL)
-        reading->next->previous = reading->previous;
+    QUO_LIST_REMOVE(server->readings, reading);
     server->reading_count--;
     reading->next = server->spare_readings;
     server->spare_readings = reading;
@@ -178,18 +170,10 @@ void quo_reading_free_all(struct quo_server *server)
 {
     while (server->readings != NULL) {
         struct quo_reading *reading = server->readings;
-        while (reading->waiting != NULL) {
-            struct quo_parked *waiting = reading->waiting;
-            reading->waiting = waiting->next;
-            free(waiting);
-        }
+        QUO_CHAIN_FREE(reading->waiting);
         quo_pinned_release(server, &reading->record.value);
         quo_pinned_release(server, &reading->promise.value);
         quo_reading_recycle(reading);
     }
-    while (server->spare_readings != NULL) {
-        struct quo_reading *reading = server->spare_readings;
-        server->spare_readings = reading->next;
-        free(reading);
-    }
+    QUO_CHAIN_FREE(server->spare_readings);
 }

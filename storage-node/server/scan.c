@@ -2,6 +2,7 @@
  * once; others wait for their turn. */
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 #include "storage-node/server/items.h"
@@ -21,11 +22,7 @@ struct quo_page_scan {
 
 static void take_out(struct quo_page_scan *scanning)
 {
-    struct quo_page_scan **at = &scanning->server->scans;
-
-    while (*at != scanning)
-        at = &(*at)->next;
-    *at = scanning->next;
+    QUO_CHAIN_REMOVE(scanning->server->scans, scanning);
     scanning->server->scan_count--;
 }
 

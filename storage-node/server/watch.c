@@ -7,6 +7,7 @@
 #include <stdlib.h>
 
 #include "quorate/collection.h"
+#include "quorate/list.h"
 #include "quorate/testpoints.h"
 #include "storage-node/server/internal.h"
 
@@ -14,7 +15,7 @@
 
 struct quo_watch {
     struct quo_watch *in_bucket;
-    struct quo_watch *newer, *older;
+    struct quo_watch *next, *previous;
     uint64_t hash, peer, expires_us;
     struct quo_slice key; /* the storage key, which follows */
 };
@@ -30,8 +31,7 @@ static void forget(struct quo_watches *watches, struct quo_watch *watch)
     while (*link != watch)
         link = &(*link)->in_bucket;
     *link = watch->in_bucket;
-    *(watch->older != NULL ? &watch->older->newer : &watches->oldest) = watch->newer;
-    *(watch->newer != NULL ? &watch->newer->older : &watches->newest) = watch->older;
+    QUO_QUEUE_REMOVE(watches->oldest, watches->newest, watch);
     watches->count--;
     free(watch);
 }
@@ -66,14 +66,14 @@ static void add(struct quo_server *server, uint64_t peer, struct quo_slice key)
     memcpy(watch + 1, key.data, key.len);
     *watch = (struct quo_watch){
         .in_bucket = *bucket_of(watches, hash),
-        .older = watches->newest,
+        .previous = watches->newest,
         .hash = hash,
         .peer = peer,
         .expires_us = quo_mono_us(server->env) + QUO_WATCH_MS * UINT64_C(1000),
         .key = quo_slice(watch + 1, key.len),
     };
     *bucket_of(watches, hash) = watch;
-    *(watches->newest != NULL ? &watches->newest->newer : &watches->oldest) = watch;
+    *(watches->newest != NULL ? &watches->newest->next : &watches->oldest) = watch;
     watches->newest = watch;
     watches->count++;
 }
@@ -233,7 +233,7 @@ void quo_watches_committed(struct quo_group *group)
 void quo_watches_free(struct quo_server *server)
 {
     for (struct quo_watch *watch = server->watches.oldest, *next; watch != NULL; watch = next) {
-        next = watch->newer;
+        next = watch->next;
         free(watch);
     }
     for (struct quo_prefix_watch *at = server->watches.prefixes, *next; at != NULL; at = next) {

@@ -1,5 +1,7 @@
 #include "proxy/service/forward/warm.h"
 
+#include "quorate/list.h"
+
 #include <stdlib.h>
 
 #define BUCKETS (2u * QUO_WARM_MAX)
@@ -18,7 +20,7 @@ struct quo_warm_entry {
     struct quo_version ballot;
     uint64_t given_us;
     struct quo_warm_entry *in_bucket;
-    struct quo_warm_entry *newer, *older;
+    struct quo_warm_entry *next, *previous;
     uint32_t key_len, record_len;
     uint32_t room;
     uint8_t bytes[]; /* key, then record */
@@ -49,20 +51,6 @@ static struct quo_warm_entry *find(struct quo_warm *warm, const struct quo_name 
     return entry;
 }
 
-static void leave_order(struct quo_warm *warm, struct quo_warm_entry *entry)
-{
-    *(entry->newer != NULL ? &entry->newer->older : &warm->newest) = entry->older;
-    *(entry->older != NULL ? &entry->older->newer : &warm->oldest) = entry->newer;
-}
-
-static void enter_order(struct quo_warm *warm, struct quo_warm_entry *entry)
-{
-    entry->newer = NULL;
-    entry->older = warm->newest;
-    *(warm->newest != NULL ? &warm->newest->newer : &warm->oldest) = entry;
-    warm->newest = entry;
-}
-
 static void evict(struct quo_warm *warm, struct quo_warm_entry *entry)
 {
     struct quo_warm_entry **link = bucket_of(warm, entry->hash);
@@ -70,7 +58,7 @@ static void evict(struct quo_warm *warm, struct quo_warm_entry *entry)
     while (*link != entry)
         link = &(*link)->in_bucket;
     *link = entry->in_bucket;
-    leave_order(warm, entry);
+    QUO_QUEUE_REMOVE(warm->oldest, warm->newest, entry);
     warm->count--;
     warm->bytes -= entry->room;
     free(entry);
@@ -103,7 +91,7 @@ static struct quo_warm_entry *add(struct quo_warm *warm, const struct quo_name *
     };
     memcpy(entry->bytes, name->key.data, name->key.len);
     *bucket_of(warm, name->hash) = entry;
-    enter_order(warm, entry);
+    QUO_QUEUE_APPEND(warm->oldest, warm->newest, entry);
     warm->count++;
     warm->bytes += room;
     return entry;
@@ -132,8 +120,8 @@ void quo_warm_put(struct quo_warm *warm, const struct quo_name *name, uint32_t e
     entry->given_us = now_us;
     entry->record_len = (uint32_t)start->record.len;
     memcpy(entry->bytes + entry->key_len, start->record.data, start->record.len);
-    leave_order(warm, entry);
-    enter_order(warm, entry);
+    QUO_QUEUE_REMOVE(warm->oldest, warm->newest, entry);
+    QUO_QUEUE_APPEND(warm->oldest, warm->newest, entry);
 }
 
 struct quo_slice quo_warm_record(struct quo_warm *warm, const struct quo_name *name,

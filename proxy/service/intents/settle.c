@@ -5,6 +5,7 @@
 #include "proxy/change/intent.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/state.h"
+#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 /* After a pause of the machine the patience can be minutes. Whatever is put off by it must be over
@@ -26,12 +27,7 @@ static void end_settle(struct quo_settle *settle)
 {
     struct quo_settles *settles = &settle->service->settles;
 
-    if (settle->next != NULL)
-        settle->next->previous = settle->previous;
-    if (settle->previous != NULL)
-        settle->previous->next = settle->next;
-    else
-        settles->first = settle->next;
+    QUO_LIST_REMOVE(settles->first, settle);
     settles->count--;
     free(settle);
 }
@@ -150,10 +146,7 @@ static void want_settled(struct quo_service *service, uint32_t ns, struct quo_sl
     if (settle == NULL)
         return;
     *until_us = now_us + QUO_MIN(quo_settle_patience_us(service), PUT_OFF_MAX_US);
-    settle->next = settles->first;
-    if (settles->first != NULL)
-        settles->first->previous = settle;
-    settles->first = settle;
+    QUO_LIST_PUSH(settles->first, settle);
     settles->count++;
     if (pause_us > 0)
         quo_sleeper_add(&service->sleepers, &settle->sleeper, now_us + pause_us, end_pause);
@@ -198,11 +191,6 @@ void quo_settle_met(struct quo_service *service, struct quo_op *op, const struct
 
 void quo_settles_free(struct quo_settles *settles)
 {
-    struct quo_settle *next;
-
-    for (struct quo_settle *settle = settles->first; settle != NULL; settle = next) {
-        next = settle->next;
-        free(settle);
-    }
+    QUO_CHAIN_FREE(settles->first);
     *settles = (struct quo_settles){0};
 }

@@ -1,15 +1,14 @@
 #include "proxy/service/intents/sleep.h"
 
+#include "quorate/list.h"
+
 void quo_sleeper_add(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper, uint64_t until_us,
                      void (*wake)(struct quo_sleeper *sleeper))
 {
     QUO_REQUIRE(!sleeper->sleeps);
     sleepers->next_us = sleepers->first != NULL ? QUO_MIN(sleepers->next_us, until_us) : until_us;
-    *sleeper = (struct quo_sleeper){
-        .next = sleepers->first, .sleeps = true, .until_us = until_us, .wake = wake};
-    if (sleepers->first != NULL)
-        sleepers->first->previous = sleeper;
-    sleepers->first = sleeper;
+    *sleeper = (struct quo_sleeper){.sleeps = true, .until_us = until_us, .wake = wake};
+    QUO_LIST_PUSH(sleepers->first, sleeper);
     sleepers->count++;
 }
 
@@ -17,12 +16,7 @@ void quo_sleep_end(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper)
 {
     if (!sleeper->sleeps)
         return;
-    if (sleeper->next != NULL)
-        sleeper->next->previous = sleeper->previous;
-    if (sleeper->previous != NULL)
-        sleeper->previous->next = sleeper->next;
-    else
-        sleepers->first = sleeper->next;
+    QUO_LIST_REMOVE(sleepers->first, sleeper);
     sleeper->sleeps = false;
     sleepers->count--;
 }

@@ -1,5 +1,7 @@
 #include "proxy/service/intents/turns.h"
 
+#include "quorate/list.h"
+
 #define BITS 4096u
 
 struct taken {
@@ -72,13 +74,7 @@ void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn
     turn->is_in = true;
     turn->has = false;
     turn->overtaken = 0;
-    turn->next = NULL;
-    turn->previous = turns->last;
-    if (turns->last != NULL)
-        turns->last->next = turn;
-    else
-        turns->first = turn;
-    turns->last = turn;
+    QUO_QUEUE_APPEND(turns->first, turns->last, turn);
     begin_others(turns);
 }
 
@@ -93,14 +89,7 @@ void quo_turns_leave(struct quo_atomic_turns *turns, struct quo_atomic_turn *tur
 {
     if (!turn->is_in)
         return;
-    if (turn->next != NULL)
-        turn->next->previous = turn->previous;
-    else
-        turns->last = turn->previous;
-    if (turn->previous != NULL)
-        turn->previous->next = turn->next;
-    else
-        turns->first = turn->next;
+    QUO_QUEUE_REMOVE(turns->first, turns->last, turn);
     turn->is_in = false;
     begin_others(turns);
 }

@@ -7,6 +7,7 @@
 #include "proxy/service/name.h"
 #include "proxy/service/service.h"
 #include "proxy/service/state.h"
+#include "quorate/list.h"
 
 struct quo_mend {
     struct quo_mend *next, *previous;
@@ -18,24 +19,14 @@ struct quo_mend {
 
 static void end(struct quo_mends *mends, struct quo_mend *mend)
 {
-    if (mend->next != NULL)
-        mend->next->previous = mend->previous;
-    if (mend->previous != NULL)
-        mend->previous->next = mend->next;
-    else
-        mends->first = mend->next;
+    QUO_LIST_REMOVE(mends->first, mend);
     mends->under_way--;
     free(mend);
 }
 
 void quo_mends_free(struct quo_mends *mends)
 {
-    struct quo_mend *next;
-
-    for (struct quo_mend *mend = mends->first; mend != NULL; mend = next) {
-        next = mend->next;
-        free(mend);
-    }
+    QUO_CHAIN_FREE(mends->first);
     *mends = (struct quo_mends){0};
 }
 

@@ -4,6 +4,7 @@
 
 #include "proxy/service/asker.h"
 #include "proxy/service/drive.h"
+#include "quorate/list.h"
 
 #define ROUND_BITS 12
 #define SLOT_BITS 20
@@ -47,21 +48,13 @@ static void enter(struct quo_scans *scans, struct quo_scanning *scanning)
     scanning->slot = slot;
     scanning->generation = ++scans->generations[slot] & GENERATION_MAX;
     scans->slots[slot] = scanning;
-    scanning->next = scans->first;
-    if (scans->first != NULL)
-        scans->first->previous = scanning;
-    scans->first = scanning;
+    QUO_LIST_PUSH(scans->first, scanning);
     scans->count++;
 }
 
 static void leave(struct quo_scans *scans, struct quo_scanning *scanning)
 {
-    if (scanning->next != NULL)
-        scanning->next->previous = scanning->previous;
-    if (scanning->previous != NULL)
-        scanning->previous->next = scanning->next;
-    else
-        scans->first = scanning->next;
+    QUO_LIST_REMOVE(scans->first, scanning);
     scans->slots[scanning->slot] = NULL;
     scans->count--;
 }

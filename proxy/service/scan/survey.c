@@ -4,6 +4,7 @@
 
 #include "proxy/service/asker.h"
 #include "proxy/service/state.h"
+#include "quorate/list.h"
 
 struct quo_survey {
     struct quo_survey *next;
@@ -29,11 +30,7 @@ static void free_survey(struct quo_survey *survey)
 
 static void leave(struct quo_surveys *surveys, struct quo_survey *survey)
 {
-    struct quo_survey **at = &surveys->first;
-
-    while (*at != survey)
-        at = &(*at)->next;
-    *at = survey->next;
+    QUO_CHAIN_REMOVE(surveys->first, survey);
     surveys->count--;
 }
 

@@ -4,6 +4,7 @@
 
 #include "proxy/service/asker.h"
 #include "proxy/service/state.h"
+#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 #define BUCKET_BITS 12u
@@ -36,10 +37,7 @@ static void hold_until(struct quo_wait *wait, uint64_t read_us)
     wait->is_held = true;
     wait->read_us = read_us;
     wait->look_us = quo_mono_us(wait->service->env) + LOOK_US;
-    wait->next = NULL;
-    wait->previous = waits->last;
-    *(waits->last != NULL ? &waits->last->next : &waits->first) = wait;
-    waits->last = wait;
+    QUO_QUEUE_APPEND(waits->first, waits->last, wait);
 }
 
 /* To read again in this turn of the loop. */
@@ -49,10 +47,7 @@ static void hold_for_now(struct quo_wait *wait)
 
     wait->is_held = true;
     wait->read_us = wait->look_us = 0;
-    wait->previous = NULL;
-    wait->next = waits->first;
-    *(waits->first != NULL ? &waits->first->previous : &waits->last) = wait;
-    waits->first = wait;
+    QUO_QUEUE_PUSH(waits->first, waits->last, wait);
 }
 
 static void release(struct quo_wait *wait)
@@ -62,8 +57,7 @@ static void release(struct quo_wait *wait)
     if (!wait->is_held)
         return;
     wait->is_held = false;
-    *(wait->previous != NULL ? &wait->previous->next : &waits->first) = wait->next;
-    *(wait->next != NULL ? &wait->next->previous : &waits->last) = wait->previous;
+    QUO_QUEUE_REMOVE(waits->first, waits->last, wait);
 }
 
 static void hurry(struct quo_wait *wait)

@@ -1,5 +1,7 @@
 #include "proxy/text/json/arena.h"
 
+#include "quorate/list.h"
+
 #include <stdlib.h>
 
 #define BLOCK_MIN 4096u
@@ -40,10 +42,6 @@ void *quo_json_arena_alloc(struct quo_json_arena *arena, size_t size)
 
 void quo_json_arena_free(struct quo_json_arena *arena)
 {
-    while (arena->blocks != NULL) {
-        struct quo_json_arena_block *next = arena->blocks->next;
-        free(arena->blocks);
-        arena->blocks = next;
-    }
+    QUO_CHAIN_FREE(arena->blocks);
     arena->used = arena->size = 0;
 }

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "quorate/collection.h"
+#include "quorate/list.h"
 #include "storage-node/background/internal.h"
 
 bool quo_holes_concern(uint32_t partition, struct quo_slice lo, struct quo_slice hi,
@@ -108,10 +109,7 @@ void quo_holes_watch(struct quo_server *server)
 
 void quo_holes_close(struct quo_server *server, struct quo_lost *lost)
 {
-    struct quo_lost **at = &server->holes;
-    while (*at != lost)
-        at = &(*at)->next;
-    *at = lost->next;
+    QUO_CHAIN_REMOVE(server->holes, lost);
     bool is_whole = true;
     for (const struct quo_lost *other = server->holes; other != NULL; other = other->next)
         is_whole = is_whole && other->id != lost->id;

@@ -4,6 +4,7 @@
 
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "storage-node/background/internal.h"
 
 static struct quo_healing *healing_of(struct quo_copy *copy)
@@ -274,11 +275,7 @@ static void free_healing(struct quo_server *server)
     struct quo_healing *h = &server->background->healing;
     quo_copy_stop(&h->copy);
     server->store->ops->range_release(server->store, &h->copy.range);
-    while (server->holes != NULL) {
-        struct quo_lost *lost = server->holes;
-        server->holes = lost->next;
-        free(lost);
-    }
+    QUO_CHAIN_FREE(server->holes);
 }
 
 const struct quo_node_task quo_heal_task = {

@@ -3,6 +3,7 @@
  * Otherwise the partition is read, page by page. */
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "storage-node/background/internal.h"
 
 #define READ_BYTES (QUO_MISSED_BYTES_MAX / 2)
@@ -123,10 +124,7 @@ static void fill_page(const struct quo_missed_answer *answer, uint8_t *items,
 static void end_answer(struct quo_missed_answer *answer)
 {
     struct quo_server *server = answer->server;
-    struct quo_missed_answer **at = &server->background->missed.answers;
-    while (*at != answer)
-        at = &(*at)->next;
-    *at = answer->next;
+    QUO_CHAIN_REMOVE(server->background->missed.answers, answer);
     server->background->missed.answer_count--;
     server->store->ops->range_release(server->store, &answer->range);
     free(answer);

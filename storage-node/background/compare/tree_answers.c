@@ -1,6 +1,7 @@
 /* TREE and LEAF: what another node asks about our trees. */
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "storage-node/background/internal.h"
 
 #define LISTED_OVERHEAD (2u + QUO_VERSION_SIZE + 1u)
@@ -184,10 +185,7 @@ static struct quo_slice fill(struct quo_listing *listing, struct quo_slice *ret_
 
 static void unlink_listing(struct quo_listing *listing)
 {
-    struct quo_listing **at = &listing->server->background->listings;
-    while (*at != listing)
-        at = &(*at)->next;
-    *at = listing->next;
+    QUO_CHAIN_REMOVE(listing->server->background->listings, listing);
     listing->server->background->listing_count--;
 }
 

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "quorate/collection.h"
+#include "quorate/list.h"
 #include "quorate/slot.h"
 #include "storage-node/background/internal.h"
 
@@ -189,11 +190,8 @@ static void was_read(struct quo_load *load)
 {
     struct quo_slot_search *search = load->context;
     struct quo_server *server = search->server;
-    struct quo_slot_search **at = &server->background->moves.searches;
     judge(search);
-    while (*at != search)
-        at = &(*at)->next;
-    *at = search->next;
+    QUO_CHAIN_REMOVE(server->background->moves.searches, search);
     server->background->moves.search_count--;
     free_search(search);
 }

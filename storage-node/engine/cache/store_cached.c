@@ -3,6 +3,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
+#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 /* The stamp of buckets that have keys of the batch under way. Otherwise a stamp is the number of
@@ -415,11 +416,7 @@ static void cached_close(struct quo_store *store)
     struct cached_store *s = self(store);
 
     QUO_REQUIRE(s->asked == NULL && s->loading == 0);
-    while (s->spare != NULL) {
-        struct loading *loading = s->spare;
-        s->spare = loading->next;
-        free(loading);
-    }
+    QUO_CHAIN_FREE(s->spare);
     quo_cache_free(s->cache);
     s->below->ops->close(s->below);
     free(s);
