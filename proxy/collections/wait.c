@@ -4,33 +4,27 @@
 #include "proxy/collections/set.h"
 #include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
-#include "proxy/service/wait/job_wait.h"
+#include "proxy/service/wait/waits.h"
 
-/* What to watch: all that begins with the collection's prefix, which is written to `out`. The name
- * moves there. */
-static struct quo_wait watch(struct quo_service *service, const struct quo_namespace *ns,
+/* Watches all that begins with the collection's prefix, which is written to `out`. The name moves
+ * there. */
+static void watch_collection(struct quo_wait *wait, const struct quo_namespace *ns,
                              enum quo_collection collection, struct quo_slice *name, uint8_t *out)
 {
-    const size_t len = quo_collection_prefix(*name, out);
-
+    wait->ns = ns;
+    wait->storage_ns = quo_collection_ns(ns->id, collection);
+    wait->name = quo_slice(out, quo_collection_prefix(*name, out));
+    wait->reads_many = true;
     *name = quo_slice(out + 2, name->len);
-    return (struct quo_wait){
-        .service = service,
-        .ns = ns,
-        .storage_ns = quo_collection_ns(ns->id, collection),
-        .name = quo_slice(out, len),
-        .reads_many = true,
-    };
 }
 
 /* Timelines */
 
 struct page_wait {
-    struct quo_job_wait base;
+    struct quo_wait wait;
     struct quo_page_request request;
     quo_page_news_fn *is_news;
     quo_page_fn *answer;
-    void *context;
     uint8_t prefix[];
 };
 
@@ -42,18 +36,18 @@ static void on_page(void *context, const struct quo_page_answer *page)
 
     for (uint32_t i = 0; has_seen && i < page->count; i++)
         expires_ms = QUO_MIN(expires_ms, page->entries[i].expires_ms);
-    if (!quo_job_wait_answers(&w->base, has_seen, has_seen && w->is_news(w->context, page),
-                              expires_ms))
+    if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, page),
+                       quo_wait_left_ms(&w->wait, expires_ms)))
         return;
-    w->answer(w->context, page);
+    w->answer(w->wait.context, page);
     free(w);
 }
 
-static enum quo_status read_page(struct quo_job_wait *base, struct quo_job **ret_job)
+static enum quo_status read_page(struct quo_wait *wait, struct quo_begun *ret)
 {
-    struct page_wait *w = QUO_CONTAINER_OF(base, struct page_wait, base);
+    struct page_wait *w = QUO_CONTAINER_OF(wait, struct page_wait, wait);
 
-    return quo_service_page(base->wait.service, &w->request, on_page, w, ret_job);
+    return quo_service_page(wait->service, &w->request, on_page, w, &ret->job);
 }
 
 enum quo_status quo_service_page_wait(struct quo_service *service,
@@ -65,26 +59,21 @@ enum quo_status quo_service_page_wait(struct quo_service *service,
 
     if (w == NULL)
         return QUO_NO_MEMORY;
-    *w = (struct page_wait){
-        .base.read = read_page,
-        .request = *request,
-        .is_news = is_news,
-        .answer = answer,
-        .context = context,
-    };
-    w->base.wait =
-        watch(service, request->ns, QUO_COLLECTION_TIMELINE, &w->request.name, w->prefix);
-    return quo_job_wait_begin(&w->base, wait_ms, ret_ticket);
+    *w = (struct page_wait){.wait = {.read = read_page, .context = context, .service = service},
+                            .request = *request,
+                            .is_news = is_news,
+                            .answer = answer};
+    watch_collection(&w->wait, request->ns, QUO_COLLECTION_TIMELINE, &w->request.name, w->prefix);
+    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
 }
 
 /* Sets */
 
 struct set_wait {
-    struct quo_job_wait base;
+    struct quo_wait wait;
     struct quo_set_list_request request;
     quo_set_news_fn *is_news;
     quo_set_list_fn *answer;
-    void *context;
     uint8_t bytes[]; /* prefix, element and `after` */
 };
 
@@ -93,18 +82,17 @@ static void on_set(void *context, const struct quo_set_list *list)
     struct set_wait *w = context;
     const bool has_seen = list->verdict == QUO_VERDICT_FOUND;
 
-    if (!quo_job_wait_answers(&w->base, has_seen, has_seen && w->is_news(w->context, list),
-                              UINT64_MAX))
+    if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, list), 0))
         return;
-    w->answer(w->context, list);
+    w->answer(w->wait.context, list);
     free(w);
 }
 
-static enum quo_status read_set(struct quo_job_wait *base, struct quo_job **ret_job)
+static enum quo_status read_set(struct quo_wait *wait, struct quo_begun *ret)
 {
-    struct set_wait *w = QUO_CONTAINER_OF(base, struct set_wait, base);
+    struct set_wait *w = QUO_CONTAINER_OF(wait, struct set_wait, wait);
 
-    return quo_service_set_list(base->wait.service, &w->request, on_set, w, ret_job);
+    return quo_service_set_list(wait->service, &w->request, on_set, w, &ret->job);
 }
 
 enum quo_status quo_service_set_wait(struct quo_service *service,
@@ -117,27 +105,23 @@ enum quo_status quo_service_set_wait(struct quo_service *service,
 
     if (w == NULL)
         return QUO_NO_MEMORY;
-    *w = (struct set_wait){
-        .base.read = read_set,
-        .request = *request,
-        .is_news = is_news,
-        .answer = answer,
-        .context = context,
-    };
-    w->base.wait = watch(service, request->ns, QUO_COLLECTION_SET, &w->request.name, w->bytes);
+    *w = (struct set_wait){.wait = {.read = read_set, .context = context, .service = service},
+                           .request = *request,
+                           .is_news = is_news,
+                           .answer = answer};
+    watch_collection(&w->wait, request->ns, QUO_COLLECTION_SET, &w->request.name, w->bytes);
     w->request.element = quo_slice_copy(w->bytes + prefix_len, request->element);
     w->request.after = quo_slice_copy(w->bytes + prefix_len + request->element.len, request->after);
-    return quo_job_wait_begin(&w->base, wait_ms, ret_ticket);
+    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
 }
 
 /* Counters */
 
 struct sum_wait {
-    struct quo_job_wait base;
+    struct quo_wait wait;
     struct quo_sum_request request;
     quo_sum_news_fn *is_news;
     quo_sum_fn *answer;
-    void *context;
     uint8_t prefix[];
 };
 
@@ -147,18 +131,17 @@ static void on_sum(void *context, const struct quo_sum_answer *answer)
     const enum quo_verdict verdict = answer->response->verdict;
     const bool has_seen = verdict == QUO_VERDICT_FOUND || verdict == QUO_VERDICT_ABSENT;
 
-    if (!quo_job_wait_answers(&w->base, has_seen, has_seen && w->is_news(w->context, answer),
-                              UINT64_MAX))
+    if (!quo_wait_ends(&w->wait, has_seen, has_seen && w->is_news(w->wait.context, answer), 0))
         return;
-    w->answer(w->context, answer);
+    w->answer(w->wait.context, answer);
     free(w);
 }
 
-static enum quo_status read_sum(struct quo_job_wait *base, struct quo_job **ret_job)
+static enum quo_status read_sum(struct quo_wait *wait, struct quo_begun *ret)
 {
-    struct sum_wait *w = QUO_CONTAINER_OF(base, struct sum_wait, base);
+    struct sum_wait *w = QUO_CONTAINER_OF(wait, struct sum_wait, wait);
 
-    return quo_service_sum(base->wait.service, &w->request, on_sum, w, ret_job);
+    return quo_service_sum(wait->service, &w->request, on_sum, w, &ret->job);
 }
 
 enum quo_status quo_service_sum_wait(struct quo_service *service,
@@ -170,13 +153,10 @@ enum quo_status quo_service_sum_wait(struct quo_service *service,
 
     if (w == NULL)
         return QUO_NO_MEMORY;
-    *w = (struct sum_wait){
-        .base.read = read_sum,
-        .request = *request,
-        .is_news = is_news,
-        .answer = answer,
-        .context = context,
-    };
-    w->base.wait = watch(service, request->ns, QUO_COLLECTION_COUNTER, &w->request.name, w->prefix);
-    return quo_job_wait_begin(&w->base, wait_ms, ret_ticket);
+    *w = (struct sum_wait){.wait = {.read = read_sum, .context = context, .service = service},
+                           .request = *request,
+                           .is_news = is_news,
+                           .answer = answer};
+    watch_collection(&w->wait, request->ns, QUO_COLLECTION_COUNTER, &w->request.name, w->prefix);
+    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
 }

@@ -175,3 +175,11 @@ void quo_job_beside(struct quo_receipt *all, const struct quo_receipt *one)
 {
     join(all, one, QUO_MAX(all->round_trips, one->round_trips));
 }
+
+void quo_begun_abandon(struct quo_service *service, const struct quo_begun *begun)
+{
+    if (begun->job != NULL)
+        quo_job_abandon(begun->job);
+    else if (begun->ticket != 0)
+        quo_service_abandon(service, begun->ticket);
+}

@@ -68,4 +68,13 @@ void quo_job_fail(struct quo_response *response, enum quo_verdict verdict,
 void quo_job_then(struct quo_receipt *all, const struct quo_receipt *one);
 void quo_job_beside(struct quo_receipt *all, const struct quo_receipt *one);
 
+/* What names the work of the service until it is answered: one of the two, or neither if it is. */
+struct quo_begun {
+    struct quo_job *job;
+    quo_ticket ticket; /* of an operation, a waiting read or a survey */
+};
+
+/* Gives that work up, if there is any. */
+void quo_begun_abandon(struct quo_service *service, const struct quo_begun *begun);
+
 #endif

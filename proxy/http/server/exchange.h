@@ -73,12 +73,6 @@ struct quo_pieces_ops {
     bool (*gone)(struct quo_http_exchange *exchange);
 };
 
-/* What names the work of the service until it is answered: one of the two, or neither if it is. */
-struct quo_begun {
-    struct quo_job *job;
-    quo_ticket ticket; /* of an operation, a waiting read or a survey */
-};
-
 struct quo_http_exchange {
     struct quo_http *http;
     struct st_h2o_req_t *request;   /* NULL once it is gone, and with it all that is in its pool */

@@ -290,10 +290,8 @@ void quo_http_exchange_disown(struct quo_connection *connection)
         QUO_INVARIANT(exchange->request == NULL);
         if (exchange->holder != NULL)
             *exchange->holder = NULL;
-        else if (exchange->begun.job != NULL)
-            quo_job_abandon(exchange->begun.job);
         else
-            quo_service_abandon(connection->http->options.service, exchange->begun.ticket);
+            quo_begun_abandon(connection->http->options.service, &exchange->begun);
         quo_http_exchange_resume(exchange, NULL);
     }
 }

@@ -27,6 +27,18 @@ static struct quo_wait **link_of(const struct quo_waits *waits, quo_ticket id)
     return link;
 }
 
+bool quo_waits_own(quo_ticket ticket)
+{
+    return quo_asker_of(ticket) == QUO_ASKER_WAIT;
+}
+
+static struct quo_wait *find(const struct quo_service *service, quo_ticket ticket)
+{
+    const bool may_be = quo_waits_own(ticket) && service->waits.buckets != NULL;
+
+    return may_be ? *link_of(&service->waits, ticket) : NULL;
+}
+
 /* Holding */
 
 /* All are looked at in turn, so that no order has to be kept among moments that differ. */
@@ -81,19 +93,14 @@ static void read_soon(struct quo_wait *wait)
 
 static void ask(const struct quo_wait *wait, uint64_t node)
 {
-    struct quo_transport *t = wait->service->transport;
     const struct quo_msg_watch message = {
         .partition = quo_map_partition(wait->service->map, wait->storage_ns, wait->name),
         .ns = wait->storage_ns,
         .is_prefix = wait->is_prefix,
         .key = wait->name,
     };
-    uint8_t *out;
 
-    if (t->ops->reserve(t, node, quo_msg_watch_size(&message), &out) != QUO_OK)
-        return;
-    quo_msg_watch_encode(&message, out);
-    t->ops->seal(t, node, QUO_MESSAGE_WATCH, quo_asker_id(QUO_ASKER_WAIT, 0));
+    (void)quo_send_watch(wait->service->transport, node, quo_asker_id(QUO_ASKER_WAIT, 0), &message);
 }
 
 /* Asks all replicas of the key or collection, or all nodes, to tell of the next change. */
@@ -119,6 +126,10 @@ static void watch(const struct quo_wait *wait)
 
 static enum quo_status start_read(struct quo_wait *wait)
 {
+    const struct quo_service *service = wait->service;
+    const quo_ticket id = wait->id;
+    struct quo_begun begun = {0};
+
     release(wait);
     wait->began_us = quo_mono_us(wait->service->env);
     wait->is_last =
@@ -128,18 +139,16 @@ static enum quo_status start_read(struct quo_wait *wait)
     wait->is_told = false;
     if (!wait->is_last && !QUO_MUTANT(WATCH_AFTER_READ))
         watch(wait);
-    return wait->ops->read(wait);
-}
-
-bool quo_wait_accepts(const struct quo_wait *wait, bool has_seen, bool is_news)
-{
-    /* A read that fails says nothing: only the first failure is answered, and the last. */
-    return wait->is_last || (has_seen ? is_news : wait->is_first);
+    const enum quo_status status = wait->read(wait, &begun);
+    /* It may be answered by now, and gone. */
+    if (status == QUO_OK && (begun.job != NULL || begun.ticket != 0) && find(service, id) != NULL)
+        wait->reading = begun;
+    return status;
 }
 
 /* When to read again though nobody has told of a change. If somebody had, and the read did not show
  * it, as those at level bounded or eventual need not, that is soon. */
-void quo_wait_hold(struct quo_wait *wait, bool has_seen, uint64_t left_ms)
+static void hold_wait(struct quo_wait *wait, bool has_seen, uint64_t left_ms)
 {
     const bool is_behind = wait->was_told && !QUO_MUTANT(WAIT_SLEEPS_ON);
     uint64_t pause_ms = has_seen && !is_behind ? QUO_WAIT_READ_MS : SOON_MS;
@@ -179,7 +188,7 @@ static enum quo_status enter(struct quo_wait *wait, uint32_t wait_ms)
     return QUO_OK;
 }
 
-void quo_wait_leave(struct quo_wait *wait)
+static void leave_waits(struct quo_wait *wait)
 {
     struct quo_waits *waits = &wait->service->waits;
 
@@ -188,21 +197,32 @@ void quo_wait_leave(struct quo_wait *wait)
     waits->count--;
 }
 
-bool quo_waits_own(quo_ticket ticket)
+bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t left_ms)
 {
-    return quo_asker_of(ticket) == QUO_ASKER_WAIT;
+    /* A read that fails says nothing: only the first failure is answered, and the last. */
+    const bool is_answer = wait->is_last || (has_seen ? is_news : wait->is_first);
+
+    wait->reading = (struct quo_begun){0};
+    if (is_answer)
+        leave_waits(wait);
+    else
+        hold_wait(wait, has_seen, has_seen ? left_ms : 0);
+    return is_answer;
 }
 
-static struct quo_wait *find(const struct quo_service *service, quo_ticket ticket)
+void quo_wait_retry(struct quo_wait *wait)
 {
-    const bool may_be = quo_waits_own(ticket) && service->waits.buckets != NULL;
-
-    return may_be ? *link_of(&service->waits, ticket) : NULL;
+    hold_wait(wait, false, 0);
 }
 
-bool quo_waits_has(const struct quo_service *service, quo_ticket ticket)
+/* What is over already counts as about to end: it will be gone at the next look. */
+uint64_t quo_wait_left_ms(const struct quo_wait *wait, uint64_t expires_ms)
 {
-    return find(service, ticket) != NULL;
+    const uint64_t now_ms = quo_service_now_ms(wait->service);
+
+    if (expires_ms == UINT64_MAX)
+        return 0;
+    return expires_ms > now_ms ? expires_ms - now_ms : 1;
 }
 
 enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_ticket *ret_ticket)
@@ -211,7 +231,7 @@ enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_tick
     enum quo_status status = enter(wait, wait_ms);
 
     if (status != QUO_OK) {
-        wait->ops->release(wait);
+        free(wait);
         return status;
     }
     const quo_ticket id = wait->id;
@@ -219,11 +239,11 @@ enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_tick
     if (status == QUO_BUSY) { /* who waits anyway can wait for room: until the next look */
         hold_until(wait, 0);
     } else if (status != QUO_OK) {
-        quo_wait_leave(wait);
-        wait->ops->release(wait);
+        leave_waits(wait);
+        free(wait);
         return status;
     }
-    *ret_ticket = quo_waits_has(service, id) ? id : 0;
+    *ret_ticket = find(service, id) != NULL ? id : 0;
     return QUO_OK;
 }
 
@@ -233,9 +253,11 @@ void quo_waits_abandon(struct quo_service *service, quo_ticket ticket)
 
     if (wait == NULL)
         return;
-    wait->ops->give_up(wait);
-    quo_wait_leave(wait);
-    wait->ops->release(wait);
+    quo_begun_abandon(service, &wait->reading);
+    if (wait->give_up != NULL)
+        wait->give_up(wait);
+    leave_waits(wait);
+    free(wait);
     quo_count(&service->stats.abandoned, 1);
 }
 
@@ -244,8 +266,8 @@ void quo_waits_free(struct quo_service *service)
     for (uint32_t i = 0; i < BUCKETS && service->waits.count > 0; i++) {
         while (service->waits.buckets[i] != NULL) {
             struct quo_wait *wait = service->waits.buckets[i];
-            quo_wait_leave(wait);
-            wait->ops->release(wait);
+            leave_waits(wait);
+            free(wait);
         }
     }
     free(service->waits.buckets);

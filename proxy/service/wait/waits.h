@@ -4,30 +4,22 @@
  * when the next one begins. Before each read they are asked to tell of the next change, on the
  * connections that the read uses, so a change is in what is read or is told.
  *
- * What is read is its owner's affair: wait.c for a key, proxy/service/wait/job_wait.h for all that
- * jobs read.
+ * What is read is its owner's affair: wait.c for a key, and the wait.c of listings and collections.
  */
-#ifndef QUORATE_SERVICE_WAITS_H
-#define QUORATE_SERVICE_WAITS_H
+#ifndef QUORATE_SERVICE_WAIT_WAITS_H
+#define QUORATE_SERVICE_WAIT_WAITS_H
 
-#include "proxy/service/service.h"
+#include "proxy/service/jobs.h"
 #include "quorate/rpc.h"
 
-struct quo_wait;
-
-struct quo_wait_ops {
-    /* Begins a read. Its result goes to quo_wait_accepts, and then to quo_wait_hold or
-     * quo_wait_leave, which may be before the return. */
-    enum quo_status (*read)(struct quo_wait *wait);
-    /* Gives up the read under way, if there is one. */
-    void (*give_up)(struct quo_wait *wait);
-    void (*release)(struct quo_wait *wait); /* frees the owner */
-};
-
-/* Embedded in its owner. */
+/* First in its owner, which was made by malloc, and is freed when the wait ends unanswered. */
 struct quo_wait {
     /* Set by the owner */
-    const struct quo_wait_ops *ops;
+    /* Begins a read, and names it by a job or a ticket. Its result goes to quo_wait_ends, which may
+     * be before the return. */
+    enum quo_status (*read)(struct quo_wait *wait, struct quo_begun *ret);
+    void (*give_up)(struct quo_wait *wait); /* a read that has no such name; may be NULL */
+    void *context;                          /* of the requester */
     struct quo_service *service;
     const struct quo_namespace *ns;
     uint32_t storage_ns;   /* of the records that it waits for */
@@ -37,6 +29,7 @@ struct quo_wait {
 
     /* Its own */
     quo_ticket id;
+    struct quo_begun reading;
     struct quo_wait *in_bucket;
     struct quo_wait *previous, *next; /* while it is held */
     uint64_t until_us;                /* then it is answered whatever there is */
@@ -63,13 +56,15 @@ struct quo_waits {
  * when it is answered already. Otherwise the wait is released: QUO_BUSY says that there are
  * QUO_WAITS_MAX. */
 enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_ticket *ret_ticket);
-/* Whether a result is the answer. `has_seen`: the read did not fail; then `is_news` says whether
- * the client knows it. */
-bool quo_wait_accepts(const struct quo_wait *wait, bool has_seen, bool is_news);
-/* The result was not. `left_ms`: for which it still holds by itself; 0: for ever. */
-void quo_wait_hold(struct quo_wait *wait, bool has_seen, uint64_t left_ms);
-/* It is no wait any more, and the owner's to free. */
-void quo_wait_leave(struct quo_wait *wait);
+
+/* A read has ended. Returns whether its result is the answer: then the wait is over, and the owner
+ * answers and frees itself. `has_seen`: the read did not fail; then `is_news` says whether the
+ * result is new to the client, and `left_ms` for how long it holds by itself; 0: for ever. */
+bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t left_ms);
+/* There was no room for the read: the next one begins soon. */
+void quo_wait_retry(struct quo_wait *wait);
+/* `left_ms` of a result of which the first part is over at `expires_ms`; UINT64_MAX: never. */
+uint64_t quo_wait_left_ms(const struct quo_wait *wait, uint64_t expires_ms);
 
 /* For the service */
 
@@ -78,8 +73,6 @@ void quo_waits_free(struct quo_service *service);
 void quo_waits_on_frame(struct quo_service *service, const struct quo_frame *frame);
 /* Whether the ticket is of a read that waits. */
 bool quo_waits_own(quo_ticket ticket);
-/* Whether a wait with this ticket is there. */
-bool quo_waits_has(const struct quo_service *service, quo_ticket ticket);
 void quo_waits_abandon(struct quo_service *service, quo_ticket ticket);
 /* The next deadline, monotonic us; UINT64_MAX: none. */
 uint64_t quo_waits_deadline(const struct quo_service *service);
