@@ -109,3 +109,9 @@ bool quo_entry_votes(const struct quo_entry *entry, uint64_t replica)
     return entry->state == QUO_ENTRY_GONE ? list_has(entry->next, entry->n_next, replica)
                                           : quo_entry_has(entry, replica);
 }
+
+struct quo_slice quo_entry_bytes(const struct quo_entry *entry, uint8_t out[QUO_ENTRY_SIZE_MAX])
+{
+    quo_entry_encode(entry, out);
+    return quo_slice(out, quo_entry_size(entry));
+}

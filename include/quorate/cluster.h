@@ -90,6 +90,8 @@ struct quo_entry {
 size_t quo_entry_size(const struct quo_entry *entry);
 /* Writes quo_entry_size bytes: be32 epoch, u8 state, u8 n, u8 n_next, be64 each. */
 void quo_entry_encode(const struct quo_entry *entry, uint8_t *out);
+/* Encodes it, and returns the bytes in `out`. */
+struct quo_slice quo_entry_bytes(const struct quo_entry *entry, uint8_t out[QUO_ENTRY_SIZE_MAX]);
 /* Requires nothing of `bytes`. Returns QUO_OK or QUO_MALFORMED (sizes, state, epoch 0, a replica 0
  * or named twice in one list). */
 enum quo_status quo_entry_decode(struct quo_slice bytes, struct quo_entry *ret);

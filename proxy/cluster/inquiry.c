@@ -46,23 +46,16 @@ static void ask_debts(struct quo_inquiry *inquiry)
 {
     const struct quo_map *map = inquiry->map;
     const struct quo_msg_debt message = {0};
-    uint8_t body[8];
     uint32_t nodes[QUO_NODES_MAX];
     struct quo_survey_question question = {
-        .type = QUO_MESSAGE_DEBT,
-        .answer_type = QUO_MESSAGE_DEBTS,
-        .body = quo_slice(body, quo_msg_debt_size(&message)),
-        .nodes = nodes,
-        .timeout_ms = TIMEOUT_MS,
-    };
+        .answer_type = QUO_MESSAGE_DEBTS, .nodes = nodes, .timeout_ms = TIMEOUT_MS};
 
-    quo_msg_debt_encode(&message, body);
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].port != 0 && map->nodes[i].leaving && inquiry->nodes[i].answers)
             nodes[question.node_count++] = i;
     }
-    if (question.node_count == 0 || quo_service_survey(inquiry->service, &question, on_debts,
-                                                       inquiry, &inquiry->ticket) != QUO_OK)
+    if (question.node_count == 0 || quo_survey_debt(inquiry->service, question, &message, on_debts,
+                                                    inquiry, &inquiry->ticket) != QUO_OK)
         end(inquiry);
 }
 
@@ -100,25 +93,12 @@ static void on_moving(void *context, const struct quo_survey_answer *answers, ui
 /* Some may tell the rest a second time, which changes nothing. */
 static void ask_moves(struct quo_inquiry *inquiry)
 {
-    const struct quo_map *map = inquiry->map;
     const struct quo_msg_moves message = {.from = inquiry->from};
-    uint8_t body[4];
-    uint32_t nodes[QUO_NODES_MAX];
-    struct quo_survey_question question = {
-        .type = QUO_MESSAGE_MOVES,
-        .answer_type = QUO_MESSAGE_MOVING,
-        .body = quo_slice(body, quo_msg_moves_size(&message)),
-        .nodes = nodes,
-        .timeout_ms = TIMEOUT_MS,
-    };
+    const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MOVING,
+                                                 .timeout_ms = TIMEOUT_MS};
 
-    quo_msg_moves_encode(&message, body);
-    for (uint32_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].port != 0)
-            nodes[question.node_count++] = i;
-    }
-    if (quo_service_survey(inquiry->service, &question, on_moving, inquiry, &inquiry->ticket) !=
-        QUO_OK)
+    if (quo_survey_moves(inquiry->service, question, &message, on_moving, inquiry,
+                         &inquiry->ticket) != QUO_OK)
         end(inquiry);
 }
 

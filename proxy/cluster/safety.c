@@ -28,20 +28,15 @@ static bool ask(struct quo_safety *safety)
     const struct quo_entry *held =
         quo_service_replicas(safety->service, (uint16_t)safety->partition);
     const struct quo_service_stats *stats = quo_service_stats(safety->service);
-    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_ENTRY_SIZE_MAX + 16];
+    uint8_t entry[QUO_ENTRY_SIZE_MAX];
     uint32_t nodes[QUO_REPLICAS_MAX];
     const struct quo_msg_fresh message = {
         .partition = (uint16_t)safety->partition,
-        .entry = quo_slice(entry, quo_entry_size(held)),
+        .entry = quo_entry_bytes(held, entry),
         .ns = ns->id,
     };
     struct quo_survey_question question = {
-        .type = QUO_MESSAGE_FRESH,
-        .answer_type = QUO_MESSAGE_FRESHNESS,
-        .body = quo_slice(body, quo_msg_fresh_size(&message)),
-        .nodes = nodes,
-        .timeout_ms = TIMEOUT_MS,
-    };
+        .answer_type = QUO_MESSAGE_FRESHNESS, .nodes = nodes, .timeout_ms = TIMEOUT_MS};
     quo_ticket ticket;
 
     for (int i = 0; i < QUO_MIN(ns->n, held->n); i++) {
@@ -51,12 +46,10 @@ static bool ask(struct quo_safety *safety)
     }
     if (question.node_count == 0 || question.node_count >= QUO_MAX(ns->rs, ns->ws))
         return false;
-    QUO_INVARIANT(question.body.len <= sizeof body);
-    quo_entry_encode(held, entry);
-    quo_msg_fresh_encode(&message, body);
     for (uint32_t i = 0; i < question.node_count; i++)
         safety->nodes[nodes[i]].counts = true;
-    if (quo_service_survey(safety->service, &question, on_freshness, safety, &ticket) == QUO_OK)
+    if (quo_survey_fresh(safety->service, question, &message, on_freshness, safety, &ticket) ==
+        QUO_OK)
         return ticket != 0;
     for (uint32_t i = 0; i < question.node_count; i++)
         safety->nodes[nodes[i]].age_ms = QUO_SAFETY_UNKNOWN;

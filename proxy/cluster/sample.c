@@ -31,33 +31,26 @@ static void measure(struct quo_sample *sample, struct quo_service *service,
 {
     const struct quo_entry *held = quo_service_replicas(service, (uint16_t)partition);
     const struct quo_service_stats *stats = quo_service_stats(service);
-    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_ENTRY_SIZE_MAX + 16];
+    uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_digest message = {
         .partition = (uint16_t)partition,
-        .entry = quo_slice(entry, quo_entry_size(held)),
+        .entry = quo_entry_bytes(held, entry),
         .replicas = held->n,
     };
     uint32_t node = 0;
-    struct quo_survey_question question = {
-        .type = QUO_MESSAGE_DIGEST,
-        .answer_type = QUO_MESSAGE_DIGESTED,
-        .body = quo_slice(body, quo_msg_digest_size(&message)),
-        .node_count = 1,
-        .nodes = &node,
-        .timeout_ms = TIMEOUT_MS,
-    };
+    struct quo_survey_question question = {.answer_type = QUO_MESSAGE_DIGESTED,
+                                           .node_count = 1,
+                                           .nodes = &node,
+                                           .timeout_ms = TIMEOUT_MS};
     quo_ticket ticket;
 
-    QUO_INVARIANT(question.body.len <= sizeof body);
-    quo_entry_encode(held, entry);
-    quo_msg_digest_encode(&message, body);
     for (uint8_t i = 0; i < held->n; i++) {
         const int at = quo_map_node(map, held->replicas[i]);
         if (at < 0 || quo_counted(&stats->node_up[at]) == 0)
             continue;
         node = (uint32_t)at;
         sample->waiting++;
-        if (quo_service_survey(service, &question, on_digested, sample, &ticket) != QUO_OK)
+        if (quo_survey_digest(service, question, &message, on_digested, sample, &ticket) != QUO_OK)
             finish_one(sample);
         return;
     }

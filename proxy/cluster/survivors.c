@@ -35,25 +35,13 @@ static enum quo_status ask(struct call *call, const uint32_t *nodes, uint32_t co
                            struct quo_slice text, quo_survey_fn *done)
 {
     const struct quo_msg_map message = {.epoch = epoch, .text = text};
-    const size_t len = quo_msg_map_size(&message);
-    uint8_t *body = malloc(len);
-    const struct quo_survey_question question = {
-        .type = QUO_MESSAGE_MAP,
-        .answer_type = QUO_MESSAGE_MAPPED,
-        .body = quo_slice(body, len),
-        .node_count = count,
-        .nodes = nodes,
-        .timeout_ms = TIMEOUT_MS,
-    };
+    const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MAPPED,
+                                                 .node_count = count,
+                                                 .nodes = nodes,
+                                                 .timeout_ms = TIMEOUT_MS};
     quo_ticket ticket;
 
-    if (body == NULL)
-        return QUO_NO_MEMORY;
-    quo_msg_map_encode(&message, body);
-    const enum quo_status status =
-        quo_service_survey(call->survivors->service, &question, done, call, &ticket);
-    free(body);
-    return status;
+    return quo_survey_map(call->survivors->service, question, &message, done, call, &ticket);
 }
 
 /* Reading */
@@ -83,10 +71,8 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
                 void *context)
 {
     struct quo_survivors *survivors = QUO_CONTAINER_OF(state, struct quo_survivors, state);
-    const struct quo_map *map = survivors->map;
     const uint32_t epoch = (*survivors->newest)->map.epoch;
     struct call *call = calloc(1, sizeof *call);
-    uint32_t nodes[QUO_NODES_MAX], count = 0;
 
     QUO_REQUIRE(key == QUO_STATE_MAP);
     if (call == NULL) {
@@ -94,11 +80,7 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
         return;
     }
     *call = (struct call){.survivors = survivors, .done = done, .context = context};
-    for (uint32_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].port != 0)
-            nodes[count++] = i;
-    }
-    if (count == 0 || ask(call, nodes, count, epoch, quo_slice(NULL, 0), on_maps) != QUO_OK)
+    if (ask(call, NULL, 0, epoch, quo_slice(NULL, 0), on_maps) != QUO_OK)
         fail(call, QUO_STATE_AWAY);
 }
 

@@ -66,31 +66,12 @@ static void on_told(void *context, const struct quo_survey_answer *answers, uint
 /* Whoever is not reached asks others for the newest map when it is back. */
 static enum quo_status tell(struct quo_update *update, struct quo_slice text, quo_survey_fn *done)
 {
-    const struct quo_map *map = update->updates->map;
     const struct quo_msg_map message = {.epoch = update->epoch, .text = text};
-    const size_t len = quo_msg_map_size(&message);
-    uint8_t *body = malloc(len);
-    uint32_t nodes[QUO_NODES_MAX];
-    struct quo_survey_question question = {
-        .type = QUO_MESSAGE_MAP,
-        .answer_type = QUO_MESSAGE_MAPPED,
-        .body = quo_slice(body, len),
-        .nodes = nodes,
-        .timeout_ms = TELL_MS,
-    };
+    const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MAPPED,
+                                                 .timeout_ms = TELL_MS};
     quo_ticket ticket;
 
-    if (body == NULL)
-        return QUO_NO_MEMORY;
-    quo_msg_map_encode(&message, body);
-    for (uint32_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].port != 0)
-            nodes[question.node_count++] = i;
-    }
-    const enum quo_status status =
-        quo_service_survey(update->updates->service, &question, done, update, &ticket);
-    free(body);
-    return status;
+    return quo_survey_map(update->updates->service, question, &message, done, update, &ticket);
 }
 
 static void publish(struct quo_update *update, enum quo_update_result result, struct quo_slice text)

@@ -49,12 +49,6 @@ void quo_ask_count_down(struct quo_server *server, struct quo_question *question
         quo_ask_end(server, question);
 }
 
-struct quo_slice quo_ask_entry(const struct quo_entry *entry, uint8_t out[QUO_ENTRY_SIZE_MAX])
-{
-    quo_entry_encode(entry, out);
-    return quo_slice(out, quo_entry_size(entry));
-}
-
 void quo_ask_learn(struct quo_server *server, uint32_t partition, struct quo_slice bytes)
 {
     struct quo_entry entry;

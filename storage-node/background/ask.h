@@ -58,8 +58,6 @@ struct quo_question *quo_ask_find(const struct quo_server *server, uint64_t id);
 
 /* Returns the id of a frame that nobody answers. */
 uint64_t quo_ask_nobody(struct quo_server *server, enum quo_mesh_part part);
-/* The entry as questions carry it, in `out`. */
-struct quo_slice quo_ask_entry(const struct quo_entry *entry, uint8_t out[QUO_ENTRY_SIZE_MAX]);
 
 /* Adopts the entry that another node has named, if it is newer. */
 void quo_ask_learn(struct quo_server *server, uint32_t partition, struct quo_slice entry);

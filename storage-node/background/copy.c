@@ -233,7 +233,7 @@ static void ask_sides(struct quo_copy *copy)
     uint8_t entry[QUO_ENTRY_SIZE_MAX], leaves[QUO_LEAF_BITS_MAX], after[QUO_STORAGE_KEY_MAX];
     const struct quo_msg_leaf message = {
         .partition = (uint16_t)copy->partition,
-        .entry = quo_ask_entry(&copy->entry, entry),
+        .entry = quo_entry_bytes(&copy->entry, entry),
         .replicas = copy->replicas,
         .leaves = quo_slice(leaves, sizeof leaves),
         .after = key_below(quo_copy_lo(copy), after),
@@ -269,7 +269,7 @@ bool quo_copy_query(struct quo_server *server, uint32_t peer, uint64_t id,
         .partition = quo_get_u16(key.data),
         .ns = quo_get_u32(key.data + 2),
         .kind = ns != NULL ? (uint8_t)ns->kind : 0,
-        .entry = quo_ask_entry(entry, carried),
+        .entry = quo_entry_bytes(entry, carried),
         .value_max = QUO_RECORD_MAX,
         .key = quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX),
     };

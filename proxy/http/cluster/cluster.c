@@ -116,29 +116,15 @@ static void on_debts(void *context, const struct quo_survey_answer *answers, uin
 static void ask_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
 {
     struct quo_http *http = exchange->http;
-    const struct quo_map *map = http->options.map;
     const struct quo_msg_debt message = {.now_ms = quo_wall_ms(http->env)};
-    uint8_t body[8];
-    uint32_t nodes[QUO_NODES_MAX];
     struct quo_begun begun = {0};
-    struct quo_survey_question question = {
-        .type = QUO_MESSAGE_DEBT,
-        .answer_type = QUO_MESSAGE_DEBTS,
-        .body = quo_slice(body, quo_msg_debt_size(&message)),
-        .nodes = nodes,
-        .timeout_ms = timeout_ms,
-    };
+    const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_DEBTS,
+                                                 .timeout_ms = timeout_ms};
 
-    QUO_INVARIANT(question.body.len <= sizeof body);
-    quo_msg_debt_encode(&message, body);
-    for (uint32_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].port != 0)
-            nodes[question.node_count++] = i;
-    }
-    quo_http_exchange_begun(
-        exchange,
-        quo_service_survey(http->options.service, &question, on_debts, exchange, &begun.ticket),
-        &begun);
+    quo_http_exchange_begun(exchange,
+                            quo_survey_debt(http->options.service, question, &message, on_debts,
+                                            exchange, &begun.ticket),
+                            &begun);
 }
 
 /* What the proxy heard some seconds ago may be of before a restart: an operator who is told that
@@ -186,31 +172,24 @@ static void ask_group(struct quo_http_exchange *exchange)
 {
     struct equality_work *work = exchange->work;
     struct quo_equality_group *group = &work->equality.groups[work->group];
-    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_ENTRY_SIZE_MAX + 16];
+    uint8_t entry[QUO_ENTRY_SIZE_MAX];
     uint32_t nodes[QUO_REPLICAS_MAX];
     struct quo_begun begun = {0};
     const struct quo_msg_digest message = {
         .partition = (uint16_t)work->equality.partition,
-        .entry = quo_slice(entry, quo_entry_size(&work->entry)),
+        .entry = quo_entry_bytes(&work->entry, entry),
         .replicas = group->replicas,
     };
-    const struct quo_survey_question question = {
-        .type = QUO_MESSAGE_DIGEST,
-        .answer_type = QUO_MESSAGE_DIGESTED,
-        .body = quo_slice(body, quo_msg_digest_size(&message)),
-        .node_count = group->replicas,
-        .nodes = nodes,
-        .timeout_ms = work->timeout_ms,
-    };
+    const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_DIGESTED,
+                                                 .node_count = group->replicas,
+                                                 .nodes = nodes,
+                                                 .timeout_ms = work->timeout_ms};
 
-    QUO_INVARIANT(question.body.len <= sizeof body);
-    quo_entry_encode(&work->entry, entry);
-    quo_msg_digest_encode(&message, body);
     for (uint8_t i = 0; i < group->replicas; i++)
         nodes[i] = group->digests[i].node;
     quo_http_exchange_begun(exchange,
-                            quo_service_survey(exchange->http->options.service, &question,
-                                               on_digests, exchange, &begun.ticket),
+                            quo_survey_digest(exchange->http->options.service, question, &message,
+                                              on_digests, exchange, &begun.ticket),
                             &begun);
 }
 
@@ -244,9 +223,8 @@ static void begin_cluster(struct quo_http_exchange *exchange)
         ask_debts(exchange, timeout_ms);
     else
         quo_http_exchange_begun(exchange,
-                                quo_node_gauges_ask(http->options.service, http->options.map,
-                                                    timeout_ms / 2, on_gauges, exchange,
-                                                    &begun.ticket),
+                                quo_gauges_ask(http->options.service, NULL, 0, timeout_ms / 2,
+                                               on_gauges, exchange, &begun.ticket),
                                 &begun);
 }
 

@@ -485,8 +485,8 @@ static void ask_nodes(struct work *work)
     const struct quo_http_options *options = &work->http->options;
     quo_ticket ticket;
 
-    if (work->number != 0 || quo_node_gauges_ask(options->service, options->map, GAUGES_MS,
-                                                 on_gauges, work, &ticket) != QUO_OK)
+    if (work->number != 0 ||
+        quo_gauges_ask(options->service, NULL, 0, GAUGES_MS, on_gauges, work, &ticket) != QUO_OK)
         ask_for_moves(work);
 }
 

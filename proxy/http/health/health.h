@@ -4,6 +4,7 @@
 
 #include "proxy/access/access.h"
 #include "proxy/http/syntax/guard.h"
+#include "proxy/service/nodes/gauges.h"
 #include "proxy/service/nodes/shortage.h"
 #include "proxy/service/scan/survey.h"
 #include "proxy/service/service.h"
@@ -125,11 +126,7 @@ uint64_t quo_node_gauge(const struct quo_node_gauges *gauges, uint32_t node, enu
 void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *service,
                           const struct quo_map *map, uint64_t now_us);
 
-/* Asks the nodes of the service's map at once, as quo_service_survey does. `done` hands the answers
- * to quo_node_gauges_hear. */
-enum quo_status quo_node_gauges_ask(struct quo_service *service, const struct quo_map *map,
-                                    uint32_t timeout_ms, quo_survey_fn *done, void *context,
-                                    quo_ticket *ret_ticket);
+/* Takes in the answers to quo_gauges_ask. */
 void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_survey_answer *answers,
                           uint32_t count);
 

@@ -28,19 +28,6 @@ void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_surve
     }
 }
 
-enum quo_status quo_node_gauges_ask(struct quo_service *service, const struct quo_map *map,
-                                    uint32_t timeout_ms, quo_survey_fn *done, void *context,
-                                    quo_ticket *ret_ticket)
-{
-    uint32_t nodes[QUO_NODES_MAX], count = 0;
-
-    for (uint32_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].port != 0)
-            nodes[count++] = i;
-    }
-    return quo_gauges_ask(service, nodes, count, timeout_ms, done, context, ret_ticket);
-}
-
 static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     quo_node_gauges_hear(context, answers, count);
@@ -70,7 +57,7 @@ void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *se
         !atomic_compare_exchange_strong(&gauges->asked_us, &asked_us, now_us))
         return;
     /* While nobody can be reached, as at the start, the next look tries again. */
-    if (quo_node_gauges_ask(service, map, TIMEOUT_MS, on_gauges, gauges, &ticket) != QUO_OK ||
+    if (quo_gauges_ask(service, NULL, 0, TIMEOUT_MS, on_gauges, gauges, &ticket) != QUO_OK ||
         ticket == 0)
         atomic_store(&gauges->asked_us, 0);
 }

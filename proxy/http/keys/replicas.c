@@ -91,34 +91,27 @@ static uint32_t wait_ms(const struct quo_http_exchange *exchange, bool in_full)
 static void ask_replicas(struct quo_http_exchange *exchange, uint32_t count, bool in_full)
 {
     struct work *work = exchange->work;
-    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_KEY_MAX + QUO_ENTRY_SIZE_MAX + 32];
+    uint8_t entry[QUO_ENTRY_SIZE_MAX];
     uint32_t nodes[QUO_MEMBERS_MAX];
     struct quo_begun begun = {0};
     const struct quo_msg_query message = {
         .partition = work->partition,
         .ns = work->ns->id,
         .kind = (uint8_t)work->ns->kind,
-        .entry = quo_slice(entry, quo_entry_size(&work->entry)),
+        .entry = quo_entry_bytes(&work->entry, entry),
         .value_max = in_full ? UINT32_MAX : QUO_INLINE_VALUE_MAX,
         .key = quo_slice(work->key, work->key_len),
     };
-    const struct quo_survey_question question = {
-        .type = QUO_MESSAGE_QUERY,
-        .answer_type = QUO_MESSAGE_REPLY,
-        .body = quo_slice(body, quo_msg_query_size(&message)),
-        .node_count = count,
-        .nodes = nodes,
-        .timeout_ms = wait_ms(exchange, in_full),
-    };
+    const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_REPLY,
+                                                 .node_count = count,
+                                                 .nodes = nodes,
+                                                 .timeout_ms = wait_ms(exchange, in_full)};
 
-    QUO_INVARIANT(question.body.len <= sizeof body);
-    quo_entry_encode(&work->entry, entry);
-    quo_msg_query_encode(&message, body);
     for (uint32_t i = 0; i < count; i++)
         nodes[i] = (uint32_t)work->replicas.of[work->asked[i]].node;
     quo_http_exchange_begun(exchange,
-                            quo_service_survey(exchange->http->options.service, &question,
-                                               on_answers, exchange, &begun.ticket),
+                            quo_survey_query(exchange->http->options.service, question, &message,
+                                             on_answers, exchange, &begun.ticket),
                             &begun);
 }
 

@@ -7,19 +7,12 @@ enum quo_status quo_gauges_ask(struct quo_service *service, const uint32_t *node
                                quo_ticket *ret_ticket)
 {
     const struct quo_msg_gauge message = {.count_max = QUO_GAUGE_COUNT};
-    uint8_t body[1] = {0};
-    const struct quo_survey_question question = {
-        .type = QUO_MESSAGE_GAUGE,
-        .answer_type = QUO_MESSAGE_GAUGES,
-        .body = quo_slice(body, sizeof body),
-        .nodes = nodes,
-        .node_count = count,
-        .timeout_ms = timeout_ms,
-    };
+    const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_GAUGES,
+                                                 .nodes = nodes,
+                                                 .node_count = count,
+                                                 .timeout_ms = timeout_ms};
 
-    QUO_INVARIANT(quo_msg_gauge_size(&message) == sizeof body);
-    quo_msg_gauge_encode(&message, body);
-    return quo_service_survey(service, &question, done, context, ret_ticket);
+    return quo_survey_gauge(service, question, &message, done, context, ret_ticket);
 }
 
 /* Nodes of earlier releases answer something else, later ones more. */

@@ -99,7 +99,17 @@ enum quo_status quo_service_survey(struct quo_service *service,
                                    void *context, quo_ticket *ret_ticket)
 {
     struct quo_surveys *surveys = &service->surveys;
+    struct quo_survey_question to_all = *question;
+    uint32_t all[QUO_NODES_MAX];
 
+    if (question->nodes == NULL) {
+        for (uint32_t i = 0; i < service->map->node_count; i++) {
+            if (service->map->nodes[i].port != 0)
+                all[to_all.node_count++] = i;
+        }
+        to_all.nodes = all;
+        question = &to_all;
+    }
     QUO_REQUIRE(question->node_count >= 1 && question->node_count <= QUO_NODES_MAX);
     if (surveys->count >= QUO_SURVEYS_MAX)
         return QUO_BUSY;

@@ -1,8 +1,10 @@
 /* Surveys: one question to several nodes at once, and what each of them says by a deadline. For
  * what concerns nodes rather than keys.
  */
-#ifndef QUORATE_PROXY_SERVICE_SURVEY_H
-#define QUORATE_PROXY_SERVICE_SURVEY_H
+#ifndef QUORATE_SERVICE_SCAN_SURVEY_H
+#define QUORATE_SERVICE_SCAN_SURVEY_H
+
+#include <stdlib.h>
 
 #include "proxy/service/service.h"
 
@@ -11,7 +13,7 @@ struct quo_survey_question {
     uint8_t answer_type; /* of what answers it */
     struct quo_slice body;
     uint32_t node_count;   /* 1 to QUO_NODES_MAX */
-    const uint32_t *nodes; /* by index of the map, each once */
+    const uint32_t *nodes; /* by index of the map, each once; NULL: all that the map has */
     uint32_t timeout_ms;
 };
 
@@ -33,6 +35,26 @@ typedef void quo_survey_fn(void *context, const struct quo_survey_answer *answer
 enum quo_status quo_service_survey(struct quo_service *service,
                                    const struct quo_survey_question *question, quo_survey_fn *done,
                                    void *context, quo_ticket *ret_ticket);
+
+/* For each message, quo_survey_NAME() asks it in this way: `question` needs no type and no body. */
+#define QUO_MESSAGE(NAME, name, type_)                                                             \
+    static inline enum quo_status quo_survey_##name(                                               \
+        struct quo_service *service, struct quo_survey_question question,                          \
+        const struct quo_msg_##name *m, quo_survey_fn *done, void *context,                        \
+        quo_ticket *ret_ticket)                                                                    \
+    {                                                                                              \
+        uint8_t *body = malloc(quo_msg_##name##_size(m) + 1);                                      \
+        if (body == NULL)                                                                          \
+            return QUO_NO_MEMORY;                                                                  \
+        quo_msg_##name##_encode(m, body);                                                          \
+        question.type = QUO_MESSAGE_##NAME;                                                        \
+        question.body = quo_slice(body, quo_msg_##name##_size(m));                                 \
+        const enum quo_status status =                                                             \
+            quo_service_survey(service, &question, done, context, ret_ticket);                     \
+        free(body);                                                                                \
+        return status;                                                                             \
+    }
+#include "quorate/messages.def"
 
 /* The newest entry of a partition that is known. Requires a partition of the map. Borrowed until
  * the next call. */

@@ -216,7 +216,7 @@ static void ask_page(struct quo_server *server, struct quo_missed_lane *lane)
     struct quo_msg_missed message = {
         .replica = server->replica,
         .partition = (uint16_t)lane->partition,
-        .entry = quo_ask_entry(&lane->entry, entry),
+        .entry = quo_entry_bytes(&lane->entry, entry),
         .replicas = replicas,
         .has_forgotten = server->partitions[lane->partition].has_forgotten,
         .root = quo_trees_root(server, lane->partition, replicas),

@@ -89,7 +89,7 @@ void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t
         .partition = (uint16_t)partition,
         .ns = server->namespaces[0]->id,
         .kind = (uint8_t)server->namespaces[0]->kind,
-        .entry = quo_ask_entry(entry, carried),
+        .entry = quo_entry_bytes(entry, carried),
         .count_max = 1,
     };
     const struct quo_msg_query query = {

@@ -316,7 +316,7 @@ static void ask_hashes(struct quo_server *server, struct quo_comparison *c,
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_tree message = {
         .partition = (uint16_t)c->partition,
-        .entry = quo_ask_entry(&c->entry, entry),
+        .entry = quo_entry_bytes(&c->entry, entry),
         .replicas = c->replicas,
         .level = level_of(effect),
         .branch = (uint8_t)c->machine.branch,
@@ -334,7 +334,7 @@ static void tell_equal(struct quo_server *server, const struct quo_comparison *c
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_equal message = {
         .partition = (uint16_t)c->partition,
-        .entry = quo_ask_entry(&c->entry, entry),
+        .entry = quo_entry_bytes(&c->entry, entry),
         .replica = server->replica,
         .since_us = c->theirs_us,
     };

@@ -129,7 +129,7 @@ static void ask(struct quo_server *server, struct quo_collecting *c)
     const struct quo_entry entry = c->entry;
     const struct quo_msg_floor message = {
         .partition = (uint16_t)c->partition,
-        .entry = quo_ask_entry(&entry, bytes),
+        .entry = quo_entry_bytes(&entry, bytes),
         .namespaces = server->background->namespaces_digest,
         .stage = (uint8_t)c->machine.stage,
         .floor = c->machine.floor,

@@ -74,7 +74,7 @@ static bool send_store(struct quo_server *server, struct quo_hint_lane *lane, ui
         .partition = partition,
         .ns = quo_get_u32(hint->key.data + 2),
         .kind = (uint8_t)ns->kind,
-        .entry = quo_ask_entry(&server->partitions[partition].entry, carried),
+        .entry = quo_entry_bytes(&server->partitions[partition].entry, carried),
         /* The writer's own message, late. It may be on no replica yet, so it is no copy: a gate
          * above it refuses it. */
         .flags = QUO_STORE_SYNC,

@@ -196,7 +196,7 @@ static void ask_root(struct quo_server *server, struct quo_filling *filling)
     }
     const struct quo_msg_tree message = {
         .partition = (uint16_t)filling->partition,
-        .entry = quo_ask_entry(entry, carried),
+        .entry = quo_entry_bytes(entry, carried),
         .replicas = replicas_with(server, filling),
         .level = QUO_TREE_ROOT,
     };
@@ -222,7 +222,7 @@ static void ask_keys(struct quo_server *server, struct quo_filling *filling)
     memset(leaves, 0xff, sizeof leaves);
     const struct quo_msg_leaf message = {
         .partition = (uint16_t)filling->partition,
-        .entry = quo_ask_entry(entry, carried),
+        .entry = quo_entry_bytes(entry, carried),
         .replicas = replicas_with(server, filling),
         .leaves = quo_slice(leaves, sizeof leaves),
         .after = quo_remaining_after(&filling->remaining, filling->partition, after),
@@ -240,7 +240,7 @@ static void ask_page(struct quo_server *server, struct quo_filling *filling,
         .partition = (uint16_t)filling->partition,
         .ns = filling->ns,
         .kind = (uint8_t)ns->kind,
-        .entry = quo_ask_entry(entry, carried),
+        .entry = quo_entry_bytes(entry, carried),
         .value_max = QUO_SCAN_BYTES_MAX,
         .count_max = QUO_SCAN_COUNT_MAX,
         .after = quo_slice(filling->after, filling->after_len),
@@ -260,7 +260,7 @@ static void ask_record(struct quo_server *server, struct quo_filling *filling,
         .partition = (uint16_t)filling->partition,
         .ns = filling->ns,
         .kind = (uint8_t)ns->kind,
-        .entry = quo_ask_entry(entry, carried),
+        .entry = quo_entry_bytes(entry, carried),
         .value_max = QUO_RECORD_MAX,
         .key = item->key,
     };
