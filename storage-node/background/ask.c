@@ -85,31 +85,23 @@ void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_m
 
 static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
-    const uint64_t part = frame->id >> QUO_MESH_PART_SHIFT;
     struct quo_answer answer = {.type = frame->type, .body = frame->body};
     struct quo_msg_reply reply;
     (void)peer;
     if (frame->type == QUO_MESSAGE_REPLY && quo_msg_reply_decode(frame->body, &reply) == QUO_OK)
         answer.reply = &reply;
-    if (part == QUO_MESH_EXCHANGES || part == QUO_MESH_HEAL)
-        quo_exchanges_spend(receiver, QUO_FRAME_HEADER + frame->body.len);
+    QUO_TASKS_CALL((struct quo_server *)receiver, on_answer, receiver, frame);
     hand_answer_over(receiver, frame->id, &answer);
 }
 
 static void on_up(void *receiver, uint64_t peer)
 {
-    quo_exchanges_on_up(receiver, (uint32_t)peer);
-    quo_missed_wake(receiver);
-    quo_hints_on_up(receiver, (uint32_t)peer);
-    quo_lives_on_up(receiver, (uint32_t)peer);
-    quo_collector_wake(receiver);
+    QUO_TASKS_CALL((struct quo_server *)receiver, on_up, receiver, (uint32_t)peer);
 }
 
 static void on_down(void *receiver, uint64_t peer)
 {
-    quo_exchanges_on_down(receiver, (uint32_t)peer);
-    quo_hints_on_down(receiver, (uint32_t)peer);
-    quo_lives_on_down(receiver, (uint32_t)peer);
+    QUO_TASKS_CALL((struct quo_server *)receiver, on_down, receiver, (uint32_t)peer);
 }
 
 const struct quo_transport_events quo_mesh_events = {

@@ -67,6 +67,11 @@ struct quo_node_task {
     /* Whether it reads nothing, and has nothing left to write before the server ends. */
     bool (*idle)(const struct quo_server *server);
 
+    /* Another node can be reached, or no longer; or it has sent a frame, before the question that
+     * this answers hears of it. `peer` is its index in the map. */
+    void (*on_up)(struct quo_server *server, uint32_t peer);
+    void (*on_down)(struct quo_server *server, uint32_t peer);
+    void (*on_answer)(struct quo_server *server, const struct quo_frame *frame);
     /* A connection that was accepted is closed. */
     void (*closed)(struct quo_server *server, uint64_t conn);
     /* Whether the task answers this SLOT, now or later, in place of the server. */

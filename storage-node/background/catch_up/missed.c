@@ -394,6 +394,12 @@ static const struct quo_message_handler messages[] = {
     {0, NULL},
 };
 
+static void note_up(struct quo_server *server, uint32_t peer)
+{
+    (void)peer;
+    quo_missed_wake(server);
+}
+
 const struct quo_node_task quo_missed_task = {
     .messages = messages,
     .open = open_missed,
@@ -402,4 +408,5 @@ const struct quo_node_task quo_missed_task = {
     .turn = end_turn,
     .deadline = next_deadline,
     .idle = is_idle,
+    .on_up = note_up,
 };

@@ -375,6 +375,8 @@ const struct quo_node_task quo_voting_task = {
     .turn = end_turn,
     .deadline = next_deadline,
     .closed = quo_lives_on_closed,
+    .on_up = quo_lives_on_up,
+    .on_down = quo_lives_on_down,
 };
 
 /* What is told */

@@ -489,7 +489,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
 
 /* Events of the mesh */
 
-void quo_exchanges_on_up(struct quo_server *server, uint32_t peer)
+static void note_up(struct quo_server *server, uint32_t peer)
 {
     struct quo_exchange_peer *up = &server->background->exchanges->peers[peer];
     quo_ask_end(server, &up->sums);
@@ -500,7 +500,7 @@ void quo_exchanges_on_up(struct quo_server *server, uint32_t peer)
     };
 }
 
-void quo_exchanges_on_down(struct quo_server *server, uint32_t peer)
+static void note_down(struct quo_server *server, uint32_t peer)
 {
     struct quo_exchanges *x = server->background->exchanges;
     x->peers[peer].up = false;
@@ -632,6 +632,14 @@ static const struct quo_message_handler messages[] = {
     {QUO_MESSAGE_DIGEST, quo_handle_digest}, {0, NULL},
 };
 
+static void count_answer(struct quo_server *server, const struct quo_frame *frame)
+{
+    const uint64_t part = frame->id >> QUO_MESH_PART_SHIFT;
+
+    if (part == QUO_MESH_EXCHANGES || part == QUO_MESH_HEAL)
+        quo_exchanges_spend(server, QUO_FRAME_HEADER + frame->body.len);
+}
+
 const struct quo_node_task quo_exchanges_task = {
     .messages = messages,
     .open = open_exchanges,
@@ -641,6 +649,9 @@ const struct quo_node_task quo_exchanges_task = {
     .turn = end_turn,
     .deadline = next_deadline,
     .idle = is_idle,
+    .on_up = note_up,
+    .on_down = note_down,
+    .on_answer = count_answer,
 };
 
 /* For collections of deletes */

@@ -95,9 +95,6 @@ struct quo_digesting;
 /* exchanges.c */
 
 extern const struct quo_node_task quo_exchanges_task;
-/* Events of the mesh. */
-void quo_exchanges_on_up(struct quo_server *server, uint32_t peer);
-void quo_exchanges_on_down(struct quo_server *server, uint32_t peer);
 /* Whether what the peer says can be compared with what is held here. */
 bool quo_exchanges_still_fit(const struct quo_server *server, const struct quo_comparison *c);
 /* The keys of the differing leaves were gone through. */

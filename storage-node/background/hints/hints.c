@@ -339,6 +339,8 @@ const struct quo_node_task quo_hints_task = {
     .turn = end_turn,
     .deadline = next_deadline,
     .idle = is_idle,
+    .on_up = quo_hints_on_up,
+    .on_down = quo_hints_on_down,
 };
 
 /* What is told */
