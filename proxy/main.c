@@ -11,10 +11,7 @@
 
 #include "made/build_name.h"
 #include "proxy/access/file/access_file.h"
-#include "proxy/program/access_setting.h"
-#include "proxy/program/etcd_setting.h"
 #include "proxy/program/newest_map.h"
-#include "proxy/program/places.h"
 #include "proxy/program/ports.h"
 #include "proxy/program/settings.h"
 #include "proxy/program/stopping.h"

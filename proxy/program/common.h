@@ -5,7 +5,7 @@
 #include "proxy/cluster/state/etcd/etcd.h"
 #include "proxy/http/common/cors.h"
 #include "proxy/http/server/server.h"
-#include "proxy/program/places.h"
+#include "proxy/program/ports.h"
 #include "quorate/listen.h"
 
 struct quo_proxy_common {

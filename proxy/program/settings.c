@@ -1,7 +1,17 @@
 #include "proxy/program/settings.h"
 
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "proxy/access/file/access_file.h"
 #include "quorate/base.h"
+#include "quorate/exposure.h"
 #include "quorate/limits.h"
+#include "quorate/log.h"
+#include "quorate/tls.h"
 
 struct quo_proxy_settings quo_proxy_settings;
 
@@ -42,4 +52,169 @@ void quo_proxy_parse_arguments(int argc, char **argv, struct quo_program *ret)
     ret->keys = keys;
     ret->key_count = QUO_COUNT(keys);
     argp_parse(&argp, argc, argv, ARGP_NO_HELP, NULL, ret);
+}
+
+#define WHY_MAX 1024u
+
+/* Rights to namespaces that are not there may be meant for later, or misspelt. */
+static void warn_of_namespaces(const struct quo_identity *identity, const struct quo_map *map)
+{
+    char quoted[2 * QUO_NAME_MAX];
+
+    for (uint32_t i = 0; i < identity->grant_count; i++) {
+        const struct quo_grant *grant = &identity->grants[i];
+
+        if (!grant->is_everywhere && quo_map_namespace(map, grant->ns) == NULL)
+            quo_log(QUO_LOG_WARN, "access.unknown_namespace",
+                    "identity=%s namespace=%s"
+                    " do=\"correct the name, or add the namespace to the map\"",
+                    identity->name, quo_log_quote(grant->ns, quoted, sizeof quoted));
+    }
+}
+
+void quo_proxy_log_access(const struct quo_access *access, const struct quo_map *map)
+{
+    for (uint32_t i = 0; i < access->identity_count; i++)
+        warn_of_namespaces(&access->identities[i], map);
+    quo_log(QUO_LOG_INFO, "access.loaded", "identities=%u sha256=%s", access->identity_count,
+            access->sha256);
+}
+
+static bool is_blank(const char *text)
+{
+    return text[strspn(text, " \t\r\n")] == '\0';
+}
+
+/* Elsewhere a blank variable counts as unset. Here somebody meant to name a file, and everybody
+ * would be let in. */
+struct quo_access *quo_proxy_read_access(const struct quo_program *program,
+                                         const struct quo_map *map)
+{
+    const char *setting = quo_proxy_settings.access;
+    const char *variable = getenv("QUORATE_PROXY_ACCESS");
+    const bool is_open = strcmp(setting, "none") == 0;
+    struct quo_access *access = NULL;
+    char why[WHY_MAX];
+
+    if (is_blank(setting))
+        quo_program_refuse_setting(program, "access",
+                                   "is blank: name a file, or say \"none\" to let everybody in");
+    if (is_open && variable != NULL && is_blank(variable))
+        quo_fail("QUORATE_PROXY_ACCESS: is blank: name a file, or say none to let everybody in");
+    if (is_open)
+        return NULL;
+    if (quo_access_read(setting, &access, why, sizeof why) != QUO_OK)
+        quo_fail("%s", why);
+    quo_proxy_log_access(access, map);
+    return access;
+}
+
+#define WHY_MAX 256u
+
+static struct quo_proxy_settings *const settings = &quo_proxy_settings;
+
+static void refuse_useless(const struct quo_program *program, const char *name, const char *value)
+{
+    if (value[0] != '\0')
+        quo_program_refuse_setting(program, name, "is of no use without etcd.endpoints");
+}
+
+static void refuse_half(const struct quo_program *program, const char *name, const char *value,
+                        const char *other_name, const char *other)
+{
+    if (value[0] != '\0' && other[0] == '\0')
+        quo_program_refuse_setting(program, name, "needs %s", other_name);
+    if (value[0] == '\0' && other[0] != '\0')
+        quo_program_refuse_setting(program, other_name, "needs %s", name);
+}
+
+static void check_files(const struct quo_program *program, const struct quo_etcd_options *options)
+{
+    const struct quo_tls_client_files files = {
+        .certificate = options->certificate, .key = options->key, .authority = options->authority};
+    char why[WHY_MAX];
+
+    if (options->password_file[0] != '\0' && access(options->password_file, R_OK) != 0)
+        quo_program_refuse_setting(program, "etcd.password_file", "%s: %s", options->password_file,
+                                   strerror(errno));
+    if ((files.certificate[0] != '\0' || files.authority[0] != '\0') &&
+        quo_tls_check_client(&files, why, sizeof why) != QUO_OK)
+        quo_fail("etcd: %s", why);
+}
+
+struct quo_etcd *quo_proxy_read_etcd(const struct quo_program *program, uint64_t cluster)
+{
+    const struct quo_etcd_options options = {
+        .endpoints = settings->etcd_endpoints,
+        .user = settings->etcd_user,
+        .password_file = settings->etcd_password_file,
+        .authority = settings->etcd_authority,
+        .certificate = settings->etcd_certificate,
+        .key = settings->etcd_key,
+        .cluster = cluster,
+    };
+    struct quo_etcd *etcd;
+    char why[WHY_MAX];
+
+    if (options.endpoints[0] == '\0') {
+        refuse_useless(program, "etcd.user", options.user);
+        refuse_useless(program, "etcd.password_file", options.password_file);
+        refuse_useless(program, "etcd.authority", options.authority);
+        refuse_useless(program, "etcd.certificate", options.certificate);
+        refuse_useless(program, "etcd.key", options.key);
+        return NULL;
+    }
+    refuse_half(program, "etcd.user", options.user, "etcd.password_file", options.password_file);
+    refuse_half(program, "etcd.certificate", options.certificate, "etcd.key", options.key);
+    check_files(program, &options);
+    if (quo_etcd_new(&options, &etcd, why, sizeof why) != QUO_OK)
+        quo_program_refuse_setting(program, "etcd.endpoints", "%s", why);
+    quo_warn_of_readable(options.password_file, "the password for etcd");
+    quo_warn_of_readable(options.key, "the key of the certificate for etcd");
+    return etcd;
+}
+
+#define NAMES_MAX 256u
+
+static bool has_node_in(const struct quo_map *map, const char *zone, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        if (map->nodes[i].port != 0 && strcmp(map->nodes[i].zone, zone) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Each once, with commas between them; as many as there is room for. */
+static void list_zones(const struct quo_map *map, char out[NAMES_MAX])
+{
+    size_t len = 0;
+
+    out[0] = '\0';
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const struct quo_node_info *node = &map->nodes[i];
+        if (node->port == 0 || node->zone[0] == '\0' || has_node_in(map, node->zone, i) ||
+            len + strlen(node->zone) + 3 > NAMES_MAX)
+            continue;
+        len +=
+            (size_t)snprintf(out + len, NAMES_MAX - len, "%s%s", len > 0 ? ", " : "", node->zone);
+    }
+}
+
+void quo_proxy_check_zone(const struct quo_map *map)
+{
+    static bool is_told;
+    const char *zone = quo_proxy_settings.zone;
+    char names[NAMES_MAX], quoted[QUO_CONFIG_TEXT_MAX];
+    const bool is_known = zone[0] == '\0' || has_node_in(map, zone, map->node_count);
+
+    if (!is_known && !is_told) {
+        list_zones(map, names);
+        quo_log(QUO_LOG_WARN, "zone.unknown",
+                "zone=%s zones=\"%s\" why=\"no node of the cluster map is in this zone, so none is "
+                "read from first\" do=\"correct the setting zone, or tell the cluster its zones: "
+                "quorate zones\"",
+                quo_log_quote(quo_slice_of(zone), quoted, sizeof quoted), names);
+    }
+    is_told = !is_known;
 }

@@ -7,7 +7,6 @@
 #include "proxy/cluster/survivors.h"
 #include "proxy/program/audit_log.h"
 #include "proxy/program/newest_map.h"
-#include "proxy/program/own_zone.h"
 #include "proxy/program/settings.h"
 #include "proxy/proposers/seats.h"
 #include "quorate/map_keeper.h"

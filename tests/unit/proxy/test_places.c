@@ -1,4 +1,4 @@
-#include "proxy/program/places.h"
+#include "proxy/program/ports.h"
 #include "quorate/limits.h"
 #include "tests/support/test.h"
 
