@@ -33,20 +33,16 @@ static bool is_of(const struct quo_bound_partition *slot, uint32_t ns, uint16_t 
 static void ask(struct quo_service *service, const struct quo_op *op, const struct quo_plan *plan,
                 uint8_t member, uint64_t now_us)
 {
-    struct quo_transport *t = service->transport;
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    uint8_t *out;
     struct quo_msg_fresh message = {
         .partition = op->partition,
-        .entry = quo_slice(entry, quo_entry_size(&plan->entry)),
+        .entry = quo_entry_bytes(&plan->entry, entry),
         .ns = op->ns,
     };
 
-    if (t->ops->reserve(t, plan->peer[member], quo_msg_fresh_size(&message), &out) != QUO_OK)
+    if (quo_send_fresh(service->transport, plan->peer[member],
+                       quo_asker_id(QUO_ASKER_BOUNDS, now_us), &message) != QUO_OK)
         return;
-    quo_entry_encode(&plan->entry, entry);
-    quo_msg_fresh_encode(&message, out);
-    t->ops->seal(t, plan->peer[member], QUO_MESSAGE_FRESH, quo_asker_id(QUO_ASKER_BOUNDS, now_us));
     quo_count(&service->stats.fresh_asked, 1);
 }
 

@@ -25,9 +25,7 @@ static void find_place(const struct quo_op *op, const struct quo_effect *effect,
 bool quo_notes_ask(struct quo_service *service, const struct quo_op *op,
                    const struct quo_effect *effect)
 {
-    struct quo_transport *t = service->transport;
     struct place place;
-    uint8_t *out;
 
     find_place(op, effect, &place);
     quo_note_key(op->ns, op->part[QUO_OP_KEY], &op->write.opid, place.key);
@@ -39,19 +37,15 @@ bool quo_notes_ask(struct quo_service *service, const struct quo_op *op,
         .value_max = QUO_NOTE_RECORD_SIZE,
         .key = quo_slice(place.key, sizeof place.key),
     };
-    if (t->ops->reserve(t, place.peer, quo_msg_query_size(&query), &out) != QUO_OK)
-        return false;
-    quo_msg_query_encode(&query, out);
-    t->ops->seal(t, place.peer, QUO_MESSAGE_QUERY, quo_op_id(op, effect->round));
-    return true;
+    return quo_send_query(service->transport, place.peer, quo_op_id(op, effect->round), &query) ==
+           QUO_OK;
 }
 
 static bool send_note(struct quo_service *service, const struct quo_op *op,
                       const struct quo_effect *effect, struct place *place,
                       const struct quo_ring_entry *entry)
 {
-    struct quo_transport *t = service->transport;
-    uint8_t record[QUO_NOTE_RECORD_SIZE], *out;
+    uint8_t record[QUO_NOTE_RECORD_SIZE];
 
     quo_note_key(op->ns, op->part[QUO_OP_KEY], &entry->opid, place->key);
     quo_note_encode(entry, record);
@@ -64,11 +58,8 @@ static bool send_note(struct quo_service *service, const struct quo_op *op,
         .key = quo_slice(place->key, sizeof place->key),
         .record = quo_slice(record, sizeof record),
     };
-    if (t->ops->reserve(t, place->peer, quo_msg_store_size(&store), &out) != QUO_OK)
-        return false;
-    quo_msg_store_encode(&store, out);
-    t->ops->seal(t, place->peer, QUO_MESSAGE_STORE, quo_op_id(op, effect->round));
-    return true;
+    return quo_send_store(service->transport, place->peer, quo_op_id(op, effect->round), &store) ==
+           QUO_OK;
 }
 
 /* The entries that are to be noted, one after the other. */

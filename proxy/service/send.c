@@ -3,17 +3,10 @@
 #include "proxy/service/addition.h"
 #include "proxy/service/notes.h"
 
-static bool reserve(struct quo_service *service, uint16_t peer, size_t size, uint8_t **ret)
-{
-    struct quo_transport *t = service->transport;
-
-    return t->ops->reserve(t, peer, size, ret) == QUO_OK;
-}
-
-static void seal(struct quo_service *service, uint16_t peer, uint8_t type, uint64_t id)
-{
-    service->transport->ops->seal(service->transport, peer, type, id);
-}
+/* What every request for the key of an operation begins with. `entry_` is room for the entry. */
+#define ADDRESS_OF(op, plan, entry_)                                                               \
+    .partition = (op)->partition, .ns = (op)->ns, .kind = (uint8_t)(plan)->kind,                   \
+    .entry = quo_entry_bytes(&(plan)->entry, entry_)
 
 static bool send_query(struct quo_service *service, struct quo_op *op,
                        const struct quo_effect *effect)
@@ -21,21 +14,14 @@ static bool send_query(struct quo_service *service, struct quo_op *op,
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    uint8_t *out;
     struct quo_msg_query query = {
-        .partition = op->partition,
-        .ns = op->ns,
-        .kind = (uint8_t)plan->kind,
-        .entry = quo_slice(entry, quo_entry_size(&plan->entry)),
+        ADDRESS_OF(op, plan, entry),
         .value_max = effect->value_max,
         .key = op->part[QUO_OP_KEY],
     };
 
-    if (!reserve(service, peer, quo_msg_query_size(&query), &out))
+    if (quo_send_query(service->transport, peer, quo_op_id(op, effect->round), &query) != QUO_OK)
         return false;
-    quo_entry_encode(&plan->entry, entry);
-    quo_msg_query_encode(&query, out);
-    seal(service, peer, QUO_MESSAGE_QUERY, quo_op_id(op, effect->round));
     if (op->asked[effect->member].us != 0)
         quo_send_blame_silent(service, op);
     op->asked[effect->member].us = quo_mono_us(service->env);
@@ -51,23 +37,14 @@ static bool send_store(struct quo_service *service, struct quo_op *op,
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    uint8_t *out;
     struct quo_msg_store store = {
-        .partition = op->partition,
-        .ns = op->ns,
-        .kind = (uint8_t)plan->kind,
-        .entry = quo_slice(entry, quo_entry_size(&plan->entry)),
+        ADDRESS_OF(op, plan, entry),
         .flags = effect->flags,
         .key = op->part[QUO_OP_KEY],
         .record = record,
     };
 
-    if (!reserve(service, peer, quo_msg_store_size(&store), &out))
-        return false;
-    quo_entry_encode(&plan->entry, entry);
-    quo_msg_store_encode(&store, out);
-    seal(service, peer, QUO_MESSAGE_STORE, quo_op_id(op, effect->round));
-    return true;
+    return quo_send_store(service->transport, peer, quo_op_id(op, effect->round), &store) == QUO_OK;
 }
 
 static bool send_prep(struct quo_service *service, struct quo_op *op,
@@ -76,23 +53,14 @@ static bool send_prep(struct quo_service *service, struct quo_op *op,
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    uint8_t *out;
     struct quo_msg_prep prep = {
-        .partition = op->partition,
-        .ns = op->ns,
-        .kind = (uint8_t)plan->kind,
-        .entry = quo_slice(entry, quo_entry_size(&plan->entry)),
+        ADDRESS_OF(op, plan, entry),
         .ballot = effect->version,
         .value_max = effect->value_max,
         .key = op->part[QUO_OP_KEY],
     };
 
-    if (!reserve(service, peer, quo_msg_prep_size(&prep), &out))
-        return false;
-    quo_entry_encode(&plan->entry, entry);
-    quo_msg_prep_encode(&prep, out);
-    seal(service, peer, QUO_MESSAGE_PREP, quo_op_id(op, effect->round));
-    return true;
+    return quo_send_prep(service->transport, peer, quo_op_id(op, effect->round), &prep) == QUO_OK;
 }
 
 static bool send_acc(struct quo_service *service, struct quo_op *op,
@@ -101,23 +69,14 @@ static bool send_acc(struct quo_service *service, struct quo_op *op,
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    uint8_t *out;
     struct quo_msg_acc acc = {
-        .partition = op->partition,
-        .ns = op->ns,
-        .kind = (uint8_t)plan->kind,
-        .entry = quo_slice(entry, quo_entry_size(&plan->entry)),
+        ADDRESS_OF(op, plan, entry),
         .next = effect->version,
         .key = op->part[QUO_OP_KEY],
         .record = record,
     };
 
-    if (!reserve(service, peer, quo_msg_acc_size(&acc), &out))
-        return false;
-    quo_entry_encode(&plan->entry, entry);
-    quo_msg_acc_encode(&acc, out);
-    seal(service, peer, QUO_MESSAGE_ACC, quo_op_id(op, effect->round));
-    return true;
+    return quo_send_acc(service->transport, peer, quo_op_id(op, effect->round), &acc) == QUO_OK;
 }
 
 static bool send_slot(struct quo_service *service, struct quo_op *op,
@@ -126,12 +85,8 @@ static bool send_slot(struct quo_service *service, struct quo_op *op,
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    uint8_t *out;
     struct quo_msg_slot slot = {
-        .partition = op->partition,
-        .ns = op->ns,
-        .kind = (uint8_t)plan->kind,
-        .entry = quo_slice(entry, quo_entry_size(&plan->entry)),
+        ADDRESS_OF(op, plan, entry),
         .by = (uint64_t)op->write.by,
         .opid_high = quo_get_u64(op->write.opid.bytes),
         .opid_low = quo_get_u64(op->write.opid.bytes + 8),
@@ -140,12 +95,7 @@ static bool send_slot(struct quo_service *service, struct quo_op *op,
         .key = quo_addition_prefix(op),
     };
 
-    if (!reserve(service, peer, quo_msg_slot_size(&slot), &out))
-        return false;
-    quo_entry_encode(&plan->entry, entry);
-    quo_msg_slot_encode(&slot, out);
-    seal(service, peer, QUO_MESSAGE_SLOT, quo_op_id(op, effect->round));
-    return true;
+    return quo_send_slot(service->transport, peer, quo_op_id(op, effect->round), &slot) == QUO_OK;
 }
 
 /* The first request of a phase of consensus. */

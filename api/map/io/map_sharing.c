@@ -24,18 +24,15 @@ static uint32_t known(const struct quo_map_sharing *sharing)
 /* Asks a node for something newer, or sends it our map. */
 static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers)
 {
-    struct quo_transport *nodes = sharing->options.nodes;
     const struct quo_msg_map message = {
         .epoch = offers ? epoch_of(sharing) : known(sharing),
         .text = offers ? (*sharing->options.newest)->text : quo_slice(NULL, 0),
     };
-    uint8_t *out;
 
     if (!sharing->nodes[node].up || sharing->nodes[node].deaf ||
-        nodes->ops->reserve(nodes, node, quo_msg_map_size(&message), &out) != QUO_OK)
+        quo_send_map(sharing->options.nodes, node, QUO_MAP_SHARING_ID | ++sharing->last_id,
+                     &message) != QUO_OK)
         return;
-    quo_msg_map_encode(&message, out);
-    nodes->ops->seal(nodes, node, QUO_MESSAGE_MAP, QUO_MAP_SHARING_ID | ++sharing->last_id);
     if (offers)
         sharing->nodes[node].offered = message.epoch;
 }
@@ -43,14 +40,10 @@ static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers)
 /* Whoever is asked for something newer than the epoch before ours sends what he has of ours. */
 static void ask_for_same(struct quo_map_sharing *sharing, uint32_t node)
 {
-    struct quo_transport *nodes = sharing->options.nodes;
     const struct quo_msg_map message = {.epoch = epoch_of(sharing) - 1};
-    uint8_t *out;
 
-    if (nodes->ops->reserve(nodes, node, quo_msg_map_size(&message), &out) != QUO_OK)
-        return;
-    quo_msg_map_encode(&message, out);
-    nodes->ops->seal(nodes, node, QUO_MESSAGE_MAP, QUO_MAP_SHARING_ID | ++sharing->last_id);
+    (void)quo_send_map(sharing->options.nodes, node, QUO_MAP_SHARING_ID | ++sharing->last_id,
+                       &message);
 }
 
 static void ask_all(struct quo_map_sharing *sharing)
@@ -301,9 +294,7 @@ static void on_asked(void *receiver, uint64_t peer, const struct quo_frame *fram
 {
     static const char stranger[] = "a process that is connected";
     struct quo_map_sharing *sharing = receiver;
-    struct quo_transport *asked = sharing->options.asked;
     struct quo_msg_map message;
-    uint8_t *out;
 
     if (frame->type != QUO_MESSAGE_MAP || quo_msg_map_decode(frame->body, &message) != QUO_OK) {
         sharing->of_asked.events->on_frame(sharing->of_asked.receiver, peer, frame);
@@ -317,10 +308,7 @@ static void on_asked(void *receiver, uint64_t peer, const struct quo_frame *fram
         .text = epoch_of(sharing) > message.epoch ? (*sharing->options.newest)->text
                                                   : quo_slice(NULL, 0),
     };
-    if (asked->ops->reserve(asked, peer, quo_msg_mapped_size(&answer), &out) != QUO_OK)
-        return;
-    quo_msg_mapped_encode(&answer, out);
-    asked->ops->seal(asked, peer, QUO_MESSAGE_MAPPED, frame->id);
+    (void)quo_send_mapped(sharing->options.asked, peer, frame->id, &answer);
 }
 
 static void on_asker_up(void *receiver, uint64_t peer)

@@ -269,18 +269,6 @@ void quo_audit_on_frame(struct quo_service *service, const struct quo_frame *fra
     }
 }
 
-static void tell_seat(struct quo_service *service, uint32_t seat,
-                      const struct quo_msg_shown *message)
-{
-    struct quo_transport *t = service->seats.transport;
-    uint8_t *out;
-
-    if (t->ops->reserve(t, seat, quo_msg_shown_size(message), &out) != QUO_OK)
-        return;
-    quo_msg_shown_encode(message, out);
-    t->ops->seal(t, seat, QUO_MESSAGE_SHOWN, 0);
-}
-
 /* Writes what is new, as much as fits; returns its length. The rest is forgotten: it is a sample.
  */
 static size_t write_news(struct quo_audit *audit, uint8_t out[QUO_AUDIT_TOLD_MAX * ITEM_SIZE])
@@ -321,6 +309,6 @@ void quo_audit_expire(struct quo_service *service, uint64_t mono_us)
     };
     for (uint32_t seat = 0; seat < seats->loops + service->map->proxy_count; seat++) {
         if (service->seat_up[seat])
-            tell_seat(service, seat, &message);
+            (void)quo_send_shown(service->seats.transport, seat, 0, &message);
     }
 }

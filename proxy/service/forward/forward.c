@@ -50,9 +50,8 @@ static enum quo_status send_part(struct quo_service *service, const struct quo_o
                                  uint32_t seat, uint16_t round,
                                  const struct quo_msg_forward *message)
 {
-    struct quo_transport *t = service->seats.transport;
     const size_t size = quo_msg_forward_size(message);
-    uint8_t *bytes = malloc(size), *out;
+    uint8_t *bytes = malloc(size);
 
     QUO_REQUIRE(seat < service->seats.loops);
     if (bytes == NULL)
@@ -60,11 +59,8 @@ static enum quo_status send_part(struct quo_service *service, const struct quo_o
     quo_msg_forward_encode(message, bytes);
     struct quo_msg_forward_part part = quo_forward_part_message(op->write.part);
     part.forward = quo_slice(bytes, size);
-    const enum quo_status status = t->ops->reserve(t, seat, quo_msg_forward_part_size(&part), &out);
-    if (status == QUO_OK) {
-        quo_msg_forward_part_encode(&part, out);
-        t->ops->seal(t, seat, QUO_MESSAGE_FORWARD_PART, quo_op_id(op, round));
-    }
+    const enum quo_status status =
+        quo_send_forward_part(service->seats.transport, seat, quo_op_id(op, round), &part);
     free(bytes);
     return status;
 }
@@ -72,20 +68,13 @@ static enum quo_status send_part(struct quo_service *service, const struct quo_o
 static enum quo_status send(struct quo_service *service, struct quo_op *op, uint32_t seat,
                             const struct quo_effect *effect, uint32_t timeout_ms)
 {
-    struct quo_transport *t = service->seats.transport;
     struct quo_msg_forward message = message_of(op, effect, timeout_ms);
     uint8_t tags[QUO_FORWARD_TAGS_SIZE];
-    uint8_t *out;
 
     quo_forward_put_write(&op->write, tags, &message);
     if (op->is_part)
         return send_part(service, op, seat, effect->round, &message);
-    enum quo_status status = t->ops->reserve(t, seat, quo_msg_forward_size(&message), &out);
-    if (status != QUO_OK)
-        return status;
-    quo_msg_forward_encode(&message, out);
-    t->ops->seal(t, seat, QUO_MESSAGE_FORWARD, quo_op_id(op, effect->round));
-    return QUO_OK;
+    return quo_send_forward(service->seats.transport, seat, quo_op_id(op, effect->round), &message);
 }
 
 /* It goes on here, when it is its turn among those that stayed; where too many wait, it is one more

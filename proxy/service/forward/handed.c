@@ -11,14 +11,8 @@
 static void send(struct quo_service *service, uint64_t peer, uint64_t id,
                  const struct quo_msg_forwarded *message)
 {
-    struct quo_transport *t = service->seats.transport;
-    uint8_t *out;
-
     /* Whoever cannot be told learns it from its deadline. */
-    if (t->ops->reserve(t, peer, quo_msg_forwarded_size(message), &out) != QUO_OK)
-        return;
-    quo_msg_forwarded_encode(message, out);
-    t->ops->seal(t, peer, QUO_MESSAGE_FORWARDED, id);
+    (void)quo_send_forwarded(service->seats.transport, peer, id, message);
 }
 
 static bool is_write(uint8_t type)

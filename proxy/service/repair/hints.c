@@ -55,24 +55,19 @@ static bool send_to(struct quo_service *service, const struct quo_op *op, uint16
                     uint8_t member, uint64_t id, struct quo_slice record)
 {
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
-    struct quo_transport *transport = service->transport;
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    uint8_t *out;
     struct quo_msg_hint hint = {
         .target = plan->replica[member],
         .partition = op->partition,
         .ns = op->ns,
         .kind = (uint8_t)plan->kind,
-        .entry = quo_slice(entry, quo_entry_size(&plan->entry)),
+        .entry = quo_entry_bytes(&plan->entry, entry),
         .key = op->part[QUO_OP_KEY],
         .record = record,
     };
 
-    if (transport->ops->reserve(transport, peer, quo_msg_hint_size(&hint), &out) != QUO_OK)
+    if (quo_send_hint(service->transport, peer, id, &hint) != QUO_OK)
         return false;
-    quo_entry_encode(&plan->entry, entry);
-    quo_msg_hint_encode(&hint, out);
-    transport->ops->seal(transport, peer, QUO_MESSAGE_HINT, id);
     quo_count(&service->stats.hints, 1);
     return true;
 }
