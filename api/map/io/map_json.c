@@ -6,7 +6,7 @@
 #include <yajl/yajl_parse.h>
 
 #include "api/map/entry_text.h"
-#include "api/map/io/map_members.h"
+#include "api/map/members.h"
 
 struct parser {
     struct quo_map *map;

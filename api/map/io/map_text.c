@@ -2,6 +2,7 @@
 #include <inttypes.h>
 
 #include "api/map/entry_text.h"
+#include "api/map/members.h"
 #include "quorate/map_file.h"
 
 /* What is added to each line of a list but the last one. */
@@ -48,27 +49,15 @@ static void write_proxies(const struct quo_map *map, struct quo_text *text)
 
 static void write_namespace(const struct quo_namespace *ns, struct quo_text *text)
 {
-    quo_text_add(text,
-                 "    {\"id\": %" PRIu32 ", \"name\": \"%s\", \"kind\": \"%s\", \"n\": %u, "
-                 "\"rs\": %u, \"ws\": %u, \"read\": \"%s\", \"write\": \"%s\", ",
-                 ns->id, ns->name, quo_kind_name(ns->kind), (unsigned)ns->n, (unsigned)ns->rs,
-                 (unsigned)ns->ws, quo_level_name(ns->read_level), quo_level_name(ns->write_level));
-    if (ns->stale_ms != 0)
-        quo_text_add(text, "\"max_stale_ms\": %" PRIu32 ", ", ns->stale_ms);
-    /* Earlier releases refuse a map that has these: they stand there only if they are used. */
-    if (ns->read_else != 0)
-        quo_text_add(text, "\"read_else\": \"%s\", ", quo_level_name(ns->read_else));
-    if (ns->read_within_ms != 0)
-        quo_text_add(text, "\"read_within_ms\": %" PRIu32 ", ", ns->read_within_ms);
-    if (ns->write_else != 0)
-        quo_text_add(text, "\"write_else\": \"%s\", ", quo_level_name(ns->write_else));
-    if (ns->write_within_ms != 0)
-        quo_text_add(text, "\"write_within_ms\": %" PRIu32 ", ", ns->write_within_ms);
-    quo_text_add(text,
-                 "\"timeout_ms\": %" PRIu32 ", \"value_max\": %" PRIu32
-                 ", \"idempotency_retention\": %" PRIu32 ", \"require_idempotency_key\": %s}",
-                 ns->timeout_ms, ns->value_max, ns->retention_s,
-                 ns->require_idempotency_key ? "true" : "false");
+    const struct quo_map_members settings = quo_namespace_settings();
+    char value[QUO_SETTING_TEXT_MAX];
+
+    quo_text_add(text, "    {\"id\": %" PRIu32 ", \"name\": \"%s\"", ns->id, ns->name);
+    for (size_t i = 0; i < settings.count; i++) {
+        if (quo_namespace_setting_text(ns, &settings.members[i], value))
+            quo_text_add(text, ", \"%s\": %s", settings.members[i].name, value);
+    }
+    quo_text_add(text, "}");
 }
 
 static void write_plan(const struct quo_map_plan *plan, struct quo_text *text)

@@ -8,59 +8,44 @@
 /* Ids that people choose for map files are below this. */
 #define FIRST_ID 0x10000u
 
-#define AT(member)                                                                                 \
-    offsetof(struct quo_namespace, member), sizeof(((struct quo_namespace *)0)->member)
-
-static const char kind_lasts[] = ", since what is stored was written by its rules. Add another "
-                                 "namespace, and copy the keys";
-/* Proxies and nodes learn of a change one after the other. */
-static const char quorums_last[] =
-    ", since requests by the old number and by the new one could miss "
-    "each other. Add another namespace, and copy the keys";
-static const char retention_lasts[] = " while the cluster runs. Change it in the map file, restart "
-                                      "all nodes with that, and then all proxies";
-
-const struct quo_namespace_member quo_namespace_members[QUO_NAMESPACE_MEMBERS] = {
-    {"kind", QUO_NAMESPACE_KIND, AT(kind), 0, kind_lasts},
-    {"n", QUO_NAMESPACE_NUMBER, AT(n), QUO_REPLICAS_MAX, quorums_last},
-    {"rs", QUO_NAMESPACE_NUMBER, AT(rs), QUO_REPLICAS_MAX, quorums_last},
-    {"ws", QUO_NAMESPACE_NUMBER, AT(ws), QUO_REPLICAS_MAX, quorums_last},
-    {"read", QUO_NAMESPACE_LEVEL, AT(read_level), 0, NULL},
-    {"write", QUO_NAMESPACE_LEVEL, AT(write_level), 0, NULL},
-    {"read_else", QUO_NAMESPACE_LEVEL, AT(read_else), 0, NULL},
-    {"read_within_ms", QUO_NAMESPACE_NUMBER, AT(read_within_ms), QUO_TIMEOUT_MAX_MS, NULL},
-    {"write_else", QUO_NAMESPACE_LEVEL, AT(write_else), 0, NULL},
-    {"write_within_ms", QUO_NAMESPACE_NUMBER, AT(write_within_ms), QUO_TIMEOUT_MAX_MS, NULL},
-    {"timeout_ms", QUO_NAMESPACE_NUMBER, AT(timeout_ms), QUO_TIMEOUT_MAX_MS, NULL},
-    {"max_stale_ms", QUO_NAMESPACE_NUMBER, AT(stale_ms), QUO_STALE_MAX_MS, NULL},
-    {"value_max", QUO_NAMESPACE_NUMBER, AT(value_max), QUO_VALUE_MAX, NULL},
-    {"idempotency_retention", QUO_NAMESPACE_NUMBER, AT(retention_s), QUO_RETENTION_MAX_S,
-     retention_lasts},
-    {"require_idempotency_key", QUO_NAMESPACE_SWITCH, AT(require_idempotency_key), 0, NULL},
-};
+/* Continues "it cannot change"; NULL: it can. */
+static const char *explain_lasting(const struct quo_map_member *member)
+{
+    switch (member->offset) {
+    case offsetof(struct quo_namespace, kind):
+        return ", since what is stored was written by its rules. Add another namespace, and copy "
+               "the keys";
+    case offsetof(struct quo_namespace, n):
+    case offsetof(struct quo_namespace, rs):
+    case offsetof(struct quo_namespace, ws):
+        /* Proxies and nodes learn of a change one after the other. */
+        return ", since requests by the old number and by the new one could miss each other. Add "
+               "another namespace, and copy the keys";
+    case offsetof(struct quo_namespace, retention_s):
+        return " while the cluster runs. Change it in the map file, restart all nodes with that, "
+               "and then all proxies";
+    default:
+        return NULL;
+    }
+}
 
 #define REFUSE(...) (snprintf(why, why_size, __VA_ARGS__), QUO_INVALID)
 
-static bool has_said(const struct quo_namespace_wish *wish, size_t member)
+/* The next member that the wish names and that `ns` has otherwise; NULL: there is none. */
+static const struct quo_map_member *find_difference(const struct quo_namespace_wish *wish,
+                                                    const struct quo_namespace *ns,
+                                                    const struct quo_map_member *after)
 {
-    return (wish->said >> member & 1) != 0;
-}
+    const struct quo_map_members all = quo_namespace_settings();
 
-static bool is_equal(const struct quo_namespace *a, const struct quo_namespace *b, size_t member)
-{
-    const struct quo_namespace_member *its = &quo_namespace_members[member];
+    for (size_t i = after != NULL ? (size_t)(after - all.members) + 1 : 0; i < all.count; i++) {
+        const size_t at = all.members[i].offset;
 
-    return memcmp((const char *)a + its->offset, (const char *)b + its->offset, its->size) == 0;
-}
-
-/* The first member that the wish names and that `ns` has otherwise; QUO_NAMESPACE_MEMBERS: none. */
-static size_t find_difference(const struct quo_namespace_wish *wish, const struct quo_namespace *ns)
-{
-    size_t i = 0;
-
-    while (i < QUO_NAMESPACE_MEMBERS && (!has_said(wish, i) || is_equal(&wish->ns, ns, i)))
-        i++;
-    return i;
+        if ((wish->said >> i & 1) != 0 &&
+            memcmp((const char *)&wish->ns + at, (const char *)ns + at, all.members[i].size) != 0)
+            return &all.members[i];
+    }
+    return NULL;
 }
 
 /* Nothing but the level itself will do: so people take back a weaker one. */
@@ -109,12 +94,11 @@ static enum quo_status add_namespace(struct quo_map *map, const struct quo_names
             "The name of a namespace must be a lower-case letter, then at most 62 of a-z, "
             "0-9, _ and -.");
     if (known != NULL) {
-        const size_t other = find_difference(wish, known);
+        const struct quo_map_member *other = find_difference(wish, known, NULL);
         *ret_changed = false;
-        return other == QUO_NAMESPACE_MEMBERS
-                   ? QUO_OK
-                   : REFUSE("There is a namespace %s already, with another %s.", ns.name,
-                            quo_namespace_members[other].name);
+        return other == NULL ? QUO_OK
+                             : REFUSE("There is a namespace %s already, with another %s.", ns.name,
+                                      other->name);
     }
     if (map->namespace_count == QUO_NAMESPACES_MAX)
         return REFUSE("There are %u namespaces, which is the most.", QUO_NAMESPACES_MAX);
@@ -138,18 +122,16 @@ static enum quo_status change_members(struct quo_map *map, const struct quo_name
         return QUO_NOT_FOUND;
     }
     struct quo_namespace next = *known;
-    for (size_t i = 0; i < QUO_NAMESPACE_MEMBERS; i++) {
-        const struct quo_namespace_member *member = &quo_namespace_members[i];
-        if (!has_said(wish, i) || is_equal(&wish->ns, known, i))
-            continue;
-        if (member->lasts != NULL)
+    for (const struct quo_map_member *member = NULL;
+         (member = find_difference(wish, known, member)) != NULL;) {
+        if (explain_lasting(member) != NULL)
             return REFUSE("The %s of namespace %s cannot change%s.", member->name, known->name,
-                          member->lasts);
+                          explain_lasting(member));
         memcpy((char *)&next + member->offset, (const char *)&wish->ns + member->offset,
                member->size);
     }
     drop_fallbacks(&next);
-    *ret_changed = find_difference(wish, known) != QUO_NAMESPACE_MEMBERS;
+    *ret_changed = find_difference(wish, known, NULL) != NULL;
     const enum quo_status status = check_namespace(map, &next, why, why_size);
     if (status == QUO_OK)
         map->namespaces[known - map->namespaces] = next;

@@ -3,7 +3,7 @@
 #ifndef QUORATE_CLUSTER_RULES_NAMESPACE_WISH_H
 #define QUORATE_CLUSTER_RULES_NAMESPACE_WISH_H
 
-#include "quorate/cluster.h"
+#include "api/map/members.h"
 
 enum quo_namespace_verb {
     QUO_NAMESPACE_KEEP = 0, /* the plan changes no namespace */
@@ -11,27 +11,9 @@ enum quo_namespace_verb {
     QUO_NAMESPACE_SET,
 };
 
-enum quo_namespace_value {
-    QUO_NAMESPACE_NUMBER,
-    QUO_NAMESPACE_KIND,
-    QUO_NAMESPACE_LEVEL,
-    QUO_NAMESPACE_SWITCH
-};
-
-/* A member that a wish may name, called as in a map file. */
-struct quo_namespace_member {
-    const char *name;
-    enum quo_namespace_value type;
-    size_t offset, size; /* in struct quo_namespace */
-    uint32_t max;        /* of a number, which is 1 at least */
-    const char *lasts;   /* continues "it cannot change"; NULL: it can */
-};
-#define QUO_NAMESPACE_MEMBERS 15u
-extern const struct quo_namespace_member quo_namespace_members[QUO_NAMESPACE_MEMBERS];
-
 struct quo_namespace_wish {
     enum quo_namespace_verb verb;
-    uint32_t said;           /* members that the wish names, a bit each */
+    uint32_t said;           /* those of quo_namespace_settings that it names, a bit each */
     struct quo_namespace ns; /* its name, and these members */
 };
 

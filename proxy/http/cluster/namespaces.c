@@ -1,5 +1,6 @@
 /* GET /v1/namespaces: those of which the sender may read anything, and what holds for requests that
  * say nothing else. Members are called as in the map file. */
+#include "api/map/members.h"
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"
 #include "quorate/own_namespace.h"
@@ -7,29 +8,19 @@
 static void put_namespace(struct quo_json_writer *w, const struct quo_namespace *ns,
                           uint32_t partitions)
 {
+    const struct quo_map_members settings = quo_namespace_settings();
+    char value[QUO_SETTING_TEXT_MAX];
+
     quo_json_object(w, NULL);
     quo_json_string(w, "name", ns->name);
-    quo_json_string(w, "kind", quo_kind_name(ns->kind));
-    quo_json_number(w, "n", ns->n);
-    quo_json_number(w, "rs", ns->rs);
-    quo_json_number(w, "ws", ns->ws);
-    quo_json_string(w, "read", quo_level_name(ns->read_level));
-    quo_json_string(w, "write", quo_level_name(ns->write_level));
-    quo_json_number(w, "timeout_ms", ns->timeout_ms);
-    if (ns->stale_ms != 0)
-        quo_json_number(w, "max_stale_ms", ns->stale_ms);
-    if (ns->read_else != 0)
-        quo_json_string(w, "read_else", quo_level_name(ns->read_else));
-    if (ns->read_within_ms != 0)
-        quo_json_number(w, "read_within_ms", ns->read_within_ms);
-    if (ns->write_else != 0)
-        quo_json_string(w, "write_else", quo_level_name(ns->write_else));
-    if (ns->write_within_ms != 0)
-        quo_json_number(w, "write_within_ms", ns->write_within_ms);
-    quo_json_number(w, "value_max", ns->value_max);
-    if (ns->kind != QUO_KIND_LWW)
-        quo_json_number(w, "idempotency_retention", ns->retention_s);
-    quo_json_bool(w, "require_idempotency_key", ns->require_idempotency_key);
+    for (size_t i = 0; i < settings.count; i++) {
+        const struct quo_map_member *member = &settings.members[i];
+        const bool is_retention = member->offset == offsetof(struct quo_namespace, retention_s);
+
+        if ((!is_retention || ns->kind != QUO_KIND_LWW) &&
+            quo_namespace_setting_text(ns, member, value))
+            quo_json_raw(w, member->name, quo_slice_of(value));
+    }
     quo_json_number(w, "partitions", partitions);
     quo_json_end(w);
 }

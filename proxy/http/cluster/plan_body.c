@@ -229,14 +229,14 @@ static bool take_namespace_name(yajl_val value, struct quo_namespace_wish *ret, 
     return true;
 }
 
-static bool take_namespace_number(const struct quo_namespace_member *member, yajl_val value,
-                                  void *out, struct reader *r)
+static bool take_namespace_number(const struct quo_map_member *member, yajl_val value, void *out,
+                                  struct reader *r)
 {
     const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
     const uint32_t u32 = (uint32_t)number;
     const uint8_t u8 = (uint8_t)number;
 
-    if (number < 1 || number > member->max)
+    if (number < 1 || (uint64_t)number > member->max)
         return REFUSE(r, "The %s of a namespace must be a whole number from 1 to %u.", member->name,
                       (unsigned)member->max);
     QUO_INVARIANT(member->size == sizeof u8 || member->size == sizeof u32);
@@ -244,29 +244,30 @@ static bool take_namespace_number(const struct quo_namespace_member *member, yaj
     return true;
 }
 
-static bool take_namespace_value(const struct quo_namespace_member *member, yajl_val value,
-                                 void *out, struct reader *r)
+static bool take_namespace_value(const struct quo_map_member *member, yajl_val value, void *out,
+                                 struct reader *r)
 {
     const struct quo_slice text = quo_slice_of(YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "");
 
     switch (member->type) {
-    case QUO_NAMESPACE_NUMBER:
+    case QUO_TAKES_NUMBER:
         return take_namespace_number(member, value, out, r);
-    case QUO_NAMESPACE_KIND:
+    case QUO_TAKES_KIND:
         return quo_kind_parse(text, out) ||
                REFUSE(r, "The kind of a namespace must be lww, cas, mixed or crdt.");
-    case QUO_NAMESPACE_LEVEL:
+    case QUO_TAKES_LEVEL:
         return quo_level_parse(text, out) ||
                REFUSE(r,
                       "The default level %s of a namespace must be eventual, session, quorum, "
                       "strong or all, or bounded for reads.",
                       member->name);
-    case QUO_NAMESPACE_SWITCH:
+    case QUO_TAKES_SWITCH:
         *(bool *)out = YAJL_IS_TRUE(value);
         return YAJL_IS_TRUE(value) || YAJL_IS_FALSE(value) ||
                REFUSE(r, "The %s of a namespace must be true or false.", member->name);
+    default:
+        QUO_UNREACHABLE();
     }
-    QUO_UNREACHABLE();
 }
 
 static bool refuse_namespace_member(const char *name, struct reader *r)
@@ -274,9 +275,9 @@ static bool refuse_namespace_member(const char *name, struct reader *r)
     char names[256];
     int at = 0;
 
-    for (size_t i = 0; i < QUO_NAMESPACE_MEMBERS; i++)
-        at +=
-            snprintf(names + at, sizeof names - (size_t)at, ", %s", quo_namespace_members[i].name);
+    for (size_t i = 0; i < quo_namespace_settings().count; i++)
+        at += snprintf(names + at, sizeof names - (size_t)at, ", %s",
+                       quo_namespace_settings().members[i].name);
     return REFUSE(r, "A namespace has no member %s that a plan sets; it has name%s.",
                   QUO_QUOTE(quo_slice_of(name)), names);
 }
@@ -286,8 +287,8 @@ static bool take_namespace_member(const char *name, yajl_val value, struct quo_n
 {
     if (strcmp(name, "name") == 0)
         return take_namespace_name(value, ret, r);
-    for (size_t i = 0; i < QUO_NAMESPACE_MEMBERS; i++) {
-        const struct quo_namespace_member *member = &quo_namespace_members[i];
+    for (size_t i = 0; i < quo_namespace_settings().count; i++) {
+        const struct quo_map_member *member = &quo_namespace_settings().members[i];
         if (strcmp(name, member->name) != 0)
             continue;
         ret->said |= UINT32_C(1) << i;

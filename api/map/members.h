@@ -1,9 +1,9 @@
 /* The members that the text of a cluster map has, object by object, and what each takes.
  */
-#ifndef QUORATE_MAP_MEMBERS_H
-#define QUORATE_MAP_MEMBERS_H
+#ifndef QUORATE_API_MAP_MEMBERS_H
+#define QUORATE_API_MAP_MEMBERS_H
 
-#include "quorate/base.h"
+#include "quorate/cluster.h"
 
 /* Where in the document the parser stands. */
 enum quo_map_place {
@@ -48,6 +48,14 @@ struct quo_map_members {
 };
 /* Requires a place within an object. */
 struct quo_map_members quo_map_members(enum quo_map_place place);
+
+/* The members of a namespace but its id and name: plans set them, and /v1/namespaces shows them. */
+struct quo_map_members quo_namespace_settings(void);
+/* Writes the value of one as JSON. Returns false if it is not used: then it is left out, since
+ * earlier releases refuse a map with a member that they do not know. */
+#define QUO_SETTING_TEXT_MAX 16u
+bool quo_namespace_setting_text(const struct quo_namespace *ns, const struct quo_map_member *member,
+                                char out[QUO_SETTING_TEXT_MAX]);
 
 /* For people: "text of 1 to 63 bytes". `member`: the one whose value comes at this place, NULL if
  * there is none. May write to `out`. */

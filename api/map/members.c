@@ -1,4 +1,4 @@
-#include "api/map/io/map_members.h"
+#include "api/map/members.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -166,4 +166,30 @@ const char *quo_map_member_takes(enum quo_map_place place, const struct quo_map_
         return "an object";
     }
     QUO_UNREACHABLE();
+}
+
+struct quo_map_members quo_namespace_settings(void)
+{
+    /* Id and name come first. */
+    return (struct quo_map_members){namespace_fields + 2, QUO_COUNT(namespace_fields) - 2};
+}
+
+bool quo_namespace_setting_text(const struct quo_namespace *ns, const struct quo_map_member *member,
+                                char out[QUO_SETTING_TEXT_MAX])
+{
+    const char *field = (const char *)ns + member->offset;
+    uint32_t value = 0;
+
+    QUO_REQUIRE(member->size <= sizeof value);
+    memcpy(&value, field, member->size); /* little-endian (base.h) */
+    if (member->type == QUO_TAKES_SWITCH)
+        snprintf(out, QUO_SETTING_TEXT_MAX, "%s", value != 0 ? "true" : "false");
+    else if (value == 0)
+        return false;
+    else if (member->type == QUO_TAKES_NUMBER)
+        snprintf(out, QUO_SETTING_TEXT_MAX, "%" PRIu32, value);
+    else
+        snprintf(out, QUO_SETTING_TEXT_MAX, "\"%s\"",
+                 member->type == QUO_TAKES_KIND ? quo_kind_name(value) : quo_level_name(value));
+    return true;
 }
