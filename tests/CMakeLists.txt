@@ -13,6 +13,11 @@ target_link_libraries(quo_test PUBLIC quo_options PkgConfig::CMOCKA)
 # Which rule is switched off, and how often each rare state was reached.
 target_sources(quo_base_t PRIVATE support/testpoints.c)
 
+# Looks inside a node, and is linked only where a test calls it.
+target_sources(quo_background_t PRIVATE support/check_trees.c)
+add_library(quo_check_trees STATIC support/check_trees.c)
+target_link_libraries(quo_check_trees PUBLIC quo_background)
+
 # quo_tests(folder libs...): every test_*.c there is one cmocka program and one ctest entry.
 function(quo_tests folder)
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)
@@ -84,7 +89,7 @@ quo_tests(unit/lives quo_lives)
 quo_tests(unit/engine quo_engine)
 quo_tests(unit/engine/mutants quo_engine_t)
 quo_heap_tests(unit.engine.mutants.store_cached)
-quo_tests(unit/server quo_background quo_engine)
+quo_tests(unit/server quo_check_trees quo_engine)
 quo_tests(unit/server/mutants quo_background_t quo_engine)
 if(TARGET unit.server.mutants.collect)
     set_tests_properties(unit.server.mutants.collect PROPERTIES LABELS thorough)

@@ -64,8 +64,4 @@ void quo_server_moving(const struct quo_server *server, uint32_t from, uint8_t *
  * ready. 0 without a mesh. */
 uint64_t quo_server_tombstones(const struct quo_server *server);
 
-/* For checks: whether the hash trees of all partitions that have them are what a scan of the store
- * makes; *ret_ready is how many that are. Requires a mesh and quo_server_idle. Blocks. */
-bool quo_server_check_trees(struct quo_server *server, uint32_t *ret_ready);
-
 #endif

@@ -2,6 +2,7 @@
  * the replicas of a partition must come to hold the same bytes, and each node's hash trees must say
  * what its disk holds. Nothing is read or written meanwhile that could help. */
 #include "sim.h"
+#include "tests/support/check_trees.h"
 
 /* Of two replicas one asks, every period or up to half a period later. One round finds what
  * differs; another one what a proxy had to settle first; the third allows for one that met a node

@@ -6,6 +6,7 @@
 #include "quorate/record.h"
 #include "storage-node/background/background.h"
 #include "storage-node/engine/store_memory.h"
+#include "tests/support/check_trees.h"
 #include "tests/support/test.h"
 
 enum { SELF = 11, SECOND = 22, THIRD = 33, STRANGER = 44 };

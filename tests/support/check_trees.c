@@ -1,7 +1,8 @@
-/* Whether the trees are what a scan of the store makes. For tests. */
+/* Whether the trees are what a scan of the store makes. */
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"
+#include "tests/support/check_trees.h"
 
 struct check {
     struct quo_server *server;
