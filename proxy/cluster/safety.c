@@ -1,4 +1,4 @@
-#include "proxy/cluster/safety.h"
+#include "proxy/cluster/inquiry.h"
 
 #include <stdio.h>
 

@@ -1,4 +1,4 @@
-#include "proxy/cluster/sample.h"
+#include "proxy/cluster/inquiry.h"
 
 #include "proxy/service/scan/survey.h"
 

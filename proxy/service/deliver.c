@@ -1,6 +1,6 @@
 #include "proxy/service/deliver.h"
 
-#include "proxy/service/forward/handed.h"
+#include "proxy/service/forward/forward.h"
 #include "quorate/testpoints.h"
 
 static bool is_decided(const struct quo_response *response)

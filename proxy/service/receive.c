@@ -2,7 +2,6 @@
 
 #include "proxy/service/drive.h"
 #include "proxy/service/forward/forward.h"
-#include "proxy/service/forward/handed.h"
 #include "proxy/service/notes.h"
 #include "proxy/service/repair/mend.h"
 

@@ -4,7 +4,6 @@
 #include "proxy/service/deliver.h"
 #include "proxy/service/drive.h"
 #include "proxy/service/forward/forward.h"
-#include "proxy/service/forward/proposer.h"
 #include "proxy/service/repair/repair.h"
 #include "proxy/service/submit.h"
 #include "quorate/testpoints.h"

@@ -4,7 +4,6 @@
 #include <xxhash.h>
 
 #include "proxy/http/batches/batches.h"
-#include "proxy/http/common/ask.h"
 
 static bool refuse(struct quo_problem *problem, const char *why)
 {

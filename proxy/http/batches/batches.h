@@ -4,9 +4,6 @@
 #define QUORATE_HTTP_BATCHES_BATCHES_H
 
 #include "proxy/http/common/answer.h"
-#include "proxy/http/common/problem.h"
-#include "proxy/http/common/wish.h"
-#include "proxy/http/syntax/headers.h"
 #include "quorate/metrics.h"
 
 /* The body of a batch: lines of JSON (https://github.com/ndjson/ndjson-spec), as programs write

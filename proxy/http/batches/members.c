@@ -2,8 +2,6 @@
 
 #include <stdio.h>
 
-#include "proxy/http/common/read_json.h"
-
 #define WANTED                                                                                     \
     "an object was expected, and all of it in one line: "                                          \
     "{\"op\": \"get\", \"ns\": \"default\", \"key\": \"a\"}"

@@ -4,8 +4,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/http/common/ask.h"
-#include "proxy/http/health/health.h"
 #include "proxy/http/server/exchange.h"
 #include "proxy/service/scan/survey.h"
 

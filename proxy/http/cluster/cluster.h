@@ -6,7 +6,6 @@
 #include <stdint.h>
 
 #include "api/map/zone_loss.h"
-#include "proxy/http/common/problem.h"
 #include "proxy/http/common/wish.h"
 #include "proxy/http/health/health.h"
 #include "proxy/service/nodes/shortage.h"

@@ -6,7 +6,6 @@
 
 #include "api/map/spread.h"
 #include "proxy/http/cluster/cluster.h"
-#include "proxy/http/health/health.h"
 #include "proxy/text/amount.h"
 #include "quorate/base.h"
 

@@ -7,11 +7,7 @@
 
 #include "proxy/cluster/inquiry.h"
 #include "proxy/cluster/rules/releases.h"
-#include "proxy/cluster/safety.h"
-#include "proxy/cluster/sample.h"
-#include "proxy/http/common/answer.h"
 #include "proxy/http/common/read_json.h"
-#include "proxy/http/health/health.h"
 #include "proxy/http/server/exchange.h"
 #include "quorate/greeting.h"
 

@@ -4,7 +4,6 @@
 
 #include "proxy/cluster/rules/move.h"
 #include "proxy/cluster/rules/plan.h"
-#include "proxy/http/common/problem.h"
 #include "proxy/http/common/route.h"
 #include "quorate/cluster_state.h"
 #include "quorate/metrics.h"

@@ -2,8 +2,6 @@
 #include <stdio.h>
 
 #include "proxy/http/collections/collections.h"
-#include "proxy/http/common/answer.h"
-#include "proxy/http/common/ask.h"
 #include "proxy/http/common/page.h"
 #include "proxy/text/percent.h"
 

@@ -6,8 +6,6 @@
 #include "proxy/collections/set.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/http/common/answer.h"
-#include "proxy/http/common/problem.h"
-#include "proxy/http/common/wish.h"
 
 /* From the bytes of a request for a timeline or a set to what is wanted. Pure.
  */

@@ -1,9 +1,6 @@
 #include "proxy/coordinator/scan.h"
 #include "proxy/http/collections/collections.h"
-#include "proxy/http/common/ask.h"
-#include "proxy/http/common/query.h"
 #include "proxy/http/common/read_json.h"
-#include "proxy/http/common/wish.h"
 #include "proxy/text/percent.h"
 
 static bool check_name(const struct quo_wish *wish, struct quo_problem *problem)

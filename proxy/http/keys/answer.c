@@ -3,7 +3,6 @@
 #include <stdio.h>
 
 #include "proxy/change/counter.h"
-#include "proxy/http/common/answer.h"
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/keys/keys.h"
 
@@ -30,32 +29,37 @@ static void answer_added(const struct quo_answer_case *of, struct quo_answer *re
     ret->has_length = false;
 }
 
-/* The value of a key that is a counter. */
-static void answer_found(const struct quo_answer_case *of, struct quo_answer *ret)
+/* `fault`: why there is no number; NULL: it is `value`. */
+static void answer_number(const struct quo_answer_case *of, const char *fault, int64_t value,
+                          struct quo_version tag, struct quo_answer *ret)
 {
-    const struct quo_record *record = &of->response->record;
     struct quo_problem problem;
-    int64_t value;
 
-    if (quo_counter_parse(record->value, &value)) {
-        const char *etag = quo_answer_add_etag(ret, record->changed);
-        quo_answer_add_ttl(ret, of->response);
-        if (quo_answer_meets(of, etag, ret))
-            add_value(of, ret, value);
+    quo_answer_begin_data(ret, 200, of);
+    if (fault != NULL) {
+        quo_problem_set(&problem, QUO_PROBLEM_NOT_A_COUNTER, "%s", fault);
+        quo_answer_add_document(ret, &problem, of->facts);
         return;
     }
-    quo_problem_set(&problem, QUO_PROBLEM_NOT_A_COUNTER, "The value of the key is no number.");
-    quo_answer_add_document(ret, &problem, of->facts);
+    const char *etag = quo_answer_add_etag(ret, tag);
+    quo_answer_add_ttl(ret, of->response);
+    if (quo_answer_meets(of, etag, ret))
+        add_value(of, ret, value);
 }
 
+/* Of a key that is a counter. */
 static void answer_counter(const struct quo_answer_case *of, struct quo_answer *ret)
 {
+    const struct quo_record *record = &of->response->record;
+    int64_t value = 0;
+
     if (of->response->verdict != QUO_VERDICT_FOUND) {
         quo_answer_read(of, ret);
         return;
     }
-    quo_answer_begin_data(ret, 200, of);
-    answer_found(of, ret);
+    const bool is_number = quo_counter_parse(record->value, &value);
+    answer_number(of, is_number ? NULL : "The value of the key is no number.", value,
+                  record->changed, ret);
 }
 
 /* No version names what all replicas together have, so the number does. */
@@ -79,24 +83,18 @@ void quo_answer_sum(const struct quo_operation *operation, const struct quo_resp
                     const struct quo_answer_facts *facts, struct quo_answer *ret)
 {
     const struct quo_answer_case of = {operation, response, map, facts};
-    struct quo_problem problem;
-    int64_t value;
+    int64_t value = 0;
 
     if (response->verdict != QUO_VERDICT_FOUND) {
         quo_answer_data(operation, response, map, facts, ret);
         return;
     }
-    quo_answer_begin_data(ret, 200, &of);
-    if (quo_slot_sum_value(sum, &value)) {
-        const char *etag = quo_answer_add_etag(ret, tag_of_sum(operation, value));
-        if (quo_answer_meets(&of, etag, ret))
-            add_value(&of, ret, value);
-        return;
-    }
-    quo_problem_set(&problem, QUO_PROBLEM_NOT_A_COUNTER,
-                    "The sum of what the replicas have added does not fit into 64 bits. Add in the "
-                    "other direction.");
-    quo_answer_add_document(ret, &problem, facts);
+    const bool fits = quo_slot_sum_value(sum, &value);
+    answer_number(&of,
+                  fits ? NULL
+                       : "The sum of what the replicas have added does not fit into 64 bits. Add "
+                         "in the other direction.",
+                  value, tag_of_sum(operation, value), ret);
 }
 
 /* What is told of a write. */

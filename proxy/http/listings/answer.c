@@ -1,5 +1,3 @@
-#include "proxy/http/common/answer.h"
-#include "proxy/http/common/ask.h"
 #include "proxy/http/common/page.h"
 #include "proxy/http/listings/listings.h"
 #include "proxy/text/percent.h"

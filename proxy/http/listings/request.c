@@ -1,9 +1,6 @@
 #include <stdio.h>
 
 #include "proxy/coordinator/scan.h"
-#include "proxy/http/common/ask.h"
-#include "proxy/http/common/query.h"
-#include "proxy/http/common/wish.h"
 #include "proxy/http/listings/listings.h"
 #include "proxy/text/percent.h"
 

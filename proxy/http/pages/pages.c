@@ -1,5 +1,4 @@
 /* What the proxy says of itself: the index, health, metrics, and the pages that answers link to. */
-#include "proxy/http/health/health.h"
 #include "proxy/http/pages/files.h"
 #include "proxy/http/server/exchange.h"
 

@@ -3,7 +3,6 @@
 #include <stdlib.h>
 
 #include "proxy/http/server/server_h2o.h"
-#include "proxy/http/syntax/headers.h"
 #include "proxy/text/percent.h"
 #include "quorate/log.h"
 #include "quorate/sha256.h"

@@ -13,7 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/http/common/route.h"
 #include "proxy/http/server/server_h2o.h"
 #include "proxy/http/syntax/framing.h"
 

@@ -7,7 +7,6 @@
 #include <h2o/http2.h>
 #include <h2o/http2_internal.h>
 
-#include "proxy/http/common/route.h"
 #include "proxy/http/server/server_h2o.h"
 
 #define NO_ERROR 0

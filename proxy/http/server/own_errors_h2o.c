@@ -1,4 +1,3 @@
-#include "proxy/http/common/route.h"
 #include "proxy/http/server/server_h2o.h"
 
 struct filter {

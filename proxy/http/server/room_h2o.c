@@ -3,7 +3,6 @@
  * room, and the one that has waited longest leaves when there are too many of them. */
 #include <errno.h>
 
-#include "proxy/http/common/route.h"
 #include "proxy/http/server/server_h2o.h"
 #include "quorate/listen.h"
 

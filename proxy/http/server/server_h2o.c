@@ -3,7 +3,6 @@
 #include <pthread.h>
 #include <stdlib.h>
 
-#include "proxy/http/health/health.h"
 #include "proxy/text/digits.h"
 #include "quorate/log.h"
 

@@ -1,4 +1,4 @@
-#include "proxy/service/forward/affinity.h"
+#include "proxy/service/forward/forward.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>

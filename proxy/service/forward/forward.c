@@ -3,8 +3,6 @@
 #include <stdlib.h>
 
 #include "proxy/service/drive.h"
-#include "proxy/service/forward/forward_write.h"
-#include "proxy/service/forward/proposer.h"
 #include "quorate/testpoints.h"
 
 /* Within the proxy where it began, a hop to its own loop is none. */

@@ -1,4 +1,4 @@
-#include "proxy/service/forward/forward_write.h"
+#include "proxy/service/forward/forward.h"
 
 void quo_forward_put_write(const struct quo_write *write, uint8_t tags[QUO_FORWARD_TAGS_SIZE],
                            struct quo_msg_forward *ret)

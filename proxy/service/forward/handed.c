@@ -1,7 +1,6 @@
-#include "proxy/service/forward/handed.h"
+#include "proxy/service/forward/forward.h"
 
 #include "proxy/change/merge_patch.h"
-#include "proxy/service/forward/forward_write.h"
 #include "proxy/service/submit.h"
 
 /* How far ahead of us another proposer's clock may be. Replicas refuse what is QUO_SKEW_MAX_MS

@@ -1,6 +1,4 @@
-#include "proxy/service/forward/proposer.h"
-
-#include "proxy/service/forward/affinity.h"
+#include "proxy/service/forward/forward.h"
 
 static bool has_seats(const struct quo_service *service)
 {

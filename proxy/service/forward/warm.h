@@ -3,8 +3,8 @@
  * Each is good for one use: it goes out with the operation that takes it, and comes back with the
  * next ballot if that one succeeds. When there is no room, the one longest unused goes.
  */
-#ifndef QUORATE_SERVICE_WARM_H
-#define QUORATE_SERVICE_WARM_H
+#ifndef QUORATE_SERVICE_FORWARD_WARM_H
+#define QUORATE_SERVICE_FORWARD_WARM_H
 
 #include "proxy/service/name.h"
 #include "quorate/limits.h"

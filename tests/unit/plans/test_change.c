@@ -1,7 +1,7 @@
 /* From what an operator wants to the map that a plan begins with. */
 #include "api/map/zone_loss.h"
+#include "proxy/cluster/inquiry.h"
 #include "proxy/cluster/rules/plan.h"
-#include "proxy/cluster/sample.h"
 #include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"

@@ -1,5 +1,5 @@
 /* Consensus writes that go from proposer to proposer: loops of one proxy, and other proxies. */
-#include "proxy/service/forward/affinity.h"
+#include "proxy/service/forward/forward.h"
 #include "tests/unit/service/world.h"
 
 static struct world w;

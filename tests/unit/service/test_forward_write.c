@@ -1,5 +1,5 @@
 /* What a write is to do reaches the proxy that it is handed to, whole. */
-#include "proxy/service/forward/forward_write.h"
+#include "proxy/service/forward/forward.h"
 #include "tests/support/test.h"
 
 static struct quo_write full_write(void)

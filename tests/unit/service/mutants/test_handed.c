@@ -2,7 +2,7 @@
  * be done twice, nor after somebody had it fenced. And that this is noticed when the rule that sees
  * to it is switched off.
  */
-#include "proxy/service/forward/affinity.h"
+#include "proxy/service/forward/forward.h"
 #include "quorate/testpoints.h"
 #include "tests/unit/service/world.h"
 
