@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 #include "quorate/base.h"
+#include "quorate/list.h"
 #include "quorate/log.h"
 
 /* Nothing needs waking more often than this when no deadline is near; a turn that started with a
@@ -220,42 +221,24 @@ void quo_loop_undefer(struct quo_loop *loop, struct quo_deferred *deferred)
 
 void quo_loop_add_turn_hook(struct quo_loop *loop, struct quo_turn_hook *hook)
 {
-    struct quo_turn_hook **at = &loop->hooks;
-    while (*at != NULL)
-        at = &(*at)->next;
-    hook->next = NULL;
-    *at = hook;
+    QUO_CHAIN_APPEND(loop->hooks, hook);
 }
 
 void quo_loop_remove_turn_hook(struct quo_loop *loop, struct quo_turn_hook *hook)
 {
-    struct quo_turn_hook **at = &loop->hooks;
-    while (*at != NULL && *at != hook)
-        at = &(*at)->next;
-    if (*at == NULL)
-        return;
-    *at = hook->next;
+    QUO_CHAIN_REMOVE(loop->hooks, hook);
     if (loop->next_hook == hook)
         loop->next_hook = hook->next;
 }
 
 void quo_loop_add_timed(struct quo_loop *loop, struct quo_timed *timed)
 {
-    struct quo_timed **at = &loop->timed;
-    while (*at != NULL)
-        at = &(*at)->next;
-    timed->next = NULL;
-    *at = timed;
+    QUO_CHAIN_APPEND(loop->timed, timed);
 }
 
 void quo_loop_remove_timed(struct quo_loop *loop, struct quo_timed *timed)
 {
-    struct quo_timed **at = &loop->timed;
-    while (*at != NULL && *at != timed)
-        at = &(*at)->next;
-    if (*at == NULL)
-        return;
-    *at = timed->next;
+    QUO_CHAIN_REMOVE(loop->timed, timed);
     if (loop->next_timed == timed)
         loop->next_timed = timed->next;
 }

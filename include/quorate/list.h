@@ -6,13 +6,20 @@
 
 #include <stddef.h>
 
-/* Items that have only `next`. Requires that the item is there. */
-#define QUO_CHAIN_REMOVE(first, item)                                                              \
+/* Items that have only `next`. Removing one that is not there does nothing. */
+#define QUO_CHAIN_REPLACE_(first, old, new)                                                        \
     do {                                                                                           \
         __typeof__(&(first)) at_ = &(first);                                                       \
-        while (*at_ != (item))                                                                     \
+        while (*at_ != NULL && *at_ != (old))                                                      \
             at_ = &(*at_)->next;                                                                   \
-        *at_ = (item)->next;                                                                       \
+        if (*at_ == (old))                                                                         \
+            *at_ = (new);                                                                          \
+    } while (0)
+#define QUO_CHAIN_REMOVE(first, item) QUO_CHAIN_REPLACE_(first, item, (item)->next)
+#define QUO_CHAIN_APPEND(first, item)                                                              \
+    do {                                                                                           \
+        (item)->next = NULL;                                                                       \
+        QUO_CHAIN_REPLACE_(first, NULL, item);                                                     \
     } while (0)
 #define QUO_CHAIN_FREE(first)                                                                      \
     do {                                                                                           \

@@ -1,5 +1,6 @@
 #include "proxy/program/ports.h"
 
+#include "proxy/program/common.h"
 #include "proxy/program/settings.h"
 #include "quorate/base.h"
 #include "quorate/exposure.h"

@@ -4,8 +4,9 @@
 
 #include <stdint.h>
 
-#include "proxy/program/common.h"
 #include "quorate/program.h"
+
+struct quo_proxy_common;
 
 /* How many clients a proxy can serve with the descriptors that it has. Pure. */
 

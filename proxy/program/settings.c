@@ -109,8 +109,6 @@ struct quo_access *quo_proxy_read_access(const struct quo_program *program,
     return access;
 }
 
-#define WHY_MAX 256u
-
 static struct quo_proxy_settings *const settings = &quo_proxy_settings;
 
 static void refuse_useless(const struct quo_program *program, const char *name, const char *value)

@@ -1,8 +1,6 @@
 #include "api/runtime/config/scan.h"
 
-#include <stdbool.h>
-#include <stdint.h>
-#include <string.h>
+#include "quorate/base.h"
 
 static void step(struct quo_config_scanner *s)
 {

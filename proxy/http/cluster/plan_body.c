@@ -25,15 +25,16 @@ static bool take_text(struct reader *r, const char *member, yajl_val value, char
     return true;
 }
 
-static bool take_number(struct reader *r, const char *what, yajl_val value, uint32_t max,
-                        uint32_t *ret)
+/* `of`: what has the member, for the problem; NULL: the plan. `size`: of the field at `out`. */
+static bool take_number(struct reader *r, const char *member, const char *of, yajl_val value,
+                        uint32_t max, void *out, size_t size)
 {
     const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
 
     if (number < 1 || number > max)
-        return REFUSE(r, "The %s of a node must be a whole number from 1 to %u.", what,
-                      (unsigned)max);
-    *ret = (uint32_t)number;
+        return REFUSE(r, "%s%s%s%s must be a whole number from 1 to %u.", of != NULL ? "The " : "",
+                      member, of != NULL ? " of a " : "", of != NULL ? of : "", (unsigned)max);
+    memcpy(out, &number, size); /* little-endian (base.h) */
     return true;
 }
 
@@ -62,8 +63,6 @@ static bool take_zone(struct reader *r, const char *text, char ret[QUO_NAME_MAX 
 static bool take_member(struct reader *r, const char *name, yajl_val value,
                         struct quo_node_info *ret)
 {
-    uint32_t port;
-
     if (strcmp(name, "name") == 0)
         return take_text(r, name, value, ret->name, sizeof ret->name);
     if (strcmp(name, "host") == 0)
@@ -73,16 +72,14 @@ static bool take_member(struct reader *r, const char *name, yajl_val value,
     if (strcmp(name, "zone") == 0)
         return take_zone(r, YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "", ret->zone);
     if (strcmp(name, "weight") == 0)
-        return take_number(r, name, value, QUO_WEIGHT_MAX, &ret->weight);
+        return take_number(r, name, "node", value, QUO_WEIGHT_MAX, &ret->weight,
+                           sizeof ret->weight);
     if (strcmp(name, "port") != 0)
         return REFUSE(r,
                       "A node has no member %s; it has name, host, port, replica, weight and "
                       "zone.",
                       QUO_QUOTE(quo_slice_of(name)));
-    if (!take_number(r, name, value, UINT16_MAX, &port))
-        return false;
-    ret->port = (uint16_t)port;
-    return true;
+    return take_number(r, name, "node", value, UINT16_MAX, &ret->port, sizeof ret->port);
 }
 
 static bool take_node(struct reader *r, yajl_val value, struct quo_node_info *ret)
@@ -125,8 +122,8 @@ static bool take_named(struct reader *r, enum quo_plan_change_type type, const c
     memcpy(change->name, name, strlen(name) + 1);
     if (type == QUO_PLAN_REPLACE)
         return take_node(r, value, &change->node);
-    return type != QUO_PLAN_WEIGH ||
-           take_number(r, "weight", value, QUO_WEIGHT_MAX, &change->weight);
+    return type != QUO_PLAN_WEIGH || take_number(r, "weight", "node", value, QUO_WEIGHT_MAX,
+                                                 &change->weight, sizeof change->weight);
 }
 
 static bool has_zone(const struct quo_plan_wish *wish, const char *node)
@@ -209,16 +206,6 @@ static bool take_switch(struct reader *r, const char *member, yajl_val value, bo
     return true;
 }
 
-static bool take_replicas(struct reader *r, yajl_val value)
-{
-    const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
-
-    if (number < 1 || number > QUO_REPLICAS_MAX)
-        return REFUSE(r, "replicas must be a whole number from 1 to %u.", QUO_REPLICAS_MAX);
-    r->wish->replicas = (uint8_t)number;
-    return true;
-}
-
 static bool take_namespace_name(yajl_val value, struct quo_namespace_wish *ret, struct reader *r)
 {
     const char *name = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
@@ -229,21 +216,6 @@ static bool take_namespace_name(yajl_val value, struct quo_namespace_wish *ret, 
     return true;
 }
 
-static bool take_namespace_number(const struct quo_map_member *member, yajl_val value, void *out,
-                                  struct reader *r)
-{
-    const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
-    const uint32_t u32 = (uint32_t)number;
-    const uint8_t u8 = (uint8_t)number;
-
-    if (number < 1 || (uint64_t)number > member->max)
-        return REFUSE(r, "The %s of a namespace must be a whole number from 1 to %u.", member->name,
-                      (unsigned)member->max);
-    QUO_INVARIANT(member->size == sizeof u8 || member->size == sizeof u32);
-    memcpy(out, member->size == sizeof u8 ? (const void *)&u8 : &u32, member->size);
-    return true;
-}
-
 static bool take_namespace_value(const struct quo_map_member *member, yajl_val value, void *out,
                                  struct reader *r)
 {
@@ -251,7 +223,8 @@ static bool take_namespace_value(const struct quo_map_member *member, yajl_val v
 
     switch (member->type) {
     case QUO_TAKES_NUMBER:
-        return take_namespace_number(member, value, out, r);
+        return take_number(r, member->name, "namespace", value, (uint32_t)member->max, out,
+                           member->size);
     case QUO_TAKES_KIND:
         return quo_kind_parse(text, out) ||
                REFUSE(r, "The kind of a namespace must be lww, cas, mixed or crdt.");
@@ -340,7 +313,8 @@ static bool take_wish(struct reader *r, const char *name, yajl_val value)
     if (strcmp(name, "zones") == 0)
         return take_zones(r, value);
     if (strcmp(name, "replicas") == 0)
-        return take_replicas(r, value);
+        return take_number(r, name, NULL, value, QUO_REPLICAS_MAX, &r->wish->replicas,
+                           sizeof r->wish->replicas);
     if (strcmp(name, "destroyed") == 0)
         return take_switch(r, name, value, &r->wish->destroyed);
     if (strcmp(name, "accept_loss") == 0)

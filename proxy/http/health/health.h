@@ -130,10 +130,6 @@ void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *se
 void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_survey_answer *answers,
                           uint32_t count);
 
-/* Writes what belongs to /metrics, of nodes that have said it. */
-void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,
-                                struct quo_text *text);
-
 /* Which nodes an operator is told to be slow. One late answer says little on a busy machine, so a
  * node has to be late for long. A node that is far away is not late: what its answers take is
  * compared with what a message there and back takes at least. Pure.
@@ -188,5 +184,9 @@ uint64_t quo_sights_silent_s(const struct quo_sights *sights, uint32_t node, uin
  */
 void quo_http_view_pace(const struct quo_service *service, const struct quo_peers *nodes,
                         const struct quo_map *map, uint64_t now_us, struct quo_pace *pace);
+
+/* Writes what belongs to /metrics, of nodes that have said it. */
+void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,
+                                struct quo_text *text);
 
 #endif

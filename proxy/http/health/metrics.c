@@ -457,3 +457,28 @@ void quo_http_access_exposition(const struct quo_http_sources *sources,
     add_refusals(sources, text);
     add_identities(access, text);
 }
+
+static void add_node_gauge(const struct quo_node_gauges *gauges, const struct quo_map *map,
+                           enum quo_gauge gauge, const char *metric, const char *help,
+                           struct quo_text *text)
+{
+    char labels[NODE_LABELS_MAX];
+
+    quo_metric_head(text, metric, "gauge", help);
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port != 0 && quo_node_gauge(gauges, i, gauge) != QUO_GAUGE_UNKNOWN)
+            quo_metric_value(text, metric, node_labels(&map->nodes[i], labels),
+                             quo_node_gauge(gauges, i, gauge));
+    }
+}
+
+void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,
+                                struct quo_text *text)
+{
+    add_node_gauge(
+        gauges, map, QUO_GAUGE_DISK_FREE, "quo_node_disk_free_bytes",
+        "Bytes that are free on the storage node's disk, as it said within the last 15 seconds.",
+        text);
+    add_node_gauge(gauges, map, QUO_GAUGE_DISK_SIZE, "quo_node_disk_bytes",
+                   "Bytes of the storage node's disk.", text);
+}

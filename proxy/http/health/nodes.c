@@ -1,7 +1,4 @@
 /* What the proxy keeps of each node: its gauges, its pace, and when it was last reached. */
-#include <inttypes.h>
-#include <stdio.h>
-
 #include "proxy/http/health/health.h"
 #include "proxy/service/nodes/gauges.h"
 #include "proxy/service/scan/survey.h"
@@ -60,34 +57,6 @@ void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *se
     if (quo_gauges_ask(service, NULL, 0, TIMEOUT_MS, on_gauges, gauges, &ticket) != QUO_OK ||
         ticket == 0)
         atomic_store(&gauges->asked_us, 0);
-}
-
-static void add_gauge(const struct quo_node_gauges *gauges, const struct quo_map *map,
-                      enum quo_gauge gauge, const char *metric, struct quo_text *text)
-{
-    char labels[QUO_NAME_MAX + 64];
-
-    for (uint32_t i = 0; i < map->node_count; i++) {
-        const uint64_t value = quo_node_gauge(gauges, i, gauge);
-        if (map->nodes[i].port == 0 || value == QUO_GAUGE_UNKNOWN)
-            continue;
-        snprintf(labels, sizeof labels, "node=\"%s\",replica=\"%016" PRIx64 "\"",
-                 map->nodes[i].name, map->nodes[i].replica);
-        quo_metric_value(text, metric, labels, value);
-    }
-}
-
-void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,
-                                struct quo_text *text)
-{
-    static const char left[] = "quo_node_disk_free_bytes", size[] = "quo_node_disk_bytes";
-
-    quo_metric_head(text, left, "gauge",
-                    "Bytes that are free on the storage node's disk, as it said within the last 15 "
-                    "seconds.");
-    add_gauge(gauges, map, QUO_GAUGE_DISK_FREE, left, text);
-    quo_metric_head(text, size, "gauge", "Bytes of the storage node's disk.");
-    add_gauge(gauges, map, QUO_GAUGE_DISK_SIZE, size, text);
 }
 
 /* The shorter of two ways, of which 0 is none. */

@@ -219,38 +219,17 @@ static bool has_right(const struct quo_identity *who, const struct want *want)
 
 /* Refusals */
 
-static const char *name_of(enum quo_right right)
-{
-    switch (right) {
-    case QUO_RIGHT_READ:
-        return "read";
-    case QUO_RIGHT_WRITE:
-        return "write";
-    case QUO_RIGHT_WATCH:
-        return "watch";
-    case QUO_RIGHT_OPERATE:
-        return "operate";
-    }
-    QUO_UNREACHABLE();
-}
-
 #define CHALLENGE "Bearer realm=\"quorate\""
 #define LACKS(scope) CHALLENGE ", error=\"insufficient_scope\", scope=\"" scope "\""
 
-static const char *challenge_for(enum quo_right right)
-{
-    switch (right) {
-    case QUO_RIGHT_READ:
-        return LACKS("read");
-    case QUO_RIGHT_WRITE:
-        return LACKS("write");
-    case QUO_RIGHT_WATCH:
-        return LACKS("watch");
-    case QUO_RIGHT_OPERATE:
-        return LACKS("operate");
-    }
-    QUO_UNREACHABLE();
-}
+static const struct {
+    const char *name, *challenge;
+} right_texts[] = {
+    [QUO_RIGHT_READ] = {"read", LACKS("read")},
+    [QUO_RIGHT_WRITE] = {"write", LACKS("write")},
+    [QUO_RIGHT_WATCH] = {"watch", LACKS("watch")},
+    [QUO_RIGHT_OPERATE] = {"operate", LACKS("operate")},
+};
 
 /* `"default" at "cart"`, with text from outside made printable. */
 #define WHAT_MAX (2 * QUO_PROBLEM_QUOTE_MAX + 16u)
@@ -273,7 +252,7 @@ static const char *describe_want(const struct want *want, char out[WHAT_MAX])
 static void describe_lack(const struct quo_identity *who, bool is_anyone, const struct want *want,
                           struct quo_problem *problem)
 {
-    const char *right = name_of(want->right);
+    const char *right = right_texts[want->right].name;
     char what[WHAT_MAX], rights[256];
 
     describe_want(want, what);
@@ -288,16 +267,7 @@ static void describe_lack(const struct quo_identity *who, bool is_anyone, const 
     }
     quo_problem_set(problem, QUO_PROBLEM_FORBIDDEN, "%s may not %s %s. Its rights: %s.", who->name,
                     right, what, rights);
-    problem->challenge = challenge_for(want->right);
-}
-
-static void describe_certificate(const struct quo_connection *connection,
-                                 struct quo_problem *problem)
-{
-    char text[256];
-
-    quo_problem_set(problem, QUO_PROBLEM_UNAUTHENTICATED, "%s",
-                    quo_secure_fault(connection, text, sizeof text));
+    problem->challenge = right_texts[want->right].challenge;
 }
 
 static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_refusal refusal,
@@ -320,7 +290,8 @@ static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_
         quo_problem_set(problem, QUO_PROBLEM_UNAUTHENTICATED, "No identity has this token.");
         break;
     case QUO_REFUSAL_CERTIFICATE:
-        describe_certificate(exchange->connection, problem);
+        quo_problem_set(problem, QUO_PROBLEM_UNAUTHENTICATED, "%s",
+                        quo_secure_fault(exchange->connection, (char[256]){0}, 256));
         break;
     case QUO_REFUSAL_NO_RIGHT:
         describe_lack(who, who == exchange->http->access->anyone, want, problem);
