@@ -13,8 +13,8 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "api/list.h"
 #include "quorate/base.h"
-#include "quorate/list.h"
 #include "quorate/log.h"
 
 /* Nothing needs waking more often than this when no deadline is near; a turn that started with a

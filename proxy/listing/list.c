@@ -5,8 +5,8 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/service/state.h"
-#include "quorate/list.h"
 
 /* One partition's keys: encoded items (scan.h), as they came. */
 struct block {

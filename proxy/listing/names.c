@@ -8,11 +8,11 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/change/counter.h"
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/listing/presence.h"
 #include "proxy/service/state.h"
-#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 /* Bytes of a counter's record that come with the listing. Few had so many writes of late that

@@ -11,12 +11,12 @@
  * not say what was shown, the nodes are asked again and show what is deleted. */
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/listing/list.h"
 #include "proxy/listing/nodes.h"
 #include "proxy/service/scan/survey.h"
 #include "proxy/service/state.h"
-#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 struct block {

@@ -5,8 +5,8 @@
 #include <stdatomic.h>
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/proposers/seats.h"
-#include "quorate/list.h"
 
 /* Room for the frames of an ordinary turn. A frame that is larger has a chunk to itself. */
 #define CHUNK_CAPACITY (8u * 1024)

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/service/state.h"
-#include "quorate/list.h"
 
 enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t bytes,
                             uint32_t timeout_ms, struct quo_job **ret)

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/service/asker.h"
-#include "quorate/list.h"
 
 #define CHUNK 64u
 #define ROUND_BITS 12

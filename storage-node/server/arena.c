@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "quorate/base.h"
-#include "quorate/list.h"
 
 struct quo_arena_chunk {
     struct quo_arena_chunk *next;

@@ -5,8 +5,8 @@
  * could be: the node votes in each, and has the very entries in force that the proxy goes by. */
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "quorate/collection.h"
-#include "quorate/list.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 #include "storage-node/server/items.h"

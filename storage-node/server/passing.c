@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "quorate/list.h"
+#include "api/list.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 

@@ -2,8 +2,8 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "quorate/limits.h"
-#include "quorate/list.h"
 
 #define SHORT_KEY 64u /* bytes; promises of keys up to this are used again */
 #define SPARE_MAX 1024u

@@ -2,7 +2,7 @@
  * once; others wait for their turn. */
 #include <stdlib.h>
 
-#include "quorate/list.h"
+#include "api/list.h"
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 #include "storage-node/server/items.h"

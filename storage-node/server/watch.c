@@ -6,8 +6,8 @@
  */
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "quorate/collection.h"
-#include "quorate/list.h"
 #include "quorate/testpoints.h"
 #include "storage-node/server/internal.h"
 

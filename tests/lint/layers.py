@@ -7,7 +7,6 @@ PORT = "port"
 OWNERS = {
     "base.h": "quo_base",
     "limits.h": "quo_base",
-    "list.h": "quo_base",
     "status.h": "quo_base",
     "status.def": "quo_base",
     "testpoints.h": "quo_base",

@@ -1,6 +1,6 @@
 #include "proxy/service/forward/warm.h"
 
-#include "quorate/list.h"
+#include "api/list.h"
 
 #include <stdlib.h>
 

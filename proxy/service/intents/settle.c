@@ -2,10 +2,10 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/change/intent.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/state.h"
-#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 /* After a pause of the machine the patience can be minutes. Whatever is put off by it must be over

@@ -1,6 +1,6 @@
 #include "proxy/service/intents/turns.h"
 
-#include "quorate/list.h"
+#include "api/list.h"
 
 #define BITS 4096u
 

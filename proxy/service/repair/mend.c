@@ -2,12 +2,12 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/change/intent.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/name.h"
 #include "proxy/service/service.h"
 #include "proxy/service/state.h"
-#include "quorate/list.h"
 
 struct quo_mend {
     struct quo_mend *next, *previous;

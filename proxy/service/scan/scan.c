@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/service/asker.h"
 #include "proxy/service/drive.h"
-#include "quorate/list.h"
 
 #define ROUND_BITS 12
 #define SLOT_BITS 20

@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/service/asker.h"
 #include "proxy/service/state.h"
-#include "quorate/list.h"
 
 struct quo_survey {
     struct quo_survey *next;

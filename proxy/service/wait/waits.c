@@ -2,9 +2,9 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/service/asker.h"
 #include "proxy/service/state.h"
-#include "quorate/list.h"
 #include "quorate/testpoints.h"
 
 #define BUCKET_BITS 12u

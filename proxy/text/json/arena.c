@@ -1,6 +1,6 @@
 #include "proxy/text/json/arena.h"
 
-#include "quorate/list.h"
+#include "api/list.h"
 
 #include <stdlib.h>
 

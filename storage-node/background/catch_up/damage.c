@@ -3,8 +3,8 @@
  */
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "quorate/collection.h"
-#include "quorate/list.h"
 #include "storage-node/background/internal.h"
 
 bool quo_holes_concern(uint32_t partition, struct quo_slice lo, struct quo_slice hi,

@@ -4,7 +4,7 @@
 
 #include <stdlib.h>
 
-#include "quorate/list.h"
+#include "api/list.h"
 #include "storage-node/background/internal.h"
 
 static struct quo_healing *healing_of(struct quo_copy *copy)

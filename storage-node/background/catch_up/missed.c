@@ -394,7 +394,7 @@ static const struct quo_message_handler messages[] = {
     {0, NULL},
 };
 
-static void note_up(struct quo_server *server, uint32_t peer)
+static void note_peer_up(struct quo_server *server, uint32_t peer)
 {
     (void)peer;
     quo_missed_wake(server);
@@ -408,5 +408,5 @@ const struct quo_node_task quo_missed_task = {
     .turn = end_turn,
     .deadline = next_deadline,
     .idle = is_idle,
-    .on_up = note_up,
+    .on_up = note_peer_up,
 };

@@ -3,7 +3,7 @@
  * Otherwise the partition is read, page by page. */
 #include <stdlib.h>
 
-#include "quorate/list.h"
+#include "api/list.h"
 #include "storage-node/background/internal.h"
 
 #define READ_BYTES (QUO_MISSED_BYTES_MAX / 2)

@@ -489,7 +489,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
 
 /* Events of the mesh */
 
-static void note_up(struct quo_server *server, uint32_t peer)
+static void note_peer_up(struct quo_server *server, uint32_t peer)
 {
     struct quo_exchange_peer *up = &server->background->exchanges->peers[peer];
     quo_ask_end(server, &up->sums);
@@ -500,7 +500,7 @@ static void note_up(struct quo_server *server, uint32_t peer)
     };
 }
 
-static void note_down(struct quo_server *server, uint32_t peer)
+static void note_peer_down(struct quo_server *server, uint32_t peer)
 {
     struct quo_exchanges *x = server->background->exchanges;
     x->peers[peer].up = false;
@@ -649,8 +649,8 @@ const struct quo_node_task quo_exchanges_task = {
     .turn = end_turn,
     .deadline = next_deadline,
     .idle = is_idle,
-    .on_up = note_up,
-    .on_down = note_down,
+    .on_up = note_peer_up,
+    .on_down = note_peer_down,
     .on_answer = count_answer,
 };
 

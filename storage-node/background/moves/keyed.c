@@ -5,8 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "quorate/collection.h"
-#include "quorate/list.h"
 #include "quorate/slot.h"
 #include "storage-node/background/internal.h"
 

@@ -3,7 +3,7 @@
 #include <stddef.h>
 #include <stdlib.h>
 
-#include "quorate/list.h"
+#include "api/list.h"
 #include "quorate/testpoints.h"
 
 /* The stamp of buckets that have keys of the batch under way. Otherwise a stamp is the number of

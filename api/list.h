@@ -1,8 +1,8 @@
 /* Lists of structs that have a member `next`. Unlike the queues of <sys/queue.h>, these are empty
  * when they are all zero, as the structs that hold them begin. Arguments are evaluated repeatedly.
  */
-#ifndef QUORATE_LIST_H
-#define QUORATE_LIST_H
+#ifndef QUORATE_API_LIST_H
+#define QUORATE_API_LIST_H
 
 #include <stddef.h>
 
