@@ -242,8 +242,9 @@ static bool measure(struct probe *probe, struct bounds *ret)
     if (!find_bounds(probe, &probe->table))
         return false;
     /* A scan reads the first block of a table before it comes to the table's keys. */
-    if (compare(probe->from, quo_slice(probe->table.lo, probe->table.lo_len)) < 0)
-        probe->from = quo_slice(probe->table.lo, probe->table.lo_len);
+    const struct quo_slice first = quo_slice(probe->table.lo, probe->table.lo_len);
+    if (compare(probe->from, first) < 0)
+        probe->from = first;
     probe->options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_fill_cache(probe->options, 0);
     rocksdb_readoptions_set_ignore_range_deletions(probe->options, 1);
@@ -252,6 +253,11 @@ static bool measure(struct probe *probe, struct bounds *ret)
     if (is_before(probe, quo_slice(ret->lo, 0))) {
         ret->lo_len = find_highest(probe, is_before, ret->lo);
         ret->lo[ret->lo_len++] = 0;
+    }
+    /* Scans from below the table fail at its first block too, which has none of their keys. */
+    if (compare(quo_slice(ret->lo, ret->lo_len), first) < 0) {
+        ret->lo_len = first.len;
+        memcpy(ret->lo, first.data, first.len);
     }
     ret->hi_len = find_highest(probe, is_not_behind, ret->hi);
     ret->hi[ret->hi_len++] = 0;

@@ -447,6 +447,7 @@ TEST(a_scan_finds_a_hole_at_the_beginning_of_a_table)
     open_and_watch(w);
     assert_int_equal(count_records(w, &found), QUO_CORRUPT);
     assert_true(is_in_hole(w, first) && is_in_hole(w, first + 1));
+    assert_false(is_in_hole(w, RECORDS - 1));
 }
 
 /* The hole is where the block is, and not where the run began. */
