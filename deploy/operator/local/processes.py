@@ -87,6 +87,9 @@ class Processes:
         self.stop(name)
         # Nodes would take it for a misspelt setting.
         environment = {key: text for key, text in os.environ.items() if key != "QUORATE_NODE_PORT"}
+        # A proxy would take our questions for those of a load balancer, and wait for it to notice.
+        if name.startswith("proxy") and "stop_delay" not in self.folder.read(f"{name}.conf"):
+            environment.setdefault("QUORATE_PROXY_STOP_DELAY", "0")
         with open(self.folder.path / f"{name}.log", "ab") as log:
             self._children[name] = subprocess.Popen(
                 [program, "--config", self.folder.path / f"{name}.conf"], env=environment,
