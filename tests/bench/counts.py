@@ -221,15 +221,16 @@ class Counted:
 
 
 class BenchCluster:
-    """A proxy of one loop, and nodes. Reads ask whom they need and nobody else. `access`: what the
-    proxy's access file says; without it everybody may do everything."""
+    """A proxy of one loop, and nodes. Reads ask whom they need and nobody else, and connections
+    may be idle however long a busy machine takes. `access`: what the proxy's access file says;
+    without it everybody may do everything."""
 
     def __init__(self, nodes=3, engine="rocksdb", hedge_percent=0, access=None):
         # The null engine keeps nothing.
         self.accepted = (*FOUND, 404) if engine == "null" else FOUND
         self.cluster = quorate_cluster.Cluster(
             nodes=nodes, namespaces=NAMESPACES, node_settings=f'engine = "{engine}";',
-            proxy_settings=f"loops = 1; hedge_percent = {hedge_percent};")
+            proxy_settings=f"loops = 1; hedge_percent = {hedge_percent}; idle_timeout = 86400;")
         self.proxy = self.cluster.proxies[0]
         if access:
             file = self.cluster.folder / "access.conf"
@@ -239,8 +240,12 @@ class BenchCluster:
 
     def __enter__(self):
         self.cluster.__enter__()
+        self.settle()
         self.load = Load(self.cluster, self.accepted)
         return self
+
+    def settle(self):
+        """Runs between the start of the cluster and the first request of the load."""
 
     def __exit__(self, *error):
         self.load.close()
@@ -297,6 +302,18 @@ class SlowNodeCluster(BenchCluster):
             preexec_fn=quorate_cluster.die_with_parent)
         return super().__enter__()
 
+    def settle(self):
+        """A busy machine must not make a fast node worse than the slow one. So no node is still
+        catching up, the proxy has not heard otherwise, and time stands while one waits to run."""
+        quorate_cluster.wait_until(
+            lambda: all(b"\nquorate_node_partitions_behind 0\n" in node.get("/metrics")[2]
+                        for node in self.cluster.nodes), 60, "all nodes have caught up")
+        self.proxy.terminate()
+        self.proxy.start()
+        self.cluster.wait_for_links()
+        for process in self.cluster.processes():
+            beat.wait_for(process.process)
+
     def __exit__(self, *error):
         super().__exit__(*error)
         self.relay.terminate()
@@ -333,10 +350,9 @@ class ZonedCluster(BenchCluster):
                    for count in counters.findall(node.get("/metrics")[2]))
 
     def is_known(self):
-        """Whether reads stay in the zone; time goes on meanwhile."""
-        before = self._asked()
-        self.load.one_by_one(operations()["eventual GET"], ALONE)
-        return self._asked() == before
+        """Whether reads stay in the zone. Time goes on only between two calls: else a busy machine
+        makes the nodes of the zone seem slow, and reads go round them."""
+        return self.left(self.load.one_by_one, operations()["eventual GET"], ALONE) == 0
 
     def left(self, run, *arguments):
         """Requests to other zones, for each operation. run(*arguments) does some and returns how
