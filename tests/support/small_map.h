@@ -3,6 +3,7 @@
 #define QUORATE_TESTS_SMALL_MAP_H
 
 #include <stdio.h>
+#include <string.h>
 
 #include "quorate/cluster.h"
 
@@ -22,20 +23,20 @@ static inline struct quo_node_info *small_map_add_node(struct quo_map *map, uint
 static inline struct quo_namespace *small_map_add_namespace(struct quo_map *map, uint32_t id,
                                                             const char *name, uint8_t n)
 {
-    struct quo_namespace *ns = &map->namespaces[map->namespace_count++];
-
-    *ns = (struct quo_namespace){
-        .id = id,
+    /* Maps are compared byte by byte, and only static objects have defined padding. */
+    static const struct quo_namespace usual = {
         .kind = QUO_KIND_MIXED,
-        .n = n,
-        .rs = n / 2 + 1,
-        .ws = n / 2 + 1,
         .read_level = QUO_LEVEL_STRONG,
         .write_level = QUO_LEVEL_STRONG,
         .timeout_ms = QUO_TIMEOUT_DEFAULT_MS,
         .value_max = QUO_VALUE_MAX_DEFAULT,
         .retention_s = QUO_RETENTION_DEFAULT_S,
     };
+    struct quo_namespace *ns = memcpy(&map->namespaces[map->namespace_count++], &usual, sizeof *ns);
+
+    ns->id = id;
+    ns->n = n;
+    ns->rs = ns->ws = n / 2 + 1;
     snprintf(ns->name, sizeof ns->name, "%s", name);
     return ns;
 }

@@ -446,22 +446,24 @@ static void fill_moving(void)
     map->proxy_count = 1;
     map->proxies[0] = (struct quo_proxy_info){.name = "proxy-1", .host = "::1", .port = 9};
     map->namespace_count = 2;
-    map->namespaces[0] = (struct quo_namespace){.id = 5,
-                                                .name = "default",
-                                                .kind = QUO_KIND_MIXED,
-                                                .n = 3,
-                                                .rs = 2,
-                                                .ws = 2,
-                                                .read_level = QUO_LEVEL_SESSION,
-                                                .write_level = QUO_LEVEL_ALL,
-                                                .timeout_ms = 700,
-                                                .stale_ms = 400,
-                                                .read_else = QUO_LEVEL_EVENTUAL,
-                                                .read_within_ms = 50,
-                                                .value_max = 99,
-                                                .retention_s = 60,
-                                                .require_idempotency_key = true};
-    map->namespaces[1] = map->namespaces[0];
+    /* Static, so that its padding is zero: maps are compared byte by byte. */
+    static const struct quo_namespace first = {.id = 5,
+                                               .name = "default",
+                                               .kind = QUO_KIND_MIXED,
+                                               .n = 3,
+                                               .rs = 2,
+                                               .ws = 2,
+                                               .read_level = QUO_LEVEL_SESSION,
+                                               .write_level = QUO_LEVEL_ALL,
+                                               .timeout_ms = 700,
+                                               .stale_ms = 400,
+                                               .read_else = QUO_LEVEL_EVENTUAL,
+                                               .read_within_ms = 50,
+                                               .value_max = 99,
+                                               .retention_s = 60,
+                                               .require_idempotency_key = true};
+    memcpy(&map->namespaces[0], &first, sizeof first);
+    memcpy(&map->namespaces[1], &first, sizeof first);
     map->namespaces[1].id = 6;
     map->namespaces[1].stale_ms = map->namespaces[1].read_within_ms = 0;
     map->namespaces[1].read_else = 0;
