@@ -13,6 +13,8 @@ LISTS = {
 
 def check(tree):
     code = "\n".join(tree.code(path) for path in tree.sources())
+    # Hundreds of patterns are sought: in the names alone, that is quick.
+    code = "\n".join(set(re.findall(r"\b(?:QUO_\w+(?:\(\s*\w+\s*\))?|quo_msg_\w+)", code)))
     findings = []
     for path, (macro, usage) in LISTS.items():
         if (tree.root / path).exists():

@@ -1,9 +1,13 @@
 """Linters from npm's registry, each in the version that its package-lock.json names."""
+import fcntl
+import hashlib
 import pathlib
 import re
 import shutil
 import subprocess
 import unittest
+
+from cache import cache_folder
 
 LOCK = "package-lock.json"
 # Also where it answers that it cannot serve anybody now.
@@ -11,16 +15,21 @@ UNREACHABLE = re.compile(r"\b(ENOTFOUND|EAI_AGAIN|ECONNREFUSED|ECONNRESET|ENETUN
                          r"ETIMEDOUT|ENOTCACHED|ERR_SOCKET_TIMEOUT|E429|E5\d\d|socket hang up)\b")
 
 
-def install(source: pathlib.Path, folder: pathlib.Path) -> None:
-    """Has in `folder` the linters that `source` names; raises SkipTest if it cannot get them."""
+def install(source: pathlib.Path) -> pathlib.Path:
+    """The folder with the linters that `source` names; raises SkipTest if it cannot get them."""
     if not shutil.which("npm"):
         raise unittest.SkipTest("npm is not installed")
-    wanted = (source / LOCK).read_bytes()
-    done = folder / "installed"
-    if done.exists() and done.read_bytes() == wanted:
-        return
+    folder = cache_folder("npm") / hashlib.sha256((source / LOCK).read_bytes()).hexdigest()[:16]
     folder.mkdir(parents=True, exist_ok=True)
-    done.unlink(missing_ok=True)
+    with open(folder / "lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # another checkout may be at it
+        if not (folder / "installed").exists():
+            _fetch(source, folder)
+            (folder / "installed").touch()
+    return folder
+
+
+def _fetch(source: pathlib.Path, folder: pathlib.Path) -> None:
     for name in ("package.json", LOCK):
         shutil.copy(source / name, folder)
     for _ in range(3):  # npm itself breaks off now and then
@@ -33,4 +42,3 @@ def install(source: pathlib.Path, folder: pathlib.Path) -> None:
         raise unittest.SkipTest("npm's registry cannot be reached")
     if run.returncode:
         raise AssertionError(run.stderr)
-    done.write_bytes(wanted)

@@ -2,12 +2,13 @@
 import shutil
 import subprocess
 
+from cache import cache_folder
 from new_files import new_files
 from tree import CannotRun
 
 FLAKE8 = ["flake8", "--max-line-length=100", "--extend-ignore=E402,W503"]
 MYPY = ["mypy", "--ignore-missing-imports", "--follow-imports=silent", "--no-error-summary",
-        "--cache-dir=/dev/null", "--explicit-package-bases", "--scripts-are-modules"]
+        "--explicit-package-bases", "--scripts-are-modules"]
 
 
 def check(tree):
@@ -16,7 +17,9 @@ def check(tree):
         if "." not in path.rsplit("/", 1)[-1] and "/corpus/" not in path
         and tree.text(path).startswith("#!/usr/bin/env python3")]
     findings = []
-    for command in (FLAKE8, MYPY):
+    # mypy knows files by their names and times, so each checkout has a cache of its own.
+    cache = cache_folder("mypy") / str(tree.root).lstrip("/") if tree.build else "/dev/null"
+    for command in (FLAKE8, [*MYPY, f"--cache-dir={cache}"]):
         if not shutil.which(command[0]):
             raise CannotRun(f"{command[0]} is missing")
         if paths:

@@ -530,11 +530,27 @@ class NewFilesTest(Planted):
             self.assertTrue(any(path in f and part in f for f in findings), findings)
         self.assertFalse(any("moved.py" in f for f in findings), findings)
 
-    def test_tidy(self):
+    def set_up_tidy(self):
+        self.enterContext(unittest.mock.patch.dict("os.environ",
+                                                   XDG_CACHE_HOME=str(self.root / "build")))
         self.plant(".clang-tidy", "Checks: '-*,bugprone-*'\n")
         self.plant("compile_commands.json", json.dumps([
             {"directory": str(self.root), "file": name, "command": f"cc -c {name}"}
             for name in ("old.c", "new.c")]))
+
+    def test_tidy_looks_again_only_at_what_has_changed(self):
+        self.set_up_tidy()
+        self.plant("flaw.h", "")
+        self.plant_new("new.c", f'#include "flaw.h"\n#ifdef FLAW\n{FLAWED}#endif\n')
+        self.assertEqual(self.findings(tidy, self.root), [])
+        with unittest.mock.patch.object(tidy, "_findings", side_effect=AssertionError):
+            self.assertEqual(self.findings(tidy, self.root), [])
+        self.plant("flaw.h", "#define FLAW\n")
+        for _ in range(2):
+            self.assertIn("new.c:6", "".join(self.findings(tidy, self.root)))
+
+    def test_tidy(self):
+        self.set_up_tidy()
         self.assertEqual(self.findings(tidy, self.root), [])
         self.plant_new("new.c", FLAWED)
         findings = self.findings(tidy, self.root)

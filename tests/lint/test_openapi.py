@@ -1,13 +1,11 @@
 #!/usr/bin/env python3
 """redocly and spectral have nothing to say about api/http/openapi.yaml.
 
-They are installed into the folder QUORATE_OPENAPI_LINT, in the versions that
-openapi/package-lock.json names. Without npm, or where its registry cannot be reached, this is
-skipped.
+They are installed into the user's cache, in the versions that openapi/package-lock.json names.
+Without npm, or where its registry cannot be reached, this is skipped.
 """
 import os
 import pathlib
-import shutil
 import subprocess
 import tempfile
 import unittest
@@ -21,11 +19,7 @@ CONTRACT = HERE.parents[1] / "api" / "http" / "openapi.yaml"
 class OpenApi(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
-        given = os.environ.get("QUORATE_OPENAPI_LINT")
-        cls.folder = pathlib.Path(given or tempfile.mkdtemp())
-        if not given:
-            cls.addClassCleanup(shutil.rmtree, cls.folder)
-        install(HERE / "openapi", cls.folder)
+        cls.folder = install(HERE / "openapi")
 
     def lint(self, document):
         """{linter: what it finds}, warnings too; empty if it finds nothing."""
@@ -47,7 +41,7 @@ class OpenApi(unittest.TestCase):
         self.assertEqual(self.lint(CONTRACT), {})
 
     def test_an_offence_is_found(self):
-        broken = self.folder / "broken.yaml"
+        broken = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "broken.yaml")
         broken.write_text("openapi: 3.1.0\ninfo: {title: No version}\npaths: {}\n")
         self.assertEqual(set(self.lint(broken)), {"redocly", "spectral"})
 

@@ -1,10 +1,9 @@
 #!/usr/bin/env python3
 """The types of the client for JavaScript fit the program, and what others write with it.
 
-TypeScript is installed into the folder QUORATE_TYPES_LINT. Without npm, or where its registry
-cannot be reached, this is skipped.
+TypeScript is installed into the user's cache. Without npm, or where its registry cannot be
+reached, this is skipped.
 """
-import os
 import pathlib
 import shutil
 import subprocess
@@ -24,11 +23,7 @@ class Types(unittest.TestCase):
 
     @classmethod
     def setUpClass(cls) -> None:
-        given = os.environ.get("QUORATE_TYPES_LINT")
-        cls.folder = pathlib.Path(given or tempfile.mkdtemp())
-        if not given:
-            cls.addClassCleanup(shutil.rmtree, cls.folder)
-        install(HERE / "types", cls.folder)
+        cls.folder = install(HERE / "types")
 
     def check(self, declaration: str) -> str:
         """What the compiler says of the program with these types."""
