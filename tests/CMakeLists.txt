@@ -5,6 +5,13 @@ if(QUO_SANITIZE)
     add_compile_definitions(QUO_SANITIZED=1)
 endif()
 
+# Without the optimiser a file compiles four times as fast. gcc then takes a pointer to a buffer that
+# is filled later for a use of it. Threads should meet as they do at full speed.
+string(TOUPPER "CMAKE_C_FLAGS_${CMAKE_BUILD_TYPE}" flags)
+if("${${flags}}" MATCHES "-O[1-3s]" AND NOT QUO_SANITIZE MATCHES "thread")
+    set(QUO_PLAIN_OPTIONS -O0 -U_FORTIFY_SOURCE $<$<C_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
+endif()
+
 # TEST() and main() of all tests in C.
 add_library(quo_test STATIC support/test.c)
 target_include_directories(quo_test PUBLIC ${CMAKE_SOURCE_DIR})
@@ -19,6 +26,7 @@ add_library(quo_check_trees STATIC support/check_trees.c)
 target_link_libraries(quo_check_trees PUBLIC quo_background)
 
 # quo_tests(folder libs...): every test_*.c there is one cmocka program and one ctest entry.
+# ctest starts tests in the order of their COST, roughly their seconds, so that none runs alone at the end.
 function(quo_tests folder)
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${folder}/test_*.c)
     foreach(source ${sources})
@@ -35,6 +43,13 @@ function(quo_tests folder)
                 QUO_SOURCE_DIR="${CMAKE_SOURCE_DIR}" QUO_BINARY_DIR="${CMAKE_BINARY_DIR}")
         endif()
         add_test(NAME ${target} COMMAND ${target})
+        # Tests that draw thousands of cases, or fill a store or a cluster, are worth optimising.
+        file(STRINGS ${source} is_heavy REGEX "/(seeds|xorshift|engine_fixture|server/cluster)\\.h")
+        if(is_heavy)
+            set_tests_properties(${target} PROPERTIES COST 20)
+        else()
+            target_compile_options(${target} PRIVATE ${QUO_PLAIN_OPTIONS})
+        endif()
         # Only a hang takes so long, on the slowest machine too.
         set_tests_properties(${target} PROPERTIES TIMEOUT 900)
     endforeach()
@@ -92,7 +107,7 @@ quo_heap_tests(unit.engine.mutants.store_cached)
 quo_tests(unit/server quo_check_trees quo_engine)
 quo_tests(unit/server/mutants quo_background_t quo_engine)
 if(TARGET unit.server.mutants.collect)
-    set_tests_properties(unit.server.mutants.collect PROPERTIES LABELS thorough)
+    set_tests_properties(unit.server.mutants.collect PROPERTIES LABELS thorough COST 100)
 endif()
 quo_heap_tests(unit.server.memory unit.server.memory_scan)
 quo_tests(conformance quo_engine)
@@ -107,6 +122,7 @@ foreach(source ${sources})
     get_filename_component(folder ${source} DIRECTORY)
     get_filename_component(part ${folder} NAME)
     add_test(NAME unit.${part}.${short} COMMAND ${Python3_EXECUTABLE} -B ${source})
+    set_tests_properties(unit.${part}.${short} PROPERTIES LABELS plain)
 endforeach()
 
 # What a node's engine reaches alone, to compare nodes with.
@@ -134,7 +150,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "Release" AND NOT QUO_SANITIZE)
         endif()
         add_test(NAME bench.${part} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/support/with_clock
             ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/bench/smoke --${part})
-        set_tests_properties(bench.${part} PROPERTIES LABELS ${labels} TIMEOUT 1800
+        set_tests_properties(bench.${part} PROPERTIES LABELS ${labels} TIMEOUT 1800 COST 30
             ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
     endforeach()
 endif()

@@ -16,7 +16,7 @@ target_link_libraries(bench.answers PRIVATE quo_options quo_test)
 add_test(NAME bench.answers COMMAND bench.answers)
 add_test(NAME bench.parts
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py)
-set_tests_properties(bench.parts PROPERTIES TIMEOUT 300)
+set_tests_properties(bench.parts PROPERTIES LABELS plain TIMEOUT 300)
 add_test(NAME bench.load
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_load.py)
 set_tests_properties(bench.load PROPERTIES LABELS full TIMEOUT 600

@@ -9,4 +9,5 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 foreach(judge load merged_counters transfers)
     add_test(NAME chaos.${judge}
         COMMAND ${Python3_EXECUTABLE} -B ${CMAKE_CURRENT_SOURCE_DIR}/test_${judge}.py)
+    set_tests_properties(chaos.${judge} PROPERTIES LABELS plain)
 endforeach()

@@ -32,11 +32,18 @@ foreach(source ${sources})
     if("clock" IN_LIST labels)
         set(clock)
     endif()
+    set(cost 30)
+    if("long" IN_LIST labels OR "slow" IN_LIST labels OR "thorough" IN_LIST labels)
+        set(cost 200)
+    elseif("full" IN_LIST labels OR "plain" IN_LIST labels)
+        set(cost 60)
+    endif()
     add_test(NAME integration.${short}
         COMMAND ${clock} ${CMAKE_CURRENT_SOURCE_DIR}/kept_first ${Python3_EXECUTABLE} ${source})
     set_tests_properties(integration.${short} PROPERTIES
         LABELS "${labels}"
         TIMEOUT 1800
+        COST ${cost}
         PROCESSORS ${processors}
         ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};QUORATE_PATIENCE=${patience};QUORATE_SANITIZER=${sanitizer};PYTHONDONTWRITEBYTECODE=1")
 endforeach()

@@ -21,7 +21,8 @@ COMMON = {
     "access-control-max-age": r"\d+",
 }
 
-
+# The one in C is eight times as fast, and each test reads the document.
+LOADER = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 PROBLEM = "application/problem+json"
 # Refusals for which nobody looks at the path or the method: the document names them where there is
 # something to find.
@@ -44,7 +45,7 @@ class Contract:
         return self.document
 
     def _read(self):
-        self.document = yaml.safe_load(self.path.read_text())
+        self.document = yaml.load(self.path.read_text(), LOADER)
         for template, item in self.document["paths"].items():
             pattern = "".join(
                 # The last parameter takes the rest: a key may hold anything, even what is wrong.

@@ -1,4 +1,5 @@
 """The programs of former releases, built from the history of this repository."""
+import fcntl
 import os
 import pathlib
 import shutil
@@ -42,7 +43,11 @@ def compile_in(folder: pathlib.Path, sources: pathlib.Path, options: list[str],
 def build(release: str = FIRST) -> pathlib.Path:
     """The folder with the two programs, which is made once for each build folder."""
     folder = BIN / ("first-release" if release == FIRST else f"release-{release}")
-    if not all((folder / program).exists() for program in PROGRAMS):
+    folder.mkdir(exist_ok=True)
+    with open(folder / "lock", "w", encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may want them at once
+        if all((folder / program).exists() for program in PROGRAMS):
+            return folder
         sources = folder / "sources"
         sources.mkdir(parents=True, exist_ok=True)
         archive = folder / "sources.tar"
@@ -50,5 +55,6 @@ def build(release: str = FIRST) -> pathlib.Path:
         call("tar", "-xf", archive, "-C", sources)
         # They know neither the warnings of later compilers nor later releases of RocksDB.
         compile_in(folder, sources,
-                   ["-DQUO_TESTS=OFF", "-DCMAKE_C_FLAGS=-w", "-DQUO_OTHER_LIBRARIES=ON"])
+                   ["-DQUO_TESTS=OFF", "-DCMAKE_C_FLAGS=-w", "-DQUO_OTHER_LIBRARIES=ON",
+                    "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0"])
     return folder

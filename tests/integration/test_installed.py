@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-# labels: integration
+# labels: integration plain
 """What `cmake --install` puts beside the programs: pages whose links lead somewhere."""
 import pathlib
 import re

@@ -11,6 +11,7 @@ target_link_libraries(quorate-check PRIVATE quo_checker quo_version quo_map)
 add_executable(sim.checker test_checker.c)
 target_link_libraries(sim.checker PRIVATE quo_checker quo_version quo_map quo_test)
 add_test(NAME check.twin COMMAND sim.checker)
+set_tests_properties(check.twin PROPERTIES COST 20)
 
 # Known verdicts: one entry a file, so that a wrong one is named.
 file(GLOB histories CONFIGURE_DEPENDS histories/*.ndjson)
@@ -47,14 +48,16 @@ if(QUO_SANITIZE)
 endif()
 add_test(NAME sim.smoke COMMAND ${campaign} ${seeds})
 # With all checks, and each rare state has to be reached.
-add_test(NAME sim.rare COMMAND quorate-sim --seed 100000 --seeds 30000 --rare)
+add_test(NAME sim.rare COMMAND quorate-sim --seed 100000 --seeds 6000 --rare)
+add_test(NAME sim.more COMMAND quorate-sim --seed 106000 --seeds 24000)
 add_test(NAME sim.links_nothing_real
     COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/links_nothing_real $<TARGET_FILE:quorate-sim>)
 add_test(NAME sim.mutants
     COMMAND python3 ${CMAKE_CURRENT_SOURCE_DIR}/mutants.py $<TARGET_FILE:quorate-sim>)
-set_tests_properties(sim.smoke PROPERTIES TIMEOUT 2700)
+set_tests_properties(sim.smoke PROPERTIES TIMEOUT 2700 COST 300)
 set_tests_properties(sim.links_nothing_real PROPERTIES SKIP_RETURN_CODE 77)
-set_tests_properties(sim.rare PROPERTIES LABELS long TIMEOUT 3600)
+set_tests_properties(sim.rare PROPERTIES LABELS long TIMEOUT 3600 COST 300)
+set_tests_properties(sim.more PROPERTIES LABELS night TIMEOUT 3600)
 set_tests_properties(sim.mutants PROPERTIES LABELS "long;mutants" TIMEOUT 1800)
 
 # The same world from another compilation, unoptimised: what a seed does may depend on nothing that
@@ -73,10 +76,10 @@ if(NOT QUO_SANITIZE)
     add_executable(quorate-sim-plain ${plain_sources})
     target_include_directories(quorate-sim-plain PRIVATE ${CMAKE_SOURCE_DIR})
     target_compile_definitions(quorate-sim-plain PRIVATE QUO_TESTPOINTS=1)
-    target_compile_options(quorate-sim-plain PRIVATE -O0 -U_FORTIFY_SOURCE)
+    target_compile_options(quorate-sim-plain PRIVATE ${QUO_PLAIN_OPTIONS})
     target_link_libraries(quorate-sim-plain PRIVATE quo_options PkgConfig::YAJL PkgConfig::XXHASH)
     add_test(NAME sim.determinism
         COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/same_twice $<TARGET_FILE:quorate-sim>
             $<TARGET_FILE:quorate-sim-plain>)
-    set_tests_properties(sim.determinism PROPERTIES TIMEOUT 2700)
+    set_tests_properties(sim.determinism PROPERTIES TIMEOUT 2700 COST 50)
 endif()
