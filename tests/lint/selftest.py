@@ -168,6 +168,10 @@ class LayersTest(Planted):
 
 
 class LibrariesTest(Planted):
+    def setUp(self):
+        super().setUp()
+        (self.root / "proxy/change").rename(self.root / "proxy/text")  # where yajl belongs
+
     def test_clean(self):
         self.assert_clean(libraries)
 
