@@ -26,7 +26,7 @@ from systems import ROOT, prepare
 Figures = dict[str, float]
 SHORT_GRACE = "delete_grace_ms = 2000; allow_short_delete_grace = true; collect_every_ms = 2000;\n"
 SPACE_SECONDS = 300  # after the collection
-NODE_MIB = 320  # as deploy/docs/sizing.md says
+NODE_MIB = 512  # as deploy/docs/sizing.md says
 
 
 def wait_for_rest(site: Site) -> None:

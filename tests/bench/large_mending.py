@@ -3,6 +3,7 @@ import shutil
 import statistics
 import time
 import typing
+import urllib.parse
 
 import generators
 from goals import Goal
@@ -108,7 +109,8 @@ def long_outage(site: Site, node: Process, count: int) -> dict[str, float]:
 
 def request(number: int, is_write: bool) -> bytes:
     value = text()[:value_bytes(number)] if is_write else ""
-    return (f"{'PUT' if is_write else 'GET'} /v1/kv/default/{key(number)} HTTP/1.1\r\nHost: x\r\n"
+    path = urllib.parse.quote(key(number), safe="")
+    return (f"{'PUT' if is_write else 'GET'} /v1/kv/default/{path} HTTP/1.1\r\nHost: x\r\n"
             f"Content-Length: {len(value)}\r\n\r\n{value}").encode()
 
 
