@@ -169,7 +169,7 @@ quo_pure_layer(quo_session proxy/session DEPENDS quo_version quo_text PkgConfig:
 quo_pure_layer(quo_coordinator proxy/coordinator FOLDERS rmw DEPENDS quo_rpc)
 quo_pure_layer(quo_collection_rules proxy/collections/rules DEPENDS quo_map quo_version)
 quo_pure_layer(quo_change proxy/change DEPENDS quo_coordinator quo_text)
-quo_pure_layer(quo_service proxy/service FOLDERS audit forward intents nodes repair scan wait DEPENDS quo_change quo_collection_rules)
+quo_pure_layer(quo_service proxy/service FOLDERS audit forward intents nodes repair scan snapshots wait DEPENDS quo_change quo_collection_rules)
 quo_pure_layer(quo_collections proxy/collections DEPENDS quo_service)
 quo_pure_layer(quo_listing proxy/listing DEPENDS quo_collections)
 quo_pure_layer(quo_atomic proxy/atomic DEPENDS quo_service)
@@ -188,6 +188,7 @@ quo_layer(quo_http_listings proxy/http/listings DEPENDS quo_http_server quo_list
 quo_layer(quo_http_collections proxy/http/collections DEPENDS quo_http_server quo_collections)
 quo_layer(quo_http_batches proxy/http/batches DEPENDS quo_http_keys quo_atomic)
 quo_layer(quo_http_sessions proxy/http/sessions DEPENDS quo_http_server)
+quo_layer(quo_http_snapshots proxy/http/snapshots DEPENDS quo_http_server)
 quo_layer(quo_http_cluster proxy/http/cluster DEPENDS quo_http_server)
 quo_layer(quo_http_pages proxy/http/pages DEPENDS quo_http_server)
 # Their bytes are part of the object, by way of the assembler.
@@ -195,7 +196,7 @@ file(GLOB page_parts CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/proxy/http/pages/brow
 set_source_files_properties(${CMAKE_SOURCE_DIR}/proxy/http/pages/files.c PROPERTIES
     OBJECT_DEPENDS "${page_parts};${CMAKE_SOURCE_DIR}/api/http/openapi.yaml" COMPILE_OPTIONS -fno-lto)
 quo_layer(quo_http proxy/http DEPENDS quo_http_listings quo_http_collections quo_http_batches quo_http_sessions
-    quo_http_cluster quo_http_pages)
+    quo_http_snapshots quo_http_cluster quo_http_pages)
 quo_layer(quo_proxy proxy FOLDERS program DEPENDS quo_http quo_proposers quo_access_file quo_etcd)
 quo_program(quorate-proxy proxy/main.c quo_proxy)
 

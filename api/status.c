@@ -43,6 +43,8 @@ const char *quo_status_name(enum quo_status status)
         return "ring-full";
     case QUO_HISTORY_LOST:
         return "history-lost";
+    case QUO_GONE:
+        return "gone";
     case QUO_NOT_FOUND:
         return "not-found";
     case QUO_WOULD_BLOCK:

@@ -18,7 +18,6 @@
 #include "proxy/program/workers.h"
 #include "quorate/exposure.h"
 #include "quorate/log.h"
-#include "quorate/notify.h"
 #include "quorate/program.h"
 #include "quorate/tls.h"
 

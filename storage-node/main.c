@@ -14,7 +14,6 @@
 #include "quorate/log.h"
 #include "quorate/map_keeper.h"
 #include "quorate/net.h"
-#include "quorate/notify.h"
 #include "quorate/program.h"
 #include "storage-node/admin/admin.h"
 #include "storage-node/background/background.h"

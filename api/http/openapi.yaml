@@ -139,6 +139,14 @@ info:
     Reads say in `Quorate-Ttl` how many seconds are left. The clocks of proxies and replicas determine the
     moment, so two proxies may disagree shortly before or after it.
 
+    ## Snapshots
+
+    `POST /v1/snapshots` keeps all data as of one moment. With `?snapshot=ID` any read of a key, listing,
+    counter, timeline or set shows that moment, through any proxy. A snapshot has every write that was
+    acknowledged at `quorum` or above before the request, none that began after the answer, and each
+    atomic batch wholly or not at all. A write that was under way may be in it although it failed later.
+    A snapshot ends with DELETE, five minutes after its last use, or after a day; reads then get 410.
+
     ## Outcomes
 
     Every failed write says whether it took effect: `not-applied` (it did not and never will), `applied`,
@@ -178,7 +186,8 @@ info:
     prefix (for timelines, sets and counters: names with that prefix); `watch` for `/metrics` and
     `/v1/cluster`; `operate` for changes of the cluster. The right to write includes the right to read. A
     listing needs a `prefix` that the right covers. Each line of a batch is checked like a request of its
-    own. `/v1/namespaces` shows the namespaces that the identity may read. `/`, `/livez`, `/readyz`,
+    own; a `check` needs `write`. Any right to read allows taking and ending snapshots.
+    `/v1/namespaces` shows the namespaces that the identity may read. `/`, `/livez`, `/readyz`,
     `/openapi.yaml`, `/problems`, `/rels` and OPTIONS need no identity.
 
     Without the necessary right the answer is 401 (`unauthenticated`) or 403 (`forbidden`);
@@ -268,6 +277,7 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The value, as a read at the requested level shows it.
@@ -293,6 +303,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/KeyNotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
@@ -312,6 +323,7 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: There is a value; Content-Length says how many bytes it has.
@@ -332,6 +344,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/KeyNotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
@@ -516,6 +529,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/SessionToken'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: A page.
@@ -544,6 +558,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooManyInFlight'}
@@ -573,6 +588,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/SessionToken'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The headers that GET would answer.
@@ -591,6 +607,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooManyInFlight'}
@@ -802,6 +819,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/SessionToken'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: A page.
@@ -823,6 +841,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooManyInFlight'}
@@ -848,6 +867,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/SessionToken'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The headers that GET would answer.
@@ -866,6 +886,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooManyInFlight'}
@@ -911,6 +932,7 @@ paths:
           required: false
           description: Entries older than this one, an id or the cursor of a page.
           schema: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: |
@@ -934,6 +956,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
@@ -963,6 +986,7 @@ paths:
           required: false
           description: Entries older than this one, an id or the cursor of a page.
           schema: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The headers that GET would answer.
@@ -981,6 +1005,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
@@ -1087,6 +1112,7 @@ paths:
         - $ref: '#/components/parameters/Within'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The entry.
@@ -1112,6 +1138,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/KeyNotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
@@ -1133,6 +1160,7 @@ paths:
         - $ref: '#/components/parameters/Within'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The entry.
@@ -1153,6 +1181,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/KeyNotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
@@ -1224,6 +1253,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/SessionToken'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: A page.
@@ -1245,6 +1275,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooManyInFlight'}
@@ -1270,6 +1301,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/SessionToken'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The headers that GET would answer.
@@ -1288,6 +1320,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooManyInFlight'}
@@ -1330,6 +1363,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: |
@@ -1353,6 +1387,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
@@ -1370,6 +1405,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The headers that GET would answer.
@@ -1388,6 +1424,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
@@ -1557,6 +1594,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The element is in the set; otherwise the answer is 404.
@@ -1577,6 +1615,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/KeyNotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
@@ -1594,6 +1633,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The element is in the set; otherwise the answer is 404.
@@ -1611,6 +1651,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/KeyNotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
@@ -1654,6 +1695,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/SessionToken'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: A page.
@@ -1675,6 +1717,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooManyInFlight'}
@@ -1700,6 +1743,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Consistency'
         - $ref: '#/components/parameters/SessionToken'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The headers that GET would answer.
@@ -1718,6 +1762,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/NotFound'}
         '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooManyInFlight'}
@@ -1850,6 +1895,7 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: The counter. In kind `crdt` the ETag depends only on the number.
@@ -1871,6 +1917,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/KeyNotFound'}
         '409': {$ref: '#/components/responses/CounterConflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
@@ -1890,6 +1937,7 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IfNoneMatch'
         - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
           description: There is a counter.
@@ -1908,6 +1956,7 @@ paths:
         '403': {$ref: '#/components/responses/Forbidden'}
         '404': {$ref: '#/components/responses/KeyNotFound'}
         '409': {$ref: '#/components/responses/CounterConflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
         '412': {$ref: '#/components/responses/PreconditionFailed'}
         '413': {$ref: '#/components/responses/TooLarge'}
         '414': {$ref: '#/components/responses/KeyTooLong'}
@@ -1944,7 +1993,9 @@ paths:
         (`put`, `delete`, `patch`, `add`), all of them take effect or none: a condition or bound that does
         not hold is answered with 412, and the member `line` says whose. Such a batch needs an
         Idempotency-Key, by which it takes effect once, however often and through whichever proxy it is
-        sent. If they are all `get`, they show the keys as of one moment.
+        sent. A `check` line has only a condition, `if-match` or `if-none-match`: it guards the other lines,
+        and leaves the value, ETag and expiry of its key as they are. If the lines are all `get`, they show
+        the keys as of one moment.
 
         A batch has at most 8 MiB and 10,000 lines, a line 2 MiB. A larger batch is refused before any line
         is begun (413). Lines end with LF or CR LF; the last one needs no line end, and blank lines are
@@ -2012,6 +2063,98 @@ paths:
     options:
       tags: [data]
       operationId: optionsBatch
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
+  /v1/snapshots:
+    parameters:
+      - $ref: '#/components/parameters/RequestId'
+    post:
+      tags: [data]
+      operationId: takeSnapshot
+      summary: Take a snapshot
+      description: |
+        Keeps all data as of one moment between this request and its answer. Any read can then name the
+        snapshot, through any proxy. The nodes pause their writes for about one round trip.
+      parameters:
+        - $ref: '#/components/parameters/SnapshotTimeout'
+        - name: namespaces
+          in: query
+          required: false
+          description: |
+            The namespaces that must be readable in it, with commas between them; by default all that the
+            identity may read. This matters only while one with few replicas lacks its quorum.
+          schema: {type: string}
+          example: bank
+      responses:
+        '201':
+          description: The snapshot, which a DELETE of the path in Location ends.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+            Location: {$ref: '#/components/headers/SnapshotLocation'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Snapshot'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/SnapshotRefused'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooManySnapshots'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    options:
+      tags: [data]
+      operationId: optionsSnapshots
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
+  /v1/snapshots/{id}:
+    parameters:
+      - $ref: '#/components/parameters/RequestId'
+      - name: id
+        in: path
+        required: true
+        description: The id of the snapshot.
+        schema: {type: string, pattern: '^[0-9a-f]{32}$'}
+    delete:
+      tags: [data]
+      operationId: endSnapshot
+      summary: End a snapshot
+      description: The nodes release the old data that it kept. A node that cannot be reached does so later.
+      parameters:
+        - $ref: '#/components/parameters/SnapshotTimeout'
+      responses:
+        '204':
+          description: The snapshot has ended, now or before.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooManyInFlight'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    options:
+      tags: [data]
+      operationId: optionsSnapshot
       summary: Which methods there are
       description: The answer has no body; Allow lists the methods of this path.
       responses:
@@ -2397,6 +2540,60 @@ paths:
     options:
       tags: [operation]
       operationId: optionsDebt
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
+  /v1/cluster/snapshots:
+    parameters:
+      - $ref: '#/components/parameters/RequestId'
+      - $ref: '#/components/parameters/SnapshotTimeout'
+    get:
+      tags: [operation]
+      operationId: listSnapshots
+      summary: The snapshots that the nodes keep
+      description: The oldest comes first. Nodes that do not answer are left out.
+      responses:
+        '200':
+          description: All of them.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [snapshots]
+                additionalProperties: false
+                properties:
+                  snapshots: {type: array, items: {$ref: '#/components/schemas/Snapshot'}}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '429': {$ref: '#/components/responses/TooManyInFlight'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    head:
+      tags: [operation]
+      operationId: headSnapshots
+      summary: What GET would answer, without the body
+      description: Answers with the status and the headers that GET would, and without a body.
+      responses:
+        '200': {$ref: '#/components/responses/HeadersOfGet'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '429': {$ref: '#/components/responses/TooManyInFlight'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    options:
+      tags: [operation]
+      operationId: optionsKeptSnapshots
       summary: Which methods there are
       description: The answer has no body; Allow lists the methods of this path.
       responses:
@@ -3015,6 +3212,21 @@ components:
         requested level. A listing is then sorted by key.
       schema: {type: string, pattern: '^[0-9]+(ms|s|m)$'}
       example: 50s
+    Snapshot:
+      name: snapshot
+      in: query
+      required: false
+      description: |
+        Read as of the moment of this snapshot, from `POST /v1/snapshots`. Such a read can have a `timeout`,
+        but no level, numbers, `else` or `wait`.
+      schema: {type: string, pattern: '^[0-9a-f]{32}$'}
+    SnapshotTimeout:
+      name: timeout
+      in: query
+      required: false
+      description: How long the nodes may take; 5 s by default.
+      schema: {type: string, pattern: '^[0-9]+(ms|s)?$'}
+      example: 2s
     Else:
       name: else
       in: query
@@ -3168,6 +3380,9 @@ components:
       example: return=representation
 
   headers:
+    SnapshotLocation:
+      description: The path of the snapshot.
+      schema: {type: string, pattern: '^/v1/snapshots/[0-9a-f]{32}$'}
     PlanLocation:
       description: The path of the plan.
       schema: {type: string}
@@ -3209,6 +3424,7 @@ components:
         | `superseded` | of a write outside consensus: a replica that acknowledged it holds something newer already, so that no read may ever show it; absent otherwise |
         | `bound` | level `bounded`: milliseconds before the request came at which the value read was provably not behind |
         | `repaired` | a read had to write back what a quorum did not hold |
+        | `snapshot` | the id of the snapshot that was read; absent otherwise |
         | `epoch` | of the cluster map's entry for the partition |
         | `replicas` | the names of the nodes that answered |
         | `zones` | the zones that these nodes are in, each once; absent when nodes have no zones |
@@ -3424,7 +3640,7 @@ components:
       properties:
         op:
           type: string
-          enum: [get, put, delete, patch, add, append, add-elements, remove-elements]
+          enum: [get, put, delete, check, patch, add, append, add-elements, remove-elements]
         ns: {type: string}
         key: {type: string, description: 'The key itself, not percent-encoded.'}
         key-base64:
@@ -3495,6 +3711,20 @@ components:
               description: How many of the failed ones may have taken effect.
               type: integer
               minimum: 0
+    Snapshot:
+      type: object
+      required: [id, time, expires]
+      additionalProperties: false
+      properties:
+        id: {type: string, pattern: '^[0-9a-f]{32}$'}
+        time:
+          description: Its moment, by the clock of the proxy that took it. Values expire in it by this time.
+          type: string
+          format: date-time
+        expires:
+          description: When it ends unless it is read before; each read gives it five minutes more.
+          type: string
+          format: date-time
     Namespaces:
       type: object
       required: [namespaces]
@@ -4122,6 +4352,7 @@ components:
             - /problems/not-a-counter
             - /problems/operation-fenced
             - /problems/history-lost
+            - /problems/snapshot-gone
             - /problems/precondition-failed
             - /problems/counter-bound
             - /problems/value-too-large
@@ -4134,6 +4365,7 @@ components:
             - /problems/idempotency-key-reused
             - /problems/idempotency-key-required
             - /problems/too-many-idempotency-keys
+            - /problems/too-many-snapshots
             - /problems/rate-exceeded
             - /problems/too-many-in-flight
             - /problems/headers-too-large
@@ -4459,8 +4691,8 @@ components:
     AtomicConflict:
       description: |
         A key is not of kind `cas` (`kind-mismatch`), a value is no counter (`not-a-counter`), the operation
-        was resolved or given up before it took effect (`operation-fenced`), it is unknown whether it took
-        effect before (`history-lost`), or a node or proxy is of a release that knows no atomic batches
+        was resolved before it took effect (`operation-fenced`), it is unknown whether it took effect
+        before (`history-lost`), or a node or proxy is of a release that knows no atomic batches
         (`release-too-old`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
@@ -4468,6 +4700,43 @@ components:
         Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}
         Operation-Id: {$ref: '#/components/headers/Operation-Id'}
         Idempotent-Replayed: {$ref: '#/components/headers/Idempotent-Replayed'}
+        Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+        Vary: {$ref: '#/components/headers/Vary'}
+      content:
+        application/problem+json:
+          schema: {$ref: '#/components/schemas/Problem'}
+    SnapshotRefused:
+      description: |
+        Too many nodes are of a release that knows no snapshots (`release-too-old`).
+      headers:
+        Request-Id: {$ref: '#/components/headers/Request-Id'}
+        Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+        Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+        Vary: {$ref: '#/components/headers/Vary'}
+      content:
+        application/problem+json:
+          schema: {$ref: '#/components/schemas/Problem'}
+    SnapshotGone:
+      description: |
+        The snapshot has ended, or lacks this namespace (`snapshot-gone`). Take another one, and read
+        everything again.
+      headers:
+        Request-Id: {$ref: '#/components/headers/Request-Id'}
+        Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+        Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}
+        Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+        Vary: {$ref: '#/components/headers/Vary'}
+      content:
+        application/problem+json:
+          schema: {$ref: '#/components/schemas/Problem'}
+    TooManySnapshots:
+      description: |
+        A node keeps 16 snapshots already (`too-many-snapshots`), the connection has too many operations
+        under way (`too-many-in-flight`), or the identity is above its rate (`rate-exceeded`).
+      headers:
+        Request-Id: {$ref: '#/components/headers/Request-Id'}
+        Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+        Retry-After: {$ref: '#/components/headers/Retry-After'}
         Cache-Control: {$ref: '#/components/headers/Cache-Control'}
         Vary: {$ref: '#/components/headers/Vary'}
       content:

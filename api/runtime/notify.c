@@ -1,4 +1,4 @@
-#include "quorate/notify.h"
+#include "quorate/program.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -333,6 +333,7 @@ enum quo_status quo_ring_append(const struct quo_ring_past *past,
     struct append a = start_append(past, entry->at, added, retention_s);
     struct quo_ring_past made = {.hist_from = past->hist_from, .keyed_from = past->keyed_from};
     struct quo_version complete_from = past->keyed_from;
+    const bool is_cutoff = quo_opid_equal(&entry->opid, &QUO_OPID_CUTOFF);
     uint8_t *end = out;
 
     if (!quo_version_is_none(past->noted))
@@ -343,6 +344,10 @@ enum quo_status quo_ring_append(const struct quo_ring_past *past,
         const struct quo_version at = quo_version_decode(old + AT_VERSION);
         const enum class class = class_of(old);
         QUO_REQUIRE(quo_version_compare(entry->at, at) > 0);
+        if (is_cutoff && memcmp(old + AT_OPID, added + AT_OPID, sizeof entry->opid) == 0) {
+            a.lasting--;
+            continue;
+        }
         const bool is_forgotten = leave_out(&a, class, old);
         if (!is_forgotten && !is_noted(past, class, at)) {
             memcpy(end, old, QUO_RING_ENTRY_SIZE);

@@ -1,6 +1,8 @@
 """quorate backup and quorate export: what the cluster holds, as files or as lines."""
 import argparse
+import contextlib
 import email.utils
+import math
 import os
 import secrets
 import stat
@@ -11,11 +13,12 @@ from typing import Any, Dict, Iterable, Iterator, List, Optional
 
 from archive import NewArchive, pack
 from client import Client, Failure, Misuse, Refused, urls_of
-from connections import Connections
+from connections import Connections, SnapshotLost
 from progress import Progress, amount
 from ranges import Piece
 from records import Reader, in_pieces, moment, now
 
+ATTEMPTS = 5  # at a backup whose snapshot is lost
 # What a namespace is to have again, with what holds if a map says nothing of it.
 SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1000,
                             "max_stale_ms": None, "read_else": None, "read_within_ms": None,
@@ -27,19 +30,26 @@ SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "backup", help="back up the cluster into a directory",
-        description="Copies all namespaces while the cluster serves. Needs the right to read them "
-                    "all. Exit status: 0 if the backup is complete, else 1.")
+        description="Copies all namespaces as of one moment, while the cluster serves. Needs the "
+                    "right to read them all. Exit status: 0 if the backup is complete, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY", help="a new or empty directory")
     add_choice(parser)
+    add_no_snapshot(parser)
     parser.set_defaults(run=run_backup)
     parser = subparsers.add_parser(
         "export", help="print a namespace as lines of JSON",
-        description="Prints what a namespace holds as lines that POST /v1/batch and quorate import "
-                    "take.")
+        description="Prints what a namespace holds at one moment, as lines that POST /v1/batch and "
+                    "quorate import take.")
     parser.add_argument("namespace", metavar="NAMESPACE")
     parser.add_argument("--unsorted", action="store_true",
                         help="do not sort the keys, which is several times as fast")
+    add_no_snapshot(parser)
     parser.set_defaults(run=run_export)
+
+
+def add_no_snapshot(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("--no-snapshot", action="store_true",
+                        help="read each key at its own moment, which outlasts restarts of nodes")
 
 
 def add_choice(parser: argparse.ArgumentParser) -> None:
@@ -114,7 +124,57 @@ def counted(pieces: Iterable[Piece], progress: Progress) -> Iterator[bytes]:
         yield piece.data
 
 
+@contextlib.contextmanager
+def one_moment(connections: Connections, args: argparse.Namespace, names: Optional[List[str]]) \
+        -> Iterator[Optional[str]]:
+    """Gives the id of a snapshot, and ends it afterwards; None if there is to be none."""
+    path = "/v1/snapshots" + (f"?namespaces={','.join(names)}" if names else "")
+    try:
+        snapshot = None if args.no_snapshot else \
+            connections.call(lambda one: one.send("POST", path))["id"]
+    except Refused as refused:
+        if refused.kind not in ("not-found", "release-too-old"):
+            raise
+        snapshot = None
+        print(f"quorate: warning: {'the proxy' if refused.status == 404 else 'some nodes'} of an "
+              "earlier release cannot take a snapshot, so this copy is not of one moment",
+              file=sys.stderr)
+    connections.snapshot_since = time.monotonic() if snapshot else None
+    try:
+        yield snapshot
+    finally:
+        # Otherwise it ends by itself, some minutes later.
+        for client in connections.clients if snapshot else []:
+            with contextlib.suppress(Failure):
+                client.open("DELETE", f"/v1/snapshots/{snapshot}?timeout=1s").read()
+                break
+
+
 def run_backup(client: Client, args: argparse.Namespace) -> int:
+    for attempt in range(1, ATTEMPTS + 1):
+        try:
+            return make_backup(client, args)
+        except SnapshotLost as lost:
+            print(f"quorate: attempt {attempt} of {ATTEMPTS} has lost its snapshot: {lost}",
+                  file=sys.stderr)
+    raise Failure("no snapshot lasted until the backup was complete\n  What to do: try again when "
+                  "the nodes are stable, or do without one moment with --no-snapshot.")
+
+
+def copy_namespace(reader: Reader, namespace: Dict[str, Any], archive: NewArchive,
+                   progress: Progress) -> Dict[str, Any]:
+    """Returns its entry in the manifest."""
+    progress.begin(namespace["name"])
+    before = progress.lines
+    pieces = chain(reader.keys(progress.reach, pack), in_pieces(reader.collections(), pack))
+    archive.part(namespace["name"]).write(counted(pieces, progress))
+    return {"name": namespace["name"], "kind": namespace["kind"],
+            "settings": {name: namespace[name] for name, usual in SETTINGS.items()
+                         if namespace.get(name, usual) != usual},
+            "largest_value": reader.largest, "lines": progress.lines - before, **reader.counts}
+
+
+def make_backup(client: Client, args: argparse.Namespace) -> int:
     with connect(client, args) as connections, NewArchive(args.directory) as archive, \
             Progress() as progress:
         if not args.namespace:
@@ -123,23 +183,18 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
         namespaces = choose(connections.call(lambda one: one.get("/v1/namespaces"))["namespaces"],
                             args.namespace, "the cluster")
         start = now()
-        entries = []
-        for namespace in namespaces:
-            progress.begin(namespace["name"])
-            reader, before = Reader(connections, namespace), progress.lines
-            pieces = chain(reader.keys(progress.reach, pack), in_pieces(reader.collections(), pack))
-            archive.part(namespace["name"]).write(counted(pieces, progress))
-            entries.append({"name": namespace["name"], "kind": namespace["kind"],
-                            "settings": {name: namespace[name] for name, usual in SETTINGS.items()
-                                         if namespace.get(name, usual) != usual},
-                            "largest_value": reader.largest, "lines": progress.lines - before,
-                            **reader.counts})
+        with one_moment(connections, args, args.namespace) as snapshot:
+            entries = [copy_namespace(Reader(connections, one, snapshot), one, archive, progress)
+                       for one in namespaces]
         archive.finish({"id": secrets.token_hex(8), "contains_writes_before": moment(start),
-                        "ended": moment(now()), "namespaces": entries})
+                        "one_moment": bool(snapshot), "ended": moment(now()),
+                        "namespaces": entries})
     print(f"{args.directory}: {tell(entries)}: {amount(progress.size)} as lines of JSON, in "
           f"{progress.seconds():.1f} s")
     print(f"It has every strong write that was completed before {moment(start)}, by the clock of "
           "this machine.")
+    print("All of it is of one moment." if snapshot else
+          "It is not of one moment: it may have only a part of an atomic batch.")
     return 0
 
 
@@ -160,9 +215,19 @@ def run_export(client: Client, args: argparse.Namespace) -> int:
         namespaces = connections.call(lambda one: one.get("/v1/namespaces"))["namespaces"]
         namespace, = choose(namespaces, [args.namespace], "the cluster")
         progress.begin(args.namespace)
-        reader = Reader(connections, namespace)
-        keys = reader.keys(progress.reach) if args.unsorted else in_pieces(reader.sorted_keys())
+        with one_moment(connections, args, [args.namespace]) as snapshot:
+            if snapshot:  # what is printed cannot be taken back, so waiting is always better
+                connections.snapshot_since = -math.inf
+            print_lines(Reader(connections, namespace, snapshot), args.unsorted, progress)
+    return 0
+
+
+def print_lines(reader: Reader, is_unsorted: bool, progress: Progress) -> None:
+    try:
+        keys = reader.keys(progress.reach) if is_unsorted else in_pieces(reader.sorted_keys())
         for lines in counted(chain(keys, in_pieces(reader.collections())), progress):
             sys.stdout.buffer.write(lines)
-        sys.stdout.buffer.flush()
-    return 0
+    except SnapshotLost as lost:
+        raise Failure(f"the export is incomplete, because it has lost its snapshot: {lost}\n  What "
+                      "to do: run it again, or do without one moment with --no-snapshot.") from None
+    sys.stdout.buffer.flush()

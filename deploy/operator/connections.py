@@ -10,20 +10,27 @@ import time
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Callable, List, Optional, TypeVar
 
-from client import Client, Failure, Misuse, NoProxy, Refused
+from client import Client, Failure, Misuse, NoProxy, Refused, printable
 
 PATIENCE = 60.0
 # What may be answered otherwise a moment later.
 PASSING = {429, 500, 503, 504}
+SNAPSHOT_PATIENCE_MIN = 2.0
 T = TypeVar("T")
 
 
+class SnapshotLost(Failure):
+    """The snapshot has ended, or one of its nodes does not answer."""
+
+
 class Connections:
-    """`clients`: one for each proxy. `patience`: for how many seconds a request is tried."""
+    """`clients`: one for each proxy. `patience`: for how many seconds a request is tried.
+    `snapshot_since`: since when all requests read from a snapshot, by time.monotonic()."""
 
     def __init__(self, clients: List[Client], count: int = 8, patience: float = PATIENCE) -> None:
         self.clients, self.patience = clients, patience
         self.count = count
+        self.snapshot_since: Optional[float] = None
         self._number = itertools.count()
         self._own = threading.local()
         self._pool = ThreadPoolExecutor(count)
@@ -47,7 +54,8 @@ class Connections:
 
     def call(self, step: Callable[[Client], T]) -> T:
         """Runs a step, which has to be one that can be done twice."""
-        end = time.monotonic() + self.patience
+        start = time.monotonic()
+        end = start + self.patience
         pause = 0.05
         while True:
             try:
@@ -55,7 +63,7 @@ class Connections:
             except (Misuse, NoProxy):
                 raise
             except Refused as refused:
-                if refused.status not in PASSING or time.monotonic() > end:
+                if not self._may_pass(refused, start) or time.monotonic() > end:
                     raise
             except Failure:
                 if time.monotonic() > end:
@@ -67,6 +75,17 @@ class Connections:
             if self._stopped.wait(pause):
                 raise Failure("given up")
             pause = min(2 * pause, 2.0)
+
+    def _may_pass(self, refused: Refused, start: float) -> bool:
+        """A node of a snapshot is waited for as long as it would take to read everything again."""
+        if self.snapshot_since is None:
+            return refused.status in PASSING
+        patience = min(max(start - self.snapshot_since, SNAPSHOT_PATIENCE_MIN), self.patience)
+        if refused.status == 410 or refused.kind in ("quorum-unavailable", "timeout") and \
+                time.monotonic() - start > patience:
+            raise SnapshotLost(printable(refused.problem["detail"]))
+        # A proxy of an earlier release does not know the parameter, but the next one may.
+        return refused.status in PASSING or refused.kind == "bad-query"
 
     def _client(self) -> Client:
         if not hasattr(self._own, "client"):

@@ -20,7 +20,6 @@ from client import Client, Failure, Refused
 from connections import Connections
 from ranges import Piece, Source, read_ranges
 
-ASK = "level=quorum&timeout=20s"
 PAGE_BYTES = 4 << 20
 PAGE_VALUE = 64 << 10  # a page shows no longer ones
 # Nodes look into all partitions for each page in the order of keys. Values longer than this would
@@ -67,10 +66,12 @@ def in_pieces(lines: Iterable[bytes], pack: Callable[[bytes], bytes] = bytes) ->
 
 
 class Reader:
-    """Reads one namespace. `counts` says of what there was how much, `largest` how many bytes the
-    longest value had."""
+    """Reads one namespace, from a snapshot if one is given. `counts` says of what there was how
+    much, `largest` how many bytes the longest value had."""
 
-    def __init__(self, connections: Connections, namespace: Dict[str, Any]) -> None:
+    def __init__(self, connections: Connections, namespace: Dict[str, Any],
+                 snapshot: Optional[str] = None) -> None:
+        self._ask = (f"snapshot={snapshot}" if snapshot else "level=quorum") + "&timeout=20s"
         self.connections, self.name = connections, str(namespace["name"])
         self.is_crdt = namespace["kind"] == "crdt"
         self.partitions = namespace.get("partitions")  # which earlier releases cannot list by
@@ -85,7 +86,7 @@ class Reader:
             -> Iterator[Piece]:
         """In the cheapest order that the proxy has. `reach` is told what share is done, if that is
         known."""
-        source = Source(f"/v1/kv/{self.name}?{ASK}", self._long_key, pack)
+        source = Source(f"/v1/kv/{self.name}?{self._ask}", self._long_key, pack)
         for piece in read_ranges(self.connections, source, self.partitions, reach) \
                 if self.partitions else in_pieces(self.sorted_keys(), pack):
             self.counts["keys"] += piece.lines
@@ -116,7 +117,7 @@ class Reader:
 
         def ask(place: Optional[str]) -> "Future[Page]":
             where = f"&{next_name}={place}" if place else ""
-            target = f"{path}?{ASK}&{query.format(limit=limit, values=values)}{where}"
+            target = f"{path}?{self._ask}&{query.format(limit=limit, values=values)}{where}"
             return self.connections.submit(lambda client: client.get(target))
 
         def follow(coming: Optional["Future[Page]"]) -> Iterator[Page]:
@@ -197,7 +198,7 @@ class Reader:
         """Likewise, of one that the page does not show. None: it is gone."""
         start = now()
         try:
-            answer = client.open("GET", f"{path}?{ASK}")
+            answer = client.open("GET", f"{path}?{self._ask}")
         except Refused as refused:
             if refused.kind == "key-not-found":
                 return None
@@ -283,7 +284,7 @@ class Reader:
 
     def _counter(self, name: str) -> "Future[Optional[bytes]]":
         def step(client: Client) -> Optional[bytes]:
-            answer = client.get(f"/v1/counters/{self.name}/{name}?{ASK}&numbers=text")
+            answer = client.get(f"/v1/counters/{self.name}/{name}?{self._ask}&numbers=text")
             return self._line("add", urllib.parse.unquote_to_bytes(name),
                               {"by": int(answer["value"]),
                                "idempotency-key": f"{self._run}-{short_hash(name)}"})

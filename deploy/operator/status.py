@@ -1,9 +1,10 @@
 """quorate status: whether the cluster is well, and each of its nodes."""
 import argparse
+import contextlib
 import json
 from typing import Any, Dict, List
 
-from client import Client, printable
+from client import Client, Refused, printable
 
 
 def register(subparsers) -> None:
@@ -24,6 +25,10 @@ def run(client: Client, args: argparse.Namespace) -> int:
         if cluster["plan"]:
             plan = client.get(cluster["plan"])
             print(printable(plan["summary"]) if "summary" in plan else describe_plan(plan, True))
+        with contextlib.suppress(Refused):  # by an older proxy, or because no node answers
+            for one in client.get("/v1/cluster/snapshots?timeout=300ms")["snapshots"]:
+                print(printable(f"snapshot {one['id']} of {one['time']}, kept until "
+                                f"{one['expires']} unless it is used"))
     return 0 if cluster["well"] else 1
 
 

@@ -53,6 +53,11 @@ static inline void quo_opid_make_atomic(struct quo_opid *opid)
     quo_put_u32(opid->bytes, QUO_OPID_ATOMIC);
 }
 
+/* The id of a ring's cutoff: no write of several keys is decided at this key if it relies on an
+ * intent older than that entry. It stays like the fence of an unkeyed operation, or until the next
+ * cutoff replaces it. */
+#define QUO_OPID_CUTOFF ((struct quo_opid){{0x7f, 0xff}})
+
 /* How an operation was decided. Stored: values never change their meaning. */
 enum quo_change_code {
     QUO_CHANGE_DONE = 0,          /* it took effect */
@@ -68,6 +73,7 @@ enum quo_change_code {
     QUO_CHANGE_RING_FULL = 65,    /* too many operations with a key in the retention time */
     QUO_CHANGE_HISTORY_LOST = 66, /* whether the key was used before cannot be told any more */
     QUO_CHANGE_NO_MEMORY = 67,
+    QUO_CHANGE_CUT_OFF = 68, /* a write of several keys has to set its intents again */
 };
 
 struct quo_ring_entry {

@@ -68,14 +68,18 @@ struct quo_range_filter {
     const struct quo_range_gap *gaps;
 };
 
+/* What DATA held at one moment. */
+struct quo_store_snapshot;
+
 /* Many entries at once, in key order, off the loop: what a load is for one. Owned by the caller,
  * who keeps it and what `lo` and `hi` point to until `done`. The entries are those of one moment
  * between the call and `done`. */
 struct quo_range {
     /* family, done and context are the caller's. status: QUO_OK, also when there are none;
      * QUO_IO_ERROR, QUO_CORRUPT or QUO_NO_MEMORY; QUO_BUSY: it was abandoned, or took more than its
-     * budget and may succeed later. */
+     * budget and may succeed later; QUO_GONE: the engine had to give the snapshot up. */
     struct quo_load load;
+    struct quo_store_snapshot *snapshot; /* not NULL: the entries are those of its moment */
     /* The caller sets it at any time when nobody waits for the entries any more. The engine may
      * then stop early. */
     _Atomic bool is_abandoned;
@@ -183,6 +187,10 @@ struct quo_store_ops {
     void (*range)(struct quo_store *s, struct quo_range *range);
     /* Frees what a range holds; an empty one is fine. */
     void (*range_release)(struct quo_store *s, struct quo_range *range);
+    /* Keeps what DATA shows now, for ranges. Requires that no commit is under way. Returns NULL
+     * when out of memory. Free it before the store is closed, when no range reads it. */
+    struct quo_store_snapshot *(*snapshot_new)(struct quo_store *s);
+    void (*snapshot_free)(struct quo_store *s, struct quo_store_snapshot *snapshot);
 
     /* Returns NULL when out of memory. Destroy with batch_free when not in a commit. */
     struct quo_batch *(*batch_new)(struct quo_store *s);

@@ -132,6 +132,7 @@ static void look_at_keys(struct reading *r)
         struct quo_atomic_line *line = &r->lines.list[i];
         quo_ticket ticket;
 
+        line->request.shows_intent = true;
         line->request.consistency.timeout_ms = quo_job_left_ms(&r->job);
         r->reads[i] = (struct read){r, i};
         const enum quo_status status =

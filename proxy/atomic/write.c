@@ -5,12 +5,15 @@
 #include <stdlib.h>
 
 #include "proxy/atomic/lines.h"
+#include "proxy/change/intent.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
 /* For steps that nobody waits for. */
 #define TIDY_TIMEOUT_MS QUO_TIMEOUT_DEFAULT_MS
+/* Of one request. Each further one has met a cutoff, since the last took too long. */
+#define ATTEMPTS_MAX 8u
 
 struct several;
 
@@ -28,6 +31,8 @@ struct several {
     struct quo_atomic course;
     struct quo_opid opid, attempt;
     uint64_t digest;
+    uint32_t attempts;
+    uint64_t above; /* hlc of the last cutoff that was met */
     struct quo_atomic_lines lines;
     uint8_t order[QUO_ATOMIC_MAX]; /* lines, by their keys */
     struct step steps[QUO_ATOMIC_MAX];
@@ -87,6 +92,13 @@ static uint8_t refused_line(struct several *s, const struct quo_atomic_effect *e
     return line;
 }
 
+/* The operation is looked up at the key that decides. */
+static void hide_operation(struct quo_response *response)
+{
+    response->is_consensus = false;
+    response->opid = (struct quo_opid){{0}};
+}
+
 /* The decision is one for all lines, whichever step has answered for each. */
 static void share_decision(struct several *s)
 {
@@ -101,11 +113,17 @@ static void share_decision(struct several *s)
     }
 }
 
-/* The operation is looked up at the key that decides. */
-static void hide_operation(struct quo_response *response)
+/* A check has made no value, so there is no ETag to tell or to ask for. */
+static void hide_checks(struct several *s)
 {
-    response->is_consensus = false;
-    response->opid = (struct quo_opid){{0}};
+    for (uint8_t i = 0; i < s->lines.count; i++) {
+        struct quo_response *response = &s->lines.list[i].response;
+
+        if (s->lines.list[i].request.type != QUO_REQUEST_CHECK)
+            continue;
+        hide_operation(response);
+        response->receipt.version = response->change.changed = QUO_VERSION_NONE;
+    }
 }
 
 static uint8_t explain_ending(struct several *s, const struct quo_atomic_effect *effect)
@@ -116,6 +134,7 @@ static uint8_t explain_ending(struct several *s, const struct quo_atomic_effect 
     switch (effect->ending) {
     case QUO_ATOMIC_WRITTEN:
         share_decision(s);
+        hide_checks(s);
         break;
     case QUO_ATOMIC_REFUSED:
         share_decision(s);
@@ -256,12 +275,16 @@ static void submit_step(struct several *s, const struct quo_atomic_effect *effec
     request.write.digest = s->digest;
     request.write.part = &part;
     request.above = is_change && effect->key == 0 ? first_above(s) : effect->above;
+    if (is_change)
+        request.above = QUO_MAX(request.above, s->above);
     request.consistency.timeout_ms = s->is_answered ? TIDY_TIMEOUT_MS : quo_job_left_ms(&s->job);
     const enum quo_status status =
         quo_service_submit(s->job.service, &request, on_step, step, &ticket);
     if (status != QUO_OK)
         fail_step(step, status);
 }
+
+static void retry_batch(struct several *s);
 
 /* Some steps end at once, and bring others: the job ends with the outermost. */
 static void perform_effects(struct several *s, const struct quo_atomic_effects *effects)
@@ -277,7 +300,10 @@ static void perform_effects(struct several *s, const struct quo_atomic_effects *
     if (s->depth > 0 || !quo_atomic_is_over(&s->course))
         return;
     quo_turns_leave(&s->job.service->turns, &s->turn);
-    quo_job_end(&s->job);
+    if (s->is_answered)
+        quo_job_end(&s->job);
+    else
+        retry_batch(s);
 }
 
 /* ---- its turn ---- */
@@ -289,7 +315,10 @@ static void begin_course(struct quo_atomic_turn *turn)
     struct quo_atomic_effects effects;
 
     quo_sleep_end(&service->sleepers, &s->sleeper);
-    quo_atomic_start(&s->course, s->lines.count, quo_tick(service, QUO_VERSION_NONE).hlc, &effects);
+    const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
+    s->attempt = quo_opid_make(now, quo_random(service->env));
+    s->attempt.bytes[0] |= QUO_ATTEMPT_HEEDS_CUTOFF;
+    quo_atomic_start(&s->course, s->lines.count, QUO_MAX(now, s->above), &effects);
     perform_effects(s, &effects);
 }
 
@@ -349,6 +378,15 @@ static void join_turns(struct several *s)
     quo_turns_join(&service->turns, &s->turn);
 }
 
+static void retry_batch(struct several *s)
+{
+    s->above = s->course.cutoff.hlc;
+    if (++s->attempts < ATTEMPTS_MAX && quo_mono_us(s->job.service->env) < s->job.deadline_us)
+        join_turns(s);
+    else
+        give_up_waiting(&s->sleeper);
+}
+
 enum quo_status quo_service_write_atomic(struct quo_service *service,
                                          const struct quo_atomic_request *request,
                                          quo_atomic_fn *answer, void *context,
@@ -367,7 +405,6 @@ enum quo_status quo_service_write_atomic(struct quo_service *service,
     s->context = context;
     s->opid = request->opid;
     s->digest = request->digest;
-    s->attempt = quo_opid_make(quo_tick(service, QUO_VERSION_NONE).hlc, quo_random(service->env));
     quo_job_begin(job, ret_job);
     status = quo_atomic_lines_copy(request, &s->lines);
     if (status == QUO_OK) {

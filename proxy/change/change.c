@@ -220,6 +220,13 @@ bool quo_changing_remember(const struct quo_changing *a, enum quo_change_code co
                            struct quo_record *made)
 {
     const struct quo_ring_entry entry = make_entry(a, code);
+
+    return quo_changing_append(a, &entry, made);
+}
+
+bool quo_changing_append(const struct quo_changing *a, const struct quo_ring_entry *entry,
+                         struct quo_record *made)
+{
     struct quo_ring_past past = {
         .ring = made->ring, .hist_from = made->hist_from, .keyed_from = made->keyed_from};
     struct quo_ring_past with;
@@ -227,7 +234,7 @@ bool quo_changing_remember(const struct quo_changing *a, enum quo_change_code co
     if (a->context->notes.noting == QUO_NOTING_DONE)
         past.noted = quo_ring_to_note(past.ring, a->context->keyed_max);
 
-    if (quo_ring_append(&past, &entry, a->context->retention_s, a->changer->ring, &with) != QUO_OK)
+    if (quo_ring_append(&past, entry, a->context->retention_s, a->changer->ring, &with) != QUO_OK)
         return false;
     made->ring = with.ring;
     made->hist_from = with.hist_from;
@@ -271,7 +278,9 @@ static enum quo_decision resolve(const struct quo_changing *a, struct quo_record
     if (!is_shown && a->change->by > 0)
         code = QUO_CHANGE_DONE;
     const enum quo_decision first = quo_changing_make_room(a);
-    return first == QUO_DECISION_WRITE ? fence(a, code, made) : first;
+    if (first != QUO_DECISION_WRITE)
+        return first;
+    return code == QUO_CHANGE_CUT_OFF ? quo_part_cut_off(a, made) : fence(a, code, made);
 }
 
 static void forget_counter(const struct quo_changing *a)
@@ -300,6 +309,8 @@ static enum quo_decision decide(const struct quo_changing *a, struct quo_record 
     const enum quo_decision first = holds ? QUO_DECISION_WRITE : quo_changing_make_room(a);
     if (first != QUO_DECISION_WRITE)
         return first;
+    if (decides(a) && quo_part_is_cut_off(a))
+        return quo_part_cut_off(a, made);
 
     const bool is_found_again = quo_opid_is_keyed(&a->change->opid) && !holds;
     const enum quo_change_code code = quo_changing_value(a, made);
@@ -318,7 +329,8 @@ static enum quo_decision decide(const struct quo_changing *a, struct quo_record 
     if (code != QUO_CHANGE_DONE)
         QUO_PROBE(FAILURE_RECORDED);
     a->result->code = code;
-    a->result->changed = made->changed;
+    /* When it took effect, which a check's record does not say. */
+    a->result->changed = code == QUO_CHANGE_DONE ? a->context->ballot : made->changed;
     return QUO_DECISION_WRITE;
 }
 

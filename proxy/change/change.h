@@ -22,6 +22,7 @@ enum quo_change_type {
     QUO_CHANGE_PATCH,   /* JSON Merge Patch, RFC 7396; an absent key is the document null */
     QUO_CHANGE_ADD,     /* a counter: a value that is a decimal integer; an absent key is 0 */
     QUO_CHANGE_RESOLVE, /* decides whether operation `opid` took effect, and fences it if not */
+    QUO_CHANGE_CHECK,   /* only its condition counts; always part of a write of several keys */
 };
 
 /* RFC 9110 section 13.1. Entity tags stand for quo_record.changed. */

@@ -44,6 +44,9 @@ enum quo_decision quo_changing_replay(const struct quo_changing *a,
 /* Puts the decision into the lineage of the record made. Returns false: the ring is full. */
 bool quo_changing_remember(const struct quo_changing *a, enum quo_change_code code,
                            struct quo_record *made);
+/* The same with an entry of its own, whose version is the ballot. */
+bool quo_changing_append(const struct quo_changing *a, const struct quo_ring_entry *entry,
+                         struct quo_record *made);
 /* Entries with a key must leave the ring, or it would be full one day. Returns WRITE when there is
  * nothing to do for that first. */
 enum quo_decision quo_changing_make_room(const struct quo_changing *a);
@@ -59,6 +62,10 @@ bool quo_part_waits(const struct quo_changing *a);
 /* Of DECIDE, REFUSE, and a RESOLVE without a part: whether the operation would be seen, had it been
  * decided since the first intent was set. */
 bool quo_part_sees_decision(const struct quo_changing *a);
+/* Of DECIDE: whether one of its intents may have been removed. */
+bool quo_part_is_cut_off(const struct quo_changing *a);
+/* Of DECIDE and REFUSE: sees to it that the ring has a cutoff, which the result names. */
+enum quo_decision quo_part_cut_off(const struct quo_changing *a, struct quo_record *made);
 /* Of HOLD: turns what the change has made of the record into an intent. */
 enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record *made);
 /* Of HOLD, too: whether the key has that intent, and then shares it with the attempt that has set

@@ -1,5 +1,7 @@
 #include "proxy/change/intent.h"
 
+#include "proxy/change/part.h"
+
 enum {
     AT_OPID = 0,
     AT_ATTEMPT = AT_OPID + 16,
@@ -42,7 +44,7 @@ bool quo_intent_of(const struct quo_record *record, struct quo_intent *ret)
     if (key_len == 0 || key_len > QUO_KEY_MAX || bytes.len < at_next ||
         quo_record_decode(quo_slice(bytes.data + at_next, bytes.len - at_next), &intent.next) !=
             QUO_OK ||
-        (intent.next.flags & QUO_RECORD_BLIND) == 0)
+        (quo_intent_is_check(&intent) && intent.next.flags != QUO_RECORD_TOMBSTONE))
         return false;
     memcpy(intent.opid.bytes, bytes.data + AT_OPID, sizeof intent.opid.bytes);
     memcpy(intent.attempt.bytes, bytes.data + AT_ATTEMPT, sizeof intent.attempt.bytes);
@@ -63,4 +65,12 @@ bool quo_intent_find(const struct quo_record *record, const struct quo_opid *opi
         return false;
     *ret = intent;
     return true;
+}
+
+/* An operator who states the outcome does not know the request's digest. */
+bool quo_intent_counts(const struct quo_intent *intent, const struct quo_ring_entry *decision)
+{
+    return decision->code == QUO_CHANGE_DONE &&
+           (decision->digest == 0 || decision->digest == intent->digest) &&
+           quo_part_counts(intent->next.version, decision->at);
 }

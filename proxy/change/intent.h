@@ -9,6 +9,9 @@
  *   deciding key | that key | i64 result | a BLIND record (record.h): what the key becomes, with
  *   the version at which the intent was set
  *
+ * A check leaves its key as it is, and has a tombstone that is not BLIND there. Releases without
+ * checks cannot read that, so they wait for others to settle it.
+ *
  * Pure.
  */
 #ifndef QUORATE_PROXY_INTENT_H
@@ -19,7 +22,8 @@
 
 struct quo_intent {
     struct quo_opid opid; /* of the operation; quo_opid_is_atomic */
-    /* That has set it, and may remove it undecided; all zero: several attempts rely on it. */
+    /* That has set it, and may remove it undecided; all zero but for the first bit: several
+     * attempts rely on it. See quo_intent_heeds_cutoff for that bit. */
     struct quo_opid attempt;
     uint64_t digest;
     uint32_t ns;          /* of `key` */
@@ -29,6 +33,23 @@ struct quo_intent {
      * which the intent was set, and does not change when it is shared. */
     struct quo_record next;
 };
+
+#define QUO_ATTEMPT_HEEDS_CUTOFF 0x80u
+
+/* Whether all attempts that rely on it know of cutoffs. Older releases clear the bit when they
+ * share an intent. */
+static inline bool quo_intent_heeds_cutoff(const struct quo_intent *intent)
+{
+    return (intent->attempt.bytes[0] & QUO_ATTEMPT_HEEDS_CUTOFF) != 0;
+}
+
+static inline bool quo_intent_is_check(const struct quo_intent *intent)
+{
+    return (intent->next.flags & QUO_RECORD_BLIND) == 0;
+}
+
+/* Whether the intent is to be carried out, by what its deciding key remembers of its operation. */
+bool quo_intent_counts(const struct quo_intent *intent, const struct quo_ring_entry *decision);
 
 /* Bytes that quo_intent_encode writes. */
 size_t quo_intent_size(const struct quo_intent *intent);

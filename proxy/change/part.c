@@ -37,6 +37,38 @@ bool quo_part_sees_decision(const struct quo_changing *a)
            (context->notes.recall == QUO_RECALL_NOTHING || a->identity->keyed_from.hlc < from);
 }
 
+static bool find_cutoff(const struct quo_changing *a, struct quo_ring_entry *ret)
+{
+    return quo_ring_find(a->identity->ring, &QUO_OPID_CUTOFF, ret) &&
+           ret->at.hlc > a->change->part->from;
+}
+
+/* A cutoff that is newer than the first intent stays in the ring for as long as a fence. */
+bool quo_part_is_cut_off(const struct quo_changing *a)
+{
+    const uint64_t from_ms = quo_version_ms((struct quo_version){.hlc = a->change->part->from});
+    struct quo_ring_entry cutoff;
+
+    return (find_cutoff(a, &cutoff) && !QUO_MUTANT(CUTOFF_IGNORED)) ||
+           quo_version_ms(a->context->ballot) > from_ms + QUO_RING_FENCE_MS;
+}
+
+enum quo_decision quo_part_cut_off(const struct quo_changing *a, struct quo_record *made)
+{
+    struct quo_ring_entry cutoff = {.opid = QUO_OPID_CUTOFF, .code = QUO_CHANGE_FENCED};
+    const bool is_there = find_cutoff(a, &cutoff);
+
+    if (!is_there)
+        cutoff.at = a->context->ballot;
+    a->result->changed = cutoff.at;
+    if (is_there || QUO_MUTANT(INTENT_UNFENCED))
+        return quo_changing_decline(a, QUO_CHANGE_CUT_OFF);
+    if (!quo_changing_append(a, &cutoff, made))
+        return quo_changing_decline(a, QUO_CHANGE_RING_FULL);
+    a->result->code = QUO_CHANGE_CUT_OFF;
+    return QUO_DECISION_WRITE;
+}
+
 /* Puts an intent into the record made. */
 static enum quo_change_code set_intent(const struct quo_changing *a,
                                        const struct quo_intent *intent, struct quo_record *made)
@@ -60,7 +92,6 @@ static enum quo_change_code set_intent(const struct quo_changing *a,
  * value gets the end that the other values of this attempt have. */
 enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record *made)
 {
-    static const struct quo_opid nobody;
     const struct quo_part *part = a->change->part;
     struct quo_intent intent;
 
@@ -68,6 +99,7 @@ enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record
     if (intent.digest != a->change->digest)
         return quo_changing_decline(a, QUO_CHANGE_KEY_REUSED);
     a->result->code = QUO_CHANGE_DONE;
+    const struct quo_opid nobody = {{intent.attempt.bytes[0] & QUO_ATTEMPT_HEEDS_CUTOFF}};
     const uint64_t ttl_ms = intent.next.ttl_ms;
     if (ttl_ms != 0 && a->change->ttl_ms != 0)
         intent.next.ttl_ms = quo_changing_life_ms(a, intent.next.version);
@@ -88,7 +120,7 @@ enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record 
     /* It is remembered when the intent is carried out, and then there has to be room. */
     if (!quo_changing_remember(a, QUO_CHANGE_DONE, &trial))
         return quo_changing_decline(a, QUO_CHANGE_RING_FULL);
-    const struct quo_intent intent = {
+    struct quo_intent intent = {
         .opid = a->change->opid,
         .attempt = part->attempt,
         .digest = a->change->digest,
@@ -101,6 +133,9 @@ enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record 
                  .content_type = next.content_type,
                  .value = next.value},
     };
+    if (a->change->type == QUO_CHANGE_CHECK)
+        intent.next =
+            (struct quo_record){.flags = QUO_RECORD_TOMBSTONE, .version = a->context->ballot};
     const enum quo_change_code code = set_intent(a, &intent, made);
     if (code != QUO_CHANGE_DONE)
         return quo_changing_decline(a, code);
@@ -123,6 +158,12 @@ static void take_next_value(const struct quo_changing *a, const struct quo_recor
     made->changed = a->context->ballot;
 }
 
+static void remove_intent(struct quo_record *made)
+{
+    made->flags &= (uint8_t)~QUO_RECORD_INTENT;
+    made->intent = quo_slice(NULL, 0);
+}
+
 static enum quo_decision carry_out_intent(const struct quo_changing *a,
                                           const struct quo_intent *intent, struct quo_record *made)
 {
@@ -130,7 +171,10 @@ static enum quo_decision carry_out_intent(const struct quo_changing *a,
 
     if (first != QUO_DECISION_WRITE)
         return first;
-    take_next_value(a, &intent->next, made);
+    if (quo_intent_is_check(intent))
+        remove_intent(made);
+    else
+        take_next_value(a, &intent->next, made);
     a->result->has_counter = true;
     a->result->counter = intent->result;
     if (!QUO_MUTANT(HELD_ANEW) && !quo_changing_remember(a, QUO_CHANGE_DONE, made)) {
@@ -145,17 +189,22 @@ static enum quo_decision carry_out_intent(const struct quo_changing *a,
 static enum quo_decision drop_intent(struct quo_record *made)
 {
     QUO_PROBE(INTENT_DROPPED);
-    made->flags &= (uint8_t)~QUO_RECORD_INTENT;
-    made->intent = quo_slice(NULL, 0);
+    remove_intent(made);
     return QUO_DECISION_WRITE;
 }
 
 /* Whether the intent is the one that is to be removed. */
-static bool is_meant(const struct quo_part *part, const struct quo_intent *intent)
+static bool is_meant(const struct quo_write *change, const struct quo_intent *intent)
 {
-    if (quo_version_is_none(part->set))
-        return quo_opid_equal(&intent->attempt, &part->attempt);
-    return quo_version_equal(intent->next.version, part->set);
+    const struct quo_part *part = change->part;
+
+    if (!quo_version_is_none(part->set))
+        return quo_version_equal(intent->next.version, part->set);
+    /* An attempt of all zeros is that of a proxy that settles. */
+    if (quo_opid_equal(&intent->attempt, &part->attempt))
+        return !quo_opid_equal(&part->attempt, &(struct quo_opid){{0}});
+    return intent->next.version.hlc < part->decided.hlc && quo_intent_heeds_cutoff(intent) &&
+           intent->digest == change->digest;
 }
 
 /* Somebody has carried the intent out before. What that made is in the ring, or in a note, or else
@@ -187,7 +236,7 @@ enum quo_decision quo_part_settle(const struct quo_changing *a, struct quo_recor
 
     a->result->code = QUO_CHANGE_DONE;
     if (part->type == QUO_PART_DROP)
-        return has_intent && is_meant(part, &intent) ? drop_intent(made) : QUO_DECISION_KEEP;
+        return has_intent && is_meant(a->change, &intent) ? drop_intent(made) : QUO_DECISION_KEEP;
     if (has_intent && quo_part_counts(intent.next.version, part->decided))
         return carry_out_intent(a, &intent, made);
     const enum quo_decision found = find_carried(a);

@@ -18,7 +18,8 @@ enum quo_part_type {
     QUO_PART_DECIDE,
     /* The following are changes of type RESOLVE.
      * Of the last key: decides that the operation fails with `code`, unless it was decided. After
-     * that, of the key whose conditions do not hold: remembers it there too. */
+     * that, of the key whose conditions do not hold: remembers it there too. With CUT_OFF nothing
+     * is decided, and the ring gets a cutoff above `from`. */
     QUO_PART_REFUSE,
     QUO_PART_CARRY, /* the operation took effect: carries its intent out */
     QUO_PART_DROP,  /* it never will: removes it */
@@ -31,7 +32,9 @@ struct quo_part {
      * HOLD, DECIDE: that of the first key's intent, from which the ttl of every line counts, so
      * that the values end together. None: this is the first key. */
     struct quo_version set;
-    struct quo_version decided; /* CARRY: when the operation took effect */
+    /* CARRY: when the operation took effect. DROP without `set`: a cutoff, and an intent that it
+     * has made useless goes as well. */
+    struct quo_version decided;
     /* DECIDE, REFUSE: hlc of the first intent. It was not decided before that. */
     uint64_t from;
     uint32_t ns; /* HOLD: of the key that decides */

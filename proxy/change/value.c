@@ -107,6 +107,8 @@ static enum quo_change_code change_value(const struct quo_changing *a, struct qu
         return patch_value(a, made);
     case QUO_CHANGE_ADD:
         return add_to_value(a, made);
+    case QUO_CHANGE_CHECK:
+        return QUO_CHANGE_DONE;
     case QUO_CHANGE_RESOLVE:
         break;
     }
@@ -121,9 +123,10 @@ enum quo_change_code quo_changing_value(const struct quo_changing *a, struct quo
         quo_record_bury(made);
     if (quo_condition_holds(a->change, made))
         code = change_value(a, made);
-    if (code == QUO_CHANGE_DONE && made->value.len > a->context->value_max)
+    const bool is_check = a->change->type == QUO_CHANGE_CHECK;
+    if (code == QUO_CHANGE_DONE && !is_check && made->value.len > a->context->value_max)
         code = QUO_CHANGE_TOO_LARGE;
-    if (code != QUO_CHANGE_DONE) {
+    if (code != QUO_CHANGE_DONE || is_check) {
         *made = *a->identity;
         return code;
     }

@@ -104,6 +104,7 @@ static void while_holding(struct quo_atomic *several, const struct quo_atomic_ev
         decide_refusal(several, event->code, event->line, effects);
         break;
     case QUO_ATOMIC_OPEN:
+    case QUO_ATOMIC_CUT_OFF:
         undo_intents(several, QUO_ATOMIC_UNDONE, event->key, several->held, effects);
         break;
     case QUO_ATOMIC_MAYBE:
@@ -155,6 +156,16 @@ static void on_failed(struct quo_atomic *several, const struct quo_atomic_event 
     drop_held(several, effects);
 }
 
+static void on_cut_off(struct quo_atomic *several, struct quo_version at,
+                       struct quo_atomic_effects *effects)
+{
+    QUO_PROBE(BATCH_CUT_OFF);
+    several->phase = QUO_ATOMIC_TIDYING;
+    several->cutoff = at;
+    for (uint8_t key = 0; key < several->held; key++)
+        add_effect(several, QUO_ATOMIC_DROP, key, effects)->decided = at;
+}
+
 static void on_decided(struct quo_atomic *several, const struct quo_atomic_event *event,
                        struct quo_atomic_effects *effects)
 {
@@ -164,6 +175,8 @@ static void on_decided(struct quo_atomic *several, const struct quo_atomic_event
         on_done(several, event->at, effects);
     else if (event->result == QUO_ATOMIC_FAILED)
         on_failed(several, event, effects);
+    else if (event->result == QUO_ATOMIC_CUT_OFF)
+        on_cut_off(several, event->at, effects);
     else if (event->result == QUO_ATOMIC_MAYBE && was_asked)
         answer_client(several, QUO_ATOMIC_UNKNOWN, event->key, effects);
     else

@@ -11,7 +11,8 @@
  *
  * If a step fails without any effect, nothing is decided: what this attempt holds is removed, and
  * the request can be sent again. If it is not known what became of DECIDE, nothing more is done
- * here: a proxy that meets an intent settles it.
+ * here: a proxy that meets an intent settles it. If DECIDE meets a cutoff, an intent may have been
+ * removed: all are, and the driver begins another attempt.
  *
  * Pure. It goes on after its answer, until quo_atomic_is_over.
  */
@@ -26,8 +27,8 @@ enum quo_atomic_step {
     QUO_ATOMIC_DECIDE,   /* above `above`; with `from` and the first key's `set` */
     QUO_ATOMIC_REFUSE,   /* with `code`, `line` and `from` */
     QUO_ATOMIC_CARRY,    /* with `decided` */
-    QUO_ATOMIC_DROP,     /* with `set`; none: what this attempt has set, if anything */
-    QUO_ATOMIC_ANSWER,   /* comes exactly once, with `ending` */
+    QUO_ATOMIC_DROP,     /* with `set`; none: what this attempt has set, or `decided` cuts off */
+    QUO_ATOMIC_ANSWER,   /* comes exactly once, with `ending`, unless there is a `cutoff` */
 };
 
 enum quo_atomic_ending {
@@ -57,6 +58,8 @@ enum quo_atomic_result {
                              effect at `at`; others: that is over */
     QUO_ATOMIC_FAILED,   /* HOLD: the conditions do not hold, see `code`; DECIDE, REFUSE: that is
                              decided, see `code` and `line` */
+    QUO_ATOMIC_CUT_OFF,  /* DECIDE, REFUSE: nothing is decided, and intents before `at` are useless
+                          */
 };
 
 /* The answer to a step. */
@@ -86,6 +89,7 @@ struct quo_atomic {
     uint16_t late;      /* a bit for each key that could not be carried in time */
     uint64_t from, above;
     struct quo_version decided;
+    struct quo_version cutoff; /* not none: when it is over, another attempt has to begin */
     struct quo_version set[QUO_ATOMIC_MAX];
 };
 

@@ -18,8 +18,9 @@ struct quo_ask {
     uint64_t expires_ms; /* likewise, since 1970: when the value ends */
     uint32_t stale_ms;   /* max-stale; 0: not said */
     bool sloppy;
-    enum quo_level fallback; /* else; 0: not said */
-    uint32_t within_ms;      /* 0: not said */
+    enum quo_level fallback;     /* else; 0: not said */
+    uint32_t within_ms;          /* 0: not said */
+    struct quo_version snapshot; /* to read from; none: not said */
 };
 
 /* What that means in a namespace. */
@@ -37,6 +38,8 @@ struct quo_consistency {
      * reach; 0: none but `level`. */
     enum quo_level fallback;
     uint32_t within_ms;
+    /* Of a read at level quorum: its roster says which replicas are asked. None: the present. */
+    struct quo_version snapshot;
 };
 
 /* At level session: what a read must be as new as (api/protocol/tokens.md). All zero:

@@ -45,6 +45,8 @@ static const struct {
      " Entries are deleted one by one, with /entries/{id} behind the path; a timeline without "
      "entries is gone."},
     {QUO_ROUTE_BATCH, QUO_METHOD_PUT, " Send it with POST."},
+    {QUO_ROUTE_SNAPSHOTS, QUO_METHODS_READ, " They are listed at /v1/cluster/snapshots."},
+    {QUO_ROUTE_SNAPSHOT, QUO_METHODS_READ, " To read from it, add snapshot=ID to any read."},
 };
 
 /* Which request may have been meant: a sentence with a space before it, or "". */

@@ -6,6 +6,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
+#include "proxy/listing/held.h"
 #include "proxy/service/state.h"
 
 /* One partition's keys: encoded items (scan.h), as they came. */
@@ -87,9 +88,8 @@ static void finish(struct list *l)
         .after = quo_slice(l->after, l->after_len),
     };
 
-    if (quo_job_answers(&l->job))
-        l->answer(l->context, &answer);
-    quo_job_end(&l->job);
+    quo_list_end(&(struct quo_list_ending){&l->job, l->ns, &l->want, l->value_max, l->keys, answer,
+                                           l->answer, l->context});
 }
 
 /* What came of a partition */
@@ -237,6 +237,7 @@ static bool take_keys(struct list *l, struct part *part)
             .value_len = item.value_len,
             .expires_ms = item.expires_ms,
             .record = item.record,
+            .is_held = (item.flags & QUO_RECORD_INTENT) != 0,
         };
         l->bytes += item.key.len + item.record.len;
         l->newest = quo_version_max(l->newest, item.version);

@@ -27,6 +27,7 @@ struct quo_listed_key {
     struct quo_slice record; /* if it was asked for and is not too long; else empty */
     /* Of a name: the nodes do not agree on a record that shows it, or have not found one. */
     bool is_open;
+    bool is_held; /* in a snapshot, by an intent; never in an answer */
 };
 
 struct quo_list_answer {

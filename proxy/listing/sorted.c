@@ -8,12 +8,14 @@
  *
  * Nodes leave out deleted keys, so a page costs what it shows. A key that some replicas show and
  * others do not may be deleted there: it is read by itself. Where those are many, or a read does
- * not say what was shown, the nodes are asked again and show what is deleted. */
+ * not say what was shown, the nodes are asked again and show what is deleted.
+ *
+ * In a snapshot the nodes are those of its roster, and all of them have to answer. */
 #include <stdlib.h>
 
 #include "api/list.h"
 #include "proxy/collections/rules/timeline.h"
-#include "proxy/listing/list.h"
+#include "proxy/listing/held.h"
 #include "proxy/listing/nodes.h"
 #include "proxy/service/scan/survey.h"
 #include "proxy/service/state.h"
@@ -63,10 +65,11 @@ struct sorted_list {
     bool is_wide;             /* it asks all nodes */
     bool shows_deleted;       /* they show deleted keys, too */
     bool more;
-    enum quo_status refusal;     /* by a node in this round; OK: nobody's */
-    struct page *pages;          /* by node of the map */
-    struct quo_listed_key *keys; /* [limit] */
-    struct block *blocks;        /* that they are in */
+    enum quo_status refusal;             /* by a node in this round; OK: nobody's */
+    struct page *pages;                  /* by node of the map */
+    const struct quo_roster_row *roster; /* of a snapshot, while a round is merged */
+    struct quo_listed_key *keys;         /* [limit] */
+    struct block *blocks;                /* that they are in */
     struct look looks[QUO_LIST_READS_MAX];
     uint32_t look_count, looks_pending;
     bool is_looking, looks_failed;
@@ -85,6 +88,11 @@ static void release(struct quo_job *job)
     free(l);
 }
 
+static bool is_of_snapshot(const struct sorted_list *l)
+{
+    return !quo_version_is_none(l->want.snapshot);
+}
+
 static void finish(struct sorted_list *l, enum quo_verdict verdict, enum quo_status refusal)
 {
     l->now.receipt.took_us = quo_job_elapsed_us(&l->job);
@@ -101,9 +109,8 @@ static void finish(struct sorted_list *l, enum quo_verdict verdict, enum quo_sta
         .after = quo_slice(l->now.after, l->now.after_len),
     };
 
-    if (quo_job_answers(&l->job))
-        l->answer(l->context, &answer);
-    quo_job_end(&l->job);
+    quo_list_end(&(struct quo_list_ending){&l->job, l->ns, &l->want, l->value_max, l->keys, answer,
+                                           l->answer, l->context});
 }
 
 /* The nodes are too few. What was found before is an answer all the same. */
@@ -157,7 +164,7 @@ static size_t put_digests(const struct sorted_list *l, const uint32_t *nodes, ui
 {
     if (!l->shows_deleted) {
         quo_put_u64(out, 0);
-        quo_put_u64(out + 8, quo_now_ms(l->job.service));
+        quo_put_u64(out + 8, quo_scan_now_ms(l->job.service, &l->want));
         out += 16;
     }
     for (uint32_t i = 0; i < count; i++, out += 16) {
@@ -255,9 +262,41 @@ static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint
         .timeout_ms = timeout_ms,
     };
     const enum quo_status status =
-        quo_service_survey(l->job.service, &question, on_survey, l, &ticket);
+        is_of_snapshot(l) ? quo_snapshot_survey(l->job.service, l->want.snapshot, &question,
+                                                on_survey, l, &ticket)
+                          : quo_service_survey(l->job.service, &question, on_survey, l, &ticket);
     free(body);
     return status;
+}
+
+static void ask_again(struct sorted_list *l);
+
+static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct sorted_list *l = context;
+    const enum quo_status status =
+        quo_snapshot_learn(l->job.service, l->want.snapshot, answers, count);
+
+    if (status == QUO_OK)
+        ask_again(l);
+    else
+        finish(l, quo_snapshot_verdict(status), status == QUO_UNAVAILABLE ? QUO_OK : status);
+}
+
+/* Returns as quo_snapshot_plan does. */
+static enum quo_status choose_counted(struct sorted_list *l, bool *nodes)
+{
+    struct quo_plan plan;
+
+    for (uint32_t p = 0; p < l->job.service->map->partition_count; p++) {
+        const enum quo_status status =
+            quo_snapshot_plan(l->job.service, &l->roster[p], l->ns, &plan);
+        if (status != QUO_OK)
+            return status;
+        for (uint8_t i = 0; i < plan.count; i++)
+            nodes[plan.peer[i]] = true;
+    }
+    return QUO_OK;
 }
 
 /* Begins a round. The job may be over afterwards, but not if this fails. */
@@ -267,9 +306,21 @@ static enum quo_status ask(struct sorted_list *l)
     bool is_asked[QUO_NODES_MAX] = {false};
     uint32_t nodes[QUO_NODES_MAX], count = 0;
 
-    if (!quo_list_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked) &&
-        (!fall_back(l) ||
-         !quo_list_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked))) {
+    l->more = true; /* if it fails */
+    if (is_of_snapshot(l)) {
+        quo_ticket ticket;
+        l->roster = quo_snapshot_find(l->job.service, l->want.snapshot);
+        if (l->roster == NULL)
+            return quo_snapshot_open(l->job.service, l->want.snapshot, quo_job_left_ms(&l->job),
+                                     on_opened, l, &ticket);
+        const enum quo_status status = choose_counted(l, is_asked);
+        if (status != QUO_OK) {
+            finish(l, QUO_VERDICT_REFUSED, status);
+            return QUO_OK;
+        }
+    } else if (!quo_list_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked) &&
+               (!fall_back(l) ||
+                !quo_list_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked))) {
         fail(l, is_asked, false);
         return QUO_OK;
     }
@@ -384,10 +435,12 @@ static uint16_t partition_of(const struct sorted_list *l, struct quo_slice key)
 /* Moves past the key on all pages. */
 static void pass(struct sorted_list *l, const struct quo_scan_item *item, struct shown *ret)
 {
-    const struct quo_service *service = l->job.service;
+    struct quo_service *service = l->job.service;
 
     ret->partition = partition_of(l, item->key);
-    quo_plan_init(&ret->plan, quo_routes_entry(&service->routes, ret->partition), l->ns);
+    if (l->roster == NULL ||
+        quo_snapshot_plan(service, &l->roster[ret->partition], l->ns, &ret->plan) != QUO_OK)
+        quo_plan_init(&ret->plan, quo_routes_entry(&service->routes, ret->partition), l->ns);
     ret->there = ret->showing = ret->holders = 0;
     for (uint8_t i = 0; i < ret->plan.count; i++) {
         const int node = quo_liveness_find(&service->liveness, ret->plan.replica[i]);
@@ -448,7 +501,7 @@ static void repair(struct sorted_list *l, const struct shown *shown, struct quo_
 {
     struct quo_service *service = l->job.service;
 
-    if (l->collection != QUO_COLLECTION_NONE || shown->holders == shown->there)
+    if (l->collection != QUO_COLLECTION_NONE || shown->holders == shown->there || is_of_snapshot(l))
         return;
     quo_count(&service->stats.scan_differences, 1);
     quo_scan_repair_key(service, l->ns, QUO_COLLECTION_NONE, shown->partition, key);
@@ -458,7 +511,7 @@ static void repair(struct sorted_list *l, const struct shown *shown, struct quo_
 static void merge(struct sorted_list *l, struct block *block)
 {
     struct quo_service *service = l->job.service;
-    const uint64_t now_ms = quo_now_ms(service);
+    const uint64_t now_ms = quo_scan_now_ms(service, &l->want);
     const struct quo_slice end = find_end(l);
     struct quo_scan_item item = {.flags = 0};
     struct shown shown;
@@ -474,8 +527,9 @@ static void merge(struct sorted_list *l, struct block *block)
         quo_hlc_observe(&service->clock, item.version.hlc, quo_wall_ms(service->env));
         l->now.newest = quo_version_max(l->now.newest, item.version);
         stand_after(l, item.key);
-        const bool is_live = quo_scan_item_is_live(&item, now_ms);
-        const bool is_open = !is_certain(l, &shown, is_live);
+        const bool is_held = (item.flags & QUO_RECORD_INTENT) != 0;
+        const bool is_live = quo_scan_item_may_be_live(&item, now_ms);
+        const bool is_open = !is_held && !is_certain(l, &shown, is_live);
         if (!is_live && !is_open)
             continue;
         if (!is_open)
@@ -487,6 +541,7 @@ static void merge(struct sorted_list *l, struct block *block)
             .value_len = item.value_len,
             .expires_ms = item.expires_ms,
             .is_open = is_open,
+            .is_held = is_held,
         };
         key->key = copy(block, &at, item.key);
         key->record = copy(block, &at, item.record);
@@ -554,10 +609,14 @@ static bool note_round(struct sorted_list *l, const struct quo_survey_answer *an
 {
     const struct quo_service *service = l->job.service;
     struct quo_receipt *receipt = &l->now.receipt;
+    uint32_t there = 0;
 
     for (uint32_t i = 0; i < service->map->node_count; i++)
-        nodes[i] = l->pages[i].is_there;
-    const uint8_t least = quo_list_count_least(l->job.service, l->ns, l->want.r, nodes);
+        there += nodes[i] = l->pages[i].is_there;
+    const uint8_t least = !is_of_snapshot(l)
+                              ? quo_list_count_least(service, l->ns, l->want.r, nodes)
+                          : there == count ? (uint8_t)QUO_MIN(l->want.r, count)
+                                           : 0;
     quo_receipt_count(&receipt->round_trips, 1);
     if (least > 0)
         receipt->replies = least;
@@ -678,6 +737,11 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
     struct sorted_list *l = context;
     bool nodes[QUO_NODES_MAX] = {false};
 
+    if (is_of_snapshot(l) &&
+        (l->roster = quo_snapshot_find(l->job.service, l->want.snapshot)) == NULL) {
+        ask_again(l);
+        return;
+    }
     l->refusal = QUO_OK;
     memset(l->pages, 0, l->job.service->map->node_count * sizeof *l->pages);
     for (uint32_t i = 0; i < count; i++)
@@ -733,6 +797,7 @@ enum quo_status quo_service_list_sorted(struct quo_service *service,
     l->want = request->consistency;
     l->limit = request->limit;
     l->value_max = value_max;
+    l->is_wide = is_of_snapshot(l);
     l->shows_deleted = l->collection != QUO_COLLECTION_NONE;
     l->now.receipt = (struct quo_receipt){
         .level = l->want.level,

@@ -11,12 +11,13 @@
 #define QUO_ASKER_SHIFT 61u
 
 enum quo_asker {
-    QUO_ASKER_OP = 0,     /* ops.c; below 1 << 32: hints.c, for hints that nobody awaits */
-    QUO_ASKER_BOUNDS = 2, /* bounds.c */
-    QUO_ASKER_SURVEY = 3, /* survey.c */
-    QUO_ASKER_SCAN = 4,   /* scan.c */
-    QUO_ASKER_WAIT = 5,   /* wait.c: tickets of waiting reads, and WATCH, which nobody answers */
-    QUO_ASKER_MAP = 7,    /* map_sharing.h, which takes the answers */
+    QUO_ASKER_OP = 0,      /* ops.c; below 1 << 32: hints.c, for hints that nobody awaits */
+    QUO_ASKER_READING = 1, /* reading.c: tickets of reads from snapshots */
+    QUO_ASKER_BOUNDS = 2,  /* bounds.c */
+    QUO_ASKER_SURVEY = 3,  /* survey.c */
+    QUO_ASKER_SCAN = 4,    /* scan.c */
+    QUO_ASKER_WAIT = 5,    /* wait.c: tickets of waiting reads, and WATCH, which nobody answers */
+    QUO_ASKER_MAP = 7,     /* map_sharing.h, which takes the answers */
 };
 
 static inline uint64_t quo_asker_id(enum quo_asker asker, uint64_t number)

@@ -1,6 +1,7 @@
 #include "proxy/service/deliver.h"
 
 #include "proxy/service/forward/forward.h"
+#include "proxy/service/intents/reading.h"
 #include "quorate/testpoints.h"
 
 static bool is_decided(const struct quo_response *response)
@@ -244,7 +245,8 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
     op->is_answered = true;
     if (op->origin.is_set)
         quo_handed_answer(service, op, &response, record);
-    else if (answer != NULL)
+    else if (answer != NULL && (response.record.intent.len == 0 ||
+                                !quo_reading_take_over(service, op, answer, &response)))
         answer(op->context, &response);
 }
 

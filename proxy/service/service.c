@@ -4,6 +4,7 @@
 
 #include "proxy/service/asker.h"
 #include "proxy/service/drive.h"
+#include "proxy/service/intents/reading.h"
 #include "proxy/service/nodes/ready.h"
 #include "proxy/service/receive.h"
 #include "proxy/service/scan/survey.h"
@@ -73,6 +74,7 @@ void quo_service_free(struct quo_service *service)
     quo_waits_free(service);
     quo_scans_free(service);
     quo_jobs_free(&service->jobs);
+    quo_snapshots_forget(service);
     quo_settles_free(&service->settles);
     quo_mends_free(&service->mends);
     quo_ops_free(&service->ops);
@@ -97,6 +99,8 @@ void quo_service_follow_map(struct quo_service *service)
 enum quo_status quo_service_submit(struct quo_service *service, const struct quo_request *request,
                                    quo_answer_fn *answer, void *context, quo_ticket *ret_ticket)
 {
+    if (!quo_version_is_none(request->consistency.snapshot))
+        return quo_reading_submit(service, request, answer, context, ret_ticket);
     return quo_submit(service, request, NULL, answer, context, ret_ticket);
 }
 
@@ -113,8 +117,10 @@ void quo_service_abandon(struct quo_service *service, quo_ticket ticket)
         return;
     }
     struct quo_op *op = quo_ops_find(&service->ops, ticket, &round);
-    if (op == NULL || op->answer == NULL)
+    if (op == NULL || op->answer == NULL) {
+        quo_reading_abandon(service, ticket);
         return;
+    }
     op->answer = NULL;
     quo_count(&service->stats.abandoned, 1);
 }

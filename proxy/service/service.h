@@ -95,6 +95,7 @@ enum quo_request_type {
     QUO_REQUEST_ADD,     /* to a counter */
     QUO_REQUEST_RESOLVE, /* decides whether an operation took effect, and fences it if not */
     QUO_REQUEST_SETTLE,  /* of a move: makes the key's state hold under the newest epoch */
+    QUO_REQUEST_CHECK,   /* a condition alone, in a write of several keys */
 };
 
 /* What names the record that a PUT or a DELETE makes. */
@@ -120,6 +121,9 @@ struct quo_request {
     struct quo_write write;
     struct quo_freshness fresh; /* GET at level session */
     uint64_t above;             /* hlc: a write is above what its session has met; 0: no session */
+    /* GET: the record is shown as it is, and nobody looks up whether its intent has taken effect.
+     */
+    bool shows_intent;
 };
 
 /* Whether the request goes through consensus: always in kind cas; in mixed if it is strong, has a
@@ -228,7 +232,10 @@ struct quo_service_stats {
     _Atomic uint64_t settled; /* intents settled that others had left */
     /* Requests of several keys: written, refused by a condition, failed; read as of one moment. */
     _Atomic uint64_t atomic_written, atomic_refused, atomic_failed, atomic_read;
-    _Atomic uint64_t atomic_looks;      /* of the latter, times that all their keys were read */
+    _Atomic uint64_t atomic_looks; /* of the latter, times that all their keys were read */
+    _Atomic uint64_t intents_read; /* reads that had to look up what became of an intent */
+    _Atomic uint64_t snapshots_taken, snapshots_failed; /* requests for one */
+    _Atomic uint64_t snapshot_pauses;                   /* their attempts */
     _Atomic uint64_t waits, waits_told; /* reads that wait; times that they were told of a change */
     _Atomic uint64_t bounded_alone;     /* bounded reads that needed no quorum for their proof */
     _Atomic uint64_t fresh_asked;       /* FRESH requests */

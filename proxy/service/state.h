@@ -21,6 +21,7 @@
 #include "proxy/service/routes.h"
 #include "proxy/service/scan/scans.h"
 #include "proxy/service/scan/surveys.h"
+#include "proxy/service/snapshots/known.h"
 #include "proxy/service/wait/waits.h"
 
 #define QUO_SEATS_MAX (QUO_LOOPS_MAX + QUO_PROXIES_MAX)
@@ -61,6 +62,8 @@ struct quo_service {
     struct quo_surveys surveys;
     struct quo_scans scans;
     struct quo_jobs jobs;
+    struct quo_known_snapshot snapshots[QUO_SNAPSHOTS_MAX];
+    uint64_t readings; /* of keys in snapshots, so far */
     struct quo_waits waits;
     struct quo_hedge phases; /* only observes: how long PREP and ACC take */
     uint64_t name_seed;

@@ -92,6 +92,8 @@ static enum quo_change_type change_type(enum quo_request_type type)
         return QUO_CHANGE_ADD;
     case QUO_REQUEST_RESOLVE:
         return QUO_CHANGE_RESOLVE;
+    case QUO_REQUEST_CHECK:
+        return QUO_CHANGE_CHECK;
     case QUO_REQUEST_GET:
     case QUO_REQUEST_SETTLE:
         break;
@@ -188,6 +190,7 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->want = op->is_consensus ? consensus_want(request) : request->consistency;
     op->fresh = request->fresh;
     op->above = request->above;
+    op->shows_intent = request->shows_intent;
     op->naming = request->naming;
     op->version = request->version;
     op->is_part = op->is_consensus && request->write.part != NULL;

@@ -157,6 +157,8 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
     quo_metric_head(text, tombstones, "gauge",
                     "Deletes, and values that expire, that are kept here.");
     quo_metric_value(text, tombstones, "", quo_server_tombstones(options->server));
+    add_gauge(text, "quorate_node_snapshots", "Snapshots that are kept here.",
+              quo_counted(&server->snapshots));
     quo_voting_metrics(options->server, text);
     add_gauge(text, "quorate_node_links_plain",
               "Connections with proxies and other nodes, from here or to here, that are up without "

@@ -193,6 +193,8 @@ char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading)
     /* An iterator that heeds range deletions hides some errors, see scan_rocksdb.c. */
     rocksdb_readoptions_set_ignore_range_deletions(walk.options, 1);
     rocksdb_readoptions_set_max_skippable_internal_keys(walk.options, reading->marks_max);
+    if (reading->snapshot != NULL)
+        rocksdb_readoptions_set_snapshot(walk.options, reading->snapshot);
     set_end(&walk, 0);
     rocksdb_set_perf_level(rocksdb_enable_count);
     walk.counters = rocksdb_perfcontext_create();

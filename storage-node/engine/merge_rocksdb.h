@@ -9,6 +9,7 @@ struct quo_rocksdb_merge {
     struct quo_merge merge; /* begun and ended by the caller */
     rocksdb_t *db;
     rocksdb_column_family_handle_t *family;
+    const rocksdb_snapshot_t *snapshot; /* or NULL */
     uint64_t marks_max; /* deletion marks in a row, after which it fails; 0: any number */
     /* Asked again and again. If not, the range ends with QUO_BUSY. */
     bool (*may_go_on)(const struct quo_rocksdb_merge *reading);

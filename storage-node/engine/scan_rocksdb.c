@@ -23,6 +23,8 @@ static rocksdb_readoptions_t *make_options(const struct quo_rocksdb_scan *scan)
      * makes range deletions, which tests/lint sees to. */
     rocksdb_readoptions_set_ignore_range_deletions(options, 1);
     rocksdb_readoptions_set_total_order_seek(options, 1);
+    if (scan->snapshot != NULL)
+        rocksdb_readoptions_set_snapshot(options, scan->snapshot);
     return options;
 }
 

@@ -7,8 +7,9 @@
 struct quo_rocksdb_scan {
     rocksdb_t *db;
     rocksdb_column_family_handle_t *family;
-    struct quo_slice lo, hi; /* lo <= key < hi */
-    uint64_t marks_max;      /* deletion marks in a row, after which it fails; 0: any number */
+    const rocksdb_snapshot_t *snapshot; /* or NULL */
+    struct quo_slice lo, hi;            /* lo <= key < hi */
+    uint64_t marks_max; /* deletion marks in a row, after which it fails; 0: any number */
     bool (*visit)(void *context, struct quo_slice key, struct quo_slice value);
     void *context;
     /* Filled: the key that comes next, or lower; borrowed from `lo` or `next`. */

@@ -163,19 +163,21 @@ static void read_merged(struct quo_ordered *family, struct quo_range *range)
 
 static void read_range(struct memory_store *s, struct quo_range *range)
 {
+    struct quo_ordered *family = range->snapshot != NULL ? (struct quo_ordered *)range->snapshot
+                                                         : s->families[range->load.family];
     struct quo_ordered_pair *pair;
 
     if (strikes(&s->faults.load_in)) {
         range->load.status = s->faults.load_status;
         return;
     }
-    if (s->families[range->load.family] == NULL)
+    if (family == NULL)
         return;
     if (range->heads != NULL) {
-        read_merged(s->families[range->load.family], range);
+        read_merged(family, range);
         return;
     }
-    pair = quo_ordered_seek(s->families[range->load.family], range->lo);
+    pair = quo_ordered_seek(family, range->lo);
     for (; pair != NULL && quo_key_compare(quo_pair_key(pair), range->hi) < 0;
          pair = quo_pair_next(pair)) {
         const struct quo_shared *value = quo_pair_value(pair);
@@ -237,6 +239,31 @@ static void memory_range_release(struct quo_store *store, struct quo_range *rang
 {
     (void)store;
     quo_range_free(range);
+}
+
+/* A second map, which shares the values. */
+static struct quo_store_snapshot *memory_snapshot_new(struct quo_store *store)
+{
+    const struct quo_ordered *data = self(store)->families[QUO_FAMILY_DATA];
+    struct quo_ordered_pair *pair = data != NULL ? quo_ordered_seek(data, quo_slice("", 0)) : NULL;
+    struct quo_ordered *copy = quo_ordered_new();
+
+    for (; pair != NULL && copy != NULL; pair = quo_pair_next(pair)) {
+        struct quo_ordered_pair *twin = quo_pair_new(quo_pair_key(pair), quo_pair_value(pair));
+        if (twin == NULL) {
+            quo_ordered_free(copy);
+            return NULL;
+        }
+        quo_pair_value(pair)->refs++;
+        quo_ordered_apply(copy, twin);
+    }
+    return (struct quo_store_snapshot *)copy;
+}
+
+static void memory_snapshot_free(struct quo_store *store, struct quo_store_snapshot *snapshot)
+{
+    (void)store;
+    quo_ordered_free((struct quo_ordered *)snapshot);
 }
 
 static struct quo_batch *memory_batch_new(struct quo_store *store)
@@ -397,6 +424,8 @@ static const struct quo_store_ops memory_ops = {
     .load = memory_load,
     .range = memory_range,
     .range_release = memory_range_release,
+    .snapshot_new = memory_snapshot_new,
+    .snapshot_free = memory_snapshot_free,
     .batch_new = memory_batch_new,
     .batch_free = memory_batch_free,
     .batch_clear = memory_batch_clear,

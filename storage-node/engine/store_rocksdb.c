@@ -59,6 +59,11 @@ struct quo_batch {
     bool incomplete; /* filled while there was no database to name the families */
 };
 
+struct quo_store_snapshot {
+    struct quo_store_snapshot *next;
+    const rocksdb_snapshot_t *native; /* NULL: it went with its database; changes under the gate */
+};
+
 struct rocks_store {
     struct quo_store store;
     struct quo_mailbox *mailbox;
@@ -77,6 +82,7 @@ struct rocks_store {
     pthread_rwlock_t gate;
     struct quo_database database; /* closed when it could not be opened anew */
     _Atomic size_t pins;
+    _Atomic(struct quo_store_snapshot *) snapshots; /* the loop's; others only test for NULL */
     struct quo_promised promised;
 
     /* The writer. */
@@ -253,6 +259,48 @@ static void rocks_range_release(struct quo_store *store, struct quo_range *range
     quo_range_free(range);
 }
 
+static struct quo_store_snapshot *rocks_snapshot_new(struct quo_store *store)
+{
+    struct rocks_store *s = self(store);
+    struct quo_store_snapshot *snapshot = s->database.db != NULL ? malloc(sizeof *snapshot) : NULL;
+
+    if (snapshot == NULL)
+        return NULL;
+    *snapshot = (struct quo_store_snapshot){s->snapshots, rocksdb_create_snapshot(s->database.db)};
+    s->snapshots = snapshot;
+    return snapshot;
+}
+
+static void rocks_snapshot_free(struct quo_store *store, struct quo_store_snapshot *snapshot)
+{
+    struct rocks_store *s = self(store);
+
+    if (s->snapshots == snapshot)
+        s->snapshots = snapshot->next;
+    for (struct quo_store_snapshot *at = s->snapshots; at != NULL; at = at->next)
+        if (at->next == snapshot)
+            at->next = snapshot->next;
+    if (snapshot->native != NULL)
+        rocksdb_release_snapshot(s->database.db, snapshot->native);
+    free(snapshot);
+}
+
+/* Requires the closed gate. No snapshot outlasts it. */
+static void close_database(struct rocks_store *s)
+{
+    for (struct quo_store_snapshot *at = s->snapshots; at != NULL; at = at->next) {
+        if (at->native != NULL)
+            rocksdb_release_snapshot(s->database.db, at->native);
+        at->native = NULL;
+    }
+    quo_database_close(&s->database);
+}
+
+static const rocksdb_snapshot_t *snapshot_of(const struct quo_range *range)
+{
+    return range->snapshot != NULL ? range->snapshot->native : NULL;
+}
+
 /* Of a scan that failed at the key. One that met too many deletion marks has them removed. */
 static enum quo_status scan_status(struct rocks_store *s, enum quo_family family,
                                    struct quo_slice key, char *message)
@@ -293,11 +341,13 @@ static bool may_compact(struct rocks_store *s)
            !quo_damage_is_lasting(&s->damage);
 }
 
-/* Marks that nothing will remove have to be passed, however many they are. */
+/* Marks that nothing will remove, or that a snapshot keeps, have to be passed, however many they
+ * are. */
 static uint64_t marks_allowed(struct rocks_store *s)
 {
-    return s->reclaim.every_ms > 0 && may_compact(s) ? (uint64_t)s->range_steps_max * MARKS_PER_STEP
-                                                     : 0;
+    const bool can_go = s->reclaim.every_ms > 0 && may_compact(s) && s->snapshots == NULL;
+
+    return can_go ? (uint64_t)s->range_steps_max * MARKS_PER_STEP : 0;
 }
 
 static bool may_go_on(const struct quo_rocksdb_merge *reading)
@@ -319,6 +369,7 @@ static void read_merged(struct rocks_store *s, struct quo_range *range)
     struct quo_rocksdb_merge reading = {
         .db = s->database.db,
         .family = s->database.families[range->load.family],
+        .snapshot = snapshot_of(range),
         .marks_max = marks_allowed(s),
         .may_go_on = may_go_on,
         .note_marks = note_marks,
@@ -353,6 +404,7 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
         return;
     struct quo_rocksdb_scan scan = {.lo = range->lo,
                                     .hi = range->hi,
+                                    .snapshot = snapshot_of(range),
                                     .marks_max = marks_allowed(s),
                                     .visit = take_entry,
                                     .context = range};
@@ -369,6 +421,8 @@ static void serve_range(struct quo_readers *readers, struct quo_load *load)
     pthread_rwlock_rdlock(&s->gate);
     if (atomic_load(&load->range->is_abandoned))
         load->status = QUO_BUSY;
+    else if (load->range->snapshot != NULL && snapshot_of(load->range) == NULL)
+        load->status = QUO_GONE;
     else
         read_range(s, load->range);
     pthread_rwlock_unlock(&s->gate);
@@ -598,7 +652,7 @@ static enum quo_status open_anew(struct rocks_store *s)
         return QUO_DISK_FULL;
     close_gate(s);
     if (atomic_load(&s->pins) == 0) {
-        quo_database_close(&s->database);
+        close_database(s);
         status = open_database(s, s->attempt_message);
         if (status == QUO_OK) {
             s->log_broken = false;
@@ -644,7 +698,7 @@ static void mend_damage(struct rocks_store *s)
     close_gate(s);
     if (atomic_load(&s->pins) == 0) {
         s->wants_mending = false;
-        quo_database_close(&s->database);
+        close_database(s);
         quo_damage_mend(&s->damage, false);
         /* Blocks that were read before must not outlive what they are copies of. */
         quo_database_forget_blocks(&s->database);
@@ -860,6 +914,8 @@ static const struct quo_store_ops rocks_ops = {
     .load = rocks_load,
     .range = rocks_range,
     .range_release = rocks_range_release,
+    .snapshot_new = rocks_snapshot_new,
+    .snapshot_free = rocks_snapshot_free,
     .batch_new = rocks_batch_new,
     .batch_free = rocks_batch_free,
     .batch_clear = rocks_batch_clear,

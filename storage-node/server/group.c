@@ -250,7 +250,7 @@ static void committed(struct quo_commit *commit)
 void quo_group_commit(struct quo_server *server)
 {
     struct quo_group *group = server->groups;
-    if (server->committing || group == NULL || group->puts == 0)
+    if (server->committing || group == NULL || group->puts == 0 || server->snapshots.is_paused)
         return;
     server->committing = true;
     group->started_us = quo_mono_us(server->env);

@@ -25,6 +25,7 @@
 #include "storage-node/server/passing.h"
 #include "storage-node/server/server.h"
 #include "storage-node/server/share.h"
+#include "storage-node/server/snapshots.h"
 #include "storage-node/server/storage_key.h"
 #include "storage-node/server/tasks.h"
 
@@ -252,6 +253,7 @@ struct quo_server {
     struct quo_overlay overlay;
     struct quo_horizon horizon;
     struct quo_watches watches;
+    struct quo_snapshots snapshots;
     struct quo_group *groups, *last_group; /* oldest first */
     struct quo_group *spare_groups;
     uint32_t spare_group_count;
@@ -335,6 +337,9 @@ void quo_slot_apply(struct quo_server *server, const struct quo_data_request *re
 
 /* scan.c */
 quo_message_fn quo_handle_scan, quo_handle_scan_live;
+/* Handles one of these, or a QUERY, as of a snapshot; of none: as of now. */
+void quo_scan_take(struct quo_server *server, uint64_t peer, uint64_t id,
+                   const struct quo_msg_as_of *question);
 void quo_scan_run(struct quo_server *server, const struct quo_data_request *request);
 /* Nobody waits any more for those of this peer. */
 void quo_scans_abandon(struct quo_server *server, uint64_t peer);
@@ -476,6 +481,9 @@ void quo_epochs_revert(struct quo_group *group);
 /* list.c */
 
 quo_message_fn quo_handle_list, quo_handle_names;
+/* Handles one of these as of a snapshot; of none: as of now. */
+void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
+                   const struct quo_msg_as_of *question);
 /* Nobody waits any more for those of this peer, or for those whose time is over. */
 void quo_lists_abandon(struct quo_server *server, uint64_t peer);
 void quo_lists_end_turn(struct quo_server *server);

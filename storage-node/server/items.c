@@ -18,7 +18,7 @@ static bool read_name(const struct quo_range_entry *entry, struct quo_slice name
 
 /* The value of the entry may be cut within the record's value. Returns false if it is no record.
  * One with an intent is left out, as if it were too long, and read by itself: whoever is of an
- * older release is told that it is there, and no more. */
+ * older release is told that it is there, and no more. Only readers of a snapshot learn why. */
 static bool read_item(const struct quo_range *range, const struct quo_range_entry *entry,
                       uint32_t value_max, struct quo_scan_item *ret)
 {
@@ -33,7 +33,8 @@ static bool read_item(const struct quo_range *range, const struct quo_range_entr
         return false;
     quo_scan_item_of(key, &record, ret);
     ret->value_len = value_len;
-    ret->flags &= (uint8_t)~QUO_RECORD_INTENT;
+    if (range->snapshot == NULL)
+        ret->flags &= (uint8_t)~QUO_RECORD_INTENT;
     if (entry->value_len <= value_max && entry->value_len == entry->value.len &&
         record.intent.len == 0)
         ret->record = entry->value;

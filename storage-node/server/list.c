@@ -2,7 +2,8 @@
  * NAMES: likewise the names of its timelines, counters or sets.
  *
  * One question takes the place of one for each partition. So it is answered only if all of them
- * could be: the node votes in each, and has the very entries in force that the proxy goes by. */
+ * could be: the node votes in each, and has the very entries in force that the proxy goes by. In
+ * a snapshot its roster says which partitions these are. */
 #include <stdlib.h>
 
 #include "api/list.h"
@@ -21,6 +22,7 @@ struct quo_key_list {
     uint64_t judged_at;  /* of server->adoptions, when our entries gave the same digest */
     uint32_t ns, value_max;
     uint8_t kind;
+    struct quo_snapshot *snapshot; /* NULL: it shows the present */
     struct quo_range range;
     uint64_t now_ms;            /* of LIST: keys gone by then are left out; 0: none are */
     struct quo_passing passing; /* then */
@@ -96,7 +98,7 @@ static bool admit(struct quo_server *server, struct quo_key_list *list)
     const struct quo_namespace *ns = quo_request_namespace(server, list->ns);
     enum quo_status status = quo_replica_kind(ns, list->kind, QUO_OP_QUERY);
 
-    if (status == QUO_OK)
+    if (status == QUO_OK && list->snapshot == NULL)
         status = judge(server, list, ns);
     if (status == QUO_OK)
         list->judged_at = server->adoptions;
@@ -139,6 +141,7 @@ static void free_list(struct quo_key_list *list)
     if (list->now_ms != 0)
         quo_passing_end(server, &list->passing);
     server->store->ops->range_release(server->store, &list->range);
+    quo_snapshot_release(server, list->snapshot);
     free(list->heads);
     free(list);
 }
@@ -165,15 +168,19 @@ static void was_read(struct quo_load *load)
 /* Reading */
 
 /* Returns how many partitions there are; their heads are to be freed. */
-static uint32_t make_heads(const struct quo_server *server, uint32_t ns_id, uint8_t **ret)
+static uint32_t make_heads(const struct quo_key_list *list, uint8_t **ret)
 {
+    const struct quo_server *server = list->server;
+    const uint32_t ns_id = list->ns;
     const uint8_t n = quo_request_namespace(server, ns_id)->n;
     uint32_t count = 0;
 
     *ret = malloc((size_t)server->partition_count * QUO_STORAGE_KEY_PREFIX);
     for (uint32_t i = 0; *ret != NULL && i < server->partition_count; i++) {
         uint8_t *head = *ret + (size_t)count * QUO_STORAGE_KEY_PREFIX;
-        if (!quo_entry_holds(&server->partitions[i].entry, server->replica, n))
+        if (list->snapshot != NULL
+                ? !quo_snapshot_shows(list->snapshot, i, n)
+                : !quo_entry_holds(&server->partitions[i].entry, server->replica, n))
             continue;
         quo_put_u16(head, (uint16_t)i);
         quo_put_u32(head + 2, ns_id);
@@ -212,6 +219,7 @@ static void start(struct quo_key_list *list, const struct quo_msg_list *message,
         .load = {.family = QUO_FAMILY_DATA, .done = was_read, .context = list},
         .lo = quo_slice(list->lo, from.len + (message->after.len > 0)),
         .hi = past(message->prefix, list->hi),
+        .snapshot = list->snapshot != NULL ? list->snapshot->of : NULL,
         .heads = list->heads,
         .head_count = heads,
         .head_len = QUO_STORAGE_KEY_PREFIX,
@@ -259,19 +267,22 @@ static void refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum q
     reply(server, peer, id, &(struct quo_msg_listed){.status = (uint8_t)status});
 }
 
-static void begin(struct quo_server *server, uint64_t peer, uint64_t id,
-                  const struct quo_msg_list *message, const struct quo_range_names *names)
+/* Returns whether it has begun, and has taken the snapshot over; otherwise it was refused. */
+static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
+                       const struct quo_msg_list *message, const struct quo_range_names *names,
+                       struct quo_snapshot *snapshot)
 {
     struct quo_key_list *list =
         server->list_count < QUO_NODE_LISTS_MAX ? malloc(sizeof *list) : NULL;
 
     if (list == NULL) {
         refuse(server, peer, id, QUO_BUSY);
-        return;
+        return false;
     }
     list->server = server;
     list->peer = peer;
     list->id = id;
+    list->snapshot = snapshot;
     list->expires_us =
         quo_mono_us(server->env) + find_patience_ms(message->entries) * UINT64_C(1000);
     list->judged_at = UINT64_MAX; /* never */
@@ -283,43 +294,31 @@ static void begin(struct quo_server *server, uint64_t peer, uint64_t id,
     list->now_ms = names->is_there == NULL ? find_beside(message->entries, 0) : 0;
     if (!admit(server, list)) {
         free(list);
-        return;
+        return false;
     }
-    const uint32_t heads = make_heads(server, message->ns, &list->heads);
+    const uint32_t heads = make_heads(list, &list->heads);
     if (list->heads == NULL) {
         free(list);
         refuse(server, peer, id, QUO_BUSY);
-        return;
+        return false;
     }
     list->next = server->lists;
     server->lists = list;
     server->list_count++;
     start(list, message, heads);
+    return true;
 }
 
-void quo_handle_list(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
-{
-    static const struct quo_range_names no_names;
-    struct quo_msg_list message;
-
-    quo_count(&server->stats.scans, 1);
-    if (quo_msg_list_decode(body, &message) == QUO_OK && is_proper(&message))
-        begin(server, peer, id, &message, &no_names);
-    else
-        refuse(server, peer, id, QUO_MALFORMED);
-}
-
-void quo_handle_names(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+/* Reads a NAMES as a LIST, and what else it says. */
+static bool read_names(struct quo_slice body, struct quo_msg_list *ret,
+                       struct quo_range_names *ret_names)
 {
     struct quo_msg_names message;
 
-    quo_count(&server->stats.scans, 1);
     if (quo_msg_names_decode(body, &message) != QUO_OK ||
-        quo_collection_of(message.ns) == QUO_COLLECTION_NONE) {
-        refuse(server, peer, id, QUO_MALFORMED);
-        return;
-    }
-    const struct quo_msg_list list = {
+        quo_collection_of(message.ns) == QUO_COLLECTION_NONE)
+        return false;
+    *ret = (struct quo_msg_list){
         .ns = message.ns,
         .kind = message.kind,
         .entries = message.entries,
@@ -327,16 +326,44 @@ void quo_handle_names(struct quo_server *server, uint64_t peer, uint64_t id, str
         .prefix = message.prefix,
         .after = message.after,
     };
-    const struct quo_range_names names = {
-        .mark = message.mark,
-        .looks_max = QUO_NAME_LOOKS_MAX,
-        .is_there = is_there,
-        .now_ms = quo_wall_ms(server->env),
-    };
-    if (is_proper(&list))
-        begin(server, peer, id, &list, &names);
-    else
+    *ret_names = (struct quo_range_names){
+        .mark = message.mark, .looks_max = QUO_NAME_LOOKS_MAX, .is_there = is_there};
+    return true;
+}
+
+void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
+                   const struct quo_msg_as_of *question)
+{
+    const bool is_of_now = quo_version_is_none(question->snapshot);
+    struct quo_snapshot *snapshot =
+        is_of_now ? NULL : quo_snapshot_acquire(server, question->snapshot);
+    struct quo_range_names names = {.is_there = NULL};
+    struct quo_msg_list message;
+    const bool is_read = question->type == QUO_MESSAGE_LIST
+                             ? quo_msg_list_decode(question->body, &message) == QUO_OK
+                             : read_names(question->body, &message, &names);
+
+    quo_count(&server->stats.scans, 1);
+    names.now_ms = is_of_now ? quo_wall_ms(server->env) : quo_version_ms(question->snapshot);
+    if (!is_read || !is_proper(&message))
         refuse(server, peer, id, QUO_MALFORMED);
+    else if (!is_of_now && snapshot == NULL)
+        refuse(server, peer, id, QUO_GONE);
+    else if (begin_list(server, peer, id, &message, &names, snapshot))
+        return;
+    quo_snapshot_release(server, snapshot);
+}
+
+void quo_handle_list(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+{
+    quo_list_take(server, peer, id,
+                  &(struct quo_msg_as_of){.type = QUO_MESSAGE_LIST, .body = body});
+}
+
+void quo_handle_names(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+{
+    quo_list_take(server, peer, id,
+                  &(struct quo_msg_as_of){.type = QUO_MESSAGE_NAMES, .body = body});
 }
 
 void quo_lists_abandon(struct quo_server *server, uint64_t peer)

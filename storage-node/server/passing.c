@@ -20,7 +20,8 @@ bool quo_passing_shows(struct quo_slice record, uint64_t now_ms)
            QUO_MAX(now_ms, quo_version_ms(version)) < expires_ms;
 }
 
-/* What is no record is not passed over: the answer will say so. */
+/* What is no record is not passed over: the answer will say so. In a snapshot, a deleted key may
+ * have its value in an intent. */
 static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice value)
 {
     struct quo_passing *passing = QUO_CONTAINER_OF(filter, struct quo_passing, filter);
@@ -28,7 +29,8 @@ static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice va
     uint8_t flags;
 
     if (quo_passing_shows(value, filter->now_ms) ||
-        quo_record_peek(value, &version, &flags) != QUO_OK) {
+        quo_record_peek(value, &version, &flags) != QUO_OK ||
+        (passing->range->snapshot != NULL && (flags & QUO_RECORD_INTENT) != 0)) {
         /* Of several runs at once, what comes before the first key is all that can be told. */
         if (passing->range->head_count == 1) {
             passing->passed = 0;
@@ -46,13 +48,15 @@ static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice va
 void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
                        struct quo_passing_place place, struct quo_range *range, uint64_t now_ms)
 {
-    uint32_t count;
+    uint32_t count = 0;
 
     passing->place = place;
     passing->range = range;
     passing->passed = passing->wanted = passing->longest = passing->longest_at = 0;
     passing->written_len = 0;
-    passing->gaps = quo_gaps_copy(server, place, now_ms, range, &count);
+    /* Gaps are of the present. */
+    passing->gaps =
+        range->snapshot == NULL ? quo_gaps_copy(server, place, now_ms, range, &count) : NULL;
     if (count > 0 && quo_scan_key_compare(passing->gaps[0].lo, range->lo) <= 0)
         range->lo = passing->gaps[0].hi;
     passing->filter = (struct quo_range_filter){
@@ -116,7 +120,7 @@ void quo_passing_learn(struct quo_server *server, const struct quo_passing *pass
     uint8_t first[QUO_KEY_MAX + 1], end[QUO_KEY_MAX + 1];
     size_t at = 0;
 
-    if (passing->longest < GAP_MIN)
+    if (passing->longest < GAP_MIN || passing->range->snapshot != NULL)
         return;
     for (uint32_t i = 0; i < passing->longest_at; i++) {
         if (!quo_range_next(passing->range, &at, &last))

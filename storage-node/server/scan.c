@@ -1,5 +1,5 @@
 /* SCAN and SCAN_LIVE: show the durable records of a run of keys, read off the loop. So many at
- * once; others wait for their turn. */
+ * once; others wait for their turn. In a snapshot a QUERY is a scan too, of one key. */
 #include <stdlib.h>
 
 #include "api/list.h"
@@ -12,6 +12,8 @@ struct quo_page_scan {
     struct quo_server *server;
     struct quo_data_request request; /* its slices are of what follows */
     struct quo_version sealed;       /* when it began: what was read later has all that */
+    struct quo_snapshot *snapshot;   /* NULL: it shows the present */
+    bool is_query;
     struct quo_range range;
     struct quo_slice from, to;  /* storage keys: where it begins, and what is past its end */
     struct quo_passing passing; /* of SCAN_LIVE */
@@ -74,6 +76,18 @@ static bool is_over_hole(const struct quo_page_scan *scanning, const struct quo_
            quo_holes_between(scanning->server, scanning->from, hi) != NULL;
 }
 
+static void send_record(const struct quo_page_scan *scanning)
+{
+    struct quo_range_entry entry = {.value = {.len = 0}};
+    struct quo_replica_view view = {.record_size = 0};
+    size_t at = 0;
+
+    quo_range_next(&scanning->range, &at, &entry);
+    view.record_size = entry.value_len;
+    quo_reply_record(scanning->server, &scanning->request, QUO_REPLY_DURABLE | QUO_REPLY_VALUE,
+                     &view, entry.value);
+}
+
 /* As of a QUERY that went to the disk: the partition may have a newer epoch by now. */
 static void answer(struct quo_page_scan *scanning)
 {
@@ -81,10 +95,14 @@ static void answer(struct quo_page_scan *scanning)
     struct quo_data_request *request = &scanning->request;
     struct quo_items_page page;
 
-    if (!quo_request_admit(server, request))
+    if (scanning->is_query) {
+        send_record(scanning);
+        return;
+    }
+    if (scanning->snapshot == NULL && !quo_request_admit(server, request))
         return;
     enum quo_status status = quo_items_measure(&scanning->range, request->value_max, &page);
-    if (status == QUO_OK && is_over_hole(scanning, &page))
+    if (status == QUO_OK && scanning->snapshot == NULL && is_over_hole(scanning, &page))
         status = QUO_CORRUPT;
     if (status != QUO_OK) {
         quo_reply_status(server, request->peer, request->id, status);
@@ -95,6 +113,12 @@ static void answer(struct quo_page_scan *scanning)
     send(scanning, &page);
 }
 
+static void free_scan(struct quo_page_scan *scanning)
+{
+    quo_snapshot_release(scanning->server, scanning->snapshot);
+    free(scanning);
+}
+
 static void end(struct quo_page_scan *scanning)
 {
     struct quo_server *server = scanning->server;
@@ -102,7 +126,7 @@ static void end(struct quo_page_scan *scanning)
     if (scanning->request.now_ms != 0)
         quo_passing_end(server, &scanning->passing);
     server->store->ops->range_release(server->store, &scanning->range);
-    free(scanning);
+    free_scan(scanning);
 }
 
 static void start_waiting(struct quo_server *server);
@@ -161,6 +185,8 @@ static struct quo_page_scan *make(struct quo_server *server, const struct quo_da
     scanning->next = NULL;
     scanning->server = server;
     scanning->request = *request;
+    scanning->snapshot = NULL;
+    scanning->is_query = request->count_max == 0;
     struct quo_data_request *own = &scanning->request;
     memcpy(scanning->prefix, request->key.data, request->key.len);
     own->key = quo_slice(scanning->prefix, request->key.len);
@@ -188,6 +214,14 @@ static void leave_out(struct quo_page_scan *scanning)
                       request->now_ms);
 }
 
+static void narrow_to_key(struct quo_page_scan *scanning)
+{
+    scanning->lo[scanning->from.len] = 0;
+    scanning->range.hi = quo_slice(scanning->lo, scanning->from.len + 1);
+    scanning->range.count_max = 1;
+    scanning->range.value_max = QUO_RECORD_MAX;
+}
+
 /* Without records in the answer little of each is needed, but where its value begins depends on
  * the length of its ring. */
 static void start(struct quo_page_scan *scanning)
@@ -205,9 +239,15 @@ static void start(struct quo_page_scan *scanning)
         .bytes_max = request->value_max > 0 ? QUO_SCAN_BYTES_MAX : QUO_SCAN_READ_MAX,
         .value_max = QUO_MAX(request->value_max, QUO_RECORD_OVERHEAD_MAX),
     };
+    scanning->sealed = quo_server_sealed(server, request->partition);
+    if (scanning->snapshot != NULL) {
+        scanning->range.snapshot = scanning->snapshot->of;
+        scanning->sealed = QUO_VERSION_NONE;
+    }
+    if (scanning->is_query)
+        narrow_to_key(scanning);
     if (request->now_ms != 0)
         leave_out(scanning);
-    scanning->sealed = quo_server_sealed(server, request->partition);
     scanning->next = server->scans;
     server->scans = scanning;
     server->scan_count++;
@@ -245,10 +285,10 @@ static void start_waiting(struct quo_server *server)
         struct quo_page_scan *scanning = take_waiting(server);
         if (scanning == NULL)
             return;
-        if (may_read(server, &scanning->request))
+        if (scanning->snapshot != NULL || may_read(server, &scanning->request))
             start(scanning);
         else
-            free(scanning);
+            free_scan(scanning);
     }
 }
 
@@ -264,24 +304,53 @@ static void wait(struct quo_page_scan *scanning)
     server->scan_waiting_count++;
 }
 
-void quo_scan_run(struct quo_server *server, const struct quo_data_request *came)
+/* Takes the snapshot over. */
+static void enter_scan(struct quo_server *server, const struct quo_data_request *request,
+                       struct quo_snapshot *snapshot)
 {
-    struct quo_data_request request = *came;
-    struct quo_page_scan *scanning = NULL;
+    struct quo_page_scan *scanning =
+        server->scan_waiting_count < QUO_NODE_SCANS_WAITING_MAX ? make(server, request) : NULL;
 
-    if (!may_read(server, &request))
+    if (scanning == NULL) {
+        quo_snapshot_release(server, snapshot);
+        quo_reply_status(server, request->peer, request->id, QUO_BUSY);
         return;
-    if (server->scan_waiting_count < QUO_NODE_SCANS_WAITING_MAX)
-        scanning = make(server, &request);
-    if (scanning == NULL)
-        quo_reply_status(server, request.peer, request.id, QUO_BUSY);
-    else if (server->scan_count < QUO_NODE_SCANS_MAX)
+    }
+    scanning->snapshot = snapshot;
+    if (server->scan_count < QUO_NODE_SCANS_MAX)
         start(scanning);
     else
         wait(scanning);
 }
 
-static bool is_proper(const struct quo_msg_scan *message)
+void quo_scan_run(struct quo_server *server, const struct quo_data_request *came)
+{
+    struct quo_data_request request = *came;
+
+    if (may_read(server, &request))
+        enter_scan(server, &request, NULL);
+}
+
+/* Entries and votes were judged when it was taken. */
+static void scan_snapshot(struct quo_server *server, const struct quo_data_request *request,
+                          struct quo_version id)
+{
+    const struct quo_namespace *ns = quo_request_namespace(server, request->ns_id);
+    struct quo_snapshot *snapshot = quo_snapshot_acquire(server, id);
+    enum quo_status status = ns != NULL ? QUO_GONE : QUO_BAD_KIND;
+
+    if (snapshot != NULL && ns != NULL) {
+        if (quo_snapshot_shows(snapshot, request->partition, ns->n)) {
+            enter_scan(server, request, snapshot);
+            return;
+        }
+        status = QUO_NOT_REPLICA;
+    }
+    quo_snapshot_release(server, snapshot);
+    quo_reply_status(server, request->peer, request->id, status);
+}
+
+static bool is_proper(const struct quo_msg_scan_live *message)
 {
     struct quo_slice prefix = message->prefix, after = message->after;
     bool is_within =
@@ -291,61 +360,77 @@ static bool is_proper(const struct quo_msg_scan *message)
     return message->count_max >= 1 && message->count_max <= QUO_SCAN_COUNT_MAX && is_within;
 }
 
-static void take(struct quo_server *server, uint64_t peer, uint64_t id,
-                 const struct quo_msg_scan *message, uint64_t now_ms)
+/* Reads any of the three messages as a SCAN_LIVE; `count_max` is 0 for a QUERY. */
+static bool read_question(const struct quo_msg_as_of *question, struct quo_msg_scan_live *ret)
 {
+    struct quo_msg_scan scan;
+    struct quo_msg_query query;
+
+    if (question->type == QUO_MESSAGE_SCAN_LIVE)
+        return quo_msg_scan_live_decode(question->body, ret) == QUO_OK && is_proper(ret);
+    if (question->type == QUO_MESSAGE_QUERY &&
+        quo_msg_query_decode(question->body, &query) == QUO_OK) {
+        *ret = (struct quo_msg_scan_live){.partition = query.partition,
+                                          .ns = query.ns,
+                                          .entry = query.entry,
+                                          .prefix = query.key};
+        return true;
+    }
+    if (question->type != QUO_MESSAGE_SCAN || quo_msg_scan_decode(question->body, &scan) != QUO_OK)
+        return false;
+    *ret = (struct quo_msg_scan_live){
+        .partition = scan.partition,
+        .ns = scan.ns,
+        .kind = scan.kind,
+        .entry = scan.entry,
+        .value_max = scan.value_max,
+        .count_max = scan.count_max,
+        .prefix = scan.prefix,
+        .after = scan.after,
+    };
+    return is_proper(ret);
+}
+
+void quo_scan_take(struct quo_server *server, uint64_t peer, uint64_t id,
+                   const struct quo_msg_as_of *question)
+{
+    struct quo_msg_scan_live message = {.partition = 0};
     uint8_t key[QUO_STORAGE_KEY_MAX];
+    const bool is_read = read_question(question, &message);
     struct quo_data_request request = {
         .peer = peer,
         .id = id,
         .op = QUO_OP_QUERY,
-        .partition = message->partition,
-        .kind = message->kind,
-        .ns_id = message->ns,
-        .value_max = message->value_max,
-        .count_max = message->count_max,
-        .now_ms = now_ms,
-        .record = message->after,
+        .partition = message.partition,
+        .kind = message.kind,
+        .ns_id = message.ns,
+        .value_max = message.value_max,
+        .count_max = message.count_max,
+        .now_ms = message.now_ms,
+        .record = message.after,
     };
-    if (is_proper(message) &&
-        quo_request_init(server, &request, message->entry, message->prefix, key) == QUO_OK)
+
+    quo_count(&server->stats.scans, 1);
+    if (!is_read ||
+        quo_request_init(server, &request, message.entry, message.prefix, key) != QUO_OK)
+        quo_reply_status(server, peer, id, QUO_MALFORMED);
+    else if (quo_version_is_none(question->snapshot))
         quo_scan_run(server, &request);
     else
-        quo_reply_status(server, peer, id, QUO_MALFORMED);
+        scan_snapshot(server, &request, question->snapshot);
 }
 
 void quo_handle_scan(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
-    struct quo_msg_scan message;
-
-    quo_count(&server->stats.scans, 1);
-    if (quo_msg_scan_decode(body, &message) == QUO_OK)
-        take(server, peer, id, &message, 0);
-    else
-        quo_reply_status(server, peer, id, QUO_MALFORMED);
+    quo_scan_take(server, peer, id,
+                  &(struct quo_msg_as_of){.type = QUO_MESSAGE_SCAN, .body = body});
 }
 
 void quo_handle_scan_live(struct quo_server *server, uint64_t peer, uint64_t id,
                           struct quo_slice body)
 {
-    struct quo_msg_scan_live message;
-
-    quo_count(&server->stats.scans, 1);
-    if (quo_msg_scan_live_decode(body, &message) != QUO_OK) {
-        quo_reply_status(server, peer, id, QUO_MALFORMED);
-        return;
-    }
-    const struct quo_msg_scan scan = {
-        .partition = message.partition,
-        .ns = message.ns,
-        .kind = message.kind,
-        .entry = message.entry,
-        .value_max = message.value_max,
-        .count_max = message.count_max,
-        .prefix = message.prefix,
-        .after = message.after,
-    };
-    take(server, peer, id, &scan, message.now_ms);
+    quo_scan_take(server, peer, id,
+                  &(struct quo_msg_as_of){.type = QUO_MESSAGE_SCAN_LIVE, .body = body});
 }
 
 void quo_scans_abandon(struct quo_server *server, uint64_t peer)
@@ -357,7 +442,7 @@ void quo_scans_abandon(struct quo_server *server, uint64_t peer)
         struct quo_page_scan *scanning = take_waiting(server);
         scanning->next = NULL;
         if (scanning->request.peer == peer)
-            free(scanning);
+            free_scan(scanning);
         else
             wait(scanning);
     }
@@ -372,5 +457,5 @@ void quo_scannings_free(struct quo_server *server)
     }
     server->scan_count = 0;
     for (struct quo_page_scan *s = take_waiting(server); s != NULL; s = take_waiting(server))
-        free(s);
+        free_scan(s);
 }

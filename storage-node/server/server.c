@@ -18,6 +18,8 @@ static const struct quo_message_handler own_handlers[] = {
     {QUO_MESSAGE_LIST, quo_handle_list},
     {QUO_MESSAGE_NAMES, quo_handle_names},
     {QUO_MESSAGE_WATCH, quo_handle_watch},
+    {QUO_MESSAGE_SNAPSHOT, quo_handle_snapshot},
+    {QUO_MESSAGE_AS_OF, quo_handle_as_of},
     {0, NULL},
 };
 
@@ -51,6 +53,7 @@ static void on_down(void *receiver, uint64_t peer)
     struct quo_server *server = receiver;
     quo_scans_abandon(server, peer);
     quo_lists_abandon(server, peer);
+    quo_snapshots_abandon(server, peer);
     QUO_TASKS_CALL(server, closed, server, peer);
 }
 
@@ -172,6 +175,7 @@ void quo_server_end_turn(struct quo_server *server)
     quo_follow_end_turn(server);
     quo_horizon_end_turn(server);
     QUO_TASKS_CALL(server, turn, server);
+    quo_snapshots_end_turn(server);
     quo_group_commit(server);
     quo_lists_end_turn(server);
     quo_store_end_turn(server->store);
@@ -180,6 +184,7 @@ void quo_server_end_turn(struct quo_server *server)
 uint64_t quo_server_deadline(const struct quo_server *server)
 {
     uint64_t deadline = QUO_MIN(start_deadline(server), quo_follow_deadline(server));
+    deadline = QUO_MIN(deadline, quo_snapshots_deadline(server));
     for (const struct quo_node_task *const *task = server->tasks->all; *task != NULL; task++)
         if ((*task)->deadline != NULL)
             deadline = QUO_MIN(deadline, (*task)->deadline(server));
@@ -218,6 +223,7 @@ void quo_server_free(struct quo_server *server)
     quo_scannings_free(server);
     quo_watches_free(server);
     quo_lists_free(server);
+    quo_snapshots_free(server);
     quo_overlay_free(&server->overlay);
     quo_promises_free(&server->horizon.promises);
     free(server->wanted);

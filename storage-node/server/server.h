@@ -136,6 +136,8 @@ struct quo_server_stats {
     /* Runs of keys of which something was lost with a damaged block, and those that are whole
      * again; records that were taken from other replicas for that. */
     _Atomic uint64_t holes, holes_healed, healed;
+    _Atomic uint64_t snapshots;         /* that are kept now */
+    _Atomic uint64_t snapshots_dropped; /* that ended although no client ended them */
     struct quo_histogram commit_time;
 };
 const struct quo_server_stats *quo_server_stats(const struct quo_server *server);

@@ -1,4 +1,5 @@
 """Every row that can be measured: which system, with which data, under which load."""
+import concurrent.futures
 import dataclasses
 import json
 import re
@@ -9,6 +10,7 @@ import sys
 import tempfile
 import time
 import typing
+import urllib.request
 
 import generators
 import transfers
@@ -159,6 +161,22 @@ def with_groups(row):
     return dataclasses.replace(row, run=run)
 
 
+def with_snapshots(row):
+    """A snapshot is taken each second, and kept for that long."""
+    def run(context):
+        url = f"http://127.0.0.1:{context.system.port}/v1/snapshots"
+        with concurrent.futures.ThreadPoolExecutor(1) as pool:
+            result = pool.submit(row.run, context)
+            while not result.done():
+                with urllib.request.urlopen(url, b"") as answer:
+                    taken = json.load(answer)["id"]
+                concurrent.futures.wait([result], 1)
+                urllib.request.urlopen(
+                    urllib.request.Request(f"{url}/{taken}", method="DELETE")).close()
+        return result.result()
+    return dataclasses.replace(row, name=f"{row.name}, a snapshot each second", run=run)
+
+
 def level_rows(data):
     goals = {"eventual GET", "strong GET", "eventual PUT", "strong PUT"}
     for method, levels in (("GET", READS), ("PUT", WRITES)):
@@ -169,6 +187,7 @@ def level_rows(data):
                 yield with_groups(simple("levels", data, level, method, goal=True))
             else:
                 yield simple("levels", data, level, method, goal=f"{level} {method}" in goals)
+    yield with_snapshots(simple("levels", data, "strong", "PUT"))
     blind = (f"lww-{data[0]}", *data[1:])
     for level, method in (("eventual", "PUT"), ("strong", "PUT"), ("strong", "GET")):
         yield simple("levels", blind, level, method, name=f"{level} {method}, kind lww",

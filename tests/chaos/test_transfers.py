@@ -6,7 +6,7 @@ import random
 import types
 import unittest
 
-from transfers import DEBT_MAX, Transfers
+from transfers import DEBT_MAX, Bank, Sight, Transfer, Transfers
 from wire import Answer
 
 
@@ -91,6 +91,37 @@ class TransferTest(unittest.TestCase):
 
     def test_answers_contradict_each_other(self):
         self.expect("forgotten", "was said to be done, and to have failed")
+
+
+class OrderTest(unittest.TestCase):
+    """One transfer runs from 10 to 20, and another one, of other accounts, from 30 to 40."""
+
+    def judge(self, *sights):
+        bank = Bank("bank")
+        for began, payer, payee in ((10, "a", "b"), (30, "c", "d")):
+            one = Transfer(payer, payer, payee, 1)
+            one.began, one.ended, one.statement = began, began + 10, [("", "5", -1), ("", "5", 1)]
+            bank.transfers.append(one)
+        bank.sights = [Sight(*sight) for sight in sights]
+        return bank.judge_order()
+
+    def test_what_is_under_way_may_be_missing(self):
+        self.assertIsNone(self.judge((11, 12, False, {"a": ("", 0)}),
+                                     (13, 14, False, {"b": ("5", 1)}),
+                                     (15, 16, True, {"a": ("4", -1), "b": ("5", 1)})))
+
+    def test_half_a_transfer(self):
+        self.assertIn("lacks a", self.judge((11, 12, False, {"b": ("5", 1)}),
+                                            (13, 14, False, {"a": ("", 0)})))
+
+    def test_a_snapshot_lacks_what_was_completed(self):
+        self.assertIn("lacks a", self.judge((21, 22, True, {"a": ("", 0)})))
+
+    def test_a_snapshot_has_only_the_later_one(self):
+        self.assertIn("lacks a", self.judge((0, 50, True, {"a": ("", 0), "c": ("5", -1)})))
+
+    def test_a_snapshot_shows_the_future(self):
+        self.assertIn("began after", self.judge((0, 5, True, {"a": ("5", -1)})))
 
 
 if __name__ == "__main__":

@@ -1,10 +1,12 @@
 """Transfers between the accounts of small banks, all or nothing, and audits that read all accounts
-of a bank as of one moment.
+of a bank as of one moment, by an atomic batch or from a snapshot.
 
 The accounts begin empty, and each may be in debt by no more than a limit. So the balances of a bank
 always come to 0, whatever failed."""
 import asyncio
+import collections
 import json
+import math
 import time
 
 from collected import Collected
@@ -21,6 +23,8 @@ SETTLED_SECONDS = 10  # after all faults
 CLIENTS_AT_END = 24
 # What a request is refused for that is sent again.
 PASSING = {"too-many-idempotency-keys", "too-many-in-flight", "contention"}
+# A strong read of one account, or a snapshot of all. `shown`: the ETag and balance of each.
+Sight = collections.namedtuple("Sight", "began ended is_snapshot shown")
 
 
 class Transfer:
@@ -29,12 +33,27 @@ class Transfer:
     def __init__(self, name, payer, payee, by):
         self.name, self.payer, self.payee, self.by = name, payer, payee, by
         self.is_done = self.statement = None
-        self.began, self.requests = time.monotonic(), 0
+        self.began, self.ended, self.requests = time.monotonic(), math.inf, 0
+
+    def lines(self):
+        """Of one that is done: each account, with the ETag and the balance that it made."""
+        return [(account, etag, value) for account, (_, etag, value)
+                in zip((self.payer, self.payee), self.statement)]
+
+    def is_in(self, sight):
+        return any(account in sight.shown and etag <= sight.shown[account][0]
+                   for account, etag, _ in self.lines())
+
+    def is_missing_in(self, sight):
+        """In a snapshot, one that was not yet carried out has its balance but not its ETag."""
+        return any(account in sight.shown and etag > sight.shown[account][0]
+                   and not (sight.is_snapshot and value == sight.shown[account][1])
+                   for account, etag, value in self.lines())
 
 
 class Bank:
     def __init__(self, name):
-        self.name, self.transfers = name, []
+        self.name, self.transfers, self.sights = name, [], []
         self.accounts = [f"{name}-{number}" for number in range(ACCOUNTS)]
 
     def expected(self):
@@ -69,13 +88,29 @@ class Bank:
                         f"make {balances[account]}")
         return None
 
+    def judge_order(self):
+        """A transfer has taken effect once it is answered, or a strong read has shown it. Every
+        sight has all that took effect before it, or before a transfer that it shows, began."""
+        done = [one for one in self.transfers if isinstance(one.statement, list)]
+        known = [min([one.ended] + [sight.ended for sight in self.sights
+                                    if not sight.is_snapshot and one.is_in(sight)]) for one in done]
+        for sight in self.sights:
+            what = f"a {'snapshot' if sight.is_snapshot else 'strong read'} of {sight.shown}"
+            moment = max([sight.began] + [one.began for one in done if one.is_in(sight)])
+            if moment > sight.ended:
+                return f"{what} shows a transfer that began after it"
+            for one, since in zip(done, known):
+                if since < moment and one.is_missing_in(sight):
+                    return f"{what} lacks {one.name}, which had taken effect: {one.lines()}"
+        return None
+
 
 def statement(answer):
     """What every answer to a transfer must say alike; None if this one does not tell."""
     if answer.status == 200:
         return [(line["operation-id"], line["etag"], line["document"]["value"])
                 for line in map(json.loads, answer.body.splitlines()[:-1])]
-    if answer.status == 412 or answer.slug() == "operation-fenced":
+    if answer.status == 412:
         problem = answer.problem()
         return answer.header(b"operation-id"), answer.slug(), problem.get("line"), \
             problem.get("value")
@@ -86,7 +121,7 @@ def judge_answer(answer):
     """Whether the transfer took effect; None if another request has to find out."""
     if answer.status == 200:
         return True
-    if answer.status == 412 or answer.slug() == "operation-fenced":
+    if answer.status == 412:
         return False
     return True if answer.problem().get("outcome") == "applied" else None
 
@@ -123,8 +158,7 @@ class Transfers(Collected):
             {"op": "add", "key": transfer.payee, "by": transfer.by}], transfer.name)
         if answer is None:
             return False
-        if answer.status in (400, 404, 409, 422, 429, 500) and \
-                answer.slug() not in PASSING | {"operation-fenced"}:
+        if answer.status in (400, 404, 409, 422, 429, 500) and answer.slug() not in PASSING:
             self.load.problems.append(f"a transfer of {bank.name} was answered {answer.status} "
                                       f"{answer.body}")
         is_done = judge_answer(answer)
@@ -133,7 +167,7 @@ class Transfers(Collected):
         if transfer.is_done not in (None, is_done):
             self.load.problems.append(f"the transfer {transfer.name} of {bank.name} was said to be "
                                       f"done, and to have failed: {answer.status} {answer.body}")
-        transfer.is_done = is_done
+        transfer.is_done, transfer.ended = is_done, min(transfer.ended, time.monotonic())
         said = statement(answer)
         if transfer.requests == 1 and b"idempotent-replayed" in answer.head.lower() + answer.body:
             self.complain(f"{transfer.name} of {bank.name} was sent once, and called a repetition")
@@ -183,6 +217,47 @@ class Transfers(Collected):
         self.count("read", "unknown" if found is None else "ok")
         if found is None:
             client.wander()
+
+    async def ask(self, client, method, path):
+        """The answer, None if there was none."""
+        try:
+            return await client.connections.ask(client.proxy, method, path, [], b"", SECONDS)
+        except Refused:
+            client.wander()
+            await asyncio.sleep(0.05)
+            return None
+
+    async def read(self, client, account, query):
+        """Its ETag and balance, None if there was no answer."""
+        answer = await self.ask(client, "GET",
+                                f"/v1/kv/bank/{account}?{query}&timeout={MILLISECONDS}ms")
+        if answer is None or answer.status not in (200, 404):
+            return None
+        return (answer.header(b"etag"), int(answer.body)) if answer.status == 200 else ("", 0)
+
+    async def peek(self, client, bank):
+        """Strong reads of one account after the other."""
+        for account in self.load.random.sample(bank.accounts, ACCOUNTS):
+            began, shown = time.monotonic(), await self.read(client, account, "level=strong")
+            if shown:
+                bank.sights.append(Sight(began, time.monotonic(), False, {account: shown}))
+
+    async def view(self, client, bank):
+        """Takes a snapshot, and reads each account twice, through changing proxies."""
+        began = time.monotonic()
+        answer = await self.ask(client, "POST", f"/v1/snapshots?timeout={MILLISECONDS}ms")
+        if answer is None or answer.status != 201:
+            return
+        snapshot, sight = json.loads(answer.body)["id"], Sight(began, time.monotonic(), True, {})
+        bank.sights.append(sight)
+        for account in 2 * bank.accounts:
+            client.wander()
+            shown = await self.read(client, account, f"snapshot={snapshot}")
+            if shown and sight.shown.setdefault(account, shown) != shown:
+                self.complain(f"a snapshot had {sight.shown[account]} in {account}, then {shown}")
+        if len(sight.shown) == ACCOUNTS:
+            self.complain(bank.judge([balance for _, balance in sight.shown.values()]))
+        await self.ask(client, "DELETE", f"/v1/snapshots/{snapshot}?timeout={MILLISECONDS}ms")
 
     async def touch(self, client, bank):
         """A write of one account that leaves its balance as it is."""
@@ -235,7 +310,7 @@ class Transfers(Collected):
                     self.load.problems.append(f"after everything was healed, {transfer.name} of "
                                               f"{bank.name} comes to no end")
                     return
-            self.complain(bank.judge_sums())
+            self.complain(bank.judge_sums() or bank.judge_order())
             for proxy in range(len(self.load.proxies)):
                 found = await self.insist(bank.name, self.audit, client, bank, proxy)
                 if found is not None and found != bank.expected():
@@ -247,7 +322,9 @@ class Transfers(Collected):
     def summary(self):
         transfers = [transfer for bank in self.all for transfer in bank.transfers]
         return {"banks": len(self.all), "transfers": len(transfers),
-                "done": sum(bool(transfer.is_done) for transfer in transfers)}
+                "done": sum(bool(transfer.is_done) for transfer in transfers),
+                "snapshots": sum(len(sight.shown) == ACCOUNTS for bank in self.all
+                                 for sight in bank.sights)}
 
 
 class TransferGroup:
@@ -271,7 +348,11 @@ class TransferGroup:
             client.wander()
         if dice < 0.6:
             await self.load.transfers.move(client, bank)
-        elif dice < 0.9:
+        elif dice < 0.75:
             await self.load.transfers.look(client, bank)
+        elif dice < 0.87:
+            await self.load.transfers.peek(client, bank)
+        elif dice < 0.9:
+            await self.load.transfers.view(client, bank)
         else:
             await self.load.transfers.touch(client, bank)

@@ -512,6 +512,22 @@ TEST_ON_EACH_ENGINE(reads_ranges_off_the_loop)
     expect_range(w, &range, "a=fi/5 b=se/6 bb=/0 ");
 }
 
+TEST_ON_EACH_ENGINE(reads_ranges_of_a_snapshot)
+{
+    struct world *w = *state;
+    struct quo_range range = range_of("a", "z");
+
+    w->family = QUO_FAMILY_DATA;
+    put(w, "a", "old");
+    range.snapshot = w->store->ops->snapshot_new(w->store);
+    put(w, "a", "newer");
+    put(w, "b", "new");
+    expect_range(w, &range, w->engine->keeps_data ? "a=old/3 " : "");
+    w->store->ops->snapshot_free(w->store, range.snapshot);
+    range.snapshot = NULL;
+    expect_range(w, &range, w->engine->keeps_data ? "a=newer/5 b=new/3 " : "");
+}
+
 /* A store remembers in which partitions, the first two bytes of a key, it may have promises. */
 TEST_BODY(finds_promises_of_each_partition)
 {

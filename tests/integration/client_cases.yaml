@@ -88,6 +88,12 @@ arguments:
   id:
     right: [!times [32, a], !times [64, a]]
     wrong: [~, "", 5, ../x]
+  snapshot:
+    right: [~, !times [32, a]]
+    wrong: ["", 5, yesterday]
+  snapshot_id:
+    right: [!times [32, a]]
+    wrong: [~, "", 5, ../x]
   before: &place
     right: [~, !times [64, a]]
     wrong: ["", 0, yesterday]
@@ -233,6 +239,29 @@ cases:
     - {add: [social, $k, 4], is_exact: true, gives: ~}
     - {add: [social, $k, 4], is_exact: false, gives: ~}
     - {counter: [social, $k], gives: 8}
+
+  snapshots and checks:
+    in: *all
+    steps:
+    - {put: [bank, $k, *large], as: tag}
+    - {add: [social, $k, 1]}
+    - {append: [social, $k, *large]}
+    - {add_elements: [social, $k, [a]]}
+    - {take_snapshot: [], as: then}
+    - {transfer: [[{op: check, ns: bank, key: $k, if-match: $tag}, {op: add, ns: bank, key: "${k}b", by: 1}]],
+       gives: [{status: 204}, {status: 200}]}
+    - {put: [bank, $k, new], if_match: $tag}
+    - {add: [social, $k, 1]}
+    - {append: [social, $k, two]}
+    - {add_elements: [social, $k, [b]]}
+    - {get: [bank, $k], snapshot: $then, gives: {etag: $tag}, receipt: {snapshot: $then}}
+    - {keys: [bank, $k], snapshot: $then, gives: [$k]}
+    - {items: [bank, $k], snapshot: $then, gives: [[$k, *large]]}
+    - {counter: [social, $k], snapshot: $then, gives: 1}
+    - {entries: [social, $k], snapshot: $then, gives: [*large]}
+    - {elements: [social, $k], snapshot: $then, gives: [a]}
+    - {end_snapshot: [$then]}
+    - {get: [bank, $k], snapshot: $then, raises: NotApplied, error: {slug: snapshot-gone}}
 
   timelines:
     in: *all

@@ -111,9 +111,9 @@ def operations():
 def fill(template):
     """A request target that is valid."""
     kind = template.split("/")[2] if template.count("/") > 2 else ""
-    of_entry = "timelines" in template
+    is_version = kind in ("timelines", "snapshots")
     values = {**PARAMETERS, "ns": NAMESPACES.get(kind, ""),
-              "id": ("0" * 31 + "1") if of_entry else "v" + "0" * 31 + "1"}
+              "id": ("0" * 31 + "1") if is_version else "v" + "0" * 31 + "1"}
     path = re.sub(r"{(\w+)}", lambda match: values[match.group(1)], template)
     if template.endswith("/{ns}"):  # a listing
         return path + "?prefix=shop%2F"
@@ -125,6 +125,8 @@ def who_may(method, template, guarded):
     reads = method in ("GET", "HEAD")
     if not guarded or template in ("/v1/batch", "/v1/sessions:merge", "/v1/namespaces"):
         return set(TOKENS) - {"gone"}
+    if template.startswith("/v1/snapshots"):
+        return set(TOKENS) - {"gone", "watcher"}
     if template == "/metrics" or template.startswith("/v1/cluster"):
         return {"watcher"} if reads else {"operator"}
     return {"reader", "writer"} if reads else {"writer"}

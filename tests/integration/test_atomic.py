@@ -245,8 +245,7 @@ class Killed(AtomicTest):
                 answer = self.send(add(payer, -by, min=0), add(payee, by), key=key, client=client)
                 if answer.status in (200, 412):
                     return answer.status == 200
-                if answer.slug == "operation-fenced":
-                    return False
+                self.assertNotEqual(answer.slug, "operation-fenced")
             except OSError:
                 time.sleep(0.01)
             finally:

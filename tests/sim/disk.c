@@ -9,6 +9,11 @@ struct quo_batch {
     struct sim_writes writes;
 };
 
+struct quo_store_snapshot {
+    uint32_t count;
+    struct sim_cell cells[];
+};
+
 enum { DISK_COMMIT = 0, DISK_LOAD = 1 };
 
 static struct sim_disk *disk_of(struct quo_store *s)
@@ -198,12 +203,12 @@ static bool key_below(struct quo_slice a, struct quo_slice b)
 }
 
 /* What is visible of lo <= key < hi, in order. */
-static size_t collect(struct sim_disk *disk, enum quo_family family, struct quo_slice lo,
-                      struct quo_slice hi, struct sim_cell *hits[SIM_CELLS_MAX])
+static size_t collect(struct sim_cell *cells, uint32_t cell_count, enum quo_family family,
+                      struct quo_slice lo, struct quo_slice hi,
+                      struct sim_cell *hits[SIM_CELLS_MAX])
 {
     size_t count = 0;
-    for (uint32_t i = 0; i < disk->cell_count; i++) {
-        struct sim_cell *cell = &disk->cells[i];
+    for (struct sim_cell *cell = cells; cell < cells + cell_count; cell++) {
         struct quo_slice key = blob_slice(cell->key);
         if (cell->family == family && cell->visible != NULL && !key_below(key, lo) &&
             key_below(key, hi))
@@ -216,7 +221,11 @@ static size_t collect(struct sim_disk *disk, enum quo_family family, struct quo_
 static void fill(struct sim_disk *disk, struct quo_range *range)
 {
     struct sim_cell *hits[SIM_CELLS_MAX];
-    size_t count = collect(disk, range->load.family, range->lo, range->hi, hits);
+    struct quo_store_snapshot *snapshot = range->snapshot;
+    size_t count = snapshot != NULL ? collect(snapshot->cells, snapshot->count, QUO_FAMILY_DATA,
+                                              range->lo, range->hi, hits)
+                                    : collect(disk->cells, disk->cell_count, range->load.family,
+                                              range->lo, range->hi, hits);
     quo_range_begin(range);
     for (size_t i = 0; i < count; i++)
         if (!quo_range_add(range, blob_slice(hits[i]->key), blob_slice(hits[i]->visible)))
@@ -229,6 +238,32 @@ static void store_range_release(struct quo_store *s, struct quo_range *range)
     (void)s;
     sim_world->blobs -= range->bytes != NULL;
     quo_range_free(range);
+}
+
+static struct quo_store_snapshot *snapshot_new(struct quo_store *s)
+{
+    const struct sim_disk *disk = disk_of(s);
+    const size_t size = disk->cell_count * sizeof disk->cells[0];
+    struct quo_store_snapshot *snapshot = malloc(sizeof *snapshot + size);
+    QUO_REQUIRE(snapshot != NULL && (disk->commit == NULL || QUO_MUTANT(SNAPSHOT_UNPAUSED) ||
+                                     QUO_MUTANT(SNAPSHOT_OF_RESUMED)));
+    snapshot->count = disk->cell_count;
+    memcpy(snapshot->cells, disk->cells, size);
+    for (uint32_t i = 0; i < snapshot->count; i++) {
+        blob_ref(snapshot->cells[i].key);
+        blob_ref(snapshot->cells[i].visible);
+    }
+    return snapshot;
+}
+
+static void snapshot_free(struct quo_store *s, struct quo_store_snapshot *snapshot)
+{
+    (void)s;
+    for (uint32_t i = 0; i < snapshot->count; i++) {
+        blob_drop(snapshot->cells[i].key);
+        blob_drop(snapshot->cells[i].visible);
+    }
+    free(snapshot);
 }
 
 /* Reads off the loop look at some moment before the completion: at once, or at the last. */
@@ -425,7 +460,7 @@ store_scan(struct quo_store *s, enum quo_family family, struct quo_slice lo, str
            void *context)
 {
     struct sim_cell *hits[SIM_CELLS_MAX];
-    size_t count = collect(disk_of(s), family, lo, hi, hits);
+    size_t count = collect(disk_of(s)->cells, disk_of(s)->cell_count, family, lo, hi, hits);
     for (size_t i = 0; i < count; i++)
         if (!visit(context, blob_slice(hits[i]->key), blob_slice(hits[i]->visible)))
             break;
@@ -487,6 +522,8 @@ static const struct quo_store_ops store_ops = {
     .load = store_load,
     .range = store_range,
     .range_release = store_range_release,
+    .snapshot_new = snapshot_new,
+    .snapshot_free = snapshot_free,
     .batch_new = batch_new,
     .batch_free = batch_free,
     .batch_clear = batch_clear,

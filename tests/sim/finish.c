@@ -135,6 +135,14 @@ static void demand_books(struct sim *sim)
     sim_transfer_finish(sim);
 }
 
+static void demand_snapshot(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->swarm.partitions; i++)
+        if (!can_serve_partition(sim, i, sim->swarm.rs))
+            return;
+    sim_view_demand(sim);
+}
+
 static void demand_session(struct sim *sim, uint32_t client, uint32_t key)
 {
     for (uint32_t try = 0; try < DEMAND_TRIES && !sim_failed(sim); try++) {
@@ -351,11 +359,14 @@ void sim_finish(struct sim *sim)
         demand_news(sim);
     if (sim->swarm.collection_ops > 0)
         demand_collection_news(sim);
+    if (sim->swarm.view_us > 0)
+        demand_snapshot(sim);
     if (sim->swarm.transfer_ops > 0)
         demand_books(sim);
     demand_convergence(sim);
     await_quiet(sim);
     judge_answers(sim);
+    sim_view_judge_answers(sim);
     if (sim->swarm.grace_ms > 0)
         sim_converge(sim);
     if (!sim_failed(sim) && !await_quiet(sim) && !sim_failed(sim))

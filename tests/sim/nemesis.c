@@ -180,7 +180,7 @@ static void fault_clock(struct sim *sim)
         until(sim, soon(sim), SIM_FAULT_CLOCK, p->index);
 }
 
-static void freeze(struct sim *sim, struct sim_process *p)
+void sim_nemesis_freeze(struct sim *sim, struct sim_process *p)
 {
     if (!p->alive || p->frozen)
         return;
@@ -195,7 +195,8 @@ static void fault_freeze(struct sim *sim)
 {
     uint32_t proxies = sim->swarm.proxies;
     uint32_t at = (uint32_t)sim_below(&sim->rng, sim->swarm.nodes + proxies);
-    freeze(sim, at < sim->swarm.nodes ? sim_node(sim, at) : sim_proxy(sim, at - sim->swarm.nodes));
+    sim_nemesis_freeze(sim, at < sim->swarm.nodes ? sim_node(sim, at)
+                                                  : sim_proxy(sim, at - sim->swarm.nodes));
 }
 
 /* All nodes of a zone crash, stand still or are cut off at once. */
@@ -208,7 +209,7 @@ static void fault_zone(struct sim *sim)
         if (deed == 0)
             crash(sim, node);
         else if (deed == 1)
-            freeze(sim, sim_node(sim, node));
+            sim_nemesis_freeze(sim, sim_node(sim, node));
         else
             isolate(sim, node);
     }

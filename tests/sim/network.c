@@ -1,6 +1,7 @@
 #include <stdlib.h>
 #include <xxhash.h>
 
+#include "quorate/snapshot.h"
 #include "sim.h"
 
 /* A DOWN event with this bit comes from a keep-alive: it counts only if the peer is still out of
@@ -42,6 +43,19 @@ static uint64_t latency(struct sim *sim)
     if (s->tail_permille > 0 && sim_chance(&sim->rng, s->tail_permille))
         us *= 1 + sim_below(&sim->rng, s->tail_factor);
     return us;
+}
+
+/* A RESUME may come so late that other nodes do much meanwhile, or that its node goes on by itself.
+ */
+static uint64_t latency_of(struct sim *sim, const struct sim_frame *frame)
+{
+    const uint64_t step_us = sim->swarm.latency_max_us + sim->swarm.sync_max_us;
+
+    if (frame->type != QUO_MESSAGE_SNAPSHOT || frame->body[0] != QUO_SNAPSHOT_RESUME ||
+        !sim->is_lagging || !sim_chance(&sim->rng, 400))
+        return latency(sim);
+    return sim_below(&sim->rng, 30 * step_us) +
+           (sim_chance(&sim->rng, 500) ? QUO_SNAPSHOT_PAUSE_MS * SIM_MS : 1);
 }
 
 /* ---- packets ---- */
@@ -96,9 +110,9 @@ static void post(struct sim *sim, struct sim_packet *packet, uint64_t at)
 }
 
 /* Frames alone: each may be lost and overtake others. Queries, prepares and replies may also come
- * twice. No transport does that, and none may do it with a STORE, an ACC, a SLOT or a FORWARD: a
- * refusal proves that nothing was done, and that would be wrong if the same request could be
- * accepted earlier or later. */
+ * twice. No transport does that, and none may do it with a STORE, an ACC, a SLOT, a SNAPSHOT or a
+ * FORWARD: a refusal proves that nothing was done, and that would be wrong if the same request
+ * could be accepted earlier or later. */
 static void send_datagram(struct sim *sim, struct sim_packet *packet)
 {
     const struct sim_conn *conn = &sim->conns[packet->conn];
@@ -109,11 +123,11 @@ static void send_datagram(struct sim *sim, struct sim_packet *packet)
     }
     uint8_t type = packet->frames->type;
     bool once = type == QUO_MESSAGE_STORE || type == QUO_MESSAGE_ACC || type == QUO_MESSAGE_SLOT ||
-                is_between_proxies(conn);
+                type == QUO_MESSAGE_SNAPSHOT || is_between_proxies(conn);
     while (!once && sim_chance(&sim->rng, sim->swarm.double_permille))
         post(sim, packet_new(packet->conn, packet->direction, frame_copy(packet->frames)),
              sim->now + 4 * latency(sim));
-    post(sim, packet, sim->now + latency(sim));
+    post(sim, packet, sim->now + latency_of(sim, packet->frames));
 }
 
 /* A stream keeps its order and loses nothing while it lasts; a partition holds it up. */
@@ -126,7 +140,7 @@ static void send_stream(struct sim *sim, struct sim_packet *packet)
         conn->stalled_end[d] = &packet->next;
         return;
     }
-    post(sim, packet, in_order(conn, d, sim->now + latency(sim)));
+    post(sim, packet, in_order(conn, d, sim->now + latency_of(sim, packet->frames)));
     if (sim_chance(&sim->rng, sim->swarm.cut_permille))
         sim_network_cut(conn->from, conn->to);
 }

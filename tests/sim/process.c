@@ -433,6 +433,9 @@ static void dispatch(struct sim_process *p, const struct sim_event *event)
     case SIM_EVENT_TRANSFER:
         sim_transfer_submit(p, (uint32_t)event->arg);
         break;
+    case SIM_EVENT_VIEW:
+        sim_view_submit(p, (uint32_t)event->arg);
+        break;
     case SIM_EVENT_SHARE:
         sim_share_tick(p);
         break;

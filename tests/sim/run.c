@@ -118,6 +118,13 @@ static void handle(struct sim *sim, const struct sim_event *event)
     case SIM_EVENT_TRANSFER_AGAIN:
         sim_transfer_retry(sim, (uint32_t)event->arg);
         break;
+    case SIM_EVENT_VIEWER:
+        sim_view_next(sim);
+        break;
+    case SIM_EVENT_FREEZE:
+        if (!sim->healing)
+            sim_nemesis_freeze(sim, process);
+        break;
     case SIM_EVENT_AGAIN:
         sim_again_try(sim, event->arg);
         break;
@@ -191,10 +198,10 @@ static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     memset(sim->blocked, 0, sizeof sim->blocked);
     memset(sim->tokens, 0, sizeof sim->tokens);
     sim->op_count = sim->open_ops = sim->ops_started = 0;
-    sim->collection_count = sim->transfer_count = 0;
+    sim->collection_count = sim->transfer_count = sim->view_count = 0;
     memset(sim->shown, 0, sizeof sim->shown);
     sim->fault_count = sim->doomed = 0;
-    sim->healing = false;
+    sim->healing = sim->is_lagging = false;
     memset(sim->request_count, 0, sizeof sim->request_count);
     memset(sim->claimed, 0, sizeof sim->claimed);
     memset(sim->sworn, 0, sizeof sim->sworn);
@@ -280,6 +287,8 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
         sim_at(sim, dawn, SIM_EVENT_COLLECTOR, NULL, 0, NULL);
     if (swarm.transfer_ops > 0)
         sim_at(sim, dawn, SIM_EVENT_TELLER, NULL, 0, NULL);
+    if (swarm.view_us > 0)
+        sim_at(sim, dawn, SIM_EVENT_VIEWER, NULL, 0, NULL);
     while (!sim_failed(sim) && sim->now < SAFETY_US_MAX &&
            (sim->ops_started < swarm.ops || sim->open_ops > 0 ||
             sim->collection_count < swarm.collection_ops ||
@@ -290,5 +299,6 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
         sim_finish(sim);
     if (!sim_failed(sim))
         sim_verdict(sim);
+    sim_order_judge_views(sim);
     sim_end(sim);
 }

@@ -25,6 +25,8 @@
  *   zones.c    judges how they spread replicas over zones
  *   transfers.c clients of accounts, whose books must add up
  *   statements.c  what the answers to their transfers may say
+ *   views.c    clients who read several keys, from snapshots or strongly
+ *   order.c    judges the one order across keys, and snapshots
  *   finish.c   heal, then demand progress
  *   idle.c     of keys that nobody touches, too
  *   converge.c and that replicas become equal
@@ -105,6 +107,10 @@ enum sim_event_kind {
     SIM_EVENT_TELLER,         /* clients of accounts make their next operation */
     SIM_EVENT_TRANSFER,       /* operation `arg` of theirs reaches proxy `process` */
     SIM_EVENT_TRANSFER_AGAIN, /* transfer `arg` is sent again */
+
+    SIM_EVENT_VIEWER, /* a client begins to read several keys */
+    SIM_EVENT_VIEW,   /* the next step of view `arg` reaches proxy `process` */
+    SIM_EVENT_FREEZE, /* `process` stands still */
 };
 
 struct sim_packet;
@@ -437,8 +443,33 @@ struct sim_transfer {
     bool is_decided, is_done;        /* of the first attempt: what answers have said */
     struct sim_statement statement;  /* likewise */
     bool was_decided;                /* when this attempt was sent */
-    int64_t shown[SIM_ACCOUNTS_MAX]; /* by an audit */
+    int64_t shown[SIM_ACCOUNTS_MAX]; /* by an audit, whose statement has the ETags */
+    uint64_t call, ret; /* stamps; a transfer returns when it is first said to be done */
 };
+
+/* ---- views: the accounts, or else the clients' keys, read one after the other ---- */
+
+#define SIM_VIEWS_MAX 128u
+
+struct sim_look {
+    uint64_t call, ret; /* stamps; 0: the key was not read */
+    struct quo_version version, changed;
+    int64_t value; /* a balance, or which operation wrote it; 0: absent */
+};
+
+struct sim_view {
+    uint32_t id; /* its place in `views` */
+    bool is_snapshot, is_listed;
+    enum quo_status status; /* of taking the snapshot... */
+    uint64_t call, ret;     /* ...and its stamps */
+    struct quo_version snapshot;
+    uint32_t step, steps, item, timeout_ms;
+    uint64_t asked;                  /* stamp of this step */
+    const struct sim_process *proxy; /* that owes an answer; NULL: none does */
+    uint32_t proxy_life;
+    struct sim_look looks[SIM_KEYS_USER];
+};
+_Static_assert(SIM_ACCOUNTS_MAX <= SIM_KEYS_USER, "a view has room for either");
 
 /* ---- what a seed is like ---- */
 
@@ -491,6 +522,7 @@ struct sim_swarm {
     uint32_t collection_ops;             /* on collections; 0: there are none */
     uint32_t collection_wait_ms;         /* how long their reads wait at most */
     uint32_t transfer_ops, accounts;     /* on accounts; 0: there are none */
+    uint32_t view_us;                    /* between views, at most; 0: there are none */
     /* between nodes */
     bool mesh;        /* they compare what they hold, and mend it */
     bool asks_behind; /* proxies ask those that come back whether they have caught up */
@@ -644,6 +676,9 @@ struct sim {
     uint32_t collection_count;
     struct sim_transfer transfers[SIM_TRANSFERS_MAX];
     uint32_t transfer_count;
+    struct sim_view views[SIM_VIEWS_MAX];
+    uint32_t view_count;
+    bool is_lagging;                         /* RESUMEs often come late */
     struct sim_shown shown[QUO_COLLECTIONS]; /* by the last read */
 
     struct quo_linear *linear;
@@ -906,11 +941,14 @@ void sim_transfer_again(struct sim *sim, uint32_t of);
 void sim_transfer_retry(struct sim *sim, uint32_t of);
 /* Whether a node stores an account under this key, or a note of one. */
 bool sim_is_account(struct quo_slice data_key);
+struct quo_slice sim_account(uint32_t account);
 uint32_t sim_account_partition(const struct sim *sim, uint32_t account);
 /* When all are due: each was answered, unless its proxy died. */
 void sim_transfer_judge_answers(struct sim *sim);
 /* Every transfer is decided, and the balances are what these come to. All must be healed. */
 void sim_transfer_finish(struct sim *sim);
+/* Makes one more, and waits for its answer. */
+void sim_transfer_once(struct sim *sim);
 /* What a line of a transfer adds to its account: the first one pays all others. */
 static inline int64_t sim_transfer_by(const struct sim_transfer *transfer, uint32_t line)
 {
@@ -926,6 +964,24 @@ void sim_statement_judge(struct sim *sim, const struct sim_transfer *op,
 /* Once every transfer has its statement: in the order of their ETags, the sums follow each other.
  */
 void sim_statements_add_up(struct sim *sim);
+/* What the transfers have added to the account up to the one that made this ETag. */
+int64_t sim_account_sum(const struct sim *sim, uint32_t account, struct quo_version tag);
+
+/* views.c */
+/* How many keys a view has. */
+uint32_t sim_view_width(const struct sim *sim);
+void sim_view_next(struct sim *sim);
+void sim_view_submit(struct sim_process *proxy, uint32_t id);
+/* When all are due: each step was answered, unless its proxy died. */
+void sim_view_judge_answers(struct sim *sim);
+/* A snapshot is taken and read. All must be healed. */
+void sim_view_demand(struct sim *sim);
+
+/* order.c */
+/* Once every transfer has its statement. */
+void sim_order_judge_accounts(struct sim *sim);
+/* What can be judged without them. */
+void sim_order_judge_views(struct sim *sim);
 
 /* choose.c */
 void sim_client_next(struct sim *sim, uint32_t client);
@@ -942,6 +998,7 @@ void sim_nemesis_strike(struct sim *sim, enum sim_fault_kind kind);
 /* A proxy has put a frame of this type into an outbox. */
 void sim_nemesis_sent(const struct sim_process *proxy, uint8_t type);
 void sim_nemesis_kill(struct sim *sim, struct sim_process *proxy);
+void sim_nemesis_freeze(struct sim *sim, struct sim_process *process);
 void sim_nemesis_heal(struct sim *sim, uint32_t fault);
 /* Ends every fault and starts what is down. */
 void sim_nemesis_heal_all(struct sim *sim);

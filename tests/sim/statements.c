@@ -14,8 +14,7 @@ static void judge_repetition(struct sim *sim, const struct sim_transfer *op,
 {
     if (change->replayed && sim->transfers[op->of].tries == 1)
         accuse_transfer(sim, op, "it was sent once, and is called a repetition");
-    /* A fence has no request to be told from. */
-    if (!change->replayed && op->was_decided && change->code != QUO_CHANGE_FENCED)
+    if (!change->replayed && op->was_decided)
         accuse_transfer(sim, op, "it was decided before, and is not called a repetition");
 }
 
@@ -30,7 +29,9 @@ static struct sim_statement read_statement(struct sim *sim, const struct sim_tra
         if (is_refused && i != answer->line)
             continue;
         judge_repetition(sim, op, &response->change);
-        if (!response->change.has_counter && response->change.code != QUO_CHANGE_FENCED)
+        if (response->change.code == QUO_CHANGE_FENCED)
+            accuse_transfer(sim, op, "it is fenced, though nobody has resolved it");
+        if (!response->change.has_counter)
             accuse_transfer(sim, op, "a line has no sum");
         ret.code = (uint8_t)response->change.code;
         ret.sums[i] = response->change.counter;
@@ -60,8 +61,7 @@ void sim_statement_judge(struct sim *sim, const struct sim_transfer *op,
     }
 }
 
-/* What the transfers have added to the account up to the one that made this ETag. */
-static int64_t sum_until(const struct sim *sim, uint32_t account, struct quo_version tag)
+int64_t sim_account_sum(const struct sim *sim, uint32_t account, struct quo_version tag)
 {
     int64_t sum = 0;
     for (uint32_t i = 0; i < sim->transfer_count; i++) {
@@ -78,7 +78,8 @@ void sim_statements_add_up(struct sim *sim)
     for (uint32_t i = 0; i < sim->transfer_count; i++) {
         const struct sim_transfer *op = &sim->transfers[i];
         for (uint32_t k = 0; k < op->count && op->is_done; k++)
-            if (sum_until(sim, op->accounts[k], op->statement.tags[k]) != op->statement.sums[k])
+            if (sim_account_sum(sim, op->accounts[k], op->statement.tags[k]) !=
+                op->statement.sums[k])
                 accuse_transfer(sim, op, "a sum does not follow from the transfers before it");
     }
 }

@@ -361,6 +361,15 @@ static void draw_transfers(uint64_t seed, struct sim_swarm *s)
     s->grace_ms = 0;
 }
 
+/* Clients who read several keys, also by a generator of their own. */
+static void draw_views(uint64_t seed, struct sim_swarm *s)
+{
+    struct sim_rng rng;
+    sim_rng_seed(&rng, seed ^ 0x76696577);
+    if (sim_chance(&rng, s->accounts > 0 ? 600 : 80))
+        s->view_us = (s->think_max_us + s->latency_max_us) * (uint32_t)sim_between(&rng, 1, 8);
+}
+
 /* Keys that are left half-way at the end. Where nodes move they keep their stores until then.
  * Likewise. */
 static void draw_idle(uint64_t seed, struct sim_swarm *s)
@@ -412,6 +421,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_collections(seed, &s);
     draw_idle(seed, &s);
     draw_transfers(seed, &s);
+    draw_views(seed, &s);
     draw_returns(seed, &s);
     return s;
 }
@@ -466,6 +476,8 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
     if (s->transfer_ops > 0)
         fprintf(out, ", %" PRIu32 " operations on %" PRIu32 " accounts", s->transfer_ops,
                 s->accounts);
+    if (s->view_us > 0)
+        fprintf(out, ", a view every %" PRIu32 " us", s->view_us / 2);
     if (s->move)
         fprintf(out, ", %" PRIu32 " of the nodes come later, a plan every %" PRIu32 " us",
                 s->spares, s->plan_us);

@@ -36,6 +36,11 @@ bool sim_is_account(struct quo_slice data_key)
     return false;
 }
 
+struct quo_slice sim_account(uint32_t account)
+{
+    return quo_slice_of(names[account]);
+}
+
 /* ---- answers ---- */
 
 static void end_op(struct sim_transfer *op, const char *what)
@@ -65,6 +70,8 @@ static void learn_outcome(struct sim *sim, struct sim_transfer *op, bool is_done
     if (first->is_decided && first->is_done != is_done && remembers_keys(sim))
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
                     "transfer %u was said to be done, and to have failed", first->id);
+    if (!first->is_decided)
+        first->ret = sim_stamp(sim);
     first->is_decided = true;
     first->is_done = is_done;
 }
@@ -122,11 +129,13 @@ static void on_read(void *context, const struct quo_atomic_answer *answer)
                         "audit %u: account %u has %lld, which is below its limit", op->id, i,
                         (long long)value);
         op->shown[i] = value;
+        op->statement.tags[i] = response->record.changed;
         total += value;
     }
     if (total != 0)
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
                     "audit %u: the accounts come to %lld instead of 0", op->id, (long long)total);
+    op->ret = sim_stamp(sim);
     end_op(op, "adds up");
 }
 
@@ -227,7 +236,8 @@ static struct sim_transfer *start_op(struct sim *sim, enum sim_teller_deed deed,
                                 .deed = deed,
                                 .proxy = proxy,
                                 .proxy_life = sim_proxy(sim, proxy)->incarnation,
-                                .timeout_ms = timeout_ms};
+                                .timeout_ms = timeout_ms,
+                                .call = sim_stamp(sim)};
     first_of(sim, op)->tries++;
     op->was_decided = first_of(sim, op)->is_decided;
     sim_at(sim, sim->now + sim_below(&sim->rng, 100), SIM_EVENT_TRANSFER, sim_proxy(sim, proxy), id,
@@ -314,8 +324,12 @@ void sim_transfer_judge_answers(struct sim *sim)
 static const struct sim_transfer *ask_once(struct sim *sim, enum sim_teller_deed deed, uint32_t of)
 {
     const uint32_t proxy = (uint32_t)sim_below(&sim->rng, sim->swarm.proxies);
-    const struct sim_transfer *op = start_op(sim, deed, of, proxy, DEMAND_TIMEOUT_MS);
+    struct sim_transfer *op = start_op(sim, deed, of, proxy, DEMAND_TIMEOUT_MS);
     const uint64_t until = sim->now + 2 * DEMAND_TIMEOUT_MS * SIM_MS;
+    if (op != NULL && deed == SIM_TRANSFER && of == SIM_TRANSFERS_MAX) {
+        draw_accounts(sim, op);
+        op->by = 1;
+    }
     if (op != NULL)
         sim_note(sim, "accounts: operation %u: %s %u at the end, through proxy%u", op->id,
                  deeds[deed], op->of, proxy);
@@ -323,6 +337,11 @@ static const struct sim_transfer *ask_once(struct sim *sim, enum sim_teller_deed
         if (!sim_advance_one(sim, until))
             break;
     return op;
+}
+
+void sim_transfer_once(struct sim *sim)
+{
+    ask_once(sim, SIM_TRANSFER, SIM_TRANSFERS_MAX);
 }
 
 /* What nobody knows of a transfer, a further attempt finds out. */
@@ -419,8 +438,9 @@ void sim_transfer_finish(struct sim *sim)
         if (sim->transfers[i].deed == SIM_TRANSFER && sim->transfers[i].of == i)
             decide_transfer(sim, i);
     const struct sim_transfer *audit = sim_failed(sim) ? NULL : audit_all(sim);
-    if (audit != NULL && !sim_failed(sim))
-        judge_balances(sim, audit);
-    if (audit != NULL && !sim_failed(sim))
-        sim_statements_add_up(sim);
+    if (audit == NULL || sim_failed(sim))
+        return;
+    judge_balances(sim, audit);
+    sim_statements_add_up(sim);
+    sim_order_judge_accounts(sim);
 }

@@ -32,6 +32,11 @@ export interface ReadOptions extends CallOptions {
     level?: Level;
 }
 
+export interface SnapshotOptions extends ReadOptions {
+    /** Instead of a level: an id from takeSnapshot(). */
+    snapshot?: string;
+}
+
 export interface WriteOptions extends ReadOptions {
     /** Writes only if the current value has this ETag, else throws ConditionFailed. */
     ifMatch?: string;
@@ -53,7 +58,7 @@ export interface PutOptions extends PatchOptions {
 
 export type AppendOptions = Omit<PutOptions, 'ifMatch' | 'onlyNew'>;
 
-export interface EntriesOptions extends ReadOptions {
+export interface EntriesOptions extends SnapshotOptions {
     /** Only entries that are older than the one with this id. */
     before?: string;
     /** At most so many. */
@@ -100,6 +105,7 @@ export class Receipt {
     readonly sloppy: boolean;
     readonly replicas: readonly string[];
     readonly zones: readonly string[];
+    readonly snapshot: string | null;
 }
 
 export class Value {
@@ -124,7 +130,8 @@ export class Entry extends Value {
 
 /** A line of a batch, as in the HTTP reference. `value` and `key` may also be bytes. */
 export interface Line {
-    op: 'get' | 'put' | 'delete' | 'patch' | 'add' | 'append' | 'add-elements' | 'remove-elements';
+    op: 'get' | 'put' | 'delete' | 'check' | 'patch' | 'add' | 'append' | 'add-elements' |
+        'remove-elements';
     ns: string;
     key: Key;
     [member: string]: unknown;
@@ -147,7 +154,7 @@ export class Quorate {
     constructor(urls: string | readonly string[], options?: QuorateOptions);
 
     /** Throws NotFound if there is no value. */
-    get(namespace: string, key: Key, options?: ReadOptions): Promise<Value>;
+    get(namespace: string, key: Key, options?: SnapshotOptions): Promise<Value>;
     /** Writes a value, and returns its ETag. */
     put(namespace: string, key: Key, value: string | ArrayBuffer | ArrayBufferView,
         options?: PutOptions): Promise<string>;
@@ -158,9 +165,9 @@ export class Quorate {
 
     /** The keys that begin with the prefix; those that are no text are bytes. The timeout is for
      * each page. */
-    keys(namespace: string, prefix?: Key, options?: ReadOptions): AsyncGenerator<Key, void>;
+    keys(namespace: string, prefix?: Key, options?: SnapshotOptions): AsyncGenerator<Key, void>;
     /** The same with their values, sorted. */
-    items(namespace: string, prefix?: Key, options?: ReadOptions):
+    items(namespace: string, prefix?: Key, options?: SnapshotOptions):
         AsyncGenerator<[Key, Value], void>;
 
     /** Yields the value, and then each newer one; null when it was deleted. It goes on until it
@@ -179,7 +186,7 @@ export class Quorate {
     add(namespace: string, name: Key, by?: number | bigint, options?: AddOptions):
         Promise<number | null>;
     /** The value of a counter; 0 if nothing was added yet. Beyond 2^53 it is a bigint. */
-    counter(namespace: string, name: Key, options?: ReadOptions): Promise<number>;
+    counter(namespace: string, name: Key, options?: SnapshotOptions): Promise<number>;
 
     /** Appends an entry to a timeline once, and returns its id. Timelines and sets need a namespace
      * of kind crdt. */
@@ -204,7 +211,14 @@ export class Quorate {
     removeElements(namespace: string, name: Key, elements: Iterable<string> & object,
         options?: ReadOptions): Promise<void>;
     /** The elements of a set. The timeout is for each page. */
-    elements(namespace: string, name: Key, options?: ReadOptions): AsyncGenerator<string, void>;
+    elements(namespace: string, name: Key, options?: SnapshotOptions): AsyncGenerator<string, void>;
+
+    /** Keeps all data as of this moment, and returns the id that reads name as `snapshot`. It lasts
+     * until endSnapshot(), five minutes after its last use, or the restart of one of its nodes;
+     * then reads throw NotApplied with the slug "snapshot-gone". */
+    takeSnapshot(options?: CallOptions): Promise<string>;
+    /** Succeeds also if it has ended before. */
+    endSnapshot(snapshot: string, options?: CallOptions): Promise<void>;
 
     /** Many requests in few. Lines that fail for a moment are sent again, and take effect once.
      * Throws nothing for a line: its answer has `status`, `outcome` and `problem`. If the outcome
@@ -212,9 +226,9 @@ export class Quorate {
      * are bigints. */
     batch(lines: Iterable<Line>, options?: CallOptions): Promise<LineAnswer[]>;
     /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. If a condition or bound
-     * does not hold, throws ConditionFailed, and `line` of that says whose. If all are `get`, they
-     * show the values of one moment. A transfer is of no session: to see it at once, read at level
-     * "strong". */
+     * does not hold, throws ConditionFailed, and `line` of that says whose. A `check` line has a
+     * condition and writes nothing. If all are `get`, they show the values of one moment. A
+     * transfer is of no session: to see it at once, read at level "strong". */
     transfer(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
         Promise<LineAnswer[]>;
 }

@@ -46,6 +46,7 @@ const PARAMETERS = new Map(Object.entries({ r: '=[1-9]\\d{0,2}', w: '=[1-9]\\d{0
     timeout: '=.+', 'max-stale': '=.+' }));
 // Names of options. All calls take signal and onReceipt as well.
 const READ = ['level', 'timeout'];
+const READ_AS_OF = [...READ, 'snapshot'];
 const WRITE = [...READ, 'ifMatch', 'onlyNew', 'idempotencyKey'];
 
 // What may be answered otherwise a moment later; 0: no proxy has answered.
@@ -86,6 +87,7 @@ export class Receipt {
     level = null; asked = null; n = 0; r = null; w = null; dw = null; replies = 0; acks = 0;
     disk = 0; rtt = 0; hedges = 0; hints = 0; epoch = 0; version = null; bound = null;
     stable = false; repaired = false; superseded = false; sloppy = false; replicas = []; zones = [];
+    snapshot = null;
 
     get fellBack() {
         return this.level !== null && LEVELS.indexOf(this.level) < LEVELS.indexOf(this.asked);
@@ -157,6 +159,8 @@ class Call {
             'a function');
         this.timeout = timeoutOf(this.options.timeout ?? timeout);
         this.ask = askOf(this.options.level, this.timeout);
+        if ('snapshot' in this.options)
+            this.ask.snapshot = snapshotIdOf(this.options.snapshot);
         this.isKeyGiven = idempotencyKey !== undefined;
         if (this.isKeyGiven) {
             const isId = Number.isSafeInteger(idempotencyKey) || typeof idempotencyKey === 'bigint';
@@ -304,7 +308,7 @@ export class Quorate {
     // Keys
 
     async get(namespace, key, options) {
-        const call = this.#begin(options, READ);
+        const call = this.#begin(options, READ_AS_OF);
         return valueOf(await this.#read(about('GET', 'kv', namespace, key, call.ask), call, key));
     }
 
@@ -332,7 +336,7 @@ export class Quorate {
     }
 
     async *keys(namespace, prefix = '', options = {}) {
-        const call = this.#begin(options, READ);
+        const call = this.#begin(options, READ_AS_OF);
         for await (const { page } of this.#pages(listing(namespace, prefix, call.ask), call))
             for (const row of page.keys)
                 yield keyOf(row.key);
@@ -340,7 +344,7 @@ export class Quorate {
 
     /** @returns {AsyncGenerator<[any, Value], void>} */
     async *items(namespace, prefix = '', options = {}) {
-        const call = this.#begin(options, READ);
+        const call = this.#begin(options, READ_AS_OF);
         const request = listing(namespace, prefix, call.ask, { values: 'bytes' });
         for await (const { page, answer } of this.#pages(request, call)) {
             for (const row of page.keys) {
@@ -352,7 +356,7 @@ export class Quorate {
     }
 
     async #valueOfKey(namespace, row, receipt, call) {
-        const ask = call.options.level ? call.ask : { level: 'strong' };
+        const ask = call.options.level || call.ask.snapshot ? call.ask : { level: 'strong' };
         return valueOfRow(row, row.etag, receipt) ??
             this.#find(about('GET', 'kv', namespace, keyOf(row.key), ask), call);
     }
@@ -461,7 +465,7 @@ export class Quorate {
     }
 
     async counter(namespace, name, options) {
-        const call = this.#begin(options, READ);
+        const call = this.#begin(options, READ_AS_OF);
         const request = { ...about('GET', 'counters', namespace, name, call.ask),
             query: { numbers: 'text' } };
         return this.#read(request, call, name)
@@ -478,7 +482,7 @@ export class Quorate {
     }
 
     async *entries(namespace, name, options) {
-        const call = this.#begin(options, [...READ, 'before', 'limit']);
+        const call = this.#begin(options, [...READ_AS_OF, 'before', 'limit']);
         const { before, limit } = call.options;
         let left = limit === undefined ? Infinity : Number(amountOf('limit', limit));
         need('limit', limit, left > 0, 'at least 1, or left out for all');
@@ -574,10 +578,23 @@ export class Quorate {
     }
 
     async *elements(namespace, name, options) {
-        const call = this.#begin(options, READ);
+        const call = this.#begin(options, READ_AS_OF);
         const request = about('GET', 'sets', namespace, name, call.ask);
         for await (const { page } of this.#pages({ ...request, query: { limit: PAGE } }, call))
             yield* page.elements;
+    }
+
+    // Snapshots
+
+    async takeSnapshot(options) {
+        return jsonOf(await this.#read({ method: 'POST', path: '/v1/snapshots', isTimed: true },
+            this.#begin(options, ['timeout']))).id;
+    }
+
+    async endSnapshot(snapshot, options) {
+        const path = `/v1/snapshots/${snapshotIdOf(snapshot)}`;
+        await this.#read({ method: 'DELETE', path, isTimed: true },
+            this.#begin(options, ['timeout']));
     }
 
     // Batches
@@ -658,7 +675,7 @@ export class Quorate {
                     this.#read(request, call));
                 return told(linesOf(answer, ready.length), call);
             } catch (error) {
-                // Others that wanted its keys have given it up. They may do so only once for a key.
+                // A proxy of an earlier release has given it up, and that is final for its key.
                 if (error?.slug !== 'operation-fenced' || call.isKeyGiven ||
                     !call.hasTimeAfter(PAUSE_MIN))
                     throw error;
@@ -1119,6 +1136,10 @@ function askOfFollower(call) {
 
 function entryIdOf(name, id) {
     return matching(name, id, /^([0-9a-f]{32}){1,2}$/, 'the id of an entry');
+}
+
+function snapshotIdOf(id) {
+    return matching('the snapshot', id, /^[0-9a-f]{32}$/, 'an id from takeSnapshot()');
 }
 
 function elementOf(element) {

@@ -172,6 +172,7 @@ class Receipt:
     sloppy: bool = False
     replicas: Tuple[str, ...] = ()
     zones: Tuple[str, ...] = ()
+    snapshot: Optional[str] = None
 
     @property
     def fell_back(self) -> bool:
@@ -597,6 +598,7 @@ class Quorate:
 
     level       as in the HTTP reference, with its parameters or only those: "quorum", "w=2;dw=1",
                 "bounded;max-stale=2s", "strong;else=eventual;within=50ms", "eventual;w=2;sloppy"
+    snapshot    of a read, instead of a level: an id from take_snapshot()
     timeout     instead of that of the object
     on_receipt  a function that is given the Receipt of the answer; of each, if there are several
     """
@@ -648,9 +650,10 @@ class Quorate:
     # Keys
 
     def get(self, namespace: str, key: Key, *, level: Optional[str] = None,
-            timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Value:
+            snapshot: Optional[str] = None, timeout: Optional[float] = None,
+            on_receipt: OnReceipt = None) -> Value:
         """Raises NotFound if there is no value."""
-        request = _about("GET", "kv", namespace, key, level)
+        request = _as_of(snapshot, _about("GET", "kv", namespace, key, level))
         return _value(self._read(request, self._begin(timeout, on_receipt), key))
 
     def put(self, namespace: str, key: Key, value: Union[bytes, str], *,
@@ -689,24 +692,26 @@ class Quorate:
         return str(self._write("patch", request, call, key).headers["ETag"])
 
     def keys(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
-             timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[str]:
+             snapshot: Optional[str] = None, timeout: Optional[float] = None,
+             on_receipt: OnReceipt = None) -> Iterator[str]:
         """The keys that begin with the prefix. The timeout is for each page. Bytes that are not
         UTF-8 become surrogates, as in names of files, and such a key can be used as it is."""
-        for _, _, page in self._pages(_listing(namespace, prefix, level),
+        for _, _, page in self._pages(_as_of(snapshot, _listing(namespace, prefix, level)),
                                       self._begin(timeout, on_receipt)):
             yield from map(_key_of_row, page["keys"])
 
     def items(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
-              timeout: Optional[float] = None, on_receipt: OnReceipt = None) \
-            -> Iterator[Tuple[str, Value]]:
+              snapshot: Optional[str] = None, timeout: Optional[float] = None,
+              on_receipt: OnReceipt = None) -> Iterator[Tuple[str, Value]]:
         """Keys that begin with the prefix, with their values, sorted. Otherwise like keys()."""
         call = self._begin(timeout, on_receipt)
-        for _, answer, page in self._pages(_listing(namespace, prefix, level, values="bytes"),
-                                           call):
+        listing = _as_of(snapshot, _listing(namespace, prefix, level, values="bytes"))
+        for _, answer, page in self._pages(listing, call):
             for row in page["keys"]:
                 key = _key_of_row(row)
-                value = _value_of_row(row, row["etag"], answer.receipt) or \
-                    self._find(_about("GET", "kv", namespace, key, level or "strong"), call)
+                value = _value_of_row(row, row["etag"], answer.receipt) or self._find(
+                    dataclasses.replace(_about("GET", "kv", namespace, key, None),
+                                        ask=listing.ask or {"level": "strong"}), call)
                 if value:
                     yield key, value
 
@@ -826,9 +831,10 @@ class Quorate:
         return int(answer.json()["value"]) if answer.body else None
 
     def counter(self, namespace: str, name: Key, *, level: Optional[str] = None,
-                timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+                snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                on_receipt: OnReceipt = None) -> int:
         """The value of a counter; 0 if nothing was added yet."""
-        request = _about("GET", "counters", namespace, name, level)
+        request = _as_of(snapshot, _about("GET", "counters", namespace, name, level))
         try:
             return int(self._read(request, self._begin(timeout, on_receipt), name).json()["value"])
         except NotFound:
@@ -849,13 +855,14 @@ class Quorate:
 
     def entries(self, namespace: str, name: Key, *, before: Optional[str] = None,
                 limit: Optional[int] = None, level: Optional[str] = None,
-                timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[Entry]:
+                snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                on_receipt: OnReceipt = None) -> Iterator[Entry]:
         """The entries of a timeline, the newest first: all, or at most `limit`. `before`: only
         those older than the entry with this id. The timeout is for each page."""
         query = {"limit": str(min(_limit(limit) or PAGE, PAGE)), "values": "bytes"}
         if before is not None:
             query["before"] = _entry_id("before", before)
-        request = _about("GET", "timelines", namespace, name, level, query=query)
+        request = _as_of(snapshot, _about("GET", "timelines", namespace, name, level, query=query))
         call = self._begin(timeout, on_receipt)
         found = (self._entry(request, row, answer.receipt, call)
                  for _, answer, page in self._pages(request, call, "before")
@@ -946,11 +953,26 @@ class Quorate:
                 raise _recast(error, "unknown", f" The first {done} elements are done.") from None
 
     def elements(self, namespace: str, name: Key, *, level: Optional[str] = None,
-                 timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[str]:
+                 snapshot: Optional[str] = None, timeout: Optional[float] = None,
+                 on_receipt: OnReceipt = None) -> Iterator[str]:
         """The elements of a set. The timeout is for each page."""
         request = _about("GET", "sets", namespace, name, level, query={"limit": str(PAGE)})
-        for _, _, page in self._pages(request, self._begin(timeout, on_receipt)):
+        for _, _, page in self._pages(_as_of(snapshot, request), self._begin(timeout, on_receipt)):
             yield from page["elements"]
+
+    # Snapshots
+
+    def take_snapshot(self, *, timeout: Optional[float] = None) -> str:
+        """Keeps all data as of this moment, and returns the id that reads name as `snapshot`. It
+        lasts until end_snapshot(), five minutes after its last use, or the restart of one of its
+        nodes; then reads raise NotApplied with the slug "snapshot-gone"."""
+        request = _Request("POST", "/v1/snapshots", is_timed=True)
+        return str(self._read(request, self._begin(timeout, None)).json()["id"])
+
+    def end_snapshot(self, snapshot_id: str, *, timeout: Optional[float] = None) -> None:
+        """Succeeds also if it has ended before."""
+        request = _Request("DELETE", "/v1/snapshots/" + _snapshot_id(snapshot_id), is_timed=True)
+        self._read(request, self._begin(timeout, None))
 
     # Batches
 
@@ -1016,7 +1038,8 @@ class Quorate:
                  on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
         """Changes 2 to 16 keys of kind cas: all lines take effect, or none. Lines and answers are
         those of a batch. If a condition or bound does not hold, raises ConditionFailed, and `line`
-        of that says whose. If all lines are `get`, they show the values of one moment.
+        of that says whose. A `check` line has a condition and writes nothing. If all lines are
+        `get`, they show the values of one moment.
 
         A transfer is of no session: to see it at once, read at level "strong"."""
         # With one line too many the proxy refuses all.
@@ -1033,7 +1056,7 @@ class Quorate:
             try:
                 return _told(_lines_of(self._write("transfer", request, call), len(ready)), call)
             except NotApplied as error:
-                # Others that wanted its keys have given it up. They may do so only once for a key.
+                # A proxy of an earlier release has given it up, and that is final for its key.
                 if error.slug != "operation-fenced" or call.is_key_given or \
                         not call.has_time_after(PAUSE_MIN):
                     raise
@@ -1390,6 +1413,16 @@ def _idempotency_key(key: object) -> str:
 
 def _entry_id(name: str, value: object) -> str:
     return _matching(name, value, "([0-9a-f]{32}){1,2}", "the id of an entry")
+
+
+def _snapshot_id(value: object) -> str:
+    return _matching("the snapshot", value, "[0-9a-f]{32}", "an id from take_snapshot()")
+
+
+def _as_of(snapshot: Optional[str], request: _Request) -> _Request:
+    """Whether it can have a level, too, is for the proxy to judge."""
+    return request if snapshot is None else dataclasses.replace(
+        request, ask={**request.ask, "snapshot": _snapshot_id(snapshot)})
 
 
 def _element(element: object) -> str:

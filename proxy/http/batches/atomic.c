@@ -138,6 +138,15 @@ static bool take_key(const struct quo_http_request *input, struct quo_batch_line
     return true;
 }
 
+static bool read_check(struct line *line, struct quo_problem *problem)
+{
+    if (!line->text.is_check)
+        return true;
+    line->wish.write.digest = ~line->wish.write.digest; /* not that of a delete */
+    return line->wish.write.condition != QUO_CONDITION_NONE ||
+           QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "A check needs if-match or if-none-match.");
+}
+
 static bool parse_line(struct quo_http_exchange *exchange, struct quo_slice text, struct line *ret,
                        struct quo_problem *problem)
 {
@@ -146,7 +155,8 @@ static bool parse_line(struct quo_http_exchange *exchange, struct quo_slice text
     return quo_batch_line_parse(text, &ret->text, problem) &&
            take_key(http->wish.request, &ret->text, problem) &&
            http->ops->accept(exchange, &ret->text.request, &ret->wish, problem) &&
-           quo_atomic_check_line(&ret->text.request, &ret->wish, problem);
+           quo_atomic_check_line(&ret->text.request, &ret->wish, problem) &&
+           read_check(ret, problem);
 }
 
 /* *ret_line: the one that the problem is about, from 1; 0: none. */
@@ -206,6 +216,8 @@ static void submit_lines(struct quo_http_exchange *exchange, const struct lines 
 
         requests[i] = quo_wish_submission(wish, lines->list[i].text.request.body);
         requests[i].consistency = quo_atomic_request_consistency(wish, timeout_ms);
+        if (lines->list[i].text.is_check)
+            requests[i].type = QUO_REQUEST_CHECK;
     }
     if (is_write) {
         request.opid = requests[0].write.opid;

@@ -47,12 +47,15 @@ bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo
                            struct quo_problem *problem)
 {
     if (wish->route != QUO_ROUTE_KEY && wish->route != QUO_ROUTE_ADD)
-        return refuse(problem, "The lines of an atomic batch are get, or put, delete, patch and "
-                               "add.");
+        return refuse(problem, "The lines of an atomic batch are get, or put, delete, patch, add "
+                               "and check.");
     if (wish->ns->kind != QUO_KIND_CAS)
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                         "Namespace %s is of kind %s; all keys of an atomic batch are of kind cas.",
                         wish->ns->name, quo_kind_name(wish->ns->kind));
+    if (!quo_version_is_none(wish->ask.snapshot))
+        return refuse(problem,
+                      "The reads of a snapshot are of one moment anyway: leave out atomic=1.");
     if (wish->wait_ms > 0)
         return refuse(problem, "The reads of an atomic batch do not wait for a change.");
     return check_ask(&wish->ask, problem) && check_headers(line, is_write(wish), problem);

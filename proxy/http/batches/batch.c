@@ -69,13 +69,16 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
     line->exchange = quo_pieces_new_line(batch->exchange, line);
     line->state = LINE_RUNNING;
     batch->running++;
-    if (!quo_batch_line_parse(text, &parsed, &problem)) {
+    if (quo_batch_line_parse(text, &parsed, &problem) &&
+        (!parsed.is_check ||
+         QUO_FAIL(&problem, QUO_PROBLEM_BAD_BODY,
+                  "A check guards the other lines only in an atomic batch: add atomic=1."))) {
+        batch->exchange->http->ops->serve(line->exchange, &parsed.request);
+    } else {
         line->exchange->operation.method =
             QUO_METHOD_POST; /* so it says that nothing was written */
         quo_send_problem(line->exchange, &problem);
-        return;
     }
-    batch->exchange->http->ops->serve(line->exchange, &parsed.request);
     quo_batch_line_free(&parsed);
 }
 

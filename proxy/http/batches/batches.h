@@ -28,7 +28,7 @@ bool quo_batch_take_line(struct quo_slice *rest, struct quo_slice *ret);
  * is PUT /v1/kv/default/a?level=strong with that body: whatever a member means, it means as part of
  * that request, and it is the reader of requests that judges it.
  *
- *   op                   get, put, delete, patch, add, append, add-elements, remove-elements
+ *   op                   get, put, delete, check, patch, add, append, add-elements, remove-elements
  *   ns, key              text; key-base64 instead of key if it is none
  *   value, base64        the body of put, patch, append: as text or as any bytes
  *   by, min, max         numbers of add, as such or as text
@@ -45,6 +45,7 @@ bool quo_batch_take_line(struct quo_slice *rest, struct quo_slice *ret);
 struct quo_batch_line {
     struct quo_http_request request; /* borrows from what follows */
     struct quo_http_header headers[QUO_BATCH_HEADERS_MAX];
+    bool is_check; /* `request` deletes the key, but only its condition is meant */
     uint8_t *members;
     char *text;
 };

@@ -10,7 +10,7 @@
 #define TARGET_ROOM 64u /* of a target, what no member brings */
 
 /* What the body is made of. */
-enum content { NOTHING, BYTES, NUMBERS, ELEMENTS };
+enum content { NOTHING, CONDITION, BYTES, NUMBERS, ELEMENTS };
 
 struct op {
     const char *name, *method, *before, *after; /* of the target, before ns and after the key */
@@ -23,6 +23,7 @@ static const struct op ops[] = {
     {"get", "GET", "/v1/kv/", "", NOTHING},
     {"put", "PUT", "/v1/kv/", "", BYTES},
     {"delete", "DELETE", "/v1/kv/", "", NOTHING},
+    {"check", "DELETE", "/v1/kv/", "", CONDITION},
     {"patch", "PATCH", "/v1/kv/", "", BYTES},
     {"add", "POST", "/v1/counters/", ":add", NUMBERS},
     {"append", "POST", "/v1/timelines/", "", BYTES},
@@ -101,7 +102,7 @@ static bool find_op(const struct quo_batch_object *object, const struct op **ret
         }
     }
     return REFUSE(problem, "%s",
-                  "op must be one of get, put, delete, patch, add, append, add-elements, "
+                  "op must be one of get, put, delete, check, patch, add, append, add-elements, "
                   "remove-elements");
 }
 
@@ -278,6 +279,7 @@ static void make_elements(struct maker *m)
 static bool make_request(struct maker *m)
 {
     m->line->request.method = quo_slice_of(m->op->method);
+    m->line->is_check = m->op->content == CONDITION;
     if (!make_target(m))
         return false;
     make_headers(m);

@@ -3,7 +3,6 @@
 #include "api/map/members.h"
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"
-#include "quorate/own_namespace.h"
 
 static void put_namespace(struct quo_json_writer *w, const struct quo_namespace *ns,
                           uint32_t partitions)
@@ -25,12 +24,6 @@ static void put_namespace(struct quo_json_writer *w, const struct quo_namespace 
     quo_json_end(w);
 }
 
-static bool may_see(const struct quo_identity *who, const struct quo_namespace *ns)
-{
-    return who == NULL ||
-           quo_identity_may(who, QUO_RIGHT_READ, quo_slice_of(ns->name), false, quo_slice(NULL, 0));
-}
-
 static void show_namespaces(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
@@ -40,8 +33,7 @@ static void show_namespaces(struct quo_http_exchange *exchange)
     quo_json_begin(w, &http->text);
     quo_json_list(w, "namespaces");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
-        if (&map->namespaces[i] != quo_map_cluster_namespace(map) &&
-            may_see(http->who, &map->namespaces[i]))
+        if (quo_http_shows(http, &map->namespaces[i]))
             put_namespace(w, &map->namespaces[i], map->partition_count);
     }
     quo_json_end(w);

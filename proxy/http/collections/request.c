@@ -75,7 +75,8 @@ static bool parse_page(const struct quo_query_string *query, struct quo_wish *re
 
 static unsigned parameters_of(enum quo_route route)
 {
-    const unsigned of_all = QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(WAIT);
+    const unsigned of_all =
+        QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT);
 
     switch (route) {
     case QUO_ROUTE_TIMELINE:

@@ -201,12 +201,40 @@ static const char *obstacle(const struct quo_response *response)
     return "other operations on the key were in the way";
 }
 
+/* Returns false if the failure is one that any read may have. */
+static bool set_snapshot_failure(struct quo_problem *problem, const struct quo_answer_case *of)
+{
+    const struct quo_response *response = of->response;
+    char down[QUO_PROBLEM_DETAIL_MAX];
+
+    if (response->refusal == QUO_GONE) {
+        quo_problem_set(problem, QUO_PROBLEM_SNAPSHOT_GONE,
+                        "The snapshot has ended, or there never was one with this id.");
+    } else if (response->refusal == QUO_NOT_FOUND) {
+        quo_problem_set(problem, QUO_PROBLEM_SNAPSHOT_GONE,
+                        "The snapshot was taken without enough replicas for namespace %s.",
+                        of->operation->ns->name);
+    } else if (response->verdict == QUO_VERDICT_UNAVAILABLE) {
+        quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
+                        "A snapshot can be read only from the nodes that keep it, and this proxy "
+                        "cannot reach %s.",
+                        list_missing(of, true, down) > 0 ? down : "all of them");
+        problem->advice = "Retry, or take another snapshot, which will do without that node.";
+    } else {
+        return false;
+    }
+    return true;
+}
+
 void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *problem)
 {
     const struct quo_response *response = of->response;
     bool unknown = quo_method_is_write(of->operation->method) && response->outcome == QUO_UNKNOWN;
     const char *refusal = refusal_text(response->refusal);
 
+    if (!quo_version_is_none(of->operation->consistency.snapshot) &&
+        set_snapshot_failure(problem, of))
+        return;
     if (refusal[0] == 0 && response->is_consensus &&
         response->receipt.replies >= response->receipt.need)
         refusal = obstacle(response);

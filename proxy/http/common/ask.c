@@ -288,11 +288,16 @@ bool quo_ask_equal(const struct quo_ask *a, const struct quo_ask *b)
 
 size_t quo_ask_format(const struct quo_ask *ask, char out[QUO_ASK_TEXT_MAX])
 {
+    char id[QUO_VERSION_TEXT + 1];
     int len = 0;
 
     out[0] = 0;
-    if (ask->has_level)
+    if (!quo_version_is_none(ask->snapshot)) {
+        quo_version_format(ask->snapshot, id);
+        len += snprintf(out, QUO_ASK_TEXT_MAX, "snapshot=%s&", id);
+    } else if (ask->has_level) {
         len += snprintf(out, QUO_ASK_TEXT_MAX, "level=%s&", quo_level_name(ask->level));
+    }
     if (ask->r >= 0)
         len += snprintf(out + len, QUO_ASK_TEXT_MAX - (size_t)len, "r=%d&", ask->r);
     if (ask->timeout_ms != 0)

@@ -32,6 +32,8 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_QUORUM] = "quorum",
     [QUO_PARAMETER_ATOMIC] = "atomic",
     [QUO_PARAMETER_AS] = "as",
+    [QUO_PARAMETER_SNAPSHOT] = "snapshot",
+    [QUO_PARAMETER_NAMESPACES] = "namespaces",
 };
 
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret)

@@ -38,10 +38,17 @@ static void put_counts(struct quo_sf_writer *w, const struct quo_receipt *receip
         quo_sf_integer(w, "hedges", receipt->hedges);
 }
 
+static void put_id(struct quo_sf_writer *w, const char *name, struct quo_version id)
+{
+    char text[QUO_VERSION_TEXT + 1];
+
+    quo_version_format(id, text);
+    quo_sf_plain_string(w, name, quo_slice(text, QUO_VERSION_TEXT));
+}
+
 static void put_version(struct quo_sf_writer *w, const struct quo_response *response)
 {
     const struct quo_receipt *receipt = &response->receipt;
-    char text[QUO_VERSION_TEXT + 1];
 
     if (quo_version_is_none(receipt->version)) {
         /* A page has none, but its replicas may be equal. */
@@ -49,8 +56,7 @@ static void put_version(struct quo_sf_writer *w, const struct quo_response *resp
             quo_sf_boolean(w, "stable", receipt->stable);
         return;
     }
-    quo_version_format(receipt->version, text);
-    quo_sf_plain_string(w, "version", quo_slice(text, QUO_VERSION_TEXT));
+    put_id(w, "version", receipt->version);
     quo_sf_boolean(w, "stable", receipt->stable);
 }
 
@@ -124,6 +130,8 @@ size_t quo_receipt_format(const struct quo_response *response, const struct quo_
         quo_sf_boolean(&w, "superseded", true);
     if (receipt->is_bounded)
         quo_sf_integer(&w, "bound", receipt->bound_ms);
+    if (!quo_version_is_none(asked->snapshot))
+        put_id(&w, "snapshot", asked->snapshot);
     if (receipt->epoch != 0)
         quo_sf_integer(&w, "epoch", receipt->epoch);
     put_replicas(&w, receipt, map);

@@ -32,6 +32,7 @@ enum quo_route {
 enum quo_route_access {
     QUO_ROUTE_IS_OPEN = 1,
     QUO_ROUTE_IS_KNOWN,
+    QUO_ROUTE_IS_READER,
     QUO_ROUTE_IS_DATA,
     QUO_ROUTE_IS_CLUSTER,
 };

@@ -89,10 +89,38 @@ static bool check_ttl(const struct quo_wish *wish, struct quo_problem *problem)
         wish->ask.ttl_ms != 0 ? "A ttl" : "expires");
 }
 
+/* Its replicas are those that were counted when it was taken, and they are a quorum. */
+static bool parse_snapshot(const struct quo_query_string *query, struct quo_ask *ask,
+                           struct quo_problem *problem)
+{
+    const struct quo_slice id = query->values[QUO_PARAMETER_SNAPSHOT];
+    struct quo_ask meant = QUO_ASK_NOTHING;
+
+    meant.timeout_ms = ask->timeout_ms;
+    if (!quo_version_parse((const char *)id.data, id.len, &meant.snapshot) ||
+        quo_version_is_none(meant.snapshot))
+        return quo_query_refuse(query, QUO_PARAMETER_SNAPSHOT,
+                                "an id from POST /v1/snapshots was expected", problem);
+    if (quo_query_has(query, QUO_PARAMETER_WAIT))
+        return QUO_FAIL(
+            problem, QUO_PROBLEM_BAD_QUERY,
+            "A snapshot never changes, so there is nothing to wait for: leave out wait.");
+    if (!quo_ask_equal(ask, &meant))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                        "A snapshot is always read from the same replicas: leave out the level, "
+                        "else and all numbers.");
+    meant.has_level = true;
+    meant.level = QUO_LEVEL_QUORUM;
+    *ask = meant;
+    return true;
+}
+
 bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_wish *wish,
                            struct quo_problem *problem)
 {
-    return parse_ask(wish->request, query, &wish->ask, problem) && check_ttl(wish, problem);
+    return parse_ask(wish->request, query, &wish->ask, problem) && check_ttl(wish, problem) &&
+           (!quo_query_has(query, QUO_PARAMETER_SNAPSHOT) ||
+            parse_snapshot(query, &wish->ask, problem));
 }
 
 bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t default_ms,
@@ -158,6 +186,7 @@ struct quo_request quo_wish_submission(const struct quo_wish *wish, struct quo_s
         .key = quo_slice(wish->key, wish->key_len),
         .consistency = wish->consistency,
         .write = wish->write,
+        .shows_intent = wish->route == QUO_ROUTE_OPERATION,
     };
 
     if (type == QUO_REQUEST_PUT)

@@ -89,8 +89,8 @@ struct quo_request quo_wish_submission(const struct quo_wish *wish, struct quo_s
 /* Sets ret->ns. Returns false with NAMESPACE_NOT_FOUND. */
 bool quo_request_find_namespace(struct quo_wish *ret, struct quo_problem *problem);
 
-/* Sets `ask`: consistency and time to live. The header and the query string may both speak, if they
- * say the same. Returns false with the problem. */
+/* Sets `ask`: consistency, time to live and snapshot. The header and the query string may both
+ * speak, if they say the same. Returns false with the problem. */
 bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_wish *wish,
                            struct quo_problem *problem);
 

@@ -145,8 +145,7 @@ static bool parse_operation(struct quo_slice id, struct quo_wish *ret, struct qu
     return true;
 }
 
-/* Whether there is something whose change can be waited for. */
-static bool may_wait(const struct quo_wish *wish)
+static bool reads_value(const struct quo_wish *wish)
 {
     return (wish->route == QUO_ROUTE_KEY || wish->route == QUO_ROUTE_COUNTER) &&
            !quo_method_is_write(wish->method);
@@ -174,10 +173,11 @@ static bool parse_query(struct quo_slice text, struct quo_wish *ret,
                         struct quo_query_string *ret_query, struct quo_problem *problem)
 {
     const unsigned numbers = ret->route == QUO_ROUTE_KEY ? 0 : QUO_PARAMETER_BIT(NUMBERS);
-    const unsigned wait = may_wait(ret) ? QUO_PARAMETER_BIT(WAIT) : 0;
+    const unsigned when =
+        reads_value(ret) ? QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT) : 0;
     const unsigned as = ret->route == QUO_ROUTE_RESOLVE ? QUO_PARAMETER_BIT(AS) : 0;
 
-    if (!quo_query_parse(text, QUO_PARAMETERS_OF_ASK | numbers | wait | as, ret_query, problem) ||
+    if (!quo_query_parse(text, QUO_PARAMETERS_OF_ASK | numbers | when | as, ret_query, problem) ||
         !parse_as(ret_query, ret, problem))
         return false;
     if (quo_query_has(ret_query, QUO_PARAMETER_WAIT) &&

@@ -6,7 +6,8 @@
 
 #define PARAMETERS                                                                                 \
     (QUO_PARAMETERS_OF_ASK | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(PREFIX) |                \
-     QUO_PARAMETER_BIT(CURSOR) | QUO_PARAMETER_BIT(AFTER) | QUO_PARAMETER_BIT(WAIT))
+     QUO_PARAMETER_BIT(CURSOR) | QUO_PARAMETER_BIT(AFTER) | QUO_PARAMETER_BIT(WAIT) |              \
+     QUO_PARAMETER_BIT(SNAPSHOT))
 #define PARAMETERS_OF_KEYS                                                                         \
     (QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(VALUES) | QUO_PARAMETER_BIT(PARTITIONS))
 

@@ -5,6 +5,7 @@
 #include "proxy/http/server/server_h2o.h"
 #include "proxy/text/percent.h"
 #include "quorate/log.h"
+#include "quorate/own_namespace.h"
 #include "quorate/sha256.h"
 
 #define FIELD_MAX (QUO_BEARER_MAX + 16u)
@@ -161,7 +162,7 @@ static enum quo_right right_of(enum quo_route_access access, enum quo_method met
 
     if (access == QUO_ROUTE_IS_CLUSTER)
         return reads ? QUO_RIGHT_WATCH : QUO_RIGHT_OPERATE;
-    return reads ? QUO_RIGHT_READ : QUO_RIGHT_WRITE;
+    return reads || access == QUO_ROUTE_IS_READER ? QUO_RIGHT_READ : QUO_RIGHT_WRITE;
 }
 
 static struct want want_of_wish(const struct quo_wish *wish)
@@ -209,6 +210,8 @@ static bool has_right(const struct quo_identity *who, const struct want *want)
     case QUO_ROUTE_IS_OPEN:
     case QUO_ROUTE_IS_KNOWN:
         return true;
+    case QUO_ROUTE_IS_READER:
+        return who->grant_count > 0 || quo_identity_has(who, QUO_RIGHT_OPERATE);
     case QUO_ROUTE_IS_DATA:
         return quo_identity_may(who, want->right, want->ns, want->has_key, want->key);
     case QUO_ROUTE_IS_CLUSTER:
@@ -239,7 +242,8 @@ static const char *describe_want(const struct want *want, char out[WHAT_MAX])
 
     quo_problem_quote(want->ns, ns);
     if (want->access != QUO_ROUTE_IS_DATA)
-        snprintf(out, WHAT_MAX, "the cluster");
+        snprintf(out, WHAT_MAX,
+                 want->access == QUO_ROUTE_IS_READER ? "any namespace" : "the cluster");
     else if (!want->has_key)
         snprintf(out, WHAT_MAX, "%s", ns);
     else if (want->key.len == 0) /* a listing without a prefix */
@@ -384,6 +388,13 @@ bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http
     if (want.access == QUO_ROUTE_IS_KNOWN && !is_line(exchange))
         exchange->caller = exchange->connection->credential->caller;
     return true;
+}
+
+bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns)
+{
+    return ns != quo_map_cluster_namespace(http->options.map) &&
+           (http->who == NULL || quo_identity_may(http->who, QUO_RIGHT_READ, quo_slice_of(ns->name),
+                                                  false, quo_slice(NULL, 0)));
 }
 
 void quo_access_look_again(struct quo_http *http)

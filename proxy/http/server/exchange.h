@@ -117,6 +117,9 @@ bool quo_http_exchange_has_room(struct quo_http_exchange *exchange);
  * what the answer will need but the key. Returns false if it has refused the request. */
 bool quo_http_exchange_admit(struct quo_http_exchange *exchange);
 
+/* Whether the namespace is one of users, and the sender of the request may read anything in it. */
+bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns);
+
 /* Waiting */
 
 /* To be called before the service gets the work, which it may answer at once. */

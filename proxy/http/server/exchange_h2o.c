@@ -213,8 +213,10 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
         quo_send_problem(exchange, &problem);
         return false;
     }
-    /* A session begins without a token. */
-    exchange->in_session = has_token || wish->consistency.level == QUO_LEVEL_SESSION ||
+    /* A session begins without a token. It learns nothing from a snapshot, which may show a write
+     * that failed afterwards. */
+    exchange->in_session = (has_token && quo_version_is_none(wish->consistency.snapshot)) ||
+                           wish->consistency.level == QUO_LEVEL_SESSION ||
                            wish->consistency.fallback == QUO_LEVEL_SESSION;
     exchange->session_key = quo_token_key(wish->ns->id, quo_slice(wish->key, wish->key_len));
     exchange->operation = quo_operation_of(wish);

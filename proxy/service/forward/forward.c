@@ -201,7 +201,7 @@ static void on_refusal(struct quo_service *service, struct quo_op *op, enum quo_
 static bool is_code(uint8_t code)
 {
     return code < QUO_CHANGE_STORED_COUNT ||
-           (code >= QUO_CHANGE_KEY_REUSED && code <= QUO_CHANGE_NO_MEMORY);
+           (code >= QUO_CHANGE_KEY_REUSED && code <= QUO_CHANGE_CUT_OFF);
 }
 
 /* Whether the answer is one that quo_handed_answer may have sent. */

@@ -22,6 +22,7 @@ static bool is_write(uint8_t type)
     case QUO_REQUEST_PATCH:
     case QUO_REQUEST_ADD:
     case QUO_REQUEST_RESOLVE:
+    case QUO_REQUEST_CHECK:
         return true;
     default:
         return false;
@@ -102,7 +103,7 @@ static enum quo_status take(struct quo_service *service, uint64_t peer, uint64_t
     if (quo_msg_forward_decode(body, &m) != QUO_OK)
         return QUO_MALFORMED;
     const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, m.ns);
-    if (!is_sound(&m, ns, is_checked))
+    if (!is_sound(&m, ns, is_checked) || (m.type == QUO_REQUEST_CHECK && part == NULL))
         return QUO_MALFORMED;
     if (is_ahead(service, &m) || is_late(service, &m, is_checked))
         return QUO_SKEW;

@@ -20,6 +20,8 @@ struct quo_atomic_event quo_atomic_decided(const struct quo_response *response)
 
     if (response->verdict == QUO_VERDICT_WRITTEN)
         return (struct quo_atomic_event){.result = QUO_ATOMIC_DONE, .at = change->changed};
+    if (response->verdict == QUO_VERDICT_DECLINED && change->code == QUO_CHANGE_CUT_OFF)
+        return (struct quo_atomic_event){.result = QUO_ATOMIC_CUT_OFF, .at = change->changed};
     if (response->verdict == QUO_VERDICT_DECLINED && is_final(change->code))
         return (struct quo_atomic_event){
             .result = QUO_ATOMIC_FAILED, .code = (uint8_t)change->code, .line = change->line};

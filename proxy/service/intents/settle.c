@@ -51,6 +51,8 @@ static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_sl
                   .digest = settle->intent.digest,
                   .since = settle->intent.next.version.hlc,
                   .part = part},
+        /* A cutoff must be newer than the intent, whatever the clocks say. */
+        .above = part->code == QUO_CHANGE_CUT_OFF ? part->from : 0,
     };
     return quo_service_submit(settle->service, &request, answer, settle, &ticket) == QUO_OK;
 }
@@ -74,9 +76,10 @@ static void on_decided(void *context, const struct quo_response *response)
 
     if (decided.result == QUO_ATOMIC_FAILED)
         part = (struct quo_part){.type = QUO_PART_DROP, .set = settle->intent.next.version};
-    const bool is_decided =
-        decided.result == QUO_ATOMIC_DONE || decided.result == QUO_ATOMIC_FAILED;
-    if (!is_decided || !submit_step(settle, settle->ns, settle->key, &part, on_settled))
+    else if (decided.result == QUO_ATOMIC_CUT_OFF)
+        part.type = QUO_PART_DROP;
+    if (decided.result == QUO_ATOMIC_OPEN || decided.result == QUO_ATOMIC_MAYBE ||
+        !submit_step(settle, settle->ns, settle->key, &part, on_settled))
         end_settle(settle);
 }
 
@@ -88,7 +91,9 @@ void quo_settle_begin(struct quo_service *service)
         service->settles.wanted = settle->next_wanted;
         const struct quo_part part = {.type = QUO_PART_REFUSE,
                                       .from = settle->intent.next.version.hlc,
-                                      .code = QUO_CHANGE_FENCED};
+                                      .code = quo_intent_heeds_cutoff(&settle->intent)
+                                                  ? QUO_CHANGE_CUT_OFF
+                                                  : QUO_CHANGE_FENCED};
         if (!submit_step(settle, settle->intent.ns, settle->intent.key, &part, on_decided))
             end_settle(settle);
     }

@@ -1,10 +1,10 @@
 /* Settling intents that others have left: of a write of several keys whose proxy has died, or takes
  * too long (api/protocol/atomic.md).
  *
- * The deciding key is asked what was decided, and if nothing was, that is the decision: the
- * operation fails. Then the intent is carried out or removed. A proxy that needs a key which is
- * held does so after some patience, and nodes ask for it as well. If it does not succeed, one of
- * them asks again. */
+ * The deciding key is asked what was decided, and if nothing was, it gets a cutoff: no attempt that
+ * relies on the intent can succeed. Then the intent is carried out or removed. A proxy that needs a
+ * key which is held does so after some patience, and nodes ask for it as well. If it does not
+ * succeed, one of them asks again. */
 #ifndef QUORATE_SERVICE_INTENTS_SETTLE_H
 #define QUORATE_SERVICE_INTENTS_SETTLE_H
 

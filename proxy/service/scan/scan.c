@@ -146,8 +146,14 @@ static struct quo_msg_scan make_question(const struct quo_scanning *scanning,
     };
 }
 
+uint64_t quo_scan_now_ms(const struct quo_service *service, const struct quo_consistency *want)
+{
+    return quo_version_is_none(want->snapshot) ? quo_now_ms(service)
+                                               : quo_version_ms(want->snapshot);
+}
+
 /* Likewise, without what is deleted or expired. */
-static struct quo_msg_scan_live make_live_question(const struct quo_service *service,
+static struct quo_msg_scan_live make_live_question(const struct quo_scanning *scanning,
                                                    const struct quo_msg_scan *question)
 {
     return (struct quo_msg_scan_live){
@@ -155,7 +161,7 @@ static struct quo_msg_scan_live make_live_question(const struct quo_service *ser
         .ns = question->ns,
         .kind = question->kind,
         .entry = question->entry,
-        .now_ms = quo_now_ms(service),
+        .now_ms = quo_scan_now_ms(scanning->service, &scanning->want),
         .value_max = question->value_max,
         .count_max = question->count_max,
         .prefix = question->prefix,
@@ -169,20 +175,20 @@ static bool send(struct quo_service *service, const struct quo_scanning *scannin
     struct quo_transport *t = service->transport;
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     const struct quo_msg_scan question = make_question(scanning, entry);
-    const struct quo_msg_scan_live live = make_live_question(service, &question);
-    const size_t size =
-        scanning->leaves_out ? quo_msg_scan_live_size(&live) : quo_msg_scan_size(&question);
-    uint8_t *out;
+    const struct quo_msg_scan_live live = make_live_question(scanning, &question);
+    uint8_t body[2 * QUO_KEY_MAX + QUO_ENTRY_SIZE_MAX + 64];
 
-    if (t->ops->reserve(t, peer, size, &out) != QUO_OK)
-        return false;
-    if (scanning->leaves_out)
-        quo_msg_scan_live_encode(&live, out);
-    else
-        quo_msg_scan_encode(&question, out);
-    t->ops->seal(t, peer, scanning->leaves_out ? QUO_MESSAGE_SCAN_LIVE : QUO_MESSAGE_SCAN,
-                 id_of(scanning));
-    return true;
+    if (quo_version_is_none(scanning->want.snapshot))
+        return (scanning->leaves_out
+                    ? quo_send_scan_live(t, peer, id_of(scanning), &live)
+                    : quo_send_scan(t, peer, id_of(scanning), &question)) == QUO_OK;
+    /* With no moment, a SCAN_LIVE leaves nothing out. */
+    struct quo_msg_scan_live inner = live;
+    inner.now_ms = scanning->leaves_out ? live.now_ms : 0;
+    quo_msg_scan_live_encode(&inner, body);
+    const struct quo_msg_as_of as_of = {scanning->want.snapshot, QUO_MESSAGE_SCAN_LIVE,
+                                        quo_slice(body, quo_msg_scan_live_size(&inner))};
+    return quo_send_as_of(t, peer, id_of(scanning), &as_of) == QUO_OK;
 }
 
 static void ask(struct quo_service *service, struct quo_scanning *scanning, quo_members members)
@@ -204,16 +210,18 @@ static bool may_leave_out(const struct quo_scanning *scanning)
 
 static void start_round(struct quo_service *service, struct quo_scanning *scanning)
 {
-    struct quo_plan plan;
+    const bool is_of_now = quo_version_is_none(scanning->want.snapshot);
+    struct quo_plan plan = scanning->scan.plan;
     const uint64_t usual_us = 4 * quo_hedge_delay_us(&service->hedge);
     const uint64_t patience_us = QUO_MAX(usual_us, QUO_SCAN_PATIENCE_MS * UINT64_C(1000));
 
     scanning->round++;
     scanning->leaves_out = may_leave_out(scanning);
-    quo_drive_plan(service, scanning->partition, scanning->ns, &plan);
+    if (is_of_now)
+        quo_drive_plan(service, scanning->partition, scanning->ns, &plan);
     ask(service, scanning,
-        quo_scan_begin(&scanning->scan, &plan, scanning->want.r, quo_mono_us(service->env),
-                       patience_us));
+        quo_scan_begin(&scanning->scan, &plan, is_of_now ? scanning->want.r : plan.count,
+                       quo_mono_us(service->env), patience_us));
 }
 
 /* Whoever waits may go on by himself; half the time is left for that round to end in. */
@@ -450,6 +458,50 @@ static void fill(struct quo_scanning *scanning, const struct quo_scan_request *r
     memcpy(scanning->from, scanning->after, scanning->after_len);
 }
 
+/* Its plan is that of the roster, for all rounds. The scan may be over after this. */
+static void begin_in_snapshot(struct quo_scanning *scanning, enum quo_status status)
+{
+    struct quo_service *service = scanning->service;
+
+    if (status == QUO_OK)
+        status = quo_snapshot_plan(
+            service, &quo_snapshot_find(service, scanning->want.snapshot)[scanning->partition],
+            scanning->ns, &scanning->scan.plan);
+    if (status != QUO_OK) {
+        fail(service, scanning, quo_snapshot_verdict(status),
+             status == QUO_UNAVAILABLE ? QUO_OK : status);
+        return;
+    }
+    start_round(service, scanning);
+    go_on(service, scanning);
+}
+
+static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_scanning *scanning = context;
+
+    begin_in_snapshot(
+        scanning, quo_snapshot_learn(scanning->service, scanning->want.snapshot, answers, count));
+}
+
+static void begin_scan(struct quo_service *service, struct quo_scanning *scanning)
+{
+    const struct quo_consistency *want = &scanning->want;
+
+    if (quo_version_is_none(want->snapshot)) {
+        start_round(service, scanning);
+        go_on(service, scanning);
+    } else if (quo_snapshot_find(service, want->snapshot) != NULL) {
+        begin_in_snapshot(scanning, QUO_OK);
+    } else {
+        scanning->scan.patience_at = UINT64_MAX;
+        const enum quo_status status = quo_snapshot_open(service, want->snapshot, want->timeout_ms,
+                                                         on_opened, scanning, &scanning->opening);
+        if (status != QUO_OK)
+            begin_in_snapshot(scanning, status);
+    }
+}
+
 enum quo_status quo_service_scan(struct quo_service *service,
                                  const struct quo_scan_request *request, quo_scan_answer_fn *answer,
                                  void *context, quo_ticket *ret_ticket)
@@ -463,12 +515,12 @@ enum quo_status quo_service_scan(struct quo_service *service,
     if (scanning == NULL)
         return QUO_NO_MEMORY;
     fill(scanning, request, quo_mono_us(service->env));
+    scanning->service = service;
     scanning->answer = answer;
     scanning->context = context;
     enter(&service->scans, scanning);
     const quo_ticket ticket = name_of(scanning);
-    start_round(service, scanning);
-    go_on(service, scanning);
+    begin_scan(service, scanning);
     *ret_ticket = find(service, ticket) != NULL ? ticket : 0;
     return QUO_OK;
 }

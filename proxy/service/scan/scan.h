@@ -37,7 +37,7 @@ struct quo_scan_answer {
     /* Live items in key order, and what `acks` asks for. Fewer than `limit` may come although there
      * are more: a request does only so much work. Borrowed until the callback returns, as is
      * `upto`. A record that is not shown was longer than value_max or than a frame: read it by
-     * itself. */
+     * itself. So too an item of a snapshot that has an intent, which may not be live. */
     const struct quo_scan_item *items;
     uint32_t count;
     bool more;                 /* there may be keys after `upto`: go on with that as `after` */

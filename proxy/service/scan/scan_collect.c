@@ -82,6 +82,8 @@ void quo_scan_forget(struct quo_service *service, struct quo_scanning *scanning)
 
 void quo_scan_free(struct quo_service *service, struct quo_scanning *scanning)
 {
+    if (scanning->opening != 0)
+        quo_service_survey_abandon(service, scanning->opening);
     quo_scan_forget(service, scanning);
     while (scanning->chunks != NULL) {
         struct quo_scan_chunk *chunk = scanning->chunks;
@@ -236,7 +238,7 @@ static void note_difference(struct quo_service *service, struct quo_scanning *sc
 static bool is_collected(const struct quo_scanning *scanning, const struct round *round,
                          const struct quo_scan_item *item)
 {
-    return !quo_scan_item_is_live(item, scanning->now_ms) &&
+    return !quo_scan_item_may_be_live(item, scanning->now_ms) &&
            quo_version_compare(item->version, round->sealed) <= 0;
 }
 
@@ -246,7 +248,7 @@ static bool is_shown(const struct quo_scanning *scanning, const struct quo_scan_
 {
     const quo_members *sets = scanning->scan.plan.sets;
 
-    return quo_scan_item_is_live(item, scanning->now_ms) ||
+    return quo_scan_item_may_be_live(item, scanning->now_ms) ||
            (scanning->acks > 0 &&
             quo_tally_would_win(sets, holders, scanning->acks) != QUO_VOTE_WON);
 }
@@ -266,7 +268,7 @@ static bool note_item(struct quo_service *service, struct quo_scanning *scanning
             holders |= QUO_MEMBER(round->member[i]);
     }
     note_holders(scanning, holders);
-    if (behind != 0)
+    if (behind != 0 && quo_version_is_none(scanning->want.snapshot))
         note_difference(service, scanning, item->key);
     return is_shown(scanning, item, holders);
 }
@@ -324,7 +326,7 @@ static bool is_in_doubt(const struct quo_scanning *scanning, const struct quo_sc
                         const struct quo_scan_item *item)
 {
     return scanning->leaves_out && merge->lacking != 0 && !QUO_MUTANT(KEY_OF_ONE_REPLICA) &&
-           quo_scan_item_is_live(item, scanning->now_ms);
+           quo_scan_item_may_be_live(item, scanning->now_ms);
 }
 
 /* Whether pages differ only in that one ends with this deleted key, and others leave it out. */
@@ -332,7 +334,7 @@ static bool is_only_left_out(const struct quo_scanning *scanning,
                              const struct quo_scan_merge *merge, const struct quo_scan_item *item)
 {
     return scanning->leaves_out && merge->behind == merge->lacking &&
-           !quo_scan_item_is_live(item, scanning->now_ms);
+           !quo_scan_item_may_be_live(item, scanning->now_ms);
 }
 
 static enum quo_status merge_all(struct quo_service *service, struct quo_scanning *scanning,
@@ -367,7 +369,7 @@ enum quo_status quo_scan_collect(struct quo_service *service, struct quo_scannin
 {
     struct round round;
 
-    scanning->now_ms = quo_now_ms(service);
+    scanning->now_ms = quo_scan_now_ms(service, &scanning->want);
     gather(scanning, &round);
     note_round(scanning, &round);
     enum quo_status status = merge_all(service, scanning, &round);

@@ -33,6 +33,8 @@ struct quo_scan_chunk {
 struct quo_scanning {
     struct quo_scanning *next, *previous; /* among those under way */
     uint32_t slot, generation;
+    struct quo_service *service;
+    quo_ticket opening; /* of the survey for its snapshot's roster; 0: there was none */
     quo_scan_answer_fn *answer;
     void *context;
 
@@ -96,6 +98,9 @@ void quo_scans_on_down(struct quo_service *service, uint64_t peer);
 
 uint64_t quo_scans_deadline(const struct quo_service *service);
 void quo_scans_expire(struct quo_service *service, uint64_t mono_us);
+
+/* The moment, ms, by which keys expire for a read that wants this. */
+uint64_t quo_scan_now_ms(const struct quo_service *service, const struct quo_consistency *want);
 
 /* scan_collect.c: what the replies of a round come to. */
 

@@ -10,6 +10,7 @@ struct quo_survey {
     struct quo_survey *next;
     uint64_t id;
     uint8_t answer_type;
+    bool (*is_enough)(struct quo_slice body);
     uint64_t started_us, deadline_us;
     quo_survey_fn *done;
     void *context;
@@ -118,6 +119,7 @@ enum quo_status quo_service_survey(struct quo_service *service,
         return QUO_NO_MEMORY;
     survey->id = quo_asker_id(QUO_ASKER_SURVEY, ++surveys->last_id);
     survey->answer_type = question->answer_type;
+    survey->is_enough = question->is_enough;
     survey->started_us = quo_mono_us(service->env);
     survey->deadline_us = survey->started_us + question->timeout_ms * UINT64_C(1000);
     survey->done = done;
@@ -174,7 +176,8 @@ static void settle(struct quo_service *service, struct quo_survey *survey, uint3
     survey->awaited[place] = false;
     survey->answers[place].took_us = quo_mono_us(service->env) - survey->started_us;
     survey->waiting--;
-    if (survey->waiting == 0)
+    if (survey->waiting == 0 ||
+        (survey->is_enough != NULL && survey->is_enough(survey->answers[place].body)))
         finish(service, survey);
 }
 

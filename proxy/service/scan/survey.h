@@ -15,6 +15,8 @@ struct quo_survey_question {
     uint32_t node_count;   /* 1 to QUO_NODES_MAX */
     const uint32_t *nodes; /* by index of the map, each once; NULL: all that the map has */
     uint32_t timeout_ms;
+    /* Not NULL: whether an answer is all that is wanted, so that nobody else is waited for. */
+    bool (*is_enough)(struct quo_slice body);
 };
 
 /* What one node said. */

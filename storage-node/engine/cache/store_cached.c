@@ -246,6 +246,18 @@ static void cached_close_hole(struct quo_store *store, uint64_t id)
     s->below->ops->close_hole(s->below, id);
 }
 
+static struct quo_store_snapshot *cached_snapshot_new(struct quo_store *store)
+{
+    struct quo_store *under = self(store)->below;
+    return under->ops->snapshot_new(under);
+}
+
+static void cached_snapshot_free(struct quo_store *store, struct quo_store_snapshot *snapshot)
+{
+    struct quo_store *under = self(store)->below;
+    under->ops->snapshot_free(under, snapshot);
+}
+
 static bool cached_space(struct quo_store *store, struct quo_store_space *ret)
 {
     struct quo_store *under = self(store)->below;
@@ -429,6 +441,8 @@ static const struct quo_store_ops cached_ops = {
     .load = cached_load,
     .range = cached_range,
     .range_release = cached_range_release,
+    .snapshot_new = cached_snapshot_new,
+    .snapshot_free = cached_snapshot_free,
     .batch_new = cached_batch_new,
     .batch_free = cached_batch_free,
     .batch_clear = cached_batch_clear,

@@ -115,7 +115,7 @@ TEST(data_has_a_namespace_and_a_key)
 
 TEST(the_index_names_every_route)
 {
-    char page[4096];
+    char page[8192];
     size_t len = quo_routes_page(page, sizeof page);
 
     assert_true(len < sizeof page);

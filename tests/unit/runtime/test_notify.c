@@ -6,7 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "quorate/notify.h"
+#include "quorate/program.h"
 #include "tests/support/test.h"
 
 static int manager = -1;

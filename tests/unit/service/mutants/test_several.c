@@ -53,6 +53,7 @@ static struct history {
     struct transfer transfers[TRANSFERS];
     struct attempt attempts[ATTEMPTS];
     struct settler settlers[SETTLERS];
+    bool heeds_cutoffs; /* or else attempts are fenced, as those of older proxies are */
     const char *trouble;
 } h;
 
@@ -156,6 +157,7 @@ static void begin_attempt(struct attempt *attempt)
                                 .transfer = &h.transfers[pick_below(TRANSFERS)],
                                 .name = quo_opid_make(store.now_ms << 16, xorshift(&store.chance)),
                                 .skew_ms = (int64_t)pick_below(2000) - 1000};
+    attempt->name.bytes[0] |= h.heeds_cutoffs ? QUO_ATTEMPT_HEEDS_CUTOFF : 0;
     quo_atomic_start(&attempt->course, attempt->transfer->count, (store.now_ms - 1000) << 16,
                      &effects);
     take_effects(attempt, &effects);
@@ -228,9 +230,10 @@ static void begin_settler(unsigned key)
     assert_true(quo_intent_of(&record, &settler->intent));
     settler->is_live = true;
     settler->key = key;
-    settler->part = (struct quo_part){.type = QUO_PART_REFUSE,
-                                      .from = settler->intent.next.version.hlc,
-                                      .code = QUO_CHANGE_FENCED};
+    settler->part = (struct quo_part){
+        .type = QUO_PART_REFUSE,
+        .from = settler->intent.next.version.hlc,
+        .code = quo_intent_heeds_cutoff(&settler->intent) ? QUO_CHANGE_CUT_OFF : QUO_CHANGE_FENCED};
 }
 
 static void step_settler(struct settler *settler, enum fate fate)
@@ -245,12 +248,14 @@ static void step_settler(struct settler *settler, enum fate fate)
     const unsigned key = decides ? (unsigned)(settler->intent.key.data[0] - 'a') : settler->key;
     struct quo_response response;
 
-    settler->is_live = change_key(key, &write, 0, 0, fate, &response) && decides;
+    settler->is_live = change_key(key, &write, settler->part.from, 0, fate, &response) && decides;
     if (!settler->is_live)
         return;
     const struct quo_atomic_event event = quo_atomic_decided(&response);
     if (event.result == QUO_ATOMIC_DONE)
         settler->part = (struct quo_part){.type = QUO_PART_CARRY, .decided = event.at};
+    else if (event.result == QUO_ATOMIC_CUT_OFF)
+        settler->part = (struct quo_part){.type = QUO_PART_DROP, .decided = event.at};
     else if (event.result == QUO_ATOMIC_FAILED)
         settler->part =
             (struct quo_part){.type = QUO_PART_DROP, .set = settler->intent.next.version};
@@ -375,6 +380,7 @@ static const char *run_history(uint64_t seed)
 {
     memset(&h, 0, sizeof h);
     memset(&store, 0, sizeof store);
+    h.heeds_cutoffs = seed % 2 != 0;
     store.chance = 0x9e3779b97f4a7c15u * (seed + 1);
     store.now_ms = 1700000000000;
     store.changer = quo_changer_new();
@@ -405,7 +411,8 @@ TEST(every_transfer_is_whole)
     assert_true(quo_probe_counts[QUO_PROBE_INTENT_SET] > HISTORIES);
     assert_true(quo_probe_counts[QUO_PROBE_INTENT_CARRIED] > HISTORIES);
     assert_true(quo_probe_counts[QUO_PROBE_INTENT_DROPPED] > HISTORIES);
-    assert_true(quo_probe_counts[QUO_PROBE_FENCED] > HISTORIES);
+    assert_true(quo_probe_counts[QUO_PROBE_FENCED] > HISTORIES / 2);
+    assert_true(quo_probe_counts[QUO_PROBE_BATCH_CUT_OFF] > HISTORIES / 10);
 }
 
 TEST(every_mutant_is_caught)
@@ -413,6 +420,7 @@ TEST(every_mutant_is_caught)
     static const enum quo_mutant mutants[] = {
         QUO_MUTANT_INTENT_IGNORED,     QUO_MUTANT_INTENT_UNFENCED,       QUO_MUTANT_HELD_ANEW,
         QUO_MUTANT_DECISION_FORGOTTEN, QUO_MUTANT_ANSWERED_HALF_CARRIED, QUO_MUTANT_INTENT_UNSHARED,
+        QUO_MUTANT_CUTOFF_IGNORED,
     };
     for (size_t i = 0; i < QUO_COUNT(mutants); i++) {
         quo_mutant_planted = mutants[i];

@@ -1,0 +1,219 @@
+#!/usr/bin/env python3
+"""A small bank on Quorate: accounts, payments, statements, an audit, and an outbox that one worker
+at a time empties. Any number of these programs may run at once, and die at any moment.
+
+Its keys, all in one namespace of kind cas:
+
+    account/NAME           the balance, a counter
+    entry/NAME/PAYMENT     a line of the account's statement
+    outbox/PAYMENT         a message that still has to be delivered
+    lock/outbox            who may deliver them
+    delivered              how many were, a counter
+
+Money comes from the account "vault", the only one that may be below zero. So all balances always
+add up to zero.
+"""
+import argparse
+import collections
+import json
+import os
+import sys
+import time
+import uuid
+from typing import Any, Callable, Dict, Iterator, List, Optional, Tuple, TypeVar
+
+from quorate import ConditionFailed, NotFound, Quorate, QuorateError
+
+NAMESPACE, VAULT = "bank", "vault"
+Document = Dict[str, Any]
+T = TypeVar("T")
+
+
+class Refused(Exception):
+    """The bank does not do this, and nothing has changed."""
+
+
+def insist(step: Callable[[], T]) -> T:
+    """Repeats a step while the cluster is in trouble. Doing it twice must do no harm."""
+    while True:
+        try:
+            return step()
+        except QuorateError as error:
+            if 400 <= error.status < 500 and error.slug not in ("snapshot-gone", "contention"):
+                raise
+            time.sleep(0.2)
+
+
+def line(op: str, key: str, members: Document) -> Document:
+    return {"op": op, "ns": NAMESPACE, "key": key, **members}
+
+
+def check_name(name: str) -> str:
+    if not name or "/" in name:
+        raise Refused(f"{name!r} is no name: it is empty, or has a slash")
+    return name
+
+
+class Lock:
+    """A key that expires. Its ETag is the fencing token: each later holder has a greater one."""
+
+    def __init__(self, q: Quorate, key: str, seconds: float) -> None:
+        self.q, self.key, self.seconds = q, key, seconds
+        self.token: Optional[str] = None
+        self.renew_at = 0.0
+
+    def hold(self) -> str:
+        """Waits for the lock, or renews it, and returns the token. A holder that stands still loses
+        the lock without noticing, so only a write with a check of the token is safe."""
+        while self.token is None or time.monotonic() > self.renew_at:
+            self.renew_at = time.monotonic() + self.seconds / 2
+            try:
+                self.token = self.q.put(NAMESPACE, self.key, b"", ttl=self.seconds,
+                                        if_match=self.token, only_new=self.token is None)
+                return str(self.token)
+            except ConditionFailed:
+                self.token = None
+                time.sleep(self.seconds / 10)
+        return self.token
+
+
+class Bank:
+    def __init__(self, q: Quorate) -> None:
+        self.q = q
+
+    def open(self, name: str) -> None:
+        """Does nothing if the account exists."""
+        insist(lambda: self.q.add(NAMESPACE, f"account/{check_name(name)}", 0))
+
+    def pay(self, payment: str, payer: str, payee: str, amount: int) -> int:
+        """Returns the payer's new balance. `payment` names it: if the program dies, call this again
+        with the same arguments, and the money moves once."""
+        if amount <= 0 or payer == payee:
+            raise Refused("a payment needs a positive amount and two different accounts")
+        limit = {} if payer == VAULT else {"min": 0}
+        record = {"payment": check_name(payment), "payer": payer, "payee": payee, "amount": amount}
+        # The cluster remembers the idempotency key for a day, and the entries remember it for good.
+        new = {"value": json.dumps(record), "if-none-match": "*"}
+        # Without if-match, a mistyped account would be created.
+        lines = [line("add", f"account/{payer}", {"by": -amount, "if-match": "*", **limit}),
+                 line("add", f"account/{payee}", {"by": amount, "if-match": "*"}),
+                 line("put", f"entry/{payer}/{payment}", new),
+                 line("put", f"entry/{payee}/{payment}", new),
+                 line("put", f"outbox/{payment}", new)]
+        try:
+            answers = insist(lambda: self.q.transfer(lines, idempotency_key=payment))
+        except QuorateError as error:
+            if error.slug == "counter-bound":
+                raise Refused(f"{payer} has less than {amount}") from None
+            if error.slug == "precondition-failed" and error.line in (1, 2):
+                raise Refused(f"{payer if error.line == 1 else payee} has no account") from None
+            if error.slug in ("precondition-failed", "idempotency-key-reused"):
+                raise Refused(f"there already is a payment {payment}") from None
+            raise
+        return int(answers[0]["document"]["value"])
+
+    def _at_one_moment(self, read: Callable[[str], T]) -> T:
+        """If a node of the snapshot fails, everything is read again from another one."""
+        def attempt() -> T:
+            snapshot = self.q.take_snapshot()
+            try:
+                return read(snapshot)
+            finally:
+                self.q.end_snapshot(snapshot)
+        return insist(attempt)
+
+    def _entries(self, prefix: str, snapshot: str) -> Iterator[Tuple[str, int, Document]]:
+        """The account of each, what it has added to it, and the payment."""
+        for key, value in self.q.items(NAMESPACE, prefix, snapshot=snapshot):
+            name, record = key.split("/")[1], value.json()
+            yield name, record["amount"] * (1 if record["payee"] == name else -1), record
+
+    def statement(self, name: str) -> Tuple[List[Tuple[str, int]], int]:
+        """The payments of an account with what each has added, and the balance that they make."""
+        def read(snapshot: str) -> Tuple[List[Tuple[str, int]], int]:
+            balance = self.q.get(NAMESPACE, f"account/{name}", snapshot=snapshot).json()
+            entries = self._entries(f"entry/{name}/", snapshot)
+            return [(record["payment"], by) for _, by, record in entries], balance
+        try:
+            return self._at_one_moment(read)
+        except NotFound:
+            raise Refused(f"{name} has no account") from None
+
+    def audit(self) -> List[str]:
+        """What is wrong with the books. Payments go on meanwhile."""
+        def read(snapshot: str) -> List[str]:
+            balances = {key.split("/")[1]: value.json()
+                        for key, value in self.q.items(NAMESPACE, "account/", snapshot=snapshot)}
+            sums: Dict[str, int] = collections.defaultdict(int)
+            for name, by, _ in self._entries("entry/", snapshot):
+                sums[name] += by
+            total = sum(balances.values())
+            return [f"{name} has {balance}, and its entries make {sums[name]}"
+                    for name, balance in balances.items() if balance != sums[name]] + \
+                ([f"the balances add up to {total}"] if total else [])
+        return self._at_one_moment(read)
+
+    def work(self, deliver: Callable[[Document, str], object], lock_seconds: float = 10) -> None:
+        """Empties the outbox for ever. `deliver` gets each payment at least once, with the fencing
+        token, so that its receiver can turn away a worker whose token is lower than one it knows.
+
+        Messages are deleted, not skipped with a cursor: a key may appear behind any cursor."""
+        lock = Lock(self.q, "lock/outbox", lock_seconds)
+
+        def hand_over(key: str) -> bool:
+            token = lock.hold()
+            try:
+                deliver(self.q.get(NAMESPACE, key).json(), token)
+                self.q.transfer([line("check", lock.key, {"if-match": token}),
+                                 line("delete", key, {"if-match": "*"}),
+                                 line("add", "delivered", {"by": 1})])
+            except NotFound:
+                pass  # another worker has delivered it
+            except ConditionFailed:
+                lock.renew_at = 0.0
+                return False
+            return True
+
+        for key, value in self.q.follow_prefix(NAMESPACE, "outbox/"):
+            while value is not None and not insist(lambda: hand_over(key)):
+                pass
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description="A small bank. QUORATE_URL names its proxies.")
+    commands = parser.add_subparsers(dest="command", required=True)
+    commands.add_parser("open", help="open an account").add_argument("name")
+    pay = commands.add_parser("pay", help="move money")
+    pay.add_argument("payer")
+    pay.add_argument("payee")
+    pay.add_argument("amount", type=int)
+    pay.add_argument("--payment", default=uuid.uuid4().hex, help="its name, to repeat it safely")
+    commands.add_parser("statement", help="show an account").add_argument("name")
+    commands.add_parser("audit", help="check all books")
+    commands.add_parser("work", help="print the messages in the outbox, for ever").add_argument(
+        "--lock-seconds", type=float, default=10, help="until another worker takes over")
+    args = parser.parse_args()
+    bank = Bank(Quorate(os.environ.get("QUORATE_URL", "http://127.0.0.1:8080").split(",")))
+    if args.command == "open":
+        bank.open(args.name)
+    elif args.command == "pay":
+        print(f"{args.payer} has {bank.pay(args.payment, args.payer, args.payee, args.amount)}")
+    elif args.command == "statement":
+        entries, balance = bank.statement(args.name)
+        print(*(f"{by:+8} {payment}" for payment, by in entries), f"{balance:8} balance", sep="\n")
+    elif args.command == "audit":
+        faults = bank.audit()
+        print("\n".join(faults) or "the books are right")
+        return 1 if faults else 0
+    else:
+        bank.work(lambda record, _: print(json.dumps(record), flush=True), args.lock_seconds)
+    return 0
+
+
+if __name__ == "__main__":
+    try:
+        sys.exit(main())
+    except (Refused, QuorateError) as failure:
+        sys.exit(f"bank: {failure}")
+    except KeyboardInterrupt:
+        sys.exit(130)

@@ -1,0 +1,54 @@
+#include "proxy/coordinator/roster.h"
+
+#include "quorate/testpoints.h"
+
+_Static_assert(QUO_REPLICAS_MAX < 8, "N and Rs have three bits each");
+
+static uint8_t count_voters(const struct quo_roster_row *row, const uint64_t *list, uint8_t count)
+{
+    uint8_t voters = 0;
+
+    for (uint8_t i = 0; i < count; i++)
+        voters += quo_entry_votes(&row->entry, list[i]) &&
+                  (row->counted & quo_roster_bit(&row->entry, list[i])) != 0;
+    return voters;
+}
+
+bool quo_roster_has(const struct quo_roster_row *row, quo_quorums quorums)
+{
+    const struct quo_entry *entry = &row->entry;
+
+    for (; quorums != 0; quorums &= quorums - 1) {
+        const int pair = __builtin_ctzll(quorums);
+        const uint8_t n = (uint8_t)(pair / 8);
+        const uint8_t rs = QUO_MUTANT(SNAPSHOT_OF_ONE) ? 1 : (uint8_t)(pair % 8);
+
+        if (count_voters(row, entry->replicas, QUO_MIN(entry->n, n)) < rs ||
+            (entry->n_next > 0 && count_voters(row, entry->next, QUO_MIN(entry->n_next, n)) < rs))
+            return false;
+    }
+    return true;
+}
+
+/* Outside a move, a replica that has only missed a higher epoch would adopt it and answer with what
+ * it has. */
+static bool is_same_entry(const struct quo_entry *a, const struct quo_entry *b)
+{
+    return quo_entry_equal(a, b) ||
+           (a->n_next == 0 && b->n_next == 0 && quo_entry_same_replicas(a, b));
+}
+
+void quo_roster_add(struct quo_roster_row *row, const struct quo_roster_row *own,
+                    quo_quorums quorums)
+{
+    if (own->counted == 0)
+        return;
+    if (!is_same_entry(&row->entry, &own->entry)) {
+        if (own->entry.epoch > row->entry.epoch)
+            *row = *own;
+    } else {
+        row->entry.epoch = QUO_MAX(row->entry.epoch, own->entry.epoch);
+        if (!quo_roster_has(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM))
+            row->counted |= own->counted;
+    }
+}

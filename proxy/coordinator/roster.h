@@ -1,0 +1,23 @@
+/* Which replicas a snapshot is read from (api/protocol/snapshots.md). Pure. */
+#ifndef QUORATE_COORDINATOR_ROSTER_H
+#define QUORATE_COORDINATOR_ROSTER_H
+
+#include "quorate/snapshot.h"
+
+/* A set of read quorums: a bit for each pair of N and Rs. */
+typedef uint64_t quo_quorums;
+
+static inline quo_quorums quo_quorums_of(const struct quo_namespace *ns)
+{
+    return UINT64_C(1) << (ns->n * 8 + ns->rs);
+}
+
+/* Whether the counted replicas are enough for a strong read with each of these quorums. */
+bool quo_roster_has(const struct quo_roster_row *row, quo_quorums quorums);
+
+/* Takes in what one more node says of itself; `row` is all zero at first. Only replicas with the
+ * newest entry count, and no more are added once they have all of `quorums`. */
+void quo_roster_add(struct quo_roster_row *row, const struct quo_roster_row *own,
+                    quo_quorums quorums);
+
+#endif

@@ -1,0 +1,180 @@
+/* Takes, lists and ends snapshots. Reads name one in their query (common/wish.c). */
+#include "proxy/service/snapshots/snapshots.h"
+
+#include "proxy/http/common/write_json.h"
+#include "proxy/http/server/exchange.h"
+
+#define TIMEOUT_MS 5000u /* enough for all attempts */
+#define PATH "/v1/snapshots/"
+
+/* ---- the answer ---- */
+
+static void put_snapshot(struct quo_json_writer *w, const struct quo_snapshot_item *item,
+                         uint64_t now_ms)
+{
+    char id[QUO_VERSION_TEXT + 1];
+
+    quo_version_format(item->id, id);
+    quo_json_string(w, "id", id);
+    quo_json_moment(w, "time", quo_version_ms(item->id));
+    quo_json_moment(w, "expires", now_ms + item->left_ms);
+}
+
+static void answer_taken(struct quo_http_exchange *exchange, const struct quo_snapshot_item *item)
+{
+    struct quo_answer *answer = &exchange->http->answer;
+    char path[sizeof PATH + QUO_VERSION_TEXT] = PATH;
+    struct quo_json_writer writer, *w = &writer;
+
+    quo_version_format(item->id, path + strlen(PATH));
+    quo_answer_begin(answer, 201, quo_http_exchange_facts(exchange));
+    quo_answer_add_caching(answer);
+    quo_answer_add_copy(answer, "location", path);
+    quo_json_begin_in(w, answer->document, sizeof answer->document);
+    put_snapshot(w, item, quo_service_now_ms(exchange->http->options.service));
+    quo_answer_add_json(answer, quo_slice(answer->document, quo_json_finish(w, "\n")));
+    quo_send_answer(exchange, 0);
+}
+
+static void answer_listed(struct quo_http_exchange *exchange,
+                          const struct quo_snapshot_answer *found)
+{
+    struct quo_json_writer writer, *w = &writer;
+
+    quo_json_begin(w, &exchange->http->text);
+    quo_json_list(w, "snapshots");
+    for (uint32_t i = 0; i < found->count; i++) {
+        quo_json_object(w, NULL);
+        put_snapshot(w, &found->items[i], quo_service_now_ms(exchange->http->options.service));
+        quo_json_end(w);
+    }
+    quo_json_end(w);
+    quo_json_finish(w, "\n");
+    quo_send_text(exchange, 200, "application/json");
+}
+
+static void answer_ended(struct quo_http_exchange *exchange)
+{
+    quo_answer_begin(&exchange->http->answer, 204, quo_http_exchange_facts(exchange));
+    quo_answer_add_caching(&exchange->http->answer);
+    exchange->http->answer.has_length = false;
+    quo_send_answer(exchange, 0);
+}
+
+static void answer_failure(struct quo_http_exchange *exchange, enum quo_status status)
+{
+    struct quo_problem problem;
+
+    if (status == QUO_UNSUPPORTED) {
+        quo_problem_set(&problem, QUO_PROBLEM_RELEASE_TOO_OLD,
+                        "Too many nodes are of a release that knows no snapshots.");
+        problem.title = "The release of some nodes does not support snapshots";
+    } else if (status == QUO_TOO_LARGE) {
+        quo_problem_set(&problem, QUO_PROBLEM_TOO_MANY_SNAPSHOTS,
+                        "A node that is needed keeps %u snapshots already.", QUO_SNAPSHOTS_MAX);
+    } else if (status == QUO_UNAVAILABLE) {
+        quo_problem_set(&problem, QUO_PROBLEM_QUORUM_UNAVAILABLE, "%s",
+                        exchange->operation.method != QUO_METHOD_POST
+                            ? "No node has answered in time."
+                            : "A snapshot needs, for every partition, as many replicas as a strong "
+                              "read does. Too few of them have answered in time.");
+        problem.advice = "Retry. Operators: quorate status shows which nodes are missing.";
+    } else {
+        quo_problem_set(&problem, QUO_PROBLEM_OVERLOADED,
+                        "The proxy cannot take the operation: %s.", quo_status_text(status));
+    }
+    quo_send_problem(exchange, &problem);
+}
+
+static void on_answer(void *context, const struct quo_snapshot_answer *found)
+{
+    struct quo_http_exchange *exchange = context;
+
+    if (!quo_http_exchange_resume(exchange, NULL))
+        return;
+    if (found->status != QUO_OK)
+        answer_failure(exchange, found->status);
+    else if (exchange->operation.method == QUO_METHOD_POST)
+        answer_taken(exchange, &found->items[0]);
+    else if (exchange->operation.method == QUO_METHOD_DELETE)
+        answer_ended(exchange);
+    else
+        answer_listed(exchange, found);
+}
+
+/* ---- the request ---- */
+
+static bool parse_snapshots(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const unsigned of_post = ret->method == QUO_METHOD_POST ? QUO_PARAMETER_BIT(NAMESPACES) : 0;
+    const struct quo_slice id = ret->target.captures[0];
+    struct quo_query_string query;
+
+    if (!quo_query_parse(ret->target.query, QUO_PARAMETER_BIT(TIMEOUT) | of_post, &query,
+                         problem) ||
+        !quo_request_parse_timeout(&query, TIMEOUT_MS, ret, problem))
+        return false;
+    return ret->method != QUO_METHOD_DELETE ||
+           quo_version_parse((const char *)id.data, id.len, &ret->ask.snapshot) ||
+           QUO_FAIL(problem, QUO_PROBLEM_NOT_FOUND,
+                    "%s is not the id of a snapshot, which has 32 digits 0-9a-f.", QUO_QUOTE(id));
+}
+
+/* Of the namespaces that are named, or else of all that the sender may read. */
+static bool find_quorums(const struct quo_http *http, quo_quorums *ret, struct quo_problem *problem)
+{
+    const struct quo_map *map = http->options.map;
+    uint8_t text[QUO_NAMESPACES_MAX * (QUO_NAME_MAX + 1)];
+    struct quo_query_string query;
+    struct quo_slice names;
+
+    if (!quo_query_parse_one(http->wish.target.query, QUO_PARAMETER_NAMESPACES, &query, problem))
+        return false;
+    if (!quo_query_has(&query, QUO_PARAMETER_NAMESPACES)) {
+        for (const struct quo_namespace *ns = map->namespaces;
+             ns < map->namespaces + map->namespace_count; ns++)
+            *ret |= quo_http_shows(http, ns) ? quo_quorums_of(ns) : 0;
+        return true;
+    }
+    if (!quo_query_word(&query, QUO_PARAMETER_NAMESPACES, text, sizeof text, &names, problem))
+        return false;
+    do {
+        const struct quo_slice name = quo_slice_cut(&names, ',');
+        const struct quo_namespace *ns = quo_map_namespace(map, name);
+
+        if (ns == NULL || !quo_http_shows(http, ns))
+            return QUO_FAIL(problem, QUO_PROBLEM_NAMESPACE_NOT_FOUND,
+                            "There is no namespace %s that you may read.", QUO_QUOTE(name));
+        *ret |= quo_quorums_of(ns);
+    } while (names.data != NULL);
+    return true;
+}
+
+static void begin_snapshots(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct quo_snapshot_request request = {
+        .step = wish->method == QUO_METHOD_POST     ? QUO_SNAPSHOT_PAUSE
+                : wish->method == QUO_METHOD_DELETE ? QUO_SNAPSHOT_END
+                                                    : QUO_SNAPSHOT_LIST,
+        .id = wish->ask.snapshot,
+        .timeout_ms = wish->ask.timeout_ms,
+    };
+    struct quo_begun begun = {0};
+    struct quo_problem problem;
+
+    if (wish->method == QUO_METHOD_POST &&
+        !find_quorums(exchange->http, &request.quorums, &problem)) {
+        quo_send_problem(exchange, &problem);
+        return;
+    }
+    if (!quo_http_exchange_has_room(exchange))
+        return;
+    quo_http_exchange_wait(exchange);
+    quo_http_exchange_begun(exchange,
+                            quo_service_snapshot(exchange->http->options.service, &request,
+                                                 on_answer, exchange, &begun.job),
+                            &begun);
+}
+
+const struct quo_handler quo_snapshot_handler = {parse_snapshots, begin_snapshots};

@@ -1,0 +1,158 @@
+#include "proxy/listing/held.h"
+
+#include <stdlib.h>
+
+#include "proxy/service/state.h"
+
+struct held;
+
+struct held_key {
+    struct held *held;
+    struct quo_listed_key *key;
+    uint8_t *record;
+};
+
+struct held {
+    struct quo_job job;
+    struct quo_list_ending ending;
+    uint32_t count, next, pending;
+    bool is_asking;
+    struct held_key keys[];
+};
+
+static void release_held(struct quo_job *job)
+{
+    struct held *h = QUO_CONTAINER_OF(job, struct held, job);
+
+    for (uint32_t i = 0; i < h->count; i++)
+        free(h->keys[i].record);
+    free(h);
+}
+
+static void answer_list(const struct quo_list_ending *ending)
+{
+    if (quo_job_answers(ending->job))
+        ending->answer(ending->context, &ending->list);
+    quo_job_end(ending->job);
+}
+
+static void refuse_list(struct quo_list_ending *ending, enum quo_status why)
+{
+    ending->list.verdict = QUO_VERDICT_REFUSED;
+    ending->list.refusal = why;
+}
+
+static void take_value(struct held_key *one, struct quo_record record)
+{
+    struct held *h = one->held;
+
+    record.flags &= (uint8_t)~QUO_RECORD_INTENT;
+    record.ring = quo_slice(NULL, 0);
+    *one->key = (struct quo_listed_key){
+        .key = one->key->key,
+        .changed = record.changed,
+        .value_len = (uint32_t)record.value.len,
+        .expires_ms = quo_record_expires_ms(&record),
+    };
+    const size_t size = quo_record_size(&record);
+    if (size > h->ending.value_max)
+        return;
+    one->record = quo_job_hold(&h->job, size) ? malloc(size) : NULL;
+    if (one->record == NULL) {
+        refuse_list(&h->ending, QUO_NO_MEMORY);
+        return;
+    }
+    quo_record_encode(&record, one->record);
+    one->key->record = quo_slice(one->record, size);
+}
+
+static void read_keys(struct held *h);
+
+static void on_read(void *context, const struct quo_response *response)
+{
+    struct held_key *one = context;
+    struct held *h = one->held;
+
+    if (response->verdict == QUO_VERDICT_FOUND) {
+        take_value(one, response->record);
+    } else if (response->verdict != QUO_VERDICT_ABSENT) {
+        h->ending.list.verdict = response->verdict;
+        h->ending.list.refusal = response->refusal;
+        h->ending.list.receipt = response->receipt;
+    }
+    h->pending--;
+    if (!h->is_asking)
+        read_keys(h);
+}
+
+/* The keys that are still held have no value. */
+static void finish_held(struct held *h)
+{
+    struct quo_list_ending *ending = &h->ending;
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < ending->list.count; i++) {
+        if (!ending->keys[i].is_held)
+            ending->keys[kept++] = ending->keys[i];
+    }
+    ending->list.count = kept;
+    ending->list.elapsed_us = quo_job_elapsed_us(ending->job);
+    answer_list(ending);
+    quo_job_end(&h->job);
+}
+
+static void read_keys(struct held *h)
+{
+    struct quo_list_ending *ending = &h->ending;
+    struct quo_request request = {
+        .type = QUO_REQUEST_GET, .ns = ending->ns, .consistency = *ending->want};
+    quo_ticket ticket;
+
+    h->is_asking = true;
+    while (h->next < h->count && h->pending < QUO_JOB_WINDOW &&
+           ending->list.verdict == QUO_VERDICT_FOUND) {
+        struct held_key *one = &h->keys[h->next++];
+
+        request.key = one->key->key;
+        request.consistency.timeout_ms = quo_job_left_ms(ending->job);
+        h->pending++;
+        const enum quo_status status =
+            quo_service_submit(h->job.service, &request, on_read, one, &ticket);
+        if (status != QUO_OK) {
+            h->pending--;
+            refuse_list(ending, status);
+        }
+    }
+    h->is_asking = false;
+    if (h->pending == 0)
+        finish_held(h);
+}
+
+void quo_list_end(const struct quo_list_ending *ending)
+{
+    struct quo_job *job = NULL;
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < ending->list.count; i++)
+        count += ending->keys[i].is_held;
+    if (count == 0) {
+        answer_list(ending);
+        return;
+    }
+    const size_t size = sizeof(struct held) + count * sizeof(struct held_key);
+    const enum quo_status status = quo_job_new(ending->job->service, size, 0, 0, &job);
+    if (status != QUO_OK) {
+        struct quo_list_ending refused = *ending;
+        refuse_list(&refused, status);
+        answer_list(&refused);
+        return;
+    }
+    struct held *h = QUO_CONTAINER_OF(job, struct held, job);
+    job->release = release_held;
+    h->ending = *ending;
+    for (uint32_t i = 0; i < ending->list.count; i++) {
+        if (ending->keys[i].is_held)
+            h->keys[h->count++] = (struct held_key){.held = h, .key = &ending->keys[i]};
+    }
+    read_keys(h);
+}

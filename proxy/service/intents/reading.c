@@ -1,0 +1,418 @@
+#include "proxy/service/intents/reading.h"
+
+#include <stdlib.h>
+
+#include "proxy/change/intent.h"
+#include "proxy/service/intents/decided.h"
+#include "proxy/service/snapshots/fetch.h"
+#include "proxy/service/submit.h"
+#include "quorate/note.h"
+#include "quorate/testpoints.h"
+
+/* At a key whose intent has taken effect, while its batch may still carry it out. */
+#define LOOKS_MAX 3u
+
+struct reading {
+    struct quo_job job;
+    quo_ticket ticket;
+    quo_answer_fn *answer;
+    void *context;
+    struct quo_request request;
+    struct quo_response met; /* with the intent; its slices are in `kept` */
+    uint8_t *kept;
+    struct quo_intent intent;
+    struct quo_version decided; /* when it took effect */
+    uint32_t looks;
+    uint8_t round_trips;
+    struct quo_sleeper sleeper;
+    struct quo_snapshot_fetch fetch;
+    uint8_t note_key[QUO_NOTE_KEY_SIZE];
+    uint8_t key[];
+};
+
+static void release_reading(struct quo_job *job)
+{
+    free(QUO_CONTAINER_OF(job, struct reading, job)->kept);
+    free(job);
+}
+
+static bool is_of_snapshot(const struct reading *r)
+{
+    return !quo_version_is_none(r->request.consistency.snapshot);
+}
+
+static bool is_read(const struct quo_response *response)
+{
+    return response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
+}
+
+/* A check changes nothing that a reader sees. */
+static bool find_intent(const struct quo_response *response, struct quo_intent *ret)
+{
+    return is_read(response) && quo_intent_of(&response->record, ret) && !quo_intent_is_check(ret);
+}
+
+/* ---- the answer ---- */
+
+/* Values expire by the snapshot's moment. */
+static void judge_as_of(struct quo_version snapshot, struct quo_response *response)
+{
+    struct quo_record *record = &response->record;
+    const uint64_t at_ms = QUO_MAX(quo_version_ms(snapshot), quo_version_ms(record->version));
+
+    if (quo_record_expired(record, at_ms))
+        quo_record_bury(record);
+    if ((record->flags & QUO_RECORD_EXPIRES) != 0)
+        response->left_ms = quo_record_expires_ms(record) - at_ms;
+    const bool is_there =
+        !quo_version_is_none(record->version) && (record->flags & QUO_RECORD_TOMBSTONE) == 0;
+    response->verdict = is_there ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT;
+    response->receipt.version = record->changed;
+}
+
+static void finish_reading(struct reading *r, const struct quo_response *last)
+{
+    struct quo_response response = *last;
+
+    if (!is_read(&response))
+        response.record = (struct quo_record){.flags = 0};
+    else if (is_of_snapshot(r))
+        judge_as_of(r->request.consistency.snapshot, &response);
+    response.receipt.round_trips = r->round_trips;
+    response.receipt.took_us = response.elapsed_us = quo_job_elapsed_us(&r->job);
+    if (quo_job_answers(&r->job))
+        r->answer(r->context, &response);
+    quo_job_end(&r->job);
+}
+
+static bool may_fall_back(const struct reading *r)
+{
+    const enum quo_level fallback = r->request.consistency.fallback;
+
+    return fallback != 0 && fallback <= QUO_LEVEL_QUORUM;
+}
+
+/* The value beside the intent is what a quorum read shows. */
+static void fail_reading(struct reading *r, const struct quo_response *failure)
+{
+    if (!may_fall_back(r)) {
+        finish_reading(r, failure);
+        return;
+    }
+    quo_count(&r->job.service->stats.fallbacks[r->request.consistency.level][QUO_LEVEL_QUORUM], 1);
+    r->met.receipt.level = QUO_LEVEL_QUORUM;
+    finish_reading(r, &r->met);
+}
+
+static void stop_reading(struct reading *r, enum quo_verdict verdict, enum quo_status refusal)
+{
+    const struct quo_consistency *want = &r->request.consistency;
+    const struct quo_response failure = {
+        .verdict = verdict,
+        .outcome = QUO_NOT_APPLIED,
+        .refusal = refusal,
+        .receipt = {.level = want->level, .n = want->n, .need = want->r},
+    };
+
+    fail_reading(r, &failure);
+}
+
+/* ---- steps: after each, the job may be over ---- */
+
+/* Until the deadline, or until something weaker will do. */
+static uint32_t time_left_ms(const struct reading *r)
+{
+    const struct quo_consistency *want = &r->request.consistency;
+    const uint64_t gone_ms = quo_job_elapsed_us(&r->job) / 1000;
+    const uint32_t all_ms = may_fall_back(r) ? want->within_ms : want->timeout_ms;
+
+    return gone_ms < all_ms ? all_ms - (uint32_t)gone_ms : 0;
+}
+
+static void submit_step(struct reading *r, struct quo_request *request, quo_answer_fn *answer)
+{
+    quo_ticket ticket;
+
+    request->shows_intent = true;
+    request->consistency.fallback = 0;
+    request->consistency.snapshot = r->request.consistency.snapshot;
+    request->consistency.timeout_ms = time_left_ms(r);
+    if (request->consistency.timeout_ms == 0) {
+        stop_reading(r, QUO_VERDICT_TIMEOUT, QUO_OK);
+    } else if (is_of_snapshot(r)) {
+        r->fetch = (struct quo_snapshot_fetch){
+            .service = r->job.service, .request = *request, .answer = answer, .context = r};
+        quo_snapshot_fetch(&r->fetch);
+    } else {
+        const enum quo_status status =
+            quo_submit(r->job.service, request, NULL, answer, r, &ticket);
+        if (status != QUO_OK)
+            stop_reading(r, QUO_VERDICT_REFUSED, status);
+    }
+}
+
+/* Returns false if the read has failed, and the job is over. */
+static bool count_step(struct reading *r, const struct quo_response *response)
+{
+    quo_receipt_count(&r->round_trips, response->receipt.round_trips);
+    if (is_read(response))
+        return true;
+    fail_reading(r, response);
+    return false;
+}
+
+/* ---- the intent has taken effect ---- */
+
+static void on_looked(void *context, const struct quo_response *response);
+
+static void reread_key(struct quo_sleeper *sleeper)
+{
+    struct reading *r = QUO_CONTAINER_OF(sleeper, struct reading, sleeper);
+    struct quo_request request = r->request;
+
+    r->looks++;
+    submit_step(r, &request, on_looked);
+}
+
+static void pause_reading(struct reading *r)
+{
+    struct quo_service *service = r->job.service;
+    const uint64_t pause_us = QUO_MAX(quo_hedge_typical_us(&service->phases), QUO_HELD_UNIT_US);
+    const uint64_t until_us = quo_mono_us(service->env) + pause_us;
+
+    quo_sleeper_add(&service->sleepers, &r->sleeper, QUO_MIN(until_us, r->job.deadline_us),
+                    reread_key);
+}
+
+static void on_carried(void *context, const struct quo_response *response)
+{
+    struct reading *r = context;
+
+    quo_receipt_count(&r->round_trips, response->receipt.round_trips);
+    if (response->verdict == QUO_VERDICT_WRITTEN)
+        reread_key(&r->sleeper);
+    else
+        pause_reading(r);
+}
+
+static void carry_intent(struct reading *r)
+{
+    const struct quo_part part = {.type = QUO_PART_CARRY, .decided = r->decided};
+    struct quo_request request = {
+        .type = QUO_REQUEST_RESOLVE,
+        .ns = r->request.ns,
+        .key = r->request.key,
+        .consistency = quo_atomic_consistency(r->request.ns, 0),
+        .write = {.has_opid = true,
+                  .opid = r->intent.opid,
+                  .digest = r->intent.digest,
+                  .since = r->intent.next.version.hlc,
+                  .part = &part},
+    };
+
+    QUO_PROBE(READ_CARRIED);
+    submit_step(r, &request, on_carried);
+}
+
+/* Another intent was set after this read began, so the value beside it was the key's value then. */
+static void on_looked(void *context, const struct quo_response *response)
+{
+    struct reading *r = context;
+    struct quo_intent intent;
+
+    if (!count_step(r, response))
+        return;
+    if (!find_intent(response, &intent) ||
+        !quo_version_equal(intent.next.version, r->intent.next.version))
+        finish_reading(r, response);
+    else if (r->looks < LOOKS_MAX)
+        pause_reading(r);
+    else
+        carry_intent(r);
+}
+
+/* ---- the decision ---- */
+
+/* `decision`: NULL if there is none yet. */
+static void follow_decision(struct reading *r, const struct quo_ring_entry *decision)
+{
+    if (decision == NULL || !quo_intent_counts(&r->intent, decision)) {
+        finish_reading(r, &r->met);
+    } else if (is_of_snapshot(r)) {
+        QUO_PROBE(SNAPSHOT_SHOWED_INTENT);
+        r->met.record = r->intent.next;
+        finish_reading(r, &r->met);
+    } else {
+        r->decided = decision->at;
+        reread_key(&r->sleeper);
+    }
+}
+
+static void on_note(void *context, const struct quo_response *response)
+{
+    struct reading *r = context;
+    struct quo_ring_entry entry;
+
+    if (!count_step(r, response))
+        return;
+    const bool is_noted = response->verdict == QUO_VERDICT_FOUND &&
+                          quo_note_decode(&response->record, &r->intent.opid, &entry) == QUO_OK;
+    follow_decision(r, is_noted ? &entry : NULL);
+}
+
+/* Of the deciding key, or of its note of the operation. */
+static void read_decision(struct reading *r, enum quo_collection collection, quo_answer_fn *answer)
+{
+    const struct quo_namespace *ns = quo_map_namespace_by_id(r->job.service->map, r->intent.ns);
+
+    if (ns == NULL || ns->kind != QUO_KIND_CAS) { /* this proxy's map is behind */
+        stop_reading(r, QUO_VERDICT_REFUSED, QUO_BUSY);
+        return;
+    }
+    struct quo_request request = {.type = QUO_REQUEST_GET,
+                                  .ns = ns,
+                                  .collection = collection,
+                                  .key = r->intent.key,
+                                  .consistency = quo_atomic_consistency(ns, 0)};
+    if (collection == QUO_COLLECTION_NOTES) {
+        quo_note_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);
+        request.key = quo_slice(r->note_key, sizeof r->note_key);
+        request.consistency.level = QUO_LEVEL_QUORUM;
+        request.consistency.strong = false;
+    }
+    submit_step(r, &request, answer);
+}
+
+/* A decision that counts is newer than the intent, so it is in the ring unless entries as new have
+ * left it. */
+static void on_deciding_key(void *context, const struct quo_response *response)
+{
+    struct reading *r = context;
+    struct quo_ring_entry entry;
+
+    if (!count_step(r, response))
+        return;
+    if (quo_ring_find(response->record.ring, &r->intent.opid, &entry))
+        follow_decision(r, &entry);
+    else if (response->record.keyed_from.hlc > r->intent.next.version.hlc)
+        read_decision(r, QUO_COLLECTION_NOTES, on_note);
+    else
+        follow_decision(r, NULL);
+}
+
+static void meet_intent(struct reading *r, const struct quo_response *response)
+{
+    struct quo_record *record = &r->met.record;
+    struct quo_slice *parts[] = {&record->content_type, &record->value, &record->intent};
+
+    r->met = *response;
+    record->ring = quo_slice(NULL, 0);
+    const size_t size = record->content_type.len + record->value.len + record->intent.len;
+    uint8_t *at = r->kept = quo_job_hold(&r->job, size) ? malloc(size) : NULL;
+    if (at == NULL) {
+        stop_reading(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
+        return;
+    }
+    for (size_t i = 0; i < QUO_COUNT(parts); at += parts[i++]->len) {
+        if (parts[i]->len > 0)
+            parts[i]->data = memcpy(at, parts[i]->data, parts[i]->len);
+    }
+    QUO_INVARIANT(quo_intent_of(record, &r->intent));
+    quo_count(&r->job.service->stats.intents_read, 1);
+    read_decision(r, QUO_COLLECTION_NONE, on_deciding_key);
+}
+
+/* ---- beginning ---- */
+
+static enum quo_status make_reading(struct quo_service *service, const struct quo_request *request,
+                                    quo_answer_fn *answer, void *context, struct reading **ret)
+{
+    struct quo_job *job = NULL;
+    const enum quo_status status = quo_job_new(service, sizeof **ret + request->key.len, 0,
+                                               request->consistency.timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
+    job->release = release_reading;
+    r->answer = answer;
+    r->context = context;
+    r->request = *request;
+    r->request.key =
+        quo_slice(memcpy(r->key, request->key.data, request->key.len), request->key.len);
+    *ret = r;
+    return QUO_OK;
+}
+
+bool quo_reading_take_over(struct quo_service *service, const struct quo_op *op,
+                           quo_answer_fn *answer, const struct quo_response *response)
+{
+    struct quo_intent intent;
+    struct reading *r = NULL;
+
+    if (op->type != QUO_REQUEST_GET || op->shows_intent || !op->want.strong ||
+        response->receipt.level < QUO_LEVEL_STRONG || !find_intent(response, &intent) ||
+        QUO_MUTANT(DECISION_UNREAD))
+        return false;
+    const struct quo_request request = {
+        .type = QUO_REQUEST_GET,
+        .ns = quo_map_namespace_by_id(service->map, op->ns),
+        .key = op->part[QUO_OP_KEY],
+        .consistency = op->want,
+    };
+    const enum quo_status status = make_reading(service, &request, answer, op->context, &r);
+    if (status != QUO_OK) {
+        answer(op->context, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED,
+                                                   .outcome = QUO_NOT_APPLIED,
+                                                   .refusal = status,
+                                                   .receipt = {.level = op->want.level}});
+        return true;
+    }
+    r->ticket = quo_op_id(op, 0);
+    r->round_trips = response->receipt.round_trips;
+    r->job.deadline_us -= r->job.started_us - op->started_us;
+    r->job.started_us = op->started_us;
+    meet_intent(r, response);
+    return true;
+}
+
+static void on_fetched(void *context, const struct quo_response *response)
+{
+    struct reading *r = context;
+    struct quo_intent intent;
+
+    if (!count_step(r, response))
+        return;
+    if (find_intent(response, &intent) && !QUO_MUTANT(SNAPSHOT_IGNORES_INTENT))
+        meet_intent(r, response);
+    else
+        finish_reading(r, response);
+}
+
+enum quo_status quo_reading_submit(struct quo_service *service, const struct quo_request *request,
+                                   quo_answer_fn *answer, void *context, quo_ticket *ret_ticket)
+{
+    struct reading *r = NULL;
+    struct quo_job *job = NULL;
+    const enum quo_status status = make_reading(service, request, answer, context, &r);
+
+    QUO_REQUIRE(request->type == QUO_REQUEST_GET && request->consistency.fallback == 0);
+    if (status != QUO_OK)
+        return status;
+    const quo_ticket ticket = r->ticket = quo_asker_id(QUO_ASKER_READING, ++service->readings);
+    struct quo_request first = r->request;
+    quo_job_begin(&r->job, &job);
+    submit_step(r, &first, on_fetched);
+    quo_job_begun(&job, QUO_OK);
+    *ret_ticket = job != NULL ? ticket : 0;
+    return QUO_OK;
+}
+
+void quo_reading_abandon(struct quo_service *service, quo_ticket ticket)
+{
+    for (struct quo_job *job = service->jobs.first; job != NULL; job = job->next) {
+        if (job->release == release_reading &&
+            QUO_CONTAINER_OF(job, struct reading, job)->ticket == ticket)
+            quo_job_abandon(job);
+    }
+}

@@ -1,0 +1,138 @@
+#include "proxy/service/snapshots/fetch.h"
+
+#include "proxy/service/state.h"
+
+static struct quo_response begin_response(const struct quo_snapshot_fetch *fetch)
+{
+    const struct quo_consistency *want = &fetch->request.consistency;
+
+    return (struct quo_response){
+        .outcome = QUO_NOT_APPLIED,
+        .receipt = {.level = want->level, .n = want->n, .need = want->r, .round_trips = 1},
+    };
+}
+
+static void fail_fetch(const struct quo_snapshot_fetch *fetch, enum quo_status status)
+{
+    struct quo_response response = begin_response(fetch);
+
+    response.verdict = quo_snapshot_verdict(status);
+    response.refusal = status == QUO_UNAVAILABLE ? QUO_OK : status;
+    fetch->answer(fetch->context, &response);
+}
+
+/* Counts the answer, and keeps its record if that is the newest so far. */
+static void take_reply(const struct quo_snapshot_fetch *fetch, uint8_t member,
+                       const struct quo_survey_answer *answer, struct quo_response *response)
+{
+    struct quo_record record = {.flags = QUO_RECORD_TOMBSTONE};
+    struct quo_msg_reply reply;
+
+    if (!answer->is_there || quo_msg_reply_decode(answer->body, &reply) != QUO_OK)
+        return;
+    if (!quo_status_on_wire(reply.status) ||
+        (reply.record.len > 0 && quo_record_decode(reply.record, &record) != QUO_OK))
+        reply.status = QUO_CORRUPT;
+    if (reply.status != QUO_OK) {
+        if (response->refusal != QUO_GONE)
+            response->refusal = (enum quo_status)reply.status;
+        return;
+    }
+    quo_plan_answered(&fetch->plan, member, &response->receipt);
+    const int order = quo_version_compare(record.version, response->record.version);
+    if (order > 0) {
+        response->record = record;
+        response->receipt.acks = 0;
+    }
+    response->receipt.acks += order >= 0 && reply.record.len > 0;
+}
+
+static void on_replies(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    const struct quo_snapshot_fetch *fetch = context;
+    struct quo_response response = begin_response(fetch);
+    struct quo_receipt *receipt = &response.receipt;
+
+    for (uint8_t i = 0; i < count; i++)
+        take_reply(fetch, i, &answers[i], &response);
+    receipt->need = (uint8_t)count;
+    receipt->epoch = fetch->plan.entry.epoch;
+    receipt->disk = receipt->acks;
+    receipt->stable = fetch->plan.entry.n_next == 0 && receipt->disk >= fetch->plan.ws;
+    if (receipt->replies == count) {
+        const bool is_there = receipt->acks > 0 && !(response.record.flags & QUO_RECORD_TOMBSTONE);
+        response.verdict = is_there ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT;
+    } else {
+        const bool is_late = quo_mono_us(fetch->service->env) >= fetch->deadline_us;
+        response.verdict = response.refusal != QUO_OK ? QUO_VERDICT_REFUSED
+                           : is_late                  ? QUO_VERDICT_TIMEOUT
+                                                      : QUO_VERDICT_UNAVAILABLE;
+        quo_liveness_note_missing(&fetch->service->liveness, &fetch->plan, receipt);
+    }
+    fetch->answer(fetch->context, &response);
+}
+
+static enum quo_status ask_replicas(struct quo_snapshot_fetch *fetch,
+                                    const struct quo_roster_row *rows)
+{
+    struct quo_service *service = fetch->service;
+    const struct quo_request *request = &fetch->request;
+    const uint32_t ns = quo_collection_ns(request->ns->id, request->collection);
+    const uint16_t partition = quo_map_partition(service->map, ns, request->key);
+    const uint64_t now_us = QUO_MIN(quo_mono_us(service->env), fetch->deadline_us);
+    uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_KEY_MAX + QUO_ENTRY_SIZE_MAX + 32];
+    uint32_t nodes[QUO_MEMBERS_MAX];
+    quo_ticket ticket;
+    const enum quo_status status =
+        quo_snapshot_plan(service, &rows[partition], request->ns, &fetch->plan);
+
+    if (status != QUO_OK)
+        return status;
+    quo_entry_encode(&fetch->plan.entry, entry);
+    const struct quo_msg_query query = {
+        .partition = partition,
+        .ns = ns,
+        .entry = quo_slice(entry, quo_entry_size(&fetch->plan.entry)),
+        .key = request->key,
+    };
+    quo_msg_query_encode(&query, body);
+    for (uint8_t i = 0; i < fetch->plan.count; i++)
+        nodes[i] = fetch->plan.peer[i];
+    const struct quo_survey_question question = {
+        .type = QUO_MESSAGE_QUERY,
+        .answer_type = QUO_MESSAGE_REPLY,
+        .body = quo_slice(body, quo_msg_query_size(&query)),
+        .node_count = fetch->plan.count,
+        .nodes = nodes,
+        .timeout_ms = (uint32_t)((fetch->deadline_us - now_us) / 1000 + 1),
+    };
+    return quo_snapshot_survey(service, request->consistency.snapshot, &question, on_replies, fetch,
+                               &ticket);
+}
+
+static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_snapshot_fetch *fetch = context;
+    const struct quo_version id = fetch->request.consistency.snapshot;
+    enum quo_status status = quo_snapshot_learn(fetch->service, id, answers, count);
+
+    if (status == QUO_OK)
+        status = ask_replicas(fetch, quo_snapshot_find(fetch->service, id));
+    if (status != QUO_OK)
+        fail_fetch(fetch, status);
+}
+
+void quo_snapshot_fetch(struct quo_snapshot_fetch *fetch)
+{
+    const struct quo_consistency *want = &fetch->request.consistency;
+    const struct quo_roster_row *rows = quo_snapshot_find(fetch->service, want->snapshot);
+    quo_ticket ticket;
+
+    fetch->deadline_us = quo_mono_us(fetch->service->env) + want->timeout_ms * UINT64_C(1000);
+    const enum quo_status status =
+        rows != NULL ? ask_replicas(fetch, rows)
+                     : quo_snapshot_open(fetch->service, want->snapshot, want->timeout_ms,
+                                         on_opened, fetch, &ticket);
+    if (status != QUO_OK)
+        fail_fetch(fetch, status);
+}

@@ -1,0 +1,185 @@
+#include "proxy/service/snapshots/known.h"
+
+#include <stdlib.h>
+
+#include "proxy/service/state.h"
+#include "quorate/testpoints.h"
+
+/* A reader may have no question for some of the nodes for longer than they keep the snapshot. */
+#define RENEW_EVERY_US (QUO_SNAPSHOT_IDLE_MS * UINT64_C(1000) / 30)
+
+/* ---- speaking to nodes ---- */
+
+static bool has_roster(struct quo_slice body)
+{
+    struct quo_msg_snapshots message;
+
+    return quo_msg_snapshots_decode(body, &message) == QUO_OK && message.status == QUO_OK;
+}
+
+enum quo_status quo_snapshot_ask(struct quo_service *service, const struct quo_msg_snapshot *step,
+                                 const bool *nodes, uint32_t timeout_ms, quo_survey_fn *done,
+                                 void *context, quo_ticket *ret_ticket)
+{
+    uint32_t asked[QUO_NODES_MAX];
+    struct quo_survey_question question = {
+        .answer_type = QUO_MESSAGE_SNAPSHOTS,
+        .nodes = asked,
+        .timeout_ms = timeout_ms,
+        .is_enough = step->step == QUO_SNAPSHOT_OPEN ? has_roster : NULL,
+    };
+
+    for (uint32_t i = 0; i < service->map->node_count; i++) {
+        if (nodes == NULL || nodes[i])
+            asked[question.node_count++] = i;
+    }
+    return quo_survey_snapshot(service, question, step, done, context, ret_ticket);
+}
+
+void quo_snapshot_tell(struct quo_service *service, enum quo_snapshot_step step,
+                       struct quo_version id, const bool *spared)
+{
+    const struct quo_msg_snapshot message = {.step = (uint8_t)step, .snapshot = id};
+
+    for (uint32_t i = 0; i < service->map->node_count; i++) {
+        if (spared == NULL || !spared[i])
+            quo_send_snapshot(service->transport, i, quo_asker_id(QUO_ASKER_SURVEY, 0), &message);
+    }
+}
+
+enum quo_status quo_snapshot_answer(const struct quo_survey_answer *answer,
+                                    struct quo_slice *ret_bytes)
+{
+    struct quo_msg_snapshots message;
+
+    if (answer->is_strange)
+        return QUO_UNSUPPORTED;
+    if (!answer->is_there || quo_msg_snapshots_decode(answer->body, &message) != QUO_OK)
+        return QUO_UNAVAILABLE;
+    *ret_bytes = message.bytes;
+    return (enum quo_status)message.status;
+}
+
+enum quo_status quo_snapshot_survey(struct quo_service *service, struct quo_version id,
+                                    const struct quo_survey_question *question, quo_survey_fn *done,
+                                    void *context, quo_ticket *ret_ticket)
+{
+    const struct quo_msg_as_of message = {id, question->type, question->body};
+
+    return quo_survey_as_of(service, *question, &message, done, context, ret_ticket);
+}
+
+/* ---- rosters ---- */
+
+void quo_snapshots_forget(struct quo_service *service)
+{
+    for (uint32_t i = 0; i < QUO_COUNT(service->snapshots); i++)
+        free(service->snapshots[i].rows);
+}
+
+const struct quo_roster_row *quo_snapshot_find(struct quo_service *service, struct quo_version id)
+{
+    for (uint32_t i = 0; i < QUO_COUNT(service->snapshots); i++) {
+        struct quo_known_snapshot *known = &service->snapshots[i];
+
+        if (!quo_version_equal(known->id, id))
+            continue;
+        known->used_us = quo_mono_us(service->env);
+        if (known->used_us - known->renewed_us >= RENEW_EVERY_US) {
+            known->renewed_us = known->used_us;
+            quo_snapshot_tell(service, QUO_SNAPSHOT_RENEW, id, NULL);
+        }
+        return known->rows;
+    }
+    return NULL;
+}
+
+enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_version id,
+                                  uint32_t timeout_ms, quo_survey_fn *done, void *context,
+                                  quo_ticket *ret_ticket)
+{
+    const struct quo_msg_snapshot step = {.step = QUO_SNAPSHOT_OPEN, .snapshot = id};
+
+    return quo_snapshot_ask(service, &step, NULL, timeout_ms, done, context, ret_ticket);
+}
+
+/* In the place of the one that was used least recently. */
+static enum quo_status keep_roster(struct quo_service *service, struct quo_version id,
+                                   struct quo_slice roster)
+{
+    struct quo_roster_row *rows = calloc(service->map->partition_count, sizeof *rows);
+    struct quo_known_snapshot *place = service->snapshots;
+    const uint64_t now_us = quo_mono_us(service->env);
+    size_t at = 0;
+
+    if (rows == NULL)
+        return QUO_NO_MEMORY;
+    for (uint32_t i = 0; i < service->map->partition_count; i++)
+        quo_roster_row_next(roster, &at, &rows[i]); /* where it fails, nobody is counted */
+    for (uint32_t i = 1; i < QUO_COUNT(service->snapshots); i++) {
+        if (service->snapshots[i].used_us < place->used_us)
+            place = &service->snapshots[i];
+    }
+    free(place->rows);
+    *place = (struct quo_known_snapshot){id, now_us, now_us, rows};
+    return QUO_OK;
+}
+
+/* If most nodes lack it, it is of no use even where a silent one still has it. */
+enum quo_status quo_snapshot_learn(struct quo_service *service, struct quo_version id,
+                                   const struct quo_survey_answer *answers, uint32_t count)
+{
+    uint32_t members = 0, lacking = 0;
+    struct quo_slice roster;
+
+    if (quo_snapshot_find(service, id) != NULL)
+        return QUO_OK;
+    for (uint32_t i = 0; i < count; i++) {
+        const enum quo_status status = quo_snapshot_answer(&answers[i], &roster);
+
+        if (status == QUO_OK)
+            return keep_roster(service, id, roster);
+        members += service->map->nodes[answers[i].node].port != 0;
+        lacking += status == QUO_GONE || status == QUO_UNSUPPORTED;
+    }
+    return 2 * lacking > members ? QUO_GONE : QUO_UNAVAILABLE;
+}
+
+static struct quo_roster_row choose_any_quorum(struct quo_service *service,
+                                               struct quo_roster_row row, quo_quorums quorums)
+{
+    struct quo_roster_row fewer = row;
+
+    fewer.counted &= (uint16_t) ~(1u << service->rotation++ % QUO_MAX(row.entry.n, 1));
+    return quo_roster_has(&fewer, quorums) ? fewer : row;
+}
+
+enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_roster_row *row,
+                                  const struct quo_namespace *ns, struct quo_plan *ret)
+{
+    const struct quo_roster_row read = QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)
+                                           ? choose_any_quorum(service, *row, quo_quorums_of(ns))
+                                           : *row;
+    struct quo_plan plan = {
+        .entry = row->entry, .kind = ns->kind, .n = ns->n, .rs = ns->rs, .ws = ns->ws};
+    uint64_t members[QUO_ENTRY_MEMBERS_MAX];
+    const uint8_t count = quo_entry_members(&row->entry, members);
+
+    if (!quo_roster_has(row, quo_quorums_of(ns)))
+        return QUO_NOT_FOUND;
+    for (uint8_t i = 0; i < count; i++) {
+        if (!quo_roster_counts(&read, members[i], ns->n))
+            continue;
+        const int node = quo_liveness_find(&service->liveness, members[i]);
+        if (node < 0 || service->map->nodes[node].port == 0)
+            return QUO_GONE;
+        plan.sets[0] |= QUO_MEMBER(plan.count);
+        plan.replica[plan.count] = members[i];
+        plan.peer[plan.count] = (uint16_t)node;
+        plan.order[plan.count] = plan.count;
+        plan.count++;
+    }
+    plan.up = plan.prompt = plan.sets[0];
+    *ret = plan;
+    return QUO_OK;
+}

@@ -1,0 +1,57 @@
+/* The snapshots whose rosters a loop knows, and how it speaks to nodes about them
+ * (api/protocol/snapshots.md). Any proxy can read any snapshot: it asks the nodes for the roster.
+ */
+#ifndef QUORATE_SERVICE_SNAPSHOTS_KNOWN_H
+#define QUORATE_SERVICE_SNAPSHOTS_KNOWN_H
+
+#include "proxy/coordinator/plan.h"
+#include "proxy/coordinator/roster.h"
+#include "proxy/service/scan/survey.h"
+
+struct quo_known_snapshot {
+    struct quo_version id;
+    uint64_t used_us, renewed_us;
+    struct quo_roster_row *rows; /* by partition; NULL: the place is free */
+};
+
+void quo_snapshots_forget(struct quo_service *service);
+
+/* Returns the rows of its roster, borrowed until the next event; NULL: it has to be opened. */
+const struct quo_roster_row *quo_snapshot_find(struct quo_service *service, struct quo_version id);
+/* Asks the nodes for the roster, as quo_service_survey does; `done` passes the answers on to
+ * quo_snapshot_learn. */
+enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_version id,
+                                  uint32_t timeout_ms, quo_survey_fn *done, void *context,
+                                  quo_ticket *ret_ticket);
+/* QUO_OK: quo_snapshot_find has it; QUO_GONE; QUO_UNAVAILABLE; QUO_NO_MEMORY. */
+enum quo_status quo_snapshot_learn(struct quo_service *service, struct quo_version id,
+                                   const struct quo_survey_answer *answers, uint32_t count);
+/* The verdict of a read that has failed with a status of these functions. */
+static inline enum quo_verdict quo_snapshot_verdict(enum quo_status status)
+{
+    return status == QUO_UNAVAILABLE ? QUO_VERDICT_UNAVAILABLE : QUO_VERDICT_REFUSED;
+}
+
+/* Makes a plan of the counted replicas, all of which have to answer. QUO_OK; QUO_GONE: one has left
+ * the cluster; QUO_NOT_FOUND: they are no read quorum of this namespace. */
+enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_roster_row *row,
+                                  const struct quo_namespace *ns, struct quo_plan *ret);
+
+/* Sends a step to these nodes of the map, or with NULL to all, as quo_service_survey does. */
+enum quo_status quo_snapshot_ask(struct quo_service *service, const struct quo_msg_snapshot *step,
+                                 const bool *nodes, uint32_t timeout_ms, quo_survey_fn *done,
+                                 void *context, quo_ticket *ret_ticket);
+/* Sends a step to all nodes but those in `spared`, which may be NULL, and awaits no answer. */
+void quo_snapshot_tell(struct quo_service *service, enum quo_snapshot_step step,
+                       struct quo_version id, const bool *spared);
+/* The status of an answer, with *ret_bytes if it is QUO_OK. QUO_UNAVAILABLE: there was none;
+ * QUO_UNSUPPORTED: the node's release knows no snapshots. */
+enum quo_status quo_snapshot_answer(const struct quo_survey_answer *answer,
+                                    struct quo_slice *ret_bytes);
+
+/* As quo_service_survey, but the question is put to a snapshot. */
+enum quo_status quo_snapshot_survey(struct quo_service *service, struct quo_version id,
+                                    const struct quo_survey_question *question, quo_survey_fn *done,
+                                    void *context, quo_ticket *ret_ticket);
+
+#endif

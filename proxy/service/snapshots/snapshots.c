@@ -1,0 +1,272 @@
+#include "proxy/service/snapshots/snapshots.h"
+
+#include <stdlib.h>
+
+#include "proxy/service/state.h"
+
+/* All writes wait while a late node is waited for. So the first attempt has little patience, and
+ * each further one twice as much, but less than the nodes. */
+#define PATIENCE_MIN_MS 25u
+#define PATIENCE_MAX_MS (QUO_SNAPSHOT_PAUSE_MS * 3 / 4)
+#define ATTEMPTS_MAX 7u
+
+struct snapshot_job {
+    struct quo_job job;
+    quo_snapshot_fn *answer;
+    void *context;
+    struct quo_snapshot_request request; /* while one is taken, with the id of this attempt */
+    struct quo_snapshot_answer found;
+    struct quo_sleeper sleeper; /* between attempts */
+    uint32_t attempts, patience_ms;
+    enum quo_status blame;     /* if this attempt fails */
+    bool nodes[QUO_NODES_MAX]; /* that still take part in it */
+};
+
+static void release_job(struct quo_job *job)
+{
+    free(job);
+}
+
+static void finish_job(struct snapshot_job *s, enum quo_status status)
+{
+    struct quo_service *service = s->job.service;
+    const bool is_wanted = quo_job_answers(&s->job);
+
+    if (s->request.step == QUO_SNAPSHOT_PAUSE) {
+        quo_count(status == QUO_OK ? &service->stats.snapshots_taken
+                                   : &service->stats.snapshots_failed,
+                  1);
+        if (status != QUO_OK || !is_wanted)
+            quo_snapshot_tell(service, QUO_SNAPSHOT_END, s->request.id, NULL);
+    }
+    s->found.status = status;
+    if (is_wanted)
+        s->answer(s->context, &s->found);
+    quo_job_end(&s->job);
+}
+
+/* The job may be over afterwards. */
+static void ask_nodes(struct snapshot_job *s, enum quo_snapshot_step step, struct quo_slice roster,
+                      uint32_t timeout_ms, quo_survey_fn *done)
+{
+    const struct quo_msg_snapshot message = {(uint8_t)step, s->request.id, roster};
+    const bool *nodes = step == QUO_SNAPSHOT_RESUME || step == QUO_SNAPSHOT_KEEP ? s->nodes : NULL;
+    quo_ticket ticket;
+
+    if (nodes != NULL)
+        quo_snapshot_tell(s->job.service, QUO_SNAPSHOT_END, s->request.id, nodes);
+    const enum quo_status status =
+        quo_snapshot_ask(s->job.service, &message, nodes, timeout_ms, done, s, &ticket);
+    if (status != QUO_OK)
+        finish_job(s, status);
+}
+
+/* ---- taking ---- */
+
+static void begin_attempt(struct quo_sleeper *sleeper);
+
+/* Writes go on for as long as they may have waited. */
+static void retry_snapshot(struct snapshot_job *s)
+{
+    struct quo_service *service = s->job.service;
+    const uint64_t at_us = quo_mono_us(service->env) + s->patience_ms * UINT64_C(1000);
+
+    if (s->blame != QUO_UNAVAILABLE || s->attempts == ATTEMPTS_MAX || at_us >= s->job.deadline_us) {
+        finish_job(s, s->blame);
+        return;
+    }
+    quo_snapshot_tell(service, QUO_SNAPSHOT_END, s->request.id, NULL);
+    s->patience_ms = QUO_MIN(2 * s->patience_ms, PATIENCE_MAX_MS);
+    quo_sleeper_add(&service->sleepers, &s->sleeper, at_us, begin_attempt);
+}
+
+/* Keeps the nodes that have done the step. Returns how many they are. */
+static uint32_t keep_agreeing(struct snapshot_job *s, const struct quo_survey_answer *answers,
+                              uint32_t count)
+{
+    struct quo_slice bytes;
+    uint32_t kept = 0;
+
+    memset(s->nodes, 0, sizeof s->nodes);
+    for (uint32_t i = 0; i < count; i++) {
+        const enum quo_status status = quo_snapshot_answer(&answers[i], &bytes);
+
+        s->nodes[answers[i].node] = status == QUO_OK;
+        kept += status == QUO_OK;
+        if (status == QUO_UNSUPPORTED || status == QUO_TOO_LARGE)
+            s->blame = status;
+    }
+    return kept;
+}
+
+static void on_kept(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct snapshot_job *s = context;
+
+    if (keep_agreeing(s, answers, count) < count) {
+        retry_snapshot(s);
+        return;
+    }
+    s->found.items[0] = (struct quo_snapshot_item){s->request.id, QUO_SNAPSHOT_IDLE_MS};
+    s->found.count = 1;
+    finish_job(s, QUO_OK);
+}
+
+static void add_node(const struct quo_map *map, const struct quo_survey_answer *answer,
+                     quo_quorums quorums, struct quo_roster_row *rows)
+{
+    struct quo_roster_row own;
+    struct quo_slice bytes;
+    size_t at = 0;
+
+    if (quo_snapshot_answer(answer, &bytes) != QUO_OK)
+        return;
+    for (uint32_t i = 0; i < map->partition_count && quo_roster_row_next(bytes, &at, &own); i++)
+        quo_roster_add(&rows[i], &own, quorums);
+}
+
+/* Every counted replica has to answer every read. So they are as few as will do: the fastest, and
+ * those that are about to leave the cluster only if it cannot be helped. */
+static void choose_replicas(const struct quo_map *map, const struct quo_survey_answer *answers,
+                            uint32_t count, struct quo_roster_row *rows)
+{
+    quo_quorums all = 0;
+
+    for (uint32_t i = 0; i < map->namespace_count; i++)
+        all |= quo_quorums_of(&map->namespaces[i]);
+    for (uint32_t rank = 1; rank <= 2 * count; rank++) {
+        for (uint32_t i = 0; i < count; i++) {
+            if (answers[i].turn + (map->nodes[answers[i].node].leaving ? count : 0) == rank)
+                add_node(map, &answers[i], all, rows);
+        }
+    }
+}
+
+/* Keeps the nodes that are counted. Returns 0 if some partition has too few. */
+static size_t write_roster(struct snapshot_job *s, const struct quo_roster_row *rows, uint8_t *out)
+{
+    const struct quo_service *service = s->job.service;
+    uint64_t members[QUO_ENTRY_MEMBERS_MAX];
+    size_t len = 0;
+
+    memset(s->nodes, 0, sizeof s->nodes);
+    for (uint32_t i = 0; i < service->map->partition_count; i++) {
+        if (!quo_roster_has(&rows[i], s->request.quorums))
+            return 0;
+        len += quo_roster_row_encode(&rows[i], out + len);
+        for (uint8_t k = quo_entry_members(&rows[i].entry, members); k-- > 0;) {
+            const int node = quo_liveness_find(&service->liveness, members[k]);
+            if (node >= 0 && (rows[i].counted >> k & 1) != 0)
+                s->nodes[node] = true;
+        }
+    }
+    return memchr(s->nodes, true, sizeof s->nodes) != NULL ? len : 0;
+}
+
+static uint32_t half_left_ms(const struct snapshot_job *s)
+{
+    return (quo_job_left_ms(&s->job) + 1) / 2;
+}
+
+static void on_resumed(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct snapshot_job *s = context;
+    const struct quo_map *map = s->job.service->map;
+    struct quo_roster_row *rows = calloc(map->partition_count, sizeof *rows + QUO_ROSTER_ROW_MAX);
+
+    if (rows == NULL) {
+        finish_job(s, QUO_NO_MEMORY);
+        return;
+    }
+    uint8_t *roster = (uint8_t *)(rows + map->partition_count);
+    choose_replicas(map, answers, count, rows);
+    const size_t len = write_roster(s, rows, roster);
+    if (len > 0)
+        ask_nodes(s, QUO_SNAPSHOT_KEEP, quo_slice(roster, len), half_left_ms(s), on_kept);
+    else
+        retry_snapshot(s);
+    free(rows);
+}
+
+/* This is the snapshot's moment: a node that answers RESUME has paused from before until after. */
+static void on_paused(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct snapshot_job *s = context;
+
+    if (keep_agreeing(s, answers, count) > 0)
+        ask_nodes(s, QUO_SNAPSHOT_RESUME, quo_slice(NULL, 0), half_left_ms(s), on_resumed);
+    else
+        retry_snapshot(s);
+}
+
+static void begin_attempt(struct quo_sleeper *sleeper)
+{
+    struct snapshot_job *s = QUO_CONTAINER_OF(sleeper, struct snapshot_job, sleeper);
+    struct quo_service *service = s->job.service;
+
+    s->attempts++;
+    s->blame = QUO_UNAVAILABLE;
+    s->request.id = (struct quo_version){quo_now_ms(service) << 16, quo_random(service->env)};
+    quo_count(&service->stats.snapshot_pauses, 1);
+    ask_nodes(s, QUO_SNAPSHOT_PAUSE, quo_slice(NULL, 0), s->patience_ms, on_paused);
+}
+
+/* ---- listing and ending ---- */
+
+/* It ends with the first of its nodes. */
+static void add_item(struct quo_snapshot_answer *found, struct quo_snapshot_item item)
+{
+    uint32_t at = 0;
+
+    while (at < found->count && quo_version_compare(found->items[at].id, item.id) < 0)
+        at++;
+    if (at < found->count && quo_version_equal(found->items[at].id, item.id)) {
+        found->items[at].left_ms = QUO_MIN(found->items[at].left_ms, item.left_ms);
+    } else if (found->count < QUO_COUNT(found->items)) {
+        memmove(&found->items[at + 1], &found->items[at], (found->count++ - at) * sizeof item);
+        found->items[at] = item;
+    }
+}
+
+static void on_answered(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct snapshot_job *s = context;
+    bool is_heard = false;
+
+    for (uint32_t i = 0; i < count; i++) {
+        struct quo_slice items = quo_slice(NULL, 0);
+
+        is_heard |= quo_snapshot_answer(&answers[i], &items) != QUO_UNAVAILABLE;
+        for (size_t at = 0; at + QUO_SNAPSHOT_ITEM_SIZE <= items.len; at += QUO_SNAPSHOT_ITEM_SIZE)
+            add_item(&s->found,
+                     (struct quo_snapshot_item){quo_version_decode(items.data + at),
+                                                quo_get_u32(items.data + at + QUO_VERSION_SIZE)});
+    }
+    finish_job(s, is_heard ? QUO_OK : QUO_UNAVAILABLE);
+}
+
+enum quo_status quo_service_snapshot(struct quo_service *service,
+                                     const struct quo_snapshot_request *request,
+                                     quo_snapshot_fn *answer, void *context,
+                                     struct quo_job **ret_job)
+{
+    const uint64_t usual_ms = 4 * quo_hedge_typical_us(&service->phases) / 1000;
+    struct quo_job *job = NULL;
+    const enum quo_status status =
+        quo_job_new(service, sizeof(struct snapshot_job), 0, request->timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct snapshot_job *s = QUO_CONTAINER_OF(job, struct snapshot_job, job);
+    job->release = release_job;
+    s->answer = answer;
+    s->context = context;
+    s->request = *request;
+    s->patience_ms = (uint32_t)QUO_MIN(QUO_MAX(usual_ms, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
+    quo_job_begin(job, ret_job);
+    if (request->step == QUO_SNAPSHOT_PAUSE)
+        begin_attempt(&s->sleeper);
+    else
+        ask_nodes(s, request->step, quo_slice(NULL, 0), request->timeout_ms, on_answered);
+    return quo_job_begun(ret_job, QUO_OK);
+}

@@ -1,0 +1,348 @@
+#include "storage-node/server/snapshots.h"
+
+#include <stdlib.h>
+
+#include "storage-node/server/internal.h"
+
+#define MS UINT64_C(1000)
+#define UNKEPT_MS 5000u /* for which one that is taken waits for its roster */
+#define CHECK_EVERY_MS 1000u
+#define NOT_SHOWN UINT8_MAX
+
+static void send_answer(struct quo_server *server, uint64_t peer, uint64_t id,
+                        enum quo_status status, struct quo_slice bytes)
+{
+    quo_send_snapshots(server->transport, peer, id,
+                       &(struct quo_msg_snapshots){.status = (uint8_t)status, .bytes = bytes});
+}
+
+static struct quo_snapshot *find_snapshot(const struct quo_server *server, struct quo_version id)
+{
+    struct quo_snapshot *at = server->snapshots.first;
+
+    while (at != NULL && !quo_version_equal(at->id, id))
+        at = at->next;
+    return at;
+}
+
+static bool is_pausing(const struct quo_snapshot *snapshot)
+{
+    return snapshot->state <= QUO_SNAPSHOT_PAUSED &&
+           !(QUO_MUTANT(SNAPSHOT_OF_RESUMED) && snapshot->peer == 0);
+}
+
+static uint64_t measure_room(const struct quo_server *server)
+{
+    struct quo_store_space space = {.room = 0};
+
+    if (server->store->ops->space != NULL)
+        (void)server->store->ops->space(server->store, &space);
+    return space.room;
+}
+
+/* ---- ending ---- */
+
+/* What has gathered is committed at once, so that pauses which follow each other starve no write.
+ */
+static void review_pause(struct quo_server *server)
+{
+    const bool was_paused = server->snapshots.is_paused;
+    uint64_t kept = 0;
+
+    server->snapshots.is_paused = false;
+    for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
+        server->snapshots.is_paused |= is_pausing(at) && !QUO_MUTANT(SNAPSHOT_UNPAUSED);
+        kept += at->state == QUO_SNAPSHOT_KEPT;
+    }
+    atomic_store_explicit(&server->stats.snapshots, kept, memory_order_relaxed);
+    if (was_paused)
+        quo_group_commit(server);
+}
+
+static void free_unread(struct quo_server *server, struct quo_snapshot *snapshot)
+{
+    if (snapshot->state != QUO_SNAPSHOT_ENDED || snapshot->readers > 0)
+        return;
+    if (snapshot->of != NULL)
+        server->store->ops->snapshot_free(server->store, snapshot->of);
+    free(snapshot->least_n);
+    free(snapshot);
+}
+
+static void end_snapshot(struct quo_server *server, struct quo_snapshot *snapshot)
+{
+    struct quo_snapshot **link = &server->snapshots.first;
+
+    while (*link != snapshot)
+        link = &(*link)->next;
+    *link = snapshot->next;
+    snapshot->state = QUO_SNAPSHOT_ENDED;
+    free_unread(server, snapshot);
+}
+
+void quo_snapshots_abandon(struct quo_server *server, uint64_t peer)
+{
+    for (struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next)
+        if (is_pausing(at) && at->peer == peer)
+            at->ends_us = 0;
+}
+
+void quo_snapshots_free(struct quo_server *server)
+{
+    while (server->snapshots.first != NULL)
+        end_snapshot(server, server->snapshots.first);
+}
+
+/* ---- the steps ---- */
+
+/* A pause that is joined gets no longer. */
+static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, uint64_t id,
+                                     struct quo_version name)
+{
+    uint64_t ends_us = quo_mono_us(server->env) + QUO_SNAPSHOT_PAUSE_MS * MS;
+    uint32_t count = 0;
+
+    for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
+        ends_us = is_pausing(at) ? QUO_MIN(ends_us, at->ends_us) : ends_us;
+        count++;
+    }
+    if (count >= QUO_SNAPSHOTS_MAX)
+        return QUO_TOO_LARGE;
+    const bool may_pause =
+        server->serving && !server->draining && find_snapshot(server, name) == NULL;
+    struct quo_snapshot *snapshot = may_pause ? malloc(sizeof *snapshot) : NULL;
+    if (snapshot == NULL)
+        return QUO_BUSY;
+    *snapshot = (struct quo_snapshot){
+        .next = server->snapshots.first,
+        .id = name,
+        .state = QUO_SNAPSHOT_AWAITS_COMMIT,
+        .peer = peer,
+        .request = id,
+        .ends_us = ends_us,
+    };
+    server->snapshots.first = snapshot;
+    return QUO_OK;
+}
+
+/* Counts itself where it would answer a strong read from what is on disk. */
+static size_t write_own_roster(const struct quo_server *server, uint64_t peer, uint8_t *out)
+{
+    size_t len = 0;
+
+    for (uint32_t i = 0; i < server->partition_count; i++) {
+        const struct quo_data_request query = {
+            .peer = peer, .op = QUO_OP_QUERY, .partition = (uint16_t)i};
+        struct quo_roster_row row = {.entry = server->partitions[i].entry};
+
+        if (server->partitions[i].adopting == NULL && quo_partition_votes(server, &query) &&
+            (!quo_holes_in_partition(server, i) || QUO_MUTANT(LOST_IS_ABSENT)))
+            row.counted = quo_roster_bit(&row.entry, server->replica);
+        len += quo_roster_row_encode(&row, out + len);
+    }
+    return len;
+}
+
+/* Nothing was committed since the PAUSE was answered, so the store is still as it was then. */
+static void take_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
+                          struct quo_snapshot *snapshot)
+{
+    uint8_t *roster = malloc((size_t)server->partition_count * QUO_ROSTER_ROW_MAX);
+
+    snapshot->of = roster != NULL ? server->store->ops->snapshot_new(server->store) : NULL;
+    if (snapshot->of == NULL) {
+        end_snapshot(server, snapshot);
+        send_answer(server, peer, id, QUO_BUSY, quo_slice(NULL, 0));
+    } else {
+        snapshot->state = QUO_SNAPSHOT_TAKEN;
+        snapshot->taken_us = quo_mono_us(server->env);
+        snapshot->ends_us = snapshot->taken_us + UNKEPT_MS * MS;
+        review_pause(server);
+        snapshot->room = measure_room(server);
+        send_answer(server, peer, id, QUO_OK,
+                    quo_slice(roster, write_own_roster(server, peer, roster)));
+    }
+    free(roster);
+}
+
+static void renew_snapshot(const struct quo_server *server, struct quo_snapshot *snapshot)
+{
+    snapshot->ends_us = QUO_MIN(quo_mono_us(server->env) + QUO_SNAPSHOT_IDLE_MS * MS,
+                                snapshot->taken_us + QUO_SNAPSHOT_LIFE_MS * MS);
+}
+
+static enum quo_status keep_snapshot(struct quo_server *server, struct quo_snapshot *snapshot,
+                                     struct quo_slice roster)
+{
+    uint8_t *least_n = malloc(server->partition_count + roster.len);
+    struct quo_roster_row row;
+    size_t at = 0;
+
+    if (least_n == NULL)
+        return QUO_BUSY;
+    for (uint32_t i = 0; i < server->partition_count; i++) {
+        if (!quo_roster_row_next(roster, &at, &row)) {
+            free(least_n);
+            return QUO_MALFORMED;
+        }
+        least_n[i] = NOT_SHOWN;
+        for (uint8_t n = QUO_REPLICAS_MAX; n > 0 && quo_roster_counts(&row, server->replica, n);
+             n--)
+            least_n[i] = n;
+    }
+    snapshot->state = QUO_SNAPSHOT_KEPT;
+    snapshot->least_n = least_n;
+    snapshot->roster = memcpy(least_n + server->partition_count, roster.data, roster.len);
+    snapshot->roster_len = roster.len;
+    renew_snapshot(server, snapshot);
+    return QUO_OK;
+}
+
+static void list_snapshots(struct quo_server *server, uint64_t peer, uint64_t id)
+{
+    const uint64_t now_us = quo_mono_us(server->env);
+    uint8_t items[QUO_SNAPSHOTS_MAX * QUO_SNAPSHOT_ITEM_SIZE];
+    size_t len = 0;
+
+    for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
+        if (at->state != QUO_SNAPSHOT_KEPT || at->ends_us <= now_us)
+            continue;
+        quo_version_encode(at->id, items + len);
+        quo_put_u32(items + len + QUO_VERSION_SIZE, (uint32_t)((at->ends_us - now_us) / MS));
+        len += QUO_SNAPSHOT_ITEM_SIZE;
+    }
+    send_answer(server, peer, id, QUO_OK, quo_slice(items, len));
+}
+
+static void do_step(struct quo_server *server, uint64_t peer, uint64_t id,
+                    const struct quo_msg_snapshot *message)
+{
+    struct quo_snapshot *snapshot = find_snapshot(server, message->snapshot);
+    const enum quo_snapshot_state state = snapshot != NULL ? snapshot->state : QUO_SNAPSHOT_ENDED;
+    const uint8_t step = message->step;
+    struct quo_slice bytes = quo_slice(NULL, 0);
+    enum quo_status status = QUO_OK;
+
+    if (step == QUO_SNAPSHOT_PAUSE) {
+        status = pause_commits(server, peer, id, message->snapshot);
+        if (status == QUO_OK)
+            return;
+    } else if (step == QUO_SNAPSHOT_RESUME && state == QUO_SNAPSHOT_PAUSED) {
+        take_snapshot(server, peer, id, snapshot);
+        return;
+    } else if (step == QUO_SNAPSHOT_KEEP && state == QUO_SNAPSHOT_TAKEN) {
+        status = keep_snapshot(server, snapshot, message->roster);
+    } else if ((step == QUO_SNAPSHOT_OPEN || step == QUO_SNAPSHOT_RENEW) &&
+               state == QUO_SNAPSHOT_KEPT) {
+        renew_snapshot(server, snapshot);
+        bytes = quo_slice(snapshot->roster, step == QUO_SNAPSHOT_OPEN ? snapshot->roster_len : 0);
+    } else if (step == QUO_SNAPSHOT_END && snapshot != NULL) {
+        end_snapshot(server, snapshot);
+    } else {
+        status = QUO_GONE;
+    }
+    send_answer(server, peer, id, status, bytes);
+}
+
+/* ---- time, room and damage ---- */
+
+/* A store that is mended loses its snapshots, and what they showed may have been lost before. */
+static void end_expired(struct quo_server *server)
+{
+    struct quo_snapshots *all = &server->snapshots;
+    const uint64_t now_us = quo_mono_us(server->env);
+    const uint64_t holes = atomic_load_explicit(&server->stats.holes, memory_order_relaxed);
+    uint64_t room = UINT64_MAX;
+
+    if (now_us >= all->check_us) {
+        all->check_us = now_us + CHECK_EVERY_MS * MS;
+        room = measure_room(server);
+    }
+    for (struct quo_snapshot *at = all->first, *next; at != NULL; at = next) {
+        const bool is_harmful = room < at->room / 2 || (holes != all->holes && !is_pausing(at));
+        next = at->next;
+        if (now_us < at->ends_us && !is_harmful)
+            continue;
+        if (QUO_MUTANT(SNAPSHOT_OF_RESUMED) && at->state == QUO_SNAPSHOT_PAUSED && at->peer != 0) {
+            at->peer = 0;
+            at->ends_us = now_us + UNKEPT_MS * MS;
+            continue;
+        }
+        quo_count(&server->stats.snapshots_dropped, at->state == QUO_SNAPSHOT_KEPT);
+        end_snapshot(server, at);
+    }
+    all->holes = holes;
+}
+
+void quo_snapshots_end_turn(struct quo_server *server)
+{
+    if (server->snapshots.first == NULL)
+        return;
+    end_expired(server);
+    for (struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
+        if (at->state != QUO_SNAPSHOT_AWAITS_COMMIT || server->committing)
+            continue;
+        at->state = QUO_SNAPSHOT_PAUSED;
+        send_answer(server, at->peer, at->request, QUO_OK, quo_slice(NULL, 0));
+    }
+    review_pause(server);
+}
+
+uint64_t quo_snapshots_deadline(const struct quo_server *server)
+{
+    uint64_t deadline = UINT64_MAX;
+
+    for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next)
+        deadline = QUO_MIN(deadline, QUO_MIN(at->ends_us, server->snapshots.check_us));
+    return deadline;
+}
+
+void quo_handle_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
+                         struct quo_slice body)
+{
+    struct quo_msg_snapshot message;
+
+    if (quo_msg_snapshot_decode(body, &message) != QUO_OK) {
+        send_answer(server, peer, id, QUO_MALFORMED, quo_slice(NULL, 0));
+        return;
+    }
+    end_expired(server);
+    if (message.step == QUO_SNAPSHOT_LIST)
+        list_snapshots(server, peer, id);
+    else
+        do_step(server, peer, id, &message);
+    review_pause(server);
+}
+
+/* ---- reading ---- */
+
+struct quo_snapshot *quo_snapshot_acquire(struct quo_server *server, struct quo_version id)
+{
+    struct quo_snapshot *snapshot = find_snapshot(server, id);
+
+    if (snapshot == NULL || snapshot->state != QUO_SNAPSHOT_KEPT)
+        return NULL;
+    renew_snapshot(server, snapshot);
+    snapshot->readers++;
+    return snapshot;
+}
+
+void quo_snapshot_release(struct quo_server *server, struct quo_snapshot *snapshot)
+{
+    if (snapshot == NULL)
+        return;
+    snapshot->readers--;
+    free_unread(server, snapshot);
+}
+
+void quo_handle_as_of(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+{
+    struct quo_msg_as_of message;
+
+    if (quo_msg_as_of_decode(body, &message) != QUO_OK || quo_version_is_none(message.snapshot))
+        quo_reply_status(server, peer, id, QUO_MALFORMED);
+    else if (message.type == QUO_MESSAGE_LIST || message.type == QUO_MESSAGE_NAMES)
+        quo_list_take(server, peer, id, &message);
+    else
+        quo_scan_take(server, peer, id, &message);
+}

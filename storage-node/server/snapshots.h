@@ -1,0 +1,62 @@
+/* The snapshots of a node, and the pause of its commits in which they are taken
+ * (api/protocol/snapshots.md). They are in memory only, and end with the process.
+ */
+#ifndef QUORATE_NODE_SERVER_SNAPSHOTS_H
+#define QUORATE_NODE_SERVER_SNAPSHOTS_H
+
+#include "quorate/snapshot.h"
+#include "storage-node/server/tasks.h"
+
+enum quo_snapshot_state {
+    QUO_SNAPSHOT_AWAITS_COMMIT = 1, /* the one that is under way; no other begins */
+    QUO_SNAPSHOT_PAUSED,
+    QUO_SNAPSHOT_TAKEN,
+    QUO_SNAPSHOT_KEPT,
+    QUO_SNAPSHOT_ENDED, /* and freed with its last reader */
+};
+
+struct quo_snapshot {
+    struct quo_snapshot *next;
+    struct quo_version id;
+    enum quo_snapshot_state state;
+    uint64_t peer, request;        /* of the PAUSE */
+    uint64_t taken_us, ends_us;    /* the second unless it is used */
+    uint64_t room;                 /* for writes on the disk, when it was taken */
+    struct quo_store_snapshot *of; /* from TAKEN on */
+    uint32_t readers;              /* ranges under way */
+    /* From KEPT on */
+    uint8_t *least_n; /* by partition: the fewest replicas of a namespace that is read here */
+    uint8_t *roster;  /* in the same memory */
+    size_t roster_len;
+};
+
+struct quo_snapshots {
+    struct quo_snapshot *first;
+    bool is_paused;    /* no commit may begin */
+    uint64_t check_us; /* when to look at the disk's room */
+    uint64_t holes;    /* that the store had had when the last one was taken */
+};
+
+quo_message_fn quo_handle_snapshot, quo_handle_as_of;
+
+/* Returns a snapshot that is kept, and renews it; NULL if there is none. Release it. */
+struct quo_snapshot *quo_snapshot_acquire(struct quo_server *server, struct quo_version id);
+/* Accepts NULL. */
+void quo_snapshot_release(struct quo_server *server, struct quo_snapshot *snapshot);
+
+/* Whether this node is read for a namespace of `n` replicas in the partition. */
+static inline bool quo_snapshot_shows(const struct quo_snapshot *snapshot, uint32_t partition,
+                                      uint8_t n)
+{
+    return snapshot->least_n[partition] <= n;
+}
+
+/* The connection is closed: a pause that it asked for ends with this turn. */
+void quo_snapshots_abandon(struct quo_server *server, uint64_t peer);
+/* To be called before the turn's commit. */
+void quo_snapshots_end_turn(struct quo_server *server);
+uint64_t quo_snapshots_deadline(const struct quo_server *server);
+/* Requires that nothing reads them. */
+void quo_snapshots_free(struct quo_server *server);
+
+#endif
