@@ -2,17 +2,20 @@
 # labels: integration
 """Snapshots show one moment through any proxy, and so do backups. Strong reads and snapshots show
 no half of an atomic batch, which goes through when it is sent again after its proxy died."""
+import http.server
 import itertools
 import json
 import pathlib
 import re
 import subprocess
 import tempfile
+import threading
 import time
 import unittest
 
 from cluster import ROOT, Threads, wait_until
 from test_atomic import AtomicTest, add, get
+from test_backup import Relay
 from test_batch import LINES
 
 
@@ -30,8 +33,8 @@ class SnapshotTest(AtomicTest):
         answer = self.client.request("POST", "/v1/batch", body=body, headers=LINES)
         return [json.loads(line) for line in answer.body.splitlines()[:-1]]
 
-    def command(self, *words):
-        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
+    def command(self, *words, port=None):
+        url = f"http://127.0.0.1:{port or self.cluster.proxies[0].http_port}"
         done = subprocess.run([ROOT / "deploy/quorate", *words, "--url", url], text=True,
                               capture_output=True, check=False)
         return done.stdout + done.stderr
@@ -177,6 +180,50 @@ class Snapshots(SnapshotTest):
             self.refused(412, "precondition-failed", check, add(work, 1), line=1)
             self.done({**get(lock), "op": "check", "if-none-match": "*"}, add(work, 1))
             self.assertEqual((self.client.get(lock).status, self.balance(work)), (404, 2))
+
+
+class Copies(SnapshotTest):
+    def relay(self, change):
+        """The port of a proxy that changes the targets of requests first."""
+        class Changing(Relay):
+            def parse_request(self):
+                is_read = super().parse_request()
+                self.path = is_read and change(self.path)
+                return is_read
+
+        server = self.enterContext(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Changing))
+        vars(server).update(is_old=False, lock=threading.Lock(),
+                            proxy_port=self.cluster.proxies[0].http_port)
+        threading.Thread(target=server.serve_forever, args=(0.01,)).start()
+        self.addCleanup(server.shutdown)
+        return server.server_port
+
+    def back_up(self, change):
+        """What it prints, and whether the manifest says that it is of one moment."""
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        said = self.command("backup", "--namespace", "bank", folder, port=self.relay(change))
+        self.assertEqual(self.client.request("GET", "/v1/cluster/snapshots").json["snapshots"], [])
+        return said, json.loads((folder / "manifest.json").read_text())["one_moment"]
+
+    def test_the_first_snapshot_is_lost(self):
+        first = {}
+
+        def lose(target):
+            return re.sub("(?<=snapshot=)[0-9a-f]+", lambda found: "1" * 32
+                          if first.setdefault("id", found[0]) == found[0] else found[0], target)
+
+        said, is_one_moment = self.back_up(lose)
+        self.assertTrue(is_one_moment)
+        self.assertIn("attempt 1 of 5 has lost its snapshot", said)
+        first.clear()
+        self.assertIn("the export is incomplete",
+                      self.command("export", "bank", port=self.relay(lose)))
+
+    def test_an_earlier_release_has_none(self):
+        said, is_one_moment = self.back_up(lambda target: target.replace("snapshots", "nothing"))
+        self.assertFalse(is_one_moment)
+        self.assertIn("the proxy of an earlier release cannot take a snapshot", said)
+        self.assertIn("It is not of one moment", said)
 
 
 class Halfway(SnapshotTest):
