@@ -104,13 +104,19 @@ info:
     return there are no bounds and no conditions, an addition is answered with 204, and the only levels
     are `eventual`, `quorum` and `all`. A read at `quorum` includes every addition that was acknowledged
     at `quorum`. These counters are separate from the keys at `/v1/kv`. Their names have up to 1024 bytes.
-    They have no DELETE: add the negative value to get 0.
 
     An addition with an `Idempotency-Key` always goes to the same replica, which remembers the key for the
-    namespace's retention, up to 224 keys at a time for each counter. While that replica does not answer,
+    namespace's retention at least, also if the counter is deleted meanwhile. While that replica does not answer,
     the answer is 503 (nothing was added) or 504 (`outcome-unknown`: send it again with the same key).
     Without a key, a 504 stays unknown, because there is no operation to ask for. A replica that has lost
     its disk returns as a new one, and does not remember the keys of the old one.
+
+    ## Deleting
+
+    A DELETE of a timeline, a set, a counter, or the keys with a prefix deletes up to 1000 items that it has
+    found, and says whether there may be `more`: repeat it until there are none, and after a 5xx. It works
+    at level `quorum` at least, and takes no condition, no `else` and no `Idempotency-Key`. While a process
+    of an older release runs, a counter of kind `crdt` cannot be deleted (409, `release-too-old`).
 
     ## Timelines and sets
 
@@ -244,6 +250,7 @@ servers:
 security:
   - {}
   - Token: []
+  - Password: []
   - ClientCertificate: []
 tags:
   - name: data
@@ -615,6 +622,38 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+    delete:
+      tags: [data]
+      operationId: deleteKeys
+      summary: Delete the keys with a prefix
+      description: |
+        Deletes up to 1000 keys, each as a DELETE of it would; see Deleting above.
+      parameters:
+        - name: prefix
+          in: query
+          required: true
+          description: What the keys begin with, encoded as for a listing.
+          schema: {type: string, minLength: 1}
+        - $ref: '#/components/parameters/Level'
+        - $ref: '#/components/parameters/W'
+        - $ref: '#/components/parameters/Dw'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200': {$ref: '#/components/responses/Deleted'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/WriteConflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '414': {$ref: '#/components/responses/KeyTooLong'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooMany'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/WriteTimeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     options:
       tags: [data]
       operationId: optionsList
@@ -927,11 +966,8 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Limit'
         - $ref: '#/components/parameters/EntryValues'
-        - name: before
-          in: query
-          required: false
-          description: Entries older than this one, an id or the cursor of a page.
-          schema: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
+        - $ref: '#/components/parameters/Older'
+        - $ref: '#/components/parameters/Newer'
         - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
@@ -981,11 +1017,8 @@ paths:
         - $ref: '#/components/parameters/Timeout'
         - $ref: '#/components/parameters/Limit'
         - $ref: '#/components/parameters/EntryValues'
-        - name: before
-          in: query
-          required: false
-          description: Entries older than this one, an id or the cursor of a page.
-          schema: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
+        - $ref: '#/components/parameters/Older'
+        - $ref: '#/components/parameters/Newer'
         - $ref: '#/components/parameters/Snapshot'
       responses:
         '200':
@@ -1033,6 +1066,11 @@ paths:
         - $ref: '#/components/parameters/Ttl'
         - $ref: '#/components/parameters/Expires'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - name: id
+          in: query
+          required: false
+          description: Restores or replaces the entry with this id, and so its time and place. The time must be past.
+          schema: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
         - name: Content-Type
           in: header
           required: false
@@ -1072,6 +1110,43 @@ paths:
         '415': {$ref: '#/components/responses/EncodingUnsupported'}
         '417': {$ref: '#/components/responses/ExpectationFailed'}
         '422': {$ref: '#/components/responses/Unprocessable'}
+        '429': {$ref: '#/components/responses/TooMany'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/WriteTimeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
+    delete:
+      tags: [data]
+      operationId: deleteTimeline
+      summary: Delete or trim a timeline
+      description: |
+        Deletes up to 1000 entries: any, or those that `before` or `keep` leave; see Deleting above.
+      parameters:
+        - name: before
+          in: query
+          required: false
+          description: Only entries older than this one.
+          schema: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
+        - name: keep
+          in: query
+          required: false
+          description: All but so many of the newest entries.
+          schema: {type: integer, minimum: 0, maximum: 10000}
+        - $ref: '#/components/parameters/Level'
+        - $ref: '#/components/parameters/W'
+        - $ref: '#/components/parameters/Dw'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200': {$ref: '#/components/responses/Deleted'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/WriteConflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '414': {$ref: '#/components/responses/KeyTooLong'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
         '429': {$ref: '#/components/responses/TooMany'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
         '500': {$ref: '#/components/responses/Failed'}
@@ -1433,6 +1508,33 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
+    delete:
+      tags: [data]
+      operationId: deleteSet
+      summary: Delete a set
+      description: |
+        Removes up to 1000 elements; see Deleting above.
+      parameters:
+        - $ref: '#/components/parameters/Level'
+        - $ref: '#/components/parameters/W'
+        - $ref: '#/components/parameters/Dw'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200': {$ref: '#/components/responses/Deleted'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/WriteConflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '414': {$ref: '#/components/responses/KeyTooLong'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooMany'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/WriteTimeout'}
         '507': {$ref: '#/components/responses/StorageFull'}
     options:
       tags: [data]
@@ -1966,6 +2068,33 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
+    delete:
+      tags: [data]
+      operationId: deleteCounter
+      summary: Delete a counter
+      description: |
+        Later additions begin at 0; see Deleting above. In kinds `cas` and `mixed` this deletes the key.
+      parameters:
+        - $ref: '#/components/parameters/Level'
+        - $ref: '#/components/parameters/W'
+        - $ref: '#/components/parameters/Dw'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200': {$ref: '#/components/responses/Deleted'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/WriteConflict'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '414': {$ref: '#/components/responses/KeyTooLong'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooMany'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/WriteTimeout'}
         '507': {$ref: '#/components/responses/StorageFull'}
     options:
       tags: [data]
@@ -3003,6 +3132,10 @@ components:
       scheme: bearer
       description: |
         `Authorization: Bearer TOKEN`, where the proxy has an access file: see Access above.
+    Password:
+      type: http
+      scheme: basic
+      description: The token as the password of any user. Not from browsers, which are never asked for it.
     ClientCertificate:
       type: mutualTLS
       description: |
@@ -3022,7 +3155,8 @@ components:
       required: true
       description: |
         Any 1 to 4096 bytes, percent-encoded. The path is never normalised: `%2F` and `%00` are part of
-        the key, an unescaped `/` is an error, and `..` is an ordinary key (tell curl `--path-as-is`).
+        the key, and `..` is an ordinary key (tell curl `--path-as-is`). An unescaped `/` is part of it too,
+        unless another path of this document matches.
       schema: {type: string, minLength: 1}
       example: users%2F42
     Level:
@@ -3040,6 +3174,18 @@ components:
         The level; by default that of the namespace for reads, or `quorum` if a listing does not support
         that one.
       schema: {type: string, enum: [eventual, quorum, all]}
+    Older:
+      name: before
+      in: query
+      required: false
+      description: Entries older than this one, an id or the cursor of a page.
+      schema: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
+    Newer:
+      name: after
+      in: query
+      required: false
+      description: Entries newer than this one.
+      schema: {type: string, pattern: '^[0-9a-f]{32}([0-9a-f]{32})?$'}
     After:
       name: after
       in: query
@@ -3640,7 +3786,8 @@ components:
       properties:
         op:
           type: string
-          enum: [get, put, delete, check, patch, add, append, add-elements, remove-elements]
+          enum: [get, put, delete, check, patch, add, append, add-elements, remove-elements, entries, elements,
+                 counter, delete-timeline, delete-set, delete-counter]
         ns: {type: string}
         key: {type: string, description: 'The key itself, not percent-encoded.'}
         key-base64:
@@ -3856,6 +4003,13 @@ components:
             value_max: {type: integer, minimum: 1, maximum: 16777216}
             idempotency_retention: {type: integer, minimum: 1, maximum: 604800}
             require_idempotency_key: {type: boolean}
+        remove_namespace:
+          description: Removes a namespace for good. The nodes delete its data in the background.
+          type: object
+          required: [name]
+          additionalProperties: false
+          properties:
+            name: {type: string, minLength: 1, maxLength: 63}
         set_namespace:
           description: |
             The name of a namespace, and what is to change of it. The kind, the replicas, the quorums and
@@ -4193,6 +4347,7 @@ components:
         clock_ahead_ms: {type: [integer, 'null'], description: 'Its wall clock, less that of this proxy.'}
         disk_free_bytes: {type: [integer, 'null']}
         disk_bytes: {type: [integer, 'null']}
+        stored_bytes: {type: [integer, 'null'], description: What its data take on the disk.}
         takes_writes: {type: [boolean, 'null'], description: '`false`: its disk is full or broken, or it stops.'}
         partitions_not_voting: {type: [integer, 'null'], description: 'Partitions in which the node is catching up with the others and does not vote in quorums.'}
         hints_waiting: {type: integer, description: 'Hints: writes that the node missed and that other nodes keep for it.'}
@@ -4670,6 +4825,28 @@ components:
       content:
         application/problem+json:
           schema: {$ref: '#/components/schemas/Problem'}
+    Deleted:
+      description: What was found is deleted, at level `quorum` at least.
+      headers:
+        Request-Id: {$ref: '#/components/headers/Request-Id'}
+        Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+        Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}
+        Session-Token: {$ref: '#/components/headers/Session-Token'}
+        Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+        Vary: {$ref: '#/components/headers/Vary'}
+      content:
+        application/json:
+          schema:
+            type: object
+            required: [deleted, more]
+            additionalProperties: false
+            properties:
+              deleted:
+                description: Keys, elements, counters or entries; also what failed appends have left.
+                type: integer
+                minimum: 0
+                maximum: 1000
+              more: {type: boolean, description: The same request may find more.}
     WriteConflict:
       description: |
         The namespace's kind does not allow the write (`kind-mismatch`), another operation on the key was in

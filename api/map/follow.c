@@ -85,6 +85,10 @@ static enum quo_status check_namespaces(const struct quo_map *map, const struct 
                 "namespaces: ", ns->name,
                 " is missing, and running processes give none up; put it back, or restart "
                 "all nodes and then all proxies with this map");
+        if (quo_namespace_is_removed(ns) && !quo_namespace_is_removed(next))
+            return REFUSE("namespaces: ", next->name,
+                          (" was removed, with its data; take the newest map, GET "
+                           "/v1/cluster/map, and change that one"));
         const char *member = find_lasting_change(ns, next);
         if (member != NULL)
             return REFUSE("namespaces: ", member, " of ", ns->name,

@@ -235,8 +235,7 @@ const struct quo_namespace *quo_map_cluster_namespace(const struct quo_map *map)
 
 const struct quo_namespace *quo_map_namespace(const struct quo_map *map, struct quo_slice name)
 {
-    return quo_slice_equal(name, quo_slice_of(QUO_CLUSTER_NAMESPACE)) ? NULL
-                                                                      : find_namespace(map, name);
+    return name.len > 0 && name.data[0] == '_' ? NULL : find_namespace(map, name);
 }
 
 const struct quo_namespace *quo_map_namespace_by_id(const struct quo_map *map, uint32_t id)

@@ -1,15 +1,27 @@
 #include "api/map/names.h"
+#include "api/map/sentence.h"
 #include "quorate/cluster.h"
 #include "quorate/collection.h"
 #include "quorate/own_namespace.h"
 
+void quo_namespace_remove(struct quo_namespace *ns)
+{
+    memset(ns->name, 0, sizeof ns->name);
+    struct quo_sentence name = quo_sentence(ns->name, sizeof ns->name);
+    quo_sentence_text(&name, QUO_REMOVED_NAMESPACE);
+    quo_sentence_number(&name, ns->id);
+}
+
 static const char *check_identity(const struct quo_namespace *ns)
 {
+    struct quo_namespace removed = {.id = ns->id};
+    quo_namespace_remove(&removed);
     if (ns->id == 0)
         return "id must not be 0";
     if (ns->id > QUO_NAMESPACE_ID_MAX)
         return "id must be below 16777216";
-    if (!quo_name_valid(ns->name) && strcmp(ns->name, QUO_CLUSTER_NAMESPACE) != 0)
+    if (!quo_name_valid(ns->name) && strcmp(ns->name, QUO_CLUSTER_NAMESPACE) != 0 &&
+        strcmp(ns->name, removed.name) != 0)
         return "name must be a lower-case letter, then at most 62 of a-z, 0-9, _ and -";
     if (ns->kind < QUO_KIND_LWW || ns->kind > QUO_KIND_CRDT)
         return "kind must be lww, cas, mixed or crdt";

@@ -1,5 +1,7 @@
 #include "quorate/slot.h"
 
+#include "quorate/record.h"
+
 #define AT_ADDED 1u
 #define AT_TAKEN 9u
 #define AT_KEYED_FROM 17u
@@ -54,6 +56,37 @@ enum quo_status quo_slot_decode(struct quo_slice bytes, struct quo_slot *ret)
         return QUO_MALFORMED;
     *ret = slot;
     return QUO_OK;
+}
+
+enum quo_status quo_slot_of_record(struct quo_slice record, struct quo_slot *ret)
+{
+    struct quo_record decoded;
+    const enum quo_status status = quo_record_decode(record, &decoded);
+
+    return status == QUO_OK ? quo_slot_decode(decoded.value, ret) : status;
+}
+
+struct quo_version quo_slot_noted(const struct quo_slot *slot)
+{
+    const uint8_t *id = slot->ring.data;
+    const bool has_placeholder =
+        slot->ring.len > 0 && (quo_get_u64(id) & quo_get_u64(id + 8)) == UINT64_MAX;
+
+    return has_placeholder ? quo_ring_at(slot->ring, 0).at : QUO_VERSION_NONE;
+}
+
+bool quo_slot_shorten(struct quo_slot *slot, struct quo_version noted, uint8_t *ring)
+{
+    for (size_t i = 0; i < quo_ring_count(slot->ring); i++) {
+        if (!quo_version_equal(quo_ring_at(slot->ring, i).at, noted))
+            continue;
+        const size_t left_out = i * QUO_RING_ENTRY_SIZE, len = slot->ring.len - left_out;
+        memcpy(ring, slot->ring.data + left_out, len);
+        memset(ring, UINT8_MAX, sizeof(struct quo_opid));
+        slot->ring = quo_slice(ring, len);
+        return true;
+    }
+    return false;
 }
 
 int64_t quo_slot_value(const struct quo_slot *slot)

@@ -1,5 +1,5 @@
-/* Collections: values of kind crdt that are made of many small records; and the notes of kinds cas
- * and mixed, which remember what the records of their keys have no room for (note.h).
+/* Collections: values of kind crdt that are made of many small records; and notes, which remember
+ * what the record of a key or a slot has no room for (note.h).
  *
  * A timeline, counter or set named `name` is the set of records whose key begins with be16 length |
  * name, under a namespace id that carries the collection in its high byte, so that none of them
@@ -46,10 +46,9 @@ static inline uint8_t quo_collection_of(uint32_t id)
 static inline bool quo_collection_fits(uint32_t id, enum quo_kind kind)
 {
     const uint8_t collection = quo_collection_of(id);
-    const bool has_notes = kind == QUO_KIND_CAS || kind == QUO_KIND_MIXED;
 
     if (collection == QUO_COLLECTION_NOTES)
-        return has_notes;
+        return kind != QUO_KIND_LWW;
     return collection == QUO_COLLECTION_NONE ||
            (collection < QUO_COLLECTIONS && kind == QUO_KIND_CRDT);
 }

@@ -8,6 +8,8 @@
  *   version  at which the operation was decided
  *   value    u8 code | be64 digest of the request | be64 result
  *
+ * Of a slot (slot.h), the key is the counter's name, under the namespace id of counters.
+ *
  * A note expires at once. So it is kept for as long as a delete, which is longer than any
  * Idempotency-Key, and dropped as one; whoever finds it before that believes it.
  *

@@ -8,7 +8,11 @@
  *   u8 format (1) | u64 added | u64 taken | 16 keyed_from | entries as in ring.h, oldest first
  *
  * The ring holds additions that came with an Idempotency-Key, so that those that come again find
- * themselves; their `at` is the replica's own clock and `result` what was added.
+ * themselves; their `at` is the replica's own clock and `result` what was added. The first may
+ * be a placeholder, whose id has all bits set: it and those before it are notes (note.h).
+ *
+ * A mark says how much of a slot is deleted. Its value is a slot without a ring, and its key has
+ * be64 0 before the replica's id, so that marks come before all slots.
  *
  * Pure.
  */
@@ -21,6 +25,8 @@
 #define QUO_SLOT_HEADER 33u
 #define QUO_SLOT_VALUE_MAX (QUO_SLOT_HEADER + QUO_RING_BYTES_MAX)
 #define QUO_SLOT_KEY_SUFFIX 8u /* be64 replica id, after the prefix of the counter's name */
+#define QUO_MARK_KEY_SUFFIX 16u
+#define QUO_SLOT_RECORD_MAX (QUO_SLOT_VALUE_MAX + 64u)
 
 /* All zero: nothing was added yet. */
 struct quo_slot {
@@ -36,6 +42,21 @@ void quo_slot_encode(const struct quo_slot *slot, uint8_t *out);
  * unknown format, bytes missing, a ring that quo_ring_check refuses, or holds an operation without
  * a key, or none above keyed_from, a value that is no number of 64 bits. */
 enum quo_status quo_slot_decode(struct quo_slice bytes, struct quo_slot *ret);
+
+/* Likewise, from the bytes of its record. */
+enum quo_status quo_slot_of_record(struct quo_slice record, struct quo_slot *ret);
+
+/* Up to which moment additions have left the ring as notes; none: there are no such. */
+struct quo_version quo_slot_noted(const struct quo_slot *slot);
+/* Puts the placeholder where the entry of that moment is, and leaves out those before it. `ring`
+ * has room for the slot's, which borrows from it then. Returns false if there is no such entry. */
+bool quo_slot_shorten(struct quo_slot *slot, struct quo_version noted, uint8_t *ring);
+
+/* Whether all that is in the slot is deleted. Both of its numbers only grow. */
+static inline bool quo_slot_is_deleted(const struct quo_slot *slot, const struct quo_slot *mark)
+{
+    return slot->added <= mark->added && slot->taken <= mark->taken;
+}
 
 /* What the slot adds to its counter. */
 int64_t quo_slot_value(const struct quo_slot *slot);

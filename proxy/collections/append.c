@@ -2,6 +2,9 @@
  *
  *   look for a claim ──▶ store an entry ──▶ claim it
  *         └── found ──▶ see to it that the entry is where the level wants it
+ *
+ * An entry that is restored under its id needs no claim. But one is looked for: an older release
+ * may have restored it under that key, with another id.
  */
 #include <stdlib.h>
 
@@ -17,7 +20,7 @@ struct append {
     struct quo_consistency want;
     uint64_t ttl_ms, ends_ms, above, digest;
     bool is_claimed; /* the claim is there already: it only remains to be confirmed */
-    struct quo_entry_id id;
+    struct quo_entry_id id, restored;
     uint8_t looked;             /* round trips until it was known that there is no claim */
     struct quo_receipt receipt; /* of the writes so far */
     size_t name_len, type_len, value_len;
@@ -190,6 +193,16 @@ static void on_entry_stored(void *context, const struct quo_response *response)
         succeed(a, a->is_claimed);
 }
 
+static void on_restored(void *context, const struct quo_response *response)
+{
+    struct append *a = context;
+    struct quo_response ret = *response;
+
+    a->id = a->restored;
+    quo_receipt_count(&ret.receipt.round_trips, a->looked);
+    finish(a, &ret, false);
+}
+
 static enum quo_status store_entry(struct append *a)
 {
     const uint8_t *type = a->bytes + a->name_len;
@@ -207,6 +220,14 @@ static enum quo_status store_entry(struct append *a)
         .above = a->above,
     };
 
+    /* An ordinary write of its key, so that it is above a delete that a strong read would show. */
+    if (!a->is_claimed && !quo_version_is_none(a->restored.version)) {
+        request.naming = QUO_NAMED_BY_KEY;
+        request.key = quo_slice(key, quo_entry_key(name_of(a), &a->restored, key));
+        request.above = QUO_MAX(a->above, a->restored.version.hlc);
+        return quo_service_knows_deletions(a->job.service) ? submit(a, &request, on_restored)
+                                                           : QUO_BAD_KIND;
+    }
     if (QUO_MUTANT(CLAIM_BEFORE_ENTRY) && a->id.is_keyed && !a->is_claimed) {
         a->id.version = quo_tick(a->job.service, QUO_VERSION_NONE);
         return store_claim(a);
@@ -346,8 +367,12 @@ enum quo_status quo_service_append(struct quo_service *service,
     a->id.is_keyed = request->has_opid;
     a->id.opid = request->opid;
     a->digest = request->digest;
+    a->restored = request->id;
     copy(a, request);
     quo_job_begin(job, ret_job);
     status = a->id.is_keyed ? look_for_claim(a) : store_entry(a);
-    return quo_job_begun(ret_job, status);
+    if (status != QUO_BAD_KIND)
+        return quo_job_begun(ret_job, status);
+    give_up(a, QUO_NOT_APPLIED, status);
+    return QUO_OK;
 }

@@ -1,5 +1,5 @@
 /* One entry of a timeline. The id of one with a key may be that of any attempt: the claim of its
- * operation says which entry is there. */
+ * operation says which entry is there, unless the one of that very id was restored. */
 #include <stdlib.h>
 
 #include "proxy/collections/timeline.h"
@@ -14,7 +14,8 @@ struct entry {
     struct quo_entry_id id;
     struct quo_consistency want;
     uint64_t above;
-    uint8_t looked; /* round trips until the claim was known */
+    struct quo_version claimed; /* by its operation; none: not at all */
+    uint8_t looked;             /* round trips until the claim was known */
     size_t name_len;
     uint8_t name[QUO_COLLECTION_NAME_MAX];
 };
@@ -67,6 +68,8 @@ static struct quo_consistency look_want(const struct entry *e)
     return want;
 }
 
+/* The id names a moment that is still to come, and a delete would have to be above it. That there
+ * is such an entry is possible only if clocks disagree; as a rule somebody has made the id up. */
 static void on_future_entry(void *context, const struct quo_response *response)
 {
     struct quo_response ret = *response;
@@ -79,9 +82,7 @@ static void on_future_entry(void *context, const struct quo_response *response)
     finish(context, &ret);
 }
 
-/* The id names a moment that is still to come, and a delete would have to be above it. That there
- * is such an entry is possible only if clocks disagree; as a rule somebody has made the id up. */
-static enum quo_status look_for_future_entry(struct entry *e)
+static enum quo_status look_at_entry(struct entry *e, quo_answer_fn *answer)
 {
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_request request = {
@@ -90,7 +91,7 @@ static enum quo_status look_for_future_entry(struct entry *e)
         .consistency = look_want(e),
     };
 
-    return submit(e, &request, on_future_entry);
+    return submit(e, &request, answer);
 }
 
 static enum quo_status reach(struct entry *e)
@@ -105,7 +106,7 @@ static enum quo_status reach(struct entry *e)
     };
 
     const enum quo_status status = submit(e, &request, on_answer);
-    return status == QUO_SKEW && e->is_delete ? look_for_future_entry(e) : status;
+    return status == QUO_SKEW && e->is_delete ? look_at_entry(e, on_future_entry) : status;
 }
 
 static void give_up(struct entry *e, enum quo_status status)
@@ -116,23 +117,64 @@ static void give_up(struct entry *e, enum quo_status status)
     finish(e, &response);
 }
 
+/* Returns false, having answered, if the step went wrong. */
+static bool take_look(struct entry *e, const struct quo_response *response)
+{
+    struct quo_response ret = *response;
+
+    if (response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) {
+        finish(e, &ret);
+        return false;
+    }
+    quo_receipt_count(&e->looked, response->receipt.round_trips);
+    quo_job_lower(&e->want, &response->receipt);
+    return true;
+}
+
+static void go_to_entry(struct entry *e)
+{
+    const enum quo_status status = reach(e);
+
+    if (status != QUO_OK)
+        give_up(e, status);
+}
+
+static void on_unclaimed(void *context, const struct quo_response *response)
+{
+    struct entry *e = context;
+    const bool is_restored = response->verdict == QUO_VERDICT_FOUND &&
+                             !quo_version_equal(response->record.version, e->id.version);
+    const bool is_claimed = !quo_version_is_none(e->claimed);
+    struct quo_response ret = *response;
+
+    if (!e->is_delete && (is_restored || !is_claimed)) {
+        if (ret.verdict == QUO_VERDICT_FOUND && !is_restored) {
+            ret.verdict = QUO_VERDICT_ABSENT;
+            ret.record = (struct quo_record){0};
+            ret.receipt.version = QUO_VERSION_NONE;
+        }
+        finish(e, &ret);
+    } else if (take_look(e, response)) {
+        if (is_claimed && !is_restored)
+            e->id.version = e->claimed;
+        go_to_entry(e);
+    }
+}
+
 static void on_claim(void *context, const struct quo_response *response)
 {
     struct entry *e = context;
-    struct quo_response ret = *response;
-    enum quo_status status;
 
-    if (response->verdict != QUO_VERDICT_FOUND &&
-        (response->verdict != QUO_VERDICT_ABSENT || !e->is_delete)) {
-        ret.record = (struct quo_record){0};
-        finish(e, &ret);
+    if (!take_look(e, response))
+        return;
+    if (response->verdict == QUO_VERDICT_FOUND)
+        e->claimed = response->record.version;
+    if (quo_version_equal(e->claimed, e->id.version) ||
+        (e->is_delete && quo_version_is_none(e->claimed))) {
+        go_to_entry(e);
         return;
     }
-    e->looked = response->receipt.round_trips;
-    quo_job_lower(&e->want, &response->receipt);
-    if (response->verdict == QUO_VERDICT_FOUND)
-        e->id.version = response->record.version;
-    status = reach(e);
+    const enum quo_status status = look_at_entry(e, on_unclaimed);
     if (status != QUO_OK)
         give_up(e, status);
 }

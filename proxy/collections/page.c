@@ -26,6 +26,7 @@ struct candidate {
     struct page *page;
     struct quo_page_entry entry;
     uint8_t *record;
+    bool needs_claim;           /* it has an operation, and was not restored */
     struct quo_version claimed; /* by its operation; none: not at all */
     enum claimed fate;          /* of the entry that is claimed */
 };
@@ -37,6 +38,7 @@ struct page {
     const struct quo_namespace *ns;
     uint16_t partition;
     uint32_t limit;
+    struct quo_version newer_than; /* none: any entry will do */
     struct quo_consistency want;
 
     struct candidate *list; /* of limit */
@@ -145,7 +147,7 @@ static const struct candidate *find_first(const struct page *p, const struct can
 
     for (uint32_t i = 0; &p->list[i] != candidate; i++) {
         const struct quo_entry_id *other = &p->list[i].entry.id;
-        if (other->is_keyed && quo_opid_equal(&other->opid, &id->opid))
+        if (p->list[i].needs_claim && quo_opid_equal(&other->opid, &id->opid))
             return &p->list[i];
     }
     return NULL;
@@ -166,7 +168,8 @@ static bool is_in_range(const struct page *p, const struct quo_entry_id *id)
     uint8_t bytes[QUO_TIMELINE_KEY_MAX];
     const struct quo_slice key = quo_slice(bytes, quo_entry_key(name_of(p), id, bytes));
 
-    return (p->after_len == 0 ||
+    return quo_version_compare(id->version, p->newer_than) > 0 &&
+           (p->after_len == 0 ||
             quo_scan_key_compare(key, quo_slice(p->after, p->after_len)) > 0) &&
            (!p->more || quo_scan_key_compare(key, quo_slice(p->upto, p->upto_len)) <= 0);
 }
@@ -176,7 +179,7 @@ static bool lacks_claimed(const struct page *p, const struct candidate *candidat
 {
     struct quo_entry_id id = candidate->entry.id;
 
-    if (!id.is_keyed || quo_version_is_none(candidate->claimed) ||
+    if (!candidate->needs_claim || quo_version_is_none(candidate->claimed) ||
         quo_version_equal(candidate->claimed, id.version))
         return false;
     id.version = candidate->claimed;
@@ -187,7 +190,7 @@ static bool is_shown(const struct page *p, const struct candidate *candidate)
 {
     const struct quo_entry_id *id = &candidate->entry.id;
 
-    if (!id->is_keyed || QUO_MUTANT(CLAIM_IGNORED) ||
+    if (!candidate->needs_claim || QUO_MUTANT(CLAIM_IGNORED) ||
         quo_version_equal(candidate->claimed, id->version))
         return true;
     /* Better this one than none. */
@@ -241,8 +244,7 @@ static void go_on(struct page *p)
 static void share_claims(struct page *p)
 {
     for (uint32_t i = p->kept; i < p->count; i++) {
-        const struct candidate *first =
-            p->list[i].entry.id.is_keyed ? find_first(p, &p->list[i]) : NULL;
+        const struct candidate *first = p->list[i].needs_claim ? find_first(p, &p->list[i]) : NULL;
         if (first != NULL)
             p->list[i].claimed = first->claimed;
     }
@@ -336,7 +338,7 @@ static enum quo_status ask_for(struct page *p, struct candidate *candidate)
 
 static bool must_ask(const struct page *p, const struct candidate *candidate)
 {
-    return candidate->entry.id.is_keyed && find_first(p, candidate) == NULL &&
+    return candidate->needs_claim && find_first(p, candidate) == NULL &&
            (!p->has_claims || lacks_claimed(p, candidate));
 }
 
@@ -388,6 +390,10 @@ static enum quo_status take_item(struct page *p, const struct quo_scan_item *ite
         .page = p, .entry = {.value_len = item->value_len, .expires_ms = item->expires_ms}};
     if (!quo_entry_key_parse(item->key, &candidate->entry.id))
         return QUO_OK;
+    const struct quo_entry_id *id = &candidate->entry.id;
+    if (quo_version_compare(id->version, p->newer_than) <= 0)
+        return QUO_OK;
+    candidate->needs_claim = id->is_keyed && quo_version_equal(id->version, item->version);
     if (item->record.len > 0) {
         if (!quo_job_hold(&p->job, item->record.len))
             return QUO_BUSY;
@@ -404,9 +410,12 @@ static enum quo_status take_item(struct page *p, const struct quo_scan_item *ite
 
 static void take_page(struct page *p, const struct quo_scan_answer *page)
 {
-    p->more = page->more;
-    p->upto_len = page->more ? page->upto.len : 0;
-    if (page->more)
+    struct quo_entry_id last;
+
+    p->more = page->more && !(quo_entry_key_parse(page->upto, &last) &&
+                              quo_version_compare(last.version, p->newer_than) <= 0);
+    p->upto_len = p->more ? page->upto.len : 0;
+    if (p->more)
         memcpy(p->upto, page->upto.data, page->upto.len);
     quo_job_then(&p->receipt, &page->receipt);
     quo_job_lower(&p->want, &page->receipt);
@@ -476,6 +485,7 @@ enum quo_status quo_service_page(struct quo_service *service,
     p->context = context;
     p->ns = request->ns;
     p->limit = request->limit;
+    p->newer_than = request->after;
     p->want = request->consistency;
     p->verdict = QUO_VERDICT_FOUND;
     p->name_len = request->name.len;

@@ -1,12 +1,18 @@
-/* The slots of a counter are scanned, page after page, and added up. */
+/* The slots of a counter are scanned, page after page, and added up, less what their marks say is
+ * deleted. Those come first. */
 #include "proxy/collections/sum.h"
 
 #include <stdlib.h>
 
 #include "proxy/service/state.h"
+#include "quorate/testpoints.h"
 
-#define RECORD_MAX (QUO_SLOT_VALUE_MAX + 64u) /* of a slot, encoded */
-#define KEY_MAX (2 + QUO_COLLECTION_NAME_MAX + QUO_SLOT_KEY_SUFFIX)
+#define KEY_MAX (2 + QUO_COLLECTION_NAME_MAX + QUO_MARK_KEY_SUFFIX)
+
+struct mark {
+    uint64_t replica;
+    struct quo_slot deleted;
+};
 
 struct summing {
     struct quo_job job;
@@ -15,7 +21,9 @@ struct summing {
     const struct quo_namespace *ns;
     uint16_t partition;
     struct quo_consistency want;
-    bool has_any; /* slots were seen */
+    bool has_any; /* slots were seen that are not deleted */
+    struct mark *marks;
+    uint32_t mark_count;
     struct quo_response response;
     struct quo_sum_answer found;
     size_t prefix_len, after_len;
@@ -25,7 +33,10 @@ struct summing {
 
 static void release(struct quo_job *job)
 {
-    free(QUO_CONTAINER_OF(job, struct summing, job));
+    struct summing *s = QUO_CONTAINER_OF(job, struct summing, job);
+
+    free(s->marks);
+    free(s);
 }
 
 static void finish(struct summing *s, enum quo_verdict verdict, enum quo_status refusal)
@@ -39,23 +50,55 @@ static void finish(struct summing *s, enum quo_verdict verdict, enum quo_status 
     quo_job_end(&s->job);
 }
 
-/* Returns false if there is something that is no slot. */
-static bool take_slots(struct summing *s, const struct quo_scan_answer *page)
+static enum quo_status take_mark(struct summing *s, uint64_t replica, const struct quo_slot *mark)
 {
-    for (uint32_t i = 0; i < page->count; i++) {
+    struct mark *marks = quo_job_hold(&s->job, sizeof *marks)
+                             ? realloc(s->marks, (s->mark_count + 1) * sizeof *marks)
+                             : NULL;
+
+    if (marks == NULL)
+        return QUO_NO_MEMORY;
+    s->marks = marks;
+    marks[s->mark_count++] = (struct mark){replica, *mark};
+    return QUO_OK;
+}
+
+static void take_slot(struct summing *s, uint64_t replica, const struct quo_slot *slot)
+{
+    for (uint32_t i = 0; i < s->mark_count && !QUO_MUTANT(MARK_IGNORED); i++) {
+        if (s->marks[i].replica != replica)
+            continue;
+        if (quo_slot_is_deleted(slot, &s->marks[i].deleted))
+            return;
+        /* In two steps: the smallest number has no opposite. */
+        quo_slot_sum_add(&s->found.sum, -1 - quo_slot_value(&s->marks[i].deleted));
+        quo_slot_sum_add(&s->found.sum, 1);
+    }
+    quo_slot_sum_add(&s->found.sum, quo_slot_value(slot));
+    s->has_any = true;
+}
+
+/* QUO_CORRUPT if there is something that is neither slot nor mark. */
+static enum quo_status take_slots(struct summing *s, const struct quo_scan_answer *page)
+{
+    enum quo_status status = page->more && page->upto.len > KEY_MAX ? QUO_CORRUPT : QUO_OK;
+
+    for (uint32_t i = 0; i < page->count && status == QUO_OK; i++) {
         const struct quo_scan_item *item = &page->items[i];
-        struct quo_record record;
+        const size_t suffix = item->key.len - s->prefix_len;
         struct quo_slot slot;
 
-        if (item->key.len != s->prefix_len + QUO_SLOT_KEY_SUFFIX || item->record.len == 0 ||
-            quo_record_decode(item->record, &record) != QUO_OK ||
-            quo_slot_decode(record.value, &slot) != QUO_OK)
-            return false;
-        quo_slot_sum_add(&s->found.sum, quo_slot_value(&slot));
+        if ((suffix != QUO_SLOT_KEY_SUFFIX && suffix != QUO_MARK_KEY_SUFFIX) ||
+            item->record.len == 0 || quo_slot_of_record(item->record, &slot) != QUO_OK)
+            return QUO_CORRUPT;
+        const uint64_t replica = quo_get_u64(item->key.data + item->key.len - QUO_SLOT_KEY_SUFFIX);
+        if (suffix == QUO_MARK_KEY_SUFFIX)
+            status = take_mark(s, replica, &slot);
+        else
+            take_slot(s, replica, &slot);
         s->found.newest = QUO_MAX(s->found.newest, item->version.hlc);
-        s->has_any = true;
     }
-    return !page->more || page->upto.len <= KEY_MAX;
+    return status;
 }
 
 static enum quo_status scan(struct summing *s);
@@ -71,14 +114,15 @@ static void on_scan(void *context, const struct quo_scan_answer *page)
     }
     quo_job_then(&s->response.receipt, &page->receipt);
     quo_job_lower(&s->want, &page->receipt);
-    if (!take_slots(s, page)) {
-        finish(s, QUO_VERDICT_REFUSED, QUO_CORRUPT);
+    enum quo_status status = take_slots(s, page);
+    if (status != QUO_OK) {
+        finish(s, QUO_VERDICT_REFUSED, status);
         return;
     }
     if (page->more) {
         s->after_len = page->upto.len;
         memcpy(s->after, page->upto.data, page->upto.len);
-        const enum quo_status status = scan(s);
+        status = scan(s);
         if (status != QUO_OK)
             finish(s, QUO_VERDICT_REFUSED, status);
         return;
@@ -95,7 +139,7 @@ static enum quo_status scan(struct summing *s)
         .prefix = quo_slice(s->prefix, s->prefix_len),
         .after = quo_slice(s->after, s->after_len),
         .limit = QUO_SCAN_COUNT_MAX,
-        .value_max = RECORD_MAX,
+        .value_max = QUO_SLOT_RECORD_MAX,
         .consistency = s->want,
     };
     quo_ticket ticket;

@@ -13,7 +13,7 @@ struct quo_sum_request {
 };
 
 struct quo_sum_answer {
-    /* As of a GET, but without a record: ABSENT if nobody has added anything. */
+    /* As of a GET, but without a record: ABSENT if nobody has added anything, or all is deleted. */
     const struct quo_response *response;
     struct quo_slot_sum sum;
     uint64_t newest; /* hlc of the slots */

@@ -19,6 +19,9 @@ struct quo_append_request {
     bool has_opid;            /* an Idempotency-Key was given: tried again, it is the same entry */
     struct quo_opid opid;
     uint64_t digest; /* with it, of what is appended */
+    /* The id of an entry that is restored; its version none: a new one is made.
+     * REFUSED with QUO_BAD_KIND while an older release is connected, which would not show it. */
+    struct quo_entry_id id;
 };
 
 struct quo_append_answer {
@@ -41,6 +44,7 @@ struct quo_page_request {
     const struct quo_namespace *ns;
     struct quo_slice name;              /* copied */
     struct quo_version before;          /* entries older than this; none: from the newest */
+    struct quo_version after;           /* and newer than this; none: down to the oldest */
     uint32_t limit;                     /* 1 to QUO_SCAN_COUNT_MAX */
     struct quo_consistency consistency; /* of quo_scan_resolve */
 };

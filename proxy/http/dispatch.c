@@ -16,7 +16,16 @@ static const struct quo_handler *const handlers[QUO_ROUTE_COUNT] = {
 #undef QUO_ROUTE
 };
 
+extern const struct quo_handler quo_deletion_handler;
+
+static const struct quo_handler *handler_of(const struct quo_wish *wish)
+{
+    return quo_route_deletes_many(wish->route, wish->method) ? &quo_deletion_handler
+                                                             : handlers[wish->route];
+}
+
 #define WRITES (QUO_METHOD_PUT | QUO_METHOD_PATCH | QUO_METHOD_DELETE)
+#define IN_KEY " If /operations/ is a part of your key, write its slashes as %2F."
 
 static const struct {
     enum quo_route route;
@@ -27,23 +36,26 @@ static const struct {
     {QUO_ROUTE_KEY, QUO_METHOD_POST, " A value is written with PUT: curl -X PUT -d ..."},
     {QUO_ROUTE_REPLICAS, WRITES | QUO_METHOD_POST,
      " If /replicas is the end of your key, write that '/' as %2F."},
+    {QUO_ROUTE_OPERATION, WRITES, IN_KEY},
+    {QUO_ROUTE_RESOLVE, WRITES, IN_KEY},
     {QUO_ROUTE_LIST, WRITES | QUO_METHOD_POST,
      " This is the listing of a namespace. To write a value, append its key: /v1/kv/{ns}/{key}"},
     {QUO_ROUTE_COUNTER, QUO_METHOD_POST, " To add to it, append :add to the path."},
     {QUO_ROUTE_COUNTER, WRITES,
-     " A counter of kind cas or mixed is a key, which can be written and deleted at "
-     "/v1/kv/{ns}/{name}. One of kind crdt can only be added to: append :add to the path."},
+     " A counter of kind cas or mixed is a key, which can be written at /v1/kv/{ns}/{name}. To "
+     "change one of kind crdt, append :add to the path."},
     {QUO_ROUTE_ADD, QUO_METHOD_GET | QUO_METHOD_HEAD, " To read it, leave out :add."},
     {QUO_ROUTE_SET, QUO_METHOD_POST, " To add to it, append :add to the path."},
     {QUO_ROUTE_SET, WRITES,
-     " Elements are added and removed with POST, and :add or :remove behind the path; a set "
-     "without elements is gone."},
+     " Elements are added and removed with POST, and :add or :remove behind the path."},
     {QUO_ROUTE_ELEMENT, WRITES | QUO_METHOD_POST,
-     " Elements are added and removed with POST to /v1/sets/{ns}/{name}:add or :remove."},
+     " Elements are added and removed with POST to /v1/sets/{ns}/{name}:add or :remove. If "
+     "/elements/ is a part of the name, write its slashes as %2F."},
     {QUO_ROUTE_TIMELINE, QUO_METHOD_PUT | QUO_METHOD_PATCH, " To append an entry, use POST."},
-    {QUO_ROUTE_TIMELINE, QUO_METHOD_DELETE,
-     " Entries are deleted one by one, with /entries/{id} behind the path; a timeline without "
-     "entries is gone."},
+    {QUO_ROUTE_ENTRY, WRITES | QUO_METHOD_POST,
+     " To write an entry with this id, POST it to the timeline with ?id=. If /entries/ is a part "
+     "of "
+     "the name, write its slashes as %2F."},
     {QUO_ROUTE_BATCH, QUO_METHOD_PUT, " Send it with POST."},
     {QUO_ROUTE_SNAPSHOTS, QUO_METHODS_READ, " They are listed at /v1/cluster/snapshots."},
     {QUO_ROUTE_SNAPSHOT, QUO_METHODS_READ, " To read from it, add snapshot=ID to any read."},
@@ -111,8 +123,8 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
         return true;
     if (quo_method_is_write(ret->method) && !quo_cross_site_check(request, problem))
         return false;
-    if (handlers[ret->route]->parse != NULL)
-        return handlers[ret->route]->parse(ret, problem);
+    if (handler_of(ret)->parse != NULL)
+        return handler_of(ret)->parse(ret, problem);
     return !quo_route_reads_query(ret->route) ||
            quo_query_parse(ret->target.query, 0, &query, problem);
 }
@@ -168,7 +180,7 @@ static void serve_request(struct quo_http_exchange *exchange,
         exchange->takes_its_time = wish->wait_ms > 0;
         if (http->draining)
             wish->wait_ms = 0;
-        handlers[wish->route]->begin(exchange);
+        handler_of(wish)->begin(exchange);
     }
 }
 

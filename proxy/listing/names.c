@@ -3,7 +3,7 @@
  *
  * Nodes show a record for each name. If all who were asked show the same one, neither deleted nor
  * expired, then a read of the collection finds it as well. Otherwise, and where it is an entry that
- * counts only if it was claimed, the collection is read. */
+ * counts only if it was claimed, or the mark of a slot, the collection is read. */
 #include "proxy/listing/names.h"
 
 #include <stdlib.h>
@@ -13,6 +13,7 @@
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/listing/presence.h"
 #include "proxy/service/state.h"
+#include "quorate/slot.h"
 #include "quorate/testpoints.h"
 
 /* Bytes of a counter's record that come with the listing. Few had so many writes of late that
@@ -113,14 +114,16 @@ static bool judge_value(const struct quo_listed_key *key, bool *ret_is_open)
                             quo_counter_parse(record.value, &value));
 }
 
-static bool is_maybe_unclaimed(const struct names *n, const struct quo_listed_key *key)
+static bool may_not_count(const struct names *n, const struct quo_listed_key *key)
 {
+    if (n->request.collection == QUO_COLLECTION_COUNTER)
+        return key->value_len == QUO_MARK_KEY_SUFFIX;
     return n->request.collection == QUO_COLLECTION_TIMELINE && key->value_len > QUO_ENTRY_TAIL;
 }
 
 static void take_key(struct names *n, const struct quo_listed_key *key, uint8_t **out)
 {
-    bool is_open = (key->is_open && !QUO_MUTANT(NAME_OF_ONE_REPLICA)) || is_maybe_unclaimed(n, key);
+    bool is_open = (key->is_open && !QUO_MUTANT(NAME_OF_ONE_REPLICA)) || may_not_count(n, key);
 
     if (is_plain(n) && !judge_value(key, &is_open))
         return;

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 
 #include "proxy/change/counter.h"
+#include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/service/state.h"
 
@@ -14,7 +15,7 @@ struct presence {
     struct quo_presence_request request;
     struct quo_presence found;
     struct quo_version before; /* of a timeline: how far it was read */
-    size_t after_len;          /* of a set or counter, likewise */
+    size_t after_len;          /* of a set, likewise */
     uint8_t after[QUO_KEY_MAX];
     uint8_t name[QUO_KEY_MAX];
 };
@@ -73,6 +74,14 @@ static void on_scan(void *context, const struct quo_scan_answer *page)
     go_on(p, page->count > 0, page->more);
 }
 
+static void on_sum(void *context, const struct quo_sum_answer *answer)
+{
+    struct presence *p = context;
+
+    p->found.receipt = answer->response->receipt;
+    finish(p, answer->response->verdict, answer->response->refusal);
+}
+
 static void on_value(void *context, const struct quo_response *response)
 {
     struct presence *p = context;
@@ -124,6 +133,11 @@ static enum quo_status read_on(struct presence *p)
         return read_value(p, &want);
     if (of->collection == QUO_COLLECTION_TIMELINE)
         return read_timeline(p, &want);
+    if (of->collection == QUO_COLLECTION_COUNTER) {
+        const struct quo_sum_request sum = {.ns = of->ns, .name = of->name, .consistency = want};
+        struct quo_job *job;
+        return quo_service_sum(p->job.service, &sum, on_sum, p, &job);
+    }
     const struct quo_slice prefix = quo_slice(bytes, quo_collection_prefix(of->name, bytes));
     const struct quo_scan_request request = {
         .ns = of->ns,

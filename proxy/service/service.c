@@ -66,6 +66,12 @@ bool quo_service_writes_atomic(const struct quo_service *service)
            service->oldest_node(service->transport) >= QUO_PROTOCOL_INTENTS;
 }
 
+bool quo_service_knows_deletions(const struct quo_service *service)
+{
+    return service->oldest_node == NULL ||
+           service->oldest_node(service->transport) >= QUO_PROTOCOL_DELETIONS;
+}
+
 void quo_service_free(struct quo_service *service)
 {
     if (service == NULL)

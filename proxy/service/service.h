@@ -198,6 +198,9 @@ void quo_service_expire(struct quo_service *service, uint64_t mono_us);
 /* Whether all nodes that are connected know writes of several keys. */
 bool quo_service_writes_atomic(const struct quo_service *service);
 
+/* Likewise, what came with QUO_PROTOCOL_DELETIONS. */
+bool quo_service_knows_deletions(const struct quo_service *service);
+
 /* Whether a strong operation on every partition of every namespace could succeed now. */
 bool quo_service_ready(const struct quo_service *service, struct quo_shortage *ret);
 

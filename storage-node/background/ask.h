@@ -20,6 +20,8 @@ enum quo_mesh_part {
     QUO_MESH_FLOORS,        /* catch_up/told_floors.c */
     QUO_MESH_FILLING,       /* moves/filling.c */
     QUO_MESH_MISSED,        /* catch_up/missed.c */
+    QUO_MESH_NOTES,         /* slot_notes.c */
+    QUO_MESH_REMOVED,       /* deletes/removed.c, and to this node itself only */
     QUO_MESH_MAPS = 255,    /* map_sharing.h, which takes the answers */
 };
 

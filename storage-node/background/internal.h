@@ -32,7 +32,9 @@ struct quo_background {
     struct quo_floor_question floor_questions[QUO_FLOOR_QUESTIONS_MAX];
     struct quo_moves moves;
     struct quo_intents intents;
-    struct quo_listing *listings; /* under way */
+    struct quo_noting *notings;    /* slots whose keys are being noted */
+    struct quo_dropping *dropping; /* NULL: no namespace was removed */
+    struct quo_listing *listings;  /* under way */
     uint32_t listing_count;
     struct quo_digesting *digesting; /* NULL: none is under way */
     uint64_t namespaces_digest;      /* of their ids and numbers of replicas */
@@ -58,7 +60,7 @@ enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
                                              struct quo_slice value),
                                void *context);
 
-/* debt.c */
-extern const struct quo_node_task quo_debt_task;
+/* debt.c, slot_notes.c, deletes/removed.c */
+extern const struct quo_node_task quo_debt_task, quo_slot_notes_task, quo_removed_task;
 
 #endif

@@ -24,10 +24,24 @@ static struct quo_version time_of(const struct quo_slot *slot, uint64_t self, ui
     return (struct quo_version){QUO_MAX(now_ms << 16, last.hlc + 1), self};
 }
 
+/* Whether the notes were not asked yet, or more keys have become notes since. */
+static bool must_seek_note(const struct quo_replica_addition *addition, struct quo_version noted)
+{
+    if (addition->note != QUO_NOTE_UNSOUGHT)
+        return !quo_version_equal(addition->noted, noted);
+    return (addition->has_moved || !quo_version_is_none(noted)) &&
+           !QUO_MUTANT(SLOT_NOTE_NOT_SOUGHT);
+}
+
 /* Looks for an addition with a key, and remembers it. */
 static enum quo_status name(const struct quo_replica_addition *addition, uint64_t self,
-                            struct quo_slot *slot, bool *ret_replayed, uint8_t *ring)
+                            struct quo_version floor, struct quo_slot *slot, bool *ret_replayed,
+                            uint8_t *ring)
 {
+    const struct quo_version noted = quo_slot_noted(slot);
+    /* Notes at or below the floor may have been dropped. */
+    const struct quo_version forgotten =
+        quo_version_max(slot->keyed_from, quo_version_compare(floor, noted) < 0 ? floor : noted);
     const struct quo_version at = time_of(slot, self, addition->now_ms);
     const struct quo_ring_entry entry = {
         .opid = addition->opid,
@@ -44,9 +58,15 @@ static enum quo_status name(const struct quo_replica_addition *addition, uint64_
         *ret_replayed = found.digest == addition->digest;
         return *ret_replayed ? QUO_OK : QUO_KEY_REUSED;
     }
+    if (addition->note == QUO_NOTE_SAME || addition->note == QUO_NOTE_OTHER) {
+        *ret_replayed = addition->note == QUO_NOTE_SAME;
+        return *ret_replayed ? QUO_OK : QUO_KEY_REUSED;
+    }
+    if (must_seek_note(addition, noted))
+        return QUO_MORE;
     if (quo_version_is_none(at))
         return QUO_SKEW;
-    if (!quo_ring_complete_keyed(slot->keyed_from, quo_version_ms(at), addition->retention_s))
+    if (!quo_ring_complete_keyed(forgotten, quo_version_ms(at), addition->retention_s))
         return QUO_HISTORY_LOST;
     if (quo_ring_append(&past, &entry, addition->retention_s, ring, &past) != QUO_OK)
         return QUO_RING_FULL;
@@ -69,6 +89,16 @@ static struct quo_version version_above(const struct quo_replica_view *view, uin
     return (struct quo_version){QUO_MAX(since, held + 1), self};
 }
 
+/* Adding 0 changes the numbers too, so that it makes a deleted counter exist again. */
+static bool add_number(struct quo_slot *slot, int64_t by)
+{
+    if (by == 0 && QUO_MAX(slot->added, slot->taken) < UINT64_MAX) {
+        slot->added++;
+        slot->taken++;
+    }
+    return quo_slot_add(slot, by, slot);
+}
+
 struct quo_replica_slot_verdict quo_replica_slot(const struct quo_replica_view *view,
                                                  struct quo_slice value, uint64_t self,
                                                  const struct quo_replica_addition *addition,
@@ -82,10 +112,13 @@ struct quo_replica_slot_verdict quo_replica_slot(const struct quo_replica_view *
     if (verdict.status == QUO_OK && quo_version_is_none(version))
         verdict.status = QUO_SKEW;
     if (verdict.status == QUO_OK && quo_opid_is_keyed(&addition->opid) && !QUO_MUTANT(SLOT_FORGETS))
-        verdict.status = name(addition, self, &verdict.slot, &verdict.replayed, ring);
-    if (verdict.status != QUO_OK || verdict.replayed)
+        verdict.status = name(addition, self, view->floor, &verdict.slot, &verdict.replayed, ring);
+    if (verdict.status == QUO_OK && addition->is_upkeep)
+        verdict.replayed = !quo_slot_shorten(&verdict.slot, addition->noted, ring);
+    /* An answer shows a slot: for what another one has noted, an empty one is made. */
+    if (verdict.status != QUO_OK || (verdict.replayed && value.len > 0))
         return verdict;
-    if (!quo_slot_add(&verdict.slot, addition->by, &verdict.slot)) {
+    if (!verdict.replayed && !addition->is_upkeep && !add_number(&verdict.slot, addition->by)) {
         verdict.status = QUO_OUT_OF_BOUNDS;
         return verdict;
     }

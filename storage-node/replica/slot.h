@@ -18,12 +18,18 @@ struct quo_replica_addition {
     uint64_t since;  /* hlc of the submission: the record's version is at or above it */
     uint64_t now_ms; /* our wall clock, by which operations grow old */
     uint32_t retention_s;
+    bool has_moved; /* another slot may have noted the key */
+    /* What was looked up in the notes, while the slot's went up to `noted`. */
+    enum { QUO_NOTE_UNSOUGHT, QUO_NOTE_ABSENT, QUO_NOTE_SAME, QUO_NOTE_OTHER } note;
+    struct quo_version noted;
+    /* Nothing is added: the slot is shown, without the keys up to `noted`, if that is not none. */
+    bool is_upkeep;
 };
 
 struct quo_replica_slot_verdict {
     enum quo_status status;
     bool write;               /* put `record` in place of the one held */
-    bool replayed;            /* the addition is in the record that is held */
+    bool replayed;            /* the addition is in the record that is held, or in another slot */
     struct quo_record record; /* with write; its value is to be made of `slot` */
     struct quo_slot slot;     /* likewise; its ring borrows from `ring` or from what is held */
 };
@@ -36,6 +42,7 @@ bool quo_replica_may_add(const struct quo_entry *entry, uint8_t n, uint64_t self
 /* `view` is what is held of the slot and `value` the value of that record, empty when absent;
  * `ring` has room for QUO_RING_BYTES_MAX and does not overlap it. Status:
  *   QUO_OK             to be written, or with `replayed` added before;
+ *   QUO_MORE           the key is to be looked up in the notes first; `slot` is what is held;
  *   QUO_OUT_OF_BOUNDS  the slot would be no number of 64 bits;
  *   QUO_KEY_REUSED     the operation's name belongs to an addition with another digest;
  *   QUO_RING_FULL      too many names to remember;

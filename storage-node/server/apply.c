@@ -1,5 +1,6 @@
 /* What a write changes: it is judged by the newest that was accepted for its key, on disk or not,
  * and joins the group that gathers. */
+#include "quorate/own_namespace.h"
 #include "storage-node/server/internal.h"
 
 static uint64_t digest_of(const struct quo_held *held)
@@ -259,6 +260,9 @@ static struct quo_held show_bounds(const struct quo_server *server,
     quo_horizon_show(server, request, view);
     if (server->partitions[request->partition].has_forgotten)
         *view = quo_replica_unbound(view);
+    /* Of a removed namespace everything may go. */
+    if (request->op == QUO_OP_DROP && quo_namespace_is_removed(request->ns))
+        view->sealed = view->cleared = (struct quo_version){UINT64_MAX, UINT64_MAX};
     shown.view = view;
     return shown;
 }

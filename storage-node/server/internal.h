@@ -12,6 +12,7 @@
 #ifndef QUORATE_NODE_SERVER_INTERNAL_H
 #define QUORATE_NODE_SERVER_INTERNAL_H
 
+#include "quorate/note.h"
 #include "quorate/record.h"
 #include "quorate/testpoints.h"
 #include "storage-node/gc/floors.h"
@@ -220,6 +221,7 @@ struct quo_server {
     bool may_take_replicas; /* at start, from the map */
     bool took_replicas;     /* and it had some to take */
     uint64_t memory_max;
+    uint32_t keyed_max; /* as in the options */
 
     struct quo_followed followed; /* the newest map */
     struct quo_followed stored;   /* the newest of which all is on disk */
@@ -334,6 +336,10 @@ quo_message_fn quo_handle_slot;
 /* As quo_apply, of a SLOT. */
 void quo_slot_apply(struct quo_server *server, const struct quo_data_request *request,
                     const struct quo_held *held);
+/* From the storage key of a slot that of the note of an addition to its counter, in `out`. */
+#define QUO_SLOT_NOTE_KEY_SIZE (QUO_STORAGE_KEY_PREFIX + QUO_NOTE_KEY_SIZE)
+struct quo_slice quo_slot_note_key(struct quo_slice slot_key, const struct quo_opid *opid,
+                                   uint8_t out[QUO_SLOT_NOTE_KEY_SIZE]);
 
 /* scan.c */
 quo_message_fn quo_handle_scan, quo_handle_scan_live;

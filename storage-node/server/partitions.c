@@ -11,8 +11,11 @@ bool quo_partition_votes(const struct quo_server *server, const struct quo_data_
     const bool knows_slot = request->op != QUO_OP_SLOT || !doubts->has_unheard;
     const bool votes =
         !doubts->asks && !doubts->has_twin && knows_slot && !partition->has_forgotten;
-    return votes || QUO_MUTANT(VOTES_AT_ONCE) || request->peer == QUO_PEER_SELF ||
-           (server->is_node != NULL && server->is_node(server->transport, request->peer));
+    if (votes || QUO_MUTANT(VOTES_AT_ONCE))
+        return true;
+    if (request->peer == QUO_PEER_SELF)
+        return request->op != QUO_OP_SLOT;
+    return server->is_node != NULL && server->is_node(server->transport, request->peer);
 }
 
 void quo_partition_show_floors(const struct quo_server *server, uint32_t partition,

@@ -121,6 +121,7 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
     server->may_take_replicas =
         options->new_replicas && options->mark != NULL && options->mesh != NULL;
     server->memory_max = options->memory_max != 0 ? options->memory_max : QUO_NODE_MEMORY_MAX;
+    server->keyed_max = options->keyed_max != 0 ? options->keyed_max : QUO_RING_KEYED_WANTED;
     enum quo_status status = allocate(server, options->map);
     if (status == QUO_OK)
         status = quo_epochs_open(server, options->map, why, why_size);

@@ -41,6 +41,7 @@ struct quo_server_options {
      * Needs `mark`. */
     bool new_replicas;
     uint64_t memory_max;        /* bytes of writes not yet on disk; 0: QUO_NODE_MEMORY_MAX */
+    uint32_t keyed_max;         /* keys in a slot before some are noted; 0: QUO_RING_KEYED_WANTED */
     uint32_t exchange_every_ms; /* 0: QUO_EXCHANGE_EVERY_MS */
     uint32_t exchange_pause_ms; /* 0: QUO_EXCHANGE_PAUSE_MS */
     uint64_t mend_rate;         /* bytes a second; 0: QUO_MEND_RATE */

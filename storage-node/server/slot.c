@@ -1,9 +1,9 @@
 /* SLOT: adds to this replica's slot of a counter, and shows the slot's record when that is on disk,
  * so that whoever asked may pass it on to the other replicas. */
+#include <stdlib.h>
+
 #include "quorate/collection.h"
 #include "storage-node/server/internal.h"
-
-#define RECORD_MAX (QUO_SLOT_VALUE_MAX + 64u) /* of a slot, encoded */
 
 /* The name of a counter, as its slots' keys begin. */
 static bool is_prefix(struct quo_slice key)
@@ -120,7 +120,7 @@ static void refuse(struct quo_server *server, const struct quo_data_request *req
 static void write(struct quo_server *server, const struct quo_data_request *request,
                   const struct quo_held *held, const struct quo_replica_slot_verdict *slot)
 {
-    uint8_t value[QUO_SLOT_VALUE_MAX], bytes[RECORD_MAX];
+    uint8_t value[QUO_SLOT_VALUE_MAX], bytes[QUO_SLOT_RECORD_MAX];
     struct quo_record record = slot->record;
     quo_slot_encode(&slot->slot, value);
     record.value = quo_slice(value, quo_slot_size(&slot->slot));
@@ -140,12 +140,94 @@ static void write(struct quo_server *server, const struct quo_data_request *requ
     }
     struct quo_waiter waiter = {
         .status = QUO_OK,
-        .flags = QUO_REPLY_VALUE,
+        .flags = QUO_REPLY_VALUE | (slot->replayed ? QUO_REPLY_FOUND : 0),
         .view = verdict.reply,
         .record = {.bytes = unsynced->record},
     };
     struct quo_group *holder = QUO_MUTANT(ACK_BEFORE_SYNC) ? NULL : unsynced->group;
     quo_reply_after(server, request, &waiter, holder, true);
+}
+
+/* Notes */
+
+/* Returns whether keys of the slot are being noted. */
+static bool make_room(struct quo_server *server, const struct quo_data_request *request)
+{
+    for (const struct quo_node_task *const *task = server->tasks->all; *task != NULL; task++)
+        if ((*task)->shorten_slot != NULL && (*task)->shorten_slot(server, request))
+            return true;
+    return false;
+}
+
+/* The addition starts again with what was read of its note. */
+static void take_note(struct quo_server *server, struct quo_data_request *request,
+                      struct quo_slice key, enum quo_status status, struct quo_found *found)
+{
+    const struct quo_data_request query = {.op = QUO_OP_QUERY, .key = key};
+    struct quo_replica_addition *addition = &request->addition;
+    struct quo_record record;
+    struct quo_ring_entry note;
+    if (status == QUO_OK) {
+        const struct quo_slice bytes = found->record.bytes;
+        addition->note = QUO_NOTE_ABSENT;
+        if (bytes.len > 0 && quo_record_decode(bytes, &record) == QUO_OK &&
+            quo_note_decode(&record, &addition->opid, &note) == QUO_OK)
+            addition->note = note.digest == addition->digest ? QUO_NOTE_SAME : QUO_NOTE_OTHER;
+        else if (bytes.len > 0 || !quo_holes_let(server, &query, &found->view))
+            status = QUO_CORRUPT;
+        quo_found_release(server, found);
+    }
+    if (status != QUO_OK || server->failed)
+        quo_reply_refusal(server, request, status != QUO_OK ? status : QUO_READ_ONLY);
+    else
+        quo_write_resume(server, request);
+}
+
+static void note_loaded(struct quo_reading *reading, enum quo_status status,
+                        struct quo_found *found)
+{
+    struct quo_parked *parked = reading->waiting;
+    take_note(reading->server, &parked->request, quo_slice(reading->key, reading->key_len), status,
+              found);
+    free(parked);
+    quo_reading_recycle(reading);
+}
+
+static void seek_note(struct quo_server *server, const struct quo_data_request *request,
+                      struct quo_version noted)
+{
+    uint8_t bytes[QUO_SLOT_NOTE_KEY_SIZE];
+    const struct quo_slice key = quo_slot_note_key(request->key, &request->addition.opid, bytes);
+    struct quo_data_request again = *request;
+    struct quo_found found;
+    again.addition.noted = noted;
+    const enum quo_status status = quo_read_now(server, key, false, &found);
+    if (status != QUO_WOULD_BLOCK) {
+        take_note(server, &again, key, status, &found);
+        return;
+    }
+    struct quo_parked *parked = quo_request_park(&again);
+    struct quo_reading *reading = parked != NULL ? quo_reading_new(server, key, false) : NULL;
+    if (reading == NULL) {
+        free(parked);
+        quo_reply_refusal(server, request, QUO_BUSY);
+        return;
+    }
+    reading->waiting = parked;
+    reading->done = note_loaded;
+    quo_reading_start(reading);
+}
+
+struct quo_slice quo_slot_note_key(struct quo_slice slot_key, const struct quo_opid *opid,
+                                   uint8_t out[QUO_SLOT_NOTE_KEY_SIZE])
+{
+    const uint32_t id = quo_get_u32(slot_key.data + 2);
+    const struct quo_slice name = quo_collection_name(
+        quo_slice(slot_key.data + QUO_STORAGE_KEY_PREFIX, slot_key.len - QUO_STORAGE_KEY_PREFIX));
+    memcpy(out, slot_key.data, 2);
+    quo_put_u32(out + 2, quo_collection_ns(quo_collection_base(id), QUO_COLLECTION_NOTES));
+    quo_note_key(id, name, opid, out + QUO_STORAGE_KEY_PREFIX);
+    return quo_slice(out, QUO_SLOT_NOTE_KEY_SIZE);
 }
 
 void quo_slot_apply(struct quo_server *server, const struct quo_data_request *request,
@@ -171,7 +253,13 @@ void quo_slot_apply(struct quo_server *server, const struct quo_data_request *re
     addition.retention_s = request->ns->retention_s;
     struct quo_replica_slot_verdict verdict =
         quo_replica_slot(held->view, record.value, server->replica, &addition, ring);
-    if (verdict.write)
+    const bool is_long = quo_ring_count(verdict.slot.ring) > server->keyed_max &&
+                         (verdict.write || verdict.status == QUO_RING_FULL);
+    if (is_long && make_room(server, request) && !verdict.write)
+        verdict.status = QUO_BUSY;
+    if (verdict.status == QUO_MORE)
+        seek_note(server, request, quo_slot_noted(&verdict.slot));
+    else if (verdict.write)
         write(server, request, held, &verdict);
     else if (verdict.replayed)
         answer_found(server, request, held);

@@ -15,6 +15,25 @@ static bool is_unwanted_note(const struct quo_server *server,
            quo_server_oldest_peer(server) < QUO_PROTOCOL_NOTES;
 }
 
+/* Whether an older proxy would misread the record: the mark of a slot, or a restored entry with an
+ * operation, whose key has another version (api/protocol/collections.md). */
+static bool is_too_new(const struct quo_server *server, const struct quo_msg_store *message,
+                       const struct quo_record *record)
+{
+    const uint8_t collection = quo_collection_of(message->ns);
+    if (collection == QUO_COLLECTION_NONE || (message->flags & QUO_STORE_WRITEBACK) != 0 ||
+        (record->flags & QUO_RECORD_TOMBSTONE) != 0)
+        return false;
+    const size_t at = 2 + quo_collection_name(message->key).len;
+    const bool is_mark =
+        collection == QUO_COLLECTION_COUNTER && message->key.len == at + QUO_MARK_KEY_SUFFIX;
+    const bool is_restored =
+        collection == QUO_COLLECTION_TIMELINE &&
+        message->key.len == at + 1 + QUO_VERSION_SIZE + sizeof(struct quo_opid) &&
+        ~quo_get_u64(message->key.data + at + 1) != record->version.hlc;
+    return (is_mark || is_restored) && quo_server_oldest_peer(server) < QUO_PROTOCOL_DELETIONS;
+}
+
 void quo_handle_store(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
     quo_count(&server->stats.stores, 1);
@@ -37,7 +56,7 @@ void quo_handle_store(struct quo_server *server, uint64_t peer, uint64_t id, str
         .version = record.version,
         .record = message.record,
     };
-    if (is_unwanted_note(server, &request)) {
+    if (is_unwanted_note(server, &request) || is_too_new(server, &message, &record)) {
         quo_reply_status(server, peer, id, QUO_BAD_KIND);
         return;
     }

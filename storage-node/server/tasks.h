@@ -76,6 +76,9 @@ struct quo_node_task {
     void (*closed)(struct quo_server *server, uint64_t conn);
     /* Whether the task answers this SLOT, now or later, in place of the server. */
     bool (*take_addition)(struct quo_server *server, struct quo_data_request *request);
+    /* The slot of this SLOT has many keys. Returns whether the task is making room; it writes
+     * nothing before its next turn. */
+    bool (*shorten_slot)(struct quo_server *server, const struct quo_data_request *request);
 };
 
 struct quo_node_tasks {

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "quorate/collection.h"
+#include "quorate/own_namespace.h"
 #include "storage-node/server/internal.h"
 
 /* Memory of one write besides its key and record. */
@@ -134,6 +135,15 @@ static size_t memory_of(const struct quo_data_request *request)
     return request->key.len + record + WRITE_OVERHEAD;
 }
 
+/* Nodes drop a removed namespace one after the other, and would get it back from each other. */
+static bool brings_back(const struct quo_server *server, const struct quo_data_request *request)
+{
+    return quo_namespace_is_removed(request->ns) &&
+           (request->op & (QUO_OP_STORE | QUO_OP_ACC)) != 0 &&
+           (request->peer == QUO_PEER_SELF ||
+            (server->is_node != NULL && server->is_node(server->transport, request->peer)));
+}
+
 void quo_write_start(struct quo_server *server, struct quo_data_request *request, size_t value_len)
 {
     if (!quo_request_admit(server, request))
@@ -144,6 +154,8 @@ void quo_write_start(struct quo_server *server, struct quo_data_request *request
         status = quo_replica_skew(request->next, now_ms);
     if (status == QUO_OK && value_len > value_max(request))
         status = QUO_MALFORMED;
+    if (status == QUO_OK && brings_back(server, request))
+        status = QUO_BAD_KIND;
     if (status == QUO_OK)
         status = quo_request_may_write(server, memory_of(request));
     if (status == QUO_OK)

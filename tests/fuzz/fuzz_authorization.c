@@ -9,6 +9,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct quo_slice token;
 
+    uint8_t decoded[QUO_BASIC_MAX];
+
+    if (quo_authorization_password(quo_slice(data, size), decoded, &token))
+        QUO_INVARIANT(token.len >= QUO_BEARER_MIN && token.data > decoded && token.data[-1] == ':');
     if (!quo_authorization_token(quo_slice(data, size), &token))
         return 0;
     QUO_INVARIANT(token.len >= QUO_BEARER_MIN && token.len <= QUO_BEARER_MAX);

@@ -50,7 +50,9 @@ class Contract:
             pattern = "".join(
                 # The last parameter takes the rest: a key may hold anything, even what is wrong.
                 part if not part.startswith("{") else
-                (".*" if template.endswith(part) else "[^/]*")
+                # So may the name of a collection; only keys with one segment have paths below them.
+                (".*" if template.endswith(part) or part == "{key}" and "/kv/" not in template
+                 else "[^/]*")
                 for part in re.split(r"(\{[^}]*\})", template.replace(".", r"\.")))
             self.templates.append((re.compile(pattern + "$"), template, item))
         # The more of a template is fixed, the earlier it is tried.

@@ -139,18 +139,19 @@ class Additions(CounterTest):
         self.assert_value(self.prefix, 5)
         self.assert_value(self.prefix + "b", 6)
 
-    def test_too_many_keys(self):
+    def test_more_keys_than_a_slot_holds(self):
         def add(number):
             client = self.cluster.client(proxy=number % 2, namespace=self.namespace)
-            for _ in range(240):
-                statuses.append(client.add(self.prefix, 1, headers=new_key()).status)
+            for key in keys[number::4]:
+                self.assert_added(client.add(self.prefix, 1, headers=key))
 
-        statuses = []
+        keys = [new_key() for _ in range(800)]
         in_threads(add, 4)
-        # Each of the three parts remembers as many.
-        self.assertEqual(statuses.count(204), 3 * 224)
-        self.assertEqual(statuses.count(429), 960 - 3 * 224)
-        self.assert_value(self.prefix, 3 * 224)
+        for key in keys[::20]:
+            again = self.client.add(self.prefix, 1, headers=key)
+            self.assertEqual((again.status, again.headers["Idempotent-Replayed"]), (204, "?1"))
+        self.assertEqual(self.client.add(self.prefix, 2, headers=keys[0]).status, 422)
+        self.assert_value(self.prefix, 800)
 
     def test_sessions(self):
         added = self.client.add(self.prefix, 5, headers={"Session-Token": self.token()})

@@ -238,7 +238,8 @@ class Listing(ClusterTest):
         answer = self.page(namespace="nowhere")
         self.assertEqual((answer.status, answer.slug), (404, "namespace-not-found"))
         answer = self.client.request("PUT", "/v1/kv/default", body=b"x")
-        self.assertEqual((answer.status, answer.headers["Allow"]), (405, "GET, HEAD, OPTIONS"))
+        self.assertEqual((answer.status, answer.headers["Allow"]),
+                         (405, "GET, HEAD, DELETE, OPTIONS"))
 
 
     def test_what_stays_is_listed_once_while_the_rest_changes(self):

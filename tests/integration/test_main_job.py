@@ -38,12 +38,17 @@ class Values(ClusterTest):
             got = self.client.get(key)
             self.assertEqual((got.status, got.body), (200, value + bytes([byte])), byte)
 
-    def test_slash_is_part_of_a_key_only_when_encoded(self):
+    def test_a_slash_is_part_of_a_key_encoded_or_not(self):
         self.client.put(self.prefix + "a/b", b"slash")
         self.assertIn("%2F", self.target(self.prefix + "a/b"))
         self.assertEqual(self.client.get(self.prefix + "a/b").body, b"slash")
         raw = self.client.request("GET", f"/v1/kv/{self.namespace}/{self.prefix}a/b")
-        self.assertEqual(raw.problem["type"].rsplit("/", 1)[1], "bad-key")
+        self.assertEqual(raw.body, b"slash")
+        for rest in ("replicas", "operations/x", "operations/x:resolve"):
+            path = f"/v1/kv/{self.namespace}/{self.prefix}a/{rest}"
+            taken = self.client.request("PUT", path, b"")
+            self.assertEqual(taken.status, 405)
+            self.assertIn("%2F", taken.problem["detail"])
         self.assertEqual(self.client.get(self.prefix + "a").status, 404)
 
     def test_the_longest_key(self):

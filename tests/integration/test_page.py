@@ -52,6 +52,14 @@ class Page(ClusterTest):
         self.assertEqual(self.client.get("<b>&/%").body, b"hello")
         tab.run("document.getElementById('ask-replicas').click()")
         wait_until(lambda: "have the newest value" in text("replicas"), 30, "it asks the replicas")
+        self.assertRegex(tab.run("$('nodes').rows[0].cells[2].textContent"), r"^\d+ [kM]?B$")
+        for number in range(50):
+            self.client.put(f"<b>{number:02}", b"12345", "ttl=1h")
+        tab.run("$('prefix').value = '<b>'; $('browse').requestSubmit()")
+        wait_until(lambda: text("keys").startswith("<b>&/%5 Bnever<b>00"), 30, "it lists keys")
+        tab.run("$('next-keys').click()")
+        wait_until(lambda: text("keys").startswith("<b>495 B"), 30, "and the next page")
+        self.assertEqual(text("keys-said"), "1 key on this page.")
         self.assertEqual(text("release"), "release " + self.client.request("GET", "/v1/cluster")
                          .json["build"])
         said = tab.run("showPlan({id: 7, state: 'running', summary: 'plan 7: <b>'}); "

@@ -257,6 +257,10 @@ class Upgrade(unittest.TestCase):
         self.assertIn("is connected with a proxy or node", answer.problem["detail"])
         self.assertTrue(any("event=connection.older" in node.last_log()
                             for node in self.cluster.nodes))
+        for answer in (client.request("DELETE", "/v1/counters/social/likes"),
+                       client.request("POST", "/v1/cluster/plans",
+                                      '{"remove_namespace": {"name": "cache"}}', JSON)):
+            self.assertEqual((answer.status, answer.slug), (409, "release-too-old"), answer)
 
     def refuse_payments(self, older):
         """The last process of that release could not read the record of a key that is held."""

@@ -3,17 +3,19 @@
 #include "proxy/collections/set.h"
 #include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
+#include "proxy/listing/deletion.h"
 #include "sim.h"
 
 #define NAMESPACE 1u
 #define ELEMENTS 3u
 #define ELEMENT_LEN 3u
+#define ADDITIONS_MAX 29u /* with two bits of the sum each; one more comes at the end */
 #define DEMAND_WAIT_MS 60000u
 #define DEMAND_TIMEOUT_MS 1000u
 
 static const char *const elements[ELEMENTS] = {"\0\1x", "\0\1y", "\0\1z"};
 static const char *const names[] = {"?", "timeline", "counter", "set"};
-static const char *const deeds[] = {"read", "add to", "remove from"};
+static const char *const deeds[] = {"read", "add to", "remove from", "delete"};
 
 static struct quo_slice name_of(enum quo_collection collection)
 {
@@ -61,7 +63,18 @@ static void on_added(void *context, const struct quo_response *response)
 
 static void on_appended(void *context, const struct quo_append_answer *answer)
 {
-    end_write(context, answer->response);
+    struct sim_collection_op *op = context;
+    if (answer->response->verdict == QUO_VERDICT_WRITTEN)
+        op->version = answer->id.version;
+    end_write(op, answer->response);
+}
+
+static void on_deleted(void *context, const struct quo_deletion_answer *answer)
+{
+    if (answer->more && answer->response->verdict == QUO_VERDICT_WRITTEN)
+        end(context, "done in part");
+    else
+        end_write(context, answer->response);
 }
 
 static void on_changed(void *context, const struct quo_set_changed *answer)
@@ -182,6 +195,27 @@ static bool is_other_sum(void *context, const struct quo_sum_answer *answer)
 
 /* ---- requests ---- */
 
+static struct quo_opid opid_of(const struct sim_collection_op *op)
+{
+    return quo_opid_of_key(quo_slice(&op->of, sizeof op->of));
+}
+
+static enum quo_status delete_collection(struct quo_service *service,
+                                         const struct quo_namespace *ns,
+                                         struct sim_collection_op *op)
+{
+    struct quo_job *job;
+    const struct quo_deletion_request request = {
+        .ns = ns,
+        .collection = op->collection,
+        .name = name_of(op->collection),
+        .before = op->version,
+        .keep = op->keep,
+        .consistency = op->consistency,
+    };
+    return quo_service_delete(service, &request, on_deleted, op, &job);
+}
+
 static enum quo_status append(struct quo_service *service, const struct quo_namespace *ns,
                               struct sim_collection_op *op)
 {
@@ -193,6 +227,8 @@ static enum quo_status append(struct quo_service *service, const struct quo_name
         .name = name_of(op->collection),
         .consistency = op->consistency,
         .value = quo_slice(value, sizeof value),
+        .has_opid = op->is_keyed,
+        .opid = opid_of(op),
     };
     return quo_service_append(service, &request, on_appended, op, &job);
 }
@@ -223,6 +259,8 @@ static enum quo_status count(struct quo_service *service, const struct quo_names
         .key = prefix_of(op->collection),
         .consistency = op->consistency,
         .write.by = op->by,
+        .write.has_opid = op->is_keyed,
+        .write.opid = opid_of(op),
         .write.min = INT64_MIN,
         .write.max = INT64_MAX,
     };
@@ -289,12 +327,24 @@ void sim_collection_submit(struct sim_process *proxy, uint32_t id)
     static submit_fn *const writes[] = {NULL, append, count, change};
     struct sim_collection_op *op = &sim_world->collection_ops[id];
     submit_fn *submit = (op->deed == SIM_READ ? reads : writes)[op->collection];
+    if (op->deed == SIM_DELETE)
+        submit = delete_collection;
     op->called_at = sim_world->now;
     if (submit(proxy->service, quo_map_namespace_by_id(proxy->map, NAMESPACE), op) == QUO_OK)
         return;
     if (op->deed != SIM_READ)
         op->outcome = QUO_HISTORY_NOT_APPLIED;
     end(op, "refused");
+}
+
+/* Each addition has two bits of the sum to itself, so a sum says which of them count how often. */
+static int64_t next_amount(const struct sim *sim, const struct sim_collection_op *op)
+{
+    int64_t by = 1;
+    for (const struct sim_collection_op *w = sim->collection_ops; w < op; w++)
+        if (w->collection == QUO_COLLECTION_COUNTER && w->deed == SIM_ADD && w->of == w->id)
+            by *= 4;
+    return by;
 }
 
 static struct sim_collection_op *start(struct sim *sim, enum quo_collection collection,
@@ -320,6 +370,9 @@ static struct sim_collection_op *start(struct sim *sim, enum quo_collection coll
                                      .call = sim_stamp(sim),
                                      .ret = QUO_HISTORY_NEVER,
                                      .outcome = QUO_HISTORY_UNKNOWN};
+    op->of = op->id;
+    if (sim->swarm.deletes_collections)
+        op->by = next_amount(sim, op);
     char why[256];
     enum quo_status status =
         deed == SIM_READ
@@ -353,12 +406,58 @@ static void start_any(struct sim *sim, uint32_t timeout_ms)
     (void)start(sim, collection, deed, any_level(sim), timeout_ms, wait_ms);
 }
 
+/* An earlier addition to the collection; NULL: none was found. */
+static const struct sim_collection_op *any_addition(struct sim *sim, enum quo_collection collection)
+{
+    const struct sim_collection_op *w =
+        sim->collection_ops + sim_below(&sim->rng, sim->collection_count + 1);
+    while (w-- > sim->collection_ops)
+        if (w->collection == collection && w->deed == SIM_ADD)
+            return w;
+    return NULL;
+}
+
+static void start_with_deletions(struct sim *sim, uint32_t timeout_ms)
+{
+    const enum quo_collection collection = (enum quo_collection)sim_between(
+        &sim->rng, QUO_COLLECTION_TIMELINE,
+        sim_chance(&sim->rng, 500) ? QUO_COLLECTION_SET : QUO_COLLECTION_COUNTER);
+    const uint64_t draw = sim_below(&sim->rng, 100);
+    const enum sim_deed deed = draw < 35 ? SIM_READ : draw < 85 ? SIM_ADD : SIM_DELETE;
+    const struct sim_collection_op *earlier = any_addition(sim, collection);
+    const bool is_full =
+        next_amount(sim, sim->collection_ops + sim->collection_count) >> 2 * ADDITIONS_MAX != 0;
+    const bool adds = deed == SIM_ADD && collection == QUO_COLLECTION_COUNTER;
+    const bool repeats =
+        adds && earlier != NULL && earlier->is_keyed && (is_full || sim_chance(&sim->rng, 400));
+    const uint32_t wait_ms =
+        deed == SIM_READ && sim_chance(&sim->rng, 200) ? sim->swarm.collection_wait_ms : 0;
+    struct sim_collection_op *op =
+        adds && is_full && !repeats
+            ? NULL
+            : start(sim, collection, deed, any_level(sim), timeout_ms, wait_ms);
+    if (op == NULL)
+        return;
+    op->is_keyed = repeats || sim_chance(&sim->rng, adds ? 800 : 300);
+    if (repeats) {
+        op->of = earlier->of;
+        op->by = earlier->by;
+    }
+    if (deed != SIM_DELETE || collection != QUO_COLLECTION_TIMELINE || sim_chance(&sim->rng, 300))
+        return;
+    if (earlier != NULL && sim_chance(&sim->rng, 500))
+        op->version = earlier->version;
+    else
+        op->keep = (uint32_t)sim_between(&sim->rng, 1, 4);
+}
+
 void sim_collection_next(struct sim *sim)
 {
     const struct sim_swarm *s = &sim->swarm;
     if (sim->healing || sim->collection_count >= s->collection_ops)
         return;
-    start_any(sim, (uint32_t)sim_between(&sim->rng, s->timeout_min_ms, s->timeout_max_ms));
+    (s->deletes_collections ? start_with_deletions : start_any)(
+        sim, (uint32_t)sim_between(&sim->rng, s->timeout_min_ms, s->timeout_max_ms));
     sim_at(sim, sim->now + sim_below(&sim->rng, s->think_max_us), SIM_EVENT_COLLECTOR, NULL, 0,
            NULL);
 }

@@ -15,8 +15,8 @@ static uint64_t begin_of(const struct sim_collection_op *read)
 /* Whether a write quorum has it, and had answered by then. */
 static bool is_sure(const struct sim_collection_op *write, uint64_t by)
 {
-    return write->outcome == QUO_HISTORY_OK && write->consistency.level >= QUO_LEVEL_QUORUM &&
-           write->ret < by;
+    return write->outcome == QUO_HISTORY_OK && write->ret < by &&
+           (write->consistency.level >= QUO_LEVEL_QUORUM || write->deed == SIM_DELETE);
 }
 
 /* Whether it may have had an effect before that. */
@@ -63,20 +63,79 @@ static const struct sim_collection_op *next_write(const struct sight *s,
     return at < end ? at : NULL;
 }
 
+/* Whether the deletion is meant for what was added. Where that is not known: `in_doubt`. */
+static bool is_meant(const struct sight *s, const struct sim_collection_op *deletion,
+                     const struct sim_collection_op *add, bool in_doubt)
+{
+    uint32_t newer = 0;
+    if (!quo_version_is_none(deletion->version))
+        return quo_version_compare(add->version, deletion->version) < 0;
+    for (const struct sim_collection_op *w = NULL; in_doubt && (w = next_write(s, w)) != NULL;)
+        newer +=
+            w->deed == SIM_ADD && may_show(w, deletion->ret) &&
+            (quo_version_is_none(w->version) || quo_version_compare(w->version, add->version) > 0);
+    return newer >= deletion->keep;
+}
+
+/* Whether `is` holds of any attempt of the addition. */
+static bool any_attempt(const struct sight *s, const struct sim_collection_op *add, uint64_t when,
+                        bool (*is)(const struct sim_collection_op *, uint64_t))
+{
+    for (const struct sim_collection_op *w = add; w != NULL; w = next_write(s, w))
+        if (w->of == add->id && is(w, when))
+            return true;
+    return false;
+}
+
+/* Nothing comes back, and nothing is lost that came after a deletion or was not meant. */
+static void judge_addition(const struct sight *s, const struct sim_collection_op *add,
+                           bool is_shown)
+{
+    bool has_to_stay =
+        s->sees_all && !s->read->shown.is_partial && any_attempt(s, add, s->begin, is_sure);
+    if (is_shown && !any_attempt(s, add, s->read->ret, may_show))
+        wrong(s, "shows addition %u, which was not there", add->id);
+    for (const struct sim_collection_op *d = NULL; (d = next_write(s, d)) != NULL;) {
+        if (d->deed != SIM_DELETE)
+            continue;
+        if (may_show(d, s->read->ret) && d->ret > add->call && is_meant(s, d, add, true))
+            has_to_stay = false;
+        if (is_shown && s->sees_all && is_sure(d, s->begin) &&
+            any_attempt(s, add, d->call, is_sure) && is_meant(s, d, add, false))
+            wrong(s, "shows addition %u, which operation %u has deleted", add->id, d->id);
+    }
+    if (!is_shown && has_to_stay)
+        wrong(s, "lacks addition %u", add->id);
+}
+
 static void judge_timeline(const struct sight *s)
 {
     const struct sim_shown *shown = &s->read->shown;
     struct sim_shown known = {0};
     for (const struct sim_collection_op *w = NULL; (w = next_write(s, w)) != NULL;) {
+        if (w->deed != SIM_ADD)
+            continue;
         known.items[w->id / 64] |= UINT64_C(1) << w->id % 64;
-        if (sim_shows(shown, w->id) && !may_show(w, s->read->ret))
-            wrong(s, "shows entry %u, which was not there", w->id);
-        if (!sim_shows(shown, w->id) && s->sees_all && !shown->is_partial && is_sure(w, s->begin))
-            wrong(s, "lacks entry %u", w->id);
+        judge_addition(s, w, sim_shows(shown, w->id));
     }
     for (uint32_t i = 0; i < QUO_COUNT(known.items); i++)
         if ((shown->items[i] & ~known.items[i]) != 0)
             wrong(s, "shows what nobody has appended");
+}
+
+/* Where counters are deleted, each addition has a bit of its own, and the next one stays clear. */
+static void judge_bits(const struct sight *s)
+{
+    int64_t rest = s->read->shown.sum;
+    for (const struct sim_collection_op *w = NULL; (w = next_write(s, w)) != NULL;) {
+        if (w->deed != SIM_ADD || w->of != w->id)
+            continue;
+        judge_addition(s, w, (rest & w->by) != 0);
+        rest &= ~w->by;
+    }
+    if (rest != 0)
+        wrong(s, "shows %llx, in which an addition counts twice or is subtracted",
+              (long long)s->read->shown.sum);
 }
 
 static void judge_counter(const struct sight *s)
@@ -94,21 +153,26 @@ static void judge_counter(const struct sight *s)
               (long long)least, (long long)most);
 }
 
+static bool removes(const struct sim_collection_op *write, uint32_t element)
+{
+    return write->deed == SIM_DELETE || (write->deed == SIM_REMOVE && write->element == element);
+}
+
 /* Whether the addition is there until the read ends: nobody may have removed it since. */
 static bool stays(const struct sight *s, const struct sim_collection_op *add)
 {
     for (const struct sim_collection_op *w = NULL; (w = next_write(s, w)) != NULL;)
-        if (w->deed == SIM_REMOVE && w->element == add->element && may_show(w, s->read->ret) &&
-            !is_over(w, add->call))
+        if (removes(w, add->element) && may_show(w, s->read->ret) && !is_over(w, add->call))
             return false;
     return true;
 }
 
 /* Whether the element is gone until the read ends: the removal has met all that was added. */
-static bool is_removed(const struct sight *s, const struct sim_collection_op *removal)
+static bool is_removed(const struct sight *s, const struct sim_collection_op *removal,
+                       uint32_t element)
 {
     for (const struct sim_collection_op *w = NULL; (w = next_write(s, w)) != NULL;)
-        if (w->deed == SIM_ADD && w->element == removal->element && may_show(w, s->read->ret) &&
+        if (w->deed == SIM_ADD && w->element == element && may_show(w, s->read->ret) &&
             !is_sure(w, removal->call))
             return false;
     return true;
@@ -122,8 +186,10 @@ static void judge_set(const struct sight *s)
             continue;
         if (w->deed == SIM_ADD && !is_shown && stays(s, w))
             wrong(s, "lacks element %u, which operation %u has added", w->element, w->id);
-        if (w->deed == SIM_REMOVE && is_shown && is_removed(s, w))
-            wrong(s, "shows element %u, which operation %u has removed", w->element, w->id);
+        for (uint32_t element = 0; s->read->shown.items[0] >> element != 0; element++)
+            if (removes(w, element) && sim_shows(&s->read->shown, element) &&
+                is_removed(s, w, element))
+                wrong(s, "shows element %u, which operation %u has removed", element, w->id);
     }
 }
 
@@ -140,7 +206,7 @@ void sim_collection_verdict(struct sim *sim)
         if (read->collection == QUO_COLLECTION_TIMELINE)
             judge_timeline(&sight);
         else if (read->collection == QUO_COLLECTION_COUNTER)
-            judge_counter(&sight);
+            (sim->swarm.deletes_collections ? judge_bits : judge_counter)(&sight);
         else
             judge_set(&sight);
     }

@@ -384,7 +384,7 @@ struct sim_sight {
 
 #define SIM_COLLECTION_OPS_MAX 256u
 
-enum sim_deed { SIM_READ, SIM_ADD, SIM_REMOVE };
+enum sim_deed { SIM_READ, SIM_ADD, SIM_REMOVE, SIM_DELETE };
 
 /* What a read has shown. */
 struct sim_shown {
@@ -404,8 +404,13 @@ struct sim_collection_op {
     enum sim_deed deed;
     struct quo_consistency consistency;
     uint32_t proxy, proxy_life;
-    uint32_t element;   /* of a set */
-    int64_t by;         /* of an addition to a counter */
+    uint32_t element; /* of a set */
+    int64_t by;       /* of an addition to a counter */
+    bool is_keyed;    /* it has an Idempotency-Key, which is that of operation `of` */
+    uint32_t of;      /* its first attempt */
+    /* Of the entry that was appended, if known; of a deletion, what it stays below. */
+    struct quo_version version;
+    uint32_t keep;      /* entries that a deletion leaves */
     uint64_t call, ret; /* stamps; QUO_HISTORY_NEVER */
     enum quo_history_outcome outcome;
     uint32_t wait_ms;   /* of a read: so long it waits for something else than `known` */
@@ -520,6 +525,7 @@ struct sim_swarm {
     uint32_t fallback_permille;          /* of requests, that take less than they ask for */
     uint32_t bounded_permille;           /* of reads, that may be old by some time */
     uint32_t collection_ops;             /* on collections; 0: there are none */
+    bool deletes_collections;            /* they also delete, trim, and repeat keyed additions */
     uint32_t collection_wait_ms;         /* how long their reads wait at most */
     uint32_t transfer_ops, accounts;     /* on accounts; 0: there are none */
     uint32_t view_us;                    /* between views, at most; 0: there are none */

@@ -347,6 +347,21 @@ static void draw_collections(uint64_t seed, struct sim_swarm *s)
     s->grace_ms = 0;
 }
 
+/* Others of them delete and trim, and slots have room for few keys. Likewise. */
+static void draw_deletions(uint64_t seed, struct sim_swarm *s)
+{
+    struct sim_rng rng;
+    sim_rng_seed(&rng, seed ^ 0x7472696d);
+    if (s->kind != QUO_KIND_CRDT || s->collection_ops > 0 || !sim_chance(&rng, 300))
+        return;
+    s->deletes_collections = true;
+    s->collection_ops = (uint32_t)sim_between(&rng, 40, 160);
+    s->collection_wait_ms = (uint32_t)sim_between(&rng, 5, 100);
+    s->keyed_max = (uint32_t)sim_between(&rng, 1, 4);
+    s->ops_max = 256;
+    s->grace_ms = 0;
+}
+
 /* Clients of accounts, who mostly share few of them. Likewise. */
 static void draw_transfers(uint64_t seed, struct sim_swarm *s)
 {
@@ -419,6 +434,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_fallbacks(seed, &s);
     draw_bounds(seed, &s);
     draw_collections(seed, &s);
+    draw_deletions(seed, &s);
     draw_idle(seed, &s);
     draw_transfers(seed, &s);
     draw_views(seed, &s);

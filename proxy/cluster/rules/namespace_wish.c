@@ -4,6 +4,7 @@
 
 #include "api/map/names.h"
 #include "quorate/collection.h"
+#include "quorate/own_namespace.h"
 
 /* Ids that people choose for map files are below this. */
 #define FIRST_ID 0x10000u
@@ -101,7 +102,8 @@ static enum quo_status add_namespace(struct quo_map *map, const struct quo_names
                                       other->name);
     }
     if (map->namespace_count == QUO_NAMESPACES_MAX)
-        return REFUSE("There are %u namespaces, which is the most.", QUO_NAMESPACES_MAX);
+        return REFUSE("There are %u namespaces, removed ones included, which is the most.",
+                      QUO_NAMESPACES_MAX);
     ns.id = choose_id(map, epoch);
     quo_namespace_complete(&ns, map->replicas);
     drop_fallbacks(&ns);
@@ -131,7 +133,9 @@ static enum quo_status change_members(struct quo_map *map, const struct quo_name
                member->size);
     }
     drop_fallbacks(&next);
-    *ret_changed = find_difference(wish, known, NULL) != NULL;
+    if (wish->verb == QUO_NAMESPACE_REMOVE)
+        quo_namespace_remove(&next);
+    *ret_changed = wish->verb == QUO_NAMESPACE_REMOVE || find_difference(wish, known, NULL) != NULL;
     const enum quo_status status = check_namespace(map, &next, why, why_size);
     if (status == QUO_OK)
         map->namespaces[known - map->namespaces] = next;

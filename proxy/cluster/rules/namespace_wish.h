@@ -9,6 +9,7 @@ enum quo_namespace_verb {
     QUO_NAMESPACE_KEEP = 0, /* the plan changes no namespace */
     QUO_NAMESPACE_ADD,
     QUO_NAMESPACE_SET,
+    QUO_NAMESPACE_REMOVE,
 };
 
 struct quo_namespace_wish {

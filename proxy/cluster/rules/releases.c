@@ -21,6 +21,15 @@ static bool has_fallbacks(const struct quo_map *map)
     return false;
 }
 
+static bool has_removed(const struct quo_map *map)
+{
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        if (quo_namespace_is_removed(&map->namespaces[i]))
+            return true;
+    }
+    return false;
+}
+
 /* Whether partitions have different numbers of replicas, or are to get more. */
 static bool changes_replicas(const struct quo_map *map)
 {
@@ -41,38 +50,29 @@ static bool has_changed_replicas(const struct quo_map *map)
 }
 
 /* What earlier releases refuse a map for. */
-static const struct {
+static const struct news {
     const char *name;
+    uint32_t protocol;
     bool (*is_in)(const struct quo_map *map);
     bool (*is_known)(const struct quo_map *map); /* to all whose map this is */
-} news[] = {{"zones", quo_map_has_zones, quo_map_has_zones},
-            {"read_else and write_else", has_fallbacks, has_fallbacks},
-            {"plans for more or fewer replicas", changes_replicas, has_changed_replicas}};
+} news[] = {
+    {"zones", QUO_PROTOCOL_ZONES, quo_map_has_zones, quo_map_has_zones},
+    {"read_else and write_else", QUO_PROTOCOL_ZONES, has_fallbacks, has_fallbacks},
+    {"plans for more or fewer replicas", QUO_PROTOCOL_ZONES, changes_replicas,
+     has_changed_replicas},
+    {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed, has_removed},
+};
 
-/* What `next` has of these; NULL: nothing. Once the map in force has it too, nobody who does not
- * answer keeps the others from going on without it: *ret_is_first says whether it has not. */
-static const char *find_news(const struct quo_map *map, const struct quo_map *next,
-                             bool *ret_is_first)
+/* Once the map in force has it too, nobody who does not answer keeps the others from going on. */
+static enum quo_plan_fault check_news(const struct news *one, const struct quo_map *map,
+                                      const struct quo_map *next, const uint64_t *known, char *why,
+                                      size_t why_size)
 {
-    const char *found = NULL;
+    const bool is_first =
+        !one->is_known(map) || (one->is_known != has_removed && !quo_map_has_entries(map));
+    const char *what = one->name;
 
-    *ret_is_first = false;
-    for (size_t i = 0; i < QUO_COUNT(news) && !*ret_is_first; i++) {
-        if (!news[i].is_in(next))
-            continue;
-        found = news[i].name;
-        *ret_is_first = !quo_map_has_entries(map) || !news[i].is_known(map);
-    }
-    return found;
-}
-
-enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct quo_map *next,
-                                       const uint64_t *known, char *why, size_t why_size)
-{
-    bool is_first;
-    const char *what = find_news(map, next, &is_first);
-
-    for (uint32_t i = 0; i < next->node_count && what != NULL; i++) {
+    for (uint32_t i = 0; i < next->node_count; i++) {
         const char *name = next->nodes[i].name;
         if (known[i] == QUO_GAUGE_UNKNOWN && is_first)
             snprintf(why, why_size,
@@ -81,7 +81,7 @@ enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct q
                      name, what);
         else if (known[i] == QUO_RELEASE_SAYS_NOTHING)
             snprintf(why, why_size, "%s is of a release without %s.", name, what);
-        else if (known[i] < QUO_PROTOCOL_ZONES)
+        else if (known[i] < one->protocol)
             snprintf(why, why_size,
                      "%s is connected with a proxy or node of a release without %s. The log of "
                      "%s says with which: event=connection.older.",
@@ -91,4 +91,16 @@ enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct q
         return known[i] == QUO_GAUGE_UNKNOWN ? QUO_PLAN_SILENT_NODE : QUO_PLAN_OLD_RELEASE;
     }
     return QUO_PLAN_FINE;
+}
+
+enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct quo_map *next,
+                                       const uint64_t *known, char *why, size_t why_size)
+{
+    enum quo_plan_fault fault = QUO_PLAN_FINE;
+
+    for (size_t i = 0; i < QUO_COUNT(news) && fault == QUO_PLAN_FINE; i++) {
+        if (news[i].is_in(next))
+            fault = check_news(&news[i], map, next, known, why, why_size);
+    }
+    return fault;
 }

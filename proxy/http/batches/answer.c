@@ -16,6 +16,11 @@ static const char *const left_out[] = {
     "accept-patch",
 };
 
+static bool has_document(const struct quo_answer *answer)
+{
+    return answer->has_document || answer->body.data == (const uint8_t *)answer->document;
+}
+
 static bool is_left_out(const struct quo_answer *answer, struct quo_slice name)
 {
     for (size_t i = 0; i < QUO_COUNT(left_out); i++) {
@@ -23,8 +28,7 @@ static bool is_left_out(const struct quo_answer *answer, struct quo_slice name)
             return true;
     }
     /* Of a document of ours, which stands there as JSON. */
-    return answer->body.data == (const uint8_t *)answer->document &&
-           quo_slice_is(name, "content-type");
+    return has_document(answer) && quo_slice_is(name, "content-type");
 }
 
 /* Others are escaped by six characters, and hardly meant to be read. */
@@ -43,7 +47,7 @@ static void add_body(struct quo_json_writer *w, const struct quo_answer *answer)
 {
     const struct quo_slice body = answer->body;
 
-    if (body.data == (const uint8_t *)answer->document && body.len > 0)
+    if (has_document(answer) && body.len > 0)
         quo_json_raw(w, answer->status >= 400 ? "problem" : "document", quo_slice_trim(body, "\n"));
     else if (!is_text(body))
         quo_json_base64(w, "base64", body);
@@ -66,6 +70,7 @@ void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct
                           struct quo_batch_sum *sum)
 {
     struct quo_json_writer writer, *w = &writer;
+    const size_t begin = out->size;
 
     count(answer, is_write, sum);
     quo_json_begin(w, out);
@@ -81,7 +86,14 @@ void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct
                 w, (const char *)header->name.data, header->value);
     }
     add_body(w, answer);
-    quo_json_finish(w, "\n");
+    const size_t end = quo_json_finish(w, "\n");
+    /* A page shows entries that are JSON as they were written, with any line ends. */
+    for (size_t i = begin; answer->body.data != (const uint8_t *)answer->document &&
+                           answer->has_document && i + 1 < end;
+         i++) {
+        if (out->data[i] == '\n' || out->data[i] == '\r')
+            out->data[i] = ' ';
+    }
 }
 
 void quo_batch_answer_sum(const struct quo_batch_sum *sum, struct quo_text *out)

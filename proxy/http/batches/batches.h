@@ -28,7 +28,7 @@ bool quo_batch_take_line(struct quo_slice *rest, struct quo_slice *ret);
  * is PUT /v1/kv/default/a?level=strong with that body: whatever a member means, it means as part of
  * that request, and it is the reader of requests that judges it.
  *
- *   op                   get, put, delete, check, patch, add, append, add-elements, remove-elements
+ *   op                   one of those in line.c
  *   ns, key              text; key-base64 instead of key if it is none
  *   value, base64        the body of put, patch, append: as text or as any bytes
  *   by, min, max         numbers of add, as such or as text

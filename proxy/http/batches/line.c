@@ -29,6 +29,12 @@ static const struct op ops[] = {
     {"append", "POST", "/v1/timelines/", "", BYTES},
     {"add-elements", "POST", "/v1/sets/", ":add", ELEMENTS},
     {"remove-elements", "POST", "/v1/sets/", ":remove", ELEMENTS},
+    {"entries", "GET", "/v1/timelines/", "", NOTHING},
+    {"elements", "GET", "/v1/sets/", "", NOTHING},
+    {"counter", "GET", "/v1/counters/", "", NOTHING},
+    {"delete-timeline", "DELETE", "/v1/timelines/", "", NOTHING},
+    {"delete-set", "DELETE", "/v1/sets/", "", NOTHING},
+    {"delete-counter", "DELETE", "/v1/counters/", "", NOTHING},
 };
 
 static const char *const headers[] = {"content-type", "if-match",      "if-none-match",
@@ -101,9 +107,10 @@ static bool find_op(const struct quo_batch_object *object, const struct op **ret
             return true;
         }
     }
-    return REFUSE(problem, "%s",
-                  "op must be one of get, put, delete, check, patch, add, append, add-elements, "
-                  "remove-elements");
+    return REFUSE(
+        problem, "%s",
+        "op must be one of get, put, delete, check, patch, add, append, add-elements, "
+        "remove-elements, entries, elements, counter, delete-timeline, delete-set, delete-counter");
 }
 
 static bool check_members(const struct quo_batch_object *object, const struct op *op,

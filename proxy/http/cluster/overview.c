@@ -38,6 +38,7 @@ static void put_measures(struct quo_json_writer *w, const struct quo_node_view *
         quo_json_null(w, "clock_ahead_ms");
     put_gauge(w, "disk_free_bytes", node->gauges[QUO_GAUGE_DISK_FREE]);
     put_gauge(w, "disk_bytes", node->gauges[QUO_GAUGE_DISK_SIZE]);
+    put_gauge(w, "stored_bytes", node->gauges[QUO_GAUGE_DISK_HELD]);
     if (takes_writes != QUO_GAUGE_UNKNOWN)
         quo_json_bool(w, "takes_writes", takes_writes != 0);
     else
@@ -223,7 +224,7 @@ static void put_shortage(struct quo_json_writer *w, const struct quo_overview *o
     for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
         const struct quo_namespace *ns = &overview->map->namespaces[i];
         const uint32_t partitions = quo_shortage_of(&overview->shortage, ns);
-        if (partitions == 0 || ns == quo_map_cluster_namespace(overview->map))
+        if (partitions == 0 || quo_namespace_is_hidden(ns))
             continue;
         quo_json_object(w, NULL);
         quo_json_string(w, "name", ns->name);

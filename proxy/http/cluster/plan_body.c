@@ -288,6 +288,8 @@ static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
         return REFUSE(r, "Which namespace is meant? It needs a name.");
     if (verb == QUO_NAMESPACE_ADD && ret->ns.kind == 0)
         return REFUSE(r, "A new namespace needs a kind: lww, cas, mixed or crdt.");
+    if (verb == QUO_NAMESPACE_REMOVE)
+        return ret->said == 0 || REFUSE(r, "To remove a namespace, give only its name.");
     return verb == QUO_NAMESPACE_ADD || ret->said != 0 ||
            REFUSE(r, "Nothing of the namespace is to change.");
 }
@@ -310,6 +312,8 @@ static bool take_wish(struct reader *r, const char *name, yajl_val value)
         return take_namespace(value, QUO_NAMESPACE_ADD, &r->wish->ns, r);
     if (strcmp(name, "set_namespace") == 0)
         return take_namespace(value, QUO_NAMESPACE_SET, &r->wish->ns, r);
+    if (strcmp(name, "remove_namespace") == 0)
+        return take_namespace(value, QUO_NAMESPACE_REMOVE, &r->wish->ns, r);
     if (strcmp(name, "zones") == 0)
         return take_zones(r, value);
     if (strcmp(name, "replicas") == 0)
@@ -322,7 +326,7 @@ static bool take_wish(struct reader *r, const char *name, yajl_val value)
     return REFUSE(
         r,
         "There is no member %s; there are replace, add, remove, weights, zones, replicas, "
-        "destroyed, accept_loss, add_namespace and set_namespace.",
+        "destroyed, accept_loss, add_namespace, set_namespace and remove_namespace.",
         QUO_QUOTE(quo_slice_of(name)));
 }
 

@@ -367,6 +367,8 @@ static void judge_proposal(struct work *work, struct quo_plan_size *ret)
         return;
     if (changes_namespace(work)) { /* which moves nothing */
         *ret = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
+        if (work->wish.ns.verb == QUO_NAMESPACE_REMOVE)
+            check_releases(work);
         return;
     }
     note_who_answers(work, up);

@@ -48,6 +48,11 @@ static void add_next(const struct quo_answer_case *of, const char *start, const 
     len += put_path(of, link + len);
     link[len++] = '?';
     len += quo_ask_format(&of->operation->ask, link + len);
+    if (!quo_version_is_none(of->operation->newer_than)) {
+        char after[QUO_VERSION_TEXT + 1];
+        quo_version_format(of->operation->newer_than, after);
+        len += (size_t)snprintf(link + len, sizeof link - len, "after=%s&", after);
+    }
     snprintf(link + len, sizeof link - len, "limit=%u&%s%s=%s>; rel=\"next\"", of->operation->limit,
              of->operation->wants_bytes ? "values=bytes&" : "", start, cursor);
     quo_answer_add_copy(ret, "link", link);
@@ -66,11 +71,17 @@ static struct quo_version tag_of_page(const struct quo_operation *operation,
     quo_page_tag_add(&tag, about, sizeof about);
     for (uint32_t i = 0; i < page->count; i++) {
         const struct quo_page_entry *entry = &page->entries[i];
-        /* Whatever else there is to an entry never changes. */
-        uint8_t shown[QUO_VERSION_SIZE + 1] = {0};
+        uint8_t shown[QUO_VERSION_SIZE + 1] = {0}, flags;
+        struct quo_version version;
         quo_version_encode(entry->id.version, shown);
         shown[QUO_VERSION_SIZE] = quo_value_is_shown(entry->value_len, entry->record);
         quo_page_tag_add(&tag, shown, sizeof shown);
+        /* Whatever else there is to an entry changes only when it is restored. */
+        if (entry->record.len > 0 && quo_record_peek(entry->record, &version, &flags) == QUO_OK &&
+            !quo_version_equal(version, entry->id.version)) {
+            quo_version_encode(version, shown);
+            quo_page_tag_add(&tag, shown, sizeof shown);
+        }
     }
     return quo_page_tag_end(&tag);
 }
@@ -181,21 +192,13 @@ void quo_answer_appended(const struct quo_answer_case *of, const struct quo_appe
     quo_answer_begin_data(ret, 201, &as_case);
     put_entry_path(of, &appended->id, path);
     quo_answer_add_copy(ret, "location", path);
-    quo_answer_add_etag(ret, appended->id.version);
+    quo_answer_add_etag(ret, of->operation->is_restore && !appended->is_replayed
+                                 ? appended->response->receipt.version
+                                 : appended->id.version);
     if (appended->is_replayed)
         quo_answer_add(ret, "idempotent-replayed", quo_slice_of("?1"));
     quo_entry_id_format(&appended->id, id);
     quo_answer_print_json(ret, "{\"id\":\"%s\"}\n", id);
-}
-
-/* What failed can be done again without harm, so there is nothing to ask about. */
-static void answer_failed(const struct quo_answer_case *as_case, struct quo_answer *ret)
-{
-    struct quo_problem problem;
-
-    quo_failure_problem(as_case, &problem);
-    quo_answer_begin_data(ret, quo_problem_info(problem.type)->status, as_case);
-    quo_answer_add_failure(ret, as_case, &problem);
 }
 
 void quo_answer_entry(const struct quo_answer_case *of, const struct quo_response *response,
@@ -212,7 +215,7 @@ void quo_answer_entry(const struct quo_answer_case *of, const struct quo_respons
         quo_answer_written(&as_case, ret);
         break;
     default:
-        answer_failed(&as_case, ret);
+        quo_answer_failure(&as_case, ret);
         break;
     }
 }
@@ -224,7 +227,7 @@ void quo_answer_set_changed(const struct quo_answer_case *of, const struct quo_s
     const char *what = of->operation->route == QUO_ROUTE_SET_ADD ? "added" : "removed";
 
     if (changed->response->verdict != QUO_VERDICT_WRITTEN) {
-        answer_failed(&as_case, ret);
+        quo_answer_failure(&as_case, ret);
         return;
     }
     quo_answer_begin_data(ret, 200, &as_case);

@@ -78,6 +78,7 @@ static enum quo_status append_entry(struct quo_http_exchange *exchange, const st
         .has_opid = wish->write.has_opid,
         .opid = wish->write.opid,
         .digest = wish->write.digest,
+        .id = wish->entry,
     };
 
     return quo_service_append(exchange->http->options.service, &request, on_appended, exchange,
@@ -123,6 +124,7 @@ static enum quo_status read_page(struct quo_http_exchange *exchange, const struc
         .ns = wish->ns,
         .name = exchange->operation.key,
         .before = wish->before,
+        .after = wish->newer_than,
         .limit = wish->limit,
         .consistency = wish->consistency,
     };

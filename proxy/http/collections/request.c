@@ -3,16 +3,6 @@
 #include "proxy/http/common/read_json.h"
 #include "proxy/text/percent.h"
 
-static bool check_name(const struct quo_wish *wish, struct quo_problem *problem)
-{
-    if (wish->key_len <= QUO_COLLECTION_NAME_MAX)
-        return true;
-    return QUO_FAIL_FOR_SIZE(problem, wish->key_len, QUO_COLLECTION_NAME_MAX,
-                             QUO_PROBLEM_KEY_TOO_LONG,
-                             "The name has %zu bytes; of a timeline or set at most %u are allowed.",
-                             wish->key_len, QUO_COLLECTION_NAME_MAX);
-}
-
 static bool parse_entry(struct quo_slice text, struct quo_wish *ret, struct quo_problem *problem)
 {
     if (quo_entry_id_parse(text, &ret->entry))
@@ -50,7 +40,7 @@ static bool parse_page(const struct quo_query_string *query, struct quo_wish *re
                        struct quo_problem *problem)
 {
     const struct quo_slice name = quo_slice(ret->key, ret->key_len);
-    struct quo_entry_id id;
+    struct quo_entry_id before = {0}, after = {0};
     struct quo_paging paging;
 
     if (!quo_paging_of_query(query, &paging, problem) ||
@@ -61,12 +51,12 @@ static bool parse_page(const struct quo_query_string *query, struct quo_wish *re
                                 "entries are shown with their values, so 1 or bytes was expected",
                                 problem);
     ret->limit = paging.limit;
-    if (paging.before.len > 0) {
-        if (!quo_entry_id_parse(paging.before, &id))
-            return quo_query_refuse(query, QUO_PARAMETER_BEFORE, "the id of an entry was expected",
-                                    problem);
-        ret->before = id.version;
-    }
+    if ((paging.before.len > 0 &&
+         !quo_request_parse_entry_id(query, QUO_PARAMETER_BEFORE, &before, problem)) ||
+        !quo_request_parse_entry_id(query, QUO_PARAMETER_AFTER, &after, problem))
+        return false;
+    ret->before = before.version;
+    ret->newer_than = after.version;
     return paging.cursor.len == 0 ||
            quo_set_cursor_parse(paging.cursor, ret->ns->id, name, ret->after, &ret->after_len) ||
            quo_query_refuse(query, QUO_PARAMETER_CURSOR,
@@ -81,7 +71,7 @@ static unsigned parameters_of(enum quo_route route)
     switch (route) {
     case QUO_ROUTE_TIMELINE:
         return of_all | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(BEFORE) |
-               QUO_PARAMETER_BIT(VALUES);
+               QUO_PARAMETER_BIT(AFTER) | QUO_PARAMETER_BIT(VALUES);
     case QUO_ROUTE_SET:
         return of_all | QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(CURSOR);
     default:
@@ -96,7 +86,7 @@ static bool parse_wait(const struct quo_query_string *query, struct quo_wish *re
         return true;
     if (ret->route == QUO_ROUTE_ENTRY)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
-                        "An entry never changes, so there is nothing to wait for: use wait with "
+                        "An entry cannot be waited for: use wait with "
                         "its timeline, which answers when entries are added or removed.");
     return quo_ask_wait_of_query(query, &ret->wait_ms, problem);
 }
@@ -135,9 +125,11 @@ static bool check_conditions(struct quo_wish *ret, struct quo_problem *problem)
 static bool parse_write(struct quo_wish *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
+    const unsigned id = ret->route == QUO_ROUTE_TIMELINE ? QUO_PARAMETER_BIT(ID) : 0;
     char why[256];
 
-    if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK, &query, problem) ||
+    if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | id, &query, problem) ||
+        !quo_request_parse_entry_id(&query, QUO_PARAMETER_ID, &ret->entry, problem) ||
         !quo_request_parse_ask(&query, ret, problem) || !check_conditions(ret, problem) ||
         !quo_body_check(ret, problem))
         return false;
@@ -156,7 +148,7 @@ static bool parse_write(struct quo_wish *ret, struct quo_problem *problem)
 bool quo_collection_request_parse(struct quo_wish *ret, struct quo_problem *problem)
 {
     if (!quo_request_find_namespace(ret, problem) || !quo_collection_check_kind(ret, problem) ||
-        !quo_request_parse_key(ret, problem) || !check_name(ret, problem))
+        !quo_request_parse_key(ret, problem) || !quo_request_check_name(ret, problem))
         return false;
     if (ret->route == QUO_ROUTE_ENTRY && !parse_entry(ret->target.captures[2], ret, problem))
         return false;

@@ -63,7 +63,7 @@ void quo_answer_begin(struct quo_answer *answer, int status, const struct quo_an
     answer->status = status;
     answer->outcome = status < 400 ? QUO_APPLIED : QUO_NOT_APPLIED;
     answer->has_length = true;
-    answer->lacks_memory = false;
+    answer->has_document = answer->lacks_memory = false;
     answer->body = quo_slice(NULL, 0);
     answer->header_count = 0;
     answer->passing = 0;
@@ -227,6 +227,7 @@ void quo_answer_add_json(struct quo_answer *answer, struct quo_slice json)
 {
     quo_answer_add(answer, "content-type", quo_slice_of("application/json"));
     answer->body = json;
+    answer->has_document = true;
     answer->lacks_memory = json.len == 0;
 }
 
@@ -308,6 +309,9 @@ struct quo_operation quo_operation_of(const struct quo_wish *wish)
         .numbers_are_text = wish->numbers_are_text,
         .id = wish->operation,
         .limit = wish->limit,
+        .newer_than = wish->newer_than,
+        .is_restore =
+            wish->route == QUO_ROUTE_TIMELINE && !quo_version_is_none(wish->entry.version),
         .listed = wish->listed,
         .ask = wish->ask,
         .wants_values = wish->wants_values,

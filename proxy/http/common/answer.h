@@ -20,6 +20,7 @@ struct quo_answer {
     int status;
     enum quo_effectuality outcome; /* of a write */
     bool has_length;               /* Content-Length is sent */
+    bool has_document;             /* the body is JSON of ours, and no stored value */
     bool lacks_memory;     /* it is not complete, and quo_send_answer sends a problem instead */
     struct quo_slice body; /* borrowed; `document`, the record's value, or a page */
     size_t header_count;
@@ -47,6 +48,8 @@ struct quo_operation {
 
     const struct quo_namespace *ns;
     struct quo_slice key;              /* or name, or prefix */
+    struct quo_version newer_than;     /* TIMELINE: `after` */
+    bool is_restore;                   /* an append with an id */
     struct quo_slice element;          /* ELEMENT */
     enum quo_condition_type condition; /* of a write */
     bool has_weak_tag;                 /* in its If-Match */
@@ -54,10 +57,10 @@ struct quo_operation {
     bool numbers_are_text;                 /* of a counter */
     struct quo_operation_id id;            /* OPERATION, RESOLVE */
     uint32_t limit;                        /* listings, whose `key` is the prefix */
-    enum quo_collection listed;            /* likewise: whose names; NONE: keys */
-    struct quo_ask ask;                    /* likewise, and of CLUSTER, as it was said */
-    bool wants_values;                     /* likewise */
-    bool wants_bytes;                      /* likewise; of TIMELINE, too */
+    enum quo_collection listed;            /* listings: whose names; NONE: keys */
+    struct quo_ask ask;                    /* listings and CLUSTER, as it was said */
+    bool wants_values;                     /* listings */
+    bool wants_bytes;                      /* listings and TIMELINE */
     bool wants_lines;                      /* of LIST */
     struct quo_list_partitions partitions; /* of LIST */
 };

@@ -89,7 +89,7 @@ static void set_shortage(struct quo_problem *problem, enum quo_problem_type type
 
 static bool is_slots(const struct quo_operation *operation)
 {
-    return quo_counter_has_slots(operation->ns, operation->route);
+    return operation->route == QUO_ROUTE_ADD && operation->ns->kind == QUO_KIND_CRDT;
 }
 
 /* Enough replicas are there for the level, but not the one that an addition belongs to. */
@@ -118,8 +118,7 @@ static void set_unreachable(struct quo_problem *problem, const struct quo_answer
         set_shortage(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE, of, "the others cannot be reached");
         return;
     }
-    if (is_slots(of->operation) && quo_method_is_write(of->operation->method) &&
-        down_count + receipt->need <= n) {
+    if (is_slots(of->operation) && down_count + receipt->need <= n) {
         set_keeper_away(problem, down);
         return;
     }
@@ -130,11 +129,20 @@ static void set_unreachable(struct quo_problem *problem, const struct quo_answer
     problem->got = n - QUO_MIN(down_count, n);
 }
 
-/* A proxy asks nodes for nothing that its own map forbids. */
-static void set_maps_differ(struct quo_problem *problem, const struct quo_answer_case *of)
+/* A proxy asks nodes for nothing that its own map forbids, and knows no older peers of theirs. */
+static void set_bad_kind(struct quo_problem *problem, const struct quo_answer_case *of)
 {
-    const struct quo_namespace *ns = of->operation->ns;
+    const struct quo_operation *operation = of->operation;
+    const struct quo_namespace *ns = operation->ns;
 
+    if (operation->is_restore ||
+        (operation->route == QUO_ROUTE_COUNTER && operation->method == QUO_METHOD_DELETE)) {
+        quo_problem_set(problem, QUO_PROBLEM_RELEASE_TOO_OLD,
+                        "A node or proxy of an older release is connected, which knows no %s.",
+                        operation->is_restore ? "appends with an id" : "deleted counters");
+        problem->title = "The release of a node or proxy does not support this request";
+        return;
+    }
     quo_problem_set(problem, QUO_PROBLEM_MAPS_DIFFER,
                     "This proxy's cluster map has a namespace %s (id %u) of kind %s, and that of "
                     "the nodes does not.",
@@ -263,7 +271,7 @@ void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *p
         break;
     case QUO_VERDICT_REFUSED:
         if (response->refusal == QUO_BAD_KIND)
-            set_maps_differ(problem, of);
+            set_bad_kind(problem, of);
         else
             set_shortage(problem, refusal_problem(response->refusal), of, refusal);
         break;
@@ -277,10 +285,13 @@ void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *p
 static void add_operation(struct quo_problem *problem, const struct quo_answer_case *of,
                           struct quo_answer *ret)
 {
+    const enum quo_route route = of->operation->route;
     struct quo_operation_id id;
 
-    /* An addition to a slot is known by its Idempotency-Key alone. */
+    /* An addition to a slot is known by its Idempotency-Key alone, and what is done to other
+     * collections can be done again without harm. */
     if (quo_problem_info(problem->type)->status != 504 || is_slots(of->operation) ||
+        (route != QUO_ROUTE_KEY && route != QUO_ROUTE_ADD && route != QUO_ROUTE_RESOLVE) ||
         !quo_method_is_write(of->operation->method) || !quo_operation_id_of(of->response, &id))
         return;
     problem->operation = quo_answer_add_operation_link(ret, of->operation, &id);
@@ -296,6 +307,8 @@ static const char *advice_when_late(const struct quo_answer_case *of,
         return "Send the request again.";
     if (problem->outcome == QUO_NOT_APPLIED)
         return "Nothing was written: send the request again.";
+    if (quo_route_deletes_many(route, of->operation->method))
+        return "Some may be deleted: send the request again.";
     const bool is_named = problem->operation.len > 0;
     if (route == QUO_ROUTE_TIMELINE && is_named)
         return "GET the path in the member operation to see whether the entry exists. If the "

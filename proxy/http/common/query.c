@@ -34,6 +34,8 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_AS] = "as",
     [QUO_PARAMETER_SNAPSHOT] = "snapshot",
     [QUO_PARAMETER_NAMESPACES] = "namespaces",
+    [QUO_PARAMETER_KEEP] = "keep",
+    [QUO_PARAMETER_ID] = "id",
 };
 
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret)

@@ -78,7 +78,8 @@ static size_t capture_len(const char *rest, struct quo_slice path)
         return path.len >= suffix ? path.len - suffix : path.len;
     }
     if (*rest == '/' && path.len > 0) {
-        const uint8_t *slash = memchr(path.data, '/', path.len);
+        const size_t len = rest[1] == 'e' ? strcspn(rest, "{") : 1;
+        const uint8_t *slash = memmem(path.data, path.len, rest, len);
 
         return slash != NULL ? (size_t)(slash - path.data) : path.len;
     }

@@ -55,6 +55,12 @@ static inline bool quo_method_is_write(enum quo_method method)
            method == QUO_METHOD_POST;
 }
 
+/* Whether the request deletes a whole collection, a part of one, or the keys with a prefix. */
+static inline bool quo_route_deletes_many(enum quo_route route, enum quo_method method)
+{
+    return method == QUO_METHOD_DELETE && route != QUO_ROUTE_KEY && route != QUO_ROUTE_ENTRY;
+}
+
 /* Splits a request target, origin or absolute form (RFC 9112 section 3.2), and finds its route;
  * QUO_ROUTE_NONE when there is none. Never normalises: keys may hold %2F and "..". */
 struct quo_target quo_route_find(struct quo_slice target);

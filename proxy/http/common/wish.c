@@ -22,13 +22,8 @@ bool quo_request_find_namespace(struct quo_wish *ret, struct quo_problem *proble
 bool quo_request_parse_key(struct quo_wish *ret, struct quo_problem *problem)
 {
     const struct quo_slice text = ret->target.captures[1];
-    const uint8_t *slash = text.len > 0 ? memchr(text.data, '/', text.len) : NULL;
     size_t at = 0;
 
-    if (slash != NULL)
-        return QUO_FAIL(problem, QUO_PROBLEM_BAD_KEY,
-                        "There is a '/' at offset %zu of the key; write it as %%2F.",
-                        (size_t)(slash - text.data));
     switch (quo_percent_decode(text, ret->key, sizeof ret->key, &ret->key_len, &at)) {
     case QUO_OK:
         break;
@@ -45,6 +40,23 @@ bool quo_request_parse_key(struct quo_wish *ret, struct quo_problem *problem)
     if (ret->key_len == 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_KEY, "The key is empty.");
     return true;
+}
+
+bool quo_request_check_name(const struct quo_wish *wish, struct quo_problem *problem)
+{
+    return wish->key_len <= QUO_COLLECTION_NAME_MAX ||
+           QUO_FAIL_FOR_SIZE(problem, wish->key_len, QUO_COLLECTION_NAME_MAX,
+                             QUO_PROBLEM_KEY_TOO_LONG,
+                             "The name has %zu bytes; in kind crdt, that of a timeline, set or "
+                             "counter can have %u.",
+                             wish->key_len, QUO_COLLECTION_NAME_MAX);
+}
+
+bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_parameter parameter,
+                                struct quo_entry_id *ret, struct quo_problem *problem)
+{
+    return !quo_query_has(query, parameter) || quo_entry_id_parse(query->values[parameter], ret) ||
+           quo_query_refuse(query, parameter, "the id of an entry was expected", problem);
 }
 
 static bool parse_ask(const struct quo_http_request *request, const struct quo_query_string *query,
@@ -149,6 +161,11 @@ bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem
         !wish->operation.is_blind)
         wish->operation.is_old =
             (wish->operation.since >> 16) + 2 * quo_ring_keyed_ms(wish->ns->retention_s) < now_ms;
+    if (wish->route == QUO_ROUTE_TIMELINE &&
+        quo_version_ms(wish->entry.version) > now_ms + QUO_SKEW_MAX_MS)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "The time of this id is still to come: id is for entries that existed "
+                        "before. Leave it out, or correct the clocks.");
     if (expires_ms == 0)
         return true;
     const uint64_t left_ms = expires_ms > now_ms ? expires_ms - now_ms : 1;

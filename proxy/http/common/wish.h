@@ -60,10 +60,12 @@ struct quo_wish {
     struct quo_list_partitions partitions; /* LIST */
 
     /* Routes of timelines and sets, whose names are keys */
-    struct quo_entry_id entry; /* ENTRY */
-    struct quo_version before; /* a page of a timeline: older than this; none: the newest */
-    size_t after_len;          /* a page of a set: `after`, if there is one */
-    size_t element_len;        /* ELEMENT */
+    struct quo_entry_id entry;     /* ENTRY; of an append its id, if that is given */
+    struct quo_version newer_than; /* a page of a timeline: `after` */
+    uint32_t keep;                 /* DELETE of a timeline */
+    struct quo_version before;     /* a page of a timeline: older than this; none: the newest */
+    size_t after_len;              /* a page of a set: `after`, if there is one */
+    size_t element_len;            /* ELEMENT */
 
     /* Routes of data; of listings the prefix */
     size_t key_len;
@@ -96,6 +98,13 @@ bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_wish
 
 /* Sets key and key_len. Returns false with the problem. */
 bool quo_request_parse_key(struct quo_wish *ret, struct quo_problem *problem);
+
+/* Checks the length of a key that names a collection. Returns false with KEY_TOO_LONG. */
+bool quo_request_check_name(const struct quo_wish *wish, struct quo_problem *problem);
+
+/* Reads a parameter, if it is given. Returns false with BAD_QUERY. */
+bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_parameter parameter,
+                                struct quo_entry_id *ret, struct quo_problem *problem);
 
 /* For routes without a level: sets ask.timeout_ms. Returns false with the problem. */
 bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t default_ms,

@@ -323,7 +323,7 @@ static void add_namespaces(const struct quo_http_sources *sources, const struct 
     quo_metric_head(text, metric, "gauge",
                     "Partitions in which strong operations of the namespace would fail now.");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
-        if (&map->namespaces[i] == quo_map_cluster_namespace(map))
+        if (quo_namespace_is_hidden(&map->namespaces[i]))
             continue;
         snprintf(labels, sizeof labels, "namespace=\"%s\"", map->namespaces[i].name);
         quo_metric_value(text, metric, labels, quo_shortage_of(&shortage, &map->namespaces[i]));

@@ -23,14 +23,13 @@ static const char *name_some(const char *const names[NAMED_MAX], uint32_t count,
 const char *quo_shortage_text(const struct quo_map *map, const struct quo_shortage *shortage,
                               bool shows_names, char out[QUO_SHORTAGE_TEXT_MAX])
 {
-    const struct quo_namespace *own = quo_map_cluster_namespace(map);
     const char *names[NAMED_MAX] = {0};
     uint32_t lacking = 0, all = 0;
 
     out[0] = '\0';
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         const struct quo_namespace *ns = &map->namespaces[i];
-        if (ns == own)
+        if (quo_namespace_is_hidden(ns))
             continue;
         all++;
         if (quo_shortage_of(shortage, ns) == 0)

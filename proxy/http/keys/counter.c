@@ -8,18 +8,6 @@
 #include "proxy/http/common/read_json.h"
 #include "proxy/http/keys/keys.h"
 
-static bool check_name(struct quo_wish *wish, struct quo_problem *problem)
-{
-    if (wish->key_len <= QUO_COLLECTION_NAME_MAX) {
-        wish->prefix_len = quo_collection_prefix(quo_slice(wish->key, wish->key_len), wish->prefix);
-        return true;
-    }
-    return QUO_FAIL_FOR_SIZE(
-        problem, wish->key_len, QUO_COLLECTION_NAME_MAX, QUO_PROBLEM_KEY_TOO_LONG,
-        "The counter's name has %zu bytes; at most %u are allowed in kind crdt.", wish->key_len,
-        QUO_COLLECTION_NAME_MAX);
-}
-
 static bool has_meaning(enum quo_level level)
 {
     return level == QUO_LEVEL_EVENTUAL || level == QUO_LEVEL_QUORUM || level == QUO_LEVEL_ALL;
@@ -79,7 +67,10 @@ bool quo_counter_check(struct quo_wish *ret, struct quo_problem *problem)
 {
     if (ret->write.condition != QUO_CONDITION_NONE)
         return refuse(ret, "a condition", problem);
-    return check_name(ret, problem) && resolve(ret, problem);
+    if (!quo_request_check_name(ret, problem))
+        return false;
+    ret->prefix_len = quo_collection_prefix(quo_slice(ret->key, ret->key_len), ret->prefix);
+    return resolve(ret, problem);
 }
 
 bool quo_counter_check_body(const struct quo_wish *wish, struct quo_problem *problem)

@@ -17,6 +17,7 @@ __asm__(".pushsection .rodata\n"
         ".incbin \"proxy/http/pages/browser/cluster.js\"\n"
         ".incbin \"proxy/http/pages/browser/try.js\"\n"
         ".incbin \"proxy/http/pages/browser/compare.js\"\n"
+        ".incbin \"proxy/http/pages/browser/keys.js\"\n"
         ".incbin \"proxy/http/pages/browser/end.html\"\n"
         "quo_page_end:\n"
         ".popsection\n");

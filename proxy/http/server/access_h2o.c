@@ -88,28 +88,42 @@ static enum quo_refusal find_identity(const struct quo_connection *connection,
     return refusal;
 }
 
+/* A browser that has sent a password once sends it again by itself, whichever page wants that. So
+ * none is ever asked for one, and none is taken from it. */
+static bool is_from_browser(const struct quo_http_request *input)
+{
+    return quo_request_header(input, "sec-fetch-site") != NULL ||
+           quo_request_header(input, "origin") != NULL;
+}
+
 /* Of a request that does not come with what the last one of its connection came with. */
 RARE static enum quo_refusal identify_anew(struct quo_connection *connection,
+                                           const struct quo_http_request *input,
                                            struct quo_slice field, size_t field_count)
 {
     struct quo_credential *credential = connection->credential;
     struct quo_caller caller = {.has_token = field_count > 0};
     struct quo_slice token;
+    uint8_t decoded[QUO_BASIC_MAX];
     enum quo_refusal refusal;
 
-    if (field_count > 1 || (caller.has_token && !quo_authorization_token(field, &token)))
-        return QUO_REFUSAL_MALFORMED;
-    if (caller.has_token && !quo_sha256(token, caller.sha256))
-        return QUO_REFUSAL_TOKEN;
-    refusal = find_identity(connection, &caller);
+    const bool is_password = caller.has_token && !quo_authorization_token(field, &token);
+    if (field_count > 1 || (is_password && (is_from_browser(input) ||
+                                            !quo_authorization_password(field, decoded, &token))))
+        refusal = QUO_REFUSAL_MALFORMED;
+    else if (caller.has_token && !quo_sha256(token, caller.sha256))
+        refusal = QUO_REFUSAL_TOKEN;
+    else
+        refusal = find_identity(connection, &caller);
+    explicit_bzero(decoded, sizeof decoded);
     if (refusal != QUO_REFUSAL_NONE)
         return refusal;
     credential->caller = caller;
     credential->len = QUO_MIN(field.len, FIELD_MAX);
-    if (field.len <= FIELD_MAX && field.len > 0)
+    if (field.len <= FIELD_MAX && field.len > 0 && !is_password)
         memcpy(credential->field, field.data, field.len);
     else if (field.len > 0)
-        credential->caller.table = 0; /* many spaces before the token: look again next time */
+        credential->caller.table = 0; /* a password, or many spaces: look again next time */
     return QUO_REFUSAL_NONE;
 }
 
@@ -129,7 +143,7 @@ static enum quo_refusal identify(struct quo_connection *connection,
     if (credential->caller.table != connection->http->server->access_table ||
         count != (size_t)credential->caller.has_token || field.len != credential->len ||
         !is_same(field.data, credential->field, field.len))
-        refusal = identify_anew(connection, field, count);
+        refusal = identify_anew(connection, input, field, count);
     if (refusal == QUO_REFUSAL_NONE)
         *ret = credential->caller.who;
     return refusal;
@@ -287,7 +301,8 @@ static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_
     case QUO_REFUSAL_MALFORMED:
         quo_problem_set(problem, QUO_PROBLEM_UNAUTHENTICATED,
                         "Authorization has to be given once, as the word Bearer and a token of %u "
-                        "to %u letters, digits and -._~+/=.",
+                        "to %u letters, digits and -._~+/=. Programs other than browsers can also "
+                        "give the token as the password of Basic.",
                         QUO_BEARER_MIN, QUO_BEARER_MAX);
         break;
     case QUO_REFUSAL_TOKEN:
@@ -392,7 +407,7 @@ bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http
 
 bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns)
 {
-    return ns != quo_map_cluster_namespace(http->options.map) &&
+    return !quo_namespace_is_hidden(ns) &&
            (http->who == NULL || quo_identity_may(http->who, QUO_RIGHT_READ, quo_slice_of(ns->name),
                                                   false, quo_slice(NULL, 0)));
 }

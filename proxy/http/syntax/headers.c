@@ -2,6 +2,7 @@
 
 #include <strings.h>
 
+#include "proxy/text/base64.h"
 #include "quorate/limits.h"
 
 size_t quo_request_header_count(const struct quo_http_request *request, const char *name)
@@ -119,19 +120,42 @@ static bool is_of_token(uint8_t c)
            (c != 0 && strchr("-._~+/=", c) != NULL);
 }
 
-bool quo_authorization_token(struct quo_slice value, struct quo_slice *ret)
+/* Returns false for another scheme. */
+static bool cut_scheme(struct quo_slice *value, const char *scheme)
 {
-    static const char scheme[] = "Bearer ";
-    size_t begin = sizeof scheme - 1;
+    size_t begin = strlen(scheme);
 
-    if (value.len < begin || strncasecmp((const char *)value.data, scheme, begin) != 0)
+    if (value->len < begin || strncasecmp((const char *)value->data, scheme, begin) != 0)
         return false;
-    while (begin < value.len && value.data[begin] == ' ')
+    while (begin < value->len && value->data[begin] == ' ')
         begin++;
-    for (size_t i = begin; i < value.len; i++) {
-        if (!is_of_token(value.data[i]))
+    *value = quo_slice(value->data + begin, value->len - begin);
+    return true;
+}
+
+static bool take_token(struct quo_slice text, struct quo_slice *ret)
+{
+    for (size_t i = 0; i < text.len; i++) {
+        if (!is_of_token(text.data[i]))
             return false;
     }
-    *ret = quo_slice(value.data + begin, value.len - begin);
-    return ret->len >= QUO_BEARER_MIN && ret->len <= QUO_BEARER_MAX;
+    *ret = text;
+    return text.len >= QUO_BEARER_MIN && text.len <= QUO_BEARER_MAX;
+}
+
+bool quo_authorization_token(struct quo_slice value, struct quo_slice *ret)
+{
+    return cut_scheme(&value, "Bearer ") && take_token(value, ret);
+}
+
+bool quo_authorization_password(struct quo_slice value, uint8_t out[QUO_BASIC_MAX],
+                                struct quo_slice *ret)
+{
+    size_t len;
+
+    if (!cut_scheme(&value, "Basic ") || value.len > QUO_BASE64_SIZE(QUO_BASIC_MAX) ||
+        !quo_base64_decode(value, out, &len))
+        return false;
+    const uint8_t *colon = memchr(out, ':', len);
+    return colon != NULL && take_token(quo_slice(colon + 1, len - (size_t)(colon + 1 - out)), ret);
 }

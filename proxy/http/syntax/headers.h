@@ -65,4 +65,9 @@ bool quo_prefers_representation(const struct quo_http_request *request);
  * value may be shown to anybody: it may be a token in the wrong place. */
 bool quo_authorization_token(struct quo_slice value, struct quo_slice *ret);
 
+/* Likewise in "Basic", as the password of any user (RFC 7617). *ret borrows from `out`. */
+#define QUO_BASIC_MAX 513u /* bytes of user, colon and password */
+bool quo_authorization_password(struct quo_slice value, uint8_t out[QUO_BASIC_MAX],
+                                struct quo_slice *ret);
+
 #endif

@@ -10,13 +10,12 @@ struct needs {
 
 static struct needs needs_of(const struct quo_map *map)
 {
-    const struct quo_namespace *own = quo_map_cluster_namespace(map);
     struct needs needs = {0};
 
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         const struct quo_namespace *ns = &map->namespaces[i];
         uint8_t *need = &needs.of_n[ns->n];
-        if (ns != own)
+        if (!quo_namespace_is_hidden(ns))
             *need = QUO_MAX(*need, QUO_MAX(ns->rs, ns->ws));
     }
     return needs;

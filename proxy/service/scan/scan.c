@@ -204,8 +204,8 @@ static void ask(struct quo_service *service, struct quo_scanning *scanning, quo_
 /* Whether nobody misses the deleted keys in the pages of the next round. */
 static bool may_leave_out(const struct quo_scanning *scanning)
 {
-    return scanning->pages > 0 && scanning->pages >= scanning->show_until && scanning->acks == 0 &&
-           !scanning->has_old_nodes;
+    return scanning->pages > 0 && scanning->pages >= scanning->show_until &&
+           (scanning->acks == 0 || scanning->is_long) && !scanning->has_old_nodes;
 }
 
 static void start_round(struct quo_service *service, struct quo_scanning *scanning)
@@ -449,6 +449,7 @@ static void fill(struct quo_scanning *scanning, const struct quo_scan_request *r
     scanning->limit = request->limit;
     scanning->value_max = request->value_max;
     scanning->acks = request->acks;
+    scanning->is_long = request->is_long;
     scanning->want = request->consistency;
     scanning->started_us = now_us;
     scanning->deadline_us = now_us + request->consistency.timeout_ms * UINT64_C(1000);

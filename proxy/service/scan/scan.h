@@ -12,15 +12,16 @@
 #include "quorate/collection.h"
 
 struct quo_scan_request {
-    const struct quo_namespace *ns;     /* of the service's map */
-    enum quo_collection collection;     /* of a kind that has it */
-    uint16_t partition;                 /* quo_map_partition of a key of the collection */
-    struct quo_slice prefix;            /* of the keys; at most QUO_KEY_MAX bytes; copied */
-    struct quo_slice after;             /* keys after this one; empty: from the first; copied */
-    uint32_t limit;                     /* items wanted, 1 to QUO_SCAN_COUNT_MAX */
-    uint32_t value_max;                 /* records up to so many bytes are shown; 0: none */
-    uint8_t acks;                       /* a deleted key is shown if fewer replicas show its delete;
-                                           0: none is */
+    const struct quo_namespace *ns; /* of the service's map */
+    enum quo_collection collection; /* of a kind that has it */
+    uint16_t partition;             /* quo_map_partition of a key of the collection */
+    struct quo_slice prefix;        /* of the keys; at most QUO_KEY_MAX bytes; copied */
+    struct quo_slice after;         /* keys after this one; empty: from the first; copied */
+    uint32_t limit;                 /* items wanted, 1 to QUO_SCAN_COUNT_MAX */
+    uint32_t value_max;             /* records up to so many bytes are shown; 0: none */
+    uint8_t acks;                   /* a deleted key is shown if fewer replicas show its delete;
+                                       0: none is */
+    bool is_long; /* then, beyond the first page, only if another one shows the key */
     struct quo_consistency consistency; /* of quo_scan_resolve */
 };
 

@@ -50,6 +50,7 @@ struct quo_scanning {
     uint16_t round;      /* from 1 */
     uint16_t pages;      /* rounds that ended well */
     bool has_moved;      /* `after` is not the request's any more */
+    bool is_long;        /* as in the request */
     bool leaves_out;     /* the pages of this round may lack deleted keys */
     bool has_old_nodes;  /* of releases that cannot leave them out */
     uint32_t doubts;     /* times that such pages did not agree on a key */

@@ -172,6 +172,7 @@ static void judge(struct quo_slot_search *search)
     while (quo_range_next(&search->range, &at, &entry))
         if (answer_found(server, request, &entry))
             return;
+    request->addition.has_moved = true;
     if (search->equal)
         quo_write_start(server, request, 0);
     else
@@ -230,21 +231,22 @@ static void search(struct quo_server *server, const struct quo_data_request *req
     server->store->ops->range(server->store, &search->range);
 }
 
-static bool has_moved(const struct quo_server *server, const struct quo_data_request *request)
+bool quo_keyed_has_moved(const struct quo_server *server, uint32_t partition,
+                         const struct quo_namespace *ns)
 {
-    const struct quo_former *former = &server->background->moves.formers[request->partition];
-    return former->since_ms != 0 && quo_opid_is_keyed(&request->addition.opid) &&
-           !QUO_MUTANT(KEY_IN_OWN_SLOT_ONLY);
+    const uint64_t since_ms = server->background->moves.formers[partition].since_ms;
+    return since_ms != 0 &&
+           quo_wall_ms(server->env) < since_ms + quo_ring_keyed_ms(ns->retention_s);
 }
 
 bool quo_keyed_take(struct quo_server *server, struct quo_data_request *request)
 {
-    if (!has_moved(server, request))
+    if (server->background->moves.formers[request->partition].since_ms == 0 ||
+        !quo_opid_is_keyed(&request->addition.opid) || QUO_MUTANT(KEY_IN_OWN_SLOT_ONLY))
         return false;
     if (!quo_request_admit(server, request))
         return true;
-    const uint64_t since_ms = server->background->moves.formers[request->partition].since_ms;
-    if (quo_wall_ms(server->env) >= since_ms + quo_ring_keyed_ms(request->ns->retention_s))
+    if (!quo_keyed_has_moved(server, request->partition, request->ns))
         return false;
     search(server, request);
     return true;

@@ -156,6 +156,9 @@ void quo_filling_free(struct quo_server *server);
 /* Reads who had partitions before. QUO_OK, QUO_NO_MEMORY, QUO_IO_ERROR or QUO_CORRUPT. */
 enum quo_status quo_keyed_open(struct quo_server *server);
 /* Requires that no range is under way, or never calls back. */
+/* Whether keys that are still remembered may have belonged to another replica. */
+bool quo_keyed_has_moved(const struct quo_server *server, uint32_t partition,
+                         const struct quo_namespace *ns);
 void quo_keyed_free(struct quo_server *server);
 /* The partition gets another entry, which is to be stored with a group. */
 void quo_keyed_follow(struct quo_server *server, uint32_t partition,

@@ -27,6 +27,7 @@ static int setup(void **state)
             .ahead_ms = -20,
             .gauges = {[QUO_GAUGE_DISK_FREE] = 600,
                        [QUO_GAUGE_DISK_SIZE] = 1000,
+                       [QUO_GAUGE_DISK_HELD] = 300,
                        [QUO_GAUGE_TAKES_WRITES] = 1},
         };
     }
@@ -60,6 +61,7 @@ TEST(a_cluster_is_well)
         "\"10.0.0.1:7101\","
         "\"replica\":\"0000000000000065\",\"weight\":100,\"partitions\":8,\"state\":\"up\","
         "\"latency_us\":350,\"clock_ahead_ms\":-20,\"disk_free_bytes\":600,\"disk_bytes\":1000,"
+        "\"stored_bytes\":300,"
         "\"takes_writes\":true,\"partitions_not_voting\":0,\"hints_waiting\":0,"
         "\"hint_bytes_waiting\":0,\"oldest_hint_seconds\":0,\"remarks\":[]},",
         ",\"build\":\"7.0+gabc\",",
@@ -163,6 +165,7 @@ TEST(what_nodes_do_not_say_is_null)
     static const char *const parts[] = {
         "\"well\":true",
         "\"latency_us\":null,\"clock_ahead_ms\":null,\"disk_free_bytes\":null,\"disk_bytes\":null,"
+        "\"stored_bytes\":null,"
         "\"takes_writes\":null,\"partitions_not_voting\":null,"};
 
     overview.nodes[0] = (struct quo_node_view){.state = QUO_NODE_UP};

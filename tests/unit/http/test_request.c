@@ -147,10 +147,11 @@ TEST(keys_are_taken_raw)
         const char *target, *key;
         size_t len;
     } rows[] = {
-        {"/v1/kv/default/a%2Fb", "a/b", 3},       {"/v1/kv/default/%00", "\0", 1},
-        {"/v1/kv/default/..", "..", 2},           {"/v1/kv/default/.", ".", 1},
-        {"/v1/kv/default/%2e%2e%2F", "../", 3},   {"/v1/kv/default/%3F?r=2", "?", 1},
-        {"/v1/kv/default/a+b&c=d", "a+b&c=d", 7}, {"/v1/kv/default/%25", "%", 1},
+        {"/v1/kv/default/a%2Fb", "a/b", 3}, {"/v1/kv/default/a//b/", "a//b/", 5},
+        {"/v1/kv/default/%00", "\0", 1},    {"/v1/kv/default/..", "..", 2},
+        {"/v1/kv/default/.", ".", 1},       {"/v1/kv/default/%2e%2e%2F", "../", 3},
+        {"/v1/kv/default/%3F?r=2", "?", 1}, {"/v1/kv/default/a+b&c=d", "a+b&c=d", 7},
+        {"/v1/kv/default/%25", "%", 1},
     };
     struct quo_problem problem;
     struct quo_wish wish;
@@ -182,11 +183,9 @@ TEST(what_is_wrong_has_its_problem)
         {"GET", "/v1/kv/default%00/k", NULL, 0, QUO_PROBLEM_NAMESPACE_NOT_FOUND, "default%00"},
         {"GET", "/v1/kv/default/", NULL, 0, QUO_PROBLEM_BAD_KEY, "empty"},
         {"GET", "/v1/kv/default/?level=strong", NULL, 0, QUO_PROBLEM_BAD_KEY, "empty"},
-        {"GET", "/v1/kv/default/a/b", NULL, 0, QUO_PROBLEM_BAD_KEY, "'/' at offset 1"},
-        {"POST", "/v1/counters/bank/a/b:add", NULL, 0, QUO_PROBLEM_BAD_KEY, "'/' at offset 1"},
         {"POST", "/v1/counters/bank/:add", NULL, 0, QUO_PROBLEM_BAD_KEY, "empty"},
         {"POST", "/v1/counters/bank/k", NULL, 0, QUO_PROBLEM_METHOD_NOT_ALLOWED,
-         "GET, HEAD, OPTIONS. To add to it, append :add to the path."},
+         "GET, HEAD, DELETE, OPTIONS. To add to it, append :add to the path."},
         {"GET", "/v1/counters/bank/", NULL, 0, QUO_PROBLEM_BAD_KEY, "empty"},
         {"GET", "/v1/counters/bank/k:add", NULL, 0, QUO_PROBLEM_METHOD_NOT_ALLOWED,
          "POST, OPTIONS"},
@@ -239,11 +238,11 @@ TEST(other_methods_lead_to_the_right_request)
     static const struct {
         const char *method, *target, *word;
     } rows[] = {
-        {"DELETE", "/v1/counters/bank/k", "deleted at /v1/kv/{ns}/{name}"},
+        {"PUT", "/v1/counters/bank/k", "written at /v1/kv/{ns}/{name}"},
         {"PUT", "/v1/kv/bank", "append its key"},
-        {"DELETE", "/v1/sets/social/k", "or :remove"},
+        {"PUT", "/v1/sets/social/k", "or :remove"},
         {"PUT", "/v1/sets/social/k/elements/a", "{name}:add or :remove"},
-        {"DELETE", "/v1/timelines/social/k", "one by one"},
+        {"PUT", "/v1/timelines/social/k/entries/1", "?id="},
         {"PUT", "/v1/timelines/social/k", "use POST"},
         {"GET", "/v1/counters/bank/k:add", "leave out :add"},
     };

@@ -38,7 +38,6 @@ SERVER_TEST(are_nothing_else)
           QUO_MALFORMED);
     hears(h, put_value(h, NS_CAS, "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
     hears(h, put_value(h, NOTES(NS_LWW), "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
-    hears(h, put_value(h, NOTES(NS_CRDT), "n", 5, QUO_STORE_SYNC, value), QUO_BAD_KIND);
 }
 
 static uint32_t there_is_a_first_release(struct quo_transport *transport)

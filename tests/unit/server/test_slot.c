@@ -328,7 +328,7 @@ TEST(test_remembers_more_than_a_client_may_write)
     uint64_t refused = add_keyed(&h, 1, QUO_RING_KEYED_MAX + 1);
     settle(&h);
     expect_added(&h, id, QUO_RING_KEYED_MAX, 0);
-    expect(&h, refused, QUO_RING_FULL);
+    expect(&h, refused, QUO_BUSY); /* until the other replicas have taken its notes */
     struct quo_msg_store store = {
         .ns = NS_COUNTERS,
         .kind = QUO_KIND_CRDT,

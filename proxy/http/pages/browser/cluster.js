@@ -26,6 +26,7 @@ function nodeRow(node) {
   const silence = node.state === 'silent' ? ` for ${duration(node.silent_seconds)}` : '';
   return row(make('div', {}, node.name, ...zone),
     make('td', {}, make('span', {class: `state ${node.state}`}, signs[node.state] + silence)),
+    node.stored_bytes === null ? '?' : size(node.stored_bytes),
     diskCell(node), node.remarks.join(', ') || '–',
     wide(node.latency_us === null || silence ? '–' : milliseconds(node.latency_us / 1000)),
     wide(node.partitions.toLocaleString('en')));
@@ -98,11 +99,12 @@ async function showNamespaces() {
   const answer = await ask('/v1/namespaces');
   if (!answer.ok) return;
   ({namespaces} = await answer.json());
-  $('kinds').hidden = false;
+  $('kinds').hidden = $('browsing').hidden = false;
   document.querySelectorAll('#try button').forEach(button => { button.disabled = false; });
   $('namespaces').replaceChildren(...namespaces.map(ns => row(ns.name, ns.kind, ns.read, ns.write,
     `read ${ns.rs}, write ${ns.ws} of ${ns.n}`, wide(`${ns.timeout_ms} ms`))));
-  $('ns').replaceChildren(...namespaces.map(ns => make('option', {}, ns.name)));
+  for (const id of ['ns', 'keys-ns'])
+    $(id).replaceChildren(...namespaces.map(ns => make('option', {}, ns.name)));
   showLevels();
 }
 

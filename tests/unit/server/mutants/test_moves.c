@@ -178,11 +178,13 @@ static uint64_t key_hash;
 
 /* Returns the status of the answer. */
 static enum quo_status last_status;
+static bool was_found;
 static void note_status(struct cluster *c, uint32_t node, uint64_t id,
                         const struct quo_msg_reply *reply)
 {
     (void)c, (void)node, (void)id;
     last_status = (enum quo_status)reply->status;
+    was_found = (reply->flags & QUO_REPLY_FOUND) != 0;
 }
 static enum quo_status add_at(struct cluster *c, uint32_t node)
 {
@@ -321,6 +323,36 @@ static bool a_leavers_slot_does_not_come_late(void)
     return ret;
 }
 
+/* The leaver copies its slot and notes the key, and dies before any comparison. */
+static bool a_noted_key_outlasts_its_replica(void)
+{
+    struct cluster c;
+    cluster_prepare(&c, 10);
+    for (uint32_t i = 0; i < c.map->namespace_count; i++)
+        c.map->namespaces[i].retention_s = 600;
+    c.options.keyed_max = 2;
+    cluster_open(&c);
+    links_set(&c, true);
+    cluster_run(&c, 10 * SECOND_US);
+    for (key_hash = UINT64_MAX - 1; key_hash > UINT64_MAX - 4; key_hash--)
+        assert_int_equal(add_at(&c, LEAVER), QUO_OK);
+    links_set(&c, false);
+    node_close(&c.nodes[LEAVER]);
+    moves_publish(&c, QUO_ENTRY_GONE);
+    moves_tell_all(&c);
+    moves_publish(&c, QUO_ENTRY_NORMAL);
+    moves_tell_all(&c);
+    link_set(&c, 0, 1, true);
+    link_set(&c, 1, 0, true);
+    link_both(&c, 0, true);
+    link_both(&c, 1, true);
+    cluster_run(&c, 2 * MINUTE_US);
+    key_hash = UINT64_MAX - 1;
+    assert_int_equal(add_at(&c, COMER), QUO_OK);
+    cluster_stop(&c);
+    return was_found;
+}
+
 /* The client does not have to wait for the next comparison that is due, be it within a minute. */
 TEST(a_replica_that_came_counts_soon)
 {
@@ -354,6 +386,7 @@ static const struct {
     {QUO_MUTANT_HORIZON_OUTLIVES_EMPTYING, old_promises_are_over},
     {QUO_MUTANT_LEAVERS_HINT_DROPPED, hints_for_leavers_arrive},
     {QUO_MUTANT_KEY_IN_OWN_SLOT_ONLY, a_key_is_found_in_another_slot},
+    {QUO_MUTANT_SLOT_NOTED_ALONE, a_noted_key_outlasts_its_replica},
     {QUO_MUTANT_KEYED_BEFORE_EQUAL, who_may_lack_it_does_not_add},
     {QUO_MUTANT_LEAVERS_SLOT_RESENT, a_leavers_slot_does_not_come_late},
 };

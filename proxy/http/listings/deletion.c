@@ -1,0 +1,145 @@
+/* DELETE of a timeline, a set, a counter, or the keys with a prefix. */
+#include "proxy/listing/deletion.h"
+
+#include <inttypes.h>
+
+#include "proxy/http/server/exchange.h"
+
+/* What it deletes: never more because something was left out or empty. */
+
+static bool parse_prefix(const struct quo_query_string *query, struct quo_wish *ret,
+                         struct quo_problem *problem)
+{
+    struct quo_paging paging;
+
+    if (!quo_paging_of_query(query, &paging, problem))
+        return false;
+    memcpy(ret->key, paging.prefix, paging.prefix_len);
+    ret->key_len = paging.prefix_len;
+    return ret->key_len > 0 ||
+           QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                    "Without a prefix this would delete all keys of the namespace: say ?prefix=P, "
+                    "append one key to the path, or use quorate namespace remove.");
+}
+
+static bool parse_trim(const struct quo_query_string *query, struct quo_wish *ret,
+                       struct quo_problem *problem)
+{
+    struct quo_entry_id before = {0};
+    uint64_t keep = 0;
+
+    if (quo_query_has(query, QUO_PARAMETER_KEEP) && quo_query_has(query, QUO_PARAMETER_BEFORE))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "before and keep both say which entries stay: leave one of them out.");
+    _Static_assert(QUO_KEEP_MAX == 10000, "the sentence names it");
+    if (quo_query_has(query, QUO_PARAMETER_KEEP) &&
+        (!quo_query_number(query->values[QUO_PARAMETER_KEEP], &keep) || keep > QUO_KEEP_MAX))
+        return quo_query_refuse(query, QUO_PARAMETER_KEEP,
+                                "a number from 0 to 10000 was expected; to keep more, use before",
+                                problem);
+    if (!quo_request_parse_entry_id(query, QUO_PARAMETER_BEFORE, &before, problem))
+        return false;
+    ret->before = before.version;
+    ret->keep = (uint32_t)keep;
+    return true;
+}
+
+static bool parse_name(const struct quo_query_string *query, struct quo_wish *ret,
+                       struct quo_problem *problem)
+{
+    const bool is_counter = ret->route == QUO_ROUTE_COUNTER;
+
+    if (!(is_counter ? quo_kinds_check_counter : quo_collection_check_kind)(ret, problem) ||
+        !quo_request_parse_key(ret, problem))
+        return false;
+    if (ret->ns->kind != QUO_KIND_CRDT)
+        return true;
+    ret->listed = is_counter ? QUO_COLLECTION_COUNTER : quo_route_collection(ret->route);
+    return quo_request_check_name(ret, problem) && parse_trim(query, ret, problem);
+}
+
+static bool check_wishes(struct quo_wish *ret, struct quo_problem *problem)
+{
+    char why[256];
+
+    if (!quo_conditions_parse(ret->request, &ret->write, &ret->has_weak_tag, problem))
+        return false;
+    if (ret->write.condition != QUO_CONDITION_NONE ||
+        quo_request_header(ret->request, "idempotency-key") != NULL)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
+                        "This DELETE takes no condition and no Idempotency-Key, because each "
+                        "request deletes what it finds: leave them out.");
+    if (ret->ask.fallback != 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                        "This DELETE takes no else, because it needs a quorum: leave out else and "
+                        "within.");
+    return quo_consistency_resolve(ret->ns, &ret->ask, true, &ret->consistency, why, sizeof why) ==
+               QUO_OK ||
+           QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
+}
+
+static bool parse_deletion(struct quo_wish *ret, struct quo_problem *problem)
+{
+    const bool is_prefix = ret->route == QUO_ROUTE_LIST;
+    const unsigned trims = QUO_PARAMETER_BIT(BEFORE) | QUO_PARAMETER_BIT(KEEP);
+    const unsigned own = is_prefix                          ? QUO_PARAMETER_BIT(PREFIX)
+                         : ret->route == QUO_ROUTE_TIMELINE ? trims
+                                                            : 0;
+    struct quo_query_string query;
+
+    return quo_request_find_namespace(ret, problem) &&
+           quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | own, &query, problem) &&
+           (is_prefix ? parse_prefix : parse_name)(&query, ret, problem) &&
+           quo_request_parse_ask(&query, ret, problem) && check_wishes(ret, problem);
+}
+
+static void on_deleted(void *context, const struct quo_deletion_answer *deleted)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+    const struct quo_response *response = deleted->response;
+    const uint64_t hlc = response->receipt.version.hlc;
+
+    if (!quo_http_exchange_resume(exchange, &response->receipt))
+        return;
+    const struct quo_answer_case of = {&exchange->operation, response, http->options.map,
+                                       quo_http_exchange_facts(exchange)};
+    if (response->verdict != QUO_VERDICT_WRITTEN) {
+        quo_answer_failure(&of, &http->answer);
+        quo_send_answer(exchange, hlc);
+        return;
+    }
+    quo_answer_begin_data(&http->answer, 200, &of);
+    quo_answer_print_json(&http->answer, "{\"deleted\":%" PRIu32 ",\"more\":%s}\n", deleted->count,
+                          deleted->more ? "true" : "false");
+    /* The token has no room for these keys, so the session takes any key for deleted up to then. */
+    if (exchange->in_session && exchange->operation.listed == QUO_COLLECTION_NONE)
+        quo_token_merge(&exchange->token, &(struct quo_token){.low_firm = hlc});
+    quo_send_answer(exchange, hlc);
+}
+
+static void begin_deletion(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct quo_begun begun = {0};
+
+    if (!quo_http_exchange_admit(exchange))
+        return;
+    const struct quo_deletion_request request = {
+        .ns = wish->ns,
+        .collection = wish->listed,
+        .name = quo_slice(wish->key, wish->key_len),
+        .is_one_key = wish->route == QUO_ROUTE_COUNTER && wish->listed == QUO_COLLECTION_NONE,
+        .before = wish->before,
+        .keep = wish->keep,
+        .consistency = wish->consistency,
+        .above = exchange->in_session ? exchange->token.max_hlc : 0,
+    };
+    quo_http_exchange_wait(exchange);
+    quo_http_exchange_begun(exchange,
+                            quo_service_delete(exchange->http->options.service, &request,
+                                               on_deleted, exchange, &begun.job),
+                            &begun);
+}
+
+const struct quo_handler quo_deletion_handler = {parse_deletion, begin_deletion};

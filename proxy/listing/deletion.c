@@ -1,0 +1,499 @@
+/* A deletion finds records, and deletes those that it has found, several at once:
+ *
+ *   timeline   [pages, up to the last entry to keep ──▶] scan ──▶ a tombstone each
+ *   set        scan ──▶ a tombstone each
+ *   counter    scan ──▶ for each slot a strong read ──▶ its mark
+ *   keys       sorted listing ──▶ a DELETE each
+ */
+#include "proxy/listing/deletion.h"
+
+#include <stdlib.h>
+
+#include "proxy/collections/set.h"
+#include "proxy/collections/timeline.h"
+#include "proxy/listing/list.h"
+#include "proxy/service/state.h"
+#include "quorate/slot.h"
+#include "quorate/testpoints.h"
+
+#define WINDOW 128u /* deletes under way; many share a sync */
+
+struct deletion;
+
+/* A record that is to be deleted. */
+struct target {
+    struct deletion *deletion;
+    struct quo_slice key;
+    struct quo_version version; /* of its tombstone or mark; none: by the clock */
+    bool counts;
+    bool has_mark;
+    struct quo_slot mark; /* of a slot: the one that is there, then the one to be written */
+};
+
+struct deletion {
+    struct quo_job job;
+    quo_deletion_fn *answer;
+    void *context;
+    struct quo_deletion_request request; /* `before` and `keep` follow the pages */
+    uint64_t started_ms;
+
+    struct target *targets; /* with their keys behind them */
+    uint8_t *keys_end;
+    uint32_t count, next, pending, deleted;
+    bool is_beginning, more, may_have_effect;
+    struct quo_response response; /* WRITTEN, until a step goes wrong */
+    struct quo_receipt writes;
+    size_t after_len;
+    uint8_t after[QUO_KEY_MAX], name[QUO_KEY_MAX];
+};
+
+static void release_deletion(struct quo_job *job)
+{
+    struct deletion *d = QUO_CONTAINER_OF(job, struct deletion, job);
+
+    free(d->targets);
+    free(d);
+}
+
+static bool has_failed(const struct deletion *d)
+{
+    return d->response.verdict != QUO_VERDICT_WRITTEN;
+}
+
+static void fail_deletion(struct deletion *d, enum quo_verdict verdict, enum quo_status refusal,
+                          const struct quo_receipt *receipt)
+{
+    if (has_failed(d))
+        return;
+    quo_job_fail(&d->response, verdict, QUO_NOT_APPLIED, refusal);
+    if (receipt != NULL)
+        d->response.receipt = *receipt;
+}
+
+static void finish_deletion(struct deletion *d)
+{
+    struct quo_response *response = &d->response;
+    const struct quo_deletion_answer answer = {
+        .response = response,
+        .count = d->request.collection == QUO_COLLECTION_COUNTER ? d->deleted > 0 : d->deleted,
+        .more = d->more || d->next < d->count,
+    };
+
+    if (has_failed(d) && d->may_have_effect)
+        quo_job_fail(response, response->verdict, QUO_UNKNOWN, response->refusal);
+    if (!has_failed(d) && d->writes.n != 0) {
+        quo_receipt_count(&d->writes.round_trips, response->receipt.round_trips);
+        response->receipt = d->writes;
+    }
+    response->receipt.level = d->request.consistency.level;
+    response->elapsed_us = quo_job_elapsed_us(&d->job);
+    if (quo_job_answers(&d->job))
+        d->answer(d->context, &answer);
+    quo_job_end(&d->job);
+}
+
+/* The other half is left for what is under way. */
+static bool is_half_time(const struct deletion *d)
+{
+    return quo_job_elapsed_us(&d->job) >= d->request.consistency.timeout_ms * UINT64_C(500);
+}
+
+/* Deleting */
+
+static void begin_targets(struct deletion *d);
+
+static void end_target(struct deletion *d)
+{
+    d->pending--;
+    if (!d->is_beginning)
+        begin_targets(d);
+}
+
+static void submit_step(struct target *target, struct quo_request *request, quo_answer_fn *answer)
+{
+    struct deletion *d = target->deletion;
+    quo_ticket ticket;
+
+    request->ns = d->request.ns;
+    request->collection = d->request.collection;
+    request->consistency = d->request.consistency;
+    request->consistency.timeout_ms = quo_job_left_ms(&d->job);
+    if (request->type == QUO_REQUEST_GET)
+        request->consistency.level = QUO_MAX(request->consistency.level, QUO_LEVEL_STRONG);
+    const enum quo_status status =
+        quo_service_submit(d->job.service, request, answer, target, &ticket);
+    if (status == QUO_OK)
+        return;
+    fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
+    end_target(d);
+}
+
+static void write_target(struct target *target);
+
+static void on_written(void *context, const struct quo_response *response)
+{
+    struct target *target = context;
+    struct deletion *d = target->deletion;
+
+    d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
+    if (response->verdict == QUO_VERDICT_WRITTEN) {
+        quo_job_beside(&d->writes, &response->receipt);
+        d->deleted += target->counts;
+    } else if (response->refusal == QUO_NACK && !quo_version_is_none(target->version)) {
+        /* Replicas take nothing that old. */
+        target->version = QUO_VERSION_NONE;
+        write_target(target);
+        return;
+    } else {
+        fail_deletion(d, response->verdict, response->refusal, &response->receipt);
+    }
+    end_target(d);
+}
+
+static void write_target(struct target *target)
+{
+    const struct deletion *d = target->deletion;
+    uint8_t key[2 + QUO_COLLECTION_NAME_MAX + QUO_MARK_KEY_SUFFIX], value[QUO_SLOT_HEADER];
+    struct quo_request request = {
+        .type = QUO_REQUEST_DELETE,
+        .key = target->key,
+        .naming = quo_version_is_none(target->version) ? QUO_NAMED_BY_KEY : QUO_NAMED_SO,
+        .version = target->version,
+        .above = d->request.above,
+    };
+
+    if (d->request.collection == QUO_COLLECTION_COUNTER) {
+        const size_t len = quo_collection_prefix(d->request.name, key);
+        quo_put_u64(key + len, 0);
+        memcpy(key + len + 8, target->key.data + len, QUO_SLOT_KEY_SUFFIX);
+        quo_slot_encode(&target->mark, value);
+        request.type = QUO_REQUEST_PUT;
+        request.key = quo_slice(key, len + QUO_MARK_KEY_SUFFIX);
+        request.write.value = quo_slice(value, sizeof value);
+    }
+    submit_step(target, &request, on_written);
+}
+
+/* The slot is on a write quorum now. */
+static void on_slot(void *context, const struct quo_response *response)
+{
+    struct target *target = context;
+    struct deletion *d = target->deletion;
+    struct quo_slot slot;
+
+    if (response->verdict != QUO_VERDICT_FOUND) {
+        /* If it is absent, only a replica has it that was not asked this time. */
+        if (response->verdict != QUO_VERDICT_ABSENT)
+            fail_deletion(d, response->verdict, response->refusal, &response->receipt);
+    } else if (quo_slot_decode(response->record.value, &slot) != QUO_OK) {
+        fail_deletion(d, QUO_VERDICT_REFUSED, QUO_CORRUPT, NULL);
+    } else {
+        target->counts = !target->has_mark || !quo_slot_is_deleted(&slot, &target->mark);
+        if (target->counts) {
+            const struct quo_version seen =
+                quo_version_max(target->version, response->record.version);
+            target->mark = (struct quo_slot){.added = slot.added, .taken = slot.taken};
+            target->version = quo_dot_removal(seen, d->started_ms);
+            /* Two marks with the same version have to be the same. */
+            target->version.node = slot.added + slot.taken;
+        }
+        write_target(target);
+        return;
+    }
+    end_target(d);
+}
+
+static void begin_targets(struct deletion *d)
+{
+    d->is_beginning = true;
+    while (d->next < d->count && d->pending < WINDOW && !has_failed(d) &&
+           (d->next < WINDOW || !is_half_time(d))) {
+        struct target *target = &d->targets[d->next++];
+        struct quo_request read = {.type = QUO_REQUEST_GET, .key = target->key};
+        d->pending++;
+        if (d->request.collection == QUO_COLLECTION_COUNTER)
+            submit_step(target, &read, on_slot);
+        else
+            write_target(target);
+    }
+    d->is_beginning = false;
+    if (d->pending == 0)
+        finish_deletion(d);
+}
+
+/* Finding */
+
+static void find_targets(struct deletion *d);
+
+/* Returns false, having answered, if the step went wrong. */
+static bool take_step(struct deletion *d, enum quo_verdict verdict, enum quo_status refusal,
+                      const struct quo_receipt *receipt)
+{
+    if (verdict == QUO_VERDICT_FOUND) {
+        quo_job_then(&d->response.receipt, receipt);
+        return true;
+    }
+    fail_deletion(d, verdict, refusal, receipt);
+    finish_deletion(d);
+    return false;
+}
+
+static bool make_targets(struct deletion *d, uint32_t count, size_t key_bytes)
+{
+    const size_t size = count * sizeof *d->targets + key_bytes;
+
+    if (count == 0)
+        return false;
+    d->targets = quo_job_hold(&d->job, size) ? calloc(1, size) : NULL;
+    if (d->targets == NULL) {
+        fail_deletion(d, QUO_VERDICT_REFUSED, QUO_BUSY, NULL);
+        return false;
+    }
+    d->keys_end = (uint8_t *)(d->targets + count);
+    return true;
+}
+
+static struct target *add_target(struct deletion *d, struct quo_slice key)
+{
+    struct target *target = &d->targets[d->count++];
+
+    memcpy(d->keys_end, key.data, key.len);
+    *target =
+        (struct target){.deletion = d, .key = quo_slice(d->keys_end, key.len), .counts = true};
+    d->keys_end += key.len;
+    return target;
+}
+
+/* A page may end among records that are deleted already. */
+static void end_page(struct deletion *d, bool more, struct quo_slice upto)
+{
+    d->more = more;
+    if (!more || d->targets != NULL || has_failed(d) || is_half_time(d)) {
+        begin_targets(d);
+        return;
+    }
+    memcpy(d->after, upto.data, upto.len);
+    d->after_len = upto.len;
+    find_targets(d);
+}
+
+static void take_records(struct deletion *d, const struct quo_scan_answer *page)
+{
+    struct quo_slice last = {NULL, 0}, element;
+    struct quo_version dot;
+
+    for (const struct quo_scan_item *item = page->items; item < page->items + page->count; item++) {
+        struct target *target = add_target(d, item->key);
+        const bool is_deleted = (item->flags & QUO_RECORD_TOMBSTONE) != 0;
+        target->version =
+            is_deleted ? item->version : quo_dot_removal(item->version, d->started_ms);
+        target->counts = quo_scan_item_is_live(item, page->now_ms);
+        if (target->counts && d->request.collection == QUO_COLLECTION_SET &&
+            quo_dot_key_parse(item->key, &element, &dot)) {
+            target->counts = !quo_slice_equal(element, last);
+            last = element;
+        }
+    }
+}
+
+/* A mark that too few replicas show is sent again as it is. */
+static void take_slots(struct deletion *d, const struct quo_scan_answer *page)
+{
+    const size_t len = 2 + d->request.name.len + QUO_SLOT_KEY_SUFFIX;
+    const bool is_sure = (page->receipt.stable && page->receipt.acks >= d->request.consistency.w) ||
+                         QUO_MUTANT(DELETION_LEFT_HALF);
+
+    for (const struct quo_scan_item *item = page->items; item < page->items + page->count; item++) {
+        struct quo_slot slot;
+        if (item->key.len != len)
+            continue;
+        struct target *target = add_target(d, item->key);
+        for (const struct quo_scan_item *mark = page->items; mark->key.len > len; mark++) {
+            if (quo_get_u64(mark->key.data + mark->key.len - QUO_SLOT_KEY_SUFFIX) !=
+                quo_get_u64(item->key.data + len - QUO_SLOT_KEY_SUFFIX))
+                continue;
+            target->has_mark = quo_slot_of_record(mark->record, &target->mark) == QUO_OK;
+            target->mark.ring = quo_slice(NULL, 0);
+            target->version = mark->version;
+        }
+        if (is_sure && target->has_mark && quo_slot_of_record(item->record, &slot) == QUO_OK &&
+            quo_slot_is_deleted(&slot, &target->mark))
+            d->count--;
+    }
+}
+
+static void on_scan(void *context, const struct quo_scan_answer *page)
+{
+    struct deletion *d = context;
+    size_t bytes = 0;
+
+    if (!take_step(d, page->verdict, page->refusal, &page->receipt))
+        return;
+    for (uint32_t i = 0; i < page->count; i++)
+        bytes += page->items[i].key.len;
+    if (make_targets(d, page->count, bytes))
+        (d->request.collection == QUO_COLLECTION_COUNTER ? take_slots : take_records)(d, page);
+    end_page(d, page->more, page->upto);
+}
+
+static void on_keys(void *context, const struct quo_list_answer *list)
+{
+    struct deletion *d = context;
+    size_t bytes = 0;
+
+    if (!take_step(d, list->verdict, list->refusal, &list->receipt))
+        return;
+    for (uint32_t i = 0; i < list->count; i++)
+        bytes += list->keys[i].key.len;
+    if (make_targets(d, list->count, bytes)) {
+        for (uint32_t i = 0; i < list->count; i++)
+            add_target(d, list->keys[i].key);
+    }
+    end_page(d, list->more, list->after);
+}
+
+static void on_key(void *context, const struct quo_response *response)
+{
+    struct deletion *d = context;
+    const bool is_absent = response->verdict == QUO_VERDICT_ABSENT;
+
+    if (!take_step(d, is_absent ? QUO_VERDICT_FOUND : response->verdict, response->refusal,
+                   &response->receipt))
+        return;
+    if (make_targets(d, 1, d->request.name.len))
+        add_target(d, d->request.name)->counts = !is_absent;
+    begin_targets(d);
+}
+
+static void on_kept(void *context, const struct quo_page_answer *page)
+{
+    struct deletion *d = context;
+
+    if (!take_step(d, page->verdict, page->refusal, &page->receipt))
+        return;
+    d->request.keep -= page->count;
+    d->request.before =
+        d->request.keep == 0 ? page->entries[page->count - 1].id.version : page->before;
+    const bool is_short = quo_version_is_none(d->request.before);
+    if (!is_short &&
+        quo_job_elapsed_us(&d->job) >= d->request.consistency.timeout_ms * UINT64_C(1000))
+        fail_deletion(d, QUO_VERDICT_TIMEOUT, QUO_OK, NULL);
+    if (is_short || has_failed(d))
+        finish_deletion(d);
+    else
+        find_targets(d);
+}
+
+static enum quo_status scan_records(struct deletion *d, const struct quo_consistency *want)
+{
+    const struct quo_deletion_request *of = &d->request;
+    uint8_t prefix[QUO_TIMELINE_KEY_MAX];
+    const size_t len = of->collection == QUO_COLLECTION_TIMELINE
+                           ? quo_entry_prefix(of->name, prefix)
+                           : quo_collection_prefix(of->name, prefix);
+    quo_ticket ticket;
+
+    if (d->after_len == 0 && !quo_version_is_none(of->before) && !QUO_MUTANT(TRIM_TAKES_NEWER))
+        d->after_len = quo_entry_bound(of->name, of->before, d->after);
+    const struct quo_scan_request request = {
+        .ns = of->ns,
+        .collection = of->collection,
+        .partition =
+            quo_map_partition(d->job.service->map, quo_collection_ns(of->ns->id, of->collection),
+                              quo_slice(prefix, len)),
+        .prefix = quo_slice(prefix, len),
+        .after = quo_slice(d->after, d->after_len),
+        .limit = QUO_SCAN_COUNT_MAX,
+        .value_max = of->collection == QUO_COLLECTION_COUNTER ? QUO_SLOT_RECORD_MAX : 0,
+        .acks = QUO_MUTANT(DELETION_LEFT_HALF) ? 0 : of->consistency.w,
+        .is_long = true,
+        .consistency = *want,
+    };
+    return quo_service_scan(d->job.service, &request, on_scan, d, &ticket);
+}
+
+static enum quo_status begin_search(struct deletion *d, const struct quo_consistency *want)
+{
+    const struct quo_deletion_request *of = &d->request;
+    struct quo_service *service = d->job.service;
+    struct quo_job *job;
+    quo_ticket ticket;
+
+    if (of->is_one_key) {
+        const struct quo_request read = {
+            .type = QUO_REQUEST_GET, .ns = of->ns, .key = of->name, .consistency = *want};
+        return quo_service_submit(service, &read, on_key, d, &ticket);
+    }
+    if (of->collection == QUO_COLLECTION_NONE) {
+        const struct quo_list_request list = {.ns = of->ns,
+                                              .prefix = of->name,
+                                              .after = quo_slice(d->after, d->after_len),
+                                              .limit = QUO_SCAN_COUNT_MAX,
+                                              .consistency = *want};
+        return quo_service_list_sorted(service, &list, 0, on_keys, d, &job);
+    }
+    if (of->keep > 0) {
+        const struct quo_page_request page = {.ns = of->ns,
+                                              .name = of->name,
+                                              .before = of->before,
+                                              .limit = QUO_MIN(of->keep, QUO_SCAN_COUNT_MAX),
+                                              .consistency = *want};
+        return quo_service_page(service, &page, on_kept, d, &job);
+    }
+    if (of->collection == QUO_COLLECTION_COUNTER && !quo_service_knows_deletions(service))
+        return QUO_BAD_KIND;
+    return scan_records(d, want);
+}
+
+/* It asks as many as have to acknowledge a delete, to tell whether they have. */
+static void find_targets(struct deletion *d)
+{
+    const struct quo_consistency *writes = &d->request.consistency;
+    const struct quo_consistency want = {
+        .level = writes->level == QUO_LEVEL_ALL ? QUO_LEVEL_ALL : QUO_LEVEL_QUORUM,
+        .n = writes->n,
+        .r = QUO_MUTANT(DELETION_SEES_ONE) ? 1 : QUO_MAX(d->request.ns->rs, writes->w),
+        .timeout_ms = quo_job_left_ms(&d->job),
+    };
+    const enum quo_status status = begin_search(d, &want);
+
+    if (status == QUO_OK)
+        return;
+    fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
+    finish_deletion(d);
+}
+
+enum quo_status quo_service_delete(struct quo_service *service,
+                                   const struct quo_deletion_request *request,
+                                   quo_deletion_fn *answer, void *context, struct quo_job **ret_job)
+{
+    const struct quo_consistency *asked = &request->consistency;
+    const uint8_t w = QUO_MAX(asked->w, request->ns->ws);
+    struct quo_job *job = NULL;
+    const enum quo_status status =
+        quo_job_new(service, sizeof(struct deletion), 0, asked->timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct deletion *d = QUO_CONTAINER_OF(job, struct deletion, job);
+    job->release = release_deletion;
+    d->answer = answer;
+    d->context = context;
+    d->request = *request;
+    memcpy(d->name, request->name.data, request->name.len);
+    d->request.name = quo_slice(d->name, request->name.len);
+    d->request.consistency = (struct quo_consistency){
+        .level = QUO_MAX(asked->level, QUO_LEVEL_QUORUM),
+        .strong = true,
+        .n = asked->n,
+        .r = QUO_MAX(asked->r, request->ns->rs),
+        .w = w,
+        .dw = w,
+        .timeout_ms = asked->timeout_ms,
+    };
+    d->started_ms = quo_wall_ms(service->env);
+    d->response = (struct quo_response){.verdict = QUO_VERDICT_WRITTEN, .outcome = QUO_APPLIED};
+    quo_job_begin(job, ret_job);
+    find_targets(d);
+    return quo_job_begun(ret_job, QUO_OK);
+}

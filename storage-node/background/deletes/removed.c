@@ -1,0 +1,178 @@
+/* Drops the records of removed namespaces (api/protocol/deletes.md), page by page and by writes of
+ * our own, so that hash trees and cache hear of them.
+ *
+ * Proxies may still write for a moment, and a drop may be refused. So a node goes through these
+ * namespaces again and again, after pauses that double. */
+#include <stdlib.h>
+
+#include "quorate/collection.h"
+#include "quorate/own_namespace.h"
+#include "storage-node/background/internal.h"
+
+#define PAUSE_FIRST_US UINT64_C(1000000)
+#define PAUSE_MAX_US (QUO_COLLECT_EVERY_MS * UINT64_C(1000))
+
+struct quo_dropping {
+    uint32_t removed; /* namespaces */
+    uint32_t next;    /* QUO_COLLECTIONS for each of `namespaces_known` */
+    uint64_t wake_us, pause_us;
+    uint64_t settled_us; /* until then a key of kind cas may decide about keys elsewhere */
+    bool is_ranging;
+    struct quo_range range;
+    struct quo_question drops;
+    size_t lo_len;
+    uint8_t lo[QUO_KEY_MAX + 1]; /* the next page is of keys from here on */
+    uint8_t heads[];             /* one for each partition */
+};
+
+static void ignore_answer(struct quo_server *server, struct quo_question *question,
+                          const struct quo_answer *answer)
+{
+    (void)server;
+    (void)question;
+    (void)answer;
+}
+
+static void drop_page(struct quo_server *server, struct quo_dropping *d)
+{
+    struct quo_range_entry entry;
+    uint8_t flags;
+    quo_ask_begin(server, &d->drops, QUO_MESH_REMOVED, ignore_answer, PAUSE_MAX_US);
+    for (size_t at = 0; quo_range_next(&d->range, &at, &entry);) {
+        const struct quo_entry *in_force = &server->partitions[quo_get_u16(entry.key.data)].entry;
+        struct quo_data_request request =
+            quo_write_own(server, d->drops.id, QUO_OP_DROP, in_force, entry.key);
+        d->lo_len = QUO_MIN(entry.key.len - QUO_STORAGE_KEY_PREFIX, (size_t)QUO_KEY_MAX);
+        memcpy(d->lo, entry.key.data + QUO_STORAGE_KEY_PREFIX, d->lo_len);
+        d->lo[d->lo_len++] = 0;
+        if (entry.key.len > QUO_STORAGE_KEY_MAX ||
+            quo_record_peek(entry.value, &request.version, &flags) != QUO_OK)
+            continue;
+        d->drops.waits++;
+        quo_write_start(server, &request, 0);
+    }
+    quo_ask_count_down(server, &d->drops);
+}
+
+static void page_read(struct quo_load *load)
+{
+    struct quo_server *server = load->context;
+    struct quo_dropping *d = server->background->dropping;
+    d->is_ranging = false;
+    d->wake_us = quo_mono_us(server->env) + QUO_SWEEP_PAUSE_US;
+    if (load->status == QUO_OK)
+        drop_page(server, d);
+    if (load->status != QUO_OK || !d->range.more) {
+        d->next++;
+        d->lo_len = 0;
+    }
+    server->store->ops->range_release(server->store, &d->range);
+}
+
+static void read_page(struct quo_server *server, struct quo_dropping *d, uint32_t id)
+{
+    for (uint32_t i = 0; i < server->partition_count; i++) {
+        quo_put_u16(d->heads + (size_t)i * QUO_STORAGE_KEY_PREFIX, (uint16_t)i);
+        quo_put_u32(d->heads + (size_t)i * QUO_STORAGE_KEY_PREFIX + 2, id);
+    }
+    d->range = (struct quo_range){
+        .load = {.family = QUO_FAMILY_DATA, .done = page_read, .context = server},
+        .lo = quo_slice(d->lo, d->lo_len),
+        .hi = quo_slice(d->lo, 0),
+        .heads = d->heads,
+        .head_count = server->partition_count,
+        .head_len = QUO_STORAGE_KEY_PREFIX,
+        .count_max = QUO_SCAN_COUNT_MAX,
+        .bytes_max = QUO_SCAN_BYTES_MAX,
+        .value_max = QUO_RECORD_EXPIRY_HEAD,
+    };
+    d->is_ranging = true;
+    server->store->ops->range(server->store, &d->range);
+}
+
+static uint64_t next_deadline(const struct quo_server *server)
+{
+    const struct quo_dropping *d = server->background->dropping;
+    return d == NULL || d->is_ranging || d->drops.waits > 0 || quo_tasks_rest(server) ? UINT64_MAX
+                                                                                      : d->wake_us;
+}
+
+static void end_turn(struct quo_server *server)
+{
+    struct quo_dropping *d = server->background->dropping;
+    if (d == NULL || quo_mono_us(server->env) < next_deadline(server))
+        return;
+    const uint64_t now_us = quo_mono_us(server->env);
+    d->wake_us = now_us + QUO_EXCHANGE_REST_US;
+    if (quo_tasks_yield(server))
+        return;
+    for (; d->next < server->namespace_count * QUO_COLLECTIONS; d->next++, d->lo_len = 0) {
+        const struct quo_namespace *ns = &server->namespaces_known[d->next / QUO_COLLECTIONS];
+        const uint32_t id = quo_collection_ns(ns->id, d->next % QUO_COLLECTIONS);
+        if (quo_namespace_is_removed(ns) && quo_collection_fits(id, ns->kind) &&
+            (ns->kind != QUO_KIND_CAS || now_us >= d->settled_us)) {
+            read_page(server, d, id);
+            return;
+        }
+    }
+    d->next = 0;
+    d->wake_us = QUO_MIN(now_us + d->pause_us, now_us < d->settled_us ? d->settled_us : UINT64_MAX);
+    d->pause_us = QUO_MIN(2 * d->pause_us, PAUSE_MAX_US);
+}
+
+/* Without memory the space stays taken until the next map or start. */
+static void find_removed(struct quo_server *server)
+{
+    struct quo_dropping *d = server->background->dropping;
+    uint32_t removed = 0;
+    for (uint32_t i = 0; i < server->namespace_count; i++)
+        removed += quo_namespace_is_removed(server->namespaces[i]);
+    if (d == NULL && removed > 0)
+        d = calloc(1, sizeof *d + (size_t)server->partition_count * QUO_STORAGE_KEY_PREFIX);
+    server->background->dropping = d;
+    if (d == NULL || d->removed == removed)
+        return;
+    d->removed = removed;
+    d->wake_us = 0;
+    d->pause_us = PAUSE_FIRST_US;
+    d->settled_us = quo_mono_us(server->env) + QUO_FORGOTTEN_MS * UINT64_C(1000);
+}
+
+static enum quo_status open_dropping(struct quo_server *server,
+                                     const struct quo_server_options *options, char *why,
+                                     size_t why_size)
+{
+    (void)options;
+    (void)why;
+    (void)why_size;
+    find_removed(server);
+    return QUO_OK;
+}
+
+static void follow_map(struct quo_server *server, const struct quo_map_change *change)
+{
+    (void)change;
+    find_removed(server);
+}
+
+static bool is_idle(const struct quo_server *server)
+{
+    return server->background->dropping == NULL || !server->background->dropping->is_ranging;
+}
+
+static void free_dropping(struct quo_server *server)
+{
+    struct quo_dropping *d = server->background->dropping;
+    if (d != NULL && d->is_ranging)
+        server->store->ops->range_release(server->store, &d->range);
+    free(d);
+}
+
+const struct quo_node_task quo_removed_task = {
+    .open = open_dropping,
+    .free = free_dropping,
+    .follow_map = follow_map,
+    .turn = end_turn,
+    .deadline = next_deadline,
+    .idle = is_idle,
+};

@@ -1,0 +1,243 @@
+/* Moves the older keys of a busy slot to notes (api/protocol/collections.md, Q1 to Q3):
+ *
+ *   ask ourselves for the slot ──▶ copy it ──▶ store notes, if it has too many keys
+ *        ▲ without those keys                        │
+ *        └───────────────────────────────────────────┘
+ *
+ * Answers only count; each step begins at the end of a turn. */
+#include <stdlib.h>
+
+#include "storage-node/background/internal.h"
+
+#define NOTINGS_MAX 256u
+#define ANSWER_US 1000000u /* for each step, and the pause after one that failed */
+
+enum step { BEGIN, ASK, COPY, NOTE, PAUSE };
+
+/* A replica. The first is this node. */
+struct side {
+    struct quo_noting *noting;
+    struct quo_question question;
+    uint64_t replica;
+    bool has_failed; /* in this step */
+};
+
+struct quo_noting {
+    struct quo_noting *next;
+    enum step step;
+    uint64_t pause_us;      /* when the pause ends */
+    struct quo_entry entry; /* under which all steps are taken */
+    struct side sides[QUO_ENTRY_MEMBERS_MAX];
+    uint8_t side_count, need;
+    struct quo_version noted;
+    struct quo_slice key, record; /* of the slot, in what follows */
+    uint8_t key_bytes[QUO_STORAGE_KEY_PREFIX + 2 + QUO_COLLECTION_NAME_MAX + QUO_SLOT_KEY_SUFFIX];
+    uint8_t record_bytes[QUO_SLOT_RECORD_MAX];
+};
+
+static void on_answer(struct quo_server *server, struct quo_question *question,
+                      const struct quo_answer *answer)
+{
+    struct side *side = QUO_CONTAINER_OF(question, struct side, question);
+    struct quo_noting *noting = side->noting;
+    const struct quo_msg_reply *reply = answer->reply;
+    (void)server;
+    if (reply == NULL || (reply->status != QUO_OK && reply->status != QUO_SUPERSEDED)) {
+        side->has_failed = true;
+    } else if (noting->step == ASK) {
+        QUO_INVARIANT(reply->record.len <= sizeof noting->record_bytes);
+        memcpy(noting->record_bytes, reply->record.data, reply->record.len);
+        noting->record = quo_slice(noting->record_bytes, reply->record.len);
+    }
+}
+
+/* Steps */
+
+static void begin_step(struct quo_server *server, struct quo_noting *noting, enum step step)
+{
+    noting->step = step;
+    for (uint8_t i = 0; i < noting->side_count; i++) {
+        quo_ask_end(server, &noting->sides[i].question);
+        noting->sides[i].has_failed = false;
+    }
+}
+
+static void ask_for_slot(struct quo_server *server, struct quo_noting *noting)
+{
+    begin_step(server, noting, ASK);
+    const uint64_t id =
+        quo_ask_begin(server, &noting->sides[0].question, QUO_MESH_NOTES, on_answer, ANSWER_US);
+    struct quo_data_request request =
+        quo_write_own(server, id, QUO_OP_SLOT, &noting->entry, noting->key);
+    request.addition = (struct quo_replica_addition){.is_upkeep = true, .noted = noting->noted};
+    quo_write_start(server, &request, 0);
+}
+
+/* Adds one answer to those that the side's question waits for. */
+static void store_record(struct quo_server *server, struct side *side, struct quo_slice key,
+                         struct quo_slice record)
+{
+    uint8_t entry[QUO_ENTRY_SIZE_MAX], flags;
+    struct quo_data_request request =
+        quo_write_own(server, side->question.id, QUO_OP_STORE, &side->noting->entry, key);
+    side->question.waits++;
+    if (side->replica == server->replica) {
+        request.record = record;
+        QUO_INVARIANT(quo_record_peek(record, &request.version, &flags) == QUO_OK);
+        quo_write_start(server, &request, QUO_NOTE_VALUE_SIZE);
+        return;
+    }
+    const struct quo_msg_store message = {
+        .partition = request.partition,
+        .ns = request.ns_id,
+        .kind = request.kind,
+        .entry = quo_entry_bytes(&request.entry, entry),
+        .flags = QUO_STORE_SYNC | (side->noting->step == COPY ? QUO_STORE_WRITEBACK : 0),
+        .key = quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX),
+        .record = record,
+    };
+    const int peer = quo_exchanges_peer(server, side->replica);
+    if (peer < 0 || quo_send_store(server->mesh, (uint64_t)peer, request.id, &message) != QUO_OK)
+        side->has_failed = true;
+}
+
+static void copy_slot(struct quo_server *server, struct quo_noting *noting)
+{
+    begin_step(server, noting, COPY);
+    for (struct side *side = noting->sides + 1; side < noting->sides + noting->side_count; side++) {
+        quo_ask_begin(server, &side->question, QUO_MESH_NOTES, on_answer, ANSWER_US);
+        store_record(server, side, noting->key, noting->record);
+        quo_ask_count_down(server, &side->question);
+    }
+}
+
+/* Returns false if the slot is short enough. */
+static bool store_notes(struct quo_server *server, struct quo_noting *noting)
+{
+    uint8_t key[QUO_SLOT_NOTE_KEY_SIZE], note[QUO_NOTE_RECORD_SIZE];
+    struct quo_ring_entry entry;
+    struct quo_slot slot;
+    QUO_INVARIANT(quo_slot_of_record(noting->record, &slot) == QUO_OK);
+    noting->noted = quo_ring_to_note(slot.ring, server->keyed_max);
+    if (quo_version_is_none(noting->noted))
+        return false;
+    begin_step(server, noting, NOTE);
+    const uint8_t count = QUO_MUTANT(SLOT_NOTED_ALONE) ? 1 : noting->side_count;
+    for (struct side *side = noting->sides; side < noting->sides + count; side++) {
+        quo_ask_begin(server, &side->question, QUO_MESH_NOTES, on_answer, ANSWER_US);
+        for (size_t at = 0;
+             !side->has_failed &&
+             quo_ring_next_note(slot.ring, noting->noted, QUO_VERSION_NONE, 0, &at, &entry);) {
+            quo_note_encode(&entry, note);
+            store_record(server, side, quo_slot_note_key(noting->key, &entry.opid, key),
+                         quo_slice(note, sizeof note));
+        }
+        quo_ask_count_down(server, &side->question);
+    }
+    return true;
+}
+
+/* Takes the next steps, as far as their answers are there. Returns false at the end. */
+static bool take_steps(struct quo_server *server, struct quo_noting *noting)
+{
+    while (noting->step != PAUSE) {
+        uint8_t done = 0, failed = 0;
+        for (uint8_t i = 0; i < noting->side_count; i++) {
+            failed += noting->sides[i].has_failed;
+            done += !noting->sides[i].has_failed && noting->sides[i].question.waits == 0;
+        }
+        if (noting->sides[0].has_failed || noting->side_count - failed < noting->need) {
+            begin_step(server, noting, PAUSE);
+            noting->pause_us = quo_mono_us(server->env) + ANSWER_US;
+        } else if (noting->sides[0].question.waits > 0 || done < noting->need) {
+            return true;
+        } else if (noting->step == ASK) {
+            copy_slot(server, noting);
+        } else if (noting->step != COPY) {
+            ask_for_slot(server, noting);
+        } else if (!store_notes(server, noting)) {
+            return false;
+        }
+    }
+    return quo_mono_us(server->env) < noting->pause_us;
+}
+
+/* The task */
+
+/* Writes the replicas that can be reached, this node first. Returns false if they are too few. */
+static bool find_sides(struct quo_server *server, const struct quo_data_request *request,
+                       uint64_t *replicas, uint8_t *ret_count, uint8_t *ret_need)
+{
+    const struct quo_entry *entry = &request->entry;
+    uint64_t members[QUO_ENTRY_MEMBERS_MAX], since_us;
+    uint8_t count = 1, all = 1;
+    replicas[0] = server->replica;
+    for (uint8_t i = quo_entry_members(entry, members); i-- > 0;) {
+        if (members[i] == server->replica || !quo_entry_votes(entry, members[i]) ||
+            !quo_entry_holds(entry, members[i], request->ns->n))
+            continue;
+        all++;
+        if (server->mesh != NULL && quo_exchanges_is_up(server, members[i], &since_us))
+            replicas[count++] = members[i];
+    }
+    const bool needs_all = entry->state != QUO_ENTRY_NORMAL ||
+                           quo_keyed_has_moved(server, request->partition, request->ns);
+    *ret_count = count;
+    *ret_need = needs_all ? all : request->ns->ws;
+    return count >= *ret_need;
+}
+
+static bool shorten_slot(struct quo_server *server, const struct quo_data_request *request)
+{
+    uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
+    struct quo_noting *noting;
+    uint32_t under_way = 0;
+    uint8_t count, need;
+    for (noting = server->background->notings; noting != NULL; noting = noting->next, under_way++)
+        if (quo_slice_equal(noting->key, request->key))
+            return noting->step != PAUSE || quo_mono_us(server->env) >= noting->pause_us;
+    if (quo_server_oldest_peer(server) < QUO_PROTOCOL_DELETIONS ||
+        !find_sides(server, request, replicas, &count, &need))
+        return false;
+    /* Without room it is tried again with the next addition. */
+    if (under_way == NOTINGS_MAX || (noting = calloc(1, sizeof *noting)) == NULL)
+        return true;
+    noting->next = server->background->notings;
+    server->background->notings = noting;
+    noting->entry = request->entry;
+    noting->side_count = count;
+    noting->need = need;
+    for (uint8_t i = 0; i < count; i++)
+        noting->sides[i] = (struct side){.noting = noting, .replica = replicas[i]};
+    memcpy(noting->key_bytes, request->key.data, request->key.len);
+    noting->key = quo_slice(noting->key_bytes, request->key.len);
+    return true;
+}
+
+static void end_notings(struct quo_server *server, bool all)
+{
+    for (struct quo_noting **at = &server->background->notings; *at != NULL;) {
+        struct quo_noting *noting = *at;
+        if (!all && take_steps(server, noting)) {
+            at = &noting->next;
+            continue;
+        }
+        begin_step(server, noting, PAUSE);
+        *at = noting->next;
+        free(noting);
+    }
+}
+
+static void end_turn(struct quo_server *server)
+{
+    end_notings(server, quo_tasks_rest(server));
+}
+
+static void free_notings(struct quo_server *server)
+{
+    end_notings(server, true);
+}
+
+/* No deadline: an answer brings a turn, and so does the addition for which a pause has to end. */
+const struct quo_node_task quo_slot_notes_task = {
+    .free = free_notings, .turn = end_turn, .shorten_slot = shorten_slot};
