@@ -1,11 +1,12 @@
-"""quorate namespace: the namespaces of the cluster are listed, added and changed."""
+"""quorate namespace: the namespaces of the cluster are listed, added, changed and removed."""
 import argparse
 import shlex
+import sys
 import time
 import urllib.parse
 from typing import Any, Dict
 
-from client import Client, Failure, Refused, add_options, printable
+from client import Client, Failure, Misuse, Refused, add_options, printable
 from status import table
 
 PLANS = "/v1/cluster/plans"
@@ -30,9 +31,9 @@ NUMBERS = {
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "namespace", help="list the namespaces, add one, or change one",
-        description="Lists the namespaces of the cluster, adds one, or changes one, while the "
-                    "cluster serves requests.",
+        "namespace", help="list the namespaces, or add, change or remove one",
+        description="Lists the namespaces of the cluster, or adds, changes or removes one, while "
+                    "the cluster serves requests.",
         epilog="quorate namespace COMMAND --help explains each command.")
     commands = parser.add_subparsers(metavar="COMMAND", required=True)
     every = commands.add_parser("list", help="list the namespaces",
@@ -54,9 +55,16 @@ def register(subparsers) -> None:
     change.add_argument("name", metavar="NAME")
     change.add_argument("--kind", metavar="KIND", help=argparse.SUPPRESS)  # the refusal says why
     change.set_defaults(run=run_set)
+    remove = commands.add_parser(
+        "remove", help="remove a namespace, with all its data",
+        description="Removes a namespace for good, after asking. The nodes give its space back in "
+                    "the background. Exit status: 0 if it is removed, else 1.")
+    remove.add_argument("name", metavar="NAME")
+    remove.add_argument("--yes", "-y", action="store_true", help="do not ask")
+    remove.set_defaults(run=run_remove)
     for command in (add, change):
         _add_members(command)
-    for command in (every, add, change):
+    for command in (every, add, change, remove):
         add_options(command, default=argparse.SUPPRESS)
 
 
@@ -111,7 +119,7 @@ def _namespaces(client: Client) -> Any:
 
 def run_add(client: Client, args: argparse.Namespace) -> int:
     was_there = any(one["name"] == args.name for one in _namespaces(client))
-    _carry_out(client, args, "add_namespace")
+    _carry_out(client, _draft(client, add_namespace=_wish(args)))
     if was_there:  # and it is as wished, or the proxy would have refused
         print(f"There is a namespace {args.name} like this: this was done before.")
         return 0
@@ -121,9 +129,26 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
 
 
 def run_set(client: Client, args: argparse.Namespace) -> int:
-    _carry_out(client, args, "set_namespace")
+    _carry_out(client, _draft(client, set_namespace=_wish(args)))
     time.sleep(KNOWN_SECONDS)
     print(f"Namespace {args.name} is changed, on all nodes and proxies.")
+    return 0
+
+
+def run_remove(client: Client, args: argparse.Namespace) -> int:
+    plan = _draft(client, remove_namespace={"name": args.name})
+    if not args.yes:
+        if not sys.stdin.isatty():
+            raise Misuse(f"this deletes all data of {args.name} for good, and there is no terminal "
+                         "to ask\n  What to do: add --yes.")
+        print(f"This deletes all data of {args.name} for good. Only a backup brings it back.")
+        print("To go on, type the namespace's name: ", end="", flush=True)
+        if sys.stdin.readline().strip() != args.name:
+            print("Nothing was changed.")
+            return 1
+    _carry_out(client, plan)
+    time.sleep(KNOWN_SECONDS)
+    print(f"Namespace {args.name} is removed. The nodes give its space back in the background.")
     return 0
 
 
@@ -136,9 +161,12 @@ def _wish(args: argparse.Namespace) -> Dict[str, Any]:
     return wish
 
 
-def _carry_out(client: Client, args: argparse.Namespace, verb: str) -> None:
+def _draft(client: Client, **wish: Dict[str, Any]) -> Any:
+    return client.send("POST", PLANS, wish)
+
+
+def _carry_out(client: Client, plan: Any) -> None:
     """Returns when this proxy knows it."""
-    plan = client.send("POST", PLANS, {verb: _wish(args)})
     try:
         number = client.send("POST", f"{PLANS}/{urllib.parse.quote(str(plan['id']))}:apply")["id"]
     except Refused:

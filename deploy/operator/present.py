@@ -84,8 +84,11 @@ def is_part(place: Place, there: Iterator[Item], kept: Iterator[Item]) -> bool:
     if PLACES["add-elements"] == place[0]:
         return {element for item in there for element in item["elements"]} <= \
             {element for item in kept for element in item["elements"]}
-    found = [content(item) for item in there]
-    return found == [content(item) for item, _ in zip(kept, found)]
+    found, whole = ([(content(item), item.get("idempotency-key")) for item in items]
+                    for items in (there, kept))
+    # Older releases give entries new ids, and restore them in their order.
+    return set(found) <= set(whole) or \
+        [one for one, _ in found] == [one for one, _ in whole[:len(found)]]
 
 
 def find_other_collection(there: Iterable[Item], kept: Iterable[Item]) -> Optional[Place]:

@@ -124,7 +124,7 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
             for entry, present in zip(entries, found):
                 progress.begin(entry["name"], entry["lines"] - present.count)
                 sender = Sender(connections, there[entry["name"]], progress, entry["file"],
-                                as_sums=True)
+                                restores=True)
                 sender.send(read_missing(archive, entry, present, progress))
         except Failure as failure:
             raise Failure(f"{failure}\n  {AGAIN % ' when that is mended'}") from None

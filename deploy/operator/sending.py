@@ -1,14 +1,15 @@
 """Sends lines of a batch, as records.py makes them, to one namespace.
 
 Most go in batches, several at once; what two lines do to the same key happens in their order.
-Entries of a timeline go one after the other, in one session, so that they stand in the order of the
-lines. All can be sent again: what is there already is not there twice.
+Entries of a timeline that get new ids go one after the other, in one session, so that they stand in
+the order of the lines. All can be sent again: what is there already is not there twice.
 """
 import http.client
 import itertools
 import json
 import re
 import secrets
+import sys
 import urllib.parse
 from collections import deque
 from concurrent.futures import Future
@@ -65,21 +66,22 @@ class Parcel:
 
 
 def change_of(item: Item) -> str:
-    is_free = item["op"] in ("add-elements", "remove-elements") or \
+    is_free = item["op"] in ("add-elements", "remove-elements") or "id" in item or \
         (item["op"] == "add" and "min" not in item and "max" not in item)
     return str(item["op"]) if is_free else ""
 
 
 class Sender:
-    """`where`: what the lines are read from. `as_sums`: what a line adds to a counter of kind crdt
-    is the sum that it is to have. `counts_twice`: whether there was a line that would do more if
-    another sender sent it again."""
+    """`where`: what the lines are read from. `restores`: what a line adds to a counter of kind crdt
+    is the sum that it is to have, and the Idempotency-Key of an entry is its id. `counts_twice`:
+    whether there was a line that would do more if another sender sent it again."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
-                 where: str, as_sums: bool = False) -> None:
+                 where: str, restores: bool = False) -> None:
         self.connections, self.progress, self.where = connections, progress, where
         self.name = str(namespace["name"])
-        self.sets_counters = as_sums and namespace["kind"] == "crdt"
+        self.sets_counters = restores and namespace["kind"] == "crdt"
+        self._keeps_ids = None if restores else False  # None: not known yet
         self.needs_key = bool(namespace["require_idempotency_key"])
         self.counts_twice = False
         self._run = secrets.token_hex(8)
@@ -101,6 +103,8 @@ class Sender:
             if "expires" in item and is_over(item, moment(now())):
                 continue
             key = key_of(item)
+            if item["op"] == "append" and self._may_keep_id(item):
+                item["id"] = item["idempotency-key"]
             timeline = self._timeline_of(item, key)
             is_alone = timeline is None and not item.group and \
                 (item.size > LINE_MAX // 2 or (self.sets_counters and item["op"] == "add"))
@@ -118,8 +122,23 @@ class Sender:
         while self._under_way:
             self._take_first()
 
+    def _may_keep_id(self, item: Item) -> bool:
+        """The first entry shows whether the cluster can."""
+        if self._keeps_ids is None:
+            first = Item({**item, "id": item["idempotency-key"]})
+            try:
+                self.connections.call(lambda client: self._send_body(client, "timelines", first))
+                self._keeps_ids = True
+            except Refused as refused:
+                if refused.kind not in ("bad-query", "release-too-old"):
+                    raise
+                self._keeps_ids = False
+                print(f"quorate: warning: the entries of {self.name} get new ids and times, "
+                      "because a proxy or node is of an older release", file=sys.stderr)
+        return self._keeps_ids
+
     def _timeline_of(self, item: Item, key: bytes) -> Optional[Timeline]:
-        if item["op"] != "append":
+        if item["op"] != "append" or "id" in item:
             return None
         if key not in self._timelines and len(self._timelines) >= TIMELINES_MAX:
             del self._timelines[next(iter(self._timelines))]
@@ -173,8 +192,9 @@ class Sender:
         parcel.add(item, key)
         if item["op"] == "add":
             self._submit(parcel, lambda client: self._set_counter(client, item))
-        elif item["op"] == "put":
-            self._submit(parcel, lambda client: self._send_body(client, "kv", item))
+        elif item["op"] in ("put", "append"):
+            kind = "kv" if item["op"] == "put" else "timelines"
+            self._submit(parcel, lambda client: self._send_body(client, kind, item))
         else:
             self._submit(parcel, lambda client: self._send_batch(client, parcel))
 
@@ -285,20 +305,27 @@ class Sender:
 
     def _set_counter(self, client: Client, item: Item) -> None:
         """Adds what is missing. The key is made of both sums, so that an addition whose answer was
-        lost is not made twice, not even by the next run."""
-        there = None  # no counter, which is not the same as one that is 0
-        try:
-            there = int(client.get(self._path("counters", key_of(item)) + "&numbers=text")["value"])
-        except Refused as refused:
-            if refused.kind != "key-not-found":
-                raise
-        if there == item["by"]:
-            return
-        key = short_hash(item["idempotency-key"], there, item["by"])
-        client.open("POST", self._path("counters", key_of(item), ":add"),
-                    dump({"by": item["by"] - (there or 0)}).encode(),
-                    {"Content-Type": "application/json", "Idempotency-Key": f'"{key}"'},
-                    is_safe=True).read()
+        lost is not made twice, not even by the next run. If it was made and is missing all the
+        same, the counter was deleted or changed back since: then it takes the next key."""
+        name = item["idempotency-key"]
+        while True:
+            there = None  # no counter, which is not the same as one that is 0
+            try:
+                path = self._path("counters", key_of(item)) + "&numbers=text"
+                there = int(client.get(path)["value"])
+            except Refused as refused:
+                if refused.kind != "key-not-found":
+                    raise
+            if there == item["by"]:
+                return
+            name = short_hash(name, there, item["by"])
+            answer = client.open("POST", self._path("counters", key_of(item), ":add"),
+                                 dump({"by": item["by"] - (there or 0)}).encode(),
+                                 {"Content-Type": "application/json",
+                                  "Idempotency-Key": f'"{name}"'}, is_safe=True)
+            answer.read()
+            if not answer.headers["Idempotent-Replayed"]:
+                return
 
     def _find_entries(self, client: Client, items: List[Item]) -> Set[str]:
         """The ids that lines name as their keys, of entries that are still there: those of a backup

@@ -11,16 +11,13 @@ import urllib.parse
 from itertools import islice
 from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
-from backup import choose, connect
+from backup import connect
 from client import Client, Failure, Misuse, NoProxy, Refused, printable
 from connections import PASSING, Connections
 from key import path_of
-from lines import Item
 from namespaces import LEVELS
-from progress import Progress
 from records import dump, moment, now, text_or_base64
 from rules import VALUE_MAX
-from sending import Sender
 
 PAGE_KEYS = 1000
 WAIT_SECONDS = 50  # less than load balancers allow
@@ -34,6 +31,9 @@ OPTIONS: Dict[str, Dict[str, Any]] = {
     "--json": {"action": "store_true", "help": "print a line of JSON for each key, with its ETag"},
     "--receipt": {"action": "store_true", "help": "print the receipts on standard error"},
 }
+# Options of del: the route, and what is counted.
+DELETIONS = {"prefix": ("kv", "key", "keys"), "timeline": ("timelines", "entry", "entries"),
+             "set": ("sets", "element", "elements"), "counter": ("counters", "counter", "counters")}
 
 
 class Key(NamedTuple):
@@ -64,8 +64,14 @@ def register(subparsers) -> None:
     put.add_argument("--if-absent", action="store_true", help="only if the key has no value")
     put.add_argument("--ttl", metavar="DURATION", help="let the value expire, such as after 30s")
     put.add_argument("--content-type", metavar="TYPE", help="such as application/json")
-    add("del", run_del, "delete a key", "With --prefix the keys are not deleted atomically.",
-        "--prefix --if-match")
+    delete = add("del", run_del, "delete a key, or many, or a timeline, set or counter",
+                 "Many are deleted in pieces, not atomically.", "--if-match")
+    choice = delete.add_mutually_exclusive_group()
+    for what in DELETIONS:
+        choice.add_argument(f"--{what}", dest="what", action="store_const", const=what,
+                            help=OPTIONS.get(f"--{what}", {"help": f"KEY names a {what}"})["help"])
+    delete.add_argument("--keep", type=int, metavar="NUMBER", help="leave the newest entries")
+    delete.add_argument("--before", metavar="ID", help="only entries older than this one")
     add("ls", run_ls, "list keys, sorted", "Without an argument it lists the namespaces.",
         "--limit --json", metavar="NAMESPACE/PREFIX", nargs="?")
     add("watch", run_watch, "print a key, and again whenever it changes",
@@ -250,32 +256,31 @@ def run_put(client: Client, args: argparse.Namespace) -> int:
 
 
 def run_del(client: Client, args: argparse.Namespace) -> int:
-    if not args.prefix:
+    if (args.keep is not None or args.before is not None) and args.what != "timeline":
+        raise Misuse("--keep and --before are for --timeline")
+    if args.what is None:
         change_key(client, args, "DELETE", None, {})
         return 0
+    if args.if_match is not None:
+        raise Misuse(f"--if-match is for one key, not for --{args.what}")
     name, prefix = split_prefix(args.name)
-    if not prefix:
+    if args.what == "prefix" and not prefix:
         raise Misuse(f"the prefix is empty, which would delete all of {printable(name)}")
-    if args.if_match is not None or args.receipt:
-        raise Misuse("--if-match and --receipt are for one key, not for --prefix")
-    namespace, = choose(client.get("/v1/namespaces")["namespaces"], [name], "the cluster")
-    # The level is that of the deletes. The keys are listed so that no completed write is missed.
-    listing = argparse.Namespace(name=args.name, level="all" if args.level == "all" else "quorum",
-                                 receipt=False)
-    level = args.level or namespace["write"]
-
-    def deletes() -> Iterator[Item]:
-        for number, key in enumerate(list_keys(client, listing), 1):
-            item = Item(op="delete", level=level, **text_or_base64(key.name, "key", "key-base64"))
-            item.line, item.size = number, len(key.name)
-            yield item
-    progress = Progress()
-    try:
-        with progress, connect(client, args) as connections:
-            progress.begin(printable(args.name))
-            Sender(connections, namespace, progress, f"ls {printable(args.name)}").send(deletes())
-    finally:
-        print(f"{progress.lines:,} {'key' if progress.lines == 1 else 'keys'} deleted")
+    route, one, several = DELETIONS[args.what]
+    path, query = path_of(args.name).replace("kv", route, 1), {"keep": args.keep,
+                                                               "before": args.before}
+    if args.what == "prefix":
+        path, query = path.rsplit("/", 1)[0], {"prefix": prefix}
+    count, piece = 0, {"more": True}
+    with connect(client, args) as connections:
+        try:
+            while piece["more"]:
+                piece = connections.call(lambda proxy: proxy.document(
+                    path, ask(proxy, args, "DELETE", path, timeout="20s", **query)))
+                count += piece["deleted"]
+        finally:
+            if count or not piece["more"]:
+                print(f"{count:,} {one if count == 1 else several} deleted")
     return 0
 
 

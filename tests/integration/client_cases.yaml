@@ -46,6 +46,7 @@ arguments:
   prefix:
     right: ["", !hex ff]
     wrong: [~, 5, [a]]
+  prefix of delete_prefix: *key
   value:
     right: [x, "", !hex ""]
     wrong: [~, 5, {a: 1}, !iterator [x], !undefined "", "\ud800"]
@@ -98,6 +99,10 @@ arguments:
     right: [~, !times [64, a]]
     wrong: ["", 0, yesterday]
   after: *place
+  entry_id: *place
+  keep:
+    right: [~, 0, 20]
+    wrong: [-1, 1.5, "", true]
   limit:
     right: [~, 1, 1000000]
     wrong: [0, -1, 1.5, "", true]
@@ -152,6 +157,11 @@ outages:
       call: {append: [social, $k, one]}
       not-applied: [{entries: [social, $k], gives: []}]
       done: [{entries: [social, $k], gives: [one]}]
+    delete_timeline:
+      before: [{append: [social, $k, one]}]
+      call: {delete_timeline: [social, $k]}
+      not-applied: [{entries: [social, $k], gives: [one]}]
+      done: [{entries: [social, $k], gives: []}]
     add_elements:
       call: {add_elements: [social, $k, [a]]}
       not-applied: [{elements: [social, $k], gives: []}]
@@ -289,6 +299,33 @@ cases:
     - {remove_elements: [social, $k, [grace, nobody]], level: all, receipt: {level: all}}
     - {elements: [social, $k], level: eventual, gives: !unordered [[ada, "ü/?"]], receipt: {level: eventual}}
 
+  deleting and trimming:
+    in: *all
+    steps:
+    - {append: [social, $k, one], as: one}
+    - {append: [social, $k, two], as: two}
+    - {append: [social, $k, '{"value":3}'], content_type: application/json, as: three}
+    - {entries: [social, $k], after: $one, gives: [{id: $three}, two]}
+    - {add_elements: [social, $k, [ada, grace]]}
+    - {add: [social, $k, 7]}
+    - {batch: [[{op: entries, ns: social, key: $k, limit: 1}, {op: elements, ns: social, key: $k}, {op: counter, ns: social, key: $k}]],
+       gives: [{document: {value: ~, entries: [{id: $three}]}}, {document: {elements: [ada, grace]}}, {document: {value: 7}}]}
+    - {delete_timeline: [social, $k], before: $two, gives: 1}
+    - {delete_timeline: [social, $k], before: $two, keep: 1, raises: TypeError}
+    - {delete_timeline: [social, $k], keep: 1, level: all, gives: 1, receipt: {level: all}}
+    - {append: [social, $k, again], entry_id: $one, gives: $one}
+    - {entries: [social, $k], gives: [{id: $three}, {id: $one, value: again}]}
+    - {delete_timeline: [social, $k], gives: 2}
+    - {delete_set: [social, $k], gives: 2}
+    - {elements: [social, $k], gives: []}
+    - {delete_counter: [social, $k], gives: 1}
+    - {delete_counter: [social, $k], gives: 0}
+    - {counter: [social, $k], gives: 0}
+    - {put: [bank, "${k}/a", x]}
+    - {put: [bank, $k, x]}
+    - {delete_prefix: [bank, "${k}/"], gives: 1}
+    - {keys: [bank, $k], gives: [$k]}
+
   more than a page:
     steps:
     - {add_elements: [social, $k, !each [1005, $i]]}
@@ -299,6 +336,7 @@ cases:
     - {batch: [!each [1004, {op: append, ns: social, key: $k, value: x}]], gives: !each [1004, {status: 201}]}
     - {entries: [social, $k], gives: !joined [!each [1004, x], [first]]}
     - {entries: [social, $k], limit: 1001, gives: !each [1001, x]}
+    - {delete_timeline: [social, $k], keep: 2, gives: 1003}
     - {follow_timeline: [social, $k], as: follower}
     - {take: [$follower, 1005], gives: !joined [[first], !each [1004, x]]}
     - {append: [social, $k, last]}

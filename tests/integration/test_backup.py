@@ -111,7 +111,8 @@ class BackupTest(unittest.TestCase):
             with gzip.open(file) as lines:
                 found[file.name] = [json.loads(line) for line in lines]
             for item in found[file.name]:
-                item.pop("idempotency-key", None)
+                if item["op"] != "append":  # whose key is the id of the entry
+                    item.pop("idempotency-key", None)
                 if "expires" in item:  # in hours, as exact as writes are quick
                     end = datetime.datetime.fromisoformat(item["expires"].replace("Z", "+00:00"))
                     item["expires"] = round((end.timestamp() - self.begin_s) / 3600)

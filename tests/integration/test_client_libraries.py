@@ -62,7 +62,7 @@ class Suite:
 
     def test_arguments(self):
         """A right value is sent, and a wrong one is an error before anything is."""
-        play, table = Play(self, self.relay), SUITE["arguments"]
+        play, usual = Play(self, self.relay), SUITE["arguments"]
 
         def is_sent(method, arguments, options):
             self.relay.plan([], "forbidden")
@@ -89,6 +89,7 @@ class Suite:
                               .values())[1:]
             places = [one.name for one in parameters if one.kind != one.KEYWORD_ONLY]
             names = [one.name for one in parameters if one.name not in ("cafile", "cert")]
+            table = {name: usual.get(f"{name} of {method}", usual[name]) for name in usual}
             for name in names + ["misspelt"]:
                 for kind in ("right", "wrong"):
                     for value in table[name].get(kind, []):

@@ -1,9 +1,12 @@
 #!/usr/bin/env python3
 # labels: integration full
-"""The space of what is deleted or has expired comes back, although nothing else is written."""
+"""The space of what is deleted, has expired or was removed comes back, with no other write."""
 import os
+import pty
+import subprocess
 import unittest
 
+from client import ROOT
 from cluster import Cluster, wait_until
 
 COUNT, SIZE = 100, 50000
@@ -48,6 +51,40 @@ class Space(unittest.TestCase):
             node.config.write_text(node.config.read_text() + SHORT_GRACE)
             node.start()
             self.assert_space_comes_back(cluster)
+
+    def test_after_a_namespace_is_removed_also_on_a_node_that_was_down(self):
+        def namespace(*words, typed=None):
+            terminal, stdin = pty.openpty()
+            os.write(terminal, typed or b"")
+            url = f"http://127.0.0.1:{cluster.proxies[0].http_port}"
+            run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, "namespace", *words],
+                                 stdin=stdin if typed else subprocess.DEVNULL, capture_output=True,
+                                 check=False)
+            for descriptor in (terminal, stdin):
+                os.close(descriptor)
+            return run.returncode
+
+        with Cluster(node_settings=SMALL_BUFFER) as cluster:
+            client = self.fill(cluster, "level=all")
+            client.put("key-1", b"stays", namespace="bank")
+            self.assertEqual([namespace("remove", "default"), namespace("remove", "none", "-y"),
+                              namespace("remove", "default", typed=b"y\n")], [2, 1, 1])
+            self.assertEqual(client.get("key-1").status, 200)
+            # The first time all nodes must confirm that they know what it means.
+            self.assertEqual(namespace("remove", "cache", "--yes"), 0)
+            cluster.nodes[0].kill()
+            self.assertEqual(namespace("remove", "default", typed=b"default\n"), 0)
+            self.assertEqual(client.get("key-1").slug, "namespace-not-found")
+            self.assertEqual([one["name"] for one in
+                              client.request("GET", "/v1/namespaces").json["namespaces"]],
+                             ["bank", "social"])
+            cluster.nodes[0].start()
+            self.assertEqual(namespace("add", "default", "--kind", "lww"), 0)
+            self.assertEqual(client.get("key-1").slug, "key-not-found")
+            wait_until(lambda: max(map(bytes_on_disk, cluster.nodes)) < COUNT * SIZE / 10, 60,
+                       "nine tenths of the space are free")
+            wait_until(cluster.owes_nothing, 90, "the replicas are equal")
+            self.assertEqual(client.get("key-1", namespace="bank").body, b"stays")
 
 
 if __name__ == "__main__":

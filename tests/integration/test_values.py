@@ -20,6 +20,7 @@ class Values(unittest.TestCase):
     def setUpClass(cls):
         cls.cluster = cls.enterClassContext(Cluster(nodes=1, replicas=1, namespaces=[
             {"id": 1, "name": "default", "kind": "mixed"},
+            {"id": 3, "name": "social", "kind": "crdt"},
             {"id": 2, "name": "bank", "kind": "cas", "require_idempotency_key": True}]))
         cls.client = cls.cluster.client()
         cls.url = f"http://127.0.0.1:{cls.client.port}"
@@ -103,6 +104,16 @@ class Values(unittest.TestCase):
         self.assertEqual(self.run_it("del", "--prefix", "default/many/").stdout,
                          b"1,001 keys deleted\n")
         self.assertEqual(self.run_it("ls", "default/many").stdout, b"default/many\n")
+
+    def test_deleting_collections(self):
+        for _ in range(3):
+            self.client.request("POST", "/v1/timelines/social/a%2Fb", b"post")
+        self.client.add("a/b", 5, namespace="social")
+        self.run_it("del", "social/a/b", "--keep", "1", status=2)
+        for words, said in ((["--timeline", "--keep", "1"], b"2 entries"),
+                            (["--set"], b"0 elements"),
+                            (["--timeline"], b"1 entry"), (["--counter"], b"1 counter")):
+            self.assertEqual(self.run_it("del", "social/a/b", *words).stdout, said + b" deleted\n")
 
     def test_watching_outlasts_the_proxy(self):
         self.client.put("w/a", b"1\n")

@@ -56,11 +56,16 @@ export interface PutOptions extends PatchOptions {
     contentType?: string | null;
 }
 
-export type AppendOptions = Omit<PutOptions, 'ifMatch' | 'onlyNew'>;
+export interface AppendOptions extends Omit<PutOptions, 'ifMatch' | 'onlyNew'> {
+    /** That of an entry which is copied or restored, so that it keeps its time and place. */
+    entryId?: string;
+}
 
 export interface EntriesOptions extends SnapshotOptions {
     /** Only entries that are older than the one with this id. */
     before?: string;
+    /** Only entries that are newer. */
+    after?: string;
     /** At most so many. */
     limit?: number;
 }
@@ -69,9 +74,9 @@ export interface AddOptions extends ReadOptions {
     /** Bounds of the sum: an addition that would leave them throws ConditionFailed. */
     min?: number | bigint;
     max?: number | bigint;
-    /** A counter of kind crdt remembers some hundred exact additions at a time. For more of them
-     * say false; then a lost answer throws OutcomeUnknown, as it does with `else`. A browser sends
-     * such an addition again by itself, so there it may count twice. */
+    /** False is cheaper, because nothing is remembered: then a lost answer throws OutcomeUnknown,
+     * as it does with `else`. A browser sends such an addition again by itself, so there it may
+     * count twice. */
     isExact?: boolean;
     idempotencyKey?: string;
 }
@@ -131,7 +136,8 @@ export class Entry extends Value {
 /** A line of a batch, as in the HTTP reference. `value` and `key` may also be bytes. */
 export interface Line {
     op: 'get' | 'put' | 'delete' | 'check' | 'patch' | 'add' | 'append' | 'add-elements' |
-        'remove-elements';
+        'remove-elements' | 'entries' | 'elements' | 'counter' | 'delete-timeline' | 'delete-set' |
+        'delete-counter';
     ns: string;
     key: Key;
     [member: string]: unknown;
@@ -169,6 +175,10 @@ export class Quorate {
     /** The same with their values, sorted. */
     items(namespace: string, prefix?: Key, options?: SnapshotOptions):
         AsyncGenerator<[Key, Value], void>;
+    /** Deletes the keys that begin with the prefix, up to 1,000 with each request, at level "quorum"
+     * at least. Returns how many; fewer if an answer was lost. The timeout is for each request.
+     * After OutcomeUnknown, repeat the call. */
+    deletePrefix(namespace: string, prefix: Key, options?: ReadOptions): Promise<number>;
 
     /** Yields the value, and then each newer one; null when it was deleted. It goes on until it
      * is cancelled, also when proxies and nodes fail and come back. Of changes that follow each
@@ -187,6 +197,8 @@ export class Quorate {
         Promise<number | null>;
     /** The value of a counter; 0 if nothing was added yet. Beyond 2^53 it is a bigint. */
     counter(namespace: string, name: Key, options?: SnapshotOptions): Promise<number>;
+    /** Returns 1, or 0 if there was none. Later additions begin at 0. */
+    deleteCounter(namespace: string, name: Key, options?: ReadOptions): Promise<number>;
 
     /** Appends an entry to a timeline once, and returns its id. Timelines and sets need a namespace
      * of kind crdt. */
@@ -196,6 +208,10 @@ export class Quorate {
     entries(namespace: string, name: Key, options?: EntriesOptions): AsyncGenerator<Entry, void>;
     /** Succeeds also if there is no such entry. */
     deleteEntry(namespace: string, name: Key, id: string, options?: ReadOptions): Promise<void>;
+    /** Deletes all entries, those older than the entry with the id `before`, or all but the newest
+     * `keep`. Otherwise like deletePrefix(). */
+    deleteTimeline(namespace: string, name: Key,
+        options?: ReadOptions & { before?: string; keep?: number }): Promise<number>;
     /** Yields the entries of a timeline, the oldest first, and then each new one. `after`: only
      * those newer than the entry with this id. Otherwise like followPrefix(). An entry that arrives
      * late is still yielded, unless it is over 10 seconds and 50 entries behind. */
@@ -212,6 +228,8 @@ export class Quorate {
         options?: ReadOptions): Promise<void>;
     /** The elements of a set. The timeout is for each page. */
     elements(namespace: string, name: Key, options?: SnapshotOptions): AsyncGenerator<string, void>;
+    /** Removes all elements. Otherwise like deletePrefix(). */
+    deleteSet(namespace: string, name: Key, options?: ReadOptions): Promise<number>;
 
     /** Keeps all data as of this moment, and returns the id that reads name as `snapshot`. It lasts
      * until endSnapshot(), five minutes after its last use, or the restart of one of its nodes;

@@ -34,6 +34,7 @@ const LATE_ENTRIES = 50, LATE_TIME = 10000;
 const PAGE = 1000; // keys, entries or elements
 const BATCH_LINES = 256, BATCH_LENGTH = 2 * 1024 * 1024; // of one request
 const TRANSFER_LINES = 16;
+const READS = ['get', 'entries', 'elements', 'counter']; // lines of a batch that change nothing
 const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // of one request; of one element
 
 const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all']; // the weakest first
@@ -240,7 +241,7 @@ class Line {
         this.ask = Object.fromEntries(['level', ...PARAMETERS.keys()].map((name) =>
             [name, line[name]]).filter(([name, value]) =>
             name === 'sloppy' ? Number(value) : value !== undefined));
-        this.isWrite = line.op !== 'get';
+        this.isWrite = !READS.includes(line.op);
         this.isKeyGiven = 'idempotency-key' in this.members;
     }
 
@@ -352,6 +353,23 @@ export class Quorate {
                 if (value)
                     yield [keyOf(row.key), value];
             }
+        }
+    }
+
+    async deletePrefix(namespace, prefix, options) {
+        const call = this.#begin(options, READ), bytes = bytesOf('the prefix', prefix);
+        need('the prefix', prefix, bytes.length > 0, 'at least one byte long');
+        return this.#deleteAll({ method: 'DELETE', path: pathOf('kv', namespace), namespace,
+            ask: call.ask, query: { prefix: bytes }, isWrite: true }, prefix, call);
+    }
+
+    async #deleteAll(request, name, call) {
+        for (let count = 0; ; call.restart()) {
+            const { deleted, more } = jsonOf(await this.#write('deletion', request, call, name)
+                .catch(halfDone(count > 0, ` ${count} are deleted.`, call)));
+            count += deleted;
+            if (!more)
+                return count;
         }
     }
 
@@ -472,23 +490,28 @@ export class Quorate {
             .then((answer) => numberOf(jsonOf(answer).value), unlessNotFound(0));
     }
 
+    async deleteCounter(namespace, name, options) {
+        const call = this.#begin(options, READ);
+        return this.#deleteAll(about('DELETE', 'counters', namespace, name, call.ask), name, call);
+    }
+
     // Timelines and sets
 
     async append(namespace, name, value, options) {
-        const call = this.#begin(options, [...READ, 'contentType', 'ttl', 'idempotencyKey']);
+        const call = this.#begin(options, [...READ, 'contentType', 'ttl', 'entryId', 'idempotencyKey']);
         const request = { ...about('POST', 'timelines', namespace, name, call.ask),
-            ...contentOf(value, call.options.contentType), query: ttlOf(call.options.ttl) };
+            ...contentOf(value, call.options.contentType),
+            query: { ...ttlOf(call.options.ttl), ...entryIdsOf(call.options) } };
         return jsonOf(await this.#write('append', request, call, name)).id;
     }
 
     async *entries(namespace, name, options) {
-        const call = this.#begin(options, [...READ_AS_OF, 'before', 'limit']);
-        const { before, limit } = call.options;
+        const call = this.#begin(options, [...READ_AS_OF, 'before', 'after', 'limit']);
+        const { limit } = call.options;
         let left = limit === undefined ? Infinity : Number(amountOf('limit', limit));
         need('limit', limit, left > 0, 'at least 1, or left out for all');
         const request = { ...about('GET', 'timelines', namespace, name, call.ask),
-            query: { limit: Math.min(left, PAGE), values: 'bytes',
-                ...(before !== undefined && { before: entryIdOf('before', before) }) } };
+            query: { limit: Math.min(left, PAGE), values: 'bytes', ...entryIdsOf(call.options) } };
         for await (const { page, answer } of this.#pages(request, call, 'before')) {
             for (const row of page.entries) {
                 const entry = await this.#entry(request, row, answer.receipt, call);
@@ -511,6 +534,17 @@ export class Quorate {
         const call = this.#begin(options, READ);
         await this.#write('delete-entry', about('DELETE', 'timelines', namespace, name, call.ask,
             `/entries/${entryIdOf('id', id)}`), call, name);
+    }
+
+    async deleteTimeline(namespace, name, options) {
+        const call = this.#begin(options, [...READ, 'before', 'keep']);
+        const query = entryIdsOf(call.options), { keep } = call.options;
+        if (keep !== undefined) {
+            query.keep = amountOf('keep', keep);
+            need('keep', keep, query.keep >= 0 && !query.before, '0 or more, and without before');
+        }
+        return this.#deleteAll({ ...about('DELETE', 'timelines', namespace, name, call.ask), query },
+            name, call);
     }
 
     async *followTimeline(namespace, name, options) {
@@ -569,11 +603,8 @@ export class Quorate {
             const body = JSON.stringify({ elements: texts.slice(done, done + ELEMENTS_MAX) });
             call.restart();
             call.doubt = null;
-            await this.#write('elements', { ...request, body }, call, name).catch((error) => {
-                const known = error === call.options.signal?.reason ? cancelled(error) : error;
-                throw done > 0 && known instanceof QuorateError ?
-                    recast(known, 'unknown', ` The first ${done} elements are done.`) : error;
-            });
+            await this.#write('elements', { ...request, body }, call, name)
+                .catch(halfDone(done > 0, ` The first ${done} elements are done.`, call));
         }
     }
 
@@ -582,6 +613,11 @@ export class Quorate {
         const request = about('GET', 'sets', namespace, name, call.ask);
         for await (const { page } of this.#pages({ ...request, query: { limit: PAGE } }, call))
             yield* page.elements;
+    }
+
+    async deleteSet(namespace, name, options) {
+        const call = this.#begin(options, READ);
+        return this.#deleteAll(about('DELETE', 'sets', namespace, name, call.ask), name, call);
     }
 
     // Snapshots
@@ -1142,6 +1178,11 @@ function snapshotIdOf(id) {
     return matching('the snapshot', id, /^[0-9a-f]{32}$/, 'an id from takeSnapshot()');
 }
 
+function entryIdsOf(options) {
+    return Object.fromEntries(['entryId', 'before', 'after'].filter((name) => name in options)
+        .map((name) => [name === 'entryId' ? 'id' : name, entryIdOf(name, options[name])]));
+}
+
 function elementOf(element) {
     matching('an element', element, /./s, 'a text that is not empty');
     need('an element', element, bytesOf('an element', element).length <= ELEMENT_BYTES,
@@ -1368,7 +1409,7 @@ function linesOf(answer, count) {
         const members = JSON.parse(line);
         // JSON.parse() has rounded a sum. In a text these quotes would be escaped.
         const sum = /"value":(-?\d+)[,}]/.exec(line);
-        if (sum)
+        if (sum && !members.document?.entries)
             (members.document ?? members.problem).value = numberOf(sum[1]);
         return members;
     });
@@ -1377,6 +1418,14 @@ function linesOf(answer, count) {
 function told(answers, call) {
     answers.forEach((answer) => call.tell(receiptOf(answer['consistency-receipt'])));
     return answers;
+}
+
+/* For catch(), of a call that takes several writes: after the first, a failure is no NotApplied. */
+function halfDone(hasBegun, detail, call) {
+    return (error) => {
+        const known = error === call.options.signal?.reason ? cancelled(error) : error;
+        throw hasBegun && known instanceof QuorateError ? recast(known, 'unknown', detail) : error;
+    };
 }
 
 /* For catch(). */

@@ -82,6 +82,7 @@ DECISIONS = {"precondition-failed", "counter-bound", "not-a-counter", "not-json"
 # Faults of the request itself: the same call was refused before, too.
 MISTAKES = {"bad-query", "bad-key", "bad-consistency", "bad-header", "bad-body", "kind-mismatch",
             "key-too-long"}
+READS = {"get", "entries", "elements", "counter"}  # lines of a batch that change nothing
 REQUEST_ID = "quorate-"  # what the ids of this library's requests begin with
 
 Key = Union[str, bytes]
@@ -552,7 +553,7 @@ class _Line:
         self.namespace, self.key = str(line.get("ns")), line.get("key")
         self.ask = {name: str(line[name]) for name in ("level", *PARAMETERS)
                     if line.get(name) not in (None, False, "0") or name == "dw" and name in line}
-        self.is_write = line.get("op") != "get"
+        self.is_write = str(line.get("op")) not in READS
         self.is_key_given, self.is_once = "idempotency-key" in line, False
         self.doubt: Optional[str] = None
         self.answer: Dict[str, Any] = {}
@@ -715,6 +716,30 @@ class Quorate:
                 if value:
                     yield key, value
 
+    def delete_prefix(self, namespace: str, prefix: Key, *, level: Optional[str] = None,
+                      timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+        """Deletes the keys that begin with the prefix, up to 1,000 with each request, at level
+        "quorum" at least. Returns how many; fewer if an answer was lost. The timeout is for each
+        request. After OutcomeUnknown, repeat the call."""
+        if not _bytes("the prefix", prefix):
+            raise ValueError("the prefix is empty, which would delete the whole namespace")
+        request = _Request("DELETE", _path("kv", namespace),
+                           {"prefix": _bytes("the prefix", prefix)}, namespace=namespace,
+                           ask=_ask(level), is_write=True)
+        return self._delete_all(request, prefix, self._begin(timeout, on_receipt))
+
+    def _delete_all(self, request: _Request, name: Key, call: _Call) -> int:
+        count = 0
+        while True:
+            try:
+                piece = self._write("deletion", request, call, name).json()
+            except QuorateError as error:
+                raise _recast(error, "unknown", f" {count} are deleted.") if count else error
+            count += piece["deleted"]
+            if not piece["more"]:
+                return count
+            call.restart()
+
     def _find(self, request: _Request, call: _Call) -> Optional[Value]:
         """A value that is too large for a page."""
         call.restart()
@@ -818,8 +843,8 @@ class Quorate:
         """Adds to a counter once, and returns the sum; None in namespaces of kind crdt, which do
         not know it at once. If the sum would leave `min` or `max`, raises ConditionFailed.
 
-        A counter of kind crdt remembers some hundred exact additions at a time. For more of them
-        say `is_exact=False`; then a lost answer raises OutcomeUnknown, as it does with `else`."""
+        `is_exact=False` is cheaper, because nothing is remembered: then a lost answer raises
+        OutcomeUnknown, as it does with `else`."""
         body = {"by": _amount("by", by)}
         for member, bound in (("min", min), ("max", max)):
             if bound is not None:
@@ -840,28 +865,36 @@ class Quorate:
         except NotFound:
             return 0
 
+    def delete_counter(self, namespace: str, name: Key, *, level: Optional[str] = None,
+                       timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+        """Returns 1, or 0 if there was none. Later additions begin at 0."""
+        return self._delete_all(_about("DELETE", "counters", namespace, name, level), name,
+                                self._begin(timeout, on_receipt))
+
     # Timelines and sets, in namespaces of kind crdt
 
     def append(self, namespace: str, name: Key, value: Union[bytes, str], *,
                content_type: Optional[str] = None, ttl: Union[float, str, None] = None,
-               level: Optional[str] = None, idempotency_key: Optional[str] = None,
-               timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> str:
-        """Appends an entry to a timeline once, and returns its id."""
+               entry_id: Optional[str] = None, level: Optional[str] = None,
+               idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+               on_receipt: OnReceipt = None) -> str:
+        """Appends an entry to a timeline once, and returns its id. `entry_id`: that of an entry
+        which is copied or restored, so that it keeps its time and place."""
         body, headers = _content(value, content_type)
-        request = _about("POST", "timelines", namespace, name, level, query=_ttl(ttl),
-                         headers=headers, body=body)
+        query = {} if entry_id is None else {"id": _entry_id("entry_id", entry_id)}
+        request = _about("POST", "timelines", namespace, name, level,
+                         query={**_ttl(ttl), **query}, headers=headers, body=body)
         call = self._begin(timeout, on_receipt, idempotency_key)
         return str(self._write("append", request, call, name).json()["id"])
 
     def entries(self, namespace: str, name: Key, *, before: Optional[str] = None,
-                limit: Optional[int] = None, level: Optional[str] = None,
-                snapshot: Optional[str] = None, timeout: Optional[float] = None,
-                on_receipt: OnReceipt = None) -> Iterator[Entry]:
+                after: Optional[str] = None, limit: Optional[int] = None,
+                level: Optional[str] = None, snapshot: Optional[str] = None,
+                timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[Entry]:
         """The entries of a timeline, the newest first: all, or at most `limit`. `before`: only
-        those older than the entry with this id. The timeout is for each page."""
-        query = {"limit": str(min(_limit(limit) or PAGE, PAGE)), "values": "bytes"}
-        if before is not None:
-            query["before"] = _entry_id("before", before)
+        those older than the entry with this id; `after`: newer. The timeout is for each page."""
+        query = {"limit": str(min(_limit(limit) or PAGE, PAGE)), "values": "bytes",
+                 **_entry_ids(before=before, after=after)}
         request = _as_of(snapshot, _about("GET", "timelines", namespace, name, level, query=query))
         call = self._begin(timeout, on_receipt)
         found = (self._entry(request, row, answer.receipt, call)
@@ -882,6 +915,19 @@ class Quorate:
         request = _about("DELETE", "timelines", namespace, name, level,
                          "/entries/" + _entry_id("id", id))
         self._write("delete-entry", request, self._begin(timeout, on_receipt), name)
+
+    def delete_timeline(self, namespace: str, name: Key, *, before: Optional[str] = None,
+                        keep: Optional[int] = None, level: Optional[str] = None,
+                        timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+        """Deletes all entries, those older than the entry with the id `before`, or all but the
+        newest `keep`. Otherwise like delete_prefix()."""
+        query = _entry_ids(before=before)
+        if keep is not None:
+            if query or _amount("keep", keep) < 0:
+                raise ValueError(f"keep is {keep}, it should be 0 or more, and without before")
+            query["keep"] = str(keep)
+        return self._delete_all(_about("DELETE", "timelines", namespace, name, level, query=query),
+                                name, self._begin(timeout, on_receipt))
 
     def follow_timeline(self, namespace: str, name: Key, *, after: Optional[str] = None,
                         level: Optional[str] = None, on_receipt: OnReceipt = None) \
@@ -959,6 +1005,12 @@ class Quorate:
         request = _about("GET", "sets", namespace, name, level, query={"limit": str(PAGE)})
         for _, _, page in self._pages(_as_of(snapshot, request), self._begin(timeout, on_receipt)):
             yield from page["elements"]
+
+    def delete_set(self, namespace: str, name: Key, *, level: Optional[str] = None,
+                   timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
+        """Removes all elements. Otherwise like delete_prefix()."""
+        return self._delete_all(_about("DELETE", "sets", namespace, name, level), name,
+                                self._begin(timeout, on_receipt))
 
     # Snapshots
 
@@ -1423,6 +1475,10 @@ def _as_of(snapshot: Optional[str], request: _Request) -> _Request:
     """Whether it can have a level, too, is for the proxy to judge."""
     return request if snapshot is None else dataclasses.replace(
         request, ask={**request.ask, "snapshot": _snapshot_id(snapshot)})
+
+
+def _entry_ids(**given: Optional[str]) -> Dict[str, str]:
+    return {name: _entry_id(name, value) for name, value in given.items() if value is not None}
 
 
 def _element(element: object) -> str:

@@ -1,0 +1,14 @@
+#!/usr/bin/env python3
+# labels: integration night
+"""The same with 100,000 likes."""
+import unittest
+
+import test_likes
+
+
+class ManyLikes(test_likes.Likes):
+    count, measured = 100000, 4000
+
+
+if __name__ == "__main__":
+    unittest.main()
