@@ -1,0 +1,124 @@
+/* A social network on Quorate. All its data is in one namespace of kind crdt:
+ *
+ *   profile/USER     key       what the user says about themselves
+ *   posts/USER       timeline  their posts
+ *   following/USER   set       whom they follow
+ *   followers/USER   set       who follows them
+ *   likes/POST       counter   by the id of the post
+ *   news             timeline  who has just posted, for pages that are open
+ */
+import { NotFound } from '../../clients/javascript/quorate.js';
+
+export class Feed {
+    constructor(quorate, namespace) {
+        this.q = quorate;
+        this.ns = namespace;
+    }
+
+    // Others may see a new profile a moment late, but its author must not: that is level session.
+    async setProfile(user, text) {
+        await this.q.put(this.ns, `profile/${user}`, text, { level: 'session' });
+    }
+
+    async profile(user) {
+        try {
+            return (await this.q.get(this.ns, `profile/${user}`, { level: 'session' })).text();
+        } catch (error) {
+            if (error instanceof NotFound)
+                return '';
+            throw error;
+        }
+    }
+
+    // A post must outlast the loss of a node. The news of it need not, and soon nobody wants it.
+    async post(user, text) {
+        const id = await this.q.append(this.ns, `posts/${user}`, text, { level: 'quorum' });
+        await this.q.append(this.ns, 'news', user, { level: 'quorum;else=eventual', ttl: '1m' });
+        return id;
+    }
+
+    // The client gives each like an Idempotency-Key, so it counts once even if a proxy dies.
+    async like(post) {
+        await this.q.add(this.ns, `likes/${post}`);
+    }
+
+    async follow(user, author, op = 'add-elements') {
+        await this.#batch([{ op, key: `following/${user}`, elements: [author] },
+            { op, key: `followers/${author}`, elements: [user] }]);
+    }
+
+    async unfollow(user, author) {
+        await this.follow(user, author, 'remove-elements');
+    }
+
+    /* The newest posts of the user and of all whom they follow, in three requests. `before`: the
+     * id of the last post of the previous page. */
+    async home(user, { limit = 20, before } = {}) {
+        const authors = [...new Set([user, ...await this.#elements(`following/${user}`)])];
+        // One replica is enough for other people's posts. Users miss their own at once.
+        const pages = await this.#batch(authors.map((author) => ({ op: 'entries', limit, before,
+            key: `posts/${author}`, level: author === user ? 'quorum' : 'eventual' })));
+        const posts = pages.flatMap((page, i) => page.entries.map(({ id, time, value }) =>
+            ({ id, time, author: authors[i], text: value })));
+        const newest = posts.sort((a, b) => a.id < b.id ? 1 : -1).slice(0, limit);
+        const likes = await this.#batch(newest.map(({ id }) =>
+            ({ op: 'counter', key: `likes/${id}`, level: 'eventual' })));
+        return newest.map((post, i) => ({ ...post, likes: likes[i]?.value ?? 0 }));
+    }
+
+    /* Deletes all but the newest posts. */
+    async trim(user, keep) {
+        const ids = await this.#deleteLikes(user, keep);
+        if (ids.length > keep)
+            await this.q.deleteTimeline(this.ns, `posts/${user}`, { before: ids[keep - 1] });
+    }
+
+    /* Likes go before their posts: if this fails halfway, the next call still finds their ids. */
+    async #deleteLikes(user, keep) {
+        const ids = [];
+        for await (const { id } of this.q.entries(this.ns, `posts/${user}`, { level: 'quorum' }))
+            ids.push(id);
+        await this.#batch(ids.slice(keep).map((id) => ({ op: 'delete-counter', key: `likes/${id}` })));
+        return ids;
+    }
+
+    async deleteUser(user) {
+        await this.#deleteLikes(user, 0);
+        const [following, followers] = await Promise.all(
+            [this.#elements(`following/${user}`), this.#elements(`followers/${user}`)]);
+        const unlink = (key) => ({ op: 'remove-elements', key, elements: [user] });
+        await this.#batch([{ op: 'delete', key: `profile/${user}` },
+            ...following.map((other) => unlink(`followers/${other}`)),
+            ...followers.map((other) => unlink(`following/${other}`))]);
+        // Last, because these sets say where the user still has to be removed.
+        let left = [{ op: 'delete-timeline', key: `posts/${user}` },
+            { op: 'delete-set', key: `following/${user}` },
+            { op: 'delete-set', key: `followers/${user}` }];
+        while (left.length > 0) {
+            const pieces = await this.#batch(left);
+            left = left.filter((_, i) => pieces[i].more);
+        }
+    }
+
+    /* Yields the author of each new post, for as long as the program runs. */
+    async *news() {
+        for await (const entry of this.q.followTimeline(this.ns, 'news'))
+            yield entry.text();
+    }
+
+    async #elements(key) {
+        const all = [];
+        for await (const element of this.q.elements(this.ns, key, { level: 'quorum' }))
+            all.push(element);
+        return all;
+    }
+
+    /* The document of each answer; none for a counter that nobody has added to. */
+    async #batch(lines) {
+        const answers = await this.q.batch(lines.map((line) => ({ ns: this.ns, ...line })));
+        const failed = answers.find(({ problem }) => problem && !/key-not-found$/.test(problem.type));
+        if (failed)
+            throw new Error(`${failed.problem.title}. ${failed.problem.detail}`);
+        return answers.map((answer) => answer.document);
+    }
+}

@@ -1,0 +1,59 @@
+/* Serves the page, calls the feed for it, and tells it of new posts.
+ *
+ *     node server.mjs [PORT]     QUORATE_URL and QUORATE_TOKEN as for the command quorate
+ *
+ * Everybody can act as any user here: put your own sign-in in front of it. */
+import { readFileSync } from 'node:fs';
+import { createServer } from 'node:http';
+import { Quorate } from '../../clients/javascript/quorate.js';
+import { Feed } from './feed.mjs';
+
+const { QUORATE_URL = 'http://127.0.0.1:8080', QUORATE_TOKEN: token } = process.env;
+const quorate = new Quorate(QUORATE_URL.split(/[\s,]+/), { token, timeout: 60000 });
+const feed = new Feed(quorate, 'social');
+const page = readFileSync(new URL('index.html', import.meta.url));
+const listeners = new Set();
+
+// What the page may call, with the query's parameters.
+const ACTIONS = {
+    'GET /home': (of) => feed.home(of('user'), { before: of('before', /^[0-9a-f]*$/) || undefined }),
+    'GET /profile': (of) => feed.profile(of('user')),
+    'PUT /profile': (of) => feed.setProfile(of('user'), of('text', /^.{0,500}$/su)),
+    'PUT /post': (of) => feed.post(of('user'), of('text', /^.{1,500}$/su)),
+    'PUT /like': (of) => feed.like(of('post', /^[0-9a-f]{32,64}$/)),
+    'PUT /follow': (of) => feed.follow(of('user'), of('author')),
+    'DELETE /follow': (of) => feed.unfollow(of('user'), of('author')),
+    'DELETE /posts': (of) => feed.trim(of('user'), Number(of('keep', /^\d{1,6}$/))),
+    'DELETE /user': (of) => feed.deleteUser(of('user')),
+};
+
+async function answer(request, response) {
+    const url = new URL(request.url, 'http://feed'), route = `${request.method} ${url.pathname}`;
+    const parameter = (name, pattern = /^\w{1,30}$/) => {
+        const value = url.searchParams.get(name) ?? '';
+        if (!pattern.test(value))
+            throw new TypeError(`${name} must match ${pattern}`);
+        return value;
+    };
+    if (route === 'GET /') {
+        response.writeHead(200, { 'Content-Type': 'text/html; charset=utf-8' }).end(page);
+    } else if (route === 'GET /news') {
+        response.writeHead(200, { 'Content-Type': 'text/event-stream' }).flushHeaders();
+        listeners.add(response.on('close', () => listeners.delete(response)));
+    } else if (route in ACTIONS) {
+        const result = JSON.stringify(await ACTIONS[route](parameter) ?? null);
+        response.writeHead(200, { 'Content-Type': 'application/json' }).end(result);
+    } else {
+        response.writeHead(404).end();
+    }
+}
+
+const server = createServer((request, response) => answer(request, response).catch((error) =>
+    response.writeHead(error instanceof TypeError ? 400 : 503, { 'Content-Type': 'text/plain' })
+        .end(error.message)));
+server.listen(Number(process.argv[2] ?? 3000), '127.0.0.1',
+    () => console.log(`Open http://127.0.0.1:${server.address().port}`));
+
+// One waiting read serves all pages.
+for await (const author of feed.news())
+    listeners.forEach((response) => response.write(`data: ${author}\n\n`));
