@@ -291,6 +291,7 @@ static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
     list->kind = message->kind;
     list->value_max = QUO_MIN(message->value_max, QUO_SCAN_BYTES_MAX);
     list->names = *names;
+    list->heads = NULL;
     list->now_ms = names->is_there == NULL ? find_beside(message->entries, 0) : 0;
     if (!admit(server, list)) {
         free(list);

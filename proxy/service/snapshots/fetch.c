@@ -53,8 +53,8 @@ static void on_replies(void *context, const struct quo_survey_answer *answers, u
     struct quo_response response = begin_response(fetch);
     struct quo_receipt *receipt = &response.receipt;
 
-    for (uint8_t i = 0; i < count; i++)
-        take_reply(fetch, i, &answers[i], &response);
+    for (uint32_t i = 0; i < count; i++)
+        take_reply(fetch, (uint8_t)i, &answers[i], &response);
     receipt->need = (uint8_t)count;
     receipt->epoch = fetch->plan.entry.epoch;
     receipt->disk = receipt->acks;
