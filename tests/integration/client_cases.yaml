@@ -336,11 +336,11 @@ cases:
     - {batch: [!each [1004, {op: append, ns: social, key: $k, value: x}]], gives: !each [1004, {status: 201}]}
     - {entries: [social, $k], gives: !joined [!each [1004, x], [first]]}
     - {entries: [social, $k], limit: 1001, gives: !each [1001, x]}
-    - {delete_timeline: [social, $k], keep: 2, gives: 1003}
     - {follow_timeline: [social, $k], as: follower}
     - {take: [$follower, 1005], gives: !joined [[first], !each [1004, x]]}
     - {append: [social, $k, last]}
     - {take: [$follower, 1], gives: [last]}
+    - {delete_timeline: [social, $k], keep: 2, gives: 1004}
 
   # Levels
 
