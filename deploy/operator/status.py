@@ -4,7 +4,7 @@ import contextlib
 import json
 from typing import Any, Dict, List
 
-from client import Client, Refused, printable
+from client import Client, Failure, printable
 
 
 def register(subparsers) -> None:
@@ -25,7 +25,7 @@ def run(client: Client, args: argparse.Namespace) -> int:
         if cluster["plan"]:
             plan = client.get(cluster["plan"])
             print(printable(plan["summary"]) if "summary" in plan else describe_plan(plan, True))
-        with contextlib.suppress(Refused):  # by an older proxy, or because no node answers
+        with contextlib.suppress(Failure):  # of an older proxy, or because no node answers
             for one in client.get("/v1/cluster/snapshots?timeout=300ms")["snapshots"]:
                 print(printable(f"snapshot {one['id']} of {one['time']}, kept until "
                                 f"{one['expires']} unless it is used"))

@@ -202,7 +202,7 @@ class Command(unittest.TestCase):
                         "clock_ahead_ms": None}]}
         for waits, said in (([turn], "partition 1 waits for its turn"),
                             ([turn, gone], "partition 2 waits for node-2 (silent for 5 minutes)")):
-            answers = [cluster, {**plan, "waits": waits}]
+            answers = [cluster, {**plan, "waits": waits}, {"snapshots": []}]
             self.server.answers = [(200, "application/json", json.dumps(answer).encode())
                                    for answer in answers]
             self.assertIn(said, self.run_it("status").stdout)
