@@ -86,6 +86,14 @@ class Snapshots(SnapshotTest):
         write("b")
         self.client.delete(k + "a")
         self.client.request("DELETE", f"/v1/timelines/social/{k}/entries/{entry}")
+        for kind in ("timelines", "sets", "counters"):
+            path = f"/v1/{kind}/social/{k}{'n' if kind == 'counters' else ''}"
+            self.assertLess(self.client.request("DELETE", path).status, 300)
+        entries, elements, counter = (one["document"] for one in self.batch(
+            *({"op": op, "ns": "social", "key": name, "snapshot": snapshot}
+              for op, name in (("entries", k), ("elements", k), ("counter", k + "n")))))
+        self.assertEqual(([one["id"] for one in entries["entries"]], elements["elements"],
+                          counter["value"]), ([entry], ["a"], 1))
         for client in (self.client, self.cluster.client(1)):
             for path, then, now in zip(paths, before, read(client, f"snapshot={snapshot}")):
                 self.assertEqual(now, then, path)
