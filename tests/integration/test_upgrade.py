@@ -257,6 +257,7 @@ class Upgrade(unittest.TestCase):
         self.assertIn("is connected with a proxy or node", answer.problem["detail"])
         self.assertTrue(any("event=connection.older" in node.last_log()
                             for node in self.cluster.nodes))
+        client.add("likes", 1, namespace="social")
         for answer in (client.request("DELETE", "/v1/counters/social/likes"),
                        client.request("POST", "/v1/cluster/plans",
                                       '{"remove_namespace": {"name": "cache"}}', JSON)):
