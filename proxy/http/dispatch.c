@@ -172,10 +172,10 @@ static void serve_request(struct quo_http_exchange *exchange,
 
     exchange->operation.method = wish->method;
     if (!is_accepted) {
-        quo_send_problem(exchange, &problem);
+        quo_http_refuse(exchange, &problem);
     } else if (wish->method == QUO_METHOD_OPTIONS) {
         quo_answer_options(wish->allowed, quo_http_exchange_facts(exchange), &http->answer);
-        quo_send_answer(exchange, 0);
+        quo_http_reply(exchange, 0);
     } else {
         exchange->takes_its_time = wish->wait_ms > 0;
         if (http->draining)

@@ -13,7 +13,7 @@ struct quo_proxy_common;
 struct quo_places {
     uint64_t connections; /* of the proxy */
     uint32_t extras;      /* of each loop: connections beyond those, see QUO_HTTP_EXTRA_MAX */
-    uint32_t lingering;   /* likewise: sockets, see QUO_HTTP_LINGERING_MAX */
+    uint32_t lingering;   /* of each loop: sockets, see QUO_HTTP_LINGERING_MAX */
 };
 
 /* What the places of all loops may need, with so many connections. */

@@ -13,7 +13,7 @@
 enum quo_status quo_percent_decode(struct quo_slice text, uint8_t *out, size_t size,
                                    size_t *ret_len, size_t *ret_at);
 
-/* Likewise of a query, where '+' is a space (application/x-www-form-urlencoded). */
+/* The same for a query, where '+' is a space (application/x-www-form-urlencoded). */
 enum quo_status quo_percent_decode_form(struct quo_slice text, uint8_t *out, size_t size,
                                         size_t *ret_len, size_t *ret_at);
 

@@ -44,7 +44,7 @@ static void answer_lines(struct quo_http_exchange *exchange, const struct quo_at
     quo_batch_answer_sum(&sum, &http->text);
     /* Should memory be short, this decides whether the problem says "applied". */
     exchange->operation.method = kept->operations[0].method;
-    quo_send_text(exchange, 200, QUO_HTTP_BATCH_TYPE);
+    quo_http_reply_text(exchange, 200, QUO_HTTP_BATCH_TYPE);
 }
 
 static void answer_too_old(struct quo_http_exchange *exchange)
@@ -57,7 +57,7 @@ static void answer_too_old(struct quo_http_exchange *exchange)
     problem.title = "The release of a node or proxy does not support atomic batches";
     problem.advice = "Operators: install this release on all nodes and proxies, and restart them. "
                      "Then send the request again.";
-    quo_send_problem(exchange, &problem);
+    quo_http_refuse(exchange, &problem);
 }
 
 static void answer_failure(struct quo_http_exchange *exchange,
@@ -77,7 +77,7 @@ static void answer_failure(struct quo_http_exchange *exchange,
     exchange->facts.line = answer->line + 1u;
     quo_answer_data(&operation, response, http->options.map, quo_http_exchange_facts(exchange),
                     &http->answer);
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 static void on_written(void *context, const struct quo_atomic_answer *answer)
@@ -106,7 +106,7 @@ static void on_read(void *context, const struct quo_atomic_answer *answer)
     quo_problem_set(&problem, QUO_PROBLEM_KEYS_CHANGING,
                     "The %u keys were read again and again, and each time one had changed.",
                     answer->count);
-    quo_send_problem(exchange, &problem);
+    quo_http_refuse(exchange, &problem);
 }
 
 /* ---- the request ---- */
@@ -239,7 +239,7 @@ void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
     uint32_t line = 0;
 
     if (lines.list == NULL) {
-        quo_send_no_memory(exchange);
+        quo_http_refuse_for_memory(exchange);
         return;
     }
     exchange->reads_lines = true;
@@ -247,7 +247,7 @@ void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
     exchange->reads_lines = false;
     if (!is_fine) {
         exchange->facts.line = line;
-        quo_send_problem(exchange, &problem);
+        quo_http_refuse(exchange, &problem);
     } else if (quo_method_is_write(lines.wishes[0]->method) &&
                !quo_service_writes_atomic(exchange->http->options.service)) {
         answer_too_old(exchange);

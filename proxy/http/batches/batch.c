@@ -77,7 +77,7 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
     } else {
         line->exchange->operation.method =
             QUO_METHOD_POST; /* so it says that nothing was written */
-        quo_send_problem(line->exchange, &problem);
+        quo_http_refuse(line->exchange, &problem);
     }
     quo_batch_line_free(&parsed);
 }
@@ -110,7 +110,7 @@ static bool may_begin(const struct quo_http_batch *batch)
            (batch->running == 0 || (!is_full && batch->held + coming < HELD_HIGH));
 }
 
-/* Whoever reads `sending` must be through with it. */
+/* Requires that the client has taken `sending`. */
 static void send_some(struct quo_http_batch *batch)
 {
     struct quo_text sent = batch->sending;
@@ -199,7 +199,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
     struct quo_slice lines;
 
     if (!quo_batch_body_check(wish->request, wish->is_atomic, &lines, &problem)) {
-        quo_send_problem(exchange, &problem);
+        quo_http_refuse(exchange, &problem);
         return;
     }
     if (wish->is_atomic) {
@@ -208,7 +208,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
     }
     struct quo_http_batch *batch = exchange->work = malloc(sizeof *batch + lines.len);
     if (batch == NULL) {
-        quo_send_no_memory(exchange);
+        quo_http_refuse_for_memory(exchange);
         return;
     }
     *batch = (struct quo_http_batch){.exchange = exchange,

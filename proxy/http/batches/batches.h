@@ -34,7 +34,7 @@ bool quo_batch_take_line(struct quo_slice *rest, struct quo_slice *ret);
  *   by, min, max         numbers of add, as such or as text
  *   elements             of a set, for add-elements and remove-elements: a list of texts
  *   content-type, if-match, if-none-match, prefer, session-token    headers
- *   idempotency-key      likewise, the key itself without quotes
+ *   idempotency-key      a header too: the key itself without quotes
  *   anything else        a parameter of the query: text, a number, or true and false for 1 and 0
  *
  * Memory is allocated for the request only.
@@ -66,7 +66,7 @@ void quo_batch_line_free(struct quo_batch_line *line);
  *   headers    by their names, as text: those that say something of the operation
  *   value      a value that is text: UTF-8 without control characters but those of lines and tabs
  *   base64     a value that is none
- *   document   a document of ours, as it is; problem: likewise, of a failure
+ *   document   a document of ours, as it is; `problem` for a failure
  *
  * The last line counts: {"summary":{"lines":3,"succeeded":2,"failed":1,"unknown":0}}.
  */

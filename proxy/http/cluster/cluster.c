@@ -108,7 +108,7 @@ static void on_debts(void *context, const struct quo_survey_answer *answers, uin
         render_overview(exchange->http, debts, count, &exchange->http->text);
     else
         quo_debt_render(debts, count, exchange->http->options.map, &exchange->http->text);
-    quo_send_text(exchange, 200, "application/json");
+    quo_http_reply_text(exchange, 200, "application/json");
 }
 
 static void ask_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
@@ -147,7 +147,7 @@ static void compare_next(struct quo_http_exchange *exchange)
         ask_group(exchange);
     } else if (quo_http_exchange_resume(exchange, NULL)) {
         quo_equality_render(&work->equality, exchange->http->options.map, &exchange->http->text);
-        quo_send_text(exchange, 200, "application/json");
+        quo_http_reply_text(exchange, 200, "application/json");
     }
 }
 
@@ -197,7 +197,7 @@ static void begin_equality(struct quo_http_exchange *exchange)
     struct equality_work *work = exchange->work = malloc(sizeof *work);
 
     if (work == NULL) {
-        quo_send_no_memory(exchange);
+        quo_http_refuse_for_memory(exchange);
         return;
     }
     *work = (struct equality_work){
@@ -231,7 +231,7 @@ static void show_map(struct quo_http_exchange *exchange)
     const struct quo_slice map = (*exchange->http->options.snapshot)->text;
 
     quo_text_append(&exchange->http->text, map.data, map.len);
-    quo_send_text(exchange, 200, "application/json");
+    quo_http_reply_text(exchange, 200, "application/json");
 }
 
 const struct quo_handler quo_cluster_handler = {quo_cluster_parse, begin_cluster};

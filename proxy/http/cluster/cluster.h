@@ -44,7 +44,7 @@ struct quo_debt_hints {
     uint64_t age_s; /* of the oldest one */
 };
 
-/* Those for a replica that cannot be reached or has not taken them yet, with whoever keeps them. */
+/* Those for a replica that cannot be reached or has not taken them yet, on all nodes together. */
 struct quo_debt_hints quo_debt_hints_for(const struct quo_node_debt *debts, uint32_t count,
                                          uint64_t replica);
 

@@ -38,7 +38,7 @@ static void show_namespaces(struct quo_http_exchange *exchange)
     }
     quo_json_end(w);
     quo_json_finish(w, "\n");
-    quo_send_text(exchange, 200, "application/json");
+    quo_http_reply_text(exchange, 200, "application/json");
 }
 
 const struct quo_handler quo_namespaces_handler = {NULL, show_namespaces};

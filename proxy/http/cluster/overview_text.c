@@ -9,7 +9,7 @@
 #include "proxy/text/amount.h"
 #include "quorate/base.h"
 
-/* Of a disk: whoever has so little left has to do something soon. */
+/* With less of a disk left, the operator has to act soon. */
 #define FREE_PERCENT_MIN 5u
 #define NAMES_MAX 100u /* bytes of the names of nodes in one sentence */
 #define NEXT_MAX (QUO_NAME_MAX + 100u)

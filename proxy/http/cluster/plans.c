@@ -24,7 +24,7 @@ struct work {
     struct quo_plan_wish wish;
     uint32_t greeted; /* changes whose nodes were asked who they are */
     struct quo_plan_disk guests[QUO_PLAN_CHANGES_MAX]; /* of those nodes */
-    uint64_t guests_know[QUO_PLAN_CHANGES_MAX];        /* likewise (releases.h) */
+    uint64_t guests_know[QUO_PLAN_CHANGES_MAX];        /* of those nodes (releases.h) */
     struct quo_inquiry inquiry;
     struct quo_map *next; /* with which it begins */
     struct quo_plan_size size;
@@ -64,7 +64,7 @@ static void refuse(struct work *work, const struct quo_problem *problem)
     struct quo_http_exchange *exchange = end_work(work);
 
     if (exchange != NULL)
-        quo_send_problem(exchange, problem);
+        quo_http_refuse(exchange, problem);
 }
 
 /* Sends http->text. */
@@ -83,7 +83,7 @@ static void respond(struct work *work, int status, const char *name)
                     quo_http_exchange_facts(exchange), &http->answer);
     if (status != 200)
         quo_answer_add_copy(&http->answer, "location", location);
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 static void refuse_plan(struct work *work)
@@ -149,7 +149,7 @@ static void explain_service(struct quo_cluster_state *state, struct quo_problem 
     problem->advice = "Correct what the detail names, then try again. Reads and writes go on.";
 }
 
-/* Whoever keeps the state of the cluster did not say that the change took effect. */
+/* The store of the cluster's state did not say that the change took effect. */
 static void refuse_unkept(struct work *work, enum quo_update_result result)
 {
     struct quo_cluster_state *state = work->http->options.updates->state;
@@ -606,7 +606,7 @@ static void show_plan(struct work *work)
         ask_nodes(work);
 }
 
-/* What is wrong whoever the nodes are that come: they are not asked then. */
+/* Whether the plan is wrong whatever the new nodes say: then they are not asked. */
 static bool is_hopeless(struct work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
@@ -642,7 +642,7 @@ static void begin_plan(struct quo_http_exchange *exchange)
 
     if (work == NULL || (work->next = quo_map_new()) == NULL) {
         free(work);
-        quo_send_no_memory(exchange);
+        quo_http_refuse_for_memory(exchange);
         return;
     }
     work->http = exchange->http;

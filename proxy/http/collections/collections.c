@@ -15,7 +15,7 @@ static void on_appended(void *context, const struct quo_append_answer *appended)
     if (!quo_http_exchange_resume(exchange, &appended->response->receipt))
         return;
     quo_answer_appended(CASE_OF(exchange), appended, &http->answer);
-    quo_send_answer(exchange, appended->id.version.hlc);
+    quo_http_reply(exchange, appended->id.version.hlc);
 }
 
 static void on_entry(void *context, const struct quo_response *response)
@@ -26,7 +26,7 @@ static void on_entry(void *context, const struct quo_response *response)
     if (!quo_http_exchange_resume(exchange, &response->receipt))
         return;
     quo_answer_entry(CASE_OF(exchange), response, &http->answer);
-    quo_send_answer(exchange, response->receipt.version.hlc);
+    quo_http_reply(exchange, response->receipt.version.hlc);
 }
 
 static void on_page(void *context, const struct quo_page_answer *page)
@@ -37,7 +37,7 @@ static void on_page(void *context, const struct quo_page_answer *page)
     if (!quo_http_exchange_resume(exchange, &page->receipt))
         return;
     quo_answer_timeline(CASE_OF(exchange), page, &http->text, &http->answer);
-    quo_send_answer(exchange, page->count > 0 ? page->entries[0].id.version.hlc : 0);
+    quo_http_reply(exchange, page->count > 0 ? page->entries[0].id.version.hlc : 0);
 }
 
 static void on_set_changed(void *context, const struct quo_set_changed *changed)
@@ -48,7 +48,7 @@ static void on_set_changed(void *context, const struct quo_set_changed *changed)
     if (!quo_http_exchange_resume(exchange, &changed->response->receipt))
         return;
     quo_answer_set_changed(CASE_OF(exchange), changed, &http->answer);
-    quo_send_answer(exchange, changed->response->receipt.version.hlc);
+    quo_http_reply(exchange, changed->response->receipt.version.hlc);
 }
 
 static void on_set(void *context, const struct quo_set_list *list)
@@ -60,7 +60,7 @@ static void on_set(void *context, const struct quo_set_list *list)
         return;
     (exchange->operation.route == QUO_ROUTE_ELEMENT ? quo_answer_element : quo_answer_set)(
         CASE_OF(exchange), list, &http->text, &http->answer);
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 static enum quo_status append_entry(struct quo_http_exchange *exchange, const struct quo_wish *wish,
@@ -204,7 +204,7 @@ static void begin_collection(struct quo_http_exchange *exchange)
     if (wish->route == QUO_ROUTE_SET_ADD || wish->route == QUO_ROUTE_SET_REMOVE) {
         elements = quo_http_exchange_alloc(exchange, wish->request->body.len + 1);
         if (!quo_set_body_parse(wish->request->body, elements, &count, &len, &problem)) {
-            quo_send_problem(exchange, &problem);
+            quo_http_refuse(exchange, &problem);
             return;
         }
     }

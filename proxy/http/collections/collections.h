@@ -47,7 +47,7 @@ void quo_answer_element(const struct quo_answer_case *of, const struct quo_set_l
 /* Whether a page, FOUND, is another answer than that whose ETag the client sends. */
 bool quo_answer_timeline_is_news(const struct quo_operation *operation,
                                  const struct quo_page_answer *page);
-/* Likewise of a set, or of whether an element is in it, as the operation's route says. */
+/* The same for a set, or for one of its elements, as the operation's route says. */
 bool quo_answer_set_is_news(const struct quo_operation *operation, const struct quo_set_list *list);
 
 #endif

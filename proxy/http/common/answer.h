@@ -21,7 +21,7 @@ struct quo_answer {
     enum quo_effectuality outcome; /* of a write */
     bool has_length;               /* Content-Length is sent */
     bool has_document;             /* the body is JSON of ours, and no stored value */
-    bool lacks_memory;     /* it is not complete, and quo_send_answer sends a problem instead */
+    bool lacks_memory;     /* it is not complete, and quo_http_reply sends a problem instead */
     struct quo_slice body; /* borrowed; `document`, the record's value, or a page */
     size_t header_count;
     uint32_t passing; /* a bit for each header whose value is neither static nor in `text` */
@@ -133,7 +133,7 @@ static inline void quo_answer_add(struct quo_answer *answer, const char *name,
     answer->headers[answer->header_count++].value = value;
 }
 
-/* Likewise, with a value that outlives the answer, but not its sending. */
+/* The same with a value that outlives the answer, but not its sending. */
 static inline void quo_answer_add_passing(struct quo_answer *answer, const char *name,
                                           struct quo_slice value)
 {
@@ -153,7 +153,7 @@ void quo_answer_add_caching(struct quo_answer *answer);
 void quo_answer_add_ttl(struct quo_answer *answer, const struct quo_response *response);
 /* Returns it, NUL-terminated, borrowed from the answer. */
 const char *quo_answer_add_etag(struct quo_answer *answer, struct quo_version version);
-/* Likewise of an answer that may differ in what does not matter (RFC 9110 section 8.8.1). Returns
+/* The same for an answer that may differ in what does not matter (RFC 9110 section 8.8.1). Returns
  * what stands behind the W/. */
 const char *quo_answer_add_weak_etag(struct quo_answer *answer, struct quo_version version);
 /* Idempotent-Replayed, if an earlier attempt did it. */
@@ -187,7 +187,7 @@ void quo_answer_print_json(struct quo_answer *answer, const char *format, ...)
 void quo_answer_add_document(struct quo_answer *answer, const struct quo_problem *problem,
                              const struct quo_answer_facts *facts);
 
-/* Likewise the document of quo_failure_problem, with advice that leads where the answer does. */
+/* Adds the document of quo_failure_problem, with advice that leads where the answer does. */
 void quo_answer_add_failure(struct quo_answer *answer, const struct quo_answer_case *of,
                             struct quo_problem *problem);
 
@@ -213,7 +213,7 @@ enum quo_problem_type quo_declined_problem(enum quo_change_code code);
 struct quo_version quo_response_changed(const struct quo_response *response);
 /* The record that a response shows; NULL: there is none. A tombstone is one. */
 const struct quo_record *quo_response_record(const struct quo_response *response);
-/* Likewise, NULL for a tombstone as well. */
+/* The same, but NULL for a tombstone. */
 const struct quo_record *quo_response_value(const struct quo_response *response);
 
 /* Of the result of a job that reads a page, which has no record of its own. */

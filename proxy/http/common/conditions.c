@@ -80,7 +80,7 @@ static bool parse_if_match(const struct quo_http_request *request, struct quo_wr
     return true;
 }
 
-/* Spaces are trimmed by whoever read the header. */
+/* The server has trimmed the spaces. */
 static bool parse_if_none_match(const struct quo_http_request *request, struct quo_write *ret,
                                 struct quo_problem *problem)
 {

@@ -28,8 +28,8 @@ enum quo_status quo_origins_parse(const char *text, struct quo_origins *ret, cha
 struct quo_slice quo_origins_of_page(const struct quo_http_request *request);
 
 /* Writes that a web page has a visitor's browser send, while the visitor means something else
- * (CSRF). The proxy knows no users: whoever reaches it may write, and a browser inside reaches it
- * for pages outside.
+ * (CSRF). The proxy knows no users: anybody who reaches it may write, and a browser inside reaches
+ * it for pages outside.
  *
  * A browser says with Sec-Fetch-Site whose page it was (W3C Fetch Metadata):
  *

@@ -37,7 +37,7 @@ bool quo_operation_id_parse(struct quo_slice text, struct quo_operation_id *ret)
  * QUO_OPERATION_PATH_MAX. */
 size_t quo_key_path(const char *ns, struct quo_slice key, char out[QUO_OPERATION_PATH_MAX]);
 
-/* Likewise of an operation. */
+/* The same for an operation. */
 size_t quo_operation_path(const char *ns, struct quo_slice key, const struct quo_operation_id *id,
                           char out[QUO_OPERATION_PATH_MAX]);
 

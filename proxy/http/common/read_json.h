@@ -62,7 +62,7 @@ bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string
  * or a JSON Patch, does not; none at all does. */
 bool quo_may_be_json(const struct quo_http_request *request);
 
-/* Likewise, for a request called `what`. Returns false with BODY_TYPE_UNSUPPORTED. */
+/* The same for a request called `what`. Returns false with BODY_TYPE_UNSUPPORTED. */
 bool quo_json_type_check(const struct quo_http_request *request, const char *what,
                          struct quo_problem *problem);
 

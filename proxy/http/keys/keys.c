@@ -18,7 +18,7 @@ static void answer_key(struct quo_http_exchange *exchange, const struct quo_resp
                     &http->answer);
     if (exchange->in_session && !has_slots)
         quo_session_learn(&exchange->token, exchange->session_key, response);
-    quo_send_answer(exchange, has_slots ? response->receipt.version.hlc : 0);
+    quo_http_reply(exchange, has_slots ? response->receipt.version.hlc : 0);
 }
 
 /* An operation that the record of its key no longer remembers takes a second read, of its note. */
@@ -165,7 +165,7 @@ static void on_sum(void *context, const struct quo_sum_answer *found)
         return;
     quo_answer_sum(&exchange->operation, found->response, &found->sum, http->options.map,
                    quo_http_exchange_facts(exchange), &http->answer);
-    quo_send_answer(exchange, found->newest);
+    quo_http_reply(exchange, found->newest);
 }
 
 static bool is_other_sum(void *context, const struct quo_sum_answer *found)

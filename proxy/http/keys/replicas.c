@@ -31,7 +31,7 @@ static void finish_exchange(struct quo_http_exchange *exchange)
         return;
     quo_key_replicas_render(&work->replicas, http->options.map,
                             quo_service_now_ms(http->options.service), &http->text);
-    quo_send_text(exchange, 200, "application/json");
+    quo_http_reply_text(exchange, 200, "application/json");
 }
 
 /* The replicas that the entry names, of which nothing is known yet. */
@@ -163,7 +163,7 @@ static void begin_replicas(struct quo_http_exchange *exchange)
         return;
     struct work *work = malloc(sizeof *work + key.len);
     if (work == NULL) {
-        quo_send_no_memory(exchange);
+        quo_http_refuse_for_memory(exchange);
         return;
     }
     *work = (struct work){

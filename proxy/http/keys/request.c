@@ -21,7 +21,7 @@ static bool check_patch(const struct quo_wish *wish, struct quo_problem *problem
     char why[256];
     const bool is_said = type != NULL && quo_is_media_type(type->value, QUO_PATCH_TYPE);
 
-    if (!is_said && !quo_may_be_json(wish->request))
+    if (type != NULL && !is_said && !quo_may_be_json(wish->request))
         return QUO_FAIL(problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
                         "The Content-Type of a PATCH must be " QUO_PATCH_TYPE ", not %s.",
                         QUO_QUOTE(type->value));

@@ -106,7 +106,7 @@ static void on_deleted(void *context, const struct quo_deletion_answer *deleted)
                                        quo_http_exchange_facts(exchange)};
     if (response->verdict != QUO_VERDICT_WRITTEN) {
         quo_answer_failure(&of, &http->answer);
-        quo_send_answer(exchange, hlc);
+        quo_http_reply(exchange, hlc);
         return;
     }
     quo_answer_begin_data(&http->answer, 200, &of);
@@ -115,7 +115,7 @@ static void on_deleted(void *context, const struct quo_deletion_answer *deleted)
     /* The token has no room for these keys, so the session takes any key for deleted up to then. */
     if (exchange->in_session && exchange->operation.listed == QUO_COLLECTION_NONE)
         quo_token_merge(&exchange->token, &(struct quo_token){.low_firm = hlc});
-    quo_send_answer(exchange, hlc);
+    quo_http_reply(exchange, hlc);
 }
 
 static void begin_deletion(struct quo_http_exchange *exchange)

@@ -12,7 +12,7 @@ static void on_answer(void *context, const struct quo_list_answer *list)
         return;
     quo_answer_list(&exchange->operation, list, http->options.map,
                     quo_http_exchange_facts(exchange), &http->text, &http->answer);
-    quo_send_answer(exchange, list->newest.hlc);
+    quo_http_reply(exchange, list->newest.hlc);
 }
 
 static struct quo_list_request request_of(const struct quo_operation *operation)

@@ -13,7 +13,7 @@
  *   {"keys": [{"key": "user%2Fada", "etag": "\"01a2...\"", "size": 5}], "cursor": "AQAF..." }
  *   Link: </v1/kv/default?prefix=user%2F&limit=100&level=quorum&cursor=AQAF...>; rel="next"
  *
- * Names of timelines, sets and counters likewise:
+ * Names of timelines, sets and counters:
  *
  *   {"timelines": [{"name": "user%2Fada"}], "cursor": null}
  *
@@ -50,7 +50,7 @@ struct quo_list_scope {
 /* Returns its length. Requires after.len <= QUO_KEY_MAX. */
 size_t quo_list_cursor_format(const struct quo_list_scope *scope, uint16_t partition,
                               struct quo_slice after, char out[QUO_LIST_CURSOR_MAX]);
-/* Likewise, of a place in the order of keys. */
+/* The same for a place in the order of keys. */
 size_t quo_list_cursor_format_sorted(const struct quo_list_scope *scope, struct quo_slice after,
                                      char out[QUO_LIST_CURSOR_MAX]);
 

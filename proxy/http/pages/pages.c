@@ -27,13 +27,13 @@ static void show_index(struct quo_http_exchange *exchange)
     else
         quo_answer_index(quo_slice(page, quo_routes_page(page, sizeof page)), NULL,
                          quo_http_exchange_facts(exchange), &http->answer);
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 static void show_page(struct quo_http_exchange *exchange, const char *type, struct quo_slice page)
 {
     quo_answer_page(200, type, page, quo_http_exchange_facts(exchange), &exchange->http->answer);
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 static void show_openapi(struct quo_http_exchange *exchange)
@@ -94,7 +94,7 @@ static void show_readiness(struct quo_http_exchange *exchange)
                                    http->access == NULL, http->env, text);
     if (ready)
         note_watcher(http);
-    quo_send_text(exchange, ready ? 200 : 503, PLAIN);
+    quo_http_reply_text(exchange, ready ? 200 : 503, PLAIN);
 }
 
 static void refuse_name(struct quo_http_exchange *exchange, const char *what)
@@ -103,7 +103,7 @@ static void refuse_name(struct quo_http_exchange *exchange, const char *what)
 
     quo_problem_set(&problem, QUO_PROBLEM_NOT_FOUND, "There is no %s %s.", what,
                     QUO_QUOTE(exchange->http->wish.target.captures[0]));
-    quo_send_problem(exchange, &problem);
+    quo_http_refuse(exchange, &problem);
 }
 
 static void show_problem(struct quo_http_exchange *exchange)
@@ -156,7 +156,7 @@ static void show_metrics(struct quo_http_exchange *exchange)
     add_state(http->options.updates->state, &http->text);
     if (http->access != NULL)
         quo_http_access_exposition(http->options.sources, http->access, &http->text);
-    quo_send_text(exchange, 200, "text/plain; version=0.0.4; charset=utf-8");
+    quo_http_reply_text(exchange, 200, "text/plain; version=0.0.4; charset=utf-8");
 }
 
 const struct quo_handler quo_index_handler = {parse_index, show_index};

@@ -1,4 +1,4 @@
-/* Who sends a request, and whether he may have what it asks for. */
+/* Finds the identity that sends a request, and checks its rights. */
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -61,8 +61,8 @@ static inline pair difference(const uint8_t *a, const uint8_t *b)
     return x ^ y;
 }
 
-/* Takes as long for any two of the same length: whoever shares a connection with others, behind a
- * balancer, must not find out their tokens by it. */
+/* Takes as long for any two of the same length: a client that shares a connection with others,
+ * behind a balancer, must not find out their tokens by it. */
 static inline bool is_same(const uint8_t *a, const uint8_t *b, size_t len)
 {
     if (len < sizeof(pair))
@@ -154,7 +154,7 @@ static bool is_line(const struct quo_http_exchange *exchange)
     return exchange->line != NULL || exchange->reads_lines;
 }
 
-/* Lines are sent by who has sent the batch, with the rights that he has at the moment. */
+/* A line has the identity of its batch, with the rights that this has now. */
 static enum quo_refusal identify_line(struct quo_http_exchange *exchange,
                                       const struct quo_identity **ret)
 {
@@ -416,7 +416,7 @@ void quo_access_look_again(struct quo_http *http)
 {
     http->server->access_table++;
     http->who = NULL;
-    /* Whoever waits may have lost his right, and shows it when he asks again. */
+    /* Waiting clients may have lost their rights, which are checked when they ask again. */
     quo_service_end_waits(http->options.service);
 }
 

@@ -61,7 +61,7 @@ const char *quo_connection_from(const struct quo_connection *connection, char ou
 
 void quo_connection_cut(struct quo_connection *connection)
 {
-    /* Reads and writes fail from now on; whoever reads next cleans up. */
+    /* Reads and writes fail from now on; the next read cleans up. */
     connection->cut = true;
     shutdown(h2o_socket_get_fd(connection->socket), SHUT_RDWR);
     if (connection->http1 != NULL)

@@ -2,8 +2,8 @@
  *
  * A handler either answers at once, or calls quo_http_exchange_wait, hands work to the service, and
  * calls quo_http_exchange_resume when that has ended. The client may be gone by then: the exchange
- * lives until both the request and the work have ended. Every request ends with quo_send_answer,
- * quo_send_text or quo_send_problem, after which the exchange may be gone.
+ * lives until both the request and the work have ended. Every request ends with quo_http_reply,
+ * quo_http_reply_text or quo_http_refuse, after which the exchange may be gone.
  *
  * Threads: the loop's.
  */
@@ -58,7 +58,7 @@ struct quo_http {
 /* Who sends something, and what showed it. */
 struct quo_caller {
     const struct quo_identity *who;
-    uint32_t table; /* http->access_table when it was found; 0: it was not */
+    uint32_t table; /* the server's access_table when it was found; 0: it was not */
     bool has_token;
     uint8_t sha256[QUO_SHA256_SIZE]; /* of the token */
 };
@@ -140,11 +140,11 @@ const struct quo_answer_facts *quo_http_exchange_facts(struct quo_http_exchange 
 /* Sends http->answer, with the token of its session, and empties http->text. If either lacks
  * memory, it sends that problem. `seen`: the highest hlc that the client is shown, or 0; what its
  * session writes later is above it. */
-void quo_send_answer(struct quo_http_exchange *exchange, uint64_t seen);
+void quo_http_reply(struct quo_http_exchange *exchange, uint64_t seen);
 /* Sends http->text. `type` is static. */
-void quo_send_text(struct quo_http_exchange *exchange, int status, const char *type);
-void quo_send_problem(struct quo_http_exchange *exchange, const struct quo_problem *problem);
-void quo_send_no_memory(struct quo_http_exchange *exchange);
+void quo_http_reply_text(struct quo_http_exchange *exchange, int status, const char *type);
+void quo_http_refuse(struct quo_http_exchange *exchange, const struct quo_problem *problem);
+void quo_http_refuse_for_memory(struct quo_http_exchange *exchange);
 
 /* An answer in pieces, for batches */
 

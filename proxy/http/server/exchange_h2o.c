@@ -154,7 +154,7 @@ void quo_http_take(struct quo_http *http, h2o_req_t *request, const struct quo_h
     quo_problem_set(&problem, QUO_PROBLEM_HEADERS_TOO_LARGE,
                     "The request has %zu header fields; at most %u are allowed.", header_count,
                     QUO_HTTP_HEADER_COUNT_MAX);
-    quo_send_problem(exchange, &problem);
+    quo_http_refuse(exchange, &problem);
 }
 
 void quo_http_reject(struct quo_http *http, h2o_req_t *request,
@@ -169,7 +169,7 @@ void quo_http_reject(struct quo_http *http, h2o_req_t *request,
     if (http->access != NULL && problem->type == QUO_PROBLEM_VALUE_TOO_LARGE &&
         !quo_access_admits(exchange, input, NULL, &other))
         problem = &other;
-    quo_send_problem(exchange, problem);
+    quo_http_refuse(exchange, problem);
 }
 
 bool quo_http_exchange_is_full(const struct quo_http_exchange *exchange)
@@ -187,7 +187,7 @@ bool quo_http_exchange_has_room(struct quo_http_exchange *exchange)
     quo_problem_set(&problem, QUO_PROBLEM_TOO_MANY_IN_FLIGHT,
                     "This connection has %u operations under way; at most %u are allowed.",
                     exchange->connection->operations, QUO_HTTP_CONN_OPS_MAX);
-    quo_send_problem(exchange, &problem);
+    quo_http_refuse(exchange, &problem);
     return false;
 }
 
@@ -210,7 +210,7 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
         return false;
     if (!quo_session_parse(wish->request, exchange->http->options.secret, &has_token,
                            &exchange->token, &problem)) {
-        quo_send_problem(exchange, &problem);
+        quo_http_refuse(exchange, &problem);
         return false;
     }
     /* A session begins without a token. It learns nothing from a snapshot, which may show a write
@@ -248,7 +248,7 @@ void quo_http_exchange_begun(struct quo_http_exchange *exchange, enum quo_status
     quo_count(&exchange->http->stats.refused_service, 1);
     quo_problem_set(&problem, status == QUO_SKEW ? QUO_PROBLEM_CLOCK_SKEW : QUO_PROBLEM_OVERLOADED,
                     "The proxy cannot take the operation: %s.", quo_status_text(status));
-    quo_send_problem(exchange, &problem);
+    quo_http_refuse(exchange, &problem);
 }
 
 static bool is_slow(const struct quo_http_exchange *exchange, uint64_t now_us)
@@ -374,7 +374,7 @@ static void deliver_answer(struct quo_http_exchange *exchange)
     free(text.data);
 }
 
-void quo_send_problem(struct quo_http_exchange *exchange, const struct quo_problem *problem)
+void quo_http_refuse(struct quo_http_exchange *exchange, const struct quo_problem *problem)
 {
     quo_answer_problem(problem, quo_http_exchange_facts(exchange), &exchange->http->answer);
     deliver_answer(exchange);
@@ -386,15 +386,15 @@ static void refuse_for_memory(struct quo_http_exchange *exchange, enum quo_effec
 
     (void)QUO_FAIL_FOR_MEMORY(&problem);
     problem.outcome = outcome;
-    quo_send_problem(exchange, &problem);
+    quo_http_refuse(exchange, &problem);
 }
 
-void quo_send_no_memory(struct quo_http_exchange *exchange)
+void quo_http_refuse_for_memory(struct quo_http_exchange *exchange)
 {
     refuse_for_memory(exchange, QUO_NOT_APPLIED);
 }
 
-void quo_send_answer(struct quo_http_exchange *exchange, uint64_t seen)
+void quo_http_reply(struct quo_http_exchange *exchange, uint64_t seen)
 {
     struct quo_http *http = exchange->http;
 
@@ -411,13 +411,13 @@ void quo_send_answer(struct quo_http_exchange *exchange, uint64_t seen)
     deliver_answer(exchange);
 }
 
-void quo_send_text(struct quo_http_exchange *exchange, int status, const char *type)
+void quo_http_reply_text(struct quo_http_exchange *exchange, int status, const char *type)
 {
     struct quo_http *http = exchange->http;
 
     quo_answer_page(status, type, quo_slice(http->text.data, http->text.size),
                     quo_http_exchange_facts(exchange), &http->answer);
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 /* An answer in pieces */

@@ -2,7 +2,7 @@
  *
  * The library's own server of HTTP/1 is not used, for two reasons that nothing around it can mend.
  * It takes what RFC 9112 forbids (two lengths, a chunk size with letters behind it), and then sees
- * other requests than whoever stands in front of us. And it closes as soon as it has answered, so
+ * other requests than a balancer in front of us. And it closes as soon as it has answered, so
  * that a client which is still sending loses the answer. Here syntax/framing judges, linger_h2o.c
  * closes, and the library has the sockets, the request objects and the streams of the answers.
  *

@@ -1,5 +1,5 @@
 /* Who may connect. `connections_max` are served as they come. Some more are let in to be looked at:
- * whoever asks how the proxy is doing gets its answer whatever the crowd, the others wait here for
+ * health checks are answered however many clients there are, the others wait here for
  * room, and the one that has waited longest leaves when there are too many of them. */
 #include <errno.h>
 

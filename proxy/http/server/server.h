@@ -41,30 +41,31 @@ struct quo_http_shared {
 /* Who asks again within this time asks regularly. */
 #define QUO_HTTP_WATCH_US 30000000u
 
+/* All pointers are borrowed for the life of the server. */
 struct quo_http_options {
     struct quo_loop *loop;
     struct quo_service *service;
     const struct quo_peers *nodes; /* that the service asks */
-    const struct quo_map *map;     /* borrowed for the life of the server */
-    /* Likewise: where the newest map is that this loop has followed. */
+    const struct quo_map *map;
+    /* Where the newest map is that this loop has followed. */
     struct quo_map_snapshot *const *snapshot;
-    struct quo_updates *updates;            /* likewise; of the cluster map */
-    struct quo_updates *nodes_updates;      /* likewise, as if the nodes kept the state */
-    struct quo_member_tls *links;           /* likewise; as quo_peers_options has it */
-    const struct quo_http_sources *sources; /* likewise; for /metrics */
-    const struct quo_token_secret *secret;  /* likewise; of the session tokens */
+    struct quo_updates *updates;            /* of the cluster map */
+    struct quo_updates *nodes_updates;      /* as if the nodes kept the state */
+    struct quo_member_tls *links;           /* as quo_peers_options has it */
+    const struct quo_http_sources *sources; /* for /metrics */
+    const struct quo_token_secret *secret;  /* of the session tokens */
     struct quo_listeners listeners;         /* which the server owns */
-    struct quo_listeners tls_listeners;     /* likewise, for those who speak TLS */
-    struct quo_tls *tls; /* borrowed for the life of the server; NULL: there are no tls_listeners */
-    const struct quo_origins *origins; /* likewise; whose pages may use the API; NULL: nobody's */
-    const struct quo_access *access;   /* who may do what; NULL: everybody everything */
-    struct quo_http_shared *shared;    /* borrowed for the life of the server */
-    uint32_t connections_max;          /* above it others wait, unless they ask how the proxy is */
-    uint32_t extras_max;               /* of these others; 1 to QUO_HTTP_EXTRA_MAX */
-    uint32_t lingering_max;            /* sockets whose client may still be sending */
-    uint32_t idle_timeout_ms;          /* without any request */
-    uint32_t request_timeout_ms;       /* for a request, or a TLS handshake, to arrive whole */
-    uint32_t write_timeout_ms;         /* for a response to be taken */
+    struct quo_listeners tls_listeners;     /* the same, with TLS */
+    struct quo_tls *tls;                    /* NULL: there are no tls_listeners */
+    const struct quo_origins *origins;      /* whose pages may use the API; NULL: nobody's */
+    const struct quo_access *access;        /* who may do what; NULL: everybody everything */
+    struct quo_http_shared *shared;
+    uint32_t connections_max;    /* above it others wait, unless they ask how the proxy is */
+    uint32_t extras_max;         /* of these others; 1 to QUO_HTTP_EXTRA_MAX */
+    uint32_t lingering_max;      /* sockets whose client may still be sending */
+    uint32_t idle_timeout_ms;    /* without any request */
+    uint32_t request_timeout_ms; /* for a request, or a TLS handshake, to arrive whole */
+    uint32_t write_timeout_ms;   /* for a response to be taken */
     bool http1_only;
     bool access_log;  /* a line per response */
     uint64_t slow_us; /* a line for responses that take longer; 0: none */

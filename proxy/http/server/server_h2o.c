@@ -52,7 +52,7 @@ static uint64_t sweep_connections(struct quo_http *http, uint64_t now_us)
     return held;
 }
 
-/* Who showed a certificate that has ended since then is nobody any more. He can show a newer one in
+/* A client whose certificate has expired loses its identity. It can show a newer one in
  * another connection. */
 static void end_outlived(struct quo_http *http, uint64_t now_us)
 {
@@ -131,7 +131,7 @@ static void tell_of_map(const struct quo_http *http)
                 (unsigned)http->options.map->epoch, (unsigned long long)refused);
 }
 
-/* Likewise that clocks differ by more than replicas allow. */
+/* Says once that clocks differ by more than replicas allow. */
 static void tell_of_clocks(const struct quo_http *http)
 {
     static atomic_flag told = ATOMIC_FLAG_INIT;

@@ -148,7 +148,7 @@ void quo_connection_drain(struct quo_connection *connection, uint64_t now_us);
 
 /* Closes the socket so that a client that still sends can read what it was told. */
 void quo_connection_close_in_stages(struct quo_connection *connection);
-/* Whoever closes the socket next does so in stages. */
+/* Has the socket closed in stages when it is closed. */
 void quo_connection_keep_for_stages(struct quo_connection *connection);
 /* Does the rest with a duplicate of a socket that was closed, which it takes over. */
 void quo_linger_begin(struct quo_http *http, int fd);
@@ -229,7 +229,7 @@ void quo_secure_free(struct quo_connection *connection);
 
 /* access_h2o.c */
 
-/* Has everybody show anew who he is: who waits for a change is answered, and asks again. */
+/* Has all clients identified again. Those that wait for a change are answered, and ask again. */
 void quo_access_look_again(struct quo_http *http);
 /* The connection has closed. */
 void quo_credential_free(struct quo_connection *connection);

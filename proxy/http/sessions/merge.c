@@ -45,12 +45,12 @@ static void merge_sessions(struct quo_http_exchange *exchange)
     struct quo_token token;
 
     if (!quo_session_merge(http->wish.request, http->options.secret, &token, &problem)) {
-        quo_send_problem(exchange, &problem);
+        quo_http_refuse(exchange, &problem);
         return;
     }
     quo_answer_merged(&token, http->options.secret, quo_http_exchange_facts(exchange),
                       &http->answer);
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 const struct quo_handler quo_session_handler = {NULL, merge_sessions};

@@ -33,7 +33,7 @@ static void answer_taken(struct quo_http_exchange *exchange, const struct quo_sn
     quo_json_begin_in(w, answer->document, sizeof answer->document);
     put_snapshot(w, item, quo_service_now_ms(exchange->http->options.service));
     quo_answer_add_json(answer, quo_slice(answer->document, quo_json_finish(w, "\n")));
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 static void answer_listed(struct quo_http_exchange *exchange,
@@ -50,7 +50,7 @@ static void answer_listed(struct quo_http_exchange *exchange,
     }
     quo_json_end(w);
     quo_json_finish(w, "\n");
-    quo_send_text(exchange, 200, "application/json");
+    quo_http_reply_text(exchange, 200, "application/json");
 }
 
 static void answer_ended(struct quo_http_exchange *exchange)
@@ -58,7 +58,7 @@ static void answer_ended(struct quo_http_exchange *exchange)
     quo_answer_begin(&exchange->http->answer, 204, quo_http_exchange_facts(exchange));
     quo_answer_add_caching(&exchange->http->answer);
     exchange->http->answer.has_length = false;
-    quo_send_answer(exchange, 0);
+    quo_http_reply(exchange, 0);
 }
 
 static void answer_failure(struct quo_http_exchange *exchange, enum quo_status status)
@@ -83,7 +83,7 @@ static void answer_failure(struct quo_http_exchange *exchange, enum quo_status s
         quo_problem_set(&problem, QUO_PROBLEM_OVERLOADED,
                         "The proxy cannot take the operation: %s.", quo_status_text(status));
     }
-    quo_send_problem(exchange, &problem);
+    quo_http_refuse(exchange, &problem);
 }
 
 static void on_answer(void *context, const struct quo_snapshot_answer *found)
@@ -165,7 +165,7 @@ static void begin_snapshots(struct quo_http_exchange *exchange)
 
     if (wish->method == QUO_METHOD_POST &&
         !find_quorums(exchange->http, &request.quorums, &problem)) {
-        quo_send_problem(exchange, &problem);
+        quo_http_refuse(exchange, &problem);
         return;
     }
     if (!quo_http_exchange_has_room(exchange))

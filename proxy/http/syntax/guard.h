@@ -77,13 +77,13 @@ struct quo_guard {
     uint8_t padding;  /* bytes after them */
 
     uint32_t head_bytes; /* that blocks may still take beyond QUO_GUARD_HEAD_SMALL each */
-    uint32_t largest;    /* likewise, of one block */
+    uint32_t largest;    /* the same, of one block */
 
     uint64_t second;    /* the current one */
     uint32_t resets;    /* in it */
     uint32_t control;   /* in it */
     uint32_t requests;  /* less an eighth every second */
-    uint32_t cancelled; /* likewise */
+    uint32_t cancelled; /* the same */
     uint32_t deaf;      /* frames since the last write was finished */
 
     uint32_t late;    /* frames of refused bodies that may still come */
@@ -118,7 +118,7 @@ void quo_guard_refused(struct quo_guard *guard, uint32_t stream);
 /* The client was told to stop sending it: what comes until it knows is no flood. */
 void quo_guard_stopped(struct quo_guard *guard, uint32_t stream);
 
-/* A request went away unanswered while the connection stands, whoever reset its stream. */
+/* A request went away unanswered while the connection stands, whichever side reset its stream. */
 enum quo_flood quo_guard_cancelled(struct quo_guard *guard, uint64_t mono_us);
 
 #endif

@@ -35,7 +35,7 @@ struct quo_wait {
     uint64_t until_us;                /* then it is answered whatever there is */
     uint64_t began_us;                /* the last read */
     uint64_t read_us;                 /* while it is held: when to read again */
-    uint64_t look_us;                 /* likewise: when to see whether that is now */
+    uint64_t look_us;                 /* and when to see whether that is now */
     bool is_first;                    /* it has not read yet */
     bool is_last;                     /* what the read under way finds is the answer */
     bool is_told;                     /* of a change, since that read began */

@@ -30,7 +30,7 @@ struct quo_json_member {
     struct quo_slice spelled; /* as it stands in the document, with both */
     struct quo_json value;
     struct quo_json_member *next;
-    struct quo_json_member *match; /* for whoever merges two objects; NULL */
+    struct quo_json_member *match; /* for the code that merges two objects; NULL */
     uint32_t place;                /* among the members as they were read */
     bool gone;                     /* taken out: to be passed over */
 };
