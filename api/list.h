@@ -7,19 +7,21 @@
 #include <stddef.h>
 
 /* Items that have only `next`. Removing one that is not there does nothing. */
-#define QUO_CHAIN_REPLACE_(first, old, new)                                                        \
+#define QUO_CHAIN_REMOVE(first, item)                                                              \
     do {                                                                                           \
         __typeof__(&(first)) at_ = &(first);                                                       \
-        while (*at_ != NULL && *at_ != (old))                                                      \
+        while (*at_ != NULL && *at_ != (item))                                                     \
             at_ = &(*at_)->next;                                                                   \
-        if (*at_ == (old))                                                                         \
-            *at_ = (new);                                                                          \
+        if (*at_ != NULL)                                                                          \
+            *at_ = (*at_)->next;                                                                   \
     } while (0)
-#define QUO_CHAIN_REMOVE(first, item) QUO_CHAIN_REPLACE_(first, item, (item)->next)
 #define QUO_CHAIN_APPEND(first, item)                                                              \
     do {                                                                                           \
+        __typeof__(&(first)) at_ = &(first);                                                       \
+        while (*at_ != NULL)                                                                       \
+            at_ = &(*at_)->next;                                                                   \
         (item)->next = NULL;                                                                       \
-        QUO_CHAIN_REPLACE_(first, NULL, item);                                                     \
+        *at_ = (item);                                                                             \
     } while (0)
 #define QUO_CHAIN_FREE(first)                                                                      \
     do {                                                                                           \
