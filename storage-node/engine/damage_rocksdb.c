@@ -54,10 +54,10 @@ void quo_damage_advice(struct quo_damage *damage, char *out, size_t size)
 
 bool quo_damage_is_lasting(struct quo_damage *damage)
 {
-    char first[2];
-
-    quo_damage_advice(damage, first, sizeof(first));
-    return first[0] != '\0';
+    pthread_mutex_lock(&damage->mutex);
+    const bool is_lasting = damage->lasting[0] != '\0';
+    pthread_mutex_unlock(&damage->mutex);
+    return is_lasting;
 }
 
 uint32_t quo_damage_holes(struct quo_damage *damage)
