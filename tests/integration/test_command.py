@@ -259,11 +259,17 @@ class Command(unittest.TestCase):
 
     def test_a_certificate_is_refused_with_the_remedy(self):
         key, request, certificate = (self.folder / name for name in ("key", "request", "pem"))
+        # Only `openssl ca` takes dates in the past in all releases.
+        (self.folder / "index").touch()
+        (self.folder / "ca.conf").write_text(
+            "[ca]\ndefault_ca = own\n[own]\ndatabase = index\nnew_certs_dir = .\n"
+            "default_md = sha256\nrand_serial = yes\npolicy = any\n[any]\ncommonName = supplied\n")
         for line in (["req", "-newkey", "rsa:2048", "-nodes", "-keyout", key, "-out", request,
                       "-subj", "/CN=localhost"],
-                     ["x509", "-req", "-in", request, "-signkey", key, "-days", "-1", "-out",
-                      certificate]):
-            subprocess.run(["openssl", *line], check=True, capture_output=True)
+                     ["ca", "-batch", "-config", "ca.conf", "-selfsign", "-keyfile", key, "-in",
+                      request, "-startdate", "200101000000Z", "-enddate", "200102000000Z",
+                      "-notext", "-out", certificate]):
+            subprocess.run(["openssl", *line], check=True, capture_output=True, cwd=self.folder)
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(certificate, key)
         self.server.socket = context.wrap_socket(self.server.socket, server_side=True)
