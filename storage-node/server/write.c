@@ -22,9 +22,11 @@ static void apply_found(struct quo_server *server, const struct quo_data_request
     quo_apply(server, request, &(struct quo_held){.view = &found->view, .found = found});
 }
 
+static void run(struct quo_server *server, const struct quo_data_request *request);
+
 /* Writes of a key are judged in the order they came: what the first one changed is in the overlay
- * when the second is judged. What was true when they came may not be: the epoch may have moved on,
- * the storage may have failed. */
+ * when the second is judged, and so is a new load, if the first had to start again. What was true
+ * when they came may not be: the epoch may have moved on, the storage may have failed. */
 static void apply_waiting(struct quo_server *server, struct quo_data_request *request,
                           enum quo_status status, struct quo_found *found)
 {
@@ -36,7 +38,7 @@ static void apply_waiting(struct quo_server *server, struct quo_data_request *re
     else if (status != QUO_OK)
         quo_reply_refusal(server, request, status);
     else if (entry != NULL)
-        apply_unsynced(server, request, entry);
+        run(server, request);
     else
         apply_found(server, request, found);
 }
