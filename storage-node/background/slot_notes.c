@@ -117,11 +117,19 @@ static bool store_notes(struct quo_server *server, struct quo_noting *noting)
     uint8_t key[QUO_SLOT_NOTE_KEY_SIZE], note[QUO_NOTE_RECORD_SIZE];
     struct quo_ring_entry entry;
     struct quo_slot slot;
+    struct quo_version copied;
+    uint8_t flags;
     QUO_INVARIANT(quo_slot_of_record(noting->record, &slot) == QUO_OK);
+    QUO_INVARIANT(quo_record_peek(noting->record, &copied, &flags) == QUO_OK);
     noting->noted = quo_ring_to_note(slot.ring, server->keyed_max);
     if (quo_version_is_none(noting->noted))
         return false;
     begin_step(server, noting, NOTE);
+    /* Notes have versions by our clock. If that is ahead, no other replica would take them, and
+     * ours would differ from theirs until that time has come. */
+    noting->sides[0].has_failed = quo_replica_skew(noting->noted, quo_version_ms(copied)) != QUO_OK;
+    if (noting->sides[0].has_failed)
+        return true;
     const uint8_t count = QUO_MUTANT(SLOT_NOTED_ALONE) ? 1 : noting->side_count;
     for (struct side *side = noting->sides; side < noting->sides + count; side++) {
         quo_ask_begin(server, &side->question, QUO_MESH_NOTES, on_answer, ANSWER_US);
