@@ -266,7 +266,9 @@ void quo_waits_free(struct quo_service *service)
     for (uint32_t i = 0; i < BUCKETS && service->waits.count > 0; i++) {
         while (service->waits.buckets[i] != NULL) {
             struct quo_wait *wait = service->waits.buckets[i];
-            leave_waits(wait);
+            service->waits.buckets[i] = wait->in_bucket;
+            service->waits.count--;
+            release(wait);
             free(wait);
         }
     }
