@@ -26,6 +26,7 @@ struct quo_noting {
     struct quo_noting *next;
     enum step step;
     uint64_t pause_us;      /* when the pause ends */
+    uint64_t asked_ms;      /* a proxy's clock, at the addition that began this */
     struct quo_entry entry; /* under which all steps are taken */
     struct side sides[QUO_ENTRY_MEMBERS_MAX];
     uint8_t side_count, need;
@@ -117,17 +118,14 @@ static bool store_notes(struct quo_server *server, struct quo_noting *noting)
     uint8_t key[QUO_SLOT_NOTE_KEY_SIZE], note[QUO_NOTE_RECORD_SIZE];
     struct quo_ring_entry entry;
     struct quo_slot slot;
-    struct quo_version copied;
-    uint8_t flags;
     QUO_INVARIANT(quo_slot_of_record(noting->record, &slot) == QUO_OK);
-    QUO_INVARIANT(quo_record_peek(noting->record, &copied, &flags) == QUO_OK);
     noting->noted = quo_ring_to_note(slot.ring, server->keyed_max);
     if (quo_version_is_none(noting->noted))
         return false;
     begin_step(server, noting, NOTE);
     /* Notes have versions by our clock. If that is ahead, no other replica would take them, and
      * ours would differ from theirs until that time has come. */
-    noting->sides[0].has_failed = quo_replica_skew(noting->noted, quo_version_ms(copied)) != QUO_OK;
+    noting->sides[0].has_failed = quo_replica_skew(noting->noted, noting->asked_ms) != QUO_OK;
     if (noting->sides[0].has_failed)
         return true;
     const uint8_t count = QUO_MUTANT(SLOT_NOTED_ALONE) ? 1 : noting->side_count;
@@ -213,6 +211,7 @@ static bool shorten_slot(struct quo_server *server, const struct quo_data_reques
     noting->next = server->background->notings;
     server->background->notings = noting;
     noting->entry = request->entry;
+    noting->asked_ms = request->addition.since >> 16;
     noting->side_count = count;
     noting->need = need;
     for (uint8_t i = 0; i < count; i++)

@@ -174,7 +174,7 @@ static bool hints_for_leavers_arrive(void)
 
 #define COUNTERS (NS_CRDT | (uint32_t)QUO_COLLECTION_COUNTER << 24)
 static const char counter[] = "\0\4hits";
-static uint64_t key_hash;
+static uint64_t key_hash, proxy_behind_ms;
 
 /* Returns the status of the answer. */
 static enum quo_status last_status;
@@ -197,7 +197,7 @@ static enum quo_status add_at(struct cluster *c, uint32_t node)
         .entry = quo_slice(entry, quo_entry_size(&c->map->entries[MOVED])),
         .by = 1,
         .opid_high = key_hash,
-        .since = START_MS << 16,
+        .since = (node_wall_ms(&c->nodes[node].env) - proxy_behind_ms) << 16,
         .key = quo_slice(counter, sizeof counter - 1),
     };
     struct packet *packet = packet_new(c, quo_msg_slot_size(&message));
@@ -351,6 +351,27 @@ static bool a_noted_key_outlasts_its_replica(void)
     assert_int_equal(add_at(&c, COMER), QUO_OK);
     cluster_stop(&c);
     return was_found;
+}
+
+TEST(a_replica_whose_clock_is_ahead_makes_notes_once_it_is_not)
+{
+    struct cluster c;
+    cluster_prepare(&c, 10);
+    for (uint32_t i = 0; i < c.map->namespace_count; i++)
+        c.map->namespaces[i].retention_s = 600;
+    cluster_open(&c);
+    links_set(&c, true);
+    cluster_run(&c, 10 * SECOND_US);
+    proxy_behind_ms = 60000;
+    for (key_hash = UINT64_MAX - 1; key_hash > UINT64_MAX - 300; key_hash--)
+        if (add_at(&c, LEAVER) != QUO_OK)
+            break;
+    proxy_behind_ms = 0;
+    assert_int_equal(last_status, QUO_RING_FULL);
+    for (int i = 0; i < 40 && add_at(&c, LEAVER) != QUO_OK; i++)
+        cluster_run(&c, SECOND_US / 10);
+    assert_int_equal(last_status, QUO_OK);
+    cluster_stop(&c);
 }
 
 /* The client does not have to wait for the next comparison that is due, be it within a minute. */
