@@ -61,6 +61,11 @@ static const uint8_t *entry_bytes(struct quo_slice ring, size_t i)
     return ring.data + i * QUO_RING_ENTRY_SIZE;
 }
 
+static struct quo_version version_of(const uint8_t *entry)
+{
+    return quo_version_decode(entry + AT_VERSION);
+}
+
 /* The id of the keepsake. */
 static const uint8_t keepsake_id[sizeof(struct quo_opid)] = {
     0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff};
@@ -93,7 +98,7 @@ enum quo_status quo_ring_check(struct quo_slice ring)
         const uint8_t *entry = entry_bytes(ring, i);
         if (entry[AT_FLAGS] != 0 || entry[AT_CODE] >= QUO_CHANGE_STORED_COUNT)
             return QUO_MALFORMED;
-        struct quo_version at = quo_version_decode(entry + AT_VERSION);
+        struct quo_version at = version_of(entry);
         if (quo_version_compare(at, last) <= 0)
             return QUO_MALFORMED;
         last = at;
@@ -111,7 +116,7 @@ struct quo_ring_entry quo_ring_at(struct quo_slice ring, size_t i)
     QUO_REQUIRE(i < quo_ring_count(ring));
     const uint8_t *in = entry_bytes(ring, i);
     struct quo_ring_entry entry = {
-        .at = quo_version_decode(in + AT_VERSION),
+        .at = version_of(in),
         .code = in[AT_CODE],
         .digest = quo_get_u64(in + AT_DIGEST),
         .result = (int64_t)quo_get_u64(in + AT_RESULT),
@@ -173,27 +178,36 @@ static uint64_t asked_for_ms(const uint8_t *entry, uint32_t retention_s)
 struct append {
     uint64_t now_ms; /* the new entry's version's */
     uint64_t retention_ms;
-    uint64_t keyed_age_max_ms; /* surely past the retention, whichever clocks told it, also for
-                                  those that were submitted a while before the new entry */
-    size_t lasting;            /* keyed ones and fences not left out yet, the new one included */
-    size_t unkeyed;            /* likewise the others */
-    size_t unkeyed_max;
+    uint64_t keyed_age_max_ms;   /* surely past the retention, whichever clocks told it, also for
+                                    those that were submitted a while before the new entry */
+    size_t lasting;              /* keyed ones and fences not left out yet, the new one included */
+    const uint8_t *unkeyed_from; /* the others have room from this one on... */
+    const uint8_t *ballots_from; /* ...and from this one on if they are the last of their ballot */
 };
 
-static size_t *count_of(struct append *a, enum class class)
+static bool ends_ballot(const uint8_t *entry, const uint8_t *next)
 {
-    return class == UNKEYED ? &a->unkeyed : &a->lasting;
+    const struct quo_version at = version_of(entry), then = version_of(next);
+
+    return at.hlc != then.hlc || !quo_version_of_one_loop(at, then);
+}
+
+/* An old entry that is not among the newest has another one behind it. */
+static bool has_room(const struct append *a, const uint8_t *entry)
+{
+    return entry >= a->unkeyed_from ||
+           (entry >= a->ballots_from && ends_ballot(entry, entry + QUO_RING_ENTRY_SIZE));
 }
 
 /* Entries are judged oldest first, so "more than there may be" meets the oldest. */
 static bool leave_out(const struct append *a, enum class class, const uint8_t *entry)
 {
-    const uint64_t at_ms = quo_version_ms(quo_version_decode(entry + AT_VERSION));
+    const uint64_t at_ms = quo_version_ms(version_of(entry));
     const uint64_t age_ms = a->now_ms - at_ms;
 
     switch (class) {
     case UNKEYED:
-        return age_ms > QUO_RING_UNKEYED_MS || a->unkeyed > a->unkeyed_max;
+        return age_ms > QUO_RING_UNKEYED_MS || !has_room(a, entry);
     case KEYED:
         if (is_atomic(entry) && age_ms <= QUO_DECISION_KEPT_MS)
             return false;
@@ -216,7 +230,7 @@ bool quo_ring_has_notes(struct quo_slice ring, struct quo_version keyed_from,
         const uint8_t *entry = entry_bytes(ring, i);
         if (!is_keepsake(entry))
             continue;
-        if (!quo_version_equal(quo_version_decode(entry + AT_VERSION), keyed_from))
+        if (!quo_version_equal(version_of(entry), keyed_from))
             return false;
         ret->hlc = quo_get_u64(entry + AT_DIGEST);
         ret->node = quo_get_u64(entry + AT_RESULT);
@@ -244,7 +258,7 @@ struct quo_version quo_ring_to_note(struct quo_slice ring, uint32_t max)
     for (size_t i = 0;; i++) {
         leaving -= can_be_noted(entry_bytes(ring, i));
         if (leaving == 0)
-            return quo_version_decode(entry_bytes(ring, i) + AT_VERSION);
+            return version_of(entry_bytes(ring, i));
     }
 }
 
@@ -253,7 +267,7 @@ bool quo_ring_next_note(struct quo_slice ring, struct quo_version upto, struct q
 {
     while (*at < quo_ring_count(ring)) {
         const uint8_t *entry = entry_bytes(ring, (*at)++);
-        const struct quo_version version = quo_version_decode(entry + AT_VERSION);
+        const struct quo_version version = version_of(entry);
         if (quo_version_compare(version, upto) > 0)
             return false;
         if (!can_be_noted(entry) ||
@@ -273,7 +287,7 @@ uint64_t quo_ring_room_ms(struct quo_slice ring, uint32_t retention_s)
     for (size_t i = 0; i < count; i++) {
         const uint8_t *entry = entry_bytes(ring, i);
         const enum class class = class_of(entry);
-        const uint64_t at_ms = quo_version_ms(quo_version_decode(entry + AT_VERSION));
+        const uint64_t at_ms = quo_version_ms(version_of(entry));
         const uint64_t age_ms = class == KEYED ? quo_ring_keyed_ms(retention_s) : QUO_RING_FENCE_MS;
         if (class != UNKEYED)
             first_ms = QUO_MIN(first_ms, at_ms + age_ms + 1);
@@ -281,38 +295,61 @@ uint64_t quo_ring_room_ms(struct quo_slice ring, uint32_t retention_s)
     return first_ms == UINT64_MAX ? 0 : first_ms;
 }
 
-static uint64_t node_of(const uint8_t *entry)
+struct quo_version quo_ring_ballots_from(struct quo_slice ring, struct quo_version hist_from)
 {
-    return quo_version_decode(entry + AT_VERSION).node;
-}
-
-static size_t unkeyed_max(const struct quo_ring_past *past, const uint8_t *entry, size_t lasting)
-{
-    const size_t count = quo_ring_count(past->ring);
-    const size_t room = QUO_RING_MAX - QUO_MIN(lasting, QUO_RING_KEYED_MAX);
+    const size_t count = quo_ring_count(ring);
 
     for (size_t i = 0; i < count; i++) {
-        if (node_of(entry_bytes(past->ring, i)) != node_of(entry))
-            return QUO_MIN(room, QUO_RING_UNKEYED_SHARED_MAX);
+        const uint8_t *entry = entry_bytes(ring, i);
+        if (class_of(entry) == UNKEYED && quo_version_compare(version_of(entry), hist_from) < 0)
+            return version_of(entry);
     }
-    return QUO_RING_UNKEYED_MAX;
+    return hist_from;
+}
+
+/* The newest `max` unkeyed entries stay, and as far as there is `room` those that end the newest
+ * `max` ballots. */
+static void give_room(struct append *a, struct quo_slice ring, const uint8_t *added, size_t max,
+                      size_t room)
+{
+    size_t kept = class_of(added) == UNKEYED, ballots = kept;
+    const uint8_t *next = added;
+
+    for (size_t i = quo_ring_count(ring); i-- > 0 && ballots < max && kept < room;) {
+        const uint8_t *entry = entry_bytes(ring, i);
+        const bool is_last = ends_ballot(entry, next);
+        next = entry;
+        if (class_of(entry) != UNKEYED || (kept >= max && !is_last))
+            continue;
+        if (kept < max)
+            a->unkeyed_from = entry;
+        a->ballots_from = entry;
+        ballots += is_last;
+        kept++;
+    }
 }
 
 /* Entries are looked at where they stand: there are many in each record. */
 static struct append start_append(const struct quo_ring_past *past, struct quo_version at,
-                                  const uint8_t *entry, uint32_t retention_s)
+                                  const uint8_t *added, uint32_t retention_s)
 {
-    const uint64_t retention_ms = (uint64_t)retention_s * 1000;
     struct append a = {
         .now_ms = quo_version_ms(at),
-        .retention_ms = retention_ms,
+        .retention_ms = (uint64_t)retention_s * 1000,
         .keyed_age_max_ms = quo_ring_keyed_ms(retention_s),
+        .lasting = class_of(added) != UNKEYED,
     };
     const size_t count = quo_ring_count(past->ring);
-    for (size_t i = 0; i < count; i++)
-        ++*count_of(&a, class_of(entry_bytes(past->ring, i)));
-    ++*count_of(&a, class_of(entry));
-    a.unkeyed_max = unkeyed_max(past, entry, a.lasting);
+    bool is_shared = false;
+
+    for (size_t i = 0; i < count; i++) {
+        const uint8_t *entry = entry_bytes(past->ring, i);
+        a.lasting += class_of(entry) != UNKEYED;
+        is_shared |= !quo_version_of_one_loop(version_of(entry), at);
+    }
+    const size_t room = QUO_RING_MAX - QUO_MIN(a.lasting, QUO_RING_KEYED_MAX);
+    give_room(&a, past->ring, added,
+              is_shared ? QUO_MIN(room, QUO_RING_UNKEYED_SHARED_MAX) : QUO_RING_UNKEYED_MAX, room);
     return a;
 }
 
@@ -341,7 +378,7 @@ enum quo_status quo_ring_append(const struct quo_ring_past *past,
     const size_t count = quo_ring_count(past->ring);
     for (size_t i = 0; i < count; i++) {
         const uint8_t *old = entry_bytes(past->ring, i);
-        const struct quo_version at = quo_version_decode(old + AT_VERSION);
+        const struct quo_version at = version_of(old);
         const enum class class = class_of(old);
         QUO_REQUIRE(quo_version_compare(entry->at, at) > 0);
         if (is_cutoff && memcmp(old + AT_OPID, added + AT_OPID, sizeof entry->opid) == 0) {
@@ -360,7 +397,7 @@ enum quo_status quo_ring_append(const struct quo_ring_past *past,
             made.keyed_from = quo_version_max(made.keyed_from, at);
         if (class == KEYED && is_forgotten)
             complete_from = quo_version_max(complete_from, at);
-        --*count_of(&a, class);
+        a.lasting -= class != UNKEYED;
         if (!is_forgotten && quo_version_equal(at, past->noted)) {
             encode_keepsake(at, complete_from, end);
             end += QUO_RING_ENTRY_SIZE;

@@ -14,6 +14,7 @@
 #define QUO_RING_MAX 256u                    /* recent operations kept in one record */
 #define QUO_RING_UNKEYED_MAX 32u             /* of them, such as came without Idempotency-Key */
 #define QUO_RING_UNKEYED_SHARED_MAX 128u     /* likewise, while several proposers write the key */
+#define QUO_BUNDLE_MAX (QUO_RING_UNKEYED_MAX - 1) /* writes of one key under one ballot */
 #define QUO_RING_KEYED_MAX (QUO_RING_MAX - QUO_RING_UNKEYED_MAX)
 /* Of the others, so many before half of them are noted beside the record (note.h). */
 #define QUO_RING_KEYED_WANTED 64u

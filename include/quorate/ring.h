@@ -76,6 +76,18 @@ enum quo_change_code {
     QUO_CHANGE_CUT_OFF = 68, /* a write of several keys has to set its intents again */
 };
 
+/* The writes of a bundle share a ballot. Each has a version of its own just below it, which is as
+ * unique as the ballot: `place` counts back from 1, and is at most QUO_BUNDLE_MAX and the node. */
+static inline struct quo_version quo_version_in_bundle(struct quo_version ballot, uint32_t place)
+{
+    return (struct quo_version){.hlc = ballot.hlc, .node = ballot.node - place};
+}
+/* Whether one event loop made both versions, as ballots or for the writes of bundles. */
+static inline bool quo_version_of_one_loop(struct quo_version a, struct quo_version b)
+{
+    return QUO_MAX(a.node, b.node) - QUO_MIN(a.node, b.node) <= QUO_BUNDLE_MAX;
+}
+
 struct quo_ring_entry {
     struct quo_opid opid;
     struct quo_version at;
@@ -97,6 +109,10 @@ bool quo_ring_find(struct quo_slice ring, const struct quo_opid *opid, struct qu
  * than `retention_s` before `since_ms`: keyed_from is older than that, by 2 * QUO_SKEW_MAX_MS. */
 bool quo_ring_complete_keyed(struct quo_version keyed_from, uint64_t since_ms,
                              uint32_t retention_s);
+
+/* Above which version the ring is complete for unkeyed operations that had a ballot to themselves.
+ * That may be below hist_from: their entries outlast those of bundles, and leave oldest first. */
+struct quo_version quo_ring_ballots_from(struct quo_slice ring, struct quo_version hist_from);
 
 /* Whether the ring of a record below `ballot` would show the fence of an unkeyed operation that was
  * submitted at hlc `since`. The fence's ballot is above that: it left the ring neither with what is
@@ -138,7 +154,8 @@ struct quo_ring_past {
  *   unkeyed ones older than QUO_RING_UNKEYED_MS, and the oldest of more than QUO_RING_UNKEYED_MAX:
  *   only attempts under way and whoever asks at once look for them. If one event loop alone has
  * made all entries, nobody else's attempts are under way. Otherwise QUO_RING_UNKEYED_SHARED_MAX
- * stay, as far as there is room: a proposer that stood still for a moment still finds its own;
+ * stay, as far as there is room: a proposer that stood still for a moment still finds its own.
+ * Bundles fill that room quickly, so the last entries of as many ballots stay too;
  *   fences of unkeyed ones older than QUO_RING_FENCE_MS: whoever was handed the operation may come
  *   upon it much later (quo_ring_shows_fence);
  *   of more than QUO_RING_KEYED_MAX keyed ones the oldest, if it is older than the latter (so that

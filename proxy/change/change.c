@@ -65,8 +65,8 @@ static bool is_of_this_request(const struct quo_changing *a, const struct quo_ri
         return entry->at.hlc > part->from;
     return context->sent && quo_version_compare(entry->at, context->first) >= 0 &&
            !QUO_MUTANT(OWN_BALLOT_REPLAYED) &&
-           (context->sent_elsewhere || entry->at.node == context->first.node ||
-            entry->at.node == context->ballot.node);
+           (context->sent_elsewhere || quo_version_of_one_loop(entry->at, context->first) ||
+            quo_version_of_one_loop(entry->at, context->ballot));
 }
 
 /* Who resolves does not know what the operation was; but only a counter has bounds. Of an operation
@@ -124,10 +124,16 @@ static enum quo_lineage lineage_of(const struct quo_changing *a)
 /* Whether this attempt itself may have taken effect unseen. */
 static bool may_be_hidden(const struct quo_changing *a)
 {
+    const struct quo_change_context *context = a->context;
+    struct quo_record record = *a->identity;
+
+    if (!context->sent && !may_be_elsewhere(a))
+        return false;
+    if (!context->sent_in_bundle || QUO_MUTANT(BUNDLE_ENTRY_TRUSTED))
+        record.hist_from = quo_ring_ballots_from(record.ring, record.hist_from);
     const struct quo_version from =
-        quo_lineage_from(a->identity, lineage_of(a), &a->change->opid, a->context->floor);
-    return (a->context->sent || may_be_elsewhere(a)) &&
-           quo_version_compare(from, a->context->first) >= 0;
+        quo_lineage_from(&record, lineage_of(a), &a->change->opid, context->floor);
+    return quo_version_compare(from, context->first) >= 0;
 }
 
 /* Whether it may have been fenced unseen while it was under way from one proposer to another. */
@@ -187,19 +193,23 @@ static bool has_to_recall(const struct quo_changing *a)
 /* Entries with a key must leave the ring, or it would be full one day. Only what is chosen may: any
  * other record can come to nothing, and its operations with it. That the next write finds out by
  * itself, mostly. */
-enum quo_decision quo_changing_make_room(const struct quo_changing *a)
+enum quo_decision quo_change_make_room(struct quo_slice ring, const struct quo_notes *notes,
+                                       uint32_t keyed_max)
 {
-    const struct quo_notes *notes = &a->context->notes;
-    const struct quo_slice ring = a->identity->ring;
-    const uint32_t max = a->context->keyed_max;
-
-    if (max == 0 || notes->noting != QUO_NOTING_NOT_TRIED || !quo_opid_is_keyed(&a->change->opid) ||
-        quo_version_is_none(quo_ring_to_note(ring, max)))
+    if (keyed_max == 0 || notes->noting != QUO_NOTING_NOT_TRIED ||
+        quo_version_is_none(quo_ring_to_note(ring, keyed_max)))
         return QUO_DECISION_WRITE;
     if (notes->is_chosen)
         return QUO_DECISION_NOTE;
-    return quo_version_is_none(quo_ring_to_note(ring, 2 * max)) ? QUO_DECISION_WRITE
-                                                                : QUO_DECISION_CHOOSE;
+    return quo_version_is_none(quo_ring_to_note(ring, 2 * keyed_max)) ? QUO_DECISION_WRITE
+                                                                      : QUO_DECISION_CHOOSE;
+}
+
+enum quo_decision quo_changing_make_room(const struct quo_changing *a)
+{
+    return quo_opid_is_keyed(&a->change->opid)
+               ? quo_change_make_room(a->identity->ring, &a->context->notes, a->context->keyed_max)
+               : QUO_DECISION_WRITE;
 }
 
 static struct quo_ring_entry make_entry(const struct quo_changing *a, enum quo_change_code code)
@@ -228,7 +238,11 @@ bool quo_changing_append(const struct quo_changing *a, const struct quo_ring_ent
                          struct quo_record *made)
 {
     struct quo_ring_past past = {
-        .ring = made->ring, .hist_from = made->hist_from, .keyed_from = made->keyed_from};
+        .ring = made->ring,
+        .hist_from = made->hist_from,
+        .keyed_from = made->keyed_from,
+        .noted = a->context->noted,
+    };
     struct quo_ring_past with;
 
     if (a->context->notes.noting == QUO_NOTING_DONE)

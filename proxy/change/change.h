@@ -78,6 +78,7 @@ struct quo_change_context {
     struct quo_version first; /* the first ballot of this attempt */
     bool sent;                /* an ACC of this attempt may have left already */
     bool sent_elsewhere;      /* by another proposer, whose ballots are not known here */
+    bool sent_in_bundle;      /* under a ballot that it shared: its entry may have left early */
     /* The operation has gone from proposer to proposer. With a key another may be at it, too.
      * Without one nobody else is; but whoever handed it on may have given it up since, and somebody
      * may have fenced it. */
@@ -86,6 +87,7 @@ struct quo_change_context {
     struct quo_notes notes;
     /* Entries with a key that a ring holds before half of them are noted; 0: they never are. */
     uint32_t keyed_max;
+    struct quo_version noted; /* up to which such entries are noted, and leave the ring; or none */
     uint32_t retention_s;
     uint32_t value_max;
 };
@@ -116,6 +118,12 @@ enum quo_decision quo_change_apply(struct quo_changer *changer, const struct quo
                                    const struct quo_record *base,
                                    const struct quo_change_context *context,
                                    struct quo_record *ret_record, struct quo_change_result *ret);
+
+/* What has to be done before a keyed operation enters this ring: NOTE, CHOOSE, or WRITE for
+ * nothing.
+ */
+enum quo_decision quo_change_make_room(struct quo_slice ring, const struct quo_notes *notes,
+                                       uint32_t keyed_max);
 
 /* The identity alone, for reads and moves. As above. */
 void quo_change_identity(const struct quo_record *base, struct quo_version ballot,

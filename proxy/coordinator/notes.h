@@ -26,6 +26,8 @@ struct quo_notes {
     enum quo_recall recall;
     enum quo_noting noting;
     struct quo_ring_entry entry;
+    uint32_t found; /* of a bundle, whose `recall` is never FOUND: a bit for each keyed write */
 };
+_Static_assert(QUO_BUNDLE_MAX <= 32, "each write of a bundle has a bit");
 
 #endif

@@ -80,7 +80,8 @@ enum quo_effect_type {
     QUO_EFFECT_APPLY,  /* apply the change to the record kept (`nothing`: to no record), for ballot
                           `version`; `first`, `sent`, `floor` and `notes` as in quo_change_context.
                           Once something is decided the record kept is not asked for again */
-    QUO_EFFECT_RECALL, /* ask `member` for the note of this operation */
+    QUO_EFFECT_RECALL, /* ask `member` for the note of this operation; of a bundle, for that of each
+                          keyed write, under `round` and the rounds just below it */
     QUO_EFFECT_NOTE, /* have `member` note, each by a request of its own, the entries of the record
                         made that are to leave its ring */
     QUO_EFFECT_REMEMBER, /* the promise for `version` is ours: the next write of this key may start

@@ -1,16 +1,18 @@
 #include "proxy/service/apply.h"
 
-static enum quo_decision change(struct quo_service *service, struct quo_op *op,
-                                const struct quo_effect *effect, const struct quo_record *base,
-                                struct quo_record *ret)
+struct quo_change_context quo_apply_context(const struct quo_service *service,
+                                            const struct quo_op *op,
+                                            const struct quo_effect *effect)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, op->ns);
-    struct quo_change_context context = {
+
+    return (struct quo_change_context){
         .ballot = effect->version,
         .now_ms = quo_now_ms(service),
         .first = effect->first,
         .sent = effect->sent,
         .sent_elsewhere = op->origin.sent || op->forward.sent,
+        .sent_in_bundle = op->bundled.sent,
         .shared = op->is_shared,
         .floor = effect->floor,
         .notes = *effect->notes,
@@ -18,8 +20,6 @@ static enum quo_decision change(struct quo_service *service, struct quo_op *op,
         .retention_s = ns->retention_s,
         .value_max = ns->value_max,
     };
-
-    return quo_change_apply(service->changer, &op->write, base, &context, ret, &op->result);
 }
 
 static enum quo_decision fail(struct quo_op *op)
@@ -29,13 +29,22 @@ static enum quo_decision fail(struct quo_op *op)
     return QUO_DECISION_KEEP;
 }
 
+bool quo_apply_keep(struct quo_service *service, struct quo_op *op, const struct quo_record *made)
+{
+    uint8_t *out;
+
+    if (quo_op_make(&service->ops, op, QUO_OP_RECORD, quo_record_size(made), &out) != QUO_OK)
+        return false;
+    quo_record_encode(made, out);
+    return true;
+}
+
 enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *op,
                                    const struct quo_effect *effect, struct quo_slice base)
 {
     enum quo_decision decision = QUO_DECISION_KEEP;
     struct quo_record found, made;
     const struct quo_record *record = NULL;
-    uint8_t *out;
 
     op->no_memory = false;
     quo_op_drop(&service->ops, op, QUO_OP_RECORD);
@@ -45,13 +54,15 @@ enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *o
         QUO_INVARIANT(quo_record_decode(base, &found) == QUO_OK);
         record = &found;
     }
-    if (quo_op_is_read(op))
+    if (quo_op_is_read(op)) {
         quo_change_identity(record, effect->version, &made);
-    else
-        decision = change(service, op, effect, record, &made);
-    if (quo_op_make(&service->ops, op, QUO_OP_RECORD, quo_record_size(&made), &out) != QUO_OK)
+    } else {
+        const struct quo_change_context context = quo_apply_context(service, op, effect);
+        decision =
+            quo_change_apply(service->changer, &op->write, record, &context, &made, &op->result);
+    }
+    if (!quo_apply_keep(service, op, &made))
         return fail(op);
-    quo_record_encode(&made, out);
     if (decision == QUO_DECISION_HELD)
         quo_settle_met(service, op, &made);
     return decision;

@@ -11,4 +11,11 @@
 enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *op,
                                    const struct quo_effect *effect, struct quo_slice base);
 
+/* What such a change is told. */
+struct quo_change_context quo_apply_context(const struct quo_service *service,
+                                            const struct quo_op *op,
+                                            const struct quo_effect *effect);
+/* Encodes the record into QUO_OP_RECORD. Returns false when out of memory. */
+bool quo_apply_keep(struct quo_service *service, struct quo_op *op, const struct quo_record *made);
+
 #endif

@@ -254,7 +254,7 @@ void quo_deliver_timeout(struct quo_service *service, struct quo_op *op)
 {
     const struct quo_outcome outcome = {
         .verdict = QUO_VERDICT_TIMEOUT,
-        .effect = op->origin.sent ? QUO_UNKNOWN : QUO_NOT_APPLIED,
+        .effect = quo_op_was_sent(op) ? QUO_UNKNOWN : QUO_NOT_APPLIED,
         .receipt = {.level = op->want.level, .n = op->want.n, .need = op->want.w},
     };
 

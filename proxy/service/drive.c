@@ -4,6 +4,7 @@
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/service/addition.h"
 #include "proxy/service/apply.h"
+#include "proxy/service/bundle.h"
 #include "proxy/service/deliver.h"
 #include "proxy/service/forward/forward.h"
 #include "proxy/service/notes.h"
@@ -238,11 +239,11 @@ static void make_tag(struct quo_service *service, struct quo_op *op,
 static void apply(struct quo_service *service, struct quo_op *op, const struct quo_effect *effect,
                   struct agenda *agenda)
 {
-    bool is_fresh = agenda->fresh.len > 0;
+    const struct quo_slice base = agenda->fresh.len > 0 ? agenda->fresh : op->part[QUO_OP_BASE];
 
     agenda->has_decision = true;
-    agenda->decision =
-        quo_apply_change(service, op, effect, is_fresh ? agenda->fresh : op->part[QUO_OP_BASE]);
+    agenda->decision = op->bundle.count > 0 ? quo_bundle_apply(service, op, effect, base)
+                                            : quo_apply_change(service, op, effect, base);
     agenda->notes =
         agenda->decision == QUO_DECISION_NOTE ? quo_notes_count(service, op) : (uint16_t)0;
     if (agenda->decision == QUO_DECISION_NOTE || agenda->decision == QUO_DECISION_RECALL)
@@ -443,7 +444,11 @@ static void settle(struct quo_service *service, struct quo_op *op, uint64_t now_
                    struct agenda *agenda)
 {
     if (agenda->answer) {
-        quo_deliver(service, op, quo_coordinator_outcome(&op->coordinator), record_of(op, agenda));
+        if (op->bundle.count > 0)
+            quo_bundle_end(service, op);
+        else
+            quo_deliver(service, op, quo_coordinator_outcome(&op->coordinator),
+                        record_of(op, agenda));
         quo_start_pass_on(service, op);
         quo_start_released(service, op);
     }

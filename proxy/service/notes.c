@@ -22,23 +22,37 @@ static void find_place(const struct quo_op *op, const struct quo_effect *effect,
     quo_entry_encode(&plan->entry, ret->entry);
 }
 
+static bool ask(struct quo_service *service, const struct quo_op *op, uint16_t round,
+                struct place *place, const struct quo_opid *opid)
+{
+    quo_note_key(op->ns, op->part[QUO_OP_KEY], opid, place->key);
+    const struct quo_msg_query query = {
+        .partition = op->partition,
+        .ns = place->ns,
+        .kind = QUO_KIND_LWW,
+        .entry = quo_slice(place->entry, place->entry_len),
+        .value_max = QUO_NOTE_RECORD_SIZE,
+        .key = quo_slice(place->key, sizeof place->key),
+    };
+    return quo_send_query(service->transport, place->peer, quo_op_id(op, round), &query) == QUO_OK;
+}
+
 bool quo_notes_ask(struct quo_service *service, const struct quo_op *op,
                    const struct quo_effect *effect)
 {
+    const struct quo_op *write = op->turn.first;
+    uint16_t round = effect->round;
     struct place place;
 
     find_place(op, effect, &place);
-    quo_note_key(op->ns, op->part[QUO_OP_KEY], &op->write.opid, place.key);
-    const struct quo_msg_query query = {
-        .partition = op->partition,
-        .ns = place.ns,
-        .kind = QUO_KIND_LWW,
-        .entry = quo_slice(place.entry, place.entry_len),
-        .value_max = QUO_NOTE_RECORD_SIZE,
-        .key = quo_slice(place.key, sizeof place.key),
-    };
-    return quo_send_query(service->transport, place.peer, quo_op_id(op, effect->round), &query) ==
-           QUO_OK;
+    if (op->bundle.count == 0)
+        return ask(service, op, round, &place, &op->write.opid);
+    for (uint8_t i = 0; i < op->bundle.count; i++, write = write->turn.next) {
+        if (quo_opid_is_keyed(&write->write.opid) &&
+            !ask(service, op, round--, &place, &write->write.opid))
+            return false;
+    }
+    return true;
 }
 
 static bool send_note(struct quo_service *service, const struct quo_op *op,

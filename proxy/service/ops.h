@@ -94,6 +94,17 @@ struct quo_op {
     struct quo_version held; /* the intent that it waits for */
     uint64_t held_us;        /* since when */
     bool is_shared;          /* as `shared` of struct quo_change_context */
+    struct {           /* of a bundle (bundle.h), whose writes are the first that wait behind it */
+        uint8_t count; /* 0: this is no bundle */
+        uint8_t keyed;
+        uint8_t decided;          /* so many have their result... */
+        struct quo_version tried; /* ...from this ballot; none: it changes nothing */
+    } bundle;
+    struct { /* of a write that is in a bundle, or was */
+        bool is_left_alone;
+        bool sent; /* the bundle has ended without it, and it may have taken effect */
+        struct quo_version first; /* the lowest version that it had there; none: no entry */
+    } bundled;
     struct {
         enum quo_proposer route;
         bool under_way;
@@ -143,6 +154,12 @@ struct quo_ops {
 static inline bool quo_op_is_read(const struct quo_op *op)
 {
     return op->type == QUO_REQUEST_GET || op->type == QUO_REQUEST_SETTLE;
+}
+
+/* Whether an ACC of a consensus write may have left before its own coordinator began. */
+static inline bool quo_op_was_sent(const struct quo_op *op)
+{
+    return op->origin.sent || op->bundled.sent;
 }
 
 /* Whether it begins by asking replicas what they hold, and may hedge that. */

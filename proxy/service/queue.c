@@ -57,6 +57,19 @@ enum quo_status quo_queue_join(struct quo_queue *queue, struct quo_op *op)
     return QUO_OK;
 }
 
+void quo_queue_lead(struct quo_queue *queue, struct quo_op *bundle, struct quo_op *first)
+{
+    struct quo_op *second = first->turn.first;
+
+    QUO_REQUIRE(first->turn.state == QUO_TURN_HAS && second != NULL);
+    *link_of(queue, &first->name) = bundle;
+    bundle->turn = first->turn;
+    bundle->turn.first = first;
+    bundle->turn.waiting++;
+    first->turn = (struct quo_turn){.state = QUO_TURN_WAITS, .next = second};
+    second->turn.previous = first;
+}
+
 static void stop_waiting(struct quo_queue *queue, struct quo_op *op)
 {
     struct quo_op *head = *link_of(queue, &op->name);

@@ -1,5 +1,6 @@
 /* Whose turn it is, key by key: two consensus writes of one key at once would only preempt each
- * other, so one of them runs and the others wait, first come, first served.
+ * other, so one of them runs and the others wait, first come, first served. Those that have waited
+ * then run together, as a bundle (bundle.h).
  *
  * The table holds the operations that have their turn, by key; those that wait hang on them. All
  * links are in the operations: nothing is allocated.
@@ -22,6 +23,10 @@ void quo_queue_free(struct quo_queue *queue);
 /* Requires an operation with its name that is in no turn. QUO_OK: it has its turn (QUO_TURN_HAS),
  * or waits for it (QUO_TURN_WAITS); QUO_BUSY: QUO_KEY_QUEUE_MAX wait already. */
 enum quo_status quo_queue_join(struct quo_queue *queue, struct quo_op *op);
+
+/* The bundle takes the turn of `first`, which waits behind it from now on, ahead of all others.
+ * Requires that `first` has its turn and is not among the ready ones. */
+void quo_queue_lead(struct quo_queue *queue, struct quo_op *bundle, struct quo_op *first);
 
 /* The operation gives up its turn, or no longer waits; nothing happens if it did neither. Who is
  * next has the turn from now on, and is among the ready ones. Requires that its name still stands.

@@ -224,7 +224,7 @@ struct quo_service_stats {
         late_replies, overloads, abandoned;
     _Atomic uint64_t prepares, accepts; /* phases of consensus writes that were started */
     _Atomic uint64_t warm_starts, warm_hits, preemptions, forwards, forwarded_in, replays, declined,
-        queued;
+        queued, bundled;
     _Atomic uint64_t additions;                    /* to counters of kind crdt that took effect */
     _Atomic uint64_t looks, repairs, repairs_shed; /* of reads that had answered */
     /* For replicas that blind writes did not reach: sent to other nodes, and what came of them. */

@@ -1,6 +1,7 @@
 #include "proxy/service/start.h"
 
 #include "proxy/service/addition.h"
+#include "proxy/service/bundle.h"
 #include "proxy/service/deliver.h"
 #include "proxy/service/drive.h"
 #include "proxy/service/forward/forward.h"
@@ -77,7 +78,7 @@ static struct quo_version take_warm(struct quo_service *service, struct quo_op *
 {
     struct quo_warm_start start;
 
-    if (op->forward.route != QUO_PROPOSER_HERE || op->origin.sent ||
+    if (op->forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op) ||
         !quo_warm_take(&service->warm, &op->name, plan->entry.epoch, quo_mono_us(service->env),
                        &start))
         return QUO_VERSION_NONE;
@@ -107,10 +108,12 @@ static void init_rmw(struct quo_service *service, struct quo_op *op, const struc
         .patience_us = quo_settle_patience_us(service),
         .seed = quo_random(service->env),
         .seen = quo_op_above(op),
-        .dated = quo_opid_is_keyed(&op->write.opid),
-        .first = op->origin.first,
-        .sent = op->origin.sent,
-        .may_forward = quo_proposer_may_change(service, op),
+        .dated = quo_opid_is_keyed(&op->write.opid) || op->bundle.keyed > 0,
+        .first = quo_bundle_first_of(op),
+        .sent = quo_op_was_sent(op),
+        .is_bundle = op->bundle.count > 0,
+        .keyed = op->bundle.keyed,
+        .may_forward = op->bundle.count == 0 && quo_proposer_may_change(service, op),
         .forward_first = op->forward.route != QUO_PROPOSER_HERE,
         .warm = take_warm(service, op, plan),
         .piggyback = true,
@@ -174,7 +177,7 @@ static void start_or_put_off(struct quo_service *service, struct quo_op *op)
     const uint64_t until_us = op->turn.state == QUO_TURN_HAS ? held_until_us(service, op) : 0;
 
     if (until_us <= quo_mono_us(service->env)) {
-        start(service, op);
+        start(service, quo_bundle_gather(service, op));
         return;
     }
     QUO_PROBE(WRITE_PUT_OFF);

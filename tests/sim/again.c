@@ -150,9 +150,11 @@ static bool wants_resolved(struct sim *sim, const struct sim_op *first)
            sim_chance(&sim->rng, sim->swarm.resolve_permille);
 }
 
-static void next_of_client(struct sim *sim, uint32_t client)
+/* A crowd that did not pause after a failure would spend all its operations on one outage. */
+static void next_of_client(struct sim *sim, uint32_t client, bool has_failed)
 {
-    uint64_t think = sim_below(&sim->rng, sim->swarm.think_max_us + 1);
+    const bool backs_off = has_failed && sim->swarm.crowd_permille > 0;
+    uint64_t think = sim_below(&sim->rng, (backs_off ? 50 * SIM_MS : sim->swarm.think_max_us) + 1);
     if (client < SIM_CLIENTS_MAX)
         sim_at(sim, sim->now + think, SIM_EVENT_CLIENT, NULL, client, NULL);
 }
@@ -163,7 +165,7 @@ void sim_again_ended(struct sim *sim, struct sim_op *op)
     first->running--;
     if (!quo_history_is_write(&first->seen)) {
         end_read(sim, op);
-        next_of_client(sim, op->client);
+        next_of_client(sim, op->client, op->told.outcome != QUO_HISTORY_OK);
         return;
     }
     end_write(sim, first, op);
@@ -172,7 +174,7 @@ void sim_again_ended(struct sim *sim, struct sim_op *op)
     if (again)
         schedule(sim, SIM_EVENT_AGAIN, first, op->client);
     else
-        next_of_client(sim, op->client);
+        next_of_client(sim, op->client, !op->told.is_decided);
     if (op->type != QUO_REQUEST_RESOLVE && wants_resolved(sim, first)) {
         schedule(sim, SIM_EVENT_RESOLVE, first, RESOLVER_CLIENT);
         if (sim_chance(&sim->rng, 400))
@@ -188,7 +190,7 @@ void sim_again_try(struct sim *sim, uint64_t arg)
     if (may_try_again(sim, first) && sim_choose_proxy(sim, &proxy))
         op = sim_op_another(sim, first, client, first->type);
     if (op == NULL) {
-        next_of_client(sim, client);
+        next_of_client(sim, client, true);
         return;
     }
     first->tries++;

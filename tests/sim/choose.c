@@ -79,6 +79,8 @@ static void choose_bound(struct sim *sim, const struct sim_op *op, struct quo_as
 bool sim_choose_proxy(struct sim *sim, uint32_t *ret)
 {
     uint32_t start = (uint32_t)sim_below(&sim->rng, sim->swarm.proxies);
+    if (sim->swarm.crowd_permille > 0 && sim_chance(&sim->rng, sim->swarm.crowd_permille))
+        start = 0;
     for (uint32_t i = 0; i < sim->swarm.proxies; i++) {
         uint32_t proxy = (start + i) % sim->swarm.proxies;
         if (sim_proxy(sim, proxy)->alive) {

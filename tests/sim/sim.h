@@ -493,6 +493,7 @@ struct sim_swarm {
     uint32_t sync_min_us, sync_max_us, miss_permille, load_max_us;
     /* clients */
     uint32_t timeout_min_ms, timeout_max_ms, think_max_us, abandon_permille;
+    uint32_t crowd_permille; /* of requests, which go to the first proxy */
     uint32_t large_permille, numeric_permille, forbidden_permille;
     uint32_t weight_get, weight_put, weight_delete, weight_cas, weight_add;
     uint32_t bound_permille; /* of additions, with bounds that they often meet */

@@ -399,6 +399,27 @@ static void draw_idle(uint64_t seed, struct sim_swarm *s)
     s->forgotten_ms = s->timeout_max_ms + 3000 + QUO_WARM_IDLE_MS;
 }
 
+/* All clients write one key without a pause, mostly through one proxy, which bundles their writes.
+ * Likewise. */
+static void draw_crowd(uint64_t seed, struct sim_swarm *s)
+{
+    struct sim_rng rng;
+    sim_rng_seed(&rng, seed ^ 0x63726f77);
+    if (!has_consensus(s) || s->lives || s->transfer_ops > 0 || !sim_chance(&rng, 300))
+        return;
+    s->crowd_permille = (uint32_t)sim_between(&rng, 200, 900);
+    s->clients = SIM_CLIENTS_MAX;
+    s->keys = 1;
+    s->counters = QUO_MIN(s->counters, 1u);
+    s->think_max_us = s->latency_min_us;
+    s->weight_get = 2;
+    s->ops = (uint32_t)sim_between(&rng, 100, 200);
+    s->numeric_permille /= 4;
+    s->fallback_permille /= 8;
+    if (s->kind == QUO_KIND_MIXED && sim_chance(&rng, 500))
+        s->weight_level[QUO_LEVEL_EVENTUAL] = s->sessions > 0;
+}
+
 static enum quo_kind kind_of(uint64_t seed)
 {
     static const enum quo_kind kinds[] = {QUO_KIND_LWW, QUO_KIND_CAS,   QUO_KIND_MIXED,
@@ -439,6 +460,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_transfers(seed, &s);
     draw_views(seed, &s);
     draw_returns(seed, &s);
+    draw_crowd(seed, &s);
     return s;
 }
 
@@ -492,6 +514,8 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
     if (s->transfer_ops > 0)
         fprintf(out, ", %" PRIu32 " operations on %" PRIu32 " accounts", s->transfer_ops,
                 s->accounts);
+    if (s->crowd_permille > 0)
+        fprintf(out, ", a crowd at one key");
     if (s->view_us > 0)
         fprintf(out, ", a view every %" PRIu32 " us", s->view_us / 2);
     if (s->move)

@@ -302,7 +302,7 @@ void quo_rmw_step(struct quo_rmw *rmw, const struct quo_event *event, struct quo
     if (!rmw->answered && quo_rmw_take_late(rmw, event, effects))
         return;
     if (quo_event_members(event) != 0 && event->round != rmw->round &&
-        !QUO_MUTANT(OLD_ROUND_COUNTS))
+        !quo_rmw_is_recalled(rmw, event) && !QUO_MUTANT(OLD_ROUND_COUNTS))
         return;
     if (rmw->answered)
         after_answer(rmw, event);

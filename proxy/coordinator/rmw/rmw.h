@@ -74,6 +74,8 @@ struct quo_rmw_options {
     /* The promise of this ballot is held by a write quorum and a read quorum; the driver has the
      * record it was given with. None: start cold. Only in kind cas [T12]. */
     struct quo_version warm;
+    bool is_bundle; /* it decides several writes, and has no Idempotency-Key even if `dated` */
+    uint8_t keyed;  /* of a bundle: its writes that have one, and whose notes RECALL asks for */
     bool piggyback; /* ask for the next promise with every ACC; only in kind cas */
 };
 
@@ -122,7 +124,7 @@ struct quo_rmw {
 
     struct quo_notes notes;
     struct quo_tally noted;            /* RECALL, NOTE */
-    uint16_t unnoted[QUO_MEMBERS_MAX]; /* NOTE: entries that each member has still to answer for */
+    uint16_t unnoted[QUO_MEMBERS_MAX]; /* notes that each member has still to answer for */
     struct quo_version
         chosen;   /* of a record that this operation has seen to be on a write quorum */
     bool chooses; /* ACC: of the record found, so that it is */
@@ -138,7 +140,7 @@ struct quo_rmw {
 
     struct quo_outcome outcome;
 
-    /* NOTE: a bit for each entry that the member has answered for. Not set before. */
+    /* RECALL, NOTE: a bit for each note that the member has answered for. Not set before. */
     uint8_t noted_by[QUO_MEMBERS_MAX][QUO_RING_MAX / 8];
 };
 

@@ -67,8 +67,9 @@ bool quo_rmw_take_late(struct quo_rmw *rmw, const struct quo_event *event,
 void quo_rmw_on_unknown(struct quo_rmw *rmw)
 {
     const bool is_newer = quo_version_compare(rmw->promises.newest, rmw->last) > 0;
+    const bool is_keyed = rmw->options.dated && !rmw->options.is_bundle;
 
-    if (rmw->sent && !rmw->options.dated && is_newer && quo_rmw_is_chosen(rmw)) {
+    if (rmw->sent && !is_keyed && is_newer && quo_rmw_is_chosen(rmw)) {
         QUO_PROBE(RMW_PASSED_OVER);
         rmw->passed_over = true;
         quo_rmw_forget_accepts(rmw);

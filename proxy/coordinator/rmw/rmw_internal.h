@@ -113,6 +113,8 @@ static inline bool quo_rmw_is_noting(const struct quo_rmw *rmw)
 }
 
 void quo_rmw_begin_recall(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+/* Whether the event answers one of the questions that RECALL has asked. */
+bool quo_rmw_is_recalled(const struct quo_rmw *rmw, const struct quo_event *event);
 /* `count`: of entries, each of which is answered by itself. */
 void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
                         struct quo_effects *effects);

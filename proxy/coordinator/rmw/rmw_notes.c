@@ -19,6 +19,11 @@ static void begin(struct quo_rmw *rmw, enum quo_rmw_phase phase, uint8_t need, u
     }
 }
 
+static uint16_t questions(const struct quo_rmw *rmw)
+{
+    return rmw->options.is_bundle ? rmw->options.keyed : 1;
+}
+
 void quo_rmw_begin_recall(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     if (rmw->warm && QUO_MUTANT(WARM_WITHOUT_RECALL)) {
@@ -29,7 +34,15 @@ void quo_rmw_begin_recall(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
     QUO_PROBE(RMW_RECALLED);
-    begin(rmw, QUO_RMW_RECALL, rmw->plan.rs, 1, effects);
+    /* A reply without a note does not say what was asked: each question has a round of its own. */
+    rmw->round += (uint16_t)(questions(rmw) - 1);
+    begin(rmw, QUO_RMW_RECALL, rmw->plan.rs, questions(rmw), effects);
+}
+
+bool quo_rmw_is_recalled(const struct quo_rmw *rmw, const struct quo_event *event)
+{
+    return rmw->phase == QUO_RMW_RECALL && event->type == QUO_EVENT_REPLY &&
+           event->round <= rmw->round && rmw->round - event->round < questions(rmw);
 }
 
 void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
@@ -73,13 +86,18 @@ void quo_rmw_judge_noted(struct quo_rmw *rmw, struct quo_effects *effects)
 }
 
 /* Notes are true for ever, so that one is enough. The driver knows whose it is. */
-static enum quo_status take_note(struct quo_rmw *rmw, const struct quo_msg_reply *reply)
+static enum quo_status take_note(struct quo_rmw *rmw, uint16_t question,
+                                 const struct quo_msg_reply *reply)
 {
     struct quo_record record;
 
     rmw->promises.floor = quo_version_max(rmw->promises.floor, reply->floor);
     if (quo_version_is_none(reply->version))
         return QUO_OK;
+    if (rmw->options.is_bundle) {
+        rmw->notes.found |= UINT32_C(1) << question;
+        return QUO_OK;
+    }
     if ((reply->flags & QUO_REPLY_VALUE) == 0 ||
         quo_record_decode(reply->record, &record) != QUO_OK ||
         quo_note_decode(&record, &(struct quo_opid){{0}}, &rmw->notes.entry) != QUO_OK)
@@ -105,6 +123,8 @@ void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
 {
     const struct quo_msg_reply *reply = event->reply;
     const uint8_t member = event->member;
+    const uint16_t note =
+        quo_rmw_is_recalled(rmw, event) ? (uint16_t)(rmw->round - event->round) : event->note;
     enum quo_status status = quo_query_judge(reply);
 
     if (!quo_rmw_awaits(rmw, member))
@@ -112,8 +132,8 @@ void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
     if (status == QUO_OK && (reply->flags & QUO_REPLY_DURABLE) == 0)
         status = QUO_IO_ERROR;
     if (status == QUO_OK && rmw->phase == QUO_RMW_RECALL)
-        status = take_note(rmw, reply);
-    else if (status == QUO_OK && event->note >= QUO_RING_MAX)
+        status = take_note(rmw, note, reply);
+    else if (status == QUO_OK && note >= QUO_RING_MAX)
         status = QUO_MALFORMED;
     if (rmw->notes.recall == QUO_RECALL_FOUND && rmw->phase == QUO_RMW_RECALL) {
         QUO_PROBE(RMW_FOUND_NOTED);
@@ -122,7 +142,7 @@ void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
     }
     if (status != QUO_OK)
         quo_tally_refused(&rmw->noted, member, status);
-    else if (rmw->phase == QUO_RMW_RECALL || is_last_noted(rmw, member, event->note))
+    else if (is_last_noted(rmw, member, note))
         quo_tally_yes(&rmw->noted, member);
     quo_rmw_judge_noted(rmw, effects);
 }

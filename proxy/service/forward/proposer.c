@@ -24,10 +24,17 @@ static bool has_owner(const struct quo_service *service, const struct quo_op *op
     return owner != service->seats.loop && service->seat_up[owner];
 }
 
+/* With a fallback: another proxy may send an accept, and there would be no way back from that. And
+ * no message says that a write was part of a bundle. */
+static bool must_stay(const struct quo_op *op)
+{
+    return op->want.fallback != 0 || op->bundled.sent;
+}
+
 bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op)
 {
-    return has_seats(service) && !op->is_part && op->want.fallback == 0 &&
-           service->map->proxy_count > 0 && op->origin.hops < QUO_FORWARD_HOPS_MAX;
+    return has_seats(service) && !op->is_part && !must_stay(op) && service->map->proxy_count > 0 &&
+           op->origin.hops < QUO_FORWARD_HOPS_MAX;
 }
 
 uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op)
@@ -43,8 +50,7 @@ uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo
 
 enum quo_proposer quo_proposer_choose(const struct quo_service *service, const struct quo_op *op)
 {
-    /* Another proxy may have sent an accept: there would be no way back from that. */
-    if (op->want.fallback != 0)
+    if (must_stay(op))
         return QUO_PROPOSER_HERE;
     if (has_owner(service, op))
         return QUO_PROPOSER_OWNER;

@@ -339,7 +339,7 @@ TEST(of_several_proposers_more_stay)
 
     for (uint64_t i = 1; i <= 2 * QUO_RING_UNKEYED_SHARED_MAX; i++) {
         struct quo_ring_entry e = entry_number(i, false, START_MS + i);
-        e.at.node = i % 40 == 0 ? 2 : 1;
+        e.at.node = i % 40 == 0 ? 2000 : 1;
         assert_int_equal(append(&l, e, 600), QUO_OK);
     }
     assert_int_equal(quo_ring_count(l.past.ring), QUO_RING_UNKEYED_SHARED_MAX);
@@ -349,6 +349,42 @@ TEST(of_several_proposers_more_stay)
         assert_int_equal(append(&l, e, 600), QUO_OK);
     }
     assert_int_equal(quo_ring_count(l.past.ring), QUO_RING_UNKEYED_MAX);
+}
+
+/* Returns the bundle's own entry. */
+static struct quo_ring_entry append_bundle(struct lineage *l, uint64_t number, uint32_t writes)
+{
+    struct quo_ring_entry e = entry_number(number, false, START_MS + number);
+    const struct quo_version ballot = {e.at.hlc, 1000};
+
+    for (uint32_t place = writes + 1; place-- > 0;) {
+        e.opid = opid_number(number << 8 | place, false);
+        e.at = quo_version_in_bundle(ballot, place);
+        assert_int_equal(append(l, e, 600), QUO_OK);
+    }
+    return e;
+}
+
+/* However many writes share them, the ring tells of as many ballots as it has room for entries. */
+TEST(the_last_entry_of_a_ballot_outlasts_the_others)
+{
+    static struct quo_ring_entry own[200];
+    struct lineage l = {.turn = 0};
+    struct quo_ring_entry got;
+
+    rng = 4711;
+    for (size_t i = 0; i < QUO_COUNT(own); i++) {
+        own[i] = append_bundle(&l, i + 1, (uint32_t)(next() % (QUO_BUNDLE_MAX + 1)));
+        assert_true(quo_ring_count(l.past.ring) < 2 * (size_t)QUO_RING_UNKEYED_MAX);
+        const struct quo_version from = quo_ring_ballots_from(l.past.ring, l.past.hist_from);
+        for (size_t j = 0; j <= i; j++) {
+            const bool is_there = quo_ring_find(l.past.ring, &own[j].opid, &got);
+            assert_int_equal(is_there, i - j < QUO_RING_UNKEYED_MAX);
+            assert_true(is_there || quo_version_compare(own[j].at, from) <= 0);
+            assert_true(j == 0 || i - j >= QUO_RING_UNKEYED_MAX - 1 ||
+                        quo_version_compare(own[j].at, from) > 0);
+        }
+    }
 }
 
 static void fill_with_keyed(struct lineage *l, uint32_t retention_s)

@@ -162,7 +162,7 @@ TEST(a_hot_key_is_written_in_order_and_warm)
         assert_int_equal(answers[i].response.change.counter, i + 1);
     }
     assert_int_equal(WORLD_COUNTED(&w, 0, prepares), 1);
-    assert_int_equal(WORLD_COUNTED(&w, 0, accepts), 200);
+    assert_int_equal(WORLD_COUNTED(&w, 0, accepts), 2 + 198 / QUO_BUNDLE_MAX);
     assert_int_equal(WORLD_COUNTED(&w, 0, warm_hits), 199);
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
 }
@@ -223,8 +223,8 @@ TEST(the_turn_does_not_wait_for_late_replies)
     world_run(&w);
     for (int i = 0; i < 5; i++)
         assert_int_equal(answers[i].response.verdict, QUO_VERDICT_WRITTEN);
-    /* All of them still await the third replica. */
-    assert_int_equal(quo_service_in_flight(w.services[0].service), 5);
+    /* The first one, and the bundle of the others, still await the third replica. */
+    assert_int_equal(quo_service_in_flight(w.services[0].service), 2);
     struct quo_transport *t = &w.services[0].transport;
     t->events->on_down(t->receiver, 2);
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);

@@ -1,0 +1,369 @@
+#include "proxy/service/bundle.h"
+
+#include "proxy/service/apply.h"
+#include "proxy/service/deliver.h"
+#include "proxy/service/drive.h"
+#include "proxy/service/forward/forward.h"
+#include "quorate/testpoints.h"
+
+/* Each write keeps the record that it made, for its answer. Beyond this the rest has to wait. */
+#define RECORD_BYTES_MAX (1024u * 1024)
+
+static uint64_t end_us(const struct quo_op *op)
+{
+    return op->started_us + op->want.timeout_ms * UINT64_C(1000);
+}
+
+static bool is_keyed(const struct quo_op *op)
+{
+    return quo_opid_is_keyed(&op->write.opid);
+}
+
+/* Of a write that another proposer may be at as well, or none. */
+static struct quo_version first_elsewhere(const struct quo_op *write)
+{
+    return is_keyed(write) ? write->origin.first : QUO_VERSION_NONE;
+}
+
+struct quo_version quo_bundle_first_of(const struct quo_op *write)
+{
+    return write->bundled.sent && quo_version_is_none(first_elsewhere(write)) ? write->bundled.first
+                                                                              : write->origin.first;
+}
+
+/* Gathering */
+
+static bool may_join(const struct quo_op *write, const struct quo_op *first, uint64_t now_us)
+{
+    return !write->is_started && !write->is_part && write->type != QUO_REQUEST_RESOLVE &&
+           !write->bundled.is_left_alone && !quo_op_was_sent(write) && write->want.fallback == 0 &&
+           write->want.r == first->want.r && write->want.w == first->want.w &&
+           now_us < end_us(write);
+}
+
+static uint8_t count_writes(const struct quo_op *first, uint64_t now_us)
+{
+    const struct quo_op *next = first->turn.first;
+    uint8_t count = 1;
+
+    if (!may_join(first, first, now_us))
+        return 0;
+    for (; next != NULL && count < QUO_BUNDLE_MAX && may_join(next, first, now_us); count++)
+        next = next->turn.next;
+    return count;
+}
+
+/* Returns NULL if there is no room. */
+static struct quo_op *make_bundle(struct quo_service *service, const struct quo_op *first)
+{
+    struct quo_op *bundle =
+        service->ops.in_use < service->ops.max ? quo_ops_acquire(&service->ops) : NULL;
+    uint8_t *key;
+
+    if (bundle == NULL)
+        return NULL;
+    if (quo_op_make(&service->ops, bundle, QUO_OP_KEY, first->name.key.len, &key) != QUO_OK) {
+        quo_ops_release(&service->ops, bundle);
+        return NULL;
+    }
+    bundle->name = first->name;
+    bundle->name.key = quo_slice_copy(key, first->name.key);
+    bundle->type = QUO_REQUEST_CHECK;
+    bundle->is_consensus = true;
+    bundle->ns = first->ns;
+    bundle->partition = first->partition;
+    bundle->started_us = first->started_us;
+    bundle->want = first->want;
+    bundle->clock_node = service->clock.node;
+    const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
+    bundle->write = (struct quo_write){
+        .type = QUO_CHANGE_CHECK,
+        .since = now,
+        .opid = quo_opid_make(now, quo_random(service->env)),
+    };
+    return bundle;
+}
+
+/* The bundle's ballots are above whatever those of the write must be above, and it sends nothing
+ * after the write's deadline. */
+static void admit(struct quo_service *service, struct quo_op *bundle, struct quo_op *write)
+{
+    if (!QUO_MUTANT(BUNDLE_BELOW_SESSION))
+        bundle->above = QUO_MAX(bundle->above, write->above);
+    if (write->origin.is_set)
+        bundle->above =
+            QUO_MAX(bundle->above, QUO_MAX(write->origin.first.hlc, write->write.since));
+    if (end_us(write) < end_us(bundle) && !QUO_MUTANT(BUNDLE_OUTLIVES_WRITE)) {
+        bundle->started_us = write->started_us;
+        bundle->want.timeout_ms = write->want.timeout_ms;
+    }
+    bundle->bundle.count++;
+    bundle->bundle.keyed += is_keyed(write);
+    quo_deadlines_set(&service->deadlines, write, UINT64_MAX);
+}
+
+struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *first)
+{
+    if (first->turn.first == NULL)
+        return first;
+    const uint8_t count = count_writes(first, quo_mono_us(service->env));
+    struct quo_op *bundle = count > 1 ? make_bundle(service, first) : NULL;
+    if (bundle == NULL)
+        return first;
+    quo_queue_lead(&service->queue, bundle, first);
+    for (struct quo_op *write = first; bundle->bundle.count < count; write = write->turn.next)
+        admit(service, bundle, write);
+    return bundle;
+}
+
+/* Deciding */
+
+/* One call of quo_bundle_apply. */
+struct deciding {
+    struct quo_service *service;
+    struct quo_op *bundle;
+    struct quo_change_context context; /* the bundle's own */
+    const struct quo_record *found;    /* NULL: nothing */
+    struct quo_record last;            /* that a write has made */
+    const struct quo_record *base;     /* of the next write: one of those two */
+    bool has_changed;
+    size_t bytes;
+};
+
+/* A write's own coordinator knows what to do about anything else. */
+static bool is_final(enum quo_decision decision, const struct quo_change_result *result)
+{
+    return (decision == QUO_DECISION_WRITE || decision == QUO_DECISION_KEEP ||
+            decision == QUO_DECISION_FOUND) &&
+           result->code < QUO_CHANGE_STORED_COUNT;
+}
+
+/* The base is known not to follow from an earlier ballot of the bundle, so the write counts as
+ * never sent. No entry becomes a note yet: a later write of the bundle may repeat one of them. */
+static struct quo_change_context context_of(const struct deciding *d, const struct quo_op *write)
+{
+    const struct quo_op *bundle = d->bundle;
+    struct quo_change_context context = d->context;
+
+    context.ballot = quo_version_in_bundle(d->context.ballot,
+                                           (uint32_t)bundle->bundle.count - bundle->bundle.decided);
+    context.first = first_elsewhere(write);
+    if (quo_version_is_none(context.first))
+        context.first = context.ballot;
+    context.sent = false;
+    context.shared = write->is_shared;
+    if (!QUO_MUTANT(BUNDLE_NOTES_FIRST) || context.notes.noting != QUO_NOTING_DONE) {
+        context.keyed_max = 0;
+        context.notes.noting = QUO_NOTING_NOT_TRIED;
+    }
+    return context;
+}
+
+/* Returns WRITE if the write is decided, RECALL, or UNPROVABLE if it has to go alone. */
+static enum quo_decision decide(struct deciding *d, struct quo_op *write)
+{
+    const struct quo_change_context context = context_of(d, write);
+    struct quo_record made;
+
+    write->write.since = QUO_MIN(write->write.since, context.ballot.hlc);
+    const enum quo_decision decision = quo_change_apply(
+        d->service->changer, &write->write, QUO_MUTANT(BUNDLE_SEES_BASE) ? d->found : d->base,
+        &context, &made, &write->result);
+    if (decision == QUO_DECISION_RECALL)
+        return decision;
+    if (!is_final(decision, &write->result) || !quo_apply_keep(d->service, write, &made))
+        return QUO_DECISION_UNPROVABLE;
+    d->bytes += write->part[QUO_OP_RECORD].len;
+    d->bundle->bundle.decided++;
+    if (decision != QUO_DECISION_WRITE)
+        return QUO_DECISION_WRITE;
+    QUO_INVARIANT(quo_record_decode(write->part[QUO_OP_RECORD], &d->last) == QUO_OK);
+    d->base = &d->last;
+    d->has_changed = true;
+    if (quo_version_is_none(write->bundled.first) ||
+        quo_version_compare(context.ballot, write->bundled.first) < 0)
+        write->bundled.first = context.ballot;
+    return QUO_DECISION_WRITE;
+}
+
+/* In the order of their arrival, up to the first that cannot be decided here. Returns false if
+ * notes have to be asked first. */
+static bool decide_writes(struct deciding *d)
+{
+    const uint32_t noted = QUO_MUTANT(BUNDLE_IGNORES_NOTE) ? 0 : d->context.notes.found;
+    struct quo_op *bundle = d->bundle, *write = bundle->turn.first;
+    uint32_t keyed = 0;
+
+    for (; bundle->bundle.decided < bundle->bundle.count && d->bytes < RECORD_BYTES_MAX;
+         write = write->turn.next) {
+        const bool is_noted = is_keyed(write) && (noted >> keyed++ & 1) != 0;
+        const enum quo_decision decision = is_noted ? QUO_DECISION_UNPROVABLE : decide(d, write);
+        if (decision == QUO_DECISION_RECALL)
+            return false;
+        if (decision == QUO_DECISION_UNPROVABLE) {
+            QUO_PROBE(BUNDLE_CUT_SHORT);
+            write->bundled.is_left_alone = true;
+            break;
+        }
+    }
+    return true;
+}
+
+/* The bundle's own entry comes last. With it the entries of the record found that are noted leave.
+ */
+static bool finish_record(struct deciding *d, struct quo_record *ret)
+{
+    struct quo_change_context context = d->context;
+    struct quo_op *bundle = d->bundle;
+
+    if (context.notes.noting == QUO_NOTING_DONE)
+        context.noted = quo_ring_to_note(d->found->ring, context.keyed_max);
+    context.notes.noting = QUO_NOTING_NOT_TRIED;
+    context.sent = false;
+    return quo_change_apply(d->service->changer, &bundle->write, d->base, &context, ret,
+                            &bundle->result) == QUO_DECISION_WRITE;
+}
+
+/* What has become of the bundle's earlier ballots: FOUND if the results at hand have taken effect,
+ * WRITE if none has, UNPROVABLE if that cannot be told, or it was one whose results are gone. */
+static enum quo_decision look_back(struct deciding *d)
+{
+    struct quo_op *bundle = d->bundle;
+    struct quo_record unused;
+
+    if (!d->context.sent)
+        return QUO_DECISION_WRITE;
+    const enum quo_decision decision = quo_change_apply(
+        d->service->changer, &bundle->write, d->found, &d->context, &unused, &bundle->result);
+    if (decision == QUO_DECISION_FOUND &&
+        (quo_version_equal(bundle->result.changed, bundle->bundle.tried) ||
+         QUO_MUTANT(BUNDLE_OF_OTHER_BALLOT))) {
+        QUO_PROBE(BUNDLE_FOUND_ITSELF);
+        return decision;
+    }
+    return decision == QUO_DECISION_WRITE ? decision : QUO_DECISION_UNPROVABLE;
+}
+
+/* Random nodes leave room between two versions all but always. */
+static bool has_versions(const struct deciding *d)
+{
+    const struct quo_version ballot = d->context.ballot;
+
+    return ballot.node > QUO_BUNDLE_MAX &&
+           (d->found == NULL || quo_version_compare(quo_version_in_bundle(ballot, QUO_BUNDLE_MAX),
+                                                    d->found->version) > 0);
+}
+
+/* *ret is set with WRITE only. */
+static enum quo_decision decide_bundle(struct deciding *d, struct quo_record *ret)
+{
+    struct quo_op *bundle = d->bundle;
+    enum quo_decision decision = look_back(d);
+
+    if (decision == QUO_DECISION_WRITE && bundle->bundle.keyed > 0 && d->found != NULL)
+        decision = quo_change_make_room(d->found->ring, &d->context.notes, d->context.keyed_max);
+    if (decision != QUO_DECISION_WRITE)
+        return decision;
+    bundle->bundle.decided = 0;
+    bundle->bundle.tried = QUO_VERSION_NONE;
+    if (!has_versions(d))
+        return QUO_DECISION_UNPROVABLE;
+    if (!decide_writes(d))
+        return QUO_DECISION_RECALL;
+    if (!d->has_changed)
+        return bundle->bundle.decided > 0 ? QUO_DECISION_KEEP : QUO_DECISION_UNPROVABLE;
+    if (!finish_record(d, ret))
+        return QUO_DECISION_UNPROVABLE;
+    bundle->bundle.tried = d->context.ballot;
+    return QUO_DECISION_WRITE;
+}
+
+enum quo_decision quo_bundle_apply(struct quo_service *service, struct quo_op *bundle,
+                                   const struct quo_effect *effect, struct quo_slice base)
+{
+    struct deciding d = {
+        .service = service,
+        .bundle = bundle,
+        .context = quo_apply_context(service, bundle, effect),
+    };
+    struct quo_record found, made;
+
+    quo_op_drop(&service->ops, bundle, QUO_OP_RECORD);
+    if (!effect->nothing) {
+        if (base.len == 0)
+            return QUO_DECISION_UNPROVABLE;
+        QUO_INVARIANT(quo_record_decode(base, &found) == QUO_OK);
+        d.base = d.found = &found;
+    }
+    const enum quo_decision decision = decide_bundle(&d, &made);
+    if (decision != QUO_DECISION_WRITE)
+        quo_change_identity(d.found, effect->version, &made);
+    return quo_apply_keep(service, bundle, &made) ? decision : QUO_DECISION_UNPROVABLE;
+}
+
+/* Ending */
+
+/* If it may have taken effect, it goes on like a write that was taken over from another proxy. */
+static void send_back(struct quo_service *service, const struct quo_op *bundle,
+                      struct quo_op *write)
+{
+    const struct quo_rmw *rmw = &bundle->coordinator.rmw;
+
+    if (!quo_rmw_may_have_effect(rmw) || QUO_MUTANT(BUNDLE_FORGETS_ACC))
+        write->bundled.first = QUO_VERSION_NONE;
+    write->bundled.sent = !quo_version_is_none(write->bundled.first);
+    if (write->bundled.sent)
+        QUO_PROBE(BUNDLE_BROKEN_UP);
+    /* What made the bundle fail, each write has to learn for itself. */
+    write->bundled.is_left_alone |= rmw->outcome.verdict != QUO_VERDICT_WRITTEN;
+    write->result = (struct quo_change_result){.code = QUO_CHANGE_DONE};
+    quo_op_drop(&service->ops, write, QUO_OP_RECORD);
+    quo_deadlines_set(&service->deadlines, write, end_us(write));
+}
+
+static void answer_first(struct quo_service *service, struct quo_op *bundle)
+{
+    struct quo_outcome outcome = bundle->coordinator.rmw.outcome;
+    struct quo_op *write = bundle->turn.first;
+
+    outcome.restarts = 0;
+    outcome.receipt.level = write->want.level;
+    write->is_warm = bundle->is_warm;
+    write->has_prepared = bundle->has_prepared;
+    quo_deliver(service, write, &outcome, write->part[QUO_OP_RECORD]);
+    quo_queue_leave(&service->queue, write);
+    quo_drive_end(service, write);
+}
+
+/* A bundle is never handed on, so the writes after it take the hint. */
+static void note_contention(struct quo_service *service, const struct quo_op *bundle)
+{
+    const struct quo_rmw *rmw = &bundle->coordinator.rmw;
+
+    quo_count(&service->stats.preemptions, rmw->preempted);
+    quo_count(&service->stats.restarts, rmw->outcome.restarts);
+    if (rmw->preempted >= QUO_FORWARD_AFTER)
+        quo_contended_mark(&service->contended, bundle->name.hash, quo_mono_us(service->env));
+}
+
+void quo_bundle_end(struct quo_service *service, struct quo_op *bundle)
+{
+    const struct quo_outcome *outcome = &bundle->coordinator.rmw.outcome;
+    const uint8_t decided = outcome->verdict == QUO_VERDICT_WRITTEN ? bundle->bundle.decided : 0;
+    /* Whether the key is left with a value is not told. */
+    const struct quo_response unseen = {.verdict = QUO_VERDICT_DECLINED};
+    struct quo_op *write = bundle->turn.first;
+
+    bundle->is_answered = true;
+    note_contention(service, bundle);
+    quo_audit_answer(service, bundle, outcome, &unseen);
+    for (uint8_t i = 0; i < bundle->bundle.count; i++, write = write->turn.next) {
+        if (i >= decided)
+            send_back(service, bundle, write);
+    }
+    if (decided > 0)
+        QUO_PROBE(BUNDLE_DECIDED);
+    quo_count(&service->stats.bundled, decided);
+    for (uint8_t i = 0; i < decided; i++)
+        answer_first(service, bundle);
+}
