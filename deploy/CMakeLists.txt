@@ -12,10 +12,11 @@ include(\"${here}/install.cmake\")
 ${call}" COMPONENT ${component})
 endfunction()
 
+quo_install_made(quorate-node quo_install_node_services systemd/quorate-node.service lib/systemd/system)
+quo_install_made(quorate-proxy quo_install_configured systemd/quorate-proxy.service lib/systemd/system)
 foreach(role node proxy)
     set(name quorate-${role})
     install(TARGETS ${name} RUNTIME DESTINATION bin COMPONENT ${name})
-    quo_install_made(${name} quo_install_configured systemd/${name}.service lib/systemd/system)
     quo_install_made(${name} quo_install_settings settings/${role}.conf)
     quo_install_made(${name} quo_install_man_page 8 $<TARGET_FILE:${name}>)
     install(FILES completion.bash DESTINATION share/bash-completion/completions RENAME ${name}

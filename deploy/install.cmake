@@ -19,6 +19,18 @@ function(quo_install_configured source folder)
     configure_file(${QUO_DEPLOY}/${source} ${path} @ONLY)
 endfunction()
 
+# The node's service, and a template for further nodes on the machine, which start and stop with it.
+function(quo_install_node_services source folder)
+    set(QUO_WANTED_BY multi-user.target)
+    quo_install_configured(${source} ${folder})
+    set(QUO_INSTANCE -%i)
+    set(QUO_PART_OF quorate-node.service)
+    set(QUO_WANTED_BY quorate-node.service)
+    set(path $ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/${folder}/quorate-node@.service)
+    message(STATUS "Installing: ${path}")
+    configure_file(${QUO_DEPLOY}/${source} ${path} @ONLY)
+endfunction()
+
 # Settings that are there belong to the operator.
 function(quo_install_settings source)
     get_filename_component(name ${source} NAME)

@@ -36,6 +36,7 @@ static struct quo_node_settings *const settings = &quo_node_settings;
 static struct node {
     struct quo_identity identity;
     int lock;
+    struct quo_node_sizes sizes;
     struct quo_node_info info; /* what the map says of this node */
     bool waits;                /* to be added to the map */
     bool was_removed;          /* from it */
@@ -441,10 +442,12 @@ static void tell_changes(void)
         node.told_started = true;
         quo_log(QUO_LOG_INFO, "node.started",
                 "name=%s replica=%016" PRIx64 " host=%s port=%u epoch=%u engine=%s release=%s "
-                "build=%s",
+                "build=%s memory_bytes=%" PRIu64 " record_cache_bytes=%" PRIu64
+                " cache_bytes=%" PRIu64,
                 node.info.name, node.identity.replica,
                 quo_log_quote(quo_slice_of(node.info.host), host, sizeof host), (unsigned)node.port,
-                (unsigned)node.map->epoch, settings->engine, QUO_RELEASE, QUO_BUILD);
+                (unsigned)node.map->epoch, settings->engine, QUO_RELEASE, QUO_BUILD,
+                node.sizes.memory_bytes, node.sizes.record_cache_bytes, node.sizes.cache_bytes);
         if (node.waits)
             quo_log(QUO_LOG_INFO, "node.waits", "why=\"%s\"",
                     node.was_removed
@@ -664,7 +667,7 @@ static void *wait_for_signals(void *context)
 static uint32_t raise_descriptors(void)
 {
     const uint64_t wanted = QUO_NODE_CONNS_MAX + OTHER_DESCRIPTORS;
-    const uint64_t more = quo_node_settings.cache_bytes / CACHE_BYTES_PER_TABLE;
+    const uint64_t more = node.sizes.cache_bytes / CACHE_BYTES_PER_TABLE;
     const uint64_t allowed = quo_program_raise_descriptors(wanted + more);
 
     if (allowed < wanted)
@@ -686,12 +689,13 @@ static void start(struct quo_node_arguments *arguments)
     if (node.map == NULL)
         quo_fail("out of memory");
     read_links(&arguments->common);
+    node.sizes = quo_machine_share(quo_machine_measure(""), settings);
     const uint32_t open_tables_max = raise_descriptors();
     node.loop = quo_loop_new();
     if (node.loop == NULL)
         quo_fail("out of memory or descriptors");
     read_mark();
-    node.store = quo_node_open_store(quo_loop_mailbox(node.loop), open_tables_max);
+    node.store = quo_node_open_store(quo_loop_mailbox(node.loop), &node.sizes, open_tables_max);
     /* Connections wait to be accepted until the loop runs, and then the server is there. */
     make_acceptor();
     make_peers();

@@ -74,16 +74,18 @@ static void tell_of_engine(const char *event, const char *sentence)
             quo_log_quote(quo_slice_of(sentence), quoted, sizeof quoted));
 }
 
-struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox, uint32_t open_tables_max)
+struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
+                                      const struct quo_node_sizes *sizes, uint32_t open_tables_max)
 {
     char path[QUO_NODE_STORE_PATH_MAX], why[WHY_MAX] = "out of memory";
     struct quo_engine_options options = {
         .path = quo_node_store_path(path),
         .mailbox = mailbox,
-        .block_cache_bytes = settings->cache_bytes,
+        .block_cache_bytes = sizes->cache_bytes,
         .write_buffer_bytes = settings->write_buffer_bytes,
         .disk_reserve_bytes = settings->disk_reserve_bytes,
-        .reader_threads = (uint32_t)settings->reader_threads,
+        .reader_threads = sizes->reader_threads,
+        .compaction_threads = sizes->compaction_threads,
         .open_tables_max = open_tables_max,
         .reclaim_every_ms = RECLAIM_EVERY_MS,
         .has_turns = true,
@@ -99,9 +101,9 @@ struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox, uint32_t open
     if (engine == NULL)
         quo_fail("%s", why);
     store = engine;
-    if (quo_node_uses_rocksdb() && settings->record_cache_bytes > 0)
+    if (quo_node_uses_rocksdb() && sizes->record_cache_bytes > 0)
         store = quo_store_cached_new(
-            engine, QUO_MAX(settings->record_cache_bytes, QUO_STORE_CACHED_BYTES_MIN));
+            engine, QUO_MAX(sizes->record_cache_bytes, QUO_STORE_CACHED_BYTES_MIN));
     if (store == NULL)
         quo_fail("out of memory");
     return store;

@@ -6,7 +6,7 @@
 #include "quorate/mailbox.h"
 #include "quorate/metrics.h"
 #include "quorate/store.h"
-#include "storage-node/settings.h"
+#include "storage-node/machine.h"
 
 #define QUO_NODE_STORE_PATH_MAX (QUO_CONFIG_TEXT_MAX + 8u)
 
@@ -15,7 +15,8 @@ bool quo_node_uses_rocksdb(void);
 const char *quo_node_store_path(char out[QUO_NODE_STORE_PATH_MAX]);
 
 /* Fails the program if the store cannot be opened. */
-struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox, uint32_t open_tables_max);
+struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
+                                      const struct quo_node_sizes *sizes, uint32_t open_tables_max);
 
 /* For the admin's pages, once it is open. What they are given as context is not used. */
 const char *quo_node_engine_failure(void *context); /* "": it works */

@@ -16,6 +16,8 @@
 #include "quorate/status.h"
 
 #define QUO_CONFIG_TEXT_MAX 4096u
+/* A number whose preset is "auto" also takes that word, and has this value then. */
+#define QUO_CONFIG_AUTO UINT64_MAX
 
 enum quo_config_type { QUO_CONFIG_TEXT, QUO_CONFIG_NUMBER, QUO_CONFIG_SWITCH };
 

@@ -178,10 +178,16 @@ class Process:
                 [self.programs / self.program, "--config", self.config, *self.arguments],
                 stdin=subprocess.DEVNULL,
                 stdout=log, stderr=log, cwd=self.cluster.folder, preexec_fn=die_with_parent,
-                env={**os.environ, **below_sanitizer(), **self.environment})
+                env={**os.environ, **below_sanitizer(), **self._least_memory(),
+                     **self.environment})
         if wait:
             self.wait_ready()
         return self
+
+    def _least_memory(self):
+        """Many nodes share this machine. Earlier releases do not know the setting."""
+        is_ours = self.program == "quorate-node" and self.programs == BIN
+        return {"QUORATE_NODE_MEMORY_BYTES": str(512 << 20)} if is_ours else {}
 
     def get(self, path):
         """(status, headers, body) from the program's HTTP port; status None if nobody answers."""

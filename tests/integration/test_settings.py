@@ -42,6 +42,21 @@ class Settings(ClusterTest):
             run = self.run_program(process, *arguments)
             self.assertEqual((run.returncode, run.stderr), (0, ""))
 
+    def test_caches_follow_the_memory_that_a_node_is_given(self):
+        node = self.cluster.nodes[2]
+        self.assertIn('must be a whole number from 1048576 to 1099511627776, or "auto", not "all"',
+                      self.with_line(node, 'cache_bytes = "all";'))
+        node.terminate()
+        node.environment = {"QUORATE_NODE_MEMORY_BYTES": str(2 << 30),
+                            "QUORATE_NODE_RECORD_CACHE_BYTES": "auto",
+                            "QUORATE_NODE_CACHE_BYTES": "5000000"}
+        node.start()
+        sizes = f"memory_bytes={2 << 30} record_cache_bytes={320 << 20} cache_bytes=5000000"
+        wait_until(lambda: sizes in node.log(), 10, sizes)
+        node.terminate()
+        node.environment = {}
+        node.start()
+
     def test_errors_name_the_file(self):
         for process in self.programs():
             self.assertIn("'log_level' must be one of debug, info, warn, error",

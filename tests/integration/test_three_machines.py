@@ -22,6 +22,7 @@ PAGE = ROOT / "deploy" / "docs" / "install.md"
 # Ids that the page shows for those that its commands print.
 CLUSTER = "a123456789abcdef"
 REPLICAS = ("5f2a90c1d3e47b68", "81bd04e7f6a2c935", "c07e3db9514fa826", "d95a71c8e02b463f")
+FIFTH_REPLICA = "e3b6017fa4c8d952"  # on the first machine
 SERVICES = "quorate-node quorate-proxy"
 
 
@@ -129,7 +130,9 @@ class Page(unittest.TestCase):
                 self.machines.at_once(numbers, type_there)
             if "openssl rand" in command:
                 self.ids[CLUSTER] = printed[0]
-            if "--init" in command:
+            if "--init --data /var/lib/quorate-5" in command:
+                self.ids[FIFTH_REPLICA] = printed[0].split()[-1]
+            elif "--init" in command:
                 self.ids.update((REPLICAS[number], printed[number].split()[-1])
                                 for number in numbers)
             yield heading, printed[numbers[-1]]
@@ -154,6 +157,7 @@ class Page(unittest.TestCase):
         self.assertIn("\nnode-3 ", last["7. Upgrade"])
         self.assertRegex(self.type(0, "dpkg-query -W quorate-node"), r"\.1$")
         self.assertIn("node-4 takes the place of node-3", last["9. Replace a machine"])
+        self.assertRegex(self.type(0, "quorate status"), r"(?m)^node-5 .*machine-1")
         self.use_from_python()
         self.lose_power()
         self.purge_and_come_back()
@@ -167,6 +171,7 @@ class Page(unittest.TestCase):
     def purge_and_come_back(self) -> None:
         says = self.type(0, "apt purge quorate-node")
         self.assertIn("The data in /var/lib/quorate stays", says)
+        self.type(0, "systemctl is-active quorate-node@5", fails=True)
         self.type(0, "dpkg --purge quorate-node && test -e /var/lib/quorate/IDENTITY")
         self.type(0, "apt install ./quorate-node*.deb && systemctl is-active quorate-node")
         # What only the operator can delete is told, once nothing uses it any more.

@@ -36,6 +36,11 @@ static enum quo_status refuse(const struct reader *r, const char *format, ...)
     return QUO_INVALID;
 }
 
+bool quo_config_is_auto(const struct quo_config_key *key, const char *text)
+{
+    return text != NULL && strcmp(text, "auto") == 0 && strcmp(key->preset, "auto") == 0;
+}
+
 void quo_config_describe(const struct quo_config_key *key, char *out, size_t size)
 {
     switch (key->type) {
@@ -46,7 +51,8 @@ void quo_config_describe(const struct quo_config_key *key, char *out, size_t siz
             snprintf(out, size, "text of at most %u bytes", QUO_CONFIG_TEXT_MAX - 1);
         return;
     case QUO_CONFIG_NUMBER:
-        snprintf(out, size, "a whole number from %" PRIu64 " to %" PRIu64, key->min, key->max);
+        snprintf(out, size, "a whole number from %" PRIu64 " to %" PRIu64 "%s", key->min, key->max,
+                 quo_config_is_auto(key, key->preset) ? ", or \"auto\"" : "");
         return;
     case QUO_CONFIG_SWITCH:
         snprintf(out, size, "true or false");
@@ -68,7 +74,7 @@ static bool is_choice(const char *choices, const char *text)
     return false;
 }
 
-/* The three setters return whether the key accepts the value. */
+/* The setters return whether the key accepts the value. */
 static bool set_text(const struct quo_config_key *key, const char *text)
 {
     size_t len = strlen(text);
@@ -81,6 +87,16 @@ static bool set_text(const struct quo_config_key *key, const char *text)
 static bool set_number(const struct quo_config_key *key, uint64_t number)
 {
     if (number < key->min || number > key->max)
+        return false;
+    memcpy(key->value, &number, sizeof number);
+    return true;
+}
+
+static bool set_auto(const struct quo_config_key *key, const char *text)
+{
+    const uint64_t number = QUO_CONFIG_AUTO;
+
+    if (!quo_config_is_auto(key, text))
         return false;
     memcpy(key->value, &number, sizeof number);
     return true;
@@ -117,7 +133,7 @@ static bool set_from_text(const struct quo_config_key *key, const char *text)
     case QUO_CONFIG_TEXT:
         return set_text(key, text);
     case QUO_CONFIG_NUMBER:
-        return parse_number(text, &number) && set_number(key, number);
+        return parse_number(text, &number) ? set_number(key, number) : set_auto(key, text);
     case QUO_CONFIG_SWITCH:
         if (strcmp(text, "true") != 0 && strcmp(text, "false") != 0)
             return false;
@@ -136,7 +152,7 @@ static bool set_from_setting(const struct quo_config_key *key, const config_sett
         return type == CONFIG_TYPE_STRING && set_text(key, config_setting_get_string(setting));
     case QUO_CONFIG_NUMBER:
         if (type != CONFIG_TYPE_INT && type != CONFIG_TYPE_INT64)
-            return false;
+            return set_auto(key, config_setting_get_string(setting));
         /* Negative numbers of the file are no large ones. */
         return config_setting_get_int64(setting) >= 0 &&
                set_number(key, (uint64_t)config_setting_get_int64(setting));

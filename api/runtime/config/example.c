@@ -35,7 +35,10 @@ static void print_value(const struct quo_config_key *key)
         printf("\"%s\"", key->preset);
         return;
     case QUO_CONFIG_NUMBER:
-        printf("%s%s", key->preset, strtoull(key->preset, NULL, 10) > INT32_MAX ? "L" : "");
+        if (quo_config_is_auto(key, key->preset))
+            printf("\"%s\"", key->preset);
+        else
+            printf("%s%s", key->preset, strtoull(key->preset, NULL, 10) > INT32_MAX ? "L" : "");
         return;
     case QUO_CONFIG_SWITCH:
         printf("%s", key->preset);

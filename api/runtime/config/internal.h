@@ -11,4 +11,7 @@ void quo_config_describe(const struct quo_config_key *key, char *out, size_t siz
  * Kubernetes made it of a Service that is called like one of our settings. */
 const char *quo_config_variable(const struct quo_config_key *key);
 
+/* Whether the text, which may be NULL, leaves this number to the program. */
+bool quo_config_is_auto(const struct quo_config_key *key, const char *text);
+
 #endif

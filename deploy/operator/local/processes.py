@@ -90,6 +90,9 @@ class Processes:
         # A proxy would take our questions for those of a load balancer, and wait for it to notice.
         if name.startswith("proxy") and "stop_delay" not in self.folder.read(f"{name}.conf"):
             environment.setdefault("QUORATE_PROXY_STOP_DELAY", "0")
+        # Each node would size its caches as if it had the machine to itself.
+        if name.startswith("node") and "memory_bytes" not in self.folder.read(f"{name}.conf"):
+            environment.setdefault("QUORATE_NODE_MEMORY_BYTES", str(1 << 30))
         with open(self.folder.path / f"{name}.log", "ab") as log:
             self._children[name] = subprocess.Popen(
                 [program, "--config", self.folder.path / f"{name}.conf"], env=environment,

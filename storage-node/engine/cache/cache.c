@@ -8,6 +8,9 @@
 
 #define BYTES_PER_BUCKET 256u /* of the limit: about those of a short record with its key */
 #define BUCKETS_MIN 8u
+/* Entries spread over all buckets in use, so each of those takes memory. A large table begins with
+ * so many, and grows to two for each entry (Litwin, "Linear Hashing", 1980). */
+#define BUCKETS_AT_FIRST (1u << 18)
 /* Chunks come in multiples of this; the smaller ones are kept when they are spare. */
 #define CHUNK_STEP 32u
 #define CHUNK_CLASSES 64u
@@ -27,7 +30,9 @@ struct quo_cache {
     uint64_t bytes; /* allocated: buckets, entries, spare chunks */
     uint64_t spare_bytes;
     uint64_t entries, evicted, pins;
-    size_t bucket_count; /* a power of two */
+    size_t bucket_count; /* in use */
+    size_t unsplit;      /* the greatest power of two that is not above that */
+    size_t bucket_max;
     size_t hand;
     struct bucket *buckets;
     struct quo_cached *spare[CHUNK_CLASSES]; /* of (index + 1) * CHUNK_STEP bytes */
@@ -54,8 +59,9 @@ struct quo_cache *quo_cache_new(uint64_t bytes)
         return NULL;
     }
     cache->limit = bytes;
-    cache->bucket_count = count;
-    cache->bytes = sizeof(*cache) + count * sizeof(*cache->buckets);
+    cache->bucket_max = count;
+    cache->bucket_count = cache->unsplit = QUO_MIN(count, (size_t)BUCKETS_AT_FIRST);
+    cache->bytes = sizeof(*cache) + cache->bucket_count * sizeof(*cache->buckets);
     return cache;
 }
 
@@ -118,7 +124,32 @@ static void free_spare(struct quo_cache *cache)
 
 static struct bucket *bucket_of(struct quo_cache *cache, uint64_t hash)
 {
-    return &cache->buckets[hash & (cache->bucket_count - 1)];
+    const size_t at = hash & (2 * cache->unsplit - 1);
+
+    return &cache->buckets[at < cache->bucket_count ? at : at - cache->unsplit];
+}
+
+static void split_bucket(struct quo_cache *cache)
+{
+    struct bucket *old = &cache->buckets[cache->bucket_count - cache->unsplit];
+    struct bucket *new = &cache->buckets[cache->bucket_count];
+
+    if (cache->bucket_count == cache->bucket_max || old->stamp == QUO_CACHE_STAMP_HELD ||
+        cache->bytes + sizeof(*new) > cache->limit)
+        return;
+    new->stamp = old->stamp;
+    cache->bytes += sizeof(*new);
+    if (++cache->bucket_count == 2 * cache->unsplit)
+        cache->unsplit *= 2;
+    for (struct quo_cached **at = &old->first, *cached; (cached = *at) != NULL;) {
+        if (bucket_of(cache, cached->hash) == old) {
+            at = &cached->next;
+            continue;
+        }
+        *at = cached->next;
+        cached->next = new->first;
+        new->first = cached;
+    }
 }
 
 struct quo_cache_name quo_cache_name(uint8_t space, struct quo_slice key)
@@ -188,7 +219,10 @@ void quo_cache_link(struct quo_cache *cache, struct quo_cached *cached)
     cached->next = *at;
     cached->linked = true;
     *at = cached;
-    cache->entries++;
+    if (++cache->entries > cache->bucket_count / 2) {
+        split_bucket(cache);
+        split_bucket(cache);
+    }
 }
 
 void quo_cache_drop(struct quo_cache *cache, struct quo_cached *cached)
@@ -250,7 +284,7 @@ static struct quo_cached *evict(struct quo_cache *cache)
     for (size_t left = QUO_MIN(2 * cache->bucket_count, (size_t)HAND_MAX); left > 0; left--) {
         struct quo_cached *out = sweep(cache, &cache->buckets[cache->hand]);
         /* On in any case: what was spared here is not looked at again before the next round. */
-        cache->hand = (cache->hand + 1) & (cache->bucket_count - 1);
+        cache->hand = cache->hand + 1 < cache->bucket_count ? cache->hand + 1 : 0;
         if (out != NULL) {
             cache->evicted++;
             return out;

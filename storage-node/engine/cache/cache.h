@@ -54,7 +54,9 @@ void quo_cache_free(struct quo_cache *cache);
 
 struct quo_cache_name quo_cache_name(uint8_t space, struct quo_slice key);
 
-/* The stamp of the bucket of this hash, 0 at first. Never moves. */
+/* The stamp of the bucket of this hash, 0 at first; borrowed until the next link. A bucket that is
+ * split hands its stamp to both halves, and one with this stamp is not split: */
+#define QUO_CACHE_STAMP_HELD UINT64_MAX
 uint64_t *quo_cache_stamp(struct quo_cache *cache, uint64_t hash);
 /* Gives every bucket this stamp, and empties the table. */
 void quo_cache_clear(struct quo_cache *cache, uint64_t stamp);

@@ -8,7 +8,7 @@
 
 /* The stamp of buckets that have keys of the batch under way. Otherwise a stamp is the number of
  * the last commit that changed keys of the bucket. */
-#define UNDER_WAY UINT64_MAX
+#define UNDER_WAY QUO_CACHE_STAMP_HELD
 
 /* One put or delete of a batch. */
 struct change {

@@ -201,3 +201,29 @@ int main(void)
     quo_cache_free(NULL);
     return tests_run();
 }
+
+/* Whatever the limit, the table takes memory as entries come. Stamps outlast that. */
+TEST(a_large_table_grows_with_its_entries)
+{
+    const uint32_t count = 400000, held = 7;
+    struct quo_cache *large = quo_cache_new(UINT64_C(1) << 30);
+    uint8_t key[4];
+
+    assert_in_range(quo_cache_figures(large).bytes, 1, 5u << 20);
+    quo_cache_clear(large, 5);
+    const uint64_t held_hash = numbered(key, held).hash;
+    *quo_cache_stamp(large, held_hash) = QUO_CACHE_STAMP_HELD;
+    for (uint32_t i = 0; i < count; i++) {
+        const struct quo_cache_name name = numbered(key, i);
+        if (i == count - 100000)
+            *quo_cache_stamp(large, held_hash) = 5;
+        quo_cache_link(large, quo_cache_make(large, &name, NULL));
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const struct quo_cache_name name = numbered(key, i);
+        assert_non_null(quo_cache_find(large, &name));
+        assert_int_equal(*quo_cache_stamp(large, name.hash), 5);
+    }
+    assert_true(quo_cache_figures(large).bytes > count * UINT64_C(48) + (6u << 20));
+    quo_cache_free(large);
+}

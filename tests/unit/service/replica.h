@@ -35,6 +35,7 @@ struct replica {
     enum quo_status refusal;          /* what it says instead of doing as asked; QUO_OK: none */
     uint32_t passed_max;              /* deleted keys left out of one; 0: any number */
     bool is_old;                      /* does not know SCAN_LIVE */
+    bool keeps_notes;                 /* or it refuses them, like the first release */
     bool is_lying;                    /* answers SCAN with everything it has, asked for or not */
     struct replica_key *keys[REPLICA_KEYS]; /* in order; of some nothing is held */
     int count;
@@ -220,9 +221,13 @@ static inline enum quo_status replica_admit(struct replica *r,
     const struct quo_fence_verdict fence = quo_replica_fence(&mine, &carried, r->id);
     if (fence.adopt)
         r->epoch = carried.epoch;
+    static const struct quo_namespace notes = {.kind = QUO_KIND_LWW};
+    const struct quo_namespace *ns = replica_namespace(r, request->ns);
     enum quo_status status = fence.status;
+    if (r->keeps_notes && quo_collection_of(request->ns) == QUO_COLLECTION_NOTES)
+        ns = &notes;
     if (status == QUO_OK)
-        status = quo_replica_kind(replica_namespace(r, request->ns), request->kind, request->op);
+        status = quo_replica_kind(ns, request->kind, request->op);
     if (status == QUO_OK)
         status = quo_replica_skew(request->version, r->now_ms);
     return status == QUO_OK ? quo_replica_skew(request->next, r->now_ms) : status;

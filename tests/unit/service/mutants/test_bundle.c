@@ -13,6 +13,8 @@ static int begin(void **state)
     (void)state;
     world_init(&w, 1, 1);
     world_start(&w, RIVAL, 0);
+    for (int i = 0; i < WORLD_REPLICAS; i++)
+        w.replicas[i].keeps_notes = true;
     return 0;
 }
 
@@ -103,6 +105,7 @@ static void set_reachable(int service, int replica, bool is_up)
 
 static void let_rival_add(int without)
 {
+    world_skip(&w, 1);
     set_reachable(RIVAL, without, false);
     add_many(RIVAL, MANY, false, others);
     world_pass(&w, 20);
