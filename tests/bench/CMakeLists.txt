@@ -3,17 +3,23 @@ find_package(Python3 REQUIRED COMPONENTS Interpreter)
 
 add_executable(quorate-bench-load load.c answers.c requests.c samples.c)
 target_link_libraries(quorate-bench-load PRIVATE quo_options)
-add_executable(quorate-bench-bare-h2o bare_h2o.c)
-target_link_libraries(quorate-bench-bare-h2o PRIVATE quo_options PkgConfig::H2O PkgConfig::OPENSSL)
 pkg_check_modules(NGHTTP2 REQUIRED IMPORTED_TARGET libnghttp2)
 add_executable(quorate-bench-http2 http2.c requests.c samples.c)
 target_link_libraries(quorate-bench-http2 PRIVATE quo_options PkgConfig::NGHTTP2)
-set_target_properties(quorate-bench-load quorate-bench-http2
-    quorate-bench-bare-h2o PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
+pkg_check_modules(BSON REQUIRED IMPORTED_TARGET libbson-1.0)
+add_executable(quorate-bench-ycsb ycsb/main.c ycsb/judge.c ycsb/link.c ycsb/quorate.c ycsb/etcd.c
+    ycsb/mongodb.c ycsb/redis.c answers.c samples.c)
+target_include_directories(quorate-bench-ycsb PRIVATE ${CMAKE_SOURCE_DIR})
+target_link_libraries(quorate-bench-ycsb PRIVATE quo_options PkgConfig::NGHTTP2 PkgConfig::BSON m)
+set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-ycsb
+    PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_executable(bench.answers test_answers.c answers.c)
 target_link_libraries(bench.answers PRIVATE quo_options quo_test)
 add_test(NAME bench.answers COMMAND bench.answers)
+add_executable(bench.judge ycsb/test_judge.c ycsb/judge.c)
+target_link_libraries(bench.judge PRIVATE quo_options quo_test m)
+add_test(NAME bench.judge COMMAND bench.judge)
 add_test(NAME bench.parts
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_bench.py)
 set_tests_properties(bench.parts PROPERTIES LABELS plain TIMEOUT 300)
@@ -21,11 +27,12 @@ add_test(NAME bench.load
     COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/test_load.py)
 set_tests_properties(bench.load PROPERTIES LABELS full TIMEOUT 600
     ENVIRONMENT "QUORATE_BIN=${CMAKE_BINARY_DIR};PYTHONDONTWRITEBYTECODE=1")
-# One row, so that the command that measures is known to work; how fast it was matters to nobody here.
+# A few rows, so that the command is known to work and answers are right; no test cares how fast.
 if(NOT QUO_SANITIZE)
     add_test(NAME bench.row
         COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run --seconds 1 --rounds 1
-            --keys 1000 --peers= "--only=^quorate: strong GET$" --folder ${CMAKE_BINARY_DIR})
+            --keys 1000 --peers=etcd "--only=^quorate: (strong GET$|one key, add w.*64)|YCSB F, strong"
+            --folder ${CMAKE_BINARY_DIR})
     add_test(NAME bench.large
         COMMAND ${Python3_EXECUTABLE} ${CMAKE_CURRENT_SOURCE_DIR}/run --large --sizes 500 1000
             --size small --only reads restore --folder ${CMAKE_BINARY_DIR})

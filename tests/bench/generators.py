@@ -51,6 +51,14 @@ def http2(port, requests, seconds, connections, streams):
          "--connections", connections, "--streams", streams])))
 
 
+def ycsb(system, workload, *options):
+    """Our generator for all systems, which checks every answer (ycsb/)."""
+    ports = [word for port in system.addresses() for word in ("--port", port)]
+    return with_rate(json.loads(run_tool(
+        [BIN / "quorate-bench-ycsb", "--system", system.dialect, *ports, "--workload", workload,
+         *options])))
+
+
 def parse_h2load(output, expect=2):
     """The result of h2load's text; it gives a mean and no percentiles."""
     rate = re.search(r"finished in .*?, ([\d.]+) req/s", output)

@@ -27,8 +27,29 @@ def mebibytes(field):
     return lambda m: m("idle: memory", field) / 2 ** 20
 
 
+def to_etcd(name, field="per_second"):
+    return ratio(f"quorate: {name}", f"etcd: {name}", field)
+
+
+def measured(row, field, unit=1):
+    return lambda m: m(row, field) / unit
+
+
 PUT, GET = "quorate: strong PUT", "quorate: strong GET"
 GOALS = [
+    *(Goal(f"YCSB {workload}, strong, to etcd", ">=", least, to_etcd(f"YCSB {workload}, strong"))
+      for workload, least in (("A", 3), ("B", 3), ("C", 3), ("F", 2))),
+    *(Goal(f"YCSB {workload}, strong, p99 of writes, to etcd", "<=", 1,
+           to_etcd(f"YCSB {workload}, strong", "write_p99_us")) for workload in "AF"),
+    *(Goal(f"one key, {write}, 64 clients to one", ">=", 8,
+           ratio(f"quorate: one key, {write}, 64 clients", f"quorate: one key, {write}, 1 client"))
+      for write in ("put", "add")),
+    *(Goal(f"a node is {how}: writes pause for", "<=", 50,
+           measured(f"quorate: a member is {how}", "pause_us", 1000), " ms")
+      for how in ("killed", "stopped")),
+    *(Goal(f"strong {method}, uniform keys, to d9a1bc9", ">=", 1,
+           ratio(f"quorate: strong {method}", f"d9a1bc9: strong {method}"))
+      for method in ("PUT", "GET")),
     Goal("strong PUT, to etcd put over gRPC", ">=", 3, ratio(PUT, "etcd: gRPC, put")),
     Goal("strong PUT over HTTP/2, to etcd put over gRPC", ">=", 3,
          ratio("quorate: HTTP/2, one connection, strong PUT", "etcd: gRPC, put")),

@@ -7,6 +7,7 @@ import resource
 import subprocess
 import time
 
+from peers import PROGRAMS, program_of
 from systems import ROOT
 
 TICKS = os.sysconf("SC_CLK_TCK")
@@ -36,8 +37,8 @@ def facts(options):
                    f"{memory / 2 ** 30:.0f} GiB, {platform.system()} {platform.release()}",
         "commit": first_line("git", "rev-parse", "--short=12", "HEAD")
                   + (" and changes" if changed else ""),
-        "etcd": first_line("etcd", "--version"), "redis": first_line("redis-server", "--version"),
-        "nginx": first_line("nginx", "-v"),
+        **{name: first_line(program_of(name), "--version") if program_of(name) else "not there"
+           for name in PROGRAMS},
         **{name: package(name) for name in ("libh2o-evloop0.13", "librocksdb7.8", "wrk",
                                             "nghttp2-client")},
         "load": os.getloadavg()[0], **options}

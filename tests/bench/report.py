@@ -5,6 +5,7 @@ from goals import GOALS, judge
 
 BEGIN, END = "<!-- results -->", "<!-- end of results -->"
 GROUPS = {
+    "ycsb": "YCSB", "alone": "One client", "one key": "One key", "pauses": "A member fails",
     "levels": "Levels", "conditions": "Conditions and counters", "timelines": "Timelines",
     "protocols": "HTTP/2 and gRPC", "ceilings": "Ceilings", "failures": "Failures",
     "moves": "Nodes that come", "values": "Sizes of values", "connections": "Connections",
@@ -41,12 +42,23 @@ class Results:
             "loaded" if any(run["loaded"] for run in runs) else "",
             "behind" if any(run.get("unanswered") for run in runs) else "",
             f"mean {self.median(row_id, 'mean_us') / 1000:.2f} ms" if "mean_us" in runs[0] else "",
+            *(self.ycsb_marks(row_id) if "writes" in runs[0] else []),
             f"groups of {self.median(row_id, 'at_once'):.0f}" if "at_once" in runs[0] else "",
             "wrapped" if any(run.get("wrapped") for run in runs)
             and "cold" in row_id else ""]))
         return [row_id, f"{middle:,.0f}", f"{spread:.0%}", self.cost(row_id),
                 *(self.time(row_id, field) for field in ("p50_us", "p99_us", "p999_us")),
                 f"{sum(bad(run) for run in runs):,}", marks]
+
+    def ycsb_marks(self, row_id):
+        runs = self.runs[row_id]
+        marks = [f"{total:,} {name}" for name in ("failed", "stale", "lost")
+                 if (total := sum(run[name] for run in runs))]
+        if runs[0]["group"] == "pauses":
+            marks.insert(0, f"writes pause for {self.median(row_id, 'pause_us') / 1000:,.0f} ms")
+        elif runs[0]["group"] == "ycsb" and runs[0]["write_p99_us"]:
+            marks.insert(0, f"p99 of writes {self.time(row_id, 'write_p99_us')} ms")
+        return [", ".join(marks)]
 
     def cost(self, row_id):
         """Processor time of the system for each operation: it tells something on a busy machine

@@ -9,13 +9,15 @@ import subprocess
 import sys
 import tempfile
 import time
-import typing
 import urllib.request
 
 import generators
 import transfers
-from systems import (BIN, HERE, ROOT, TAG, VALUE_BYTES, BareH2o, Etcd, Nginx, Quorate, Redis, fill,
-                     http_request, path_of, quorate_cluster, tools, value, write_requests)
+from peers import Etcd, MongoDB, Redis
+from row import Row
+from systems import (BIN, HERE, ROOT, TAG, VALUE_BYTES, EarlierRelease, Quorate, fill, http_request,
+                     path_of, quorate_cluster, tools, value, write_requests)
+from ycsb_rows import pause_rows, ycsb_rows
 
 CONNECTIONS = 64
 READS = {"eventual": "eventual", "session": "session", "bounded": "bounded&max-stale=500ms",
@@ -29,19 +31,19 @@ MANY_CONNECTIONS = 256
 RATES = (1000, 2000, 4000, 8000, 16000, 32000)
 MOVE_RATE = 1000  # a second: few enough for the two cores to have room for the plan's own work
 KEY_COUNTS = (10 ** 3, 10 ** 4, 3 * 10 ** 5, 10 ** 6)
-MANY_KEYS = 3 * 10 ** 5  # more than the caches of a node hold
+MANY_KEYS = 3 * 10 ** 5  # more than the smallest caches of a node hold
 NODE_COUNTS = (5, 9)
 CAS_KEYS = 2000  # within what a proxy holds promises for (QUO_WARM_MAX)
 CACHE = ("cached", 100000, 1 << 10)
 IDLE_CONNECTIONS = 10000
 QUORATE = "quorate"
 SYSTEMS = {
-    QUORATE: lambda name: Quorate(name),
+    QUORATE: lambda name: Quorate(name, memory="auto"),
+    "d9a1bc9": EarlierRelease,
     "null engine": lambda name: Quorate(name, engine="null"),
     "etcd": Etcd,
     "redis": Redis,
-    "bare h2o": BareH2o,
-    "nginx": Nginx,
+    "mongodb": MongoDB,
     "relay, 0 ms": lambda name: Quorate(name, relay=0),
     "relay, 100 ms": lambda name: Quorate(name, relay=50),
     "one node dead": lambda name: Quorate(name, dead=1),
@@ -57,43 +59,7 @@ SYSTEMS = {
        for count in NODE_COUNTS},
     **{f"{count:,} keys": lambda name: Quorate(name) for count in KEY_COUNTS},
 }
-PEERS = ("etcd", "redis", "nginx", "bare h2o")
-
-
-@dataclasses.dataclass
-class Row:
-    """`run(context)` measures once. `data`: (name, count, size) of what has to be there before.
-    `expect`: whether answers other than those expected are a fault. `once`: it counts and does not
-    time, so that one round tells all."""
-    system: str
-    name: str
-    group: str
-    run: typing.Callable
-    data: tuple = ()
-    goal: bool = False
-    expect: bool = True
-    once: bool = False
-
-    @property
-    def id(self):
-        return f"{self.system}: {self.name}"
-
-
-@dataclasses.dataclass
-class Context:
-    """What a row is given: `system` runs, `folder` is for files of requests, `seen` for what rows
-    want to know of each other."""
-    system: typing.Any
-    seconds: int
-    folder: typing.Any
-    seen: dict
-
-    def file(self, name, requests):
-        """A file of requests, made when it is first asked for."""
-        path = self.folder / "".join(c if c.isalnum() else "-" for c in name)
-        if not path.exists():
-            write_requests(path, requests())
-        return path
+PEERS = ("etcd", "mongodb", "redis", "d9a1bc9")
 
 
 def closed(name, requests, connections=CONNECTIONS, expect=2, tls=False):
@@ -192,6 +158,8 @@ def level_rows(data):
     for level, method in (("eventual", "PUT"), ("strong", "PUT"), ("strong", "GET")):
         yield simple("levels", blind, level, method, name=f"{level} {method}, kind lww",
                      goal=level == "strong")
+    for method in ("GET", "PUT"):
+        yield simple("levels", data, "strong", method, "d9a1bc9", goal=True)
     gone = ("gone", data[1], VALUE_BYTES)
     for level in ("eventual", "strong"):
         yield simple("levels", gone, level, "DELETE")
@@ -238,15 +206,12 @@ def condition_rows(data):
     yield Row("etcd", "compare and set, spread", "conditions", own_load(
         "etcd cas", theirs(Etcd.swap, swapped), "--tag-after", '"revision":', "--body",
         '"succeeded":true', before=theirs(Etcd.put, swapped)), goal=True)
-    for system in (QUORATE, "etcd"):
-        for mode, name in (("add", "one key, add"), ("cas", "one key, compare and set")):
-            yield Row(system, name, "conditions", hot(system, mode), (("hot", 1, 1),))
     add = b'{"by":1}'
     for namespace, kind in (("bank", "consensus"), ("social", "crdt")):
         level = "strong" if kind == "consensus" else "eventual"
         for spread, count in (("one key", 1), ("spread", CAS_KEYS)):
             if (kind, spread) == ("consensus", "one key"):
-                continue  # measured above, beside etcd
+                continue  # one of the rows for one key
             yield Row(QUORATE, f"counter, {kind}, {spread}", "conditions", closed(
                 f"counter {namespace} {spread}",
                 lambda count=count, namespace=namespace, level=level: (
@@ -254,14 +219,6 @@ def condition_rows(data):
                     for i in range(count))))
     yield Row(QUORATE, f"transfers among {transfers.ACCOUNTS} accounts", "conditions",
               transfers.run, goal=True)
-
-
-def hot(system, mode):
-    """Each connection is a thread of wrk's, so that what each client gets done is seen."""
-    def run(context):
-        return generators.wrk(context.system.port, ["hot.lua", system, mode], context.seconds,
-                              CONNECTIONS, CONNECTIONS)
-    return run
 
 
 def created(make):
@@ -378,7 +335,6 @@ def http2_rows(data):
                   http2(level, http2_paths(data, level), method=method), (data,), goal)
     yield Row("null engine", "HTTP/2, eventual GET", "protocols",
               http2("eventual", http2_paths(data, "eventual"), expect=4), (data,), True)
-    yield Row("bare h2o", "HTTP/2, any GET", "protocols", http2("any", lambda: ["/"]))
     for method in ("PUT", "GET"):
         yield Row(QUORATE, f"HTTP/2, one connection, strong {method}", "protocols",
                   one_connection(f"{method} strong {data}", ours(method, "level=strong", data)),
@@ -448,9 +404,6 @@ def ceiling_rows(data):
     yield simple("ceilings", data, "eventual", "GET", "null engine", goal=True)
     yield simple("ceilings", data, "strong", "GET", "null engine")
     yield simple("ceilings", data, "strong", "PUT", "null engine")
-    yield Row("bare h2o", "any GET", "ceilings", closed("root", lambda: [http_request("GET", "/")]))
-    yield Row("nginx", "file of 100 bytes", "ceilings",
-              closed("file", lambda: [http_request("GET", "/value")]))
     if "engine" in tools():
         yield Row("engine alone", "PUT on disk", "ceilings", engine_alone(data[1]),
                   goal=True)
@@ -521,7 +474,8 @@ def all_rows(keys):
     rows = [*level_rows(data), *condition_rows(data), *timeline_rows(), *http2_rows(data),
             *ceiling_rows(data), *failure_rows(("key", min(keys, 20000), VALUE_BYTES)),
             *move_rows(("key", min(keys, 20000), VALUE_BYTES)),
-            *connection_rows(data), *rate_rows(data), *scale_rows(keys), *size_rows()]
+            *connection_rows(data), *rate_rows(data), *scale_rows(keys), *size_rows(),
+            *ycsb_rows(keys), *pause_rows(keys)]
     if "tls.port" in (ROOT / "proxy" / "config.def").read_text():
         rows += tls_rows(data)
     rows.append(Row("idle", "memory", "memory", idle, goal=True))

@@ -2,7 +2,6 @@
 
 Each keeps its data while it is stopped, so that every round starts it anew, alone on the machine.
 """
-import base64
 import contextlib
 import http.client
 import itertools
@@ -13,7 +12,6 @@ import re
 import shutil
 import signal
 import socket
-import struct
 import subprocess
 import sys
 import tempfile
@@ -24,6 +22,7 @@ sys.path.insert(0, str(HERE.parent / "integration"))
 os.environ.setdefault("QUORATE_BIN", str(ROOT / "build" / "bench"))
 
 import cluster as quorate_cluster  # noqa: E402
+import first_release  # noqa: E402
 
 BIN = quorate_cluster.BIN
 VALUE_BYTES = 100
@@ -115,11 +114,22 @@ class System:
     def pids(self):
         return [process.pid for process in self.processes]
 
-    def fill_once(self, data):
-        """data: (name, count, size)."""
-        if data not in self.filled:
-            self.fill(*data)
-            self.filled.add(data)
+    def client_ports(self):
+        """In the order of the processes."""
+        return [self.port]
+
+    def leader(self):
+        """Its port; None while there is none."""
+        return self.port
+
+    def addresses(self):
+        """Ports for clients, the leader's first."""
+        leader = quorate_cluster.wait_until(self.leader, 90, f"{self.name} has a leader")
+        return [leader, *(port for port in self.client_ports() if port != leader)]
+
+    def victim(self):
+        """The pid of the member whose loss hurts most."""
+        return self.processes[self.client_ports().index(self.addresses()[0])].pid
 
     def stop(self):
         for process in self.processes:
@@ -144,10 +154,15 @@ class System:
 
 class Quorate(System):
     """`relay`: milliseconds by which a relay delays the third node, each way; None: no relay.
-    `dead`: nodes killed once all are up. `tls`: HTTPS at tls_port, beside HTTP."""
+    `dead`: nodes killed once all are up. `tls`: HTTPS at tls_port, beside HTTP.
+    `memory`: memory_bytes of each node; None: the least, as in the tests."""
+    dialect = "quorate"
+    programs = BIN
 
-    def __init__(self, name, engine="rocksdb", nodes=3, settings="", relay=None, dead=0, tls=False):
+    def __init__(self, name, engine="rocksdb", nodes=3, settings="", relay=None, dead=0, tls=False,
+                 memory=None):
         super().__init__(name)
+        self.environment = {"QUORATE_NODE_MEMORY_BYTES": memory} if memory else {}
         self.engine, self.node_count, self.relay, self.dead = engine, nodes, relay, dead
         self.settings, self.tls_port = settings, self.ports.take() if tls else None
         self.cluster = None
@@ -164,7 +179,8 @@ class Quorate(System):
     def start(self):
         if self.cluster is None:
             self.cluster = quorate_cluster.Cluster(
-                nodes=self.node_count, namespaces=NAMESPACES,
+                nodes=self.node_count, namespaces=NAMESPACES, programs=self.programs,
+                environment=self.environment,
                 node_settings=f'engine = "{self.engine}";\n{self.settings}',
                 proxy_settings="loops = 1;\n" + (self.tls_settings() if self.tls_port else ""))
             if self.relay is not None:
@@ -184,20 +200,22 @@ class Quorate(System):
         return super().pids() + [p.pid for p in self.cluster.processes()
                                  if p.process.poll() is None]
 
+    def victim(self):
+        """There is no leader, and each node has all keys."""
+        return self.cluster.nodes[0].pid
+
     def fill(self, name, count, size):
-        paths = {"timeline": ("POST", f"/v1/timelines/social/{name}", "?level=eventual"),
-                 "hot": ("PUT", "/v1/kv/bank/hot", "?level=strong")}
-        kind = name.split("-")[0]
-        method, path, query = paths.get(kind, ("PUT", path_of(f"{name}-"),
-                                               "?level=strong&timeout=30s"))
-        # All entries of a timeline go to one name.
-        body = b"1" if kind == "hot" else value(size)
-        fill(self.port, (http_request(method, f"{path}{'' if kind in paths else i}{query}", body)
-                         for i in range(count)), size)
+        def request(number):
+            if name.startswith("timeline-"):
+                return http_request("POST", f"/v1/timelines/social/{name}?level=eventual",
+                                    value(size))
+            return http_request("PUT", path_of(f"{name}-{number}?level=strong&timeout=30s"),
+                                value(size))
+        fill(self.port, map(request, range(count)), size)
 
     def check(self, name, count, size):
         """What was filled in is still there."""
-        if self.engine == "null" or name.split("-")[0] in ("timeline", "hot"):
+        if self.engine == "null" or name.startswith("timeline-"):
             return
         connection = http.client.HTTPConnection("127.0.0.1", self.port, timeout=30)
         for i in (0, count - 1):
@@ -209,7 +227,7 @@ class Quorate(System):
         connection.close()
 
     def warm(self, name, count, _size):
-        if self.engine != "null" and name.split("-")[0] not in ("timeline", "hot"):
+        if self.engine != "null" and not name.startswith("timeline-"):
             fill(self.port, (http_request("GET", path_of(f"{name}-{i}?level=all&timeout=30s"))
                              for i in range(count)))
 
@@ -271,183 +289,12 @@ class Quorate(System):
         super().remove()
 
 
-class Etcd(System):
-    """Three members, asked at their leader, which answers linearizable requests without a hop."""
+class EarlierRelease(Quorate):
+    """The release of the commit that is its name, built as `prepare` builds this one."""
 
-    def __init__(self, name="etcd"):
+    def __init__(self, name):
         super().__init__(name)
-        self.members = [(f"m{i}", self.ports.take(), self.ports.take()) for i in range(3)]
-
-    def start(self):
-        peers = ",".join(f"{name}=http://127.0.0.1:{peer}" for name, _, peer in self.members)
-        for name, client, peer in self.members:
-            self.spawn("etcd", "--name", name, "--data-dir", self.folder / name,
-                       "--listen-client-urls", f"http://127.0.0.1:{client}",
-                       "--advertise-client-urls", f"http://127.0.0.1:{client}",
-                       "--listen-peer-urls", f"http://127.0.0.1:{peer}",
-                       "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
-                       "--initial-cluster", peers, "--initial-cluster-state", "new",
-                       "--quota-backend-bytes", str(8 << 30))
-        self.port = quorate_cluster.wait_until(self.leader, 60, "etcd has a leader")
-
-    def leader(self):
-        for _, port, _ in self.members:
-            with contextlib.suppress(OSError, ValueError, KeyError):
-                status = self.ask(port, "/v3/maintenance/status", {})
-                if status.get("leader") and status["leader"] == status["header"]["member_id"]:
-                    return port
-        return None
-
-    @staticmethod
-    def ask(port, path, body):
-        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
-        connection.request("POST", path, json.dumps(body))
-        answer = json.loads(connection.getresponse().read())
-        connection.close()
-        return answer
-
-    @staticmethod
-    def key(name):
-        return base64.b64encode(name.encode()).decode()
-
-    @classmethod
-    def put(cls, name, size=VALUE_BYTES):
-        return cls.post("put", f'{{"key":"{cls.key(name)}",'
-                        f'"value":"{base64.b64encode(value(size)).decode()}"}}')
-
-    @classmethod
-    def range(cls, name, serializable=False):
-        more = ',"serializable":true' if serializable else ""
-        return cls.post("range", f'{{"key":"{cls.key(name)}"{more}}}')
-
-    @classmethod
-    def swap(cls, name):
-        """A put on condition that nobody else has put since the last."""
-        key, text = cls.key(name), base64.b64encode(value()).decode()
-        return cls.post("txn", f'{{"compare":[{{"target":"MOD","key":"{key}","result":"EQUAL",'
-                        f'"mod_revision":{TAG.decode()}}}],"success":[{{"request_put":'
-                        f'{{"key":"{key}","value":"{text}"}}}}]}}')
-
-    @staticmethod
-    def post(what, body):
-        return http_request("POST", f"/v3/kv/{what}", body.encode(),
-                            ["Content-Type: application/json"])
-
-    @classmethod
-    def grpc_put(cls, name, size=VALUE_BYTES):
-        return cls.call("Put", protobuf(1, name.encode()) + protobuf(2, value(size)))
-
-    @classmethod
-    def grpc_range(cls, name):
-        return cls.call("Range", protobuf(1, name.encode()))
-
-    @classmethod
-    def grpc_serializable_range(cls, name):
-        return cls.call("Range", protobuf(1, name.encode()) + protobuf(7, 1))
-
-    @staticmethod
-    def call(method, message):
-        """A call over gRPC: its message comes behind a flag and its size."""
-        return (f"POST /etcdserverpb.KV/{method} HTTP/1.1\r\nContent-Type: application/grpc\r\n"
-                f"TE: trailers\r\n\r\n").encode() + struct.pack(">BI", 0, len(message)) + message
-
-    def fill(self, name, count, size):
-        if name == "hot":
-            self.ask(self.port, "/v3/kv/put", {"key": self.key("hot"), "value": self.key("1")})
-            return
-        fill(self.port, (self.put(f"{name}-{i}", size) for i in range(count)), size)
-
-    def check(self, name, count, size):
-        if name == "hot":
-            return
-        for i in (0, count - 1):
-            answer = self.ask(self.port, "/v3/kv/range", {"key": self.key(f"{name}-{i}")})
-            if len(base64.b64decode(answer.get("kvs", [{}])[0].get("value", ""))) != size:
-                raise SystemExit(f"etcd: {name}-{i} is not there: {str(answer)[:200]}")
-
-    def warm(self, name, count, _size):
-        if name != "hot":
-            fill(self.port, (self.range(f"{name}-{i}") for i in range(count)))
-
-
-class Redis(System):
-    """One that takes writes and syncs each before it answers, and two replicas that do likewise."""
-
-    def __init__(self, name="redis"):
-        super().__init__(name)
-        self.members = [self.ports.take() for _ in range(3)]
-        self.port = self.members[0]
-
-    def start(self):
-        for number, port in enumerate(self.members):
-            (self.folder / str(number)).mkdir(exist_ok=True)
-            follow = ["--replicaof", f"127.0.0.1 {self.port}"] if number else []
-            self.spawn("redis-server", "--port", port, "--dir", self.folder / str(number),
-                       "--appendonly", "yes", "--appendfsync", "always", "--save", "",
-                       "--repl-diskless-sync-delay", "0", *follow)
-        quorate_cluster.wait_until(
-            lambda: self.ask(b"INFO replication\r\n").count(b"state=online") == 2, 60,
-            "redis has two replicas")
-        # Replicas that have just taken everything over write it all to a new log first.
-        quorate_cluster.wait_until(
-            lambda: all(b"aof_rewrite_in_progress:0" in answer
-                        and b"aof_rewrite_scheduled:0" in answer
-                        for answer in (self.ask(b"INFO persistence\r\n", port)
-                                       for port in self.members)), 60, "redis has its logs")
-
-    def stop(self):
-        """Killed: while one writes its first log it does not hear SIGTERM, and all is on disk."""
-        for process in self.processes:
-            process.kill()
-        super().stop()
-
-    def ask(self, command, port=None):
-        with contextlib.suppress(OSError):
-            with socket.create_connection(("127.0.0.1", port or self.port), 5) as s:
-                s.sendall(command)
-                return s.recv(1 << 20)
-        return b""
-
-    @staticmethod
-    def commands(*commands):
-        pieces = []
-        for words in commands:
-            pieces.append(b"*%d\r\n" % len(words))
-            pieces += [b"$%d\r\n%b\r\n" % (len(word), word) for word in words]
-        return b"".join(pieces)
-
-    def fill(self, name, count, size):
-        fill(self.port, (self.commands((b"SET", f"{name}-{i}".encode(), value(size)))
-                         for i in range(count)), size, good=b"+OK", bad=(b"-",))
-
-    def check(self, name, count, size):
-        for i in (0, count - 1):
-            answer = self.ask(self.commands((b"STRLEN", f"{name}-{i}".encode())))
-            if answer != b":%d\r\n" % size:
-                raise SystemExit(f"redis: {name}-{i} is not there: {answer!r}")
-
-
-class BareH2o(System):
-    def start(self):
-        self.port = self.port or self.ports.take()
-        self.spawn(BIN / "quorate-bench-bare-h2o", self.port)
-        self.await_port(self.port)
-
-
-class Nginx(System):
-    """One worker, a file of as many bytes as the others' values."""
-
-    def start(self):
-        self.port = self.port or self.ports.take()
-        (self.folder / "value").write_bytes(value())
-        (self.folder / "conf").write_text(
-            f"daemon off; master_process off; error_log {self.folder}/error; pid {self.folder}/pid;"
-            f" events {{ worker_connections 8192; }} http {{ access_log off; open_file_cache max=9;"
-            f" keepalive_requests 1000000000; server {{ listen 127.0.0.1:{self.port};"
-            f" root {self.folder}; }} }}\n")
-        self.spawn("nginx", "-p", self.folder, "-c", self.folder / "conf", "-e",
-                   self.folder / "error")
-        self.await_port(self.port)
+        self.programs = first_release.build(name, optimised=True)
 
 
 def prepare():
@@ -466,8 +313,7 @@ def prepare():
                 raise SystemExit(f"the build failed, see {log}")
 
 
-
 def tools():
     """Programs that are built to measure with. That of the engine is there where its source is."""
     engine = ["engine"] if (HERE / "engine.c").exists() else []
-    return ["load", "http2", "bare-h2o", *engine]
+    return ["load", "http2", "ycsb", *engine]

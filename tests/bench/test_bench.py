@@ -21,6 +21,7 @@ import goals  # noqa: E402
 import instructions  # noqa: E402
 import picture  # noqa: E402
 import report  # noqa: E402
+import ycsb_rows  # noqa: E402
 from rows import PEERS, SYSTEMS, Etcd, Redis, Row, all_rows  # noqa: E402
 from systems import TAG, http_request, protobuf, write_requests  # noqa: E402
 
@@ -213,7 +214,7 @@ class Faults(unittest.TestCase):
         options = argparse.Namespace(seconds=1, rounds=1, keys=1)
         measured = COMMAND.Run(options, pathlib.Path("nowhere"))
         with contextlib.redirect_stdout(io.StringIO()):
-            measured.measure(Row("nginx", "row", "levels", run, expect=expect), None, 1)
+            measured.measure(Row("redis", "row", "levels", run, expect=expect), None, 1)
         return measured.faults
 
     def test_answers_that_must_not_be(self):
@@ -223,6 +224,30 @@ class Faults(unittest.TestCase):
         self.assertEqual(len(self.faults_of(requests=0)), 1)
         self.assertEqual(len(self.faults_of(fails=True)), 1)
 
+    def test_a_level_is_held_to_its_own_promises(self):
+        found = {"writes": {"p99_us": 1}, "failed": 0, "wrong": 1, "stale": 10, "lost": 100}
+        self.assertEqual([ycsb_rows.judged(found, level)["refused"]
+                          for level in ("strong", "majority", "eventual")], [111, 101, 1])
+
+    def test_what_the_hypervisor_disturbed_is_repeated_unless_it_was_wrong(self):
+        def kept(*runs):
+            measured = COMMAND.Run(None, None)
+            answers = [{"steal": steal, "refused": refused, "broken": 0} for steal, refused in runs]
+            with contextlib.redirect_stdout(io.StringIO()), \
+                    unittest.mock.patch.object(measured, "measure_once", side_effect=answers):
+                return answers.index(measured.measure_undisturbed(Row("", "", "", None), None))
+
+        self.assertEqual(kept((0.01, 0)), 0)
+        self.assertEqual(kept((0.3, 0), (0.01, 0)), 1)
+        self.assertEqual(kept((0.3, 0), (0.1, 0), (0.2, 0)), 1)
+        self.assertEqual(kept((0.1, 0), (0.3, 1)), 1)
+
+    def test_a_peer_that_is_not_installed_is_left_out(self):
+        with contextlib.redirect_stdout(io.StringIO()) as said, \
+                unittest.mock.patch.dict("os.environ", PATH=""):
+            self.assertEqual(COMMAND.installed({"quorate": 1, "mongodb": 2}), {"quorate": 1})
+        self.assertEqual(said.getvalue(), "mongodb is left out: mongod is not on the PATH\n")
+
     def test_overload_may_be_refused(self):
         self.assertEqual(self.faults_of(refused=1, expect=False), [])
 
@@ -230,9 +255,9 @@ class Faults(unittest.TestCase):
         options = argparse.Namespace(seconds=1, rounds=3, keys=1)
         measured = COMMAND.Run(options, pathlib.Path("nowhere"))
         with contextlib.redirect_stdout(io.StringIO()), \
-                unittest.mock.patch.dict(SYSTEMS, {"nginx": lambda name: 1 / 0}):
-            measured.measure_all({"nginx": [Row("nginx", "row", "levels", None)]})
-        self.assertEqual(measured.faults, ["nginx failed: ZeroDivisionError: division by zero"])
+                unittest.mock.patch.dict(SYSTEMS, {"redis": lambda name: 1 / 0}):
+            measured.measure_all({"redis": [Row("redis", "row", "levels", None)]})
+        self.assertEqual(measured.faults, ["redis failed: ZeroDivisionError: division by zero"])
 
 
 class InstructionParts(unittest.TestCase):

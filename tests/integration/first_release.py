@@ -40,9 +40,10 @@ def compile_in(folder: pathlib.Path, sources: pathlib.Path, options: list[str],
     call("ninja", "-C", folder, *targets)
 
 
-def build(release: str = FIRST) -> pathlib.Path:
+def build(release: str = FIRST, optimised: bool = False) -> pathlib.Path:
     """The folder with the two programs, which is made once for each build folder."""
-    folder = BIN / ("first-release" if release == FIRST else f"release-{release}")
+    name = "first-release" if release == FIRST else f"release-{release}"
+    folder = BIN / (f"{name}-optimised" if optimised else name)
     folder.mkdir(exist_ok=True)
     with open(folder / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # several tests may want them at once
@@ -56,5 +57,6 @@ def build(release: str = FIRST) -> pathlib.Path:
         # They know neither the warnings of later compilers nor later releases of RocksDB.
         compile_in(folder, sources,
                    ["-DQUO_TESTS=OFF", "-DCMAKE_C_FLAGS=-w", "-DQUO_OTHER_LIBRARIES=ON",
-                    "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0"])
+                    "-DCMAKE_BUILD_TYPE=Release" if optimised
+                    else "-DCMAKE_C_FLAGS_RELWITHDEBINFO=-O0"])
     return folder

@@ -1,0 +1,219 @@
+"""The other systems, three members each. Their programs are the first on the PATH."""
+import base64
+import contextlib
+import http.client
+import json
+import shutil
+import socket
+import struct
+
+import generators
+from systems import (BIN, TAG, VALUE_BYTES, System, fill, http_request, protobuf, quorate_cluster,
+                     value)
+
+PROGRAMS = {"etcd": ("etcd",), "mongodb": ("mongod",), "redis": ("valkey-server", "redis-server")}
+
+
+def program_of(peer):
+    """Its path; None if it is not installed."""
+    return next(filter(None, map(shutil.which, PROGRAMS[peer])), None)
+
+
+class Etcd(System):
+    """Three members, asked at their leader, which answers linearizable requests without a hop."""
+    dialect = "etcd"
+
+    def __init__(self, name="etcd"):
+        super().__init__(name)
+        self.members = [(f"m{i}", self.ports.take(), self.ports.take()) for i in range(3)]
+
+    def start(self):
+        peers = ",".join(f"{name}=http://127.0.0.1:{peer}" for name, _, peer in self.members)
+        for name, client, peer in self.members:
+            self.spawn("etcd", "--name", name, "--data-dir", self.folder / name,
+                       "--listen-client-urls", f"http://127.0.0.1:{client}",
+                       "--advertise-client-urls", f"http://127.0.0.1:{client}",
+                       "--listen-peer-urls", f"http://127.0.0.1:{peer}",
+                       "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
+                       "--initial-cluster", peers, "--initial-cluster-state", "new",
+                       "--quota-backend-bytes", str(8 << 30))
+        self.port = quorate_cluster.wait_until(self.leader, 60, "etcd has a leader")
+
+    def client_ports(self):
+        return [port for _, port, _ in self.members]
+
+    def leader(self):
+        for port in self.client_ports():
+            with contextlib.suppress(OSError, ValueError, KeyError):
+                status = self.ask(port, "/v3/maintenance/status", {})
+                if status.get("leader") and status["leader"] == status["header"]["member_id"]:
+                    return port
+        return None
+
+    @staticmethod
+    def ask(port, path, body):
+        connection = http.client.HTTPConnection("127.0.0.1", port, timeout=10)
+        connection.request("POST", path, json.dumps(body))
+        answer = json.loads(connection.getresponse().read())
+        connection.close()
+        return answer
+
+    @staticmethod
+    def key(name):
+        return base64.b64encode(name.encode()).decode()
+
+    @classmethod
+    def put(cls, name, size=VALUE_BYTES):
+        return cls.post("put", f'{{"key":"{cls.key(name)}",'
+                        f'"value":"{base64.b64encode(value(size)).decode()}"}}')
+
+    @classmethod
+    def range(cls, name, serializable=False):
+        more = ',"serializable":true' if serializable else ""
+        return cls.post("range", f'{{"key":"{cls.key(name)}"{more}}}')
+
+    @classmethod
+    def swap(cls, name):
+        """A put on condition that nobody else has put since the last."""
+        key, text = cls.key(name), base64.b64encode(value()).decode()
+        return cls.post("txn", f'{{"compare":[{{"target":"MOD","key":"{key}","result":"EQUAL",'
+                        f'"mod_revision":{TAG.decode()}}}],"success":[{{"request_put":'
+                        f'{{"key":"{key}","value":"{text}"}}}}]}}')
+
+    @staticmethod
+    def post(what, body):
+        return http_request("POST", f"/v3/kv/{what}", body.encode(),
+                            ["Content-Type: application/json"])
+
+    @classmethod
+    def grpc_put(cls, name, size=VALUE_BYTES):
+        return cls.call("Put", protobuf(1, name.encode()) + protobuf(2, value(size)))
+
+    @classmethod
+    def grpc_range(cls, name):
+        return cls.call("Range", protobuf(1, name.encode()))
+
+    @classmethod
+    def grpc_serializable_range(cls, name):
+        return cls.call("Range", protobuf(1, name.encode()) + protobuf(7, 1))
+
+    @staticmethod
+    def call(method, message):
+        """A call over gRPC: its message comes behind a flag and its size."""
+        return (f"POST /etcdserverpb.KV/{method} HTTP/1.1\r\nContent-Type: application/grpc\r\n"
+                f"TE: trailers\r\n\r\n").encode() + struct.pack(">BI", 0, len(message)) + message
+
+    def fill(self, name, count, size):
+        fill(self.port, (self.put(f"{name}-{i}", size) for i in range(count)), size)
+
+    def check(self, name, count, size):
+        for i in (0, count - 1):
+            answer = self.ask(self.port, "/v3/kv/range", {"key": self.key(f"{name}-{i}")})
+            if len(base64.b64decode(answer.get("kvs", [{}])[0].get("value", ""))) != size:
+                raise SystemExit(f"etcd: {name}-{i} is not there: {str(answer)[:200]}")
+
+    def warm(self, name, count, _size):
+        fill(self.port, (self.range(f"{name}-{i}") for i in range(count)))
+
+
+class Redis(System):
+    """One that takes writes and syncs each before it answers, and two replicas that do likewise."""
+    dialect = "redis"
+
+    def __init__(self, name="redis"):
+        super().__init__(name)
+        self.members = [self.ports.take() for _ in range(3)]
+        self.port = self.members[0]
+
+    def start(self):
+        for number, port in enumerate(self.members):
+            (self.folder / str(number)).mkdir(exist_ok=True)
+            follow = ["--replicaof", f"127.0.0.1 {self.port}"] if number else []
+            self.spawn(program_of("redis"), "--port", port, "--dir", self.folder / str(number),
+                       "--appendonly", "yes", "--appendfsync", "always", "--save", "",
+                       "--repl-diskless-sync-delay", "0", *follow)
+        quorate_cluster.wait_until(
+            lambda: self.ask(b"INFO replication\r\n").count(b"state=online") == 2, 60,
+            "redis has two replicas")
+        # Replicas that have just taken everything over write it all to a new log first.
+        quorate_cluster.wait_until(
+            lambda: all(b"aof_rewrite_in_progress:0" in answer
+                        and b"aof_rewrite_scheduled:0" in answer
+                        for answer in (self.ask(b"INFO persistence\r\n", port)
+                                       for port in self.members)), 60, "redis has its logs")
+
+    def stop(self):
+        """Killed: while one writes its first log it does not hear SIGTERM, and all is on disk."""
+        for process in self.processes:
+            process.kill()
+        super().stop()
+
+    def ask(self, command, port=None):
+        with contextlib.suppress(OSError):
+            with socket.create_connection(("127.0.0.1", port or self.port), 5) as s:
+                s.sendall(command)
+                return s.recv(1 << 20)
+        return b""
+
+    @staticmethod
+    def commands(*commands):
+        pieces = []
+        for words in commands:
+            pieces.append(b"*%d\r\n" % len(words))
+            pieces += [b"$%d\r\n%b\r\n" % (len(word), word) for word in words]
+        return b"".join(pieces)
+
+    def fill(self, name, count, size):
+        fill(self.port, (self.commands((b"SET", f"{name}-{i}".encode(), value(size)))
+                         for i in range(count)), size, good=b"+OK", bad=(b"-",))
+
+    def check(self, name, count, size):
+        for i in (0, count - 1):
+            answer = self.ask(self.commands((b"STRLEN", f"{name}-{i}".encode())))
+            if answer != b":%d\r\n" % size:
+                raise SystemExit(f"redis: {name}-{i} is not there: {answer!r}")
+
+
+class MongoDB(System):
+    """A replica set, asked at its primary. It has only the records of YCSB."""
+    dialect = "mongodb"
+
+    def __init__(self, name="mongodb"):
+        super().__init__(name)
+        self.members = [self.ports.take() for _ in range(3)]
+
+    def start(self):
+        is_new = not (self.folder / "0").exists()
+        for number, port in enumerate(self.members):
+            (self.folder / str(number)).mkdir(exist_ok=True)
+            self.spawn(program_of("mongodb"), "--replSet=r", f"--dbpath={number}", f"--port={port}",
+                       "--bind_ip=127.0.0.1", "--nounixsocket", "--quiet", "--slowms=10000",
+                       "--wiredTigerCacheSizeGB=2", "--oplogSize=2000",
+                       "--setParameter=diagnosticDataCollectionEnabled=false",
+                       "--setParameter=shutdownTimeoutMillisForSignaledShutdown=100")
+        for port in self.members:
+            self.await_port(port)
+        if is_new:
+            self.ask(self.members[0], replSetInitiate={"_id": "r", "members": [
+                {"_id": number, "host": f"127.0.0.1:{port}"}
+                for number, port in enumerate(self.members)]})
+        self.port = self.addresses()[0]
+
+    @staticmethod
+    def ask(port, **command):
+        return json.loads(generators.run_tool(
+            [BIN / "quorate-bench-ycsb", "--system", "mongodb", "--port", port, "--clients", 1,
+             "--command", json.dumps(command)]))
+
+    def leader(self):
+        """Calls an election if there is none, which spares ten seconds."""
+        states = [self.ask(port, hello=1) for port in self.members]
+        primaries = [port for port, state in zip(self.members, states)
+                     if state.get("isWritablePrimary")]
+        secondaries = sum(bool(state.get("secondary")) for state in states)
+        if secondaries == 3:
+            self.ask(self.members[0], replSetStepUp=1)
+        return primaries[0] if primaries and secondaries == 2 else None
+
+    def client_ports(self):
+        return self.members

@@ -1,0 +1,41 @@
+"""One row of the benchmark, and what it is given to measure with."""
+import dataclasses
+import typing
+
+from systems import write_requests
+
+
+@dataclasses.dataclass
+class Row:
+    """`run(context)` measures once. `data`: (name, count, size) of what has to be there before.
+    `expect`: whether answers other than those expected are a fault. `once`: it counts and does not
+    time, so that one round tells all."""
+    system: str
+    name: str
+    group: str
+    run: typing.Callable
+    data: tuple = ()
+    goal: bool = False
+    expect: bool = True
+    once: bool = False
+
+    @property
+    def id(self) -> str:
+        return f"{self.system}: {self.name}"
+
+
+@dataclasses.dataclass
+class Context:
+    """What a row is given: `system` runs, `folder` is for files of requests, `seen` for what rows
+    want to know of each other."""
+    system: typing.Any
+    seconds: int
+    folder: typing.Any
+    seen: dict
+
+    def file(self, name: str, requests: typing.Callable) -> typing.Any:
+        """A file of requests, made when it is first asked for."""
+        path = self.folder / "".join(c if c.isalnum() else "-" for c in name)
+        if not path.exists():
+            write_requests(path, requests())
+        return path

@@ -1,0 +1,73 @@
+/* What the parts of quorate-bench-ycsb share: clients, which main.c keeps busy; their links to the
+ * system (link.c); and a dialect for each system.
+ */
+#ifndef QUORATE_TESTS_BENCH_CLIENT_H
+#define QUORATE_TESTS_BENCH_CLIENT_H
+
+#include "judge.h"
+
+#define CLIENT_BYTES 8192u
+
+enum step { STEP_READ, STEP_INSERT, STEP_WRITE, STEP_SWAP, STEP_ADD, STEP_COMMAND };
+/* A majority's reads may be stale; its writes are strong ones. */
+enum level { LEVEL_STRONG, LEVEL_MAJORITY, LEVEL_EVENTUAL };
+enum outcome { OUTCOME_DONE, OUTCOME_CONFLICT, OUTCOME_FAILED };
+
+struct bytes {
+    const uint8_t *at;
+    size_t size;
+};
+
+struct link;
+
+struct client {
+    struct link *link;
+
+    /* What to ask. */
+    enum step step;
+    enum level level;
+    char name[16];             /* of the key */
+    uint8_t value[VALUE_SIZE]; /* of INSERT, WRITE and SWAP */
+    uint64_t request_id;       /* for an Idempotency-Key; 0: none */
+    const char *command;
+    char tag[VALUE_HEAD + 16]; /* what the dialect keeps of a READ for the SWAP after it */
+
+    /* The link's and the dialect's. */
+    uint8_t body[CLIENT_BYTES], reply[CLIENT_BYTES];
+    size_t body_size, body_sent, reply_size;
+    int status;
+
+    /* The workload's. */
+    bool is_busy, modifies;
+    uint32_t key, write, count;
+    uint64_t began, sent, floor, wake;
+};
+
+struct dialect {
+    const char *name;
+    bool is_http2; /* all clients share one link then */
+    void (*ask)(struct client *client);
+    /* Calls client_answered if the bytes begin with a whole answer, and returns its size; else 0.
+     * Over HTTP/2 they are the body. */
+    size_t (*take)(struct client *client, struct bytes bytes);
+};
+extern const struct dialect quorate_dialect, etcd_dialect, mongodb_dialect, redis_dialect;
+
+/* `value`: of READ, the value; of ADD, the sum's digits; of COMMAND, the reply. */
+void client_answered(struct client *client, enum outcome outcome, struct bytes value);
+
+/* For these clients, which have it from now on. It goes to the next port whenever it breaks. */
+struct link *link_new(const struct dialect *dialect, const unsigned *ports, size_t port_count,
+                      struct client *clients, size_t count);
+/* Queues bytes of a protocol other than HTTP/2. */
+void link_send(struct link *link, const void *bytes, size_t size);
+/* Queues a POST of the client's body to a method of gRPC. */
+void link_call(struct client *client, const char *method);
+void link_flush(struct link *link);
+bool link_is_open(const struct link *link);
+/* Fails all its requests that are under way. */
+void link_break(struct link *link);
+/* Serves all links that have something to do, after waiting at most so long for one. */
+void links_serve(int milliseconds);
+
+#endif

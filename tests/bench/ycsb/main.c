@@ -1,0 +1,292 @@
+/* quorate-bench-ycsb: the core workloads of YCSB (Cooper et al., 2010) in a closed loop, for every
+ * system alike, with every answer checked (judge.h). Prints one line of JSON.
+ *
+ * YCSB itself checks no order of answers, and its Java would take the cores from the system.
+ */
+#include <argp.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "client.h"
+#include "tests/bench/number.h"
+#include "tests/bench/samples.h"
+
+#define MS (SECOND / 1000)
+#define RETRY_AFTER (10 * MS)
+#define PORTS_MAX 8u
+
+static const struct workload {
+    const char *name;
+    unsigned percent; /* of operations that modify */
+    enum step step;   /* how they do */
+    bool is_once;     /* for each key, in order, and however long that takes */
+} workloads[] = {
+    {"A", 50, STEP_WRITE, false},     {"B", 5, STEP_WRITE, false},
+    {"C", 0, STEP_WRITE, false},      {"F", 50, STEP_SWAP, false},
+    {"put", 100, STEP_WRITE, false},  {"add", 100, STEP_ADD, false},
+    {"fill", 100, STEP_INSERT, true}, {"warm", 0, STEP_WRITE, true},
+};
+
+static struct {
+    const struct dialect *dialect;
+    const struct workload *workload;
+    enum level level;
+    unsigned ports[PORTS_MAX], port_count, clients, keys, seconds, patience_ms;
+    bool is_uniform, is_keyed;
+    const char *command;
+} options = {
+    .workload = workloads, .clients = 64, .keys = 100000, .seconds = 1, .patience_ms = 30000};
+
+static struct {
+    struct judge *judge;
+    struct client *clients;
+    uint64_t now, end;
+    uint32_t next_key, busy;
+    struct samples all, writes;
+    uint64_t conflicts, failed, last_write, pause;
+} run;
+
+static void ask(struct client *client, enum step step)
+{
+    if (step == STEP_INSERT || step == STEP_WRITE || step == STEP_SWAP)
+        client->write = judge_make_value(run.judge, client->key, client->count, client->value);
+    client->request_id = options.is_keyed && step != STEP_READ ? judge_draw(run.judge) | 1 : 0;
+    client->step = step;
+    client->sent = run.now;
+    client->floor = judge_floor(run.judge, client->key);
+    options.dialect->ask(client);
+}
+
+static bool is_over(void)
+{
+    return options.workload->is_once ? run.next_key == options.keys : run.now >= run.end;
+}
+
+static uint32_t choose_key(void)
+{
+    if (options.workload->is_once)
+        return run.next_key++;
+    return options.is_uniform ? (uint32_t)(judge_draw(run.judge) % options.keys)
+                              : judge_draw_zipfian(run.judge);
+}
+
+static void begin(struct client *client)
+{
+    const enum step step = options.workload->step;
+
+    if (is_over())
+        return;
+    client->key = choose_key();
+    snprintf(client->name, sizeof client->name, "user%08" PRIu32, client->key);
+    client->modifies = judge_draw(run.judge) % 100 < options.workload->percent;
+    client->count = 0;
+    client->began = run.now;
+    client->is_busy = true;
+    run.busy++;
+    if (options.command != NULL)
+        ask(client, STEP_COMMAND);
+    else
+        ask(client, client->modifies && step != STEP_SWAP ? step : STEP_READ);
+}
+
+static void note_write_or_end(uint64_t now)
+{
+    if (now > run.last_write && now - run.last_write > run.pause)
+        run.pause = now - run.last_write;
+    run.last_write = now;
+}
+
+static void note_done(struct client *client, struct bytes value)
+{
+    char digits[24];
+
+    if (client->step == STEP_ADD) {
+        snprintf(digits, sizeof digits, "%.*s", (int)value.size, value.at);
+        client->count = (uint32_t)strtoul(digits, NULL, 10);
+    } else if (client->step != STEP_READ) {
+        judge_written(run.judge, client->key, client->write, client->sent, run.now);
+    }
+    if (client->step != STEP_READ &&
+        (options.workload->step == STEP_SWAP || options.workload->step == STEP_ADD))
+        judge_incremented(run.judge, client->key, client->count);
+    if (run.now >= run.end && !options.workload->is_once)
+        return;
+    samples_add(&run.all, client->began, run.now);
+    if (!client->modifies)
+        return;
+    samples_add(&run.writes, client->began, run.now);
+    note_write_or_end(run.now);
+}
+
+/* An increment repeats its read and its swap at once until it succeeds. A level without swaps
+ * writes blindly. */
+void client_answered(struct client *client, enum outcome outcome, struct bytes value)
+{
+    run.now = now_ns();
+    if (client->step == STEP_COMMAND) {
+        printf("%.*s\n", (int)value.size, value.size > 0 ? (const char *)value.at : "");
+        exit(outcome != OUTCOME_DONE);
+    }
+    const bool has_read = outcome == OUTCOME_DONE && client->step == STEP_READ;
+    if (has_read)
+        client->count = judge_read(run.judge, client->key, client->floor, value.at, value.size) + 1;
+    run.conflicts += outcome == OUTCOME_CONFLICT;
+    if (!is_over() && outcome == OUTCOME_CONFLICT) {
+        ask(client, STEP_READ);
+        return;
+    }
+    if (!is_over() && has_read && client->modifies) {
+        ask(client, options.level == LEVEL_EVENTUAL ? STEP_WRITE : STEP_SWAP);
+        return;
+    }
+    client->is_busy = false;
+    run.busy--;
+    if (outcome == OUTCOME_FAILED) {
+        run.failed++;
+        client->wake = run.now + RETRY_AFTER;
+        return;
+    }
+    if (outcome == OUTCOME_DONE)
+        note_done(client, value);
+    begin(client);
+}
+
+/* A client that has failed tries the next address. On a shared link only its breaking says so. */
+static void look_after(struct client *client)
+{
+    if (client->is_busy && run.now > client->sent + options.patience_ms * MS)
+        link_break(client->link);
+    if (client->is_busy || run.now < client->wake || is_over())
+        return;
+    if (client->wake != 0 && !options.dialect->is_http2 && link_is_open(client->link))
+        link_break(client->link);
+    begin(client);
+    link_flush(client->link);
+}
+
+static void run_clients(void)
+{
+    const unsigned each = options.dialect->is_http2 ? options.clients : 1;
+    uint64_t next_look = 0;
+
+    run.clients = calloc(options.clients, sizeof *run.clients);
+    if (run.clients == NULL)
+        err(2, "memory");
+    for (unsigned i = 0; i < options.clients; i++) {
+        run.clients[i].level = options.level;
+        run.clients[i].command = options.command;
+        if (i % each == 0)
+            link_new(options.dialect, options.ports, options.port_count, &run.clients[i], each);
+    }
+    run.last_write = run.now = now_ns();
+    run.end = run.now + options.seconds * SECOND;
+    for (; !is_over() || run.busy > 0; run.now = now_ns()) {
+        if (run.now >= next_look) {
+            for (unsigned i = 0; i < options.clients; i++)
+                look_after(&run.clients[i]);
+            next_look = run.now + 2 * MS;
+        }
+        links_serve(2);
+    }
+    note_write_or_end(run.end);
+}
+
+static void report(void)
+{
+    const struct findings found = judge_findings(run.judge);
+
+    printf("{\"requests\": %zu, \"us\": %llu, ", run.all.count, options.seconds * SECOND / 1000);
+    samples_print(&run.all);
+    printf(", \"writes\": {");
+    samples_print(&run.writes);
+    printf("}, \"pause_us\": %" PRIu64 ", \"conflicts\": %" PRIu64 ", \"failed\": %" PRIu64
+           ", \"wrong\": %" PRIu64 ", \"stale\": %" PRIu64 ", \"lost\": %" PRIu64 "}\n",
+           run.pause / 1000, run.conflicts, run.failed, found.wrong, found.stale, found.lost);
+}
+
+static const struct argp_option argp_options[] = {
+    {"system", 'y', "NAME", 0, "quorate, etcd, mongodb or redis", 0},
+    {"port", 'p', "PORT", 0, "on loopback; a client that fails goes on to the next one given", 0},
+    {"workload", 'w', "NAME", 0, "A, B, C, F, put or add; fill or warm, each key once (A)", 0},
+    {"level", 'l', "NAME", 0, "strong, majority or eventual (strong)", 0},
+    {"clients", 'c', "N", 0, "one operation under way for each (64)", 0},
+    {"keys", 'k', "N", 0, "how many there are (100000)", 0},
+    {"uniform", 'u', 0, 0, "all keys are equally popular", 0},
+    {"keyed", 'i', 0, 0, "Quorate: writes have an Idempotency-Key", 0},
+    {"seconds", 's', "N", 0, "to measure (1)", 0},
+    {"patience", 't', "MS", 0, "after which a client gives up (30000)", 0},
+    {"command", 'x', "JSON", 0, "MongoDB: only print the reply to this", 0},
+    {0},
+};
+
+static void choose_by_name(int key, const char *name, struct argp_state *state)
+{
+    static const struct dialect *const dialects[] = {&quorate_dialect, &etcd_dialect,
+                                                     &mongodb_dialect, &redis_dialect};
+    static const char *const levels[] = {"strong", "majority", "eventual"};
+
+    for (size_t i = 0; i < sizeof workloads / sizeof *workloads; i++) {
+        if (key == 'w' && strcmp(name, workloads[i].name) == 0)
+            options.workload = &workloads[i];
+        else if (key == 'y' && i < 4 && strcmp(name, dialects[i]->name) == 0)
+            options.dialect = dialects[i];
+        else if (key == 'l' && i < 3 && strcmp(name, levels[i]) == 0)
+            options.level = (enum level)i;
+        else
+            continue;
+        return;
+    }
+    argp_error(state, "%s is none of the names that --help shows for this option", name);
+}
+
+static void check_options(struct argp_state *state)
+{
+    if (options.dialect == NULL || options.port_count == 0 || !options.clients || !options.keys)
+        argp_error(state, "--system, --port, a client and a key are needed");
+    if ((options.workload->step == STEP_ADD || options.is_keyed) &&
+        options.dialect != &quorate_dialect)
+        argp_error(state, "only Quorate has the workload add and --keyed");
+    if (options.command != NULL && options.dialect != &mongodb_dialect)
+        argp_error(state, "only MongoDB takes --command");
+}
+
+static error_t parse_option(int key, char *value, struct argp_state *state)
+{
+    if (key == 'y' || key == 'w' || key == 'l')
+        choose_by_name(key, value, state);
+    else if (key == 'p' && options.port_count < PORTS_MAX)
+        options.ports[options.port_count++] = number(value);
+    else if (key == 'c')
+        options.clients = number(value);
+    else if (key == 'k')
+        options.keys = number(value);
+    else if (key == 's')
+        options.seconds = number(value);
+    else if (key == 't')
+        options.patience_ms = number(value);
+    else if (key == 'u')
+        options.is_uniform = true;
+    else if (key == 'i')
+        options.is_keyed = true;
+    else if (key == 'x')
+        options.command = value;
+    else if (key == ARGP_KEY_END)
+        check_options(state);
+    else
+        return ARGP_ERR_UNKNOWN;
+    return 0;
+}
+
+int main(int argc, char **argv)
+{
+    static const struct argp argp = {.options = argp_options, .parser = parse_option};
+
+    argp_parse(&argp, argc, argv, 0, NULL, NULL);
+    run.judge = judge_new(options.keys, now_ns());
+    samples_init(&run.all);
+    samples_init(&run.writes);
+    run_clients();
+    report();
+    return 0;
+}
