@@ -50,6 +50,21 @@ static bool is_another_request(const struct quo_write *change, const struct quo_
            entry->digest != change->digest;
 }
 
+static bool may_be_own(const struct quo_own_clocks *own, struct quo_version version)
+{
+    for (uint8_t i = 0; i < own->count; i++) {
+        if (quo_version_of_one_loop(own->of[i], version))
+            return true;
+    }
+    return own->count == QUO_OWN_CLOCKS_MAX;
+}
+
+void quo_own_clocks_add(struct quo_own_clocks *own, struct quo_version version)
+{
+    if (!may_be_own(own, version))
+        own->of[own->count++] = version;
+}
+
 /* Whether the entry was made for this very request: by one of its own ballots, which some replica
  * had accepted, or by somebody who fenced it on its way. */
 static bool is_of_this_request(const struct quo_changing *a, const struct quo_ring_entry *entry)
@@ -66,7 +81,8 @@ static bool is_of_this_request(const struct quo_changing *a, const struct quo_ri
     return context->sent && quo_version_compare(entry->at, context->first) >= 0 &&
            !QUO_MUTANT(OWN_BALLOT_REPLAYED) &&
            (context->sent_elsewhere || quo_version_of_one_loop(entry->at, context->first) ||
-            quo_version_of_one_loop(entry->at, context->ballot));
+            quo_version_of_one_loop(entry->at, context->ballot) ||
+            (context->own != NULL && may_be_own(context->own, entry->at)));
 }
 
 /* Who resolves does not know what the operation was; but only a counter has bounds. Of an operation

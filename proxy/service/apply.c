@@ -13,6 +13,7 @@ struct quo_change_context quo_apply_context(const struct quo_service *service,
         .sent = effect->sent,
         .sent_elsewhere = op->origin.sent || op->forward.sent,
         .sent_in_bundle = op->bundled.sent,
+        .own = &op->own,
         .shared = op->is_shared,
         .floor = effect->floor,
         .notes = *effect->notes,
@@ -63,6 +64,8 @@ enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *o
     }
     if (!quo_apply_keep(service, op, &made))
         return fail(op);
+    if (decision == QUO_DECISION_WRITE)
+        quo_own_clocks_add(&op->own, effect->version);
     if (decision == QUO_DECISION_HELD)
         quo_settle_met(service, op, &made);
     return decision;

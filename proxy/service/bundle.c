@@ -180,6 +180,7 @@ static enum quo_decision decide(struct deciding *d, struct quo_op *write)
     QUO_INVARIANT(quo_record_decode(write->part[QUO_OP_RECORD], &d->last) == QUO_OK);
     d->base = &d->last;
     d->has_changed = true;
+    quo_own_clocks_add(&write->own, context.ballot);
     if (quo_version_is_none(write->bundled.first) ||
         quo_version_compare(context.ballot, write->bundled.first) < 0)
         write->bundled.first = context.ballot;

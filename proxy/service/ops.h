@@ -93,7 +93,8 @@ struct quo_op {
     bool is_put_off;         /* its turn has come, and the key is held */
     struct quo_version held; /* the intent that it waits for */
     uint64_t held_us;        /* since when */
-    bool is_shared;          /* as `shared` of struct quo_change_context */
+    struct quo_own_clocks own;
+    bool is_shared;    /* as `shared` of struct quo_change_context */
     struct {           /* of a bundle (bundle.h), whose writes are the first that wait behind it */
         uint8_t count; /* 0: this is no bundle */
         uint8_t keyed;
