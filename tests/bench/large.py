@@ -61,7 +61,10 @@ def page_ms(site: Site, query: str) -> float:
 
 
 def measure_reads(site: Site) -> Figures:
-    """The first reads fill the caches, and are not counted."""
+    """The first reads fill the caches, and are not counted. The kernel's is filled too, or the
+    larger store alone might pay for the device."""
+    for table in (table for node in site.nodes for table in node.data.glob("store/*.sst")):
+        table.read_bytes()
     chance, count, pages = random.Random(1), min(site.keys, 30000), 10
     site.load("get", chance.choices(range(site.keys), k=min(site.keys, 100000)), streams=4)
     nodes, proxy = site.usage(site.nodes), site.usage(site.proxies)

@@ -80,6 +80,9 @@ def ycsb_rows(keys: int) -> Iterator[Row]:
             for system in (system for system, own in LEVELS.items() if level in own):
                 yield Row(system, f"YCSB {workload}, {level}", "ycsb", load(workload, level, keys),
                           data, goal=level == "strong" and system in ("quorate", "etcd"))
+    for workload in WORKLOADS:
+        yield Row("quorate", f"YCSB {workload}, strong, HTTP/2", "ycsb",
+                  load(workload, "strong", keys, "--system", "quorate-http2"), data)
     for workload, name in (("C", "read"), ("put", "write")):
         for system in LEVELS:
             yield Row(system, f"one client, strong {name}", "alone",

@@ -35,7 +35,7 @@ struct client {
     /* The link's and the dialect's. */
     uint8_t body[CLIENT_BYTES], reply[CLIENT_BYTES];
     size_t body_size, body_sent, reply_size;
-    int status;
+    int status, grpc_status;
 
     /* The workload's. */
     bool is_busy, modifies;
@@ -51,7 +51,8 @@ struct dialect {
      * Over HTTP/2 they are the body. */
     size_t (*take)(struct client *client, struct bytes bytes);
 };
-extern const struct dialect quorate_dialect, etcd_dialect, mongodb_dialect, redis_dialect;
+extern const struct dialect quorate_dialect, quorate_http2_dialect, etcd_dialect, mongodb_dialect,
+    redis_dialect;
 
 /* `value`: of READ, the value; of ADD, the sum's digits; of COMMAND, the reply. */
 void client_answered(struct client *client, enum outcome outcome, struct bytes value);
@@ -61,8 +62,9 @@ struct link *link_new(const struct dialect *dialect, const unsigned *ports, size
                       struct client *clients, size_t count);
 /* Queues bytes of a protocol other than HTTP/2. */
 void link_send(struct link *link, const void *bytes, size_t size);
-/* Queues a POST of the client's body to a method of gRPC. */
-void link_call(struct client *client, const char *method);
+/* Queues a request of HTTP/2 with the client's body. `headers`: names and values in turns, at most
+ * 16 of them, and NULL. The client gets the answer's status and ETag. */
+void link_request(struct client *client, const char *const *headers);
 void link_flush(struct link *link);
 bool link_is_open(const struct link *link);
 /* Fails all its requests that are under way. */

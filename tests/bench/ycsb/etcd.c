@@ -83,7 +83,8 @@ static void ask(struct client *client)
     }
     const uint32_t size = htonl((uint32_t)(client->body_size - GRPC_HEAD));
     memcpy(client->body + 1, &size, sizeof size);
-    link_call(client, method);
+    link_request(client, (const char *[]){":method", "POST", ":path", method, "te", "trailers",
+                                          "content-type", "application/grpc", NULL});
 }
 
 /* The first field of this number: its bytes, or a number as their size. Zeros if there is none. */
@@ -113,7 +114,7 @@ static size_t take(struct client *client, struct bytes bytes)
     enum outcome outcome = OUTCOME_DONE;
     struct bytes value = {NULL, 0};
 
-    if (client->status != 0 || bytes.size < GRPC_HEAD) {
+    if (client->grpc_status != 0 || bytes.size < GRPC_HEAD) {
         outcome = OUTCOME_FAILED;
     } else if (client->step == STEP_READ) {
         const struct bytes pair = find_field(message, RANGE_PAIRS);

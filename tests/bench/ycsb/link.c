@@ -3,6 +3,7 @@
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/epoll.h>
@@ -68,8 +69,12 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     struct client *client = nghttp2_session_get_stream_user_data(session, frame->hd.stream_id);
 
     (void)name_size, (void)size, (void)flags, (void)context;
-    if (strcmp((const char *)name, "grpc-status") == 0)
+    if (strcmp((const char *)name, ":status") == 0)
         client->status = (int)strtol((const char *)value, NULL, 10);
+    else if (strcmp((const char *)name, "grpc-status") == 0)
+        client->grpc_status = (int)strtol((const char *)value, NULL, 10);
+    else if (strcmp((const char *)name, "etag") == 0)
+        snprintf(client->tag, sizeof client->tag, "%s", value);
     return 0;
 }
 
@@ -184,24 +189,26 @@ void link_send(struct link *link, const void *bytes, size_t size)
     link->out.size += size;
 }
 
-void link_call(struct client *client, const char *method)
+static nghttp2_nv header_of(const char *name, const char *value)
 {
-    const char *const texts[][2] = {{":method", "POST"}, {":path", method},
-                                    {":scheme", "http"}, {":authority", "127.0.0.1"},
-                                    {"te", "trailers"},  {"content-type", "application/grpc"}};
-    const nghttp2_data_provider body = {.source.ptr = client, .read_callback = read_body};
-    nghttp2_nv headers[sizeof texts / sizeof *texts];
-    const size_t count = sizeof headers / sizeof *headers;
+    return (nghttp2_nv){(uint8_t *)(uintptr_t)name, (uint8_t *)(uintptr_t)value, strlen(name),
+                        strlen(value), NGHTTP2_NV_FLAG_NONE};
+}
 
-    for (size_t i = 0; i < count; i++)
-        headers[i] =
-            (nghttp2_nv){(uint8_t *)(uintptr_t)texts[i][0], (uint8_t *)(uintptr_t)texts[i][1],
-                         strlen(texts[i][0]), strlen(texts[i][1]), NGHTTP2_NV_FLAG_NONE};
+void link_request(struct client *client, const char *const *headers)
+{
+    const nghttp2_data_provider body = {.source.ptr = client, .read_callback = read_body};
+    nghttp2_nv all[10] = {header_of(":scheme", "http"), header_of(":authority", "x")};
+    size_t count = 2;
+
+    for (; *headers != NULL; headers += 2)
+        all[count++] = header_of(headers[0], headers[1]);
     client->body_sent = client->reply_size = 0;
-    client->status = -1;
+    client->status = client->grpc_status = -1;
     connect_if_needed(client->link);
     /* A server that is going away takes no more requests. */
-    if (nghttp2_submit_request(client->link->session, NULL, headers, count, &body, client) < 0)
+    if (nghttp2_submit_request(client->link->session, NULL, all, count,
+                               client->body_size > 0 ? &body : NULL, client) < 0)
         client_answered(client, OUTCOME_FAILED, (struct bytes){NULL, 0});
 }
 

@@ -206,7 +206,7 @@ static void report(void)
 }
 
 static const struct argp_option argp_options[] = {
-    {"system", 'y', "NAME", 0, "quorate, etcd, mongodb or redis", 0},
+    {"system", 'y', "NAME", 0, "quorate, quorate-http2, etcd, mongodb or redis", 0},
     {"port", 'p', "PORT", 0, "on loopback; a client that fails goes on to the next one given", 0},
     {"workload", 'w', "NAME", 0, "A, B, C, F, put or add; fill or warm, each key once (A)", 0},
     {"level", 'l', "NAME", 0, "strong, majority or eventual (strong)", 0},
@@ -222,14 +222,14 @@ static const struct argp_option argp_options[] = {
 
 static void choose_by_name(int key, const char *name, struct argp_state *state)
 {
-    static const struct dialect *const dialects[] = {&quorate_dialect, &etcd_dialect,
-                                                     &mongodb_dialect, &redis_dialect};
+    static const struct dialect *const dialects[] = {
+        &quorate_dialect, &quorate_http2_dialect, &etcd_dialect, &mongodb_dialect, &redis_dialect};
     static const char *const levels[] = {"strong", "majority", "eventual"};
 
     for (size_t i = 0; i < sizeof workloads / sizeof *workloads; i++) {
         if (key == 'w' && strcmp(name, workloads[i].name) == 0)
             options.workload = &workloads[i];
-        else if (key == 'y' && i < 4 && strcmp(name, dialects[i]->name) == 0)
+        else if (key == 'y' && i < 5 && strcmp(name, dialects[i]->name) == 0)
             options.dialect = dialects[i];
         else if (key == 'l' && i < 3 && strcmp(name, levels[i]) == 0)
             options.level = (enum level)i;
@@ -245,7 +245,7 @@ static void check_options(struct argp_state *state)
     if (options.dialect == NULL || options.port_count == 0 || !options.clients || !options.keys)
         argp_error(state, "--system, --port, a client and a key are needed");
     if ((options.workload->step == STEP_ADD || options.is_keyed) &&
-        options.dialect != &quorate_dialect)
+        options.dialect != &quorate_dialect && options.dialect != &quorate_http2_dialect)
         argp_error(state, "only Quorate has the workload add and --keyed");
     if (options.command != NULL && options.dialect != &mongodb_dialect)
         argp_error(state, "only MongoDB takes --command");
