@@ -88,6 +88,7 @@ struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
         .compaction_threads = sizes->compaction_threads,
         .open_tables_max = open_tables_max,
         .reclaim_every_ms = RECLAIM_EVERY_MS,
+        .saves_space = strcmp(settings->compression, "small") == 0,
         .has_turns = true,
         .tell = tell_of_engine,
     };

@@ -17,6 +17,7 @@ struct quo_engine_options {
     uint32_t compaction_threads; /* 0: one */
     uint32_t open_tables_max;    /* 0: QUO_ENGINE_OPEN_TABLES */
     uint32_t reclaim_every_ms;   /* between two looks for space to get back; 0: there are none */
+    bool saves_space;            /* the last level is compressed with zstd, not LZ4 */
     bool has_turns;              /* the owner calls end_turn; else each load starts at once */
     /* Entries and deletion marks after which a range gives way if another one waits for a reader.
      * 0: half a million. */
