@@ -62,6 +62,9 @@ struct quo_range_filter {
     bool (*is_wanted)(const struct quo_range_filter *filter, struct quo_slice value);
     uint64_t now_ms;     /* for is_wanted */
     uint32_t passed_max; /* bytes of other entries that are passed over in each run */
+    /* Not empty: where the engine has too much of what it has deleted itself, the range may end
+     * with this value under a made-up key, up to which it is complete. */
+    struct quo_slice stand_in;
     /* Where nothing is wanted, as is known: the range goes on behind them. In order, apart from
      * each other. */
     uint32_t gap_count;

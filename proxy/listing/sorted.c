@@ -21,6 +21,9 @@
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
+/* How long a page goes on while nodes find more deleted keys than they skip for one answer. */
+#define SKIPPING_MAX_US 50000u
+
 struct block {
     struct block *next;
     uint8_t bytes[];
@@ -65,6 +68,7 @@ struct sorted_list {
     bool is_wide;             /* it asks all nodes */
     bool shows_deleted;       /* they show deleted keys, too */
     bool more;
+    bool is_skipping; /* the round has ended at a deleted key, where a node stopped skipping */
     enum quo_status refusal;             /* by a node in this round; OK: nobody's */
     struct page *pages;                  /* by node of the map */
     const struct quo_roster_row *roster; /* of a snapshot, while a round is merged */
@@ -518,6 +522,7 @@ static void merge(struct sorted_list *l, struct block *block)
     size_t at = 0;
 
     l->more = end.len > 0;
+    l->is_skipping = false;
     while (find_next(l, &item) && (end.len == 0 || quo_scan_key_compare(item.key, end) <= 0)) {
         if (l->now.count == l->limit) {
             l->more = true;
@@ -530,6 +535,7 @@ static void merge(struct sorted_list *l, struct block *block)
         const bool is_held = (item.flags & QUO_RECORD_INTENT) != 0;
         const bool is_live = quo_scan_item_may_be_live(&item, now_ms);
         const bool is_open = !is_held && !is_certain(l, &shown, is_live);
+        l->is_skipping = !is_live && !l->shows_deleted;
         if (!is_live && !is_open)
             continue;
         if (!is_open)
@@ -629,6 +635,7 @@ static bool has_done_enough(const struct sorted_list *l)
 {
     return !l->more || l->now.count == l->limit || !l->job.is_wanted ||
            l->rounds >= QUO_SCAN_ROUNDS_MAX ||
+           (l->is_skipping && quo_job_elapsed_us(&l->job) >= SKIPPING_MAX_US) ||
            quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(500);
 }
 

@@ -215,6 +215,29 @@ bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_sli
     return is_wanted;
 }
 
+struct quo_slice quo_merge_cut_at(const struct quo_merge *merge)
+{
+    if (!merge->is_cut)
+        return quo_slice(NULL, 0);
+    return tail(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len));
+}
+
+bool quo_merge_cut_if_full(struct quo_merge *merge)
+{
+    if (merge->is_cut || !is_full(merge))
+        return false;
+    merge->is_cut = merge->more = true;
+    return true;
+}
+
+void quo_merge_stand_in(struct quo_merge *merge, struct quo_slice key)
+{
+    if (quo_merge_refuses(merge, key) || !take(merge, key, merge->range->filter->stand_in))
+        return;
+    cut(merge, key);
+    shrink(merge);
+}
+
 void quo_merge_end(struct quo_merge *merge)
 {
     const uint32_t count = merge->count;

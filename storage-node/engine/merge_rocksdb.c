@@ -9,6 +9,11 @@
 
 #define SHARE_EXTRA 3u /* entries of a run in the first pass, beyond the average */
 #define ASK_EVERY 256u /* moves of the iterator */
+/* With a stand-in: the entries that RocksDB may skip in a row, of all runs together and at least.
+ */
+#define SKIPPED_MAX 131072u
+#define SKIPPED_LEAST 128u
+#define HALVINGS_MAX 256u
 
 /* Where the first pass has left a run. */
 struct stop {
@@ -24,6 +29,7 @@ struct walk {
     rocksdb_iterator_t *iterator;
     rocksdb_perfcontext_t *counters; /* of this thread */
     uint64_t moves, marks;
+    uint64_t skipped_max;  /* in a row, after which the run is cut; 0: it never is */
     struct quo_slice head; /* of the run */
     char *message;
     struct stop *stops;
@@ -104,22 +110,126 @@ static bool read_pair(void *context, struct quo_slice *ret_key, struct quo_slice
 
 /* Runs */
 
-/* Without an end a seek passes deletion marks up to the next entry, through all later runs. The
- * iterator heeds a new end from its next seek on. */
+/* Up to the key of the run with this tail, or through it. The iterator heeds a new end from its
+ * next seek on. */
+static void end_at(struct walk *walk, struct quo_slice tail, bool is_through)
+{
+    const size_t len = walk->head.len + tail.len;
+
+    QUO_REQUIRE(len + is_through <= sizeof walk->end);
+    quo_slice_copy(walk->end + walk->head.len, tail);
+    if (is_through)
+        walk->end[len] = 0;
+    rocksdb_readoptions_set_iterate_upper_bound(walk->options, (const char *)walk->end,
+                                                len + is_through);
+}
+
+/* Without an end a seek passes deletion marks up to the next entry, through all later runs. */
 static void set_end(struct walk *walk, uint32_t run)
 {
     const struct quo_merge *merge = &walk->reading->merge;
-    const struct quo_slice hi = merge->range->hi;
-    size_t len = sizeof walk->end; /* the rest is 0xff, and longer than any key */
+    const struct quo_slice hi = merge->range->hi, cut = quo_merge_cut_at(merge);
 
     walk->head = quo_merge_head(merge, run);
     memcpy(walk->end, walk->head.data, walk->head.len);
-    if (hi.len > 0 && merge->range->names == NULL) {
-        len = walk->head.len + hi.len;
-        QUO_REQUIRE(len <= sizeof walk->end);
-        memcpy(walk->end + walk->head.len, hi.data, hi.len);
+    if (cut.len > 0) {
+        end_at(walk, cut, true);
+    } else if (hi.len > 0 && merge->range->names == NULL) {
+        end_at(walk, hi, false);
+    } else { /* longer than any key */
+        memset(walk->end + walk->head.len, UINT8_MAX, sizeof walk->end - walk->head.len);
+        rocksdb_readoptions_set_iterate_upper_bound(walk->options, (const char *)walk->end,
+                                                    sizeof walk->end);
     }
-    rocksdb_readoptions_set_iterate_upper_bound(walk->options, (const char *)walk->end, len);
+}
+
+/* Too many deletion marks. RocksDB does not say where it gave up, so that is found by halving. */
+
+struct tail {
+    size_t len;
+    uint8_t bytes[QUO_STORAGE_KEY_MAX + 2];
+};
+
+static void keep_tail(struct tail *tail, struct quo_slice bytes)
+{
+    tail->len = quo_slice_copy(tail->bytes, bytes).len;
+}
+
+static uint64_t eight_bytes(const struct tail *tail, size_t at)
+{
+    uint8_t bytes[8] = {0};
+
+    memcpy(bytes, tail->bytes + at, QUO_MIN(tail->len - at, sizeof bytes));
+    return quo_get_u64(bytes);
+}
+
+/* Makes up a key halfway, with an ending that no real one has. Returns false if there is none. */
+static bool find_middle(const struct tail *lo, const struct tail *hi, struct tail *ret)
+{
+    size_t same = 0;
+
+    while (same < lo->len && same < hi->len && lo->bytes[same] == hi->bytes[same])
+        same++;
+    const uint64_t from = eight_bytes(lo, same), to = eight_bytes(hi, same);
+    if (to <= from || to - from < 2 || same + 16 > QUO_KEY_MAX)
+        return false;
+    memcpy(ret->bytes, lo->bytes, same);
+    quo_put_u64(ret->bytes + same, from + (to - from) / 2);
+    quo_put_u64(ret->bytes + same + 8, UINT64_C(0xfe6b1d83c95a07f4));
+    ret->len = same + 16;
+    return true;
+}
+
+/* Takes the message back if it says that. */
+static bool has_skipped_too_many(struct walk *walk)
+{
+    static const char incomplete[] = "Result incomplete";
+
+    if (walk->skipped_max == 0 || walk->message == NULL ||
+        strncmp(walk->message, incomplete, strlen(incomplete)) != 0)
+        return false;
+    rocksdb_free(walk->message);
+    walk->message = NULL;
+    return true;
+}
+
+/* Ends the range at a key up to which the run has nothing but marks, and a good many of them. */
+static void cut_among_marks(struct walk *walk)
+{
+    struct quo_rocksdb_merge *reading = walk->reading;
+    struct quo_slice end = quo_merge_cut_at(&reading->merge);
+    const size_t head_len = walk->head.len;
+    struct tail from, lo, hi, middle;
+    bool has_come = false, is_far = false;
+
+    keep_tail(&from, quo_slice(reading->at, reading->at_len));
+    keep_tail(&lo, quo_slice(from.bytes + head_len, from.len - head_len));
+    if (end.len == 0)
+        end = reading->merge.range->hi;
+    keep_tail(&hi, end.len > 0 ? end : quo_slice_of("\xff\xff\xff\xff\xff\xff\xff\xff"));
+    for (uint32_t i = 0; i < HALVINGS_MAX && !is_far && find_middle(&lo, &hi, &middle); i++) {
+        count_steps(walk);
+        const uint64_t before = walk->marks;
+        end_at(walk, quo_slice(middle.bytes, middle.len), true);
+        seek_key(walk, quo_slice(from.bytes, from.len));
+        count_steps(walk);
+        if (has_skipped_too_many(walk) || (!is_over(walk) && rocksdb_iter_valid(walk->iterator))) {
+            hi = middle;
+            continue;
+        }
+        if (is_over(walk))
+            return;
+        lo = middle;
+        has_come = true;
+        is_far = walk->marks - before >= walk->skipped_max / 8;
+    }
+    reading->needs_all_marks = !has_come;
+    if (!has_come) {
+        reading->merge.range->load.status = QUO_BUSY;
+        return;
+    }
+    memcpy(from.bytes + head_len, lo.bytes, lo.len);
+    quo_merge_stand_in(&reading->merge, quo_slice(from.bytes, head_len + lo.len));
 }
 
 /* Returns false when out of memory. */
@@ -156,6 +266,12 @@ static void read_run(struct walk *walk, uint32_t run, const struct stop *stop)
             return;
         next_key(walk);
     }
+    if (!has_skipped_too_many(walk))
+        return;
+    /* Most of the marks may lie behind a range that is full already. */
+    if (!quo_merge_cut_if_full(merge) ||
+        !leave_run(walk, run, quo_slice(walk->reading->at, walk->reading->at_len)))
+        cut_among_marks(walk);
 }
 
 static void read_runs(struct walk *walk)
@@ -172,27 +288,29 @@ static void read_runs(struct walk *walk)
         if (run + 1 < merge->range->head_count)
             check_budget(walk);
     }
-    for (struct stop *stop = walk->stops, *next; stop != NULL; stop = next) {
+    for (struct stop *stop; (stop = walk->stops) != NULL; free(stop)) {
+        walk->stops = stop->next;
         if (!is_over(walk) && !quo_merge_refuses(merge, quo_slice(stop->key, stop->len))) {
             set_end(walk, stop->run);
             read_run(walk, stop->run, stop);
         }
-        next = stop->next;
-        free(stop);
     }
 }
 
 char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading)
 {
+    const struct quo_range *range = reading->merge.range;
     struct walk walk = {.reading = reading};
 
-    if (reading->merge.range->head_count == 0)
+    if (range->head_count == 0)
         return NULL;
-    memset(walk.end, UINT8_MAX, sizeof walk.end);
+    if (range->filter != NULL && range->filter->stand_in.len > 0 && !reading->needs_all_marks)
+        walk.skipped_max = QUO_MAX(SKIPPED_MAX / range->head_count, SKIPPED_LEAST);
     walk.options = rocksdb_readoptions_create();
     /* An iterator that heeds range deletions hides some errors, see scan_rocksdb.c. */
     rocksdb_readoptions_set_ignore_range_deletions(walk.options, 1);
-    rocksdb_readoptions_set_max_skippable_internal_keys(walk.options, reading->marks_max);
+    rocksdb_readoptions_set_max_skippable_internal_keys(
+        walk.options, walk.skipped_max > 0 ? walk.skipped_max : reading->marks_max);
     if (reading->snapshot != NULL)
         rocksdb_readoptions_set_snapshot(walk.options, reading->snapshot);
     set_end(&walk, 0);

@@ -17,6 +17,9 @@ struct quo_rocksdb_merge {
     void (*note_marks)(const struct quo_rocksdb_merge *reading, struct quo_slice head,
                        uint64_t count);
     void *context;
+    /* Set with QUO_BUSY if no key could be made up for a stand-in: begin again, and leave it set.
+     */
+    bool needs_all_marks;
     /* Filled. */
     uint64_t steps;                       /* entries and deletion marks so far */
     uint8_t at[QUO_DATABASE_KEY_MAX + 1]; /* the key that comes next, or a lower one */

@@ -364,7 +364,8 @@ static void note_marks(const struct quo_rocksdb_merge *reading, struct quo_slice
     quo_reclaim_note_passed(&((struct rocks_store *)reading->context)->reclaim, head, count);
 }
 
-static void read_merged(struct rocks_store *s, struct quo_range *range)
+/* Returns `needs_all_marks` of the merge, and takes it too. */
+static bool read_merged(struct rocks_store *s, struct quo_range *range, bool needs_all_marks)
 {
     struct quo_rocksdb_merge reading = {
         .db = s->database.db,
@@ -374,17 +375,19 @@ static void read_merged(struct rocks_store *s, struct quo_range *range)
         .may_go_on = may_go_on,
         .note_marks = note_marks,
         .context = s,
+        .needs_all_marks = needs_all_marks,
     };
 
     if (s->database.db == NULL)
         range->load.status = QUO_IO_ERROR;
     if (s->database.db == NULL || !quo_merge_begin(&reading.merge, range))
-        return;
+        return false;
     char *message = quo_merge_rocksdb(&reading);
     if (message != NULL)
         range->load.status =
             scan_status(s, range->load.family, quo_slice(reading.at, reading.at_len), message);
     quo_merge_end(&reading.merge);
+    return reading.needs_all_marks;
 }
 
 static bool take_entry(void *range, struct quo_slice key, struct quo_slice value)
@@ -395,7 +398,11 @@ static bool take_entry(void *range, struct quo_slice key, struct quo_slice value
 static void read_range(struct rocks_store *s, struct quo_range *range)
 {
     if (range->heads != NULL) {
-        read_merged(s, range);
+        if (read_merged(s, range, false)) {
+            range->load.status = QUO_OK;
+            range->more = false;
+            (void)read_merged(s, range, true);
+        }
         return;
     }
     if (range->load.family == QUO_FAMILY_PROMISE && s->database.db != NULL &&

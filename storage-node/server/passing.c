@@ -45,6 +45,17 @@ static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice va
     return false;
 }
 
+/* Proxies pass over it like any delete, and every real record is newer. */
+static struct quo_slice oldest_tombstone(struct quo_passing *passing)
+{
+    const struct quo_record record = {.flags = QUO_RECORD_TOMBSTONE | QUO_RECORD_BLIND,
+                                      .version = {.hlc = 1, .node = 1}};
+
+    QUO_INVARIANT(quo_record_size(&record) <= sizeof passing->stand_in);
+    quo_record_encode(&record, passing->stand_in);
+    return quo_slice(passing->stand_in, quo_record_size(&record));
+}
+
 void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
                        struct quo_passing_place place, struct quo_range *range, uint64_t now_ms)
 {
@@ -66,6 +77,8 @@ void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
         .gap_count = count,
         .gaps = passing->gaps,
     };
+    if (range->head_count > 1)
+        passing->filter.stand_in = oldest_tombstone(passing);
     range->filter = &passing->filter;
     passing->next = server->passings;
     server->passings = passing;

@@ -24,6 +24,7 @@ struct quo_passing {
     struct quo_passing_place place;
     struct quo_range *range;
     struct quo_range_filter filter;
+    uint8_t stand_in[32];       /* of the filter */
     struct quo_range_gap *gaps; /* of the filter */
     /* Records passed over since the last that was wanted, and how many of those there were. */
     uint32_t passed, wanted;

@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 
+#include "quorate/limits.h"
 #include "tests/conformance/old_tables.h"
 
 #define PARTITIONS 64u
@@ -343,6 +344,87 @@ TEST(a_listing_passes_each_deletion_mark_once)
     const uint64_t before = atomic_load(&bytes_read);
     assert_int_equal(list_once(), QUO_OK);
     assert_in_range(atomic_load(&bytes_read) - before, 1, 4 * read_figures().table_bytes);
+}
+
+/* Reads a page of the keys from `lo` on, and moves that past it. Returns whether more follow. The
+ * numbers of real keys go to `numbers`. */
+static bool read_page(uint8_t *lo, size_t *lo_len, uint64_t *numbers, size_t *count)
+{
+    struct listing listing = {.wants = true};
+    struct quo_range *range = &listing.range;
+    struct quo_range_entry entry;
+
+    listing.filter =
+        (struct quo_range_filter){.is_wanted = look_at, .stand_in = quo_slice_of("stand-in")};
+    *range = (struct quo_range){
+        .load = {.done = load_done, .context = &listing.is_done},
+        .lo = quo_slice(lo, *lo_len),
+        .heads = w.heads[0],
+        .head_count = PARTITIONS,
+        .head_len = 2,
+        .filter = &listing.filter,
+        .count_max = 20,
+        .bytes_max = UINT32_MAX,
+        .value_max = UINT32_MAX,
+    };
+    w.store->ops->range(w.store, range);
+    while (!listing.is_done)
+        pump_one(&w.pump);
+    assert_int_equal(range->load.status, QUO_OK);
+    for (size_t at = 0; quo_range_next(range, &at, &entry);) {
+        if (quo_slice_equal(entry.value, listing.filter.stand_in))
+            assert_true(at == range->len && range->more);
+        else
+            numbers[(*count)++] = quo_get_u64(entry.key.data + entry.key.len - 8);
+        *lo_len = quo_slice_copy(lo, quo_slice(entry.key.data + 2, entry.key.len - 2)).len;
+        lo[(*lo_len)++] = 0;
+    }
+    const bool more = range->more;
+    w.store->ops->range_release(w.store, range);
+    return more;
+}
+
+TEST(a_page_ends_among_many_marks_and_misses_no_key)
+{
+    enum { MARKS = 6000 * PARTITIONS, RUN = 30 };
+    static const uint32_t runs[] = {0, MARKS / 2 + 7, MARKS - RUN};
+    uint64_t numbers[QUO_COUNT(runs) * RUN + 20];
+    uint8_t lo[QUO_KEY_MAX + 1];
+    size_t lo_len = 0, count = 0, pages = 1;
+
+    delete_many(MARKS);
+    for (size_t i = 0; i < QUO_COUNT(runs); i++)
+        change_records(PUT, runs[i], runs[i] + RUN);
+    for (; read_page(lo, &lo_len, numbers, &count); pages++)
+        assert_true(pages < 40 && count <= QUO_COUNT(runs) * RUN);
+    assert_int_equal(count, QUO_COUNT(runs) * RUN);
+    for (size_t i = 0; i < count; i++)
+        assert_int_equal(numbers[i], runs[i / RUN] + i % RUN);
+    /* Five would hold the keys. */
+    assert_true(pages > 5);
+}
+
+/* No key can be made up between keys that are as long as any, and differ only at their ends. */
+TEST(marks_of_the_longest_keys_are_passed_all_the_same)
+{
+    enum { MARKS = 3000 };
+    uint8_t key[2 + QUO_KEY_MAX] = {0}, lo[QUO_KEY_MAX + 1] = {0};
+    size_t lo_len = 0, count = 0;
+    uint64_t numbers[20];
+
+    open_anew();
+    struct quo_batch *batch = w.store->ops->batch_new(w.store);
+    for (uint32_t i = 0; i < MARKS; i++) {
+        w.store->ops->batch_delete(w.store, batch, w.family, quo_slice(key, sizeof key));
+        quo_put_u64(key + sizeof key - 8, i + 1);
+    }
+    w.store->ops->batch_put(w.store, batch, w.family, quo_slice(key, sizeof key),
+                            quo_slice_of("v"));
+    assert_int_equal(commit_wait(&w.pump, w.store, batch, false), QUO_OK);
+    w.store->ops->batch_free(w.store, batch);
+    assert_false(read_page(lo, &lo_len, numbers, &count));
+    assert_int_equal(count, 1);
+    assert_int_equal(numbers[0], MARKS);
 }
 
 TEST(too_many_marks_in_a_row_stop_a_range_and_are_removed)

@@ -9,7 +9,8 @@
 #include "quorate/testpoints.h"
 
 enum { NODES = 4, PARTITIONS = 8, KEYS = 40, MANY = 99, KEY_SIZE = 8, LWW = 1 };
-enum { PASSED_MAX = 12 }; /* deleted keys that a node passes over for one answer */
+static uint64_t answer_us; /* that each node takes */
+enum { PASSED_MAX = 12 };  /* deleted keys that a node passes over for one answer */
 
 /* Of each key, by number: the version that a node holds. 0: none; odd: a delete. */
 static struct fake f;
@@ -249,6 +250,7 @@ static int serve(void)
     while (f.first < f.count) {
         const struct fake_frame frame = f.frames[f.first++];
         if (frame.type == QUO_MESSAGE_LIST) {
+            f.mono_us += answer_us;
             count++;
             if (!is_silent[frame.peer])
                 answer_list(&frame);
@@ -425,6 +427,22 @@ TEST(deleted_keys_cost_no_round)
     list_page("", 1, QUO_LEVEL_QUORUM);
     assert_int_equal(got.count, 1);
     assert_string_equal(got.keys[0], "a90");
+}
+
+TEST(a_page_does_not_wait_until_all_deleted_keys_are_skipped)
+{
+    for (int i = 1; i < 90; i++)
+        hold(i, 11);
+    hold(90, 10);
+    memset(&got, 0, sizeof got);
+    answer_us = 20000;
+    list_page("", 1, QUO_LEVEL_QUORUM);
+    assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
+    assert_int_equal(got.count, 0);
+    assert_true(got.more);
+    list_all("", 1, QUO_LEVEL_QUORUM);
+    answer_us = 0;
+    assert_int_equal(got.count, 1);
 }
 
 /* Of each key one replica has it, and the others do not. */
