@@ -33,6 +33,7 @@ static struct {
     struct quo_store *store;
     enum quo_family family;
     uint32_t value_len;
+    uint8_t unused_bits; /* of each byte of a value */
     uint8_t heads[PARTITIONS][2];
 } w;
 
@@ -98,14 +99,14 @@ static struct quo_slice key_of(uint32_t number, uint8_t out[KEY])
     return quo_slice(out, KEY);
 }
 
-/* Values that do not compress. */
+/* Values that LZ4 cannot compress. */
 static struct quo_slice value_of(uint32_t number, uint8_t out[VALUE_MAX])
 {
     uint32_t random = number * 2654435761u + 1;
 
     for (size_t i = 0; i < w.value_len; i++) {
         random = random * 1664525 + 1013904223;
-        out[i] = (uint8_t)(random >> 24);
+        out[i] = (uint8_t)(random >> (24 + w.unused_bits));
     }
     return quo_slice(out, w.value_len);
 }
@@ -490,6 +491,18 @@ TEST(so_do_delivered_hints)
     w.family = QUO_FAMILY_HINTS;
     fill_store(10);
     expect_space_back(DELETE, FILLED);
+}
+
+TEST(what_is_compacted_shrinks_if_space_is_to_be_saved)
+{
+    w.unused_bits = 2;
+    w.options.saves_space = true;
+    w.options.reclaim_every_ms = 10;
+    open_anew();
+    change_records(PUT, 0, FILLED);
+    change_records(DELETE, 0, FILLED / 2);
+    WAIT_UNTIL(bytes_on_disk() < FILLED / 2 * VALUE_MAX * 9 / 10);
+    expect_record(FILLED - 1);
 }
 
 TEST(what_is_deleted_is_remembered_over_a_restart)

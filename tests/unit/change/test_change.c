@@ -415,6 +415,29 @@ TEST(finds_itself)
     assert_false(w->result.has_counter);
 }
 
+/* Neither its first ballot nor its last is of the clock that made the entry. */
+TEST(finds_itself_after_its_clock_was_corrected)
+{
+    struct world *w = *state;
+    struct quo_write add = add_of(keyed("k"), 5);
+    struct quo_own_clocks own = {0};
+    struct quo_record made;
+
+    apply(w, 10, &add, QUO_DECISION_WRITE, QUO_CHANGE_DONE);
+    struct quo_change_context context = w->context;
+    context.sent = true;
+    context.first = (struct quo_version){hlc_at(5), 1000};
+    context.ballot = (struct quo_version){hlc_at(20), 2000};
+    context.own = &own;
+    for (int knows = 0; knows < 2; knows++) {
+        assert_int_equal(
+            quo_change_apply(w->changer, &add, &w->record, &context, &made, &w->result),
+            QUO_DECISION_FOUND);
+        assert_int_equal(w->result.replayed, !knows);
+        quo_own_clocks_add(&own, at(10));
+    }
+}
+
 TEST(replays_keys)
 {
     struct world *w = *state;
