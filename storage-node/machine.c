@@ -21,12 +21,12 @@
 #define CORES_PER_COMPACTION 2u
 #define COMPACTIONS_MOST 8u
 
-/* A file that is missing, or says "max", sets no limit. */
+/* Of the file memory.NAME. One that is missing, or says "max", sets no limit. */
 static uint64_t read_limit(const char *folder, const char *name)
 {
     char path[PATH_MAX], text[32] = "", *end;
 
-    if (snprintf(path, sizeof path, "%s/%s", folder, name) >= (int)sizeof path)
+    if (snprintf(path, sizeof path, "%s/memory.%s", folder, name) >= (int)sizeof path)
         return UINT64_MAX;
     FILE *file = fopen(path, "re");
     if (file == NULL)
@@ -49,9 +49,9 @@ static uint64_t least_limit(const char *root, const char *mount, const char *gro
         return least;
     for (char *end = folder + strlen(folder); end != NULL; end = strrchr(folder + top, '/')) {
         *end = '\0';
-        least = QUO_MIN(least, read_limit(folder, "memory.max"));
-        least = QUO_MIN(least, read_limit(folder, "memory.high"));
-        least = QUO_MIN(least, read_limit(folder, "memory.limit_in_bytes"));
+        least = QUO_MIN(least, read_limit(folder, "max"));
+        least = QUO_MIN(least, read_limit(folder, "high"));
+        least = QUO_MIN(least, read_limit(folder, "limit_in_bytes"));
     }
     return least;
 }
@@ -92,7 +92,7 @@ struct quo_machine quo_machine_measure(const char *root)
     };
 }
 
-static uint64_t choose(uint64_t setting, uint64_t fitting)
+static uint64_t setting_or(uint64_t setting, uint64_t fitting)
 {
     return setting != QUO_CONFIG_AUTO ? setting : fitting;
 }
@@ -100,7 +100,7 @@ static uint64_t choose(uint64_t setting, uint64_t fitting)
 struct quo_node_sizes quo_machine_share(struct quo_machine machine,
                                         const struct quo_node_settings *settings)
 {
-    const uint64_t memory = choose(settings->memory_bytes, machine.memory_bytes);
+    const uint64_t memory = setting_or(settings->memory_bytes, machine.memory_bytes);
     const uint64_t spare = memory - QUO_MIN(memory, MEMORY_LEAST);
     const uint32_t readers = QUO_MAX(machine.cores, READERS_LEAST);
     const uint32_t compactions = QUO_MAX(machine.cores / CORES_PER_COMPACTION, 1u);
@@ -108,11 +108,11 @@ struct quo_node_sizes quo_machine_share(struct quo_machine machine,
     return (struct quo_node_sizes){
         .memory_bytes = memory,
         .record_cache_bytes =
-            choose(settings->record_cache_bytes, CACHE_LEAST + spare / RECORD_CACHE_SHARE),
-        .cache_bytes = choose(settings->cache_bytes, CACHE_LEAST + spare / BLOCK_CACHE_SHARE),
+            setting_or(settings->record_cache_bytes, CACHE_LEAST + spare / RECORD_CACHE_SHARE),
+        .cache_bytes = setting_or(settings->cache_bytes, CACHE_LEAST + spare / BLOCK_CACHE_SHARE),
         .reader_threads =
-            (uint32_t)choose(settings->reader_threads, QUO_MIN(readers, READERS_MOST)),
-        .compaction_threads =
-            (uint32_t)choose(settings->compaction_threads, QUO_MIN(compactions, COMPACTIONS_MOST)),
+            (uint32_t)setting_or(settings->reader_threads, QUO_MIN(readers, READERS_MOST)),
+        .compaction_threads = (uint32_t)setting_or(settings->compaction_threads,
+                                                   QUO_MIN(compactions, COMPACTIONS_MOST)),
     };
 }

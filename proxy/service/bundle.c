@@ -86,7 +86,7 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
 
 /* The bundle's ballots are above whatever those of the write must be above, and it sends nothing
  * after the write's deadline. */
-static void admit(struct quo_service *service, struct quo_op *bundle, struct quo_op *write)
+static void admit_write(struct quo_service *service, struct quo_op *bundle, struct quo_op *write)
 {
     if (!QUO_MUTANT(BUNDLE_BELOW_SESSION))
         bundle->above = QUO_MAX(bundle->above, write->above);
@@ -112,7 +112,7 @@ struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *fir
         return first;
     quo_queue_lead(&service->queue, bundle, first);
     for (struct quo_op *write = first; bundle->bundle.count < count; write = write->turn.next)
-        admit(service, bundle, write);
+        admit_write(service, bundle, write);
     return bundle;
 }
 
@@ -160,7 +160,7 @@ static struct quo_change_context context_of(const struct deciding *d, const stru
 }
 
 /* Returns WRITE if the write is decided, RECALL, or UNPROVABLE if it has to go alone. */
-static enum quo_decision decide(struct deciding *d, struct quo_op *write)
+static enum quo_decision decide_write(struct deciding *d, struct quo_op *write)
 {
     const struct quo_change_context context = context_of(d, write);
     struct quo_record made;
@@ -198,7 +198,8 @@ static bool decide_writes(struct deciding *d)
     for (; bundle->bundle.decided < bundle->bundle.count && d->bytes < RECORD_BYTES_MAX;
          write = write->turn.next) {
         const bool is_noted = is_keyed(write) && (noted >> keyed++ & 1) != 0;
-        const enum quo_decision decision = is_noted ? QUO_DECISION_UNPROVABLE : decide(d, write);
+        const enum quo_decision decision =
+            is_noted ? QUO_DECISION_UNPROVABLE : decide_write(d, write);
         if (decision == QUO_DECISION_RECALL)
             return false;
         if (decision == QUO_DECISION_UNPROVABLE) {
@@ -227,7 +228,7 @@ static bool finish_record(struct deciding *d, struct quo_record *ret)
 
 /* What has become of the bundle's earlier ballots: FOUND if the results at hand have taken effect,
  * WRITE if none has, UNPROVABLE if that cannot be told, or it was one whose results are gone. */
-static enum quo_decision look_back(struct deciding *d)
+static enum quo_decision find_earlier_ballot(struct deciding *d)
 {
     struct quo_op *bundle = d->bundle;
     struct quo_record unused;
@@ -259,7 +260,7 @@ static bool has_versions(const struct deciding *d)
 static enum quo_decision decide_bundle(struct deciding *d, struct quo_record *ret)
 {
     struct quo_op *bundle = d->bundle;
-    enum quo_decision decision = look_back(d);
+    enum quo_decision decision = find_earlier_ballot(d);
 
     if (decision == QUO_DECISION_WRITE && bundle->bundle.keyed > 0 && d->found != NULL)
         decision = quo_change_make_room(d->found->ring, &d->context.notes, d->context.keyed_max);
@@ -305,8 +306,8 @@ enum quo_decision quo_bundle_apply(struct quo_service *service, struct quo_op *b
 /* Ending */
 
 /* If it may have taken effect, it goes on like a write that was taken over from another proxy. */
-static void send_back(struct quo_service *service, const struct quo_op *bundle,
-                      struct quo_op *write)
+static void release_write(struct quo_service *service, const struct quo_op *bundle,
+                          struct quo_op *write)
 {
     const struct quo_rmw *rmw = &bundle->coordinator.rmw;
 
@@ -360,7 +361,7 @@ void quo_bundle_end(struct quo_service *service, struct quo_op *bundle)
     quo_audit_answer(service, bundle, outcome, &unseen);
     for (uint8_t i = 0; i < bundle->bundle.count; i++, write = write->turn.next) {
         if (i >= decided)
-            send_back(service, bundle, write);
+            release_write(service, bundle, write);
     }
     if (decided > 0)
         QUO_PROBE(BUNDLE_DECIDED);

@@ -64,9 +64,9 @@ def while_one_fails(how: signal.Signals, seconds: int, keys: int) -> Callable[[C
 
 def one_key_rows(keys: int) -> Iterator[Row]:
     for system, workload, label, options in (
-            ("quorate", "put", "put", []), ("quorate", "add", "add", []),
-            ("quorate", "add", "add with Idempotency-Key", ["--keyed"]),
-            ("etcd", "put", "put", [])):
+            ("quorate", "put", "put", ()), ("quorate", "add", "add", ()),
+            ("quorate", "add", "add with Idempotency-Key", ("--keyed",)),
+            ("etcd", "put", "put", ())):
         for clients, who in ((1, "1 client"), (64, "64 clients")):
             yield Row(system, f"one key, {label}, {who}", "one key",
                       load(workload, "strong", 1, "--clients", clients, *options),

@@ -66,7 +66,7 @@ static void put_swap(struct client *client)
     close_field(client, success);
 }
 
-static void ask(struct client *client)
+static void send_request(struct client *client)
 {
     const char *method = "/etcdserverpb.KV/Put";
 
@@ -108,7 +108,7 @@ static struct bytes find_field(struct bytes message, unsigned field)
     return (struct bytes){NULL, 0};
 }
 
-static size_t take(struct client *client, struct bytes bytes)
+static size_t read_answer(struct client *client, struct bytes bytes)
 {
     const struct bytes message = {bytes.at + GRPC_HEAD, bytes.size - GRPC_HEAD};
     enum outcome outcome = OUTCOME_DONE;
@@ -128,4 +128,4 @@ static size_t take(struct client *client, struct bytes bytes)
     return bytes.size;
 }
 
-const struct dialect etcd_dialect = {"etcd", true, ask, take};
+const struct dialect etcd_dialect = {"etcd", true, send_request, read_answer};

@@ -33,13 +33,13 @@ struct link {
 
 static int poller = -1;
 
-static void consume(struct buffer *buffer, size_t size)
+static void drop_bytes(struct buffer *buffer, size_t size)
 {
     buffer->size -= size;
     memmove(buffer->bytes, buffer->bytes + size, buffer->size);
 }
 
-static void watch(struct link *link, int how)
+static void watch_socket(struct link *link, int how)
 {
     struct epoll_event event = {EPOLLIN | (link->is_blocked ? EPOLLOUT : 0), {.ptr = link}};
 
@@ -136,7 +136,7 @@ static void connect_if_needed(struct link *link)
         err(2, "socket");
     (void)connect(link->fd, (const struct sockaddr *)&address, sizeof address);
     link->is_blocked = false;
-    watch(link, EPOLL_CTL_ADD);
+    watch_socket(link, EPOLL_CTL_ADD);
     if (link->dialect->is_http2)
         begin_session(link);
 }
@@ -226,15 +226,15 @@ void link_flush(struct link *link)
         link_break(link);
         return;
     }
-    consume(&link->out, size > 0 ? (size_t)size : 0);
+    drop_bytes(&link->out, size > 0 ? (size_t)size : 0);
     if (link->is_blocked != (link->out.size > 0)) {
         link->is_blocked = link->out.size > 0;
-        watch(link, EPOLL_CTL_MOD);
+        watch_socket(link, EPOLL_CTL_MOD);
     }
 }
 
 /* Returns false if the link has broken. */
-static bool receive(struct link *link)
+static bool receive_answers(struct link *link)
 {
     struct buffer *in = &link->in;
     const ssize_t got = recv(link->fd, in->bytes + in->size, BUFFER_SIZE - in->size, 0);
@@ -244,7 +244,7 @@ static bool receive(struct link *link)
     if (link->session != NULL)
         return nghttp2_session_mem_recv(link->session, in->bytes, (size_t)got) >= 0;
     in->size += (size_t)got;
-    consume(in, link->dialect->take(link->clients, (struct bytes){in->bytes, in->size}));
+    drop_bytes(in, link->dialect->take(link->clients, (struct bytes){in->bytes, in->size}));
     return true;
 }
 
@@ -255,7 +255,7 @@ void links_serve(int milliseconds)
 
     for (int i = 0; i < count; i++) {
         struct link *link = events[i].data.ptr;
-        if ((events[i].events & ~(uint32_t)EPOLLOUT) != 0 && !receive(link))
+        if ((events[i].events & ~(uint32_t)EPOLLOUT) != 0 && !receive_answers(link))
             link_break(link);
         else
             link_flush(link);

@@ -35,8 +35,12 @@ static struct {
     unsigned ports[PORTS_MAX], port_count, clients, keys, seconds, patience_ms;
     bool is_uniform, is_keyed;
     const char *command;
-} options = {
-    .workload = workloads, .clients = 64, .keys = 100000, .seconds = 1, .patience_ms = 30000};
+} options = {.dialect = &quorate_dialect,
+             .workload = workloads,
+             .clients = 64,
+             .keys = 100000,
+             .seconds = 1,
+             .patience_ms = 30000};
 
 static struct {
     struct judge *judge;
@@ -47,7 +51,7 @@ static struct {
     uint64_t conflicts, failed, last_write, pause;
 } run;
 
-static void ask(struct client *client, enum step step)
+static void send_step(struct client *client, enum step step)
 {
     if (step == STEP_INSERT || step == STEP_WRITE || step == STEP_SWAP)
         client->write = judge_make_value(run.judge, client->key, client->count, client->value);
@@ -71,7 +75,7 @@ static uint32_t choose_key(void)
                               : judge_draw_zipfian(run.judge);
 }
 
-static void begin(struct client *client)
+static void begin_operation(struct client *client)
 {
     const enum step step = options.workload->step;
 
@@ -85,9 +89,9 @@ static void begin(struct client *client)
     client->is_busy = true;
     run.busy++;
     if (options.command != NULL)
-        ask(client, STEP_COMMAND);
+        send_step(client, STEP_COMMAND);
     else
-        ask(client, client->modifies && step != STEP_SWAP ? step : STEP_READ);
+        send_step(client, client->modifies && step != STEP_SWAP ? step : STEP_READ);
 }
 
 static void note_write_or_end(uint64_t now)
@@ -133,11 +137,11 @@ void client_answered(struct client *client, enum outcome outcome, struct bytes v
         client->count = judge_read(run.judge, client->key, client->floor, value.at, value.size) + 1;
     run.conflicts += outcome == OUTCOME_CONFLICT;
     if (!is_over() && outcome == OUTCOME_CONFLICT) {
-        ask(client, STEP_READ);
+        send_step(client, STEP_READ);
         return;
     }
     if (!is_over() && has_read && client->modifies) {
-        ask(client, options.level == LEVEL_EVENTUAL ? STEP_WRITE : STEP_SWAP);
+        send_step(client, options.level == LEVEL_EVENTUAL ? STEP_WRITE : STEP_SWAP);
         return;
     }
     client->is_busy = false;
@@ -149,25 +153,26 @@ void client_answered(struct client *client, enum outcome outcome, struct bytes v
     }
     if (outcome == OUTCOME_DONE)
         note_done(client, value);
-    begin(client);
+    begin_operation(client);
 }
 
 /* A client that has failed tries the next address. On a shared link only its breaking says so. */
-static void look_after(struct client *client)
+static void look_after(struct client *client, bool is_shared)
 {
     if (client->is_busy && run.now > client->sent + options.patience_ms * MS)
         link_break(client->link);
     if (client->is_busy || run.now < client->wake || is_over())
         return;
-    if (client->wake != 0 && !options.dialect->is_http2 && link_is_open(client->link))
+    if (client->wake != 0 && !is_shared && link_is_open(client->link))
         link_break(client->link);
-    begin(client);
+    begin_operation(client);
     link_flush(client->link);
 }
 
 static void run_clients(void)
 {
-    const unsigned each = options.dialect->is_http2 ? options.clients : 1;
+    const bool is_shared = options.dialect->is_http2;
+    const unsigned each = is_shared ? options.clients : 1;
     uint64_t next_look = 0;
 
     run.clients = calloc(options.clients, sizeof *run.clients);
@@ -184,7 +189,7 @@ static void run_clients(void)
     for (; !is_over() || run.busy > 0; run.now = now_ns()) {
         if (run.now >= next_look) {
             for (unsigned i = 0; i < options.clients; i++)
-                look_after(&run.clients[i]);
+                look_after(&run.clients[i], is_shared);
             next_look = run.now + 2 * MS;
         }
         links_serve(2);
@@ -206,7 +211,7 @@ static void report(void)
 }
 
 static const struct argp_option argp_options[] = {
-    {"system", 'y', "NAME", 0, "quorate, quorate-http2, etcd, mongodb or redis", 0},
+    {"system", 'y', "NAME", 0, "quorate, quorate-http2, etcd, mongodb or redis (quorate)", 0},
     {"port", 'p', "PORT", 0, "on loopback; a client that fails goes on to the next one given", 0},
     {"workload", 'w', "NAME", 0, "A, B, C, F, put or add; fill or warm, each key once (A)", 0},
     {"level", 'l', "NAME", 0, "strong, majority or eventual (strong)", 0},
@@ -242,8 +247,8 @@ static void choose_by_name(int key, const char *name, struct argp_state *state)
 
 static void check_options(struct argp_state *state)
 {
-    if (options.dialect == NULL || options.port_count == 0 || !options.clients || !options.keys)
-        argp_error(state, "--system, --port, a client and a key are needed");
+    if (options.port_count == 0 || !options.clients || !options.keys)
+        argp_error(state, "--port, a client and a key are needed");
     if ((options.workload->step == STEP_ADD || options.is_keyed) &&
         options.dialect != &quorate_dialect && options.dialect != &quorate_http2_dialect)
         argp_error(state, "only Quorate has the workload add and --keyed");

@@ -49,7 +49,7 @@ static bson_t *make_command(const struct client *client)
     return command;
 }
 
-static void ask(struct client *client)
+static void send_request(struct client *client)
 {
     bson_t *command = make_command(client);
 
@@ -61,14 +61,14 @@ static void ask(struct client *client)
     bson_destroy(command);
 }
 
-static bool find(const bson_t *reply, const char *path, bson_iter_t *ret)
+static bool find_field(const bson_t *reply, const char *path, bson_iter_t *ret)
 {
     bson_iter_t top;
 
     return bson_iter_init(&top, reply) && bson_iter_find_descendant(&top, path, ret);
 }
 
-static void answer(struct client *client, const bson_t *reply)
+static void take_reply(struct client *client, const bson_t *reply)
 {
     enum outcome outcome = OUTCOME_DONE;
     struct bytes value = {NULL, 0};
@@ -79,9 +79,9 @@ static void answer(struct client *client, const bson_t *reply)
         bson_has_field(reply, "writeConcernError")) {
         outcome = OUTCOME_FAILED;
     } else if (client->step != STEP_READ) {
-        if (!find(reply, "n", &field) || bson_iter_as_int64(&field) != 1)
+        if (!find_field(reply, "n", &field) || bson_iter_as_int64(&field) != 1)
             outcome = client->step == STEP_SWAP ? OUTCOME_CONFLICT : OUTCOME_FAILED;
-    } else if (find(reply, "cursor.firstBatch.0.v", &field) && BSON_ITER_HOLDS_UTF8(&field)) {
+    } else if (find_field(reply, "cursor.firstBatch.0.v", &field) && BSON_ITER_HOLDS_UTF8(&field)) {
         value.at = (const uint8_t *)bson_iter_utf8(&field, &size);
         value.size = size;
         snprintf(client->tag, sizeof client->tag, "%.*s", (int)VALUE_HEAD, value.at);
@@ -89,7 +89,7 @@ static void answer(struct client *client, const bson_t *reply)
     client_answered(client, outcome, value);
 }
 
-static size_t take(struct client *client, struct bytes bytes)
+static size_t read_answer(struct client *client, struct bytes bytes)
 {
     uint32_t size = 0;
     bson_t reply;
@@ -103,7 +103,7 @@ static size_t take(struct client *client, struct bytes bytes)
         !bson_init_static(&reply, bytes.at + MESSAGE_HEAD, size - MESSAGE_HEAD))
         errx(1, "an answer is no OP_MSG");
     if (client->step != STEP_COMMAND) {
-        answer(client, &reply);
+        take_reply(client, &reply);
         return size;
     }
     size_t length;
@@ -113,4 +113,4 @@ static size_t take(struct client *client, struct bytes bytes)
     return size;
 }
 
-const struct dialect mongodb_dialect = {"mongodb", false, ask, take};
+const struct dialect mongodb_dialect = {"mongodb", false, send_request, read_answer};

@@ -64,7 +64,7 @@ static void ask_http1(struct client *client)
 }
 
 /* What comes after the first `text` in the bytes; nothing if it is not there. */
-static struct bytes after(struct bytes bytes, const char *text)
+static struct bytes bytes_after(struct bytes bytes, const char *text)
 {
     const uint8_t *found = memmem(bytes.at, bytes.size, text, strlen(text));
 
@@ -80,7 +80,7 @@ static size_t take_body(struct client *client, struct bytes body)
         client_answered(client, OUTCOME_CONFLICT, body);
     else
         client_answered(client, client->status / 100 == 2 ? OUTCOME_DONE : OUTCOME_FAILED,
-                        client->step == STEP_ADD ? after(body, "\"value\":") : body);
+                        client->step == STEP_ADD ? bytes_after(body, "\"value\":") : body);
     return body.size;
 }
 
@@ -95,12 +95,12 @@ static size_t take_http1(struct client *client, struct bytes bytes)
         return 0;
     bytes.size = answer.size;
     if (client->step == STEP_READ && client->modifies) {
-        const struct bytes tag = after(bytes, "\r\netag: ");
-        const size_t size = tag.size - after(tag, "\r\n").size - strlen("\r\n");
+        const struct bytes tag = bytes_after(bytes, "\r\netag: ");
+        const size_t size = tag.size - bytes_after(tag, "\r\n").size - strlen("\r\n");
         snprintf(client->tag, sizeof client->tag, "%.*s", tag.size > 0 ? (int)size : 0, tag.at);
     }
     client->status = answer.status;
-    take_body(client, after(bytes, "\r\n\r\n"));
+    take_body(client, bytes_after(bytes, "\r\n\r\n"));
     return answer.size;
 }
 

@@ -25,12 +25,12 @@ static void send_command(struct client *client, char count, const char *const *w
         send_word(client, *words, strlen(*words));
 }
 
-static bool waits(const struct client *client)
+static bool needs_wait(const struct client *client)
 {
     return client->step != STEP_READ && client->level != LEVEL_EVENTUAL;
 }
 
-static void ask(struct client *client)
+static void send_request(struct client *client)
 {
     static const char swap[] = "return redis.call('GETRANGE', KEYS[1], 0, 31) == ARGV[1] and "
                                "redis.call('SET', KEYS[1], ARGV[2])";
@@ -46,17 +46,17 @@ static void ask(struct client *client)
     else
         send_command(client, '3', (const char *[]){"SET", name, NULL});
     send_word(client, client->value, VALUE_SIZE);
-    if (waits(client))
+    if (needs_wait(client))
         send_command(client, '3', (const char *[]){"WAIT", "1", "5000", NULL});
 }
 
-static size_t take(struct client *client, struct bytes bytes)
+static size_t read_answer(struct client *client, struct bytes bytes)
 {
     struct bytes value = {NULL, 0};
     enum outcome outcome = OUTCOME_DONE;
     struct answer answer;
     const enum answer_state state =
-        answer_resp((const char *)bytes.at, bytes.size, waits(client) ? 2 : 1, &answer);
+        answer_resp((const char *)bytes.at, bytes.size, needs_wait(client) ? 2 : 1, &answer);
 
     if (state == ANSWER_BROKEN)
         errx(1, "an answer is no RESP");
@@ -76,4 +76,4 @@ static size_t take(struct client *client, struct bytes bytes)
     return answer.size;
 }
 
-const struct dialect redis_dialect = {"redis", false, ask, take};
+const struct dialect redis_dialect = {"redis", false, send_request, read_answer};

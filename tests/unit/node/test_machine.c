@@ -1,29 +1,31 @@
 /* The sizes that a node takes from its machine. */
 #include <stdio.h>
-#include <stdlib.h>
+#include <sys/stat.h>
 
 #include "quorate/base.h"
 #include "storage-node/machine.h"
-#include "tests/support/test.h"
+#include "tests/conformance/engine_fixture.h"
 
 #define MIB (UINT64_C(1) << 20)
 #define GIB (1024 * MIB)
 
-static char root[64];
+static struct scratch scratch;
 static struct quo_node_settings settings;
 
-static void run_shell(const char *script, const char *path, const char *text)
+static void write_file(const char *name, const char *text)
 {
-    char command[512];
+    char path[256];
 
-    snprintf(command, sizeof command, "cd %s && path='%s' text='%s' && %s", root, path, text,
-             script);
-    assert_int_equal(system(command), 0); /* NOLINT(cert-env33-c) */
-}
-
-static void write_file(const char *path, const char *text)
-{
-    run_shell("mkdir -p ${path%/*} && echo \"$text\" > $path", path, text);
+    snprintf(path, sizeof path, "%s/%s", scratch.root, name);
+    for (char *end = path + strlen(scratch.root); (end = strchr(end + 1, '/')) != NULL;) {
+        *end = '\0';
+        mkdir(path, 0700);
+        *end = '/';
+    }
+    FILE *file = fopen(path, "we");
+    assert_non_null(file);
+    fprintf(file, "%s\n", text);
+    assert_int_equal(fclose(file), 0);
 }
 
 static int begin(void **state)
@@ -31,14 +33,14 @@ static int begin(void **state)
     (void)state;
     settings.memory_bytes = settings.record_cache_bytes = settings.cache_bytes = QUO_CONFIG_AUTO;
     settings.reader_threads = settings.compaction_threads = QUO_CONFIG_AUTO;
-    snprintf(root, sizeof root, "/tmp/quorate-machine-XXXXXX");
-    return mkdtemp(root) == NULL;
+    scratch_make(&scratch);
+    return 0;
 }
 
 static int end(void **state)
 {
     (void)state;
-    run_shell("rm -r $path", root, "");
+    scratch_remove(&scratch);
     return 0;
 }
 
@@ -46,7 +48,7 @@ AROUND_EACH_TEST(begin, end);
 
 static uint64_t measure_memory(void)
 {
-    return quo_machine_measure(root).memory_bytes;
+    return quo_machine_measure(scratch.root).memory_bytes;
 }
 
 TEST(the_least_limit_of_all_enclosing_groups_counts)

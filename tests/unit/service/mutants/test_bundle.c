@@ -28,7 +28,7 @@ static int end(void **state)
 
 AROUND_EACH_TEST(begin, end);
 
-static void plant(enum quo_mutant mutant)
+static void restart_with(enum quo_mutant mutant)
 {
     end(NULL);
     begin(NULL);
@@ -280,7 +280,7 @@ static bool tells_etag_of_first_ballot(void)
 TEST(answers_are_those_of_the_ballot_that_took_effect)
 {
     assert_true(tells_etag_of_first_ballot());
-    plant(QUO_MUTANT_BUNDLE_OF_OTHER_BALLOT);
+    restart_with(QUO_MUTANT_BUNDLE_OF_OTHER_BALLOT);
     assert_false(tells_etag_of_first_ballot());
 }
 
@@ -319,7 +319,7 @@ TEST(a_write_that_has_left_its_bundle_does_not_trust_older_entries)
 {
     assert_int_equal(sum_after_entries_have_left(), FEW + 1 + MANY);
     assert_int_equal(answers[1].response.outcome, QUO_UNKNOWN);
-    plant(QUO_MUTANT_BUNDLE_ENTRY_TRUSTED);
+    restart_with(QUO_MUTANT_BUNDLE_ENTRY_TRUSTED);
     assert_true(sum_after_entries_have_left() > FEW + 1 + MANY);
 }
 
