@@ -216,16 +216,17 @@ class Run:
             json.loads(path.read_text()) if path and path.exists() else {})
 
     def measure(self, name: str, site: Site, scenario: typing.Callable[[Site], Figures]) -> None:
+        keys = site.keys  # a scenario may add some
         try:
             with site:
                 machine.settle([process.pid for process in site.processes()])
                 figures = scenario(site)
         except (AssertionError, OSError) as error:
-            self.faults.append(f"{name}, {site.keys:,} keys: {error}")
+            self.faults.append(f"{name}, {keys:,} keys: {error}")
             return
         figures[f"{name}, load average"] = os.getloadavg()[0]
-        print(f"{site.keys:,} keys: {name}: {json.dumps(figures)}", flush=True)
-        self.figures.setdefault(str(site.keys), {}).update(figures)
+        print(f"{keys:,} keys: {name}: {json.dumps(figures)}", flush=True)
+        self.figures.setdefault(str(keys), {}).update(figures)
         if self.path:
             self.path.write_text(json.dumps(self.figures, indent=1))
 
