@@ -14,6 +14,7 @@
 #define URGENT (UINT64_C(1) << 63) /* a flag in an account */
 #define SHARE 16u                  /* so a deleted byte costs at most so many rewritten ones */
 #define SHARE_OF_ENTRIES 4u        /* the same in entries, for the other families */
+#define SHARE_OF_REST 128u         /* once after each such pass, when deleting has ended */
 #define ENTRIES_LEAST 16u          /* of those, that are worth a look */
 #define SPAN_BUFFERS 4u            /* the size of a span, in write buffers... */
 #define LEAST_PER_BUFFER 64u       /* ...and the least that is worth it, as a divisor */
@@ -218,7 +219,7 @@ static bool choose_partitions(const struct quo_reclaim *reclaim,
                               struct span *ret)
 {
     const struct layout layout = measure_data(reclaim, database);
-    const uint64_t due = QUO_MAX(reclaim->least, layout.raw_bytes / SHARE);
+    const uint64_t due = QUO_MAX(reclaim->least, layout.raw_bytes / reclaim->share);
 
     for (uint32_t first = QUO_MAX(reclaim->next, (uint32_t)QUO_FAMILY_COUNT); first < layout.end;
          first += layout.width) {
@@ -359,12 +360,18 @@ int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *dat
     if (atomic_exchange(&reclaim->unseen, 0) > 0 || is_passing)
         write_accounts(reclaim);
     const uint64_t total = atomic_load(&reclaim->total);
+    const bool has_ended = total < reclaim->seen_total + reclaim->least;
     const bool is_settled = has_settled(total, &reclaim->seen_total) || is_passing;
-    bool is_growing = !is_settled && total >= reclaim->least;
+    bool is_growing =
+        (!is_settled && total >= reclaim->least) || (reclaim->may_take_rest && !has_ended);
+    if (!is_passing)
+        reclaim->share = reclaim->may_take_rest && has_ended ? SHARE_OF_REST : SHARE;
     if (choose_family(reclaim, database, &is_growing, &span) ||
         choose_partitions(reclaim, database, is_settled, &span)) {
         const bool is_done = reclaim_span(reclaim, database, span);
         reclaim->next = is_done ? span.end : 0;
+        if (is_done && span.first >= QUO_FAMILY_COUNT)
+            reclaim->may_take_rest = reclaim->share == SHARE;
         return (int)(is_done ? reclaim->every_ms / PAUSES_PER_LOOK
                              : reclaim->every_ms * FAILED_LOOKS);
     }

@@ -2,7 +2,8 @@
  *
  * RocksDB compacts only when it is written to, so what was deleted last would stay for ever. This
  * counts what is deleted in each partition, and compacts a span of partitions when that has come to
- * a sixteenth of it. The counts are kept in a file beside the tables.
+ * a sixteenth of it. A long wave of deletions would leave a rest below that, so one more pass
+ * follows when it has ended. The counts are kept in a file beside the tables.
  *
  * Threads: quo_reclaim_step() in one thread; the notes in any; the others in the one that opens and
  * closes the database.
@@ -31,7 +32,9 @@ struct quo_reclaim {
 
     /* The stepping thread's own. */
     uint64_t seen_total, seen[QUO_FAMILY_COUNT]; /* at the last look */
-    uint32_t next; /* the account at which a pass through all of them goes on; 0: there is none */
+    uint32_t next;  /* the account at which a pass through all of them goes on; 0: there is none */
+    uint32_t share; /* this pass compacts spans of which one part in so many is deleted */
+    bool may_take_rest;
 };
 
 /* Requires the open database. `bell` is an eventfd, which is rung when a step is wanted sooner than

@@ -505,6 +505,20 @@ TEST(what_is_compacted_shrinks_if_space_is_to_be_saved)
     expect_record(FILLED - 1);
 }
 
+TEST(the_rest_of_a_wave_of_deletions_comes_back_too)
+{
+    enum { FIRST = FILLED / 6, REST = 100 };
+    uint8_t key[KEY];
+
+    fill_store(3600000);
+    change_records(DELETE, 0, FIRST);
+    w.options.reclaim_every_ms = 10;
+    open_anew();
+    WAIT_UNTIL(read_figures().outdated_bytes == 0);
+    quo_store_outdate(w.store, key_of(0, key), REST * VALUE_MAX);
+    WAIT_UNTIL(read_figures().outdated_bytes == 0);
+}
+
 TEST(what_is_deleted_is_remembered_over_a_restart)
 {
     fill_store(3600000);
