@@ -17,8 +17,9 @@ import unittest
 
 sys.dont_write_bytecode = True
 import generators  # noqa: E402
-from systems import (BIN, TAG, BareH2o, Etcd, Redis, http_request,  # noqa: E402
-                     quorate_cluster, write_requests)
+from peers import Etcd, Redis  # noqa: E402
+from systems import (BIN, TAG, Quorate, http_request, path_of, quorate_cluster,  # noqa: E402
+                     write_requests)
 
 OK = b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\nok"
 
@@ -153,8 +154,8 @@ class Http2(unittest.TestCase):
                                 seconds=1, connections=2, streams=3)
 
     def test_every_request_is_sent_whole(self):
-        result = self.load(BareH2o("bare"), [http_request("GET", "/"),
-                                             http_request("PUT", "/key", b"v" * 100000)])
+        result = self.load(Quorate("quorate"), [http_request("PUT", path_of("a")),
+                                                http_request("PUT", path_of("b"), b"v" * 100000)])
         self.assertGreater(result["requests"], 0)
         self.assertEqual((result["refused"], result["broken"]), (0, 0))
 

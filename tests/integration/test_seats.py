@@ -105,7 +105,7 @@ class Loops(unittest.TestCase):
                 wait_until(lambda: metric(proxy, "forwards") > 100, 30, "writes change loops")
             self.assertEqual(load.wrong, [])
             # Both loops took some of the connections, and neither got in the other's way.
-            self.assertLess(metric(proxy, "forwards"), metric(proxy, "accepts"))
+            self.assertLess(metric(proxy, "forwards"), load.written)
             self.assertEqual(metric(proxy, "forwards"), metric(proxy, "forwarded_in"))
             self.assertEqual(metric(proxy, "preemptions"), 0)
 
