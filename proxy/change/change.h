@@ -129,9 +129,7 @@ enum quo_decision quo_change_apply(struct quo_changer *changer, const struct quo
                                    const struct quo_change_context *context,
                                    struct quo_record *ret_record, struct quo_change_result *ret);
 
-/* What has to be done before a keyed operation enters this ring: NOTE, CHOOSE, or WRITE for
- * nothing.
- */
+/* What must come before a keyed operation enters this ring: NOTE, CHOOSE, or WRITE for nothing. */
 enum quo_decision quo_change_make_room(struct quo_slice ring, const struct quo_notes *notes,
                                        uint32_t keyed_max);
 

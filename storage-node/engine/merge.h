@@ -38,14 +38,12 @@ bool quo_merge_refuses(struct quo_merge *merge, struct quo_slice key);
 /* Takes an entry of a run. Returns whether the run goes on: if not, all that follows in it is
  * greater than what will be wanted. */
 bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_slice value);
-/* The key, without its head, beyond which nothing is wanted since a run was cut; empty: none was.
- */
+/* Where a run was cut: the key, without its head, beyond which nothing is wanted. Else empty. */
 struct quo_slice quo_merge_cut_at(const struct quo_merge *merge);
 /* If there is no room for a greater key, nobody looks for one any more. Returns whether that is
  * new. */
 bool quo_merge_cut_if_full(struct quo_merge *merge);
-/* The run has nothing more up to this key, and is not read further. The filter's stand-in says so.
- */
+/* Ends the run with the filter's stand-in at this key, up to which it has nothing more. */
 void quo_merge_stand_in(struct quo_merge *merge, struct quo_slice key);
 /* Puts what was found into the range, in order. */
 void quo_merge_end(struct quo_merge *merge);

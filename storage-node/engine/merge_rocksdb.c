@@ -9,8 +9,7 @@
 
 #define SHARE_EXTRA 3u /* entries of a run in the first pass, beyond the average */
 #define ASK_EVERY 256u /* moves of the iterator */
-/* With a stand-in: the entries that RocksDB may skip in a row, of all runs together and at least.
- */
+/* With a stand-in: entries that RocksDB may skip in a row, for all runs and at least for each. */
 #define SKIPPED_MAX 131072u
 #define SKIPPED_LEAST 128u
 #define HALVINGS_MAX 256u

@@ -17,8 +17,7 @@ struct quo_rocksdb_merge {
     void (*note_marks)(const struct quo_rocksdb_merge *reading, struct quo_slice head,
                        uint64_t count);
     void *context;
-    /* Set with QUO_BUSY if no key could be made up for a stand-in: begin again, and leave it set.
-     */
+    /* Set with QUO_BUSY if no key could be made up for a stand-in. Begin again with it set. */
     bool needs_all_marks;
     /* Filled. */
     uint64_t steps;                       /* entries and deletion marks so far */
