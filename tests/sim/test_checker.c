@@ -68,6 +68,8 @@ static struct quo_history_op random_op(uint32_t id, enum flavour flavour)
         random_add(&op, flavour);
     op.saw = op.outcome == QUO_HISTORY_FAILED && below(3) > 0;
     op.seen = op.saw ? below(values) : 0;
+    /* The twin ignores versions, and most of these are lies: they must not change a verdict. */
+    op.version.hlc = below(4);
     return op;
 }
 
@@ -132,12 +134,10 @@ static struct quo_history_op *huge_counter(size_t count)
     return ops;
 }
 
-/* Many additions at once and one get that nothing explains: every sum has to be visited. */
-TEST(says_undecided_when_memory_runs_out)
+/* Additions at once, of which no two choices have the same sum, and then a get that sees 0. */
+static void crowd_of_additions(struct quo_history_op *ops, uint32_t adds)
 {
-    enum { ADDS = 24 };
-    struct quo_history_op ops[ADDS + 1];
-    for (uint32_t i = 0; i < ADDS; i++)
+    for (uint32_t i = 0; i < adds; i++)
         ops[i] = (struct quo_history_op){.type = QUO_HISTORY_ADD,
                                          .model = QUO_HISTORY_COUNTER,
                                          .level = QUO_LEVEL_STRONG,
@@ -147,17 +147,42 @@ TEST(says_undecided_when_memory_runs_out)
                                          .max = INT64_MAX,
                                          .is_untold = true,
                                          .ret = 100};
-    ops[ADDS] = (struct quo_history_op){.type = QUO_HISTORY_GET,
+    ops[adds] = (struct quo_history_op){.type = QUO_HISTORY_GET,
                                         .model = QUO_HISTORY_COUNTER,
                                         .level = QUO_LEVEL_STRONG,
                                         .outcome = QUO_HISTORY_OK,
-                                        .value = 0,
                                         .call = 200,
                                         .ret = 300};
+}
+
+/* Nothing explains the get, so every sum has to be visited. */
+TEST(says_undecided_when_memory_runs_out)
+{
+    enum { ADDS = 24 };
+    struct quo_history_op ops[ADDS + 1];
+    crowd_of_additions(ops, ADDS);
     struct quo_linear *small = quo_linear_new(1 << 20);
     assert_int_equal(quo_linear_check(small, ops, ADDS + 1), QUO_LINEAR_UNDECIDED);
     assert_int_equal(quo_linear_check(small, ops + 20, ADDS + 1 - 20), QUO_LINEAR_VIOLATION);
     ops[ADDS].value = (1 << ADDS) - 1;
+    assert_int_equal(quo_linear_check(small, ops, ADDS + 1), QUO_LINEAR_OK);
+    quo_linear_free(small);
+}
+
+/* Additions that are all answered after an outage, and a get meanwhile that saw the last half. */
+TEST(versions_decide_a_crowd_of_late_answers)
+{
+    enum { ADDS = 24 };
+    struct quo_history_op ops[ADDS + 1];
+    crowd_of_additions(ops, ADDS);
+    ops[ADDS].value = (1 << ADDS) - (1 << ADDS / 2);
+    ops[ADDS].call = 50;
+    ops[ADDS].ret = 60;
+    struct quo_linear *small = quo_linear_new(1 << 20);
+    assert_int_equal(quo_linear_check(small, ops, ADDS + 1), QUO_LINEAR_UNDECIDED);
+    for (uint32_t i = 0; i < ADDS; i++)
+        ops[i].version.hlc = ADDS - i;
+    ops[ADDS].version = ops[ADDS / 2].version;
     assert_int_equal(quo_linear_check(small, ops, ADDS + 1), QUO_LINEAR_OK);
     quo_linear_free(small);
 }

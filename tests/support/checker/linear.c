@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "versions.h"
+
 /* One operation as the search sees it. */
 struct item {
     const struct quo_history_op *op;
@@ -44,6 +46,7 @@ struct quo_linear {
     int64_t state;
     uint64_t *taken;   /* bits */
     uint64_t *scratch; /* one configuration */
+    struct quo_history_op *narrowed;
 };
 
 #define TABLE_START 1024u
@@ -76,6 +79,7 @@ void quo_linear_free(struct quo_linear *l)
     free(l->idle);
     free(l->taken);
     free(l->scratch);
+    free(l->narrowed);
     free(l);
 }
 
@@ -103,6 +107,7 @@ static void make_room(struct quo_linear *l, size_t count)
     l->idle = grown(l->idle, room * sizeof *l->idle);
     l->taken = grown(l->taken, (room / 64 + 1) * sizeof *l->taken);
     l->scratch = grown(l->scratch, (room / 64 + 2) * sizeof *l->scratch);
+    l->narrowed = grown(l->narrowed, room * sizeof *l->narrowed);
     l->item_room = room;
 }
 
@@ -627,10 +632,9 @@ static enum quo_linear_verdict search(struct quo_linear *l)
     return QUO_LINEAR_OK;
 }
 
-enum quo_linear_verdict quo_linear_check(struct quo_linear *l, const struct quo_history_op *ops,
-                                         size_t count)
+static enum quo_linear_verdict judge(struct quo_linear *l, const struct quo_history_op *ops,
+                                     size_t count)
 {
-    make_room(l, count);
     collect(l, ops, count);
     if (l->item_count == 0)
         return QUO_LINEAR_OK;
@@ -645,6 +649,18 @@ enum quo_linear_verdict quo_linear_check(struct quo_linear *l, const struct quo_
     l->config_count = 0;
     table_resize(l, TABLE_START);
     return search(l);
+}
+
+/* An answer that comes late, after an outage, makes its write concurrent with everything meanwhile.
+ * Versions tell where to look first; only the search without them may say no. */
+enum quo_linear_verdict quo_linear_check(struct quo_linear *l, const struct quo_history_op *ops,
+                                         size_t count)
+{
+    make_room(l, count);
+    if (quo_versions_narrow(ops, count, l->narrowed) &&
+        judge(l, l->narrowed, count) == QUO_LINEAR_OK)
+        return QUO_LINEAR_OK;
+    return judge(l, ops, count);
 }
 
 /* Marks `at` and what rests on it: who must or may have seen its value, and who rests on those.

@@ -101,3 +101,29 @@ struct quo_versions_finding quo_versions_check(const struct quo_history_op *ops,
     }
     return (struct quo_versions_finding){0};
 }
+
+/* A write precedes whoever saw its version. */
+static bool precedes(const struct quo_history_op *a, const struct quo_history_op *b)
+{
+    int order = quo_version_compare(a->version, b->version);
+    return establishes(a) && establishes(b) && (order < 0 || (order == 0 && wrote(a)));
+}
+
+bool quo_versions_narrow(const struct quo_history_op *ops, size_t count, struct quo_history_op *out)
+{
+    bool differs = false;
+    for (size_t i = 0; i < count; i++) {
+        struct quo_history_op *op = &out[i];
+        *op = ops[i];
+        for (size_t j = 0; j < count; j++) {
+            if (ops[j].call > op->ret || ops[j].ret < op->call)
+                continue;
+            if (precedes(&ops[j], op))
+                op->call = QUO_MAX(op->call, ops[j].call);
+            else if (precedes(op, &ops[j]))
+                op->ret = QUO_MIN(op->ret, ops[j].ret);
+        }
+        differs |= op->call != ops[i].call || op->ret != ops[i].ret;
+    }
+    return differs;
+}

@@ -21,4 +21,10 @@ struct quo_versions_finding {
  */
 struct quo_versions_finding quo_versions_check(const struct quo_history_op *ops, size_t count);
 
+/* Copies the operations to `out`. There none is called before those that precede it by version, or
+ * answered after those that follow it. Each stays within its true times, so whatever the versions
+ * are, an order that fits the copy fits the original. Returns whether the copy differs. */
+bool quo_versions_narrow(const struct quo_history_op *ops, size_t count,
+                         struct quo_history_op *out);
+
 #endif
