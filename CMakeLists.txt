@@ -49,7 +49,7 @@ function(quo_require_release name found least beyond files what)
         "QUO_OTHER_LIBRARIES=ON in the environment or by -D, and run tests/run --all.")
 endfunction()
 quo_require_release(RocksDB "${ROCKSDB_VERSION}" 7.8.3 12
-    "storage-node/engine: table_block.c wal_check.c damage_rocksdb.c full_disk_rocksdb.c"
+    "storage-node/engine/rocksdb: table_block.c wal_check.c damage_rocksdb.c full_disk_rocksdb.c"
     "the format of tables and logs and the words of errors")
 quo_require_release(libh2o-evloop "${H2O_VERSION}" 0.13.5 0.13.6
     "proxy/http: http2_h2o.c streams_h2o.c header_table_h2o.c connection_h2o.c secure_h2o.c; api/runtime: loop_h2o.c"
@@ -207,7 +207,7 @@ quo_pure_layer(quo_gc storage-node/gc DEPENDS quo_rpc)
 quo_pure_layer(quo_lives storage-node/lives DEPENDS quo_map)
 quo_pure_layer(quo_server storage-node/server DEPENDS quo_replica quo_antientropy quo_gc quo_lives)
 quo_pure_layer(quo_background storage-node/background FOLDERS catch_up compare deletes hints intents moves trees DEPENDS quo_server quo_handoff)
-quo_pure_layer(quo_engine storage-node/engine FOLDERS cache DEPENDS quo_lives PkgConfig::ROCKSDB PkgConfig::ISAL Threads::Threads)
+quo_pure_layer(quo_engine storage-node/engine FOLDERS cache rocksdb DEPENDS quo_lives PkgConfig::ROCKSDB PkgConfig::ISAL Threads::Threads)
 quo_layer(quo_admin storage-node/admin DEPENDS quo_background quo_runtime)
 quo_layer(quo_node storage-node DEPENDS quo_admin quo_engine quo_map_io)
 quo_program(quorate-node storage-node/main.c quo_node)

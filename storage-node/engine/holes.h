@@ -7,7 +7,7 @@
 #define QUORATE_NODE_HOLES_H
 
 #include "quorate/store.h"
-#include "storage-node/engine/table_block.h"
+#include "storage-node/engine/rocksdb/table_block.h"
 
 #define QUO_HOLES_MAX 64u /* a disk with more damage is no disk to mend */
 

@@ -8,7 +8,7 @@
 #include <stdatomic.h>
 #include <sys/syscall.h>
 
-#include "storage-node/engine/table_block.h"
+#include "storage-node/engine/rocksdb/table_block.h"
 #include "tests/conformance/old_tables.h"
 
 #define WRITE_BUFFER (1u << 20)

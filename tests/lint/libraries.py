@@ -4,8 +4,8 @@ import re
 # Header, where it may stand, and how to say so.
 RULES = [
     (re.compile(r"h2o(/.*)?\.h$|^h2o/"), re.compile(r".*_h2o\.[ch]$"), "files named *_h2o.c"),
-    (re.compile(r"^rocksdb/"), re.compile(r"^storage-node/engine/\w+_rocksdb\.[ch]$"),
-     "files of storage-node/engine named *_rocksdb.c"),
+    (re.compile(r"^rocksdb/"), re.compile(r"^storage-node/engine/rocksdb/\w+_rocksdb\.[ch]$"),
+     "files of storage-node/engine/rocksdb named *_rocksdb.c"),
     (re.compile(r"^yajl/"),
      re.compile(r"^(api/map/io|proxy/http|proxy/text|proxy/cluster/state/etcd)/"),
      "api/map/io, proxy/http, proxy/text, proxy/cluster/state/etcd"),

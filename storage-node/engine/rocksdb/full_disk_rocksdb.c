@@ -1,4 +1,4 @@
-#include "storage-node/engine/full_disk_rocksdb.h"
+#include "storage-node/engine/rocksdb/full_disk_rocksdb.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "quorate/limits.h"
-#include "storage-node/engine/damage_rocksdb.h"
+#include "storage-node/engine/rocksdb/damage_rocksdb.h"
 
 #define NO_QUOTA "Disk quota exceeded"
 /* Room for a manifest, a log and a small table, on top of what recovery writes out. */

@@ -1,4 +1,4 @@
-#include "storage-node/engine/readers.h"
+#include "storage-node/engine/rocksdb/readers.h"
 
 #include <sys/resource.h>
 

@@ -1,4 +1,4 @@
-#include "storage-node/engine/damage_rocksdb.h"
+#include "storage-node/engine/rocksdb/damage_rocksdb.h"
 
 #include <inttypes.h>
 #include <stdarg.h>

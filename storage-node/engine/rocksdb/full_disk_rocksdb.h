@@ -5,7 +5,7 @@
 #ifndef QUORATE_NODE_ENGINE_FULL_DISK_ROCKSDB_H
 #define QUORATE_NODE_ENGINE_FULL_DISK_ROCKSDB_H
 
-#include "storage-node/engine/database_rocksdb.h"
+#include "storage-node/engine/rocksdb/database_rocksdb.h"
 
 #define QUO_NO_SPACE "No space left on device"
 

@@ -1,7 +1,7 @@
 /* Reads the runs in two passes. The first takes only a few entries of each, which is enough to tell
  * about where the range will end; the second goes on in the few runs that have more below that.
  * Reading each run as far as it seems needed would read most entries only to drop them again. */
-#include "storage-node/engine/merge_rocksdb.h"
+#include "storage-node/engine/rocksdb/merge_rocksdb.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
-#include "storage-node/engine/database_rocksdb.h"
+#include "storage-node/engine/rocksdb/database_rocksdb.h"
 
 #include <stdio.h>
 
-#include "storage-node/engine/table_block.h"
+#include "storage-node/engine/rocksdb/table_block.h"
 
 #define BLOOM_BITS_PER_KEY 10.0
 #define BLOCK_BYTES 4096

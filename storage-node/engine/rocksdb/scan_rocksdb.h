@@ -2,7 +2,7 @@
 #ifndef QUORATE_NODE_ENGINE_SCAN_ROCKSDB_H
 #define QUORATE_NODE_ENGINE_SCAN_ROCKSDB_H
 
-#include "storage-node/engine/database_rocksdb.h"
+#include "storage-node/engine/rocksdb/database_rocksdb.h"
 
 struct quo_rocksdb_scan {
     rocksdb_t *db;

@@ -13,7 +13,7 @@
 
 #include <stdatomic.h>
 
-#include "storage-node/engine/database_rocksdb.h"
+#include "storage-node/engine/rocksdb/database_rocksdb.h"
 
 /* Zero-initialise. */
 struct quo_reclaim {

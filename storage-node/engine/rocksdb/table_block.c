@@ -1,4 +1,4 @@
-#include "storage-node/engine/table_block.h"
+#include "storage-node/engine/rocksdb/table_block.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -10,8 +10,8 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
-#include "storage-node/engine/database_rocksdb.h"
 #include "storage-node/engine/holes.h"
+#include "storage-node/engine/rocksdb/database_rocksdb.h"
 
 #define QUO_DAMAGE_TEXT_MAX 1024
 

@@ -1,4 +1,4 @@
-#include "storage-node/engine/wal_check.h"
+#include "storage-node/engine/rocksdb/wal_check.h"
 
 #include <dirent.h>
 #include <errno.h>

@@ -1,9 +1,9 @@
-#include "storage-node/engine/promised_rocksdb.h"
+#include "storage-node/engine/rocksdb/promised_rocksdb.h"
 
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "storage-node/engine/database_rocksdb.h"
+#include "storage-node/engine/rocksdb/database_rocksdb.h"
 
 /* Only so many keys of former lives are looked at: more would fill the bits anyway. Releases that
  * wrote every promise have left one of each key. */

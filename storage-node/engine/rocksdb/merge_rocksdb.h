@@ -2,8 +2,8 @@
 #ifndef QUORATE_NODE_ENGINE_MERGE_ROCKSDB_H
 #define QUORATE_NODE_ENGINE_MERGE_ROCKSDB_H
 
-#include "storage-node/engine/database_rocksdb.h"
 #include "storage-node/engine/merge.h"
+#include "storage-node/engine/rocksdb/database_rocksdb.h"
 
 struct quo_rocksdb_merge {
     struct quo_merge merge; /* begun and ended by the caller */

@@ -1,4 +1,4 @@
-#include "storage-node/engine/reclaim_rocksdb.h"
+#include "storage-node/engine/rocksdb/reclaim_rocksdb.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
@@ -6,8 +6,8 @@
 #include <unistd.h>
 
 #include "quorate/limits.h"
-#include "storage-node/engine/full_disk_rocksdb.h"
-#include "storage-node/engine/table_block.h"
+#include "storage-node/engine/rocksdb/full_disk_rocksdb.h"
+#include "storage-node/engine/rocksdb/table_block.h"
 
 #define FILE_NAME "OUTDATED"
 #define ACCOUNTS (QUO_FAMILY_COUNT + QUO_PARTITIONS_MAX)

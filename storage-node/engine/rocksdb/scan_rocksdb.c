@@ -1,4 +1,4 @@
-#include "storage-node/engine/scan_rocksdb.h"
+#include "storage-node/engine/rocksdb/scan_rocksdb.h"
 
 /* What was visited is behind us. */
 static void pass(struct quo_rocksdb_scan *scan, struct quo_slice key)

@@ -1,0 +1,334 @@
+#include "storage-node/engine/rocksdb/read_rocksdb.h"
+
+#include <stdlib.h>
+
+#include "storage-node/engine/range.h"
+#include "storage-node/engine/rocksdb/merge_rocksdb.h"
+#include "storage-node/engine/rocksdb/reopen_rocksdb.h"
+#include "storage-node/engine/rocksdb/scan_rocksdb.h"
+
+/* At so many times that of deletion marks in a row it stops in any case, and they are compacted. */
+#define MARKS_PER_STEP 4u
+
+/* See is_worth_trying(). */
+#define MISSES_MAX 64u
+#define MISSES_TRUSTED 48u
+#define HIT_WEIGHT 3u
+#define TRY_EVERY 8u
+
+/* Whether RocksDB's message is of this class ("Corruption: ..."). */
+static bool is_of(const char *message, const char *class)
+{
+    return strncmp(message, class, strlen(class)) == 0;
+}
+
+/* Of a read that failed at the key. */
+static enum quo_status read_status(struct rocks_store *s, enum quo_family family,
+                                   struct quo_slice key, char *message)
+{
+    enum quo_status status = is_of(message, "Result incomplete") ? QUO_WOULD_BLOCK
+                             : is_of(message, "Corruption")      ? QUO_CORRUPT
+                                                                 : QUO_IO_ERROR;
+    if (status != QUO_WOULD_BLOCK &&
+        quo_damage_found(&s->damage, &s->database, family, key, message))
+        atomic_store(&s->damage_found, true);
+    rocksdb_free(message);
+    return status;
+}
+
+/* Requires the gate, or to be the loop. */
+static enum quo_status read_pinned(struct rocks_store *s, const rocksdb_readoptions_t *options,
+                                   enum quo_family family, struct quo_slice key,
+                                   struct quo_pinned *ret)
+{
+    char *message = NULL;
+    rocksdb_pinnableslice_t *pinned;
+    size_t len;
+
+    if (s->database.db == NULL)
+        return QUO_IO_ERROR;
+    pinned = rocksdb_get_pinned_cf(s->database.db, options, s->database.families[family],
+                                   quo_database_chars(key), key.len, &message);
+    if (message != NULL)
+        return read_status(s, family, key, message);
+    if (pinned == NULL)
+        return QUO_NOT_FOUND;
+    const char *data = rocksdb_pinnableslice_value(pinned, &len);
+    /* Of a table that is not open, which is so for all but sixteen after a start, a read that may
+     * not block says that it found an empty value, whether the key is there or not. */
+    if (len == 0 && options == s->read_cached) {
+        rocksdb_pinnableslice_destroy(pinned);
+        return QUO_WOULD_BLOCK;
+    }
+    *ret = (struct quo_pinned){quo_slice(data, len), pinned};
+    atomic_fetch_add(&s->pins, 1);
+    return QUO_OK;
+}
+
+/* If the loop finds that a record is not in memory, a reader looks it up a second time. While that
+ * happens to more than three reads in four, the loop tries only now and then. */
+static bool is_worth_trying(struct rocks_store *s)
+{
+    return s->misses < MISSES_TRUSTED || ++s->untried % TRY_EVERY == 0;
+}
+
+enum quo_status quo_rocks_get(struct quo_store *store, enum quo_family family, struct quo_slice key,
+                              struct quo_pinned *ret)
+{
+    struct rocks_store *s = rocks_of(store);
+
+    if (family != QUO_FAMILY_DATA)
+        return read_pinned(s, s->read_cached, family, key, ret);
+    if (!is_worth_trying(s))
+        return QUO_WOULD_BLOCK;
+    const enum quo_status status = read_pinned(s, s->read_cached, family, key, ret);
+    if (status == QUO_WOULD_BLOCK)
+        s->misses = QUO_MIN(s->misses + 1, MISSES_MAX);
+    else
+        s->misses -= QUO_MIN(s->misses, HIT_WEIGHT);
+    return status;
+}
+
+void quo_rocks_release(struct quo_store *store, struct quo_pinned *pinned)
+{
+    if (pinned->handle == NULL)
+        return;
+    rocksdb_pinnableslice_destroy(pinned->handle);
+    atomic_fetch_sub(&rocks_of(store)->pins, 1);
+    *pinned = (struct quo_pinned){0};
+}
+
+bool quo_rocks_lacks(struct quo_store *store, enum quo_family family, struct quo_slice key)
+{
+    return family == QUO_FAMILY_PROMISE && quo_promised_lacks(&rocks_of(store)->promised, key);
+}
+
+void quo_rocks_end_turn(struct quo_store *store)
+{
+    quo_readers_hand_over(&rocks_of(store)->key_readers);
+}
+
+void quo_rocks_load(struct quo_store *store, struct quo_load *load)
+{
+    struct rocks_store *s = rocks_of(store);
+
+    load->value = (struct quo_pinned){0};
+    load->range = NULL;
+    s->loads_under_way++;
+    quo_readers_gather(&s->key_readers, load);
+    if (!s->has_turns)
+        quo_rocks_end_turn(store);
+}
+
+void quo_rocks_range(struct quo_store *store, struct quo_range *range)
+{
+    struct rocks_store *s = rocks_of(store);
+
+    quo_range_begin(range);
+    range->load.range = range;
+    s->loads_under_way++;
+    quo_readers_gather(&s->range_readers, &range->load);
+    quo_readers_hand_over(&s->range_readers);
+}
+
+void quo_rocks_range_release(struct quo_store *store, struct quo_range *range)
+{
+    (void)store;
+    quo_range_free(range);
+}
+
+struct quo_store_snapshot *quo_rocks_snapshot_new(struct quo_store *store)
+{
+    struct rocks_store *s = rocks_of(store);
+    struct quo_store_snapshot *snapshot = s->database.db != NULL ? malloc(sizeof *snapshot) : NULL;
+
+    if (snapshot == NULL)
+        return NULL;
+    *snapshot = (struct quo_store_snapshot){s->snapshots, rocksdb_create_snapshot(s->database.db)};
+    s->snapshots = snapshot;
+    return snapshot;
+}
+
+void quo_rocks_snapshot_free(struct quo_store *store, struct quo_store_snapshot *snapshot)
+{
+    struct rocks_store *s = rocks_of(store);
+
+    if (s->snapshots == snapshot)
+        s->snapshots = snapshot->next;
+    for (struct quo_store_snapshot *at = s->snapshots; at != NULL; at = at->next)
+        if (at->next == snapshot)
+            at->next = snapshot->next;
+    if (snapshot->native != NULL)
+        rocksdb_release_snapshot(s->database.db, snapshot->native);
+    free(snapshot);
+}
+
+static const rocksdb_snapshot_t *snapshot_of(const struct quo_range *range)
+{
+    return range->snapshot != NULL ? range->snapshot->native : NULL;
+}
+
+/* Of a scan that failed at the key. One that met too many deletion marks has them removed. */
+static enum quo_status scan_status(struct rocks_store *s, enum quo_family family,
+                                   struct quo_slice key, char *message)
+{
+    const enum quo_status status = read_status(s, family, key, message);
+
+    if (status != QUO_WOULD_BLOCK)
+        return status;
+    quo_reclaim_urge(&s->reclaim, family, key);
+    return QUO_BUSY;
+}
+
+/* Requires the gate, or to be the loop. */
+static enum quo_status run_scan(struct rocks_store *s, enum quo_family family,
+                                struct quo_rocksdb_scan *scan)
+{
+    if (s->database.db == NULL)
+        return QUO_IO_ERROR;
+    scan->db = s->database.db;
+    scan->family = s->database.families[family];
+    char *message = quo_scan_rocksdb(scan);
+    return message == NULL ? QUO_OK : scan_status(s, family, scan->at, message);
+}
+
+enum quo_status quo_rocks_scan(struct quo_store *store, enum quo_family family, struct quo_slice lo,
+                               struct quo_slice hi,
+                               bool (*visit)(void *, struct quo_slice, struct quo_slice),
+                               void *context)
+{
+    struct quo_rocksdb_scan scan = {.lo = lo, .hi = hi, .visit = visit, .context = context};
+
+    return run_scan(rocks_of(store), family, &scan);
+}
+
+/* Marks that nothing will remove, or that a snapshot keeps, have to be passed, however many they
+ * are. */
+static uint64_t marks_allowed(struct rocks_store *s)
+{
+    const bool can_go = s->reclaim.every_ms > 0 && may_compact(s) && s->snapshots == NULL;
+
+    return can_go ? (uint64_t)s->range_steps_max * MARKS_PER_STEP : 0;
+}
+
+static bool may_go_on(const struct quo_rocksdb_merge *reading)
+{
+    struct rocks_store *s = reading->context;
+
+    return !atomic_load_explicit(&reading->merge.range->is_abandoned, memory_order_relaxed) &&
+           (reading->steps < s->range_steps_max || !quo_readers_are_short(&s->range_readers));
+}
+
+static void note_marks(const struct quo_rocksdb_merge *reading, struct quo_slice head,
+                       uint64_t count)
+{
+    quo_reclaim_note_passed(&((struct rocks_store *)reading->context)->reclaim, head, count);
+}
+
+/* Returns `needs_all_marks` of the merge, and takes it too. */
+static bool read_merged(struct rocks_store *s, struct quo_range *range, bool needs_all_marks)
+{
+    struct quo_rocksdb_merge reading = {
+        .db = s->database.db,
+        .family = s->database.families[range->load.family],
+        .snapshot = snapshot_of(range),
+        .marks_max = marks_allowed(s),
+        .may_go_on = may_go_on,
+        .note_marks = note_marks,
+        .context = s,
+        .needs_all_marks = needs_all_marks,
+    };
+
+    if (s->database.db == NULL)
+        range->load.status = QUO_IO_ERROR;
+    if (s->database.db == NULL || !quo_merge_begin(&reading.merge, range))
+        return false;
+    char *message = quo_merge_rocksdb(&reading);
+    if (message != NULL)
+        range->load.status =
+            scan_status(s, range->load.family, quo_slice(reading.at, reading.at_len), message);
+    quo_merge_end(&reading.merge);
+    return reading.needs_all_marks;
+}
+
+static bool take_entry(void *range, struct quo_slice key, struct quo_slice value)
+{
+    return quo_range_add(range, key, value);
+}
+
+static void read_range(struct rocks_store *s, struct quo_range *range)
+{
+    if (range->heads != NULL) {
+        if (read_merged(s, range, false)) {
+            range->load.status = QUO_OK;
+            range->more = false;
+            (void)read_merged(s, range, true);
+        }
+        return;
+    }
+    if (range->load.family == QUO_FAMILY_PROMISE && s->database.db != NULL &&
+        !quo_promised_any(&s->promised, s->database.db, s->database.families[QUO_FAMILY_PROMISE],
+                          range->lo, range->hi))
+        return;
+    struct quo_rocksdb_scan scan = {.lo = range->lo,
+                                    .hi = range->hi,
+                                    .snapshot = snapshot_of(range),
+                                    .marks_max = marks_allowed(s),
+                                    .visit = take_entry,
+                                    .context = range};
+    const enum quo_status status = run_scan(s, range->load.family, &scan);
+
+    if (status != QUO_OK)
+        range->load.status = status;
+}
+
+void quo_rocks_serve_range(struct quo_readers *readers, struct quo_load *load)
+{
+    struct rocks_store *s = QUO_CONTAINER_OF(readers, struct rocks_store, range_readers);
+
+    pthread_rwlock_rdlock(&s->gate);
+    if (atomic_load(&load->range->is_abandoned))
+        load->status = QUO_BUSY;
+    else if (load->range->snapshot != NULL && snapshot_of(load->range) == NULL)
+        load->status = QUO_GONE;
+    else
+        read_range(s, load->range);
+    pthread_rwlock_unlock(&s->gate);
+    atomic_fetch_add_explicit(&s->ranges_stopped, load->status == QUO_BUSY, memory_order_relaxed);
+}
+
+void quo_rocks_serve_keys(struct quo_readers *readers, struct quo_load *first)
+{
+    struct rocks_store *s = QUO_CONTAINER_OF(readers, struct rocks_store, key_readers);
+
+    pthread_rwlock_rdlock(&s->gate);
+    for (struct quo_load *load = first; load != NULL; load = load->engine)
+        load->status = read_pinned(s, s->read_disk, load->family, load->key, &load->value);
+    pthread_rwlock_unlock(&s->gate);
+}
+
+static void finish_loads(struct rocks_store *s, struct quo_readers *readers)
+{
+    struct quo_load *load = quo_readers_take_done(readers), *next;
+
+    quo_rocks_announce_damage(s);
+    for (; load != NULL; load = next) {
+        next = load->engine;
+        s->loads_under_way--;
+        atomic_fetch_add_explicit(&s->loads_served, 1, memory_order_relaxed);
+        load->done(load);
+    }
+    quo_rocks_mend_damage(s);
+}
+
+void quo_rocks_finish_keys(struct quo_task *task)
+{
+    struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, key_readers.done_task);
+    finish_loads(s, &s->key_readers);
+}
+
+void quo_rocks_finish_ranges(struct quo_task *task)
+{
+    struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, range_readers.done_task);
+    finish_loads(s, &s->range_readers);
+}

@@ -1,0 +1,29 @@
+/* Reads of the RocksDB engine: on the loop if memory has the answer, otherwise by a reader. */
+#ifndef QUORATE_ENGINE_READ_ROCKSDB_H
+#define QUORATE_ENGINE_READ_ROCKSDB_H
+
+#include "storage-node/engine/rocksdb/state_rocksdb.h"
+
+/* As in struct quo_store_ops. */
+enum quo_status quo_rocks_get(struct quo_store *store, enum quo_family family, struct quo_slice key,
+                              struct quo_pinned *ret);
+void quo_rocks_release(struct quo_store *store, struct quo_pinned *pinned);
+bool quo_rocks_lacks(struct quo_store *store, enum quo_family family, struct quo_slice key);
+void quo_rocks_end_turn(struct quo_store *store);
+void quo_rocks_load(struct quo_store *store, struct quo_load *load);
+void quo_rocks_range(struct quo_store *store, struct quo_range *range);
+void quo_rocks_range_release(struct quo_store *store, struct quo_range *range);
+struct quo_store_snapshot *quo_rocks_snapshot_new(struct quo_store *store);
+void quo_rocks_snapshot_free(struct quo_store *store, struct quo_store_snapshot *snapshot);
+enum quo_status quo_rocks_scan(struct quo_store *store, enum quo_family family, struct quo_slice lo,
+                               struct quo_slice hi,
+                               bool (*visit)(void *, struct quo_slice, struct quo_slice),
+                               void *context);
+
+/* What readers do with their loads, and the loop when they are done. */
+void quo_rocks_serve_keys(struct quo_readers *readers, struct quo_load *first);
+void quo_rocks_serve_range(struct quo_readers *readers, struct quo_load *load);
+void quo_rocks_finish_keys(struct quo_task *task);
+void quo_rocks_finish_ranges(struct quo_task *task);
+
+#endif

@@ -1,0 +1,131 @@
+#include "storage-node/engine/rocksdb/reopen_rocksdb.h"
+
+#include <inttypes.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "storage-node/engine/rocksdb/wal_check.h"
+
+#define CORRECTIONS_MAX 16u /* of indexes and filters, while the database is opened */
+
+/* Takes the gate, for which a compaction of the keeper must stop. */
+static void close_gate(struct rocks_store *s)
+{
+    quo_reclaim_interrupt(&s->reclaim, &s->database);
+    pthread_rwlock_wrlock(&s->gate);
+    quo_reclaim_resume(&s->reclaim, &s->database);
+}
+
+/* Requires the closed gate. No snapshot outlasts it. */
+static void close_database(struct rocks_store *s)
+{
+    for (struct quo_store_snapshot *at = s->snapshots; at != NULL; at = at->next) {
+        if (at->native != NULL)
+            rocksdb_release_snapshot(s->database.db, at->native);
+        at->native = NULL;
+    }
+    quo_database_close(&s->database);
+}
+
+static void tell(const struct rocks_store *s, const char *event, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+static void tell(const struct rocks_store *s, const char *event, const char *format, ...)
+{
+    char sentence[MESSAGE_MAX];
+    va_list arguments;
+
+    if (s->tell == NULL)
+        return;
+    va_start(arguments, format);
+    vsnprintf(sentence, sizeof(sentence), format, arguments);
+    va_end(arguments);
+    s->tell(event, sentence);
+}
+
+/* Sees to it that RocksDB recovers all that was acknowledged, or nothing. */
+static enum quo_status prepare_logs(const struct rocks_store *s, uint64_t *ret_last,
+                                    char *ret_message)
+{
+    struct quo_wal_tail tail;
+    enum quo_status status = quo_wal_check(s->path, ret_last, &tail, ret_message, MESSAGE_MAX);
+
+    if (status != QUO_OK || !tail.found)
+        return status;
+    tell(s, "log.cut",
+         "power failed while %s/%s was written: its last batch, from byte %" PRIu64
+         " on, lacks pages, was never acknowledged and is cut off",
+         s->path, tail.name, tail.offset);
+    return quo_wal_cut(s->path, &tail, ret_message, MESSAGE_MAX);
+}
+
+enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message)
+{
+    uint64_t last = 0;
+    enum quo_status status = prepare_logs(s, &last, ret_message);
+
+    if (status != QUO_OK)
+        return status;
+    /* A compaction that meets damage stops all writes. */
+    const bool compacts = !quo_damage_is_lasting(&s->damage);
+    uint32_t corrections = 0;
+    do
+        status = quo_database_open(&s->database, s->path, compacts, ret_message, MESSAGE_MAX);
+    while (status == QUO_CORRUPT && corrections++ < CORRECTIONS_MAX &&
+           quo_damage_correct(&s->damage, ret_message));
+    if (status == QUO_OK && corrections > 0)
+        ret_message[0] = '\0';
+    atomic_store(&s->takes_writes, status == QUO_OK);
+    if (status != QUO_OK || rocksdb_get_latest_sequence_number(s->database.db) >= last)
+        return status;
+    quo_database_close(&s->database);
+    snprintf(ret_message, MESSAGE_MAX,
+             "the store came back without writes that its write-ahead log holds");
+    return QUO_CORRUPT;
+}
+
+enum quo_status quo_rocks_open_anew(struct rocks_store *s)
+{
+    enum quo_status status = QUO_DISK_FULL;
+
+    if (atomic_load(&s->pins) != 0 ||
+        !quo_full_disk_may_reopen(&s->database, s->directory, s->reserve))
+        return QUO_DISK_FULL;
+    close_gate(s);
+    if (atomic_load(&s->pins) == 0) {
+        close_database(s);
+        status = quo_rocks_open_database(s, s->attempt_message);
+        if (status == QUO_OK) {
+            s->log_broken = false;
+            atomic_fetch_add_explicit(&s->reopened, 1, memory_order_relaxed);
+        } else if (quo_full_disk_said(s->attempt_message)) {
+            status = QUO_DISK_FULL;
+        }
+    }
+    pthread_rwlock_unlock(&s->gate);
+    return status;
+}
+
+void quo_rocks_announce_damage(struct rocks_store *s)
+{
+    if (s->watcher == NULL || !atomic_exchange(&s->damage_found, false))
+        return;
+    quo_damage_announce(&s->damage, s->watcher);
+    s->wants_mending = true;
+}
+
+void quo_rocks_mend_damage(struct rocks_store *s)
+{
+    if (!s->wants_mending || s->commit != NULL || atomic_load(&s->pins) != 0)
+        return;
+    close_gate(s);
+    if (atomic_load(&s->pins) == 0) {
+        s->wants_mending = false;
+        close_database(s);
+        quo_damage_mend(&s->damage, false);
+        /* Blocks that were read before must not outlive what they are copies of. */
+        quo_database_forget_blocks(&s->database);
+        s->log_broken = quo_rocks_open_database(s, s->failure) != QUO_OK;
+    }
+    pthread_rwlock_unlock(&s->gate);
+}

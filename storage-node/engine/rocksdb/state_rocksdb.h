@@ -1,0 +1,102 @@
+/* The state of the RocksDB engine, and which thread may touch what. */
+#ifndef QUORATE_ENGINE_STATE_ROCKSDB_H
+#define QUORATE_ENGINE_STATE_ROCKSDB_H
+
+#include <pthread.h>
+#include <semaphore.h>
+#include <stdatomic.h>
+
+#include "storage-node/engine/engine.h"
+#include "storage-node/engine/rocksdb/damage_rocksdb.h"
+#include "storage-node/engine/rocksdb/database_rocksdb.h"
+#include "storage-node/engine/rocksdb/full_disk_rocksdb.h"
+#include "storage-node/engine/rocksdb/promised_rocksdb.h"
+#include "storage-node/engine/rocksdb/readers.h"
+#include "storage-node/engine/rocksdb/reclaim_rocksdb.h"
+
+#define MESSAGE_MAX 512
+
+struct quo_store_snapshot {
+    struct quo_store_snapshot *next;
+    const rocksdb_snapshot_t *native; /* NULL: it went with its database; changes under the gate */
+};
+
+struct rocks_store {
+    struct quo_store store;
+    struct quo_mailbox *mailbox;
+    char *path;
+    int directory;    /* locked against other processes */
+    uint64_t reserve; /* bytes of the disk that writes leave free */
+    void (*tell)(const char *event, const char *sentence); /* or NULL */
+
+    rocksdb_readoptions_t *read_cached; /* what memory holds, else "incomplete" */
+    rocksdb_readoptions_t *read_disk;
+    rocksdb_writeoptions_t *write_synced;
+    rocksdb_writeoptions_t *write_unsynced;
+
+    /* The loop opens and closes it: alone against the readers and the keeper by the gate, against
+     * the writer because that one has nothing to do then. */
+    pthread_rwlock_t gate;
+    struct quo_database database; /* closed when it could not be opened anew */
+    _Atomic size_t pins;
+    _Atomic(struct quo_store_snapshot *) snapshots; /* the loop's; others only test for NULL */
+    struct quo_promised promised;
+
+    /* The writer. */
+    pthread_t writer;
+    bool writer_runs;
+    sem_t commit_came;  /* a condition and its mutex would cost two more system calls a commit */
+    uint64_t allowance; /* bytes that it may write before it looks at the disk again */
+    enum quo_attempt attempt; /* the writer's result, handed over with the task */
+    char attempt_message[MESSAGE_MAX];
+    struct quo_task commit_task;
+    /* The loop's own from here on; the writer only reads `commit`, after commit_came. */
+    struct quo_commit *commit; /* under way */
+    bool log_broken;           /* an append failed: this log takes no more */
+    struct quo_damage damage;
+    struct quo_hole_watcher *watcher; /* or NULL */
+    bool wants_mending;               /* the database is to be opened anew for that */
+    _Atomic bool damage_found;        /* there is something new of it */
+    bool failed;                      /* a write may or may not survive: no more of them */
+    char failure[MESSAGE_MAX];
+
+    /* The readers. Ranges have their own, so that no read of a key waits behind one. */
+    struct quo_readers key_readers, range_readers;
+    bool has_turns;
+    uint32_t range_steps_max;
+    size_t loads_under_way;   /* the loop's own... */
+    uint32_t misses, untried; /* ...and so are these, of reads that may not block */
+
+    /* The keeper does what takes long and nobody waits for. */
+    pthread_t keeper;
+    bool keeper_runs;
+    int keeper_bell; /* an eventfd */
+    struct quo_reclaim reclaim;
+    _Atomic bool takes_writes; /* the database: none has failed since it was opened */
+    _Atomic bool stopping;
+    pthread_mutex_t mutex;            /* guards the next two */
+    bool survey;                      /* it is to look for what stopped a compaction... */
+    char survey_message[MESSAGE_MAX]; /* ...which said this */
+
+    _Atomic uint64_t commits, syncs, loads_served, reopened, ranges_stopped;
+};
+
+static inline struct rocks_store *rocks_of(const struct quo_store *store)
+{
+    return (struct rocks_store *)(uintptr_t)store;
+}
+
+static inline bool may_compact(struct rocks_store *s)
+{
+    return s->database.db != NULL && atomic_load(&s->takes_writes) &&
+           !quo_damage_is_lasting(&s->damage);
+}
+
+/* RocksDB counts every comparison of keys and more for each thread, which nobody reads here: that
+ * was a fifth of the instructions of a put. To be called in each thread that calls RocksDB. */
+static inline void count_nothing(void)
+{
+    rocksdb_set_perf_level(rocksdb_disable);
+}
+
+#endif

@@ -1,0 +1,389 @@
+/* The RocksDB engine: its start and end, its threads, and what it says of itself. */
+#include <poll.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include "storage-node/engine/directory.h"
+#include "storage-node/engine/rocksdb/read_rocksdb.h"
+#include "storage-node/engine/rocksdb/reopen_rocksdb.h"
+#include "storage-node/engine/rocksdb/wal_check.h"
+#include "storage-node/engine/rocksdb/write_rocksdb.h"
+
+#define READ_CACHED_ONLY 1 /* kBlockCacheTier: the C header has no name for it */
+
+#define LOADS_AT_ONCE 32u /* that one reader takes */
+
+/* Of a range, see range_steps_max. A reader takes some two million steps a second. */
+#define RANGE_STEPS_DEFAULT 500000u
+
+/* Follows what is wrong with the log. */
+static const char corrupt_advice[] =
+    "; writes that were acknowledged may be missing, so this replica must not serve: while all "
+    "other nodes are up, remove store/ from its data directory, leave the rest there, and start it";
+
+#if defined(__SANITIZE_THREAD__)
+/* RocksDB is not instrumented: the sanitizer does not see its synchronisation. */
+const char *__tsan_default_suppressions(void);
+const char *__tsan_default_suppressions(void)
+{
+    /* RocksDB also passes zstd's contexts from thread to thread. */
+    return "called_from_lib:librocksdb.so\ncalled_from_lib:libzstd.so\n";
+}
+#endif
+
+/* The keeper. */
+
+/* Something may have stopped a compaction. When it is found, or is not there any more, the database
+ * can be opened anew. */
+static void survey(struct rocks_store *s)
+{
+    char message[MESSAGE_MAX];
+
+    pthread_mutex_lock(&s->mutex);
+    const bool is_wanted = s->survey;
+    s->survey = false;
+    memcpy(message, s->survey_message, sizeof(message));
+    pthread_mutex_unlock(&s->mutex);
+    if (!is_wanted)
+        return;
+    if (s->database.db != NULL)
+        quo_damage_survey(&s->damage, &s->database, message);
+    atomic_store(&s->damage_found, true);
+}
+
+static void *run_keeper(void *store)
+{
+    struct rocks_store *s = store;
+    struct pollfd bell = {.fd = s->keeper_bell, .events = POLLIN};
+    eventfd_t rings;
+    int wait_ms = 0;
+
+    count_nothing();
+    pthread_rwlock_rdlock(&s->gate);
+    if (s->database.db != NULL)
+        quo_promised_find(&s->promised, s->database.db, s->database.families[QUO_FAMILY_PROMISE]);
+    pthread_rwlock_unlock(&s->gate);
+    for (;;) {
+        if (poll(&bell, 1, wait_ms) > 0)
+            (void)eventfd_read(bell.fd, &rings);
+        if (atomic_load(&s->stopping))
+            return NULL;
+        pthread_rwlock_rdlock(&s->gate);
+        survey(s);
+        wait_ms = quo_reclaim_step(&s->reclaim, may_compact(s) ? &s->database : NULL);
+        pthread_rwlock_unlock(&s->gate);
+    }
+}
+
+static void rocks_outdate(struct quo_store *store, struct quo_slice key, uint64_t bytes)
+{
+    quo_reclaim_note_deleted(&rocks_of(store)->reclaim, QUO_FAMILY_DATA, key, bytes);
+}
+
+/* Damage. */
+
+static bool go_on(void *context, struct quo_slice key, struct quo_slice value)
+{
+    (void)context;
+    (void)key;
+    (void)value;
+    return true;
+}
+
+/* A start needs all of META. A bit that is wrong there is set right when it is met. */
+static void read_meta(struct rocks_store *s)
+{
+    quo_rocks_scan(&s->store, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2), go_on,
+                   NULL);
+}
+
+static void rocks_watch_holes(struct quo_store *store, struct quo_hole_watcher *watcher)
+{
+    struct rocks_store *s = rocks_of(store);
+
+    s->watcher = watcher;
+    quo_damage_announce(&s->damage, watcher);
+}
+
+static void rocks_close_hole(struct quo_store *store, uint64_t id)
+{
+    quo_damage_close_hole(&rocks_of(store)->damage, id);
+}
+
+/* Space. */
+
+static uint64_t measure_live(const struct rocks_store *s)
+{
+    return quo_database_sum(&s->database, "rocksdb.estimate-live-data-size");
+}
+
+static bool rocks_space(struct quo_store *store, struct quo_store_space *ret)
+{
+    const struct rocks_store *s = rocks_of(store);
+    struct quo_store_space space = {.held = measure_live(s)};
+
+    if (!quo_full_disk_measure(s->directory, &space.free, &space.size))
+        return false;
+    space.room = space.free - QUO_MIN(space.free, s->reserve);
+    *ret = space;
+    return true;
+}
+
+/* Life. */
+
+static void stop_threads(struct rocks_store *s)
+{
+    sem_post(&s->commit_came);
+    if (s->writer_runs)
+        pthread_join(s->writer, NULL);
+    quo_readers_stop(&s->key_readers);
+    quo_readers_stop(&s->range_readers);
+    if (!s->keeper_runs)
+        return;
+    atomic_store(&s->stopping, true);
+    quo_reclaim_interrupt(&s->reclaim, &s->database);
+    (void)eventfd_write(s->keeper_bell, 1);
+    pthread_join(s->keeper, NULL);
+}
+
+static void free_options(struct rocks_store *s)
+{
+    if (s->read_cached == NULL)
+        return;
+    rocksdb_readoptions_destroy(s->read_cached);
+    rocksdb_readoptions_destroy(s->read_disk);
+    rocksdb_writeoptions_destroy(s->write_synced);
+    rocksdb_writeoptions_destroy(s->write_unsynced);
+}
+
+static void free_store(struct rocks_store *s)
+{
+    stop_threads(s);
+    quo_reclaim_free(&s->reclaim);
+    quo_database_free(&s->database);
+    free_options(s);
+    quo_damage_free(&s->damage);
+    if (s->directory >= 0)
+        close(s->directory);
+    if (s->keeper_bell >= 0)
+        close(s->keeper_bell);
+    free(s->path);
+    pthread_rwlock_destroy(&s->gate);
+    pthread_mutex_destroy(&s->mutex);
+    sem_destroy(&s->commit_came);
+    free(s);
+}
+
+static void rocks_close(struct quo_store *store)
+{
+    struct rocks_store *s = rocks_of(store);
+    char *message = NULL;
+
+    QUO_REQUIRE(s->commit == NULL && s->loads_under_way == 0 && atomic_load(&s->pins) == 0);
+    /* For commits that did not ask for it. If it fails they are lost, as they may be. */
+    if (s->database.db != NULL && !s->failed && !s->log_broken)
+        rocksdb_flush_wal(s->database.db, 1, &message);
+    if (message != NULL)
+        rocksdb_free(message);
+    free_store(s);
+}
+
+static const struct quo_store_ops rocks_ops = {
+    .get = quo_rocks_get,
+    .release = quo_rocks_release,
+    .lacks = quo_rocks_lacks,
+    .load = quo_rocks_load,
+    .range = quo_rocks_range,
+    .range_release = quo_rocks_range_release,
+    .snapshot_new = quo_rocks_snapshot_new,
+    .snapshot_free = quo_rocks_snapshot_free,
+    .batch_new = quo_rocks_batch_new,
+    .batch_free = quo_rocks_batch_free,
+    .batch_clear = quo_rocks_batch_clear,
+    .batch_put = quo_rocks_batch_put,
+    .batch_delete = quo_rocks_batch_delete,
+    .commit = quo_rocks_commit,
+    .scan = quo_rocks_scan,
+    .watch_holes = rocks_watch_holes,
+    .close_hole = rocks_close_hole,
+    .space = rocks_space,
+    .outdate = rocks_outdate,
+    .end_turn = quo_rocks_end_turn,
+    .close = rocks_close,
+};
+
+static enum quo_status start_threads(struct rocks_store *s,
+                                     const struct quo_engine_options *options, char *ret_message)
+{
+    s->keeper_bell = eventfd(0, EFD_CLOEXEC);
+    s->keeper_runs =
+        s->keeper_bell >= 0 &&
+        quo_reclaim_open(&s->reclaim, options, &s->database, s->directory, s->keeper_bell) &&
+        pthread_create(&s->keeper, NULL, run_keeper, s) == 0;
+    s->writer_runs =
+        s->keeper_runs && pthread_create(&s->writer, NULL, quo_rocks_run_writer, s) == 0;
+    if (s->writer_runs && quo_readers_start(&s->key_readers, options->reader_threads) &&
+        quo_readers_start(&s->range_readers, options->reader_threads))
+        return QUO_OK;
+    snprintf(ret_message, MESSAGE_MAX, "cannot start threads");
+    return QUO_IO_ERROR;
+}
+
+static void make_options(struct rocks_store *s)
+{
+    s->read_cached = rocksdb_readoptions_create();
+    rocksdb_readoptions_set_read_tier(s->read_cached, READ_CACHED_ONLY);
+    s->read_disk = rocksdb_readoptions_create();
+    s->write_synced = rocksdb_writeoptions_create();
+    rocksdb_writeoptions_set_sync(s->write_synced, 1);
+    s->write_unsynced = rocksdb_writeoptions_create();
+}
+
+static struct rocks_store *make_store(const struct quo_engine_options *options)
+{
+    struct rocks_store *s = calloc(1, sizeof(*s));
+    if (s == NULL)
+        return NULL;
+    s->path = strdup(options->path);
+    if (s->path == NULL) {
+        free(s);
+        return NULL;
+    }
+    s->store.ops = &rocks_ops;
+    s->mailbox = options->mailbox;
+    s->reserve = options->disk_reserve_bytes;
+    s->tell = options->tell;
+    s->range_steps_max =
+        options->range_steps_max > 0 ? options->range_steps_max : RANGE_STEPS_DEFAULT;
+    s->has_turns = options->has_turns;
+    s->directory = s->keeper_bell = -1;
+    pthread_rwlock_init(&s->gate, NULL);
+    pthread_mutex_init(&s->mutex, NULL);
+    sem_init(&s->commit_came, 0, 0);
+    s->commit_task.run = quo_rocks_finish_commit;
+    s->key_readers = (struct quo_readers){.begin = count_nothing,
+                                          .serve = quo_rocks_serve_keys,
+                                          .mailbox = s->mailbox,
+                                          .done_task.run = quo_rocks_finish_keys,
+                                          .group_max = LOADS_AT_ONCE};
+    s->range_readers = (struct quo_readers){.begin = count_nothing,
+                                            .serve = quo_rocks_serve_range,
+                                            .mailbox = s->mailbox,
+                                            .done_task.run = quo_rocks_finish_ranges,
+                                            .group_max = 1};
+    quo_readers_init(&s->key_readers);
+    quo_readers_init(&s->range_readers);
+    return s;
+}
+
+enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
+                                       struct quo_store **ret, char *why, size_t why_size)
+{
+    struct rocks_store *s;
+    enum quo_status status;
+
+    count_nothing();
+    s = make_store(options);
+    if (s == NULL) {
+        snprintf(why, why_size, "out of memory");
+        return QUO_NO_MEMORY;
+    }
+    status = quo_directory_hold(s->path, &s->directory, s->failure, MESSAGE_MAX);
+    if (status == QUO_OK)
+        status =
+            quo_damage_open(&s->damage, s->directory, s->path, s->tell, s->failure, MESSAGE_MAX);
+    if (status == QUO_OK)
+        status = quo_database_tune(&s->database, options, s->failure, MESSAGE_MAX);
+    if (status == QUO_OK) {
+        make_options(s);
+        quo_damage_mend(&s->damage, true);
+        status = quo_rocks_open_database(s, s->failure);
+    }
+    if (status == QUO_OK)
+        read_meta(s);
+    if (status == QUO_OK)
+        status = start_threads(s, options, s->failure);
+    if (status != QUO_OK) {
+        snprintf(why, why_size, "%s%s", s->failure, status == QUO_CORRUPT ? corrupt_advice : "");
+        free_store(s);
+        return status;
+    }
+    *ret = &s->store;
+    return QUO_OK;
+}
+
+enum quo_status quo_store_rocksdb_open_beside(const char *path, struct quo_store **ret, char *why,
+                                              size_t why_size)
+{
+    const struct quo_engine_options wanted = {.path = path};
+    struct quo_wal_tail tail; /* what a start would cut off is not read */
+    uint64_t last;
+    bool at_rest;
+    enum quo_status status = quo_directory_find(path, &at_rest, why, why_size);
+
+    if (status == QUO_OK && at_rest)
+        status = quo_wal_check(path, &last, &tail, why, why_size);
+    if (status != QUO_OK)
+        return status;
+    struct rocks_store *s = make_store(&wanted);
+    if (s == NULL) {
+        snprintf(why, why_size, "out of memory");
+        return QUO_NO_MEMORY;
+    }
+    status = quo_database_open_meta(&s->database, path, why, why_size);
+    if (status != QUO_OK) {
+        free_store(s);
+        return status;
+    }
+    *ret = &s->store;
+    return QUO_OK;
+}
+
+const char *quo_store_rocksdb_failure(const struct quo_store *store)
+{
+    QUO_REQUIRE(store->ops == &rocks_ops);
+    return rocks_of(store)->failure;
+}
+
+void quo_store_rocksdb_advice(struct quo_store *store, char *out, size_t size)
+{
+    QUO_REQUIRE(store->ops == &rocks_ops);
+    quo_damage_advice(&rocks_of(store)->damage, out, size);
+}
+
+void quo_store_rocksdb_figures(struct quo_store *store, struct quo_store_figures *ret)
+{
+    struct rocks_store *s = rocks_of(store);
+    struct quo_store_space space = {0};
+
+    QUO_REQUIRE(store->ops == &rocks_ops);
+    (void)rocks_space(store, &space);
+    *ret = (struct quo_store_figures){
+        .disk_free_bytes = space.free,
+        .disk_bytes = space.size,
+        .memtable_bytes = quo_database_sum(&s->database, "rocksdb.cur-size-all-mem-tables"),
+        .cache_bytes = rocksdb_cache_get_usage(s->database.cache),
+        .cache_pinned_bytes = rocksdb_cache_get_pinned_usage(s->database.cache),
+        .table_bytes = quo_database_sum(&s->database, "rocksdb.total-sst-files-size"),
+        .live_bytes = measure_live(s),
+        .keys = quo_database_sum(&s->database, "rocksdb.estimate-num-keys"),
+        .compaction_pending_bytes =
+            quo_database_sum(&s->database, "rocksdb.estimate-pending-compaction-bytes"),
+        .compactions_running = quo_database_figure(&s->database, "rocksdb.num-running-compactions"),
+        .flushes_running = quo_database_figure(&s->database, "rocksdb.num-running-flushes"),
+        .background_errors = quo_database_figure(&s->database, "rocksdb.background-errors"),
+        .write_stopped = quo_database_figure(&s->database, "rocksdb.is-write-stopped"),
+        .commits = atomic_load_explicit(&s->commits, memory_order_relaxed),
+        .syncs = atomic_load_explicit(&s->syncs, memory_order_relaxed),
+        .loads = atomic_load_explicit(&s->loads_served, memory_order_relaxed),
+        .damaged_blocks = atomic_load_explicit(&s->damage.blocks, memory_order_relaxed),
+        .outdated_bytes = atomic_load(&s->reclaim.total),
+        .old_tables = atomic_load(&s->reclaim.old_tables),
+        .ranges_stopped = atomic_load_explicit(&s->ranges_stopped, memory_order_relaxed),
+        .holes = quo_damage_holes(&s->damage),
+        .damaged_tables = quo_damage_is_lasting(&s->damage),
+        .reopened = atomic_load_explicit(&s->reopened, memory_order_relaxed),
+    };
+}

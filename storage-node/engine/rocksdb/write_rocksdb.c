@@ -1,0 +1,179 @@
+#include "storage-node/engine/rocksdb/write_rocksdb.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/eventfd.h>
+
+#include "storage-node/engine/rocksdb/reopen_rocksdb.h"
+
+struct quo_batch {
+    rocksdb_writebatch_t *native;
+    bool incomplete; /* filled while there was no database to name the families */
+};
+
+/* Batches. */
+
+struct quo_batch *quo_rocks_batch_new(struct quo_store *store)
+{
+    struct quo_batch *batch = calloc(1, sizeof(*batch));
+    (void)store;
+    if (batch != NULL)
+        batch->native = rocksdb_writebatch_create();
+    return batch;
+}
+
+void quo_rocks_batch_free(struct quo_store *store, struct quo_batch *batch)
+{
+    (void)store;
+    if (batch == NULL)
+        return;
+    rocksdb_writebatch_destroy(batch->native);
+    free(batch);
+}
+
+void quo_rocks_batch_clear(struct quo_store *store, struct quo_batch *batch)
+{
+    (void)store;
+    rocksdb_writebatch_clear(batch->native);
+    batch->incomplete = false;
+}
+
+void quo_rocks_batch_put(struct quo_store *store, struct quo_batch *batch, enum quo_family family,
+                         struct quo_slice key, struct quo_slice value)
+{
+    struct rocks_store *s = rocks_of(store);
+
+    if (family == QUO_FAMILY_PROMISE)
+        quo_promised_add(&s->promised, key);
+    if (s->database.db == NULL)
+        batch->incomplete = true;
+    else
+        rocksdb_writebatch_put_cf(batch->native, s->database.families[family],
+                                  quo_database_chars(key), key.len, quo_database_chars(value),
+                                  value.len);
+}
+
+void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
+                            enum quo_family family, struct quo_slice key)
+{
+    struct rocks_store *s = rocks_of(store);
+
+    quo_reclaim_note_deleted(&s->reclaim, family, key, key.len);
+    if (s->database.db == NULL)
+        batch->incomplete = true;
+    else
+        rocksdb_writebatch_delete_cf(batch->native, s->database.families[family],
+                                     quo_database_chars(key), key.len);
+}
+
+/* Commits. */
+
+static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_commit *commit)
+{
+    char *message = NULL;
+    size_t bytes;
+
+    rocksdb_writebatch_data(commit->batch->native, &bytes);
+    if (commit->batch->incomplete ||
+        !quo_full_disk_take_room(s->directory, s->reserve, bytes, &s->allowance)) {
+        snprintf(s->attempt_message, MESSAGE_MAX,
+                 QUO_NO_SPACE ": fewer than %" PRIu64 " bytes are free, which are kept in reserve",
+                 s->reserve + bytes);
+        return QUO_ATTEMPT_NO_ROOM;
+    }
+    rocksdb_write(s->database.db, commit->sync ? s->write_synced : s->write_unsynced,
+                  commit->batch->native, &message);
+    if (message == NULL)
+        return QUO_ATTEMPT_OK;
+    snprintf(s->attempt_message, MESSAGE_MAX, "%s", message);
+    rocksdb_free(message);
+    const enum quo_attempt attempt = quo_attempt_judge(s->attempt_message);
+    if (attempt != QUO_ATTEMPT_NO_ROOM)
+        atomic_store(&s->takes_writes, false);
+    return attempt;
+}
+
+void *quo_rocks_run_writer(void *store)
+{
+    struct rocks_store *s = store;
+
+    count_nothing();
+    for (;;) {
+        while (sem_wait(&s->commit_came) != 0)
+            continue; /* a signal came */
+        /* Only stop_threads() wakes it without a commit. */
+        if (s->commit == NULL)
+            return NULL;
+        s->attempt = write_batch(s, s->commit);
+        s->mailbox->ops->post(s->mailbox, &s->commit_task);
+    }
+}
+
+void quo_rocks_commit(struct quo_store *store, struct quo_commit *commit)
+{
+    struct rocks_store *s = rocks_of(store);
+    enum quo_status status;
+
+    QUO_REQUIRE(s->commit == NULL);
+    quo_rocks_announce_damage(s);
+    quo_rocks_mend_damage(s);
+    status = s->failed ? QUO_IO_ERROR : QUO_OK;
+    s->commit = commit;
+    if (status == QUO_OK && s->log_broken)
+        status = quo_rocks_open_anew(s);
+    if (status != QUO_OK) {
+        s->attempt = status == QUO_DISK_FULL ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_UNKNOWN;
+        s->mailbox->ops->post(s->mailbox, &s->commit_task);
+        return;
+    }
+    sem_post(&s->commit_came);
+}
+
+static enum quo_status attempt_status(enum quo_attempt attempt)
+{
+    switch (attempt) {
+    case QUO_ATTEMPT_OK:
+        return QUO_OK;
+    case QUO_ATTEMPT_NO_ROOM:
+    case QUO_ATTEMPT_LOG_BROKEN:
+        return QUO_DISK_FULL;
+    case QUO_ATTEMPT_DAMAGED:
+        return QUO_BUSY;
+    case QUO_ATTEMPT_UNKNOWN:
+        return QUO_IO_ERROR;
+    }
+    QUO_UNREACHABLE();
+}
+
+static void request_survey(struct rocks_store *s)
+{
+    pthread_mutex_lock(&s->mutex);
+    s->survey = true;
+    memcpy(s->survey_message, s->attempt_message, sizeof(s->survey_message));
+    pthread_mutex_unlock(&s->mutex);
+    (void)eventfd_write(s->keeper_bell, 1);
+}
+
+void quo_rocks_finish_commit(struct quo_task *task)
+{
+    struct rocks_store *s = QUO_CONTAINER_OF(task, struct rocks_store, commit_task);
+    struct quo_commit *commit = s->commit;
+    enum quo_status status = attempt_status(s->attempt);
+
+    if (status != QUO_OK && !s->failed)
+        memcpy(s->failure, s->attempt_message, MESSAGE_MAX);
+    if (s->attempt == QUO_ATTEMPT_LOG_BROKEN)
+        s->log_broken = true;
+    if (s->attempt == QUO_ATTEMPT_DAMAGED)
+        request_survey(s);
+    if (s->attempt == QUO_ATTEMPT_UNKNOWN)
+        s->failed = true;
+    atomic_fetch_add_explicit(&s->commits, status == QUO_OK, memory_order_relaxed);
+    atomic_fetch_add_explicit(&s->syncs, status == QUO_OK && commit->sync, memory_order_relaxed);
+    s->commit = NULL;
+    quo_rocks_announce_damage(s);
+    quo_rocks_mend_damage(s);
+    commit->status = status;
+    commit->done(commit);
+}

@@ -1,0 +1,21 @@
+/* Writes of the RocksDB engine: the loop fills batches, and the writer commits one at a time. */
+#ifndef QUORATE_ENGINE_WRITE_ROCKSDB_H
+#define QUORATE_ENGINE_WRITE_ROCKSDB_H
+
+#include "storage-node/engine/rocksdb/state_rocksdb.h"
+
+/* As in struct quo_store_ops. */
+struct quo_batch *quo_rocks_batch_new(struct quo_store *store);
+void quo_rocks_batch_free(struct quo_store *store, struct quo_batch *batch);
+void quo_rocks_batch_clear(struct quo_store *store, struct quo_batch *batch);
+void quo_rocks_batch_put(struct quo_store *store, struct quo_batch *batch, enum quo_family family,
+                         struct quo_slice key, struct quo_slice value);
+void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
+                            enum quo_family family, struct quo_slice key);
+void quo_rocks_commit(struct quo_store *store, struct quo_commit *commit);
+
+/* The writer's thread, and what the loop does when it is done with a commit. */
+void *quo_rocks_run_writer(void *store);
+void quo_rocks_finish_commit(struct quo_task *task);
+
+#endif
