@@ -376,11 +376,12 @@ enum quo_status quo_ring_append(const struct quo_ring_past *past,
     if (!quo_version_is_none(past->noted))
         quo_ring_has_notes(past->ring, past->keyed_from, &complete_from);
     const size_t count = quo_ring_count(past->ring);
+    QUO_REQUIRE(count == 0 ||
+                quo_version_compare(entry->at, version_of(entry_bytes(past->ring, count - 1))) > 0);
     for (size_t i = 0; i < count; i++) {
         const uint8_t *old = entry_bytes(past->ring, i);
         const struct quo_version at = version_of(old);
         const enum class class = class_of(old);
-        QUO_REQUIRE(quo_version_compare(entry->at, at) > 0);
         if (is_cutoff && memcmp(old + AT_OPID, added + AT_OPID, sizeof entry->opid) == 0) {
             a.lasting--;
             continue;

@@ -24,18 +24,27 @@ void quo_version_format(struct quo_version v, char out[QUO_VERSION_TEXT + 1])
     out[QUO_VERSION_TEXT] = '\0';
 }
 
-bool quo_version_parse(const char *text, size_t len, struct quo_version *ret)
+static bool parse_word(const char *text, uint64_t *ret)
 {
-    uint8_t bytes[QUO_VERSION_SIZE] = {0};
+    uint64_t word = 0;
 
-    if (len != QUO_VERSION_TEXT)
-        return false;
-    for (size_t i = 0; i < len; i++) {
-        int value = quo_hex_digit(text[i]);
+    for (size_t i = 0; i < QUO_VERSION_TEXT / 2; i++) {
+        const int value = quo_hex_digit(text[i]);
         if (value < 0)
             return false;
-        bytes[i / 2] = (uint8_t)(bytes[i / 2] << 4 | value);
+        word = word << 4 | (uint64_t)value;
     }
-    *ret = quo_version_decode(bytes);
+    *ret = word;
+    return true;
+}
+
+bool quo_version_parse(const char *text, size_t len, struct quo_version *ret)
+{
+    struct quo_version version;
+
+    if (len != QUO_VERSION_TEXT || !parse_word(text, &version.hlc) ||
+        !parse_word(text + QUO_VERSION_TEXT / 2, &version.node))
+        return false;
+    *ret = version;
     return true;
 }

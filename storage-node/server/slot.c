@@ -42,12 +42,12 @@ static struct quo_data_request request_of(uint64_t peer, uint64_t id,
     };
 }
 
-static void start(struct quo_server *server, struct quo_data_request *request)
+static bool is_taken_by_task(struct quo_server *server, struct quo_data_request *request)
 {
     for (const struct quo_node_task *const *task = server->tasks->all; *task != NULL; task++)
         if ((*task)->take_addition != NULL && (*task)->take_addition(server, request))
-            return;
-    quo_write_start(server, request, 0);
+            return true;
+    return false;
 }
 
 void quo_handle_slot(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
@@ -64,10 +64,10 @@ void quo_handle_slot(struct quo_server *server, uint64_t peer, uint64_t id, stru
     quo_put_u64(name + message.key.len, server->replica);
     struct quo_data_request request = request_of(peer, id, &message);
     struct quo_slice user_key = quo_slice(name, message.key.len + QUO_SLOT_KEY_SUFFIX);
-    if (quo_request_init(server, &request, message.entry, user_key, key) == QUO_OK)
-        start(server, &request);
-    else
+    if (quo_request_init(server, &request, message.entry, user_key, key) != QUO_OK)
         quo_reply_status(server, peer, id, QUO_MALFORMED);
+    else if (!quo_opid_is_keyed(&request.addition.opid) || !is_taken_by_task(server, &request))
+        quo_write_start(server, &request, 0);
 }
 
 /* Applying */

@@ -74,7 +74,7 @@ struct quo_node_task {
     void (*on_answer)(struct quo_server *server, const struct quo_frame *frame);
     /* A connection that was accepted is closed. */
     void (*closed)(struct quo_server *server, uint64_t conn);
-    /* Whether the task answers this SLOT, now or later, in place of the server. */
+    /* Whether the task answers this keyed SLOT, now or later, in place of the server. */
     bool (*take_addition)(struct quo_server *server, struct quo_data_request *request);
     /* The slot of this SLOT has many keys. Returns whether the task is making room; it writes
      * nothing before its next turn. */

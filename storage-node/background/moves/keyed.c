@@ -242,7 +242,7 @@ bool quo_keyed_has_moved(const struct quo_server *server, uint32_t partition,
 bool quo_keyed_take(struct quo_server *server, struct quo_data_request *request)
 {
     if (server->background->moves.formers[request->partition].since_ms == 0 ||
-        !quo_opid_is_keyed(&request->addition.opid) || QUO_MUTANT(KEY_IN_OWN_SLOT_ONLY))
+        QUO_MUTANT(KEY_IN_OWN_SLOT_ONLY))
         return false;
     if (!quo_request_admit(server, request))
         return true;
