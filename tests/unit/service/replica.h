@@ -268,7 +268,7 @@ static inline struct quo_replica_verdict replica_apply(struct replica *r, struct
     if (verdict.write) {
         free(key->record);
         key->record = replica_alloc(request->record.len);
-        memcpy(key->record, request->record.data, request->record.len);
+        quo_slice_copy(key->record, request->record);
     }
     key->held = verdict.reply;
     return verdict;
