@@ -633,6 +633,8 @@ void sim_disk_copy(struct sim_disk *disk)
     QUO_REQUIRE(disk->copy != NULL);
     disk->copy->mark = disk->mark;
     disk->copy->mark.is_copy = true;
+    memcpy(disk->copy->holes, disk->holes, sizeof disk->holes);
+    disk->copy->hole_count = disk->hole_count;
     disk->copy->count = 0;
     for (uint32_t i = 0; i < disk->cell_count; i++) {
         const struct sim_cell *cell = &disk->cells[i];
@@ -666,6 +668,8 @@ void sim_disk_forget(struct sim_disk *disk, bool to_copy)
     }
     if (to_copy) {
         disk->mark = disk->copy->mark;
+        memcpy(disk->holes, disk->copy->holes, sizeof disk->holes);
+        disk->hole_count = disk->copy->hole_count;
         free_copy(disk);
     }
     memset(disk->dropped, 0, sizeof disk->dropped);

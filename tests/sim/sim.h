@@ -162,13 +162,6 @@ struct sim_cell {
 #define SIM_UNSYNCED_MAX 64u
 #define SIM_LOADS_MAX 1024u /* a healed partition lets hundreds of queries in at once */
 
-/* What was durable on a disk, and the mark that was beside it. */
-struct sim_copy {
-    struct quo_mark mark;
-    uint32_t count;
-    struct sim_write cells[];
-};
-
 /* Keys of which something was lost with a damaged block. */
 struct sim_hole {
     uint64_t id;
@@ -179,6 +172,14 @@ struct sim_hole {
 };
 
 #define SIM_HOLES_MAX 8u
+
+/* What was durable on a disk, its damage, and the mark that was beside it. */
+struct sim_copy {
+    struct quo_mark mark;
+    struct sim_hole holes[SIM_HOLES_MAX];
+    uint32_t hole_count, count;
+    struct sim_write cells[];
+};
 
 struct sim_disk {
     struct quo_store store;
