@@ -50,19 +50,29 @@ static bool is_another_request(const struct quo_write *change, const struct quo_
            entry->digest != change->digest;
 }
 
+static uint8_t place_of_clock(const struct quo_own_clocks *own, struct quo_version version)
+{
+    uint8_t i = 0;
+
+    while (i < own->count && !quo_version_of_one_loop(own->of[i], version))
+        i++;
+    return i;
+}
+
 static bool may_be_own(const struct quo_own_clocks *own, struct quo_version version)
 {
-    for (uint8_t i = 0; i < own->count; i++) {
-        if (quo_version_of_one_loop(own->of[i], version))
-            return true;
-    }
-    return own->count == QUO_OWN_CLOCKS_MAX;
+    const uint8_t i = place_of_clock(own, version);
+
+    return i < own->count ? quo_version_compare(version, own->of[i]) >= 0 : i == QUO_OWN_CLOCKS_MAX;
 }
 
 void quo_own_clocks_add(struct quo_own_clocks *own, struct quo_version version)
 {
-    if (!may_be_own(own, version))
-        own->of[own->count++] = version;
+    if (may_be_own(own, version))
+        return;
+    const uint8_t i = place_of_clock(own, version);
+    own->of[i] = version;
+    own->count += i == own->count;
 }
 
 /* Whether the entry was made for this very request: by one of its own ballots, which some replica
@@ -80,8 +90,7 @@ static bool is_of_this_request(const struct quo_changing *a, const struct quo_ri
         return entry->at.hlc > part->from;
     return context->sent && quo_version_compare(entry->at, context->first) >= 0 &&
            !QUO_MUTANT(OWN_BALLOT_REPLAYED) &&
-           (context->sent_elsewhere || quo_version_of_one_loop(entry->at, context->first) ||
-            quo_version_of_one_loop(entry->at, context->ballot) ||
+           (context->sent_elsewhere ||
             (context->own != NULL && may_be_own(context->own, entry->at)));
 }
 

@@ -72,8 +72,8 @@ static inline uint64_t quo_write_life_ms(const struct quo_write *write, uint64_t
     return end_ms > changed_ms ? QUO_MIN(end_ms - changed_ms, QUO_RECORD_TTL_MAX) : 1;
 }
 
-/* Versions under which an attempt has made its entry, one of each clock: a clock that is corrected
- * goes on under another node. */
+/* Versions under which an attempt has made its entry, the lowest of each clock: a clock that is
+ * corrected goes on under another node. */
 #define QUO_OWN_CLOCKS_MAX 4u
 struct quo_own_clocks {
     uint8_t count; /* all of them: there may have been others */
@@ -88,7 +88,7 @@ struct quo_change_context {
     bool sent;                /* an ACC of this attempt may have left already */
     bool sent_elsewhere;      /* by another proposer, whose ballots are not known here */
     bool sent_in_bundle;      /* under a ballot that it shared: its entry may have left early */
-    const struct quo_own_clocks *own; /* besides those of `first` and `ballot`; or NULL */
+    const struct quo_own_clocks *own; /* NULL: it has made no entry */
     /* The operation has gone from proposer to proposer. With a key another may be at it, too.
      * Without one nobody else is; but whoever handed it on may have given it up since, and somebody
      * may have fenced it. */

@@ -438,6 +438,30 @@ TEST(finds_itself_after_its_clock_was_corrected)
     }
 }
 
+/* A write that was handed on counts its ballots from long before, and may have sent only a record
+ * that it found. */
+TEST(an_earlier_entry_of_the_same_loop_is_not_its_own)
+{
+    struct world *w = *state;
+    struct quo_write add = add_of(keyed("k"), 5);
+    struct quo_own_clocks own = {0};
+    struct quo_record made;
+
+    apply(w, 10, &add, QUO_DECISION_WRITE, QUO_CHANGE_DONE);
+    struct quo_change_context context = w->context;
+    context.sent = true;
+    context.first = at(5);
+    context.ballot = at(20);
+    context.own = &own;
+    for (int has_made_one = 0; has_made_one < 2; has_made_one++) {
+        assert_int_equal(
+            quo_change_apply(w->changer, &add, &w->record, &context, &made, &w->result),
+            QUO_DECISION_FOUND);
+        assert_true(w->result.replayed);
+        quo_own_clocks_add(&own, at(15));
+    }
+}
+
 TEST(replays_keys)
 {
     struct world *w = *state;
