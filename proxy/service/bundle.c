@@ -327,7 +327,13 @@ static void answer_first(struct quo_service *service, struct quo_op *bundle)
 {
     struct quo_outcome outcome = bundle->coordinator.rmw.outcome;
     struct quo_op *write = bundle->turn.first;
+    struct quo_version own;
+    uint8_t flags;
 
+    /* A refusal at a key that never had a value names this version, and precedes later writes. */
+    QUO_INVARIANT(quo_record_peek(write->part[QUO_OP_RECORD], &own, &flags) == QUO_OK);
+    if (quo_version_compare(own, outcome.receipt.version) < 0)
+        outcome.receipt.version = own;
     outcome.restarts = 0;
     outcome.receipt.level = write->want.level;
     write->is_warm = bundle->is_warm;

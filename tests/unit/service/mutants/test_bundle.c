@@ -168,6 +168,21 @@ TEST(each_write_is_judged_by_the_one_before_it)
     assert_true(quo_version_equal(last.response.receipt.version, etag));
 }
 
+TEST(a_refusal_at_a_new_key_precedes_the_writes_after_it)
+{
+    struct quo_request put = world_request(&w, MIXED, QUO_REQUEST_PUT, "k", "v");
+
+    for (int i = 0; i < 3; i++) {
+        put.write.condition = i < 2 ? QUO_CONDITION_PRESENT : QUO_CONDITION_ABSENT;
+        world_submit(&w, OURS, &put, &answers[i]);
+    }
+    world_run(&w);
+    assert_int_equal(WORLD_COUNTED(&w, OURS, bundled), 2);
+    assert_int_equal(answers[1].response.change.code, QUO_CHANGE_CONDITION);
+    assert_true(quo_version_compare(answers[1].response.receipt.version,
+                                    answers[2].response.receipt.version) < 0);
+}
+
 TEST(false_conditions_share_one_look)
 {
     struct quo_request put = world_request(&w, MIXED, QUO_REQUEST_PUT, "k", "v");
