@@ -94,33 +94,79 @@ static void accuse_snapshot(struct sim *sim, const struct sim_view *view, const 
                 what, (unsigned long long)id);
 }
 
-/* Beyond the transfers up to its ETag an account may show one more, which was under way. Returns
- * when the last of those that it has for certain was called. */
+/* Whether some answer says that the ETag has taken effect. */
+static bool is_confirmed(const struct sim *sim, struct quo_version tag)
+{
+    for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
+         op++)
+        for (uint32_t k = 0; k < SIM_ACCOUNTS_MAX; k++)
+            if ((op->is_done || op->ending == QUO_ATOMIC_WRITTEN) &&
+                quo_version_equal(op->statement.tags[k], tag))
+                return true;
+    return false;
+}
+
+/* Beyond the transfers up to the ETag an account may show one more, which was under way. */
+static bool is_explained(const struct sim *sim, const struct sim_view *view, uint32_t account,
+                         struct quo_version upto)
+{
+    const int64_t more = view->looks[account].value - sim_account_sum(sim, account, upto);
+
+    for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
+         op++) {
+        for (uint32_t k = 0; k < op->count && op->deed == SIM_TRANSFER; k++) {
+            const bool is_in = op->is_done && quo_version_compare(op->statement.tags[k], upto) <= 0;
+            if (op->accounts[k] == account && !is_in && op->call < view->ret &&
+                sim_transfer_by(op, k) == more)
+                return true;
+        }
+    }
+    return more == 0;
+}
+
+/* Up to which ETag the account has its transfers. That is its own, unless it shows a write that
+ * fails later: one that this write has overtaken may then take effect after all. */
+static struct quo_version tag_shown(const struct sim *sim, const struct sim_view *view,
+                                    uint32_t account)
+{
+    const struct quo_version own = view->looks[account].changed;
+
+    if (is_explained(sim, view, account, own) || is_confirmed(sim, own))
+        return own;
+    for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
+         op++) {
+        for (uint32_t k = 0; k < op->count && op->is_done && op->ret > view->ret; k++) {
+            const struct quo_version below = {op->statement.tags[k].hlc,
+                                              op->statement.tags[k].node - 1};
+            if (op->accounts[k] == account && quo_version_compare(below, own) < 0 &&
+                is_explained(sim, view, account, below))
+                return below;
+        }
+    }
+    return own;
+}
+
+/* Returns when the last of the transfers that it has for certain was called. */
 static uint64_t judge_account(struct sim *sim, const struct sim_view *view, uint32_t account,
                               uint64_t moment)
 {
-    const struct sim_look *look = &view->looks[account];
-    const int64_t more = look->value - sim_account_sum(sim, account, look->changed);
-    bool is_explained = more == 0;
+    const struct quo_version upto = tag_shown(sim, view, account);
+    const int64_t more = view->looks[account].value - sim_account_sum(sim, account, upto);
     uint32_t lacking = 0;
     uint64_t last = 0;
 
     for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
          op++) {
-        for (uint32_t k = 0; k < op->count && op->deed == SIM_TRANSFER; k++) {
+        for (uint32_t k = 0; k < op->count && op->is_done; k++) {
             if (op->accounts[k] != account)
                 continue;
-            if (op->is_done && quo_version_compare(op->statement.tags[k], look->changed) <= 0) {
+            if (quo_version_compare(op->statement.tags[k], upto) <= 0)
                 last = QUO_MAX(last, op->call);
-                continue;
-            }
-            is_explained |= op->call < view->ret && sim_transfer_by(op, k) == more;
-            if (op->is_done && op->ret < moment &&
-                (sim_transfer_by(op, k) != more || lacking++ > 0))
+            else if (op->ret < moment && (sim_transfer_by(op, k) != more || lacking++ > 0))
                 accuse_snapshot(sim, view, "lacks transfer", op->id);
         }
     }
-    if (!is_explained || last > view->ret)
+    if (!is_explained(sim, view, account, upto) || last > view->ret)
         accuse_snapshot(sim, view, "shows what was not yet begun, in account", account);
     return last;
 }

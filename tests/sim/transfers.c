@@ -143,6 +143,7 @@ static void on_touched(void *context, const struct quo_response *response)
 {
     struct sim_transfer *op = context;
     op->ending = response->verdict == QUO_VERDICT_WRITTEN ? QUO_ATOMIC_WRITTEN : QUO_ATOMIC_UNDONE;
+    op->statement.tags[0] = response->change.changed;
     end_op(op, "touched");
 }
 
