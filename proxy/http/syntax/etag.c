@@ -51,17 +51,25 @@ static bool is_tag_of(struct quo_slice tag, struct quo_slice etag)
     return tag.data[len] == '"' ? tag.len == etag.len : !is_alphanumeric(tag.data[len]);
 }
 
+/* Of hexadecimal digits only the capitals lack this bit. */
+static bool has_capitals(const uint8_t digits[QUO_VERSION_TEXT])
+{
+    uint8_t small = 0x20;
+
+    for (size_t i = 0; i < QUO_VERSION_TEXT; i++)
+        small &= digits[i];
+    return small == 0;
+}
+
 bool quo_etag_parse(struct quo_slice tag, struct quo_version *ret)
 {
-    char again[QUO_ETAG_SIZE + 1];
     struct quo_version version;
 
-    if (tag.len < QUO_ETAG_SIZE ||
+    if (tag.len < QUO_ETAG_SIZE || tag.data[0] != '"' ||
         !quo_version_parse((const char *)tag.data + 1, QUO_VERSION_TEXT, &version))
         return false;
     /* Tags are opaque: one with capital digits is not ours. */
-    quo_etag_format(version, again);
-    if (!is_tag_of(tag, quo_slice(again, QUO_ETAG_SIZE)))
+    if (has_capitals(tag.data + 1) || !is_tag_of(tag, quo_slice(tag.data, QUO_ETAG_SIZE)))
         return false;
     *ret = version;
     return true;
