@@ -747,9 +747,11 @@ void sim_oracle_committed(struct sim_disk *disk)
             continue;
         struct quo_version *before = &sim->promised[disk->node][key];
         struct quo_version now = promise_in_force(disk, key);
-        /* When it votes again it is held to what it has kept. */
+        /* When it votes again it is held to what it has kept. But a key that is still damaged has
+         * told nobody of a new promise: that is from a commit that failed. */
         if (!is_vote(sim, disk, key)) {
-            *before = now;
+            if (!sim_disk_is_damaged(disk, key) || quo_version_compare(now, *before) < 0)
+                *before = now;
             continue;
         }
         /* What is sealed is promised to nobody, also when a move has made the node forget the seal:
