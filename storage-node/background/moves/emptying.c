@@ -192,12 +192,24 @@ static void give_up(struct quo_server *server)
     server->background->moves.look_us = 0;
 }
 
+/* A read from before may bring a record that is deleted by now, and a later write would share it.
+ */
+static bool is_being_read(const struct quo_server *server, uint32_t partition)
+{
+    for (const struct quo_reading *at = server->readings; at != NULL; at = at->next)
+        if (quo_get_u16(at->key) == partition)
+            return true;
+    return false;
+}
+
 static void go_through(struct quo_server *server)
 {
     struct quo_emptying *emptying = &server->background->moves.emptying;
     const struct quo_partition *ours = &server->partitions[emptying->partition];
     if (emptying->family < QUO_COUNT(families))
         read_page(server);
+    else if (is_being_read(server, emptying->partition))
+        emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else if (emptying->found || ours->has_leftovers || !quo_version_is_none(ours->floors.gate))
         end(server);
     else {
