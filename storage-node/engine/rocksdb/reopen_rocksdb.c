@@ -1,7 +1,6 @@
 #include "storage-node/engine/rocksdb/reopen_rocksdb.h"
 
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 
 #include "storage-node/engine/rocksdb/wal_check.h"
@@ -27,35 +26,22 @@ static void close_database(struct rocks_store *s)
     quo_database_close(&s->database);
 }
 
-static void tell(const struct rocks_store *s, const char *event, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-
-static void tell(const struct rocks_store *s, const char *event, const char *format, ...)
-{
-    char sentence[MESSAGE_MAX];
-    va_list arguments;
-
-    if (s->tell == NULL)
-        return;
-    va_start(arguments, format);
-    vsnprintf(sentence, sizeof(sentence), format, arguments);
-    va_end(arguments);
-    s->tell(event, sentence);
-}
-
 /* Sees to it that RocksDB recovers all that was acknowledged, or nothing. */
 static enum quo_status prepare_logs(const struct rocks_store *s, uint64_t *ret_last,
                                     char *ret_message)
 {
+    char sentence[MESSAGE_MAX];
     struct quo_wal_tail tail;
     enum quo_status status = quo_wal_check(s->path, ret_last, &tail, ret_message, MESSAGE_MAX);
 
     if (status != QUO_OK || !tail.found)
         return status;
-    tell(s, "log.cut",
-         "power failed while %s/%s was written: its last batch, from byte %" PRIu64
-         " on, lacks pages, was never acknowledged and is cut off",
-         s->path, tail.name, tail.offset);
+    snprintf(sentence, sizeof(sentence),
+             "power failed while %s/%s was written: its last batch, from byte %" PRIu64
+             " on, lacks pages, was never acknowledged and is cut off",
+             s->path, tail.name, tail.offset);
+    if (s->tell != NULL)
+        s->tell("log.cut", sentence);
     return quo_wal_cut(s->path, &tail, ret_message, MESSAGE_MAX);
 }
 

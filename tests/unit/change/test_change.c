@@ -415,27 +415,34 @@ TEST(finds_itself)
     assert_false(w->result.has_counter);
 }
 
+/* Of an attempt that has sent something, and finds the entry that was made at 10. */
+static bool is_replayed(struct world *w, const struct quo_write *write, struct quo_version first,
+                        struct quo_version ballot, const struct quo_own_clocks *own)
+{
+    struct quo_change_context context = w->context;
+    struct quo_record made;
+
+    context.sent = true;
+    context.first = first;
+    context.ballot = ballot;
+    context.own = own;
+    assert_int_equal(quo_change_apply(w->changer, write, &w->record, &context, &made, &w->result),
+                     QUO_DECISION_FOUND);
+    return w->result.replayed;
+}
+
 /* Neither its first ballot nor its last is of the clock that made the entry. */
 TEST(finds_itself_after_its_clock_was_corrected)
 {
+    const struct quo_version first = {hlc_at(5), 1000}, ballot = {hlc_at(20), 2000};
     struct world *w = *state;
     struct quo_write add = add_of(keyed("k"), 5);
     struct quo_own_clocks own = {0};
-    struct quo_record made;
 
     apply(w, 10, &add, QUO_DECISION_WRITE, QUO_CHANGE_DONE);
-    struct quo_change_context context = w->context;
-    context.sent = true;
-    context.first = (struct quo_version){hlc_at(5), 1000};
-    context.ballot = (struct quo_version){hlc_at(20), 2000};
-    context.own = &own;
-    for (int knows = 0; knows < 2; knows++) {
-        assert_int_equal(
-            quo_change_apply(w->changer, &add, &w->record, &context, &made, &w->result),
-            QUO_DECISION_FOUND);
-        assert_int_equal(w->result.replayed, !knows);
-        quo_own_clocks_add(&own, at(10));
-    }
+    assert_true(is_replayed(w, &add, first, ballot, &own));
+    quo_own_clocks_add(&own, at(10));
+    assert_false(is_replayed(w, &add, first, ballot, &own));
 }
 
 /* A write that was handed on counts its ballots from long before, and may have sent only a record
@@ -445,21 +452,13 @@ TEST(an_earlier_entry_of_the_same_loop_is_not_its_own)
     struct world *w = *state;
     struct quo_write add = add_of(keyed("k"), 5);
     struct quo_own_clocks own = {0};
-    struct quo_record made;
 
     apply(w, 10, &add, QUO_DECISION_WRITE, QUO_CHANGE_DONE);
-    struct quo_change_context context = w->context;
-    context.sent = true;
-    context.first = at(5);
-    context.ballot = at(20);
-    context.own = &own;
-    for (int has_made_one = 0; has_made_one < 2; has_made_one++) {
-        assert_int_equal(
-            quo_change_apply(w->changer, &add, &w->record, &context, &made, &w->result),
-            QUO_DECISION_FOUND);
-        assert_true(w->result.replayed);
-        quo_own_clocks_add(&own, at(15));
-    }
+    assert_true(is_replayed(w, &add, at(5), at(20), &own));
+    quo_own_clocks_add(&own, at(15));
+    assert_true(is_replayed(w, &add, at(5), at(20), &own));
+    quo_own_clocks_add(&own, at(10));
+    assert_false(is_replayed(w, &add, at(5), at(20), &own));
 }
 
 TEST(replays_keys)
