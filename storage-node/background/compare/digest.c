@@ -31,14 +31,17 @@ static void refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum q
                       &(struct quo_msg_digested){.status = (uint8_t)status});
 }
 
-/* Whether this entry is in force, is no move, and makes us a replica whose trees are there. */
+/* Whether the partition has this entry's replicas and is not moving, and we are one of them and
+ * have its trees. The epochs may differ: after a new namespace, each process raises the epoch of
+ * its entries only when it restarts, or when a request brings the higher one. */
 static bool is_settled(const struct quo_server *server, uint32_t partition,
                        const struct quo_entry *entry)
 {
     const struct quo_partition *at = &server->partitions[partition];
     return server->serving && server->background->trees != NULL && at->adopting == NULL &&
-           quo_entry_equal(&at->entry, entry) && entry->state == QUO_ENTRY_NORMAL &&
-           quo_pairs_place(entry, server->replica) >= 0 && quo_trees_ready(server, partition);
+           quo_entry_same_replicas(&at->entry, entry) && at->entry.state == QUO_ENTRY_NORMAL &&
+           entry->state == QUO_ENTRY_NORMAL && quo_pairs_place(entry, server->replica) >= 0 &&
+           quo_trees_ready(server, partition);
 }
 
 static void end(struct quo_digesting *digesting)

@@ -131,7 +131,22 @@ TEST(only_a_proper_question_is_answered)
     assert_int_equal(ask(0, 0, &entry, 0).status, QUO_MALFORMED);
     assert_int_equal(ask(0, 0, &entry, QUO_REPLICAS_MAX + 1).status, QUO_MALFORMED);
     entry.epoch++;
+    entry.replicas[2]++;
     assert_int_equal(ask(0, 0, &entry, 3).status, QUO_BUSY);
+}
+
+/* A node or a proxy that restarts with a newer map has a higher epoch than the other. */
+TEST(another_epoch_with_the_same_replicas_is_answered)
+{
+    struct quo_entry entry = c.map->entries[3];
+    put_everywhere(NS_MIXED, "a", 1, "v");
+    node_close(&c.nodes[0]);
+    c.map->entries[3].epoch++;
+    node_open(&c.nodes[0]);
+    cluster_run(&c, SECOND_US);
+    assert_int_equal(ask(0, 3, &entry, 3).records, 1);
+    entry.epoch += 2;
+    assert_int_equal(ask(0, 3, &entry, 3).records, 1);
 }
 
 /* A store that takes its time: one reads at a time, and writes are noticed. */
