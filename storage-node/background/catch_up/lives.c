@@ -55,6 +55,8 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     uint64_t now_us = quo_mono_us(server->env);
     if (reply == NULL)
         return;
+    if (!peer->met_twin)
+        peer->met_twin_us = now_us;
     peer->met_twin = reply->status == QUO_BUSY;
     peer->ask_us = now_us + AGAIN_US;
     if (reply->status == QUO_NACK) {
@@ -162,11 +164,18 @@ static void answer(struct quo_server *server, uint64_t conn, uint64_t id, enum q
         quo_count(&server->stats.dropped, 1);
 }
 
-static void turn_away(struct quo_server *server, const struct quo_acquaintance *first,
-                      uint64_t conn, uint64_t id)
+static void turn_away(struct quo_server *server, struct quo_acquaintance *first, uint64_t conn,
+                      uint64_t id)
 {
-    server->background->voting->twins++;
-    server->background->voting->last_twin = first->replica;
+    const uint64_t now_us = quo_mono_us(server->env);
+    if (first->refused_conn != conn) {
+        first->refused_conn = conn;
+        first->refused_us = now_us;
+    }
+    if (now_us - first->refused_us >= QUO_TWIN_PROVEN_US) {
+        server->background->voting->twins++;
+        server->background->voting->last_twin = first->replica;
+    }
     answer(server, conn, id, QUO_BUSY, first->life, NULL);
 }
 

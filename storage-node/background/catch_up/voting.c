@@ -394,11 +394,12 @@ void quo_server_voting(const struct quo_server *server, struct quo_server_voting
     if (v == NULL)
         return;
     ret->life = v->is_stored ? v->life : QUO_LIFE_NONE;
-    ret->asks = server->doubts.asks;
+    ret->asks = server->doubts.asks || server->doubts.has_twin;
     ret->twins = v->twins;
     ret->last_twin = v->last_twin;
     for (uint32_t i = 0; i < v->peer_count && server->doubts.has_twin; i++)
-        if (v->peers[i].met_twin)
+        if (v->peers[i].met_twin &&
+            quo_mono_us(server->env) - v->peers[i].met_twin_us >= QUO_TWIN_PROVEN_US)
             ret->met_twin = v->peers[i].replica;
     quo_returning_show(server, ret);
 }

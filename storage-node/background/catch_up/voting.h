@@ -21,6 +21,10 @@ struct quo_group;
 #define QUO_LIFE_RENEW_MS 60000u /* a store that went back by less than this may not be noticed */
 #define QUO_FLOOR_QUESTIONS_MAX 32u
 
+/* After a power cut, a node's old connections stay open until they have been silent for two
+ * seconds, and so it is refused like a twin. Only a refusal that lasts this long is reported. */
+#define QUO_TWIN_PROVEN_US 4000000u
+
 /* What is known of another node, and what it knows of us. */
 struct quo_acquaintance {
     uint64_t replica;
@@ -30,6 +34,9 @@ struct quo_acquaintance {
     bool up;               /* we can reach it */
     bool heard;            /* it knows nothing of us that we do not, and remembers this life */
     bool met_twin;         /* somebody else is connected to it under our identity */
+    uint64_t met_twin_us;  /* since when it has said so */
+    uint64_t refused_conn; /* the last on which a second process claimed its identity */
+    uint64_t refused_us;   /* since when that one has been refused */
     struct quo_life knows; /* the last life of ours that it named */
     struct quo_question question; /* LIFE */
     uint64_t ask_us;              /* the next one, or when that under way is given up */

@@ -598,6 +598,9 @@ TEST(test_of_two_with_one_identity_the_second_is_refused)
     run(w, S);
     send_life(w, CLIENT, SECOND, (struct quo_life){2, 77});
     assert_int_equal(w->last, QUO_BUSY);
+    run(w, QUO_TWIN_PROVEN_US);
+    send_life(w, CLIENT, SECOND, (struct quo_life){2, 77});
+    assert_int_equal(w->last, QUO_BUSY);
     assert_int_equal(voting_of(w, 0).twins, 1);
     assert_int_equal(voting_of(w, 0).last_twin, SECOND);
     /* When the first has gone the other one is heard; it has to know of the first. */
@@ -606,6 +609,27 @@ TEST(test_of_two_with_one_identity_the_second_is_refused)
     assert_int_equal(w->last, QUO_NACK);
     assert_true(
         quo_life_equal((struct quo_life){w->version.hlc, w->version.node}, w->marks[1].life));
+    world_free(w);
+}
+
+/* The first node still has a connection to the second, which a power cut has left open. */
+TEST(test_a_twin_is_reported_only_when_old_connections_would_have_timed_out)
+{
+    struct world *w = world_new(9);
+    links_set(&w->c, true);
+    run(w, S);
+    stop(w, 1);
+    send_life(w, CLIENT, SECOND, w->marks[1].life);
+    assert_int_equal(w->last, QUO_OK);
+    open_node(w, 1);
+    join(w, 1);
+    run(w, 3 * S);
+    assert_true(voting_of(w, 1).asks);
+    assert_int_equal(voting_of(w, 1).met_twin, 0);
+    assert_int_equal(voting_of(w, 0).twins, 0);
+    run(w, 2 * S);
+    assert_int_not_equal(voting_of(w, 1).met_twin, 0);
+    assert_int_equal(voting_of(w, 0).last_twin, SECOND);
     world_free(w);
 }
 
