@@ -189,22 +189,48 @@ static void read_links(const struct quo_program *program)
     quo_warn_of_readable(settings->cluster_key, "the key of the links' certificate");
 }
 
-/* What the store holds must agree with the map. */
-static void check_store(const struct quo_map *map, bool new_replicas)
+/* A running node keeps a copy of its map next to the store, and that copy says which replicas the
+ * store names. Returns what to tell the operator. */
+static const char *check_running_node(const struct quo_map *map, bool new_replicas)
 {
-    char path[QUO_NODE_STORE_PATH_MAX], why[WHY_MAX];
-    struct quo_store *store;
-    enum quo_status status =
-        quo_store_rocksdb_open_beside(quo_node_store_path(path), &store, why, sizeof why);
+    char path[QUO_CONFIG_TEXT_MAX + sizeof "/" QUO_KEPT_MAP_NAME], why[WHY_MAX];
+    struct quo_map_snapshot *kept;
 
+    snprintf(path, sizeof path, "%s/" QUO_KEPT_MAP_NAME, settings->data);
+    if (quo_map_snapshot_read(path, &kept, why, sizeof why) != QUO_OK)
+        return "settings and map are valid\n"
+               "not checked: the store, and whether the map fits it, because the node is running "
+               "and has kept no copy of its map; check again once it has stopped";
+    const enum quo_status status = quo_server_check_next_map(&kept->map, map, node.identity.replica,
+                                                             new_replicas, why, sizeof why);
+    quo_map_snapshot_release(kept);
+    if (status != QUO_OK)
+        refuse_start(status, why);
+    return "settings and map are valid, and the map fits the one that the node has now\n"
+           "not checked: the store, because the node is running";
+}
+
+/* The map must agree with what the store holds. Returns what to tell the operator. */
+static const char *check_store(const struct quo_map *map, bool new_replicas)
+{
+    static const char valid[] = "settings, map and data are valid";
+    char path[QUO_NODE_STORE_PATH_MAX], why[WHY_MAX];
+    struct quo_store *store = NULL;
+    enum quo_status status = QUO_NOT_FOUND;
+
+    if (quo_node_uses_rocksdb())
+        status = quo_store_rocksdb_inspect(quo_node_store_path(path), &store, why, sizeof why);
     if (status == QUO_NOT_FOUND)
-        return;
+        return valid;
+    if (status == QUO_BUSY)
+        return check_running_node(map, new_replicas);
     if (status != QUO_OK)
         quo_fail("%s", why);
     status = quo_server_check_map(store, map, node.identity.replica, new_replicas, why, sizeof why);
     store->ops->close(store);
     if (status != QUO_OK)
         refuse_start(status, why);
+    return valid;
 }
 
 /* Refuses what a start refuses, but for what only a start can find out, and changes nothing. */
@@ -217,11 +243,9 @@ _Noreturn static void check(const struct quo_node_arguments *arguments)
         quo_fail("%s", why);
     snapshot = read_map(arguments, &node.identity);
     read_links(&arguments->common);
-    if (quo_node_uses_rocksdb())
-        check_store(&snapshot->map, arguments->new_replicas);
+    puts(check_store(&snapshot->map, arguments->new_replicas));
     quo_map_snapshot_release(snapshot);
-    printf("settings, map and data are valid\n");
-    exit(0);
+    exit(fflush(stdout) == 0 ? 0 : 1);
 }
 
 _Noreturn static void accept_loss(const struct quo_node_arguments *arguments)

@@ -2,10 +2,27 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+#define READERS_WAIT_MS 60000
+#define LOCK_AGAIN_MS 50
+
+/* A start must not fail because `--check` happens to read the store. A shared lock is granted
+ * exactly if no other node holds the store. Returns false with errno. */
+static bool lock_after_readers(int directory)
+{
+    for (int waited_ms = 0; flock(directory, LOCK_EX | LOCK_NB) != 0; waited_ms += LOCK_AGAIN_MS) {
+        if (errno != EWOULDBLOCK || waited_ms >= READERS_WAIT_MS ||
+            flock(directory, LOCK_SH | LOCK_NB) != 0 || flock(directory, LOCK_UN) != 0)
+            return false;
+        (void)poll(NULL, 0, LOCK_AGAIN_MS);
+    }
+    return true;
+}
 
 /* RocksDB's own lock comes too late for the look at the logs. */
 enum quo_status quo_directory_hold(const char *path, int *ret_directory, char *why, size_t why_size)
@@ -19,7 +36,7 @@ enum quo_status quo_directory_hold(const char *path, int *ret_directory, char *w
     *ret_directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     if (*ret_directory < 0)
         goto failed;
-    if (flock(*ret_directory, LOCK_EX | LOCK_NB) != 0) {
+    if (!lock_after_readers(*ret_directory)) {
         if (errno != EWOULDBLOCK)
             goto failed;
         snprintf(why, why_size, "another process uses %s", path);
@@ -42,20 +59,19 @@ failed:
     return QUO_IO_ERROR;
 }
 
-enum quo_status quo_directory_find(const char *path, bool *ret_at_rest, char *why, size_t why_size)
+enum quo_status quo_directory_share(const char *path, int *ret_directory, char *why,
+                                    size_t why_size)
 {
     const int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
 
-    if (directory < 0 && errno != ENOENT) {
-        snprintf(why, why_size, "cannot use %s: %s", path, strerror(errno));
-        return QUO_IO_ERROR;
-    }
-    if (directory < 0 || faccessat(directory, "CURRENT", F_OK, 0) != 0) {
-        if (directory >= 0)
-            close(directory);
+    *ret_directory = directory;
+    if (directory >= 0 && flock(directory, LOCK_SH | LOCK_NB) == 0 &&
+        faccessat(directory, "CURRENT", F_OK, 0) == 0)
+        return QUO_OK;
+    if (errno == ENOENT)
         return QUO_NOT_FOUND;
-    }
-    *ret_at_rest = flock(directory, LOCK_SH | LOCK_NB) == 0;
-    close(directory);
-    return QUO_OK;
+    if (errno == EWOULDBLOCK)
+        return QUO_BUSY;
+    snprintf(why, why_size, "cannot use %s: %s", path, strerror(errno));
+    return QUO_IO_ERROR;
 }

@@ -38,11 +38,12 @@ struct quo_engine_options {
 enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
                                        struct quo_store **ret, char *why, size_t why_size);
 
-/* Opens what is in `path` for `scan` of META and `close` alone, and changes nothing there: also
- * while another process has it open, whose state of this moment it then shows. Returns as
- * quo_store_rocksdb_open does, and QUO_NOT_FOUND, without a sentence, when there is no store. */
-enum quo_status quo_store_rocksdb_open_beside(const char *path, struct quo_store **ret, char *why,
-                                              size_t why_size);
+/* Opens the store of a stopped node for `scan` and `close` alone, and changes nothing in `path`. A
+ * node that starts meanwhile waits until it is closed. Returns as quo_store_rocksdb_open does, and
+ * also, without a sentence, QUO_NOT_FOUND: there is no store; QUO_BUSY: a node has it open, and
+ * RocksDB cannot read it safely. */
+enum quo_status quo_store_rocksdb_inspect(const char *path, struct quo_store **ret, char *why,
+                                          size_t why_size);
 
 /* Why the last commit that failed did so, in RocksDB's words; "" when none did. Requires a store of
  * quo_store_rocksdb_open. Loop thread; borrowed until the next turn. */

@@ -143,6 +143,22 @@ static bool take_from_map(struct opening *opening, uint32_t partition,
     return true;
 }
 
+/* Requires that the server's partitions have the entries that the node had before. */
+static enum quo_status take_map(struct opening *opening)
+{
+    struct quo_server *server = opening->server;
+    const struct quo_map *map = opening->map;
+    server->fresh = opening->stored == 0;
+    server->fixed_replicas = server->fixed_replicas && !quo_map_has_entries(map);
+    server->took_replicas = server->fresh && server->may_take_replicas;
+    /* All entries of a map are stored at once, so what is stored tells how many there were. */
+    if (opening->status == QUO_OK && !server->fresh && opening->stored != map->partition_count)
+        stop_for_count(opening);
+    for (uint32_t i = 0; i < map->partition_count && opening->status == QUO_OK; i++)
+        take_from_map(opening, i, &map->entries[i]);
+    return opening->status;
+}
+
 enum quo_status quo_epochs_open(struct quo_server *server, const struct quo_map *map, char *why,
                                 size_t why_size)
 {
@@ -158,35 +174,64 @@ enum quo_status quo_epochs_open(struct quo_server *server, const struct quo_map 
         return status;
     }
     quo_horizon_open(server);
-    server->fresh = opening.stored == 0;
-    server->fixed_replicas = server->fixed_replicas && !quo_map_has_entries(map);
-    server->took_replicas = server->fresh && server->may_take_replicas;
-    /* All entries of a map are stored at once, so what is stored tells how many there were. */
-    if (opening.status == QUO_OK && opening.stored != 0 && opening.stored != map->partition_count)
-        stop_for_count(&opening);
-    for (uint32_t i = 0; i < map->partition_count && opening.status == QUO_OK; i++)
-        take_from_map(&opening, i, &map->entries[i]);
-    return opening.status;
+    return take_map(&opening);
+}
+
+/* Returns just enough of a server to compare entries, or NULL when out of memory. */
+static struct quo_server *make_checker(const struct quo_map *map, uint64_t replica,
+                                       bool new_replicas, char *why, size_t why_size)
+{
+    struct quo_server *server = calloc(1, sizeof *server);
+    struct quo_partition *partitions = calloc(map->partition_count, sizeof *partitions);
+    if (server == NULL || partitions == NULL) {
+        snprintf(why, why_size, "out of memory");
+        free(partitions);
+        free(server);
+        return NULL;
+    }
+    server->replica = replica;
+    server->fixed_replicas = true;
+    server->may_take_replicas = new_replicas;
+    server->partition_count = map->partition_count;
+    server->partitions = partitions;
+    return server;
+}
+
+static void free_checker(struct quo_server *server)
+{
+    free(server->partitions);
+    free(server);
 }
 
 enum quo_status quo_server_check_map(struct quo_store *store, const struct quo_map *map,
                                      uint64_t replica, bool new_replicas, char *why,
                                      size_t why_size)
 {
-    struct quo_server *server = calloc(1, sizeof *server);
-    enum quo_status status = QUO_NO_MEMORY;
-    snprintf(why, why_size, "out of memory");
+    struct quo_server *server = make_checker(map, replica, new_replicas, why, why_size);
     if (server == NULL)
-        return status;
+        return QUO_NO_MEMORY;
     server->store = store;
-    server->replica = replica;
-    server->fixed_replicas = true;
-    server->may_take_replicas = new_replicas;
-    server->partition_count = map->partition_count;
-    server->partitions = calloc(map->partition_count, sizeof *server->partitions);
-    if (server->partitions != NULL)
-        status = quo_epochs_open(server, map, why, why_size);
-    free(server->partitions);
-    free(server);
+    const enum quo_status status = quo_epochs_open(server, map, why, why_size);
+    free_checker(server);
+    return status;
+}
+
+enum quo_status quo_server_check_next_map(const struct quo_map *current, const struct quo_map *map,
+                                          uint64_t replica, bool new_replicas, char *why,
+                                          size_t why_size)
+{
+    struct quo_server *server = make_checker(map, replica, new_replicas, why, why_size);
+    if (server == NULL)
+        return QUO_NO_MEMORY;
+    struct opening opening = {.server = server,
+                              .map = map,
+                              .stored = current->partition_count,
+                              .status = QUO_OK,
+                              .why = why,
+                              .why_size = why_size};
+    for (uint32_t i = 0; i < QUO_MIN(current->partition_count, map->partition_count); i++)
+        server->partitions[i].entry = current->entries[i];
+    const enum quo_status status = take_map(&opening);
+    free_checker(server);
     return status;
 }

@@ -75,6 +75,10 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
 enum quo_status quo_server_check_map(struct quo_store *store, const struct quo_map *map,
                                      uint64_t replica, bool new_replicas, char *why,
                                      size_t why_size);
+/* The same for a node whose store cannot be read, and holds the entries of `current`. */
+enum quo_status quo_server_check_next_map(const struct quo_map *current, const struct quo_map *map,
+                                          uint64_t replica, bool new_replicas, char *why,
+                                          size_t why_size);
 
 /* Takes up a newer map, in which nodes keep their numbers (quo_map_follow) and partitions their
  * replicas: new namespaces and nodes, and what has changed of the namespaces. `delete_grace_ms`: as

@@ -200,30 +200,24 @@ enum quo_status quo_database_open(struct quo_database *database, const char *pat
     return fail(message, why, why_size);
 }
 
-enum quo_status quo_database_open_meta(struct quo_database *database, const char *path, char *why,
-                                       size_t why_size)
+/* All families are opened, although only one is read: when some releases of RocksDB close a
+ * read-only database, they delete the tables that they do not know (see 11.1.2 in its HISTORY.md).
+ */
+enum quo_status quo_database_open_read_only(struct quo_database *database, const char *path,
+                                            char *why, size_t why_size)
 {
-    static const int numbers[] = {QUO_FAMILY_COUNT, QUO_FAMILY_META};
-    const char *names[QUO_COUNT(numbers)];
-    rocksdb_column_family_handle_t *families[QUO_COUNT(numbers)];
-    const rocksdb_options_t *options[QUO_COUNT(numbers)];
     char *message = NULL;
 
-    database->options = rocksdb_options_create();
+    /* A start cuts off a batch that a power cut has torn. Here the log is only read up to it. */
     rocksdb_options_set_wal_recovery_mode(database->options, rocksdb_point_in_time_recovery);
-    for (size_t i = 0; i < QUO_COUNT(numbers); i++) {
-        names[i] = quo_database_family_names[numbers[i]];
-        options[i] = database->options;
-    }
     database->db = rocksdb_open_for_read_only_column_families(
-        database->options, path, QUO_COUNT(numbers), names, options, families, 0, &message);
-    if (message != NULL) {
-        database->db = NULL;
-        return fail(message, why, why_size);
-    }
-    for (size_t i = 0; i < QUO_COUNT(numbers); i++)
-        database->families[numbers[i]] = families[i];
-    return QUO_OK;
+        database->options, path, QUO_DATABASE_FAMILIES, quo_database_family_names,
+        (const rocksdb_options_t *const *)database->family_options, database->families, 0,
+        &message);
+    if (message == NULL)
+        return QUO_OK;
+    database->db = NULL;
+    return fail(message, why, why_size);
 }
 
 void quo_database_close(struct quo_database *database)

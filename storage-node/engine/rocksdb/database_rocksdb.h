@@ -54,10 +54,9 @@ enum quo_status quo_database_tune(struct quo_database *database,
  * with RocksDB's message in `why`: then it stays closed. */
 enum quo_status quo_database_open(struct quo_database *database, const char *path, bool compacts,
                                   char *why, size_t why_size);
-/* Opens META alone of what is in `path`, and changes nothing there. Instead of the former two, and
- * returns as those. */
-enum quo_status quo_database_open_meta(struct quo_database *database, const char *path, char *why,
-                                       size_t why_size);
+/* The same, but for reading only. Requires that no process writes to `path` until it is closed. */
+enum quo_status quo_database_open_read_only(struct quo_database *database, const char *path,
+                                            char *why, size_t why_size);
 
 /* Does nothing if it is closed. */
 void quo_database_close(struct quo_database *database);

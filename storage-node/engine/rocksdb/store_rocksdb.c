@@ -18,6 +18,8 @@
 /* Of a range, see range_steps_max. A reader takes some two million steps a second. */
 #define RANGE_STEPS_DEFAULT 500000u
 
+#define INSPECTION_BYTES (32u << 20) /* for each of the block cache and the write buffer */
+
 /* Follows what is wrong with the log. */
 static const char corrupt_advice[] =
     "; writes that were acknowledged may be missing, so this replica must not serve: while all "
@@ -314,26 +316,39 @@ enum quo_status quo_store_rocksdb_open(const struct quo_engine_options *options,
     return QUO_OK;
 }
 
-enum quo_status quo_store_rocksdb_open_beside(const char *path, struct quo_store **ret, char *why,
-                                              size_t why_size)
+static const char *advise_on_corruption(const char *message)
 {
-    const struct quo_engine_options wanted = {.path = path};
-    struct quo_wal_tail tail; /* what a start would cut off is not read */
-    uint64_t last;
-    bool at_rest;
-    enum quo_status status = quo_directory_find(path, &at_rest, why, why_size);
+    struct quo_table_block block;
 
-    if (status == QUO_OK && at_rest)
-        status = quo_wal_check(path, &last, &tail, why, why_size);
-    if (status != QUO_OK)
-        return status;
+    return quo_damage_parse(message, &block)
+               ? "; start the node: it mends this table if it can, and else says what to do"
+               : corrupt_advice;
+}
+
+enum quo_status quo_store_rocksdb_inspect(const char *path, struct quo_store **ret, char *why,
+                                          size_t why_size)
+{
+    const struct quo_engine_options wanted = {.path = path,
+                                              .block_cache_bytes = INSPECTION_BYTES,
+                                              .write_buffer_bytes = INSPECTION_BYTES};
     struct rocks_store *s = make_store(&wanted);
+    struct quo_wal_tail tail;
+    uint64_t last;
+
     if (s == NULL) {
         snprintf(why, why_size, "out of memory");
         return QUO_NO_MEMORY;
     }
-    status = quo_database_open_meta(&s->database, path, why, why_size);
+    enum quo_status status = quo_directory_share(path, &s->directory, s->failure, MESSAGE_MAX);
+    if (status == QUO_OK)
+        status = quo_wal_check(path, &last, &tail, s->failure, MESSAGE_MAX);
+    if (status == QUO_OK)
+        status = quo_database_tune(&s->database, &wanted, s->failure, MESSAGE_MAX);
+    if (status == QUO_OK)
+        status = quo_database_open_read_only(&s->database, path, s->failure, MESSAGE_MAX);
     if (status != QUO_OK) {
+        snprintf(why, why_size, "%s%s", s->failure,
+                 status == QUO_CORRUPT ? advise_on_corruption(s->failure) : "");
         free_store(s);
         return status;
     }
