@@ -45,6 +45,8 @@ const char *quo_status_name(enum quo_status status)
         return "history-lost";
     case QUO_GONE:
         return "gone";
+    case QUO_REMOVED:
+        return "removed";
     case QUO_NOT_FOUND:
         return "not-found";
     case QUO_WOULD_BLOCK:

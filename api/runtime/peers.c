@@ -492,6 +492,13 @@ uint32_t quo_peers_oldest(struct quo_transport *transport)
     return oldest;
 }
 
+bool quo_peers_knows(struct quo_transport *transport, uint64_t index, uint32_t version)
+{
+    const struct quo_peers *peers = QUO_CONTAINER_OF(transport, struct quo_peers, transport);
+    QUO_REQUIRE(index < peers->count);
+    return peers->at[index].newest >= version;
+}
+
 uint32_t quo_peers_way_us(const struct quo_peers *peers, uint32_t index)
 {
     QUO_REQUIRE(index < peers->count);

@@ -56,6 +56,8 @@ const struct quo_net_stats *quo_peers_stats(const struct quo_peers *peers);
 bool quo_peers_up(const struct quo_peers *peers, uint32_t index);
 /* As quo_acceptor_oldest_peer, of the peers that are connected; of the transport of quo_peers. */
 uint32_t quo_peers_oldest(struct quo_transport *transport);
+/* Whether peer `index` knew this QUO_PROTOCOL_... when it last connected. */
+bool quo_peers_knows(struct quo_transport *transport, uint64_t index, uint32_t version);
 /* How long the last message there and back took that had nothing to wait for, measured every ten
  * seconds at least; 0: not known. */
 uint32_t quo_peers_way_us(const struct quo_peers *peers, uint32_t index);

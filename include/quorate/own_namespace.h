@@ -10,6 +10,11 @@
 #define QUO_CLUSTER_NAMESPACE "_cluster"
 #define QUO_REMOVED_NAMESPACE "_removed-" /* followed by its id */
 
+/* A node answers QUO_REMOVED to a proxy's request for a removed namespace, unless this bit is added
+ * to the request's kind. The bit says that the request serves no client of that namespace: it
+ * settles a key there, or looks up what that key has decided for an atomic batch [C8]. */
+#define QUO_KIND_SETTLES_REMOVED 0x80u
+
 /* Whether it is the cluster's own, or removed. */
 static inline bool quo_namespace_is_hidden(const struct quo_namespace *ns)
 {

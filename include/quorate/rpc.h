@@ -27,7 +27,9 @@
 #define QUO_PROTOCOL_INTENTS 4u /* and of records with an intent (record.h) */
 /* And of notes and marks of slots (slot.h), restored entries and removed namespaces. */
 #define QUO_PROTOCOL_DELETIONS 5u
-#define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_DELETIONS
+/* And of QUO_KIND_SETTLES_REMOVED and QUO_REMOVED (own_namespace.h). */
+#define QUO_PROTOCOL_REMOVALS 6u
+#define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
 
 enum quo_store_flag {
     QUO_STORE_SYNC = 1u << 0,      /* answer only when the record is on disk */

@@ -94,6 +94,7 @@ static bool is_final(enum quo_status refusal)
     case QUO_RING_FULL:
     case QUO_HISTORY_LOST:
     case QUO_BAD_KIND:
+    case QUO_REMOVED:
     case QUO_MALFORMED:
         return true;
     default:

@@ -1,6 +1,6 @@
 #include "proxy/service/notes.h"
 
-#include "proxy/service/state.h"
+#include "proxy/service/send.h"
 #include "quorate/note.h"
 
 /* Where the member keeps the note of one operation, and what a request says of that. */
@@ -29,7 +29,7 @@ static bool ask(struct quo_service *service, const struct quo_op *op, uint16_t r
     const struct quo_msg_query query = {
         .partition = op->partition,
         .ns = place->ns,
-        .kind = QUO_KIND_LWW,
+        .kind = quo_send_kind(service, op, place->peer, QUO_KIND_LWW),
         .entry = quo_slice(place->entry, place->entry_len),
         .value_max = QUO_NOTE_RECORD_SIZE,
         .key = quo_slice(place->key, sizeof place->key),
@@ -66,7 +66,7 @@ static bool send_note(struct quo_service *service, const struct quo_op *op,
     const struct quo_msg_store store = {
         .partition = op->partition,
         .ns = place->ns,
-        .kind = QUO_KIND_LWW,
+        .kind = quo_send_kind(service, op, place->peer, QUO_KIND_LWW),
         .entry = quo_slice(place->entry, place->entry_len),
         .flags = QUO_STORE_SYNC,
         .key = quo_slice(place->key, sizeof place->key),

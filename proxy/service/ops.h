@@ -61,12 +61,13 @@ struct quo_op {
     enum quo_naming naming;
     struct quo_version version; /* with QUO_NAMED_SO */
     bool is_consensus;
-    bool is_started;   /* its coordinator is; until then it waits for its turn */
-    bool is_answered;  /* likewise; also of one that never started */
-    bool hurried;      /* it fell back before it was started */
-    bool no_memory;    /* something could not be kept or made */
-    bool is_repair;    /* answered, and goes on as one of those that are counted */
-    bool shows_intent; /* as the request has it */
+    bool is_started;      /* its coordinator is; until then it waits for its turn */
+    bool is_answered;     /* likewise; also of one that never started */
+    bool hurried;         /* it fell back before it was started */
+    bool no_memory;       /* something could not be kept or made */
+    bool is_repair;       /* answered, and goes on as one of those that are counted */
+    bool shows_intent;    /* as the request has it */
+    bool settles_removed; /* its requests have QUO_KIND_SETTLES_REMOVED */
     uint32_t ns;
     uint16_t partition;
     uint64_t started_us;

@@ -4,9 +4,19 @@
 #include "proxy/service/notes.h"
 
 /* What every request for the key of an operation begins with. `entry_` is room for the entry. */
-#define ADDRESS_OF(op, plan, entry_)                                                               \
-    .partition = (op)->partition, .ns = (op)->ns, .kind = (uint8_t)(plan)->kind,                   \
+#define ADDRESS_OF(service, op, plan, peer, entry_)                                                \
+    .partition = (op)->partition, .ns = (op)->ns,                                                  \
+    .kind = quo_send_kind(service, op, peer, (plan)->kind),                                        \
     .entry = quo_entry_bytes(&(plan)->entry, entry_)
+
+/* A node of an older release would refuse the mark, and serves removed namespaces without it. */
+uint8_t quo_send_mark_removed(struct quo_service *service, uint32_t node, enum quo_kind kind)
+{
+    const bool knows_mark = service->node_knows == NULL ||
+                            service->node_knows(service->transport, node, QUO_PROTOCOL_REMOVALS);
+
+    return (uint8_t)(kind | (knows_mark ? QUO_KIND_SETTLES_REMOVED : 0));
+}
 
 static bool send_query(struct quo_service *service, struct quo_op *op,
                        const struct quo_effect *effect)
@@ -15,7 +25,7 @@ static bool send_query(struct quo_service *service, struct quo_op *op,
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     struct quo_msg_query query = {
-        ADDRESS_OF(op, plan, entry),
+        ADDRESS_OF(service, op, plan, peer, entry),
         .value_max = effect->value_max,
         .key = op->part[QUO_OP_KEY],
     };
@@ -38,7 +48,7 @@ static bool send_store(struct quo_service *service, struct quo_op *op,
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     struct quo_msg_store store = {
-        ADDRESS_OF(op, plan, entry),
+        ADDRESS_OF(service, op, plan, peer, entry),
         .flags = effect->flags,
         .key = op->part[QUO_OP_KEY],
         .record = record,
@@ -54,7 +64,7 @@ static bool send_prep(struct quo_service *service, struct quo_op *op,
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     struct quo_msg_prep prep = {
-        ADDRESS_OF(op, plan, entry),
+        ADDRESS_OF(service, op, plan, peer, entry),
         .ballot = effect->version,
         .value_max = effect->value_max,
         .key = op->part[QUO_OP_KEY],
@@ -70,7 +80,7 @@ static bool send_acc(struct quo_service *service, struct quo_op *op,
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     struct quo_msg_acc acc = {
-        ADDRESS_OF(op, plan, entry),
+        ADDRESS_OF(service, op, plan, peer, entry),
         .next = effect->version,
         .key = op->part[QUO_OP_KEY],
         .record = record,
@@ -86,7 +96,7 @@ static bool send_slot(struct quo_service *service, struct quo_op *op,
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     struct quo_msg_slot slot = {
-        ADDRESS_OF(op, plan, entry),
+        ADDRESS_OF(service, op, plan, peer, entry),
         .by = (uint64_t)op->write.by,
         .opid_high = quo_get_u64(op->write.opid.bytes),
         .opid_low = quo_get_u64(op->write.opid.bytes + 8),

@@ -35,6 +35,7 @@ struct quo_service *quo_service_new(const struct quo_service_options *options)
     service->env = options->env;
     service->transport = options->transport;
     service->oldest_node = options->oldest_node;
+    service->node_knows = options->node_knows;
     service->map = options->map;
     service->node_clocks = options->node_clocks;
     service->keyed_max = options->keyed_max != 0 ? options->keyed_max : QUO_RING_KEYED_WANTED;

@@ -17,6 +17,7 @@
 #include "quorate/collection.h"
 #include "quorate/env.h"
 #include "quorate/histogram.h"
+#include "quorate/own_namespace.h"
 #include "quorate/record.h"
 #include "quorate/transport.h"
 
@@ -71,6 +72,8 @@ struct quo_service_options {
     struct quo_transport *transport; /* the service sets its events */
     /* The newest QUO_PROTOCOL_... that all nodes know that are connected; NULL: they know all. */
     uint32_t (*oldest_node)(struct quo_transport *transport);
+    /* Whether one node knows such a version; NULL: every node does. */
+    bool (*node_knows)(struct quo_transport *transport, uint64_t node, uint32_t version);
     const struct quo_map *map;           /* borrowed for the life of the service */
     uint32_t ops_max;                    /* operations in flight; 0: QUO_OPS_MAX */
     uint32_t keyed_max;                  /* as in quo_change_context; 0: QUO_RING_KEYED_WANTED */
@@ -124,7 +127,17 @@ struct quo_request {
     /* GET: the record is shown as it is, and nobody looks up whether its intent has taken effect.
      */
     bool shows_intent;
+    /* It finishes or looks up an atomic batch whose keys may be in other namespaces, so nodes serve
+     * it even if this namespace has been removed. */
+    bool settles_batch;
 };
+
+/* [C8] Whether it is for a removed namespace, and nodes are to serve it all the same. */
+static inline bool quo_request_settles_removed(const struct quo_request *request)
+{
+    return (request->settles_batch || request->type == QUO_REQUEST_SETTLE) &&
+           quo_namespace_is_removed(request->ns);
+}
 
 /* Whether the request goes through consensus: always in kind cas; in mixed if it is strong, has a
  * condition or an operation id, or is no plain PUT or DELETE. A strong write of a mixed key is not

@@ -29,7 +29,9 @@
 struct quo_service {
     struct quo_env *env;
     struct quo_transport *transport;
-    uint32_t (*oldest_node)(struct quo_transport *transport); /* as in the options */
+    /* These two are as in the options. */
+    uint32_t (*oldest_node)(struct quo_transport *transport);
+    bool (*node_knows)(struct quo_transport *transport, uint64_t node, uint32_t version);
     const struct quo_map *map;
     uint32_t rotation;  /* counts plans, so that load spreads */
     uint64_t probed_us; /* when slow replicas were last tried */

@@ -191,6 +191,7 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->fresh = request->fresh;
     op->above = request->above;
     op->shows_intent = request->shows_intent;
+    op->settles_removed = quo_request_settles_removed(request);
     op->naming = request->naming;
     op->version = request->version;
     op->is_part = op->is_consensus && request->write.part != NULL;

@@ -277,13 +277,21 @@ struct quo_server {
     struct quo_server_stats stats;
 };
 
-/* Whether a record with an intent would be a riddle to this peer (quorate/record.h). */
-static inline bool quo_server_knows_intents(const struct quo_server *server, uint64_t peer)
+/* Whether the peer's release knows this QUO_PROTOCOL_... */
+static inline bool quo_server_peer_knows(const struct quo_server *server, uint64_t peer,
+                                         uint32_t protocol)
 {
-    return server->knows == NULL || server->knows(server->transport, peer, QUO_PROTOCOL_INTENTS);
+    return server->knows == NULL || server->knows(server->transport, peer, protocol);
 }
 
 /* request.c */
+
+/* Whether the peer is this node or another one, rather than a proxy. */
+bool quo_request_is_from_node(const struct quo_server *server, uint64_t peer);
+/* [C8] Returns QUO_REMOVED if a request with this kind must be refused because its namespace has
+ * been removed, and otherwise QUO_OK. */
+enum quo_status quo_request_check_removed(const struct quo_server *server, uint64_t peer,
+                                          const struct quo_namespace *ns, uint8_t kind);
 
 /* The newest QUO_PROTOCOL_... that this program and all that are connected with it know. */
 static inline uint32_t quo_server_oldest_peer(const struct quo_server *server)

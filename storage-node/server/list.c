@@ -98,8 +98,12 @@ static bool admit(struct quo_server *server, struct quo_key_list *list)
     const struct quo_namespace *ns = quo_request_namespace(server, list->ns);
     enum quo_status status = quo_replica_kind(ns, list->kind, QUO_OP_QUERY);
 
+    if (status == QUO_OK)
+        status = quo_request_check_removed(server, list->peer, ns, list->kind);
     if (status == QUO_OK && list->snapshot == NULL)
         status = judge(server, list, ns);
+    else if (status == QUO_OK && !quo_snapshot_has_namespace(server, list->snapshot, ns))
+        status = QUO_GONE;
     if (status == QUO_OK)
         list->judged_at = server->adoptions;
     else if (status == QUO_WRONG_EPOCH)

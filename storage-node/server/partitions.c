@@ -15,7 +15,7 @@ bool quo_partition_votes(const struct quo_server *server, const struct quo_data_
         return true;
     if (request->peer == QUO_PEER_SELF)
         return request->op != QUO_OP_SLOT;
-    return server->is_node != NULL && server->is_node(server->transport, request->peer);
+    return quo_request_is_from_node(server, request->peer);
 }
 
 void quo_partition_show_floors(const struct quo_server *server, uint32_t partition,

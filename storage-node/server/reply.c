@@ -13,6 +13,8 @@ static _Atomic uint64_t *counter_of(struct quo_server_stats *stats, enum quo_sta
         return &stats->not_replica;
     case QUO_BAD_KIND:
         return &stats->bad_kind;
+    case QUO_REMOVED:
+        return &stats->removed;
     case QUO_SKEW:
         return &stats->skews;
     case QUO_BUSY:
@@ -35,7 +37,8 @@ static void hide_intent(const struct quo_server *server, uint64_t peer, struct q
     struct quo_version version;
     uint8_t flags;
     if (reply->record.len > 0 && quo_record_peek(reply->record, &version, &flags) == QUO_OK &&
-        (flags & QUO_RECORD_INTENT) != 0 && !quo_server_knows_intents(server, peer))
+        (flags & QUO_RECORD_INTENT) != 0 &&
+        !quo_server_peer_knows(server, peer, QUO_PROTOCOL_INTENTS))
         *reply = (struct quo_msg_reply){.status = QUO_BUSY};
 }
 

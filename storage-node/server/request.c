@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "quorate/collection.h"
+#include "quorate/own_namespace.h"
 #include "storage-node/server/internal.h"
 
 static int compare_id(const void *key, const void *element)
@@ -35,6 +36,23 @@ enum quo_status quo_request_init(const struct quo_server *server, struct quo_dat
     return quo_entry_decode(entry, &request->entry);
 }
 
+bool quo_request_is_from_node(const struct quo_server *server, uint64_t peer)
+{
+    return peer == QUO_PEER_SELF ||
+           (server->is_node != NULL && server->is_node(server->transport, peer));
+}
+
+/* A proxy of an older release is served as before, because it cannot mark the requests with which
+ * it settles atomic batches. */
+enum quo_status quo_request_check_removed(const struct quo_server *server, uint64_t peer,
+                                          const struct quo_namespace *ns, uint8_t kind)
+{
+    if (!quo_namespace_is_removed(ns) || (kind & QUO_KIND_SETTLES_REMOVED) != 0 ||
+        quo_request_is_from_node(server, peer) || QUO_MUTANT(REMOVED_IS_SERVED))
+        return QUO_OK;
+    return quo_server_peer_knows(server, peer, QUO_PROTOCOL_REMOVALS) ? QUO_REMOVED : QUO_OK;
+}
+
 bool quo_request_admit(struct quo_server *server, struct quo_data_request *request)
 {
     if (!server->serving) {
@@ -60,6 +78,8 @@ bool quo_request_admit(struct quo_server *server, struct quo_data_request *reque
         request->ns = quo_request_namespace(server, request->ns_id);
         status = quo_replica_kind(request->ns, request->kind, request->op);
     }
+    if (status == QUO_OK)
+        status = quo_request_check_removed(server, request->peer, request->ns, request->kind);
     if (status == QUO_OK && !quo_partition_votes(server, request))
         status = QUO_BUSY;
     if (status != QUO_OK) {

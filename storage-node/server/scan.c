@@ -337,14 +337,17 @@ static void scan_snapshot(struct quo_server *server, const struct quo_data_reque
 {
     const struct quo_namespace *ns = quo_request_namespace(server, request->ns_id);
     struct quo_snapshot *snapshot = quo_snapshot_acquire(server, id);
-    enum quo_status status = ns != NULL ? QUO_GONE : QUO_BAD_KIND;
+    enum quo_status status =
+        ns != NULL ? quo_request_check_removed(server, request->peer, ns, request->kind)
+                   : QUO_BAD_KIND;
 
-    if (snapshot != NULL && ns != NULL) {
-        if (quo_snapshot_shows(snapshot, request->partition, ns->n)) {
-            enter_scan(server, request, snapshot);
-            return;
-        }
+    if (status == QUO_OK && (snapshot == NULL || !quo_snapshot_has_namespace(server, snapshot, ns)))
+        status = QUO_GONE;
+    if (status == QUO_OK && !quo_snapshot_shows(snapshot, request->partition, ns->n))
         status = QUO_NOT_REPLICA;
+    if (status == QUO_OK) {
+        enter_scan(server, request, snapshot);
+        return;
     }
     quo_snapshot_release(server, snapshot);
     quo_reply_status(server, request->peer, request->id, status);
@@ -372,6 +375,7 @@ static bool read_question(const struct quo_msg_as_of *question, struct quo_msg_s
         quo_msg_query_decode(question->body, &query) == QUO_OK) {
         *ret = (struct quo_msg_scan_live){.partition = query.partition,
                                           .ns = query.ns,
+                                          .kind = query.kind,
                                           .entry = query.entry,
                                           .prefix = query.key};
         return true;

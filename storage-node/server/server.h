@@ -122,8 +122,8 @@ struct quo_server_stats {
     _Atomic uint64_t commits;                            /* groups that reached the disk */
     _Atomic uint64_t committed, bytes; /* records in those, and bytes of all they hold */
     _Atomic uint64_t promises;         /* promises in those */
-    _Atomic uint64_t superseded, nacks, wrong_epochs, not_replica, bad_kind, skews, busy, malformed,
-        corrupt, wrong_cluster;            /* answers of that status */
+    _Atomic uint64_t superseded, nacks, wrong_epochs, not_replica, bad_kind, removed, skews, busy,
+        malformed, corrupt, wrong_cluster; /* answers of that status */
     _Atomic uint64_t io_errors, disk_full; /* calls of the engine that failed so */
     _Atomic uint64_t adopted;              /* epochs taken from requests */
     _Atomic uint64_t dropped;              /* answers that found the peer's outbox full */

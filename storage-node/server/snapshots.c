@@ -155,6 +155,7 @@ static void take_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
         send_answer(server, peer, id, QUO_BUSY, quo_slice(NULL, 0));
     } else {
         snapshot->state = QUO_SNAPSHOT_TAKEN;
+        snapshot->namespace_count = server->namespace_count;
         snapshot->taken_us = quo_mono_us(server->env);
         snapshot->ends_us = snapshot->taken_us + UNKEPT_MS * MS;
         review_pause(server);
@@ -325,6 +326,17 @@ struct quo_snapshot *quo_snapshot_acquire(struct quo_server *server, struct quo_
     renew_snapshot(server, snapshot);
     snapshot->readers++;
     return snapshot;
+}
+
+/* A node only ever appends to its namespaces, so those of the snapshot are the first ones. */
+bool quo_snapshot_has_namespace(const struct quo_server *server,
+                                const struct quo_snapshot *snapshot, const struct quo_namespace *ns)
+{
+    for (uint32_t i = snapshot->namespace_count; i < server->namespace_count; i++) {
+        if (server->namespaces_known[i].id == ns->id)
+            return false;
+    }
+    return true;
 }
 
 void quo_snapshot_release(struct quo_server *server, struct quo_snapshot *snapshot)

@@ -23,6 +23,7 @@ struct quo_snapshot {
     uint64_t taken_us, ends_us;    /* the second unless it is used */
     uint64_t room;                 /* for writes on the disk, when it was taken */
     struct quo_store_snapshot *of; /* from TAKEN on */
+    uint32_t namespace_count;      /* that the node knew when it was taken */
     uint32_t readers;              /* ranges under way */
     /* From KEPT on */
     uint8_t *least_n; /* by partition: the fewest replicas of a namespace that is read here */
@@ -43,6 +44,11 @@ quo_message_fn quo_handle_snapshot, quo_handle_as_of;
 struct quo_snapshot *quo_snapshot_acquire(struct quo_server *server, struct quo_version id);
 /* Accepts NULL. */
 void quo_snapshot_release(struct quo_server *server, struct quo_snapshot *snapshot);
+
+/* [I9] Whether the node knew the namespace when it took the snapshot. */
+bool quo_snapshot_has_namespace(const struct quo_server *server,
+                                const struct quo_snapshot *snapshot,
+                                const struct quo_namespace *ns);
 
 /* Whether this node is read for a namespace of `n` replicas in the partition. */
 static inline bool quo_snapshot_shows(const struct quo_snapshot *snapshot, uint32_t partition,

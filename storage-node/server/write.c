@@ -142,8 +142,7 @@ static bool brings_back(const struct quo_server *server, const struct quo_data_r
 {
     return quo_namespace_is_removed(request->ns) &&
            (request->op & (QUO_OP_STORE | QUO_OP_ACC)) != 0 &&
-           (request->peer == QUO_PEER_SELF ||
-            (server->is_node != NULL && server->is_node(server->transport, request->peer)));
+           quo_request_is_from_node(server, request->peer);
 }
 
 void quo_write_start(struct quo_server *server, struct quo_data_request *request, size_t value_len)

@@ -19,6 +19,7 @@ static enum quo_problem_type refusal_problem(enum quo_status refusal)
     case QUO_WRONG_EPOCH:
     case QUO_NOT_REPLICA:
     case QUO_WRONG_CLUSTER:
+    case QUO_REMOVED:
         return QUO_PROBLEM_MAP_OUTDATED;
     case QUO_BAD_KIND:
         return QUO_PROBLEM_MAPS_DIFFER;
@@ -217,7 +218,8 @@ static bool set_snapshot_failure(struct quo_problem *problem, const struct quo_a
 
     if (response->refusal == QUO_GONE) {
         quo_problem_set(problem, QUO_PROBLEM_SNAPSHOT_GONE,
-                        "The snapshot has ended, or there never was one with this id.");
+                        "The snapshot has ended, is older than namespace %s, or never existed.",
+                        of->operation->ns->name);
     } else if (response->refusal == QUO_NOT_FOUND) {
         quo_problem_set(problem, QUO_PROBLEM_SNAPSHOT_GONE,
                         "The snapshot was taken without enough replicas for namespace %s.",

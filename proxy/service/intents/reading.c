@@ -273,7 +273,8 @@ static void read_decision(struct reading *r, enum quo_collection collection, quo
                                   .ns = ns,
                                   .collection = collection,
                                   .key = r->intent.key,
-                                  .consistency = quo_atomic_consistency(ns, 0)};
+                                  .consistency = quo_atomic_consistency(ns, 0),
+                                  .settles_batch = true};
     if (collection == QUO_COLLECTION_NOTES) {
         quo_note_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);
         request.key = quo_slice(r->note_key, sizeof r->note_key);

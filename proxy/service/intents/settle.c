@@ -51,6 +51,7 @@ static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_sl
                   .digest = settle->intent.digest,
                   .since = settle->intent.next.version.hlc,
                   .part = part},
+        .settles_batch = true,
         /* A cutoff must be newer than the intent, whatever the clocks say. */
         .above = part->code == QUO_CHANGE_CUT_OFF ? part->from : 0,
     };

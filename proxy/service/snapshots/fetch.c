@@ -92,6 +92,8 @@ static enum quo_status ask_replicas(struct quo_snapshot_fetch *fetch,
     const struct quo_msg_query query = {
         .partition = partition,
         .ns = ns,
+        /* In a snapshot, older nodes do not look at the kind. */
+        .kind = quo_request_settles_removed(request) ? QUO_KIND_SETTLES_REMOVED : 0,
         .entry = quo_slice(entry, quo_entry_size(&fetch->plan.entry)),
         .key = request->key,
     };

@@ -1,8 +1,9 @@
 /* Drops the records of removed namespaces (api/protocol/deletes.md), page by page and by writes of
  * our own, so that hash trees and cache hear of them.
  *
- * Proxies may still write for a moment, and a drop may be refused. So a node goes through these
- * namespaces again and again, after pauses that double. */
+ * Proxies of older releases may still write for a moment, settling an atomic batch writes too, and
+ * a drop may be refused. So a node goes through these namespaces again and again, after pauses that
+ * double. */
 #include <stdlib.h>
 
 #include "quorate/collection.h"

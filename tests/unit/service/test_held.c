@@ -5,11 +5,13 @@
 
 static struct world w;
 static struct kept_answer answers[10];
+static struct quo_namespace *deciding; /* has the key z, which decides the transfer */
 
 static int setup(void **state)
 {
     (void)state;
     world_init(&w, 1, 1);
+    deciding = &w.map.namespaces[0];
     return 0;
 }
 
@@ -25,10 +27,8 @@ AROUND_EACH_TEST(setup, teardown);
 /* Runs a step of a transfer on the key k. */
 static void run_step(enum quo_request_type type, enum quo_part_type part_type)
 {
-    const struct quo_part part = {.type = part_type,
-                                  .attempt = {{1}},
-                                  .ns = w.map.namespaces[0].id,
-                                  .key = quo_slice_of("z")};
+    const struct quo_part part = {
+        .type = part_type, .attempt = {{1}}, .ns = deciding->id, .key = quo_slice_of("z")};
     struct quo_request step = world_request(&w, 0, type, "k", NULL);
     struct kept_answer answer;
 
@@ -132,6 +132,26 @@ TEST(a_key_is_released_while_nodes_refuse_intents)
 {
     run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
     w.refuses_intents = true;
+    world_pass(&w, QUO_INTENT_ASK_MS);
+    world_send_mend(&w, w.map.namespaces[0].id, quo_slice_of("k"));
+    world_pass(&w, QUO_INTENT_ASK_MS);
+    assert_int_equal(WORLD_COUNTED(&w, 0, settled), 1);
+}
+
+/* Its clients are refused, but a key elsewhere must not stay held for ever. */
+TEST(a_removed_namespace_still_decides_its_batches)
+{
+    const struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "k", NULL);
+
+    deciding = small_map_add_kind(&w.map, 4, QUO_KIND_CAS, 1000);
+    const struct quo_request put = world_request(&w, 3, QUO_REQUEST_PUT, "z", "one");
+    run_step(QUO_REQUEST_ADD, QUO_PART_HOLD);
+    quo_namespace_remove(deciding);
+    world_do(&w, 0, &put, &answers[0]);
+    assert_int_equal(answers[0].response.refusal, QUO_REMOVED);
+    assert_int_equal(answers[0].response.outcome, QUO_NOT_APPLIED);
+    world_do(&w, 0, &get, &answers[1]);
+    assert_int_equal(answers[1].response.verdict, QUO_VERDICT_ABSENT);
     world_pass(&w, QUO_INTENT_ASK_MS);
     world_send_mend(&w, w.map.namespaces[0].id, quo_slice_of("k"));
     world_pass(&w, QUO_INTENT_ASK_MS);

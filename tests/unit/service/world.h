@@ -183,6 +183,17 @@ static inline bool world_brings_intent(const struct quo_frame *frame)
            quo_record_decode(acc.record, &record) == QUO_OK && record.intent.len > 0;
 }
 
+/* Requests for a key begin with its partition, its namespace and the kind. */
+static inline bool world_is_for_removed(const struct world *w, const struct quo_frame *frame)
+{
+    if (frame->type < QUO_MESSAGE_QUERY || frame->type > QUO_MESSAGE_ACC)
+        return false;
+    const struct quo_namespace *ns =
+        quo_map_namespace_by_id(&w->map, quo_get_u32(frame->body.data + 2));
+    return ns != NULL && quo_namespace_is_removed(ns) &&
+           (frame->body.data[6] & QUO_KIND_SETTLES_REMOVED) == 0;
+}
+
 static inline void world_answer(struct world *w, const struct world_frame *to)
 {
     struct replica *replica = &w->replicas[-1 - to->to];
@@ -196,6 +207,8 @@ static inline void world_answer(struct world *w, const struct world_frame *to)
     replica->refusal = is_nacked ? QUO_NACK : refusal;
     if (w->refuses_intents && world_brings_intent(&asked))
         replica->refusal = QUO_BAD_KIND;
+    if (world_is_for_removed(w, &asked))
+        replica->refusal = QUO_REMOVED;
     replica->now_ms = w->wall_ms;
     const struct quo_frame answer = replica_answer(replica, &asked);
     replica->refusal = refusal;
