@@ -4066,6 +4066,15 @@ components:
             before: {$ref: '#/components/schemas/ZoneLoss'}
             after: {$ref: '#/components/schemas/ZoneLoss'}
         waiting: {type: integer, minimum: 0}
+        unreached:
+          description: In the answer that changes a namespace, the nodes that have not confirmed the new map.
+          type: array
+          items: {type: string}
+        still_served:
+          description: |
+            In the answer that removes a namespace, whether the unreached nodes form a quorum that can go on serving
+            it. No namespace can be added until enough of them are back or replaced.
+          type: boolean
         nodes:
           type: array
           items:

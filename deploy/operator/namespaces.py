@@ -12,7 +12,8 @@ from status import table
 PLANS = "/v1/cluster/plans"
 LEVELS = ("eventual", "session", "bounded", "quorum", "strong", "all")
 SWITCH = {"yes": True, "no": False}
-# All proxies ask nodes for newer maps once a second, and take those that most nodes have.
+# After this time every proxy has the map that most nodes have, or knows that its own may be out of
+# date (QUO_MAP_LEASE_US).
 KNOWN_SECONDS = 2.0
 PATIENCE_SECONDS = 30.0
 # Members as a map file has them, with what the help says.
@@ -58,7 +59,8 @@ def register(subparsers) -> None:
     remove = commands.add_parser(
         "remove", help="remove a namespace, with all its data",
         description="Removes a namespace for good, after asking. The nodes give its space back in "
-                    "the background. Exit status: 0 if it is removed, else 1.")
+                    "the background. Exit status: 0 if it is removed; 1 if it is not, or if nodes "
+                    "that were not reached may still serve it.")
     remove.add_argument("name", metavar="NAME")
     remove.add_argument("--yes", "-y", action="store_true", help="do not ask")
     remove.set_defaults(run=run_remove)
@@ -119,19 +121,17 @@ def _namespaces(client: Client) -> Any:
 
 def run_add(client: Client, args: argparse.Namespace) -> int:
     was_there = any(one["name"] == args.name for one in _namespaces(client))
-    _carry_out(client, _draft(client, add_namespace=_wish(args)))
+    done = _carry_out(client, _draft(client, add_namespace=_wish(args)))
     if was_there:  # and it is as wished, or the proxy would have refused
         print(f"There is a namespace {args.name} like this: this was done before.")
         return 0
-    time.sleep(KNOWN_SECONDS)
-    print(f"Namespace {args.name} is there, on all nodes and proxies.")
+    print(f"Namespace {args.name} is there.{_describe_unreached(done)}")
     return 0
 
 
 def run_set(client: Client, args: argparse.Namespace) -> int:
-    _carry_out(client, _draft(client, set_namespace=_wish(args)))
-    time.sleep(KNOWN_SECONDS)
-    print(f"Namespace {args.name} is changed, on all nodes and proxies.")
+    done = _carry_out(client, _draft(client, set_namespace=_wish(args)))
+    print(f"Namespace {args.name} is changed.{_describe_unreached(done)}")
     return 0
 
 
@@ -146,10 +146,24 @@ def run_remove(client: Client, args: argparse.Namespace) -> int:
         if sys.stdin.readline().strip() != args.name:
             print("Nothing was changed.")
             return 1
-    _carry_out(client, plan)
-    time.sleep(KNOWN_SECONDS)
-    print(f"Namespace {args.name} is removed. The nodes give its space back in the background.")
+    done = _carry_out(client, plan)
+    if done.get("still_served"):
+        raise Failure(f"namespace {args.name} is removed from the cluster map, but the nodes that "
+                      f"were not reached may still serve it: {_name_unreached(done)}\n"
+                      "  What to do: bring them back or replace them, which completes the removal. "
+                      "Until then no namespace can be added.")
+    print(f"Namespace {args.name} is removed. The nodes give its space back in the background."
+          f"{_describe_unreached(done)}")
     return 0
+
+
+def _name_unreached(done: Dict[str, Any]) -> str:
+    return ", ".join(map(printable, done.get("unreached", ())))
+
+
+def _describe_unreached(done: Dict[str, Any]) -> str:
+    names = _name_unreached(done)
+    return f"\nNot reached: {names}. A node learns of the change when it is back." if names else ""
 
 
 def _wish(args: argparse.Namespace) -> Dict[str, Any]:
@@ -165,19 +179,21 @@ def _draft(client: Client, **wish: Dict[str, Any]) -> Any:
     return client.send("POST", PLANS, wish)
 
 
-def _carry_out(client: Client, plan: Any) -> None:
-    """Returns when this proxy knows it."""
+def _carry_out(client: Client, plan: Any) -> Any:
+    """Returns the proxy's answer, once the other proxies have had time to learn of the change."""
     try:
-        number = client.send("POST", f"{PLANS}/{urllib.parse.quote(str(plan['id']))}:apply")["id"]
+        done = client.send("POST", f"{PLANS}/{urllib.parse.quote(str(plan['id']))}:apply")
     except Refused:
         raise
     except Failure as failure:
         raise Failure(f"{failure}\n  It may have been done. The same command once more does it, or "
                       "says so.") from None
     until = time.monotonic() + PATIENCE_SECONDS
-    while client.get("/v1/cluster/map")["epoch"] < number:
+    while client.get("/v1/cluster/map")["epoch"] < done["id"]:
         if time.monotonic() > until:
             raise Failure(f"the cluster has been changed, and the proxy at {client.url} does not "
                           "know it yet\n  What to do: see whether it reaches the nodes: quorate "
                           "status")
         time.sleep(0.1)
+    time.sleep(KNOWN_SECONDS)
+    return done

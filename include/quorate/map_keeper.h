@@ -24,7 +24,7 @@ struct quo_map_keeper_options {
     void (*on_file_judged)(void *context);
     /* As quo_map_sharing_options has them. */
     void (*on_shared)(void *context);
-    void (*on_current)(void *context);
+    void (*on_current)(void *context, uint64_t asked_us);
     void *context;
 };
 

@@ -11,12 +11,16 @@
 #include "quorate/map_snapshot.h"
 #include "quorate/transport.h"
 
-/* Ids of questions about maps begin with this byte; no other asker's do. */
+/* Ids of questions about maps begin with this byte; no other asker's do. The rest of an id is the
+ * time of the question, which the answer brings back. */
 #define QUO_MAP_SHARING_ID (UINT64_C(0xff) << 56)
 /* How often some node is asked. A new map, and a node that comes up, do not wait for that. */
 #define QUO_MAP_SHARING_US 1000000u
 /* The same while a plan makes one map after the other: who has an old one asks replicas in vain. */
 #define QUO_MAP_SHARING_PLAN_US 50000u
+/* For how long after on_current a proxy may say that a namespace does not exist. `quorate namespace
+ * add` waits this long before it reports success [C10]. */
+#define QUO_MAP_LEASE_US (2 * QUO_MAP_SHARING_US)
 
 struct quo_map_sharing_options {
     struct quo_env *env;
@@ -31,8 +35,9 @@ struct quo_map_sharing_options {
      * NULL. */
     void (*on_shared)(void *context);
     /* At least half of the nodes have said that they have no newer map that could be followed, so
-     * no newer one is in force. Called again and again. May be NULL. */
-    void (*on_current)(void *context);
+     * no newer one was in force at `asked_us`, by the monotonic clock. Called again and again. May
+     * be NULL; otherwise all nodes are asked every QUO_MAP_SHARING_US. */
+    void (*on_current)(void *context, uint64_t asked_us);
     void *context;
 };
 
@@ -43,16 +48,18 @@ struct quo_map_sharing {
         const struct quo_transport_events *events;
         void *receiver;
     } of_nodes, of_asked;
-    uint64_t last_id, next_us;
+    uint64_t next_us;
+    uint64_t confirm_us;                /* when to ask all nodes again, for on_current */
     uint64_t compare_us;                /* when to look whether others have the same map */
     uint32_t told;                      /* the epoch that all nodes were told of */
     uint32_t refused;                   /* the last epoch that was not followed */
     struct quo_map_snapshot *candidate; /* of a proxy: not in force yet; NULL: none */
     struct {
         bool up;
-        bool deaf;        /* it does not know of maps that change */
-        uint32_t offered; /* the last epoch that it was sent */
-        uint32_t has;     /* the last that it has named */
+        bool deaf;         /* it does not know of maps that change */
+        uint32_t offered;  /* the last epoch that it was sent */
+        uint32_t has;      /* the last that it has named */
+        uint64_t asked_us; /* when it was asked for that */
     } nodes[QUO_NODES_MAX];
 };
 

@@ -23,7 +23,7 @@ struct quo_update {
     struct quo_updates *updates;
     struct quo_cluster_state *state; /* the one that has the last word */
     bool is_alone;
-    quo_update_decide_fn *decide;
+    quo_update_decide_fn *decide; /* NULL: the map is only announced */
     quo_updated_fn *done;
     void *context;
     enum quo_update_result result;
@@ -59,7 +59,13 @@ static void on_told(void *context, const struct quo_survey_answer *answers, uint
 {
     struct quo_update *update = context;
 
-    (void)answers, (void)count;
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t *epoch = &update->updates->node_epochs[answers[i].node];
+        struct quo_msg_mapped mapped;
+
+        if (answers[i].is_there && quo_msg_mapped_decode(answers[i].body, &mapped) == QUO_OK)
+            *epoch = QUO_MAX(*epoch, mapped.epoch);
+    }
     end(update, update->result);
 }
 
@@ -227,8 +233,12 @@ static void decide(struct quo_update *update, const struct quo_map *kept, struct
 
     if (!has_last_word(update, map))
         return;
-    struct quo_map *next = quo_map_new();
     update->epoch = map->epoch;
+    if (update->decide == NULL) {
+        publish(update, QUO_UPDATE_NOTHING, map == own ? (*updates->newest)->text : text);
+        return;
+    }
+    struct quo_map *next = quo_map_new();
     if (next == NULL) {
         give_up(update);
         return;
@@ -340,6 +350,11 @@ void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide_
                       quo_updated_fn *done, void *context)
 {
     begin(updates, false, decide_fn, done, context);
+}
+
+void quo_update_announce(struct quo_updates *updates, quo_updated_fn *done, void *context)
+{
+    begin(updates, false, NULL, done, context);
 }
 
 void quo_update_begin_alone(struct quo_updates *updates, quo_update_decide_fn *decide_fn,

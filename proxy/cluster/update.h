@@ -22,6 +22,8 @@ struct quo_updates {
     const struct quo_map *map;           /* the loop's own */
     struct quo_map_snapshot *const *newest; /* the newest that it has followed */
     struct quo_update *waiting;             /* for a map to be taken up */
+    /* By index in `map`: the newest epoch that the node has confirmed when it was sent a map. */
+    uint32_t node_epochs[QUO_NODES_MAX];
 };
 
 enum quo_update_result {
@@ -41,6 +43,9 @@ typedef void quo_updated_fn(void *context, enum quo_update_result result, uint32
 /* Calls `done` exactly once, perhaps before it returns. */
 void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide,
                       quo_updated_fn *done, void *context);
+
+/* Changes nothing, and sends the newest map to all nodes, so that `node_epochs` is up to date. */
+void quo_update_announce(struct quo_updates *updates, quo_updated_fn *done, void *context);
 
 /* Whether the newest map is kept where changes are made; without a service only from the first
  * change on. */

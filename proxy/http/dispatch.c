@@ -129,19 +129,6 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
            quo_query_parse(ret->target.query, 0, &query, problem);
 }
 
-/* Until the nodes have confirmed the map, a namespace that it lacks may exist. */
-static void doubt_namespace(const struct quo_http *http, struct quo_problem *problem)
-{
-    if (problem->type != QUO_PROBLEM_NAMESPACE_NOT_FOUND || quo_http_knows_map(http))
-        return;
-    quo_problem_set(problem, QUO_PROBLEM_MAP_OUTDATED,
-                    "This proxy's cluster map has no such namespace, but since its start too few "
-                    "nodes have answered to tell whether there is a newer map.");
-    problem->title = "This proxy's cluster map may be older than the nodes'";
-    problem->advice = "Check the name of the namespace, and retry. Operators: make sure that this "
-                      "proxy can reach the nodes.";
-}
-
 static bool accept_request(struct quo_http_exchange *exchange,
                            const struct quo_http_request *request, struct quo_wish *ret,
                            struct quo_problem *problem)
@@ -158,7 +145,7 @@ static bool accept_request(struct quo_http_exchange *exchange,
         !quo_access_admits(exchange, request, is_understood ? ret : NULL, problem))
         return false;
     if (!is_understood)
-        doubt_namespace(http, problem);
+        quo_http_doubt_namespace(http, problem);
     return is_understood;
 }
 

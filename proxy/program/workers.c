@@ -286,6 +286,7 @@ static bool build_service(struct worker *worker, uint32_t index)
         return false;
     options.transport = quo_peers_transport(worker->nodes);
     options.oldest_node = quo_peers_oldest;
+    options.node_knows = quo_peers_knows;
     if (worker->seats != NULL)
         options.seats.transport = quo_seats_transport_of(worker->seats);
     worker->service = quo_service_new(&options);
@@ -417,11 +418,13 @@ static void on_shared(void *context)
     pthread_mutex_unlock(&progress.mutex);
 }
 
-static void on_current(void *context)
+static void on_current(void *context, uint64_t asked_us)
 {
     (void)context;
-    if (atomic_load(&common->shared.current_epoch) == 0)
-        atomic_store(&common->shared.current_epoch, workers[0].snapshot->map.epoch);
+    if (asked_us < atomic_load(&common->shared.current_us))
+        return;
+    atomic_store(&common->shared.current_epoch, workers[0].snapshot->map.epoch);
+    atomic_store(&common->shared.current_us, asked_us);
 }
 
 static void keep_map(void)

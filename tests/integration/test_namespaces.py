@@ -81,5 +81,53 @@ class Namespaces(unittest.TestCase):
         self.assertEqual(self.cluster.proxies[0].get("/v1/cluster/map")[2], before[2])
 
 
+class Removals(unittest.TestCase):
+    """With one replica for each key, a single node that misses a removal is a quorum."""
+
+    def run_it(self, *arguments):
+        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
+        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, "namespace", *arguments],
+                             check=False, capture_output=True, text=True)
+        return run.returncode, " ".join((run.stdout + run.stderr).split())
+
+    def test_a_name_is_not_given_again_while_the_old_namespace_may_be_served(self):
+        namespaces = [{"id": 1, "name": "earlier", "kind": "lww"},
+                      {"id": 2, "name": "shop", "kind": "cas", "n": 1}]
+        self.cluster = cluster = self.enterContext(Cluster(proxies=2, namespaces=namespaces))
+        client = cluster.client(1)
+        client.put("tea", b"old", namespace="shop")
+        snapshot = client.request("POST", "/v1/snapshots").json["id"]
+        self.assertEqual(self.run_it("remove", "earlier", "--yes"), (
+            0, "Namespace earlier is removed. The nodes give its space back in the background."))
+        cluster.nodes[2].pause()
+        status, said = self.run_it("remove", "shop", "--yes")
+        self.assertEqual(status, 1, said)
+        self.assertIn("may still serve it: node-3 What to do", said)
+        status, said = self.run_it("add", "shop", "--kind", "cas")
+        self.assertEqual(status, 1, said)
+        self.assertIn("perhaps under the same name: node-3.", said)
+
+        # With most nodes silent, a proxy cannot know that the name is still free.
+        self.assertEqual(client.get("tea", namespace="shop").slug, "namespace-not-found")
+        cluster.nodes[1].pause()
+        wait_until(lambda: client.get("tea", namespace="shop").slug == "map-outdated", 10,
+                   "the proxy doubts its map")
+        for node in cluster.nodes[1:]:
+            node.resume()
+        wait_until(lambda: cluster.reaches_all(0) and cluster.reaches_all(1), 30, "all are back")
+
+        self.assertEqual(self.run_it("add", "shop", "--kind", "cas"),
+                         (0, "Namespace shop is there."))
+        self.assertEqual(client.get("tea", namespace="shop").slug, "key-not-found")
+        for path in ("/v1/kv/shop", "/v1/kv/shop/tea"):
+            self.assertEqual(client.request("GET", f"{path}?snapshot={snapshot}").slug,
+                             "snapshot-gone")
+        cluster.nodes[2].kill()
+        self.assertEqual(self.run_it("set", "shop", "--read", "quorum"), (
+            0, "Namespace shop is changed. Not reached: node-3. A node learns of the change when "
+               "it is back."))
+        cluster.nodes[2].start()
+
+
 if __name__ == "__main__":
     unittest.main()

@@ -89,12 +89,11 @@ static void judge_file(struct quo_task *task)
         keeper->options.on_file_judged(keeper->options.context);
 }
 
-static void on_current(void *context)
+static void on_current(void *context, uint64_t asked_us)
 {
     const struct quo_map_keeper *keeper = context;
 
-    if (keeper->options.on_current != NULL)
-        keeper->options.on_current(keeper->options.context);
+    keeper->options.on_current(keeper->options.context, asked_us);
 }
 
 void quo_map_keeper_open(struct quo_map_keeper *keeper,
@@ -108,7 +107,7 @@ void quo_map_keeper_open(struct quo_map_keeper *keeper,
         .newest = options->newest,
         .on_map = judge,
         .on_shared = on_shared,
-        .on_current = on_current,
+        .on_current = options->on_current != NULL ? on_current : NULL,
         .context = keeper,
     };
 

@@ -21,8 +21,13 @@ static uint32_t known(const struct quo_map_sharing *sharing)
     return sharing->candidate != NULL ? QUO_MAX(epoch, sharing->candidate->map.epoch) : epoch;
 }
 
+static uint64_t question_id(const struct quo_map_sharing *sharing)
+{
+    return QUO_MAP_SHARING_ID | quo_mono_us(sharing->options.env);
+}
+
 /* Asks a node for something newer, or sends it our map. */
-static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers)
+static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers, uint64_t id)
 {
     const struct quo_msg_map message = {
         .epoch = offers ? epoch_of(sharing) : known(sharing),
@@ -30,8 +35,7 @@ static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers)
     };
 
     if (!sharing->nodes[node].up || sharing->nodes[node].deaf ||
-        quo_send_map(sharing->options.nodes, node, QUO_MAP_SHARING_ID | ++sharing->last_id,
-                     &message) != QUO_OK)
+        quo_send_map(sharing->options.nodes, node, id, &message) != QUO_OK)
         return;
     if (offers)
         sharing->nodes[node].offered = message.epoch;
@@ -42,14 +46,15 @@ static void ask_for_same(struct quo_map_sharing *sharing, uint32_t node)
 {
     const struct quo_msg_map message = {.epoch = epoch_of(sharing) - 1};
 
-    (void)quo_send_map(sharing->options.nodes, node, QUO_MAP_SHARING_ID | ++sharing->last_id,
-                       &message);
+    (void)quo_send_map(sharing->options.nodes, node, question_id(sharing), &message);
 }
 
 static void ask_all(struct quo_map_sharing *sharing)
 {
+    const uint64_t id = question_id(sharing);
+
     for (uint32_t i = 0; i < sharing->options.map->node_count; i++)
-        ask(sharing, i, false);
+        ask(sharing, i, false, id);
 }
 
 /* Returns the map, which the caller holds; NULL if it is known or cannot be read. */
@@ -213,7 +218,8 @@ static void consider(struct quo_map_sharing *sharing, struct quo_map_snapshot *n
     offer(sharing, newer, from, true);
 }
 
-static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, struct quo_slice body)
+static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, uint64_t asked_us,
+                      struct quo_slice body)
 {
     const char *from = sharing->options.map->nodes[node].name;
     struct quo_msg_mapped message;
@@ -221,6 +227,7 @@ static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, struct quo
     if (quo_msg_mapped_decode(body, &message) != QUO_OK)
         return;
     sharing->nodes[node].has = message.epoch;
+    sharing->nodes[node].asked_us = asked_us;
     compare(sharing, &message, from);
     struct quo_map_snapshot *newer = read_text(sharing, message.epoch, message.text, from);
     if (sharing->options.asked == NULL)
@@ -228,11 +235,12 @@ static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, struct quo
     else if (newer != NULL)
         offer(sharing, newer, from, false);
     if (message.epoch < epoch_of(sharing) && sharing->nodes[node].offered < epoch_of(sharing))
-        ask(sharing, node, true);
+        ask(sharing, node, true, question_id(sharing));
 }
 
-/* Nodes that do not know of maps that change have no newer one. */
-static void tell_current(const struct quo_map_sharing *sharing)
+/* Counts the answers to questions from `asked_us` on. Nodes that do not know of maps that change
+ * have no newer one. */
+static void tell_current(const struct quo_map_sharing *sharing, uint64_t asked_us)
 {
     const struct quo_map *map = sharing->options.map;
     const uint32_t epoch = QUO_MAX(epoch_of(sharing), sharing->refused);
@@ -242,10 +250,12 @@ static void tell_current(const struct quo_map_sharing *sharing)
         const uint32_t has = sharing->nodes[i].has;
 
         count += map->nodes[i].port != 0;
-        agreeing += sharing->nodes[i].deaf || (has != 0 && has <= epoch);
+        agreeing += sharing->nodes[i].deaf
+                        ? sharing->nodes[i].up
+                        : has != 0 && has <= epoch && sharing->nodes[i].asked_us >= asked_us;
     }
     if (2 * agreeing >= count && sharing->options.on_current != NULL)
-        sharing->options.on_current(sharing->options.context);
+        sharing->options.on_current(sharing->options.context, asked_us);
 }
 
 static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
@@ -256,11 +266,12 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
         sharing->of_nodes.events->on_frame(sharing->of_nodes.receiver, peer, frame);
         return;
     }
+    const uint64_t asked_us = frame->id - QUO_MAP_SHARING_ID;
     if (frame->type == QUO_MESSAGE_MAPPED)
-        on_mapped(sharing, (uint32_t)peer, frame->body);
+        on_mapped(sharing, (uint32_t)peer, asked_us, frame->body);
     else
         sharing->nodes[peer].deaf = true;
-    tell_current(sharing);
+    tell_current(sharing, asked_us);
 }
 
 static void on_up(void *receiver, uint64_t peer)
@@ -271,7 +282,7 @@ static void on_up(void *receiver, uint64_t peer)
     sharing->nodes[peer].up = true;
     sharing->nodes[peer].deaf = false;
     sharing->nodes[peer].offered = sharing->nodes[peer].has = 0;
-    ask(sharing, (uint32_t)peer, false);
+    ask(sharing, (uint32_t)peer, false, question_id(sharing));
 }
 
 static void on_down(void *receiver, uint64_t peer)
@@ -350,6 +361,12 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
 
     sharing->next_us = mono_us + (sharing->options.map->plan.id != 0 ? QUO_MAP_SHARING_PLAN_US
                                                                      : QUO_MAP_SHARING_US);
+    const bool confirms = sharing->options.on_current != NULL && mono_us >= sharing->confirm_us;
+    if (confirms) {
+        sharing->confirm_us = mono_us + QUO_MAP_SHARING_US;
+        ask_all(sharing);
+        tell_current(sharing, mono_us);
+    }
     if (sharing->told != epoch_of(sharing)) {
         sharing->told = epoch_of(sharing);
         sharing->compare_us = mono_us + SETTLED_US;
@@ -360,7 +377,8 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
         if (!sharing->nodes[node].up || sharing->nodes[node].deaf)
             continue;
         if (mono_us < sharing->compare_us || sharing->options.map->plan.id != 0) {
-            ask(sharing, node, false);
+            if (!confirms)
+                ask(sharing, node, false, question_id(sharing));
             return;
         }
         sharing->compare_us = mono_us + COMPARE_US;

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "proxy/cluster/rules/removal.h"
 #include "quorate/own_namespace.h"
 #include "quorate/rpc.h"
 
@@ -23,11 +24,7 @@ static bool has_fallbacks(const struct quo_map *map)
 
 static bool has_removed(const struct quo_map *map)
 {
-    for (uint32_t i = 0; i < map->namespace_count; i++) {
-        if (quo_namespace_is_removed(&map->namespaces[i]))
-            return true;
-    }
-    return false;
+    return quo_removal_count(map) > 0;
 }
 
 /* Whether partitions have different numbers of replicas, or are to get more. */
@@ -49,27 +46,36 @@ static bool has_changed_replicas(const struct quo_map *map)
     return changes_replicas(map) || (own != NULL && own->n < map->replicas);
 }
 
-/* What earlier releases refuse a map for. */
+/* What earlier releases refuse a map for. The newest comes first, so that a refusal names the
+ * feature that asks most of the nodes. */
 static const struct news {
     const char *name;
     uint32_t protocol;
     bool (*is_in)(const struct quo_map *map);
     bool (*is_known)(const struct quo_map *map); /* to all whose map this is */
 } news[] = {
+    {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed, has_removed},
     {"zones", QUO_PROTOCOL_ZONES, quo_map_has_zones, quo_map_has_zones},
     {"read_else and write_else", QUO_PROTOCOL_ZONES, has_fallbacks, has_fallbacks},
     {"plans for more or fewer replicas", QUO_PROTOCOL_ZONES, changes_replicas,
      has_changed_replicas},
-    {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed, has_removed},
 };
 
-/* Once the map in force has it too, nobody who does not answer keeps the others from going on. */
+/* Whether every node has confirmed the feature before, so that a silent one can be excused. The
+ * first removal proves that, for all older features too. Zones and fallbacks may come from a map
+ * file that no node was asked about, so they prove it only once a plan has begun. */
+static bool was_confirmed(const struct news *one, const struct quo_map *map)
+{
+    if (has_removed(map) && one->protocol <= QUO_PROTOCOL_DELETIONS)
+        return true;
+    return one->is_known(map) && quo_map_has_entries(map);
+}
+
 static enum quo_plan_fault check_news(const struct news *one, const struct quo_map *map,
                                       const struct quo_map *next, const uint64_t *known, char *why,
                                       size_t why_size)
 {
-    const bool is_first =
-        !one->is_known(map) || (one->is_known != has_removed && !quo_map_has_entries(map));
+    const bool is_first = !was_confirmed(one, map);
     const char *what = one->name;
 
     for (uint32_t i = 0; i < next->node_count; i++) {

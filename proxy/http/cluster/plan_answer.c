@@ -1,9 +1,11 @@
 #include <stdio.h>
 
 #include "api/map/zone_loss.h"
+#include "proxy/cluster/rules/removal.h"
 #include "proxy/http/cluster/plans.h"
 #include "proxy/http/common/write_json.h"
 #include "proxy/text/amount.h"
+#include "quorate/own_namespace.h"
 
 #define WHY_MAX 512u
 
@@ -276,4 +278,23 @@ void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char
                         map->cancelled == id ? "was cancelled" : "is over");
     }
     quo_json_finish(w, "\n");
+}
+
+void quo_plan_render_unreached(const struct quo_map *next, uint32_t ns_id, const bool *informed,
+                               struct quo_text *text)
+{
+    const struct quo_namespace *ns = quo_map_namespace_by_id(next, ns_id);
+    const char *comma = "";
+
+    quo_text_add(text, ",\"unreached\":[");
+    for (uint32_t i = 0; i < next->node_count; i++) {
+        if (informed[i])
+            continue;
+        quo_text_add(text, "%s\"%s\"", comma, next->nodes[i].name);
+        comma = ",";
+    }
+    quo_text_add(text, "]");
+    if (quo_namespace_is_removed(ns))
+        quo_text_add(text, ",\"still_served\":%s",
+                     quo_removal_is_open(next, ns, informed) ? "true" : "false");
 }

@@ -7,6 +7,7 @@
 
 #include "proxy/cluster/inquiry.h"
 #include "proxy/cluster/rules/releases.h"
+#include "proxy/cluster/rules/removal.h"
 #include "proxy/http/common/read_json.h"
 #include "proxy/http/server/exchange.h"
 #include "quorate/greeting.h"
@@ -31,8 +32,11 @@ struct work {
     struct quo_sample sample;
     enum quo_plan_fault fault;
     struct quo_safety safety;
-    uint32_t joined; /* the plan that was under way and does what is wished; 0: none */
-    bool is_alone;   /* it begins without the state of the cluster */
+    uint32_t joined;  /* the plan that was under way and does what is wished; 0: none */
+    bool is_alone;    /* it begins without the state of the cluster */
+    uint32_t changed; /* the id of the namespace that `next` has added, set or removed; 0: none */
+    /* The map that was announced to the nodes before a namespace is added; epoch 0: none was. */
+    uint32_t announced_epoch, announced_removals;
     char why[QUO_PROBLEM_DETAIL_MAX];
 };
 
@@ -115,20 +119,39 @@ static void refuse_plan(struct work *work)
     }
     if (work->fault == QUO_PLAN_TOO_FEW)
         problem.advice = "Add a node first, or put a new one in its place: quorate replace.";
+    quo_http_doubt_namespace(work->http, &problem);
     refuse(work, &problem);
 }
 
 /* Beginning and stopping */
 
+/* Sets, for each node of `map`, whether it has confirmed a map of this epoch or a newer one. */
+static void find_informed(const struct work *work, const struct quo_map *map, uint32_t epoch,
+                          bool ret[QUO_NODES_MAX])
+{
+    const struct quo_updates *updates = work->http->options.updates;
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const int own = quo_map_node(updates->map, map->nodes[i].replica);
+        ret[i] = own >= 0 && updates->node_epochs[own] >= epoch;
+    }
+}
+
 static void answer_begun(struct work *work, uint32_t id)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
+    bool informed[QUO_NODES_MAX];
     char name[16];
 
     snprintf(name, sizeof name, "%u", (unsigned)id);
-    quo_text_add(&work->http->text, "{\"id\":%u,\"state\":\"%s\",\"partitions\":%u}\n",
-                 (unsigned)id, work->route == QUO_ROUTE_PLAN_CANCEL ? "cancelled" : "running",
+    quo_text_add(&work->http->text, "{\"id\":%u,\"state\":\"%s\",\"partitions\":%u", (unsigned)id,
+                 work->route == QUO_ROUTE_PLAN_CANCEL ? "cancelled" : "running",
                  (unsigned)map->partition_count);
+    if (work->changed != 0) {
+        find_informed(work, work->next, id, informed);
+        quo_plan_render_unreached(work->next, work->changed, informed, &work->http->text);
+    }
+    quo_text_add(&work->http->text, "}\n");
     respond(work, 202, name);
 }
 
@@ -175,13 +198,36 @@ static void refuse_unkept(struct work *work, enum quo_update_result result)
     refuse(work, &problem);
 }
 
+/* A node that has confirmed an older map knows enough, unless a namespace was removed since. */
+static enum quo_plan_fault check_removals(struct work *work, const struct quo_map *map)
+{
+    const bool is_announced =
+        work->announced_epoch != 0 && work->announced_removals == quo_removal_count(map);
+    bool informed[QUO_NODES_MAX];
+
+    find_informed(work, map, is_announced ? work->announced_epoch : map->epoch, informed);
+    return quo_removal_check_add(map, informed, work->why, sizeof work->why);
+}
+
 static bool start_plan(void *context, const struct quo_map *map, struct quo_map *next)
 {
     struct work *work = context;
 
     work->fault = quo_plan_start(map, &work->wish, next, work->why, sizeof work->why);
     work->joined = map->plan.id;
-    return work->fault == QUO_PLAN_FINE && next->epoch > map->epoch;
+    work->changed = 0;
+    if (work->fault != QUO_PLAN_FINE || next->epoch <= map->epoch)
+        return false;
+    if (!changes_namespace(work))
+        return true;
+    const bool adds = work->wish.ns.verb == QUO_NAMESPACE_ADD;
+    if (adds && (work->fault = check_removals(work, map)) != QUO_PLAN_FINE) {
+        quo_map_copy(work->next, map);
+        return false;
+    }
+    work->changed = quo_map_namespace(adds ? next : map, quo_slice_of(work->wish.ns.ns.name))->id;
+    quo_map_copy(work->next, next);
+    return true;
 }
 
 static void on_started(void *context, enum quo_update_result result, uint32_t epoch);
@@ -199,6 +245,22 @@ static void start_alone(struct work *work)
     quo_update_begin_alone(work->http->options.updates, start_plan, on_started, work);
 }
 
+static void on_prepared(void *context, enum quo_update_result result, uint32_t epoch)
+{
+    struct work *work = context;
+
+    (void)result, (void)epoch;
+    quo_update_begin(work->http->options.updates, start_plan, on_started, work);
+}
+
+/* This loop may just not have asked the nodes which map they have. */
+static void announce_and_retry(struct work *work)
+{
+    work->announced_epoch = work->next->epoch;
+    work->announced_removals = quo_removal_count(work->next);
+    quo_update_announce(work->http->options.updates, on_prepared, work);
+}
+
 static void on_started(void *context, enum quo_update_result result, uint32_t epoch)
 {
     struct work *work = context;
@@ -207,6 +269,8 @@ static void on_started(void *context, enum quo_update_result result, uint32_t ep
         start_alone(work);
     else if (result == QUO_UPDATE_AWAY || result == QUO_UPDATE_UNKNOWN)
         refuse_unkept(work, result);
+    else if (work->fault == QUO_PLAN_SILENT_NODE && work->announced_epoch == 0)
+        announce_and_retry(work);
     else if (work->fault != QUO_PLAN_FINE)
         refuse_plan(work);
     else
@@ -408,14 +472,6 @@ static bool change_nothing(void *context, const struct quo_map *map, struct quo_
 {
     (void)context, (void)map, (void)next;
     return false;
-}
-
-static void on_prepared(void *context, enum quo_update_result result, uint32_t epoch)
-{
-    struct work *work = context;
-
-    (void)result, (void)epoch;
-    quo_update_begin(work->http->options.updates, start_plan, on_started, work);
 }
 
 /* The first change of a cluster makes the state, which takes a quorum, too. Where a service keeps

@@ -45,6 +45,12 @@ bool quo_plan_name_read(struct quo_slice name, uint32_t *ret_number,
 void quo_plan_render_proposal(const char *name, const struct quo_map *next,
                               const struct quo_plan_size *size, struct quo_text *text);
 
+/* Adds members to the answer to a plan that has changed the namespace with this id: the nodes that
+ * have not confirmed `next`, and after a removal whether they can still serve it. `informed`: by
+ * index in `next`. */
+void quo_plan_render_unreached(const struct quo_map *next, uint32_t ns_id, const bool *informed,
+                               struct quo_text *text);
+
 /* What is known of a node that has said nothing of its partitions. */
 struct quo_plan_silence {
     bool is_starting; /* it runs, and does not serve yet... */

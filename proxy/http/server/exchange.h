@@ -169,6 +169,9 @@ struct quo_http *quo_http_serve(const struct quo_http_options *options,
 void quo_http_look(struct quo_http *http);
 /* Whether the nodes have said, since the start, that the map of this loop is not out of date. */
 bool quo_http_knows_map(const struct quo_http *http);
+/* [C10] Turns NAMESPACE_NOT_FOUND into MAP_OUTDATED unless the nodes have confirmed the map lately,
+ * because the namespace may have been added since. Leaves other problems alone. */
+void quo_http_doubt_namespace(const struct quo_http *http, struct quo_problem *problem);
 /* Whether the sender of a request may have what it wants. Requires http->access. `wish`: NULL if
  * the request was not understood. If not, returns false with the problem, which is then the one to
  * be told: any other would tell of what is there. Sets http->who. */

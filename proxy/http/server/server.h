@@ -27,8 +27,10 @@ struct quo_http_shared {
     _Atomic bool stopping;
     /* Every partition has had a quorum since the start. */
     _Atomic bool complete;
-    /* Of the first map of which the nodes have said that it is the newest; 0: they have not yet. */
+    /* The nodes have confirmed that there was no newer map than that of this epoch at this moment,
+     * by the monotonic clock. Epoch 0: they have not yet. The epoch is written first. */
     _Atomic uint32_t current_epoch;
+    _Atomic uint64_t current_us;
     struct quo_sights sights;
     struct quo_node_gauges gauges;
     /* When /readyz said "ready" last, and when it last did so for somebody who asks regularly; mono

@@ -5,6 +5,7 @@
 
 #include "proxy/text/digits.h"
 #include "quorate/log.h"
+#include "quorate/map_sharing.h"
 
 /* Read buffers kept for requests under way; the library keeps 16 and asks malloc for the others. */
 #define READ_BUFFERS_KEPT 256u
@@ -334,4 +335,19 @@ bool quo_http_knows_map(const struct quo_http *http)
     const uint32_t epoch = atomic_load(&http->options.shared->current_epoch);
 
     return epoch != 0 && http->options.map->epoch >= epoch;
+}
+
+void quo_http_doubt_namespace(const struct quo_http *http, struct quo_problem *problem)
+{
+    const uint64_t confirmed_us = atomic_load(&http->options.shared->current_us);
+
+    if (problem->type != QUO_PROBLEM_NAMESPACE_NOT_FOUND ||
+        (quo_http_knows_map(http) && quo_mono_us(http->env) < confirmed_us + QUO_MAP_LEASE_US))
+        return;
+    quo_problem_set(problem, QUO_PROBLEM_MAP_OUTDATED,
+                    "This proxy's cluster map has no such namespace, but too few nodes have "
+                    "answered lately to tell whether there is a newer map.");
+    problem->title = "This proxy's cluster map may be older than the nodes'";
+    problem->advice = "Check the name of the namespace, and retry. Operators: make sure that this "
+                      "proxy can reach the nodes.";
 }

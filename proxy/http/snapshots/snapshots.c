@@ -165,6 +165,7 @@ static void begin_snapshots(struct quo_http_exchange *exchange)
 
     if (wish->method == QUO_METHOD_POST &&
         !find_quorums(exchange->http, &request.quorums, &problem)) {
+        quo_http_doubt_namespace(exchange->http, &problem);
         quo_http_refuse(exchange, &problem);
         return;
     }

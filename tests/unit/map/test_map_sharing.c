@@ -22,8 +22,9 @@ struct bed {
     struct quo_map_sharing sharing;
     bool takes; /* what comes */
     uint32_t offered;
-    bool in_force;   /* the last one */
-    uint32_t shared; /* how often nodes were seen to have the newest */
+    bool in_force;       /* the last one */
+    uint32_t shared;     /* how often nodes were seen to have the newest */
+    uint64_t current_us; /* as on_current said it last */
     struct sent sent[SENT_MAX];
     uint32_t sent_count;
     uint8_t *reserved;
@@ -118,6 +119,12 @@ static void on_shared(void *context)
     bed.shared++;
 }
 
+static void on_current(void *context, uint64_t asked_us)
+{
+    (void)context;
+    bed.current_us = asked_us;
+}
+
 static int set_up_one(bool is_proxy)
 {
     memset(&bed, 0, sizeof bed);
@@ -134,6 +141,7 @@ static int set_up_one(bool is_proxy)
         .newest = &bed.newest,
         .on_map = on_map,
         .on_shared = on_shared,
+        .on_current = is_proxy ? on_current : NULL,
     };
     quo_map_sharing_open(&bed.sharing, &options);
     return 0;
@@ -174,7 +182,7 @@ static void receive(struct quo_transport *transport, uint64_t peer, uint8_t type
     const struct quo_msg_map message = {epoch, sends ? map->text : quo_slice(NULL, 0)};
     uint8_t body[1024];
     quo_msg_map_encode(&message, body);
-    const struct quo_frame frame = {type, QUO_MAP_SHARING_ID | 7,
+    const struct quo_frame frame = {type, QUO_MAP_SHARING_ID | bed.mono_us,
                                     quo_slice(body, quo_msg_map_size(&message))};
     transport->events->on_frame(transport->receiver, peer, &frame);
     quo_map_snapshot_release(map);
@@ -249,6 +257,26 @@ TEST_WITH(a_proxy_knows_whether_nodes_have_its_map, set_up_proxy, tear_down)
     receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 6, false);
     assert_int_equal(bed.newest->map.epoch, 6);
     assert_int_equal(bed.shared, 2);
+}
+
+/* What nodes said earlier proves nothing about a namespace that was added since. */
+TEST_WITH(a_proxy_has_its_map_confirmed_every_second, set_up_proxy, tear_down)
+{
+    for (uint64_t node = 0; node < 3; node++)
+        up(node);
+    pass_second();
+    expect_sent(6, 2, QUO_MESSAGE_MAP, 5, false);
+    assert_int_equal(bed.sent[3].id, QUO_MAP_SHARING_ID | bed.mono_us);
+    receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 5, false);
+    assert_int_equal(bed.current_us, 0);
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 5, false);
+    assert_int_equal(bed.current_us, QUO_MAP_SHARING_US);
+    pass_second();
+    receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 5, false);
+    receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 6, false);
+    assert_int_equal(bed.current_us, QUO_MAP_SHARING_US);
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 5, false);
+    assert_int_equal(bed.current_us, 2 * QUO_MAP_SHARING_US);
 }
 
 TEST(the_steps_of_a_plan_are_not_waited_for)

@@ -111,3 +111,19 @@ TEST(who_is_away_holds_up_the_first_zones_alone)
     known[0] = QUO_PROTOCOL_NOTES;
     assert_false(is_understood());
 }
+
+/* The zones of a map file are no reason to refuse a removal. */
+TEST(who_is_away_holds_up_the_first_removal_alone)
+{
+    name_zones(&map);
+    name_zones(&next);
+    quo_namespace_remove(small_map_add_namespace(&next, 1, "shop", 3));
+    known[0] = known[1] = QUO_PROTOCOL_DELETIONS;
+    known[2] = QUO_GAUGE_UNKNOWN;
+    assert_false(is_understood());
+    assert_non_null(strstr(why, "Before the cluster uses removed namespaces for the first time"));
+    quo_namespace_remove(small_map_add_namespace(&map, 1, "shop", 3));
+    small_map_add_namespace(&next, 2, "cache", 3)->read_else = QUO_LEVEL_EVENTUAL;
+    quo_namespace_remove(small_map_add_namespace(&next, 3, "feed", 3));
+    assert_true(is_understood());
+}

@@ -1,0 +1,75 @@
+#include "proxy/cluster/rules/removal.h"
+
+#include "api/map/sentence.h"
+#include "quorate/own_namespace.h"
+#include "quorate/testpoints.h"
+
+#define NAMES_SHOWN 4u
+
+uint32_t quo_removal_count(const struct quo_map *map)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < map->namespace_count; i++)
+        count += quo_namespace_is_removed(&map->namespaces[i]);
+    return count;
+}
+
+static bool is_uninformed_quorum(const struct quo_map *map, const struct quo_namespace *ns,
+                                 const uint64_t *replicas, uint8_t count, const bool *informed)
+{
+    uint32_t uninformed = 0;
+
+    for (uint8_t i = 0; i < QUO_MIN(count, ns->n); i++) {
+        const int node = quo_map_node(map, replicas[i]);
+        uninformed += node < 0 || !informed[node];
+    }
+    return uninformed >= QUO_MIN(ns->rs, ns->ws);
+}
+
+/* Either side of a joint entry is enough, because a proxy may still use the entry before it, or
+ * later hear of the one after it. */
+bool quo_removal_is_open(const struct quo_map *map, const struct quo_namespace *ns,
+                         const bool *informed)
+{
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        const struct quo_entry *entry = &map->entries[i];
+
+        if (is_uninformed_quorum(map, ns, entry->replicas, entry->n, informed) ||
+            is_uninformed_quorum(map, ns, entry->next, entry->n_next, informed))
+            return true;
+    }
+    return false;
+}
+
+static void explain_refusal(const struct quo_map *map, const bool *informed, char *why,
+                            size_t why_size)
+{
+    struct quo_sentence sentence = quo_sentence(why, why_size);
+    uint32_t count = 0;
+
+    quo_sentence_text(&sentence, "No namespace can be added while nodes that were not reached may "
+                                 "still serve a removed one, perhaps under the same name: ");
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (informed[i] || count++ >= NAMES_SHOWN)
+            continue;
+        quo_sentence_text(&sentence, count > 1 ? ", " : "");
+        quo_sentence_text(&sentence, map->nodes[i].name);
+    }
+    quo_sentence_text(&sentence, count > NAMES_SHOWN ? " and others." : ".");
+}
+
+/* The map does not keep the former name of a removed namespace, so every one of them counts. */
+enum quo_plan_fault quo_removal_check_add(const struct quo_map *map, const bool *informed,
+                                          char *why, size_t why_size)
+{
+    for (uint32_t i = 0; i < map->namespace_count && !QUO_MUTANT(NAME_REUSED_EARLY); i++) {
+        const struct quo_namespace *ns = &map->namespaces[i];
+
+        if (quo_namespace_is_removed(ns) && quo_removal_is_open(map, ns, informed)) {
+            explain_refusal(map, informed, why, why_size);
+            return QUO_PLAN_SILENT_NODE;
+        }
+    }
+    return QUO_PLAN_FINE;
+}
