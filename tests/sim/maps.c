@@ -88,6 +88,8 @@ void sim_map_keep(const struct sim *sim, const struct quo_map *map, struct sim_m
     }
     memcpy(ret->entries, map->entries, map->partition_count * sizeof *ret->entries);
     memcpy(ret->wanted, map->wanted, map->partition_count * sizeof *ret->wanted);
+    for (uint32_t i = sim->all->namespace_count; i < map->namespace_count; i++)
+        ret->added[ret->added_count++] = map->namespaces[i];
 }
 
 bool sim_map_publish(struct sim *sim, const struct sim_map *map)
@@ -119,6 +121,8 @@ void sim_map_get(const struct sim *sim, uint32_t epoch, struct quo_map *ret)
     memcpy(ret->proxies, all->proxies, all->proxy_count * sizeof *ret->proxies);
     ret->namespace_count = all->namespace_count;
     memcpy(ret->namespaces, all->namespaces, all->namespace_count * sizeof *ret->namespaces);
+    for (uint32_t i = 0; i < kept->added_count; i++)
+        ret->namespaces[ret->namespace_count++] = kept->added[i];
     ret->plan = kept->plan;
     ret->entries_digest = kept->entries_digest;
     memcpy(ret->entries, kept->entries, all->partition_count * sizeof *ret->entries);

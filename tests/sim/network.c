@@ -282,7 +282,7 @@ void sim_network_deliver(struct sim_process *p, struct sim_packet *packet)
     uint64_t peer = peer_name(p, packet->conn);
     for (; frame != NULL; frame = frame->next) {
         sim_mix(sim, frame->id << 8 | frame->type);
-        if (sim->swarm.move && !is_between_proxies(conn) &&
+        if (sim->shares_maps && !is_between_proxies(conn) &&
             (sim_share_takes(p, packet->conn, peer, frame) || sim_mover_takes(p, conn->to, frame)))
             continue;
         note_frame(sim, p, packet, frame);

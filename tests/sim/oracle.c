@@ -9,7 +9,7 @@
 
 void sim_accuse(struct sim *sim, uint32_t key, const char *format, ...)
 {
-    if (sim->clients_only)
+    if (sim->clients_only || sim->is_oracle_off)
         return;
     char text[400];
     va_list args;

@@ -212,7 +212,9 @@ void sim_process_follow(struct sim_process *p, const struct quo_map *newer)
         sim->map_in_force = QUO_MAX(sim->map_in_force, newer->epoch);
         quo_service_follow_map(p->service);
     }
-    if (!p->is_node || !p->disk->wiped)
+    if (p->is_node)
+        join_mesh(p);
+    else
         sim_network_meet(p);
 }
 
@@ -238,7 +240,7 @@ void sim_process_start(struct sim_process *p, uint32_t epoch)
         start_proxy(p);
     if (!p->alive)
         return;
-    if (sim->swarm.move && !sim->manual)
+    if (sim->shares_maps && !sim->manual)
         sim_at(sim, sim->now + sim_below(&sim->rng, SIM_MS), SIM_EVENT_SHARE, p, 0, NULL);
     sim_mover_start(p);
     sim_process_end_turn(p);

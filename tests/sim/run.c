@@ -222,6 +222,8 @@ void sim_begin(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     reset(sim, seed, swarm);
     sim_maps_make(sim);
     sim->map_in_force = 1;
+    sim->shares_maps = swarm->move;
+    sim->is_oracle_off = false;
     sim->proposal_count = 0;
     for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
         sim_disk_init(&sim->disks[n], n);
@@ -300,5 +302,7 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     if (!sim_failed(sim))
         sim_verdict(sim);
     sim_order_judge_views(sim);
+    if (swarm.reuses_name)
+        sim_namespaces_play(sim);
     sim_end(sim);
 }

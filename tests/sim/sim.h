@@ -22,6 +22,7 @@
  *   maps.c     the cluster state
  *   share.c    how processes learn of its maps
  *   move.c     who changes them: movers, and an operator
+ *   namespaces.c  removes a namespace and adds it again, while clients use it
  *   zones.c    judges how they spread replicas over zones
  *   transfers.c clients of accounts, whose books must add up
  *   statements.c  what the answers to their transfers may say
@@ -69,6 +70,7 @@
 #define SIM_OPS_MAX 1200u
 #define SIM_CONNS_MAX 8192u
 #define SIM_MAPS_MAX 2048u
+#define SIM_ADDED_MAX 3u /* namespaces that are added to the two of the first map */
 #define SIM_NEVER UINT64_MAX
 
 #define SIM_MS 1000u /* virtual time is in microseconds */
@@ -521,6 +523,7 @@ struct sim_swarm {
     uint32_t cancel_permille, mover_dies_permille;
     uint32_t zones;                      /* that nodes are in, by their number; 0: there are none */
     bool is_told_zones;                  /* by some plan; else they are there from the beginning */
+    bool reuses_name;                    /* at the end a namespace is removed and added again */
     bool resizes;                        /* plans change the number of replicas */
     uint32_t sessions;                   /* of the clients, so many have one */
     uint32_t wait_permille, wait_max_ms; /* of reads, that wait for a change, and how long */
@@ -568,6 +571,8 @@ struct sim_map {
     struct sim_map_node nodes[SIM_NODES_MAX];
     struct quo_entry entries[SIM_PARTITIONS_MAX];
     uint16_t wanted[SIM_PARTITIONS_MAX][QUO_REPLICAS_MAX];
+    uint32_t added_count;
+    struct quo_namespace added[SIM_ADDED_MAX];
 };
 
 #define SIM_PROPOSALS 16u /* maps on their way to the cluster state */
@@ -639,6 +644,7 @@ struct sim {
     struct quo_map *all;               /* the first map, but with all nodes there are, by number */
     struct sim_map maps[SIM_MAPS_MAX]; /* the cluster state; the map of epoch 1 is the first */
     uint32_t map_count;                /* published so far */
+    bool shares_maps;                  /* processes ask each other for newer maps */
     uint32_t map_in_force;             /* epoch of the newest that a proxy has taken up */
     struct quo_map *draft;             /* for whoever needs a map for a moment */
     struct sim_map proposals[SIM_PROPOSALS];
@@ -696,6 +702,7 @@ struct sim {
     uint64_t blobs;                   /* alive */
     bool unsafe_disk, unsafe_amnesia; /* the world lies: the checkers must notice */
     bool clients_only;                /* judge by what clients saw and by nothing else */
+    bool is_oracle_off;               /* likewise, for the rest of this seed */
     bool audit_only;                  /* likewise, by what proxies find in their own answers */
 };
 
@@ -1053,6 +1060,10 @@ void sim_operator_acts(struct sim *sim);
 void sim_operator_replaces(struct sim *sim, uint32_t leaves, uint32_t comes);
 /* Everything that was begun must come to an end, and all learn of it. */
 void sim_move_finish(struct sim *sim);
+
+/* namespaces.c */
+/* Requires that all is healed and judged. */
+void sim_namespaces_play(struct sim *sim);
 
 /* zones.c */
 /* Names the zone of a node, if the map is to have zones. */

@@ -301,6 +301,14 @@ static void draw_resizes(uint64_t seed, struct sim_swarm *s)
     s->resizes = s->move && s->n < s->nodes && sim_chance(&rng, 500);
 }
 
+/* This has a random stream of its own, and comes last in a run, so it changes nothing else. */
+static void draw_name_reuse(uint64_t seed, struct sim_swarm *s)
+{
+    struct sim_rng rng;
+    sim_rng_seed(&rng, seed ^ 0x6e616d65);
+    s->reuses_name = sim_chance(&rng, 80);
+}
+
 /* Clients that wait for a change: mostly for about as long as others take to make one, so that it
  * comes before, between and after their reads. Likewise. */
 static void draw_waits(uint64_t seed, struct sim_swarm *s)
@@ -451,6 +459,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_moves(seed, &s);
     draw_zones(seed, &s);
     draw_resizes(seed, &s);
+    draw_name_reuse(seed, &s);
     draw_waits(seed, &s);
     draw_fallbacks(seed, &s);
     draw_bounds(seed, &s);

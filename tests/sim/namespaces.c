@@ -1,0 +1,238 @@
+/* The last phase of some seeds: a namespace is removed and added again under the same name, while
+ * partitions and crashes keep some processes on older maps. Clients use the name through every
+ * proxy. No strong read may show a removed key, or miss a write to the new namespace. */
+#include "proxy/cluster/rules/removal.h"
+#include "proxy/service/intents/decided.h"
+#include "sim.h"
+
+#define NAME "shop"
+#define STEPS 30u /* with faults, in each round */
+#define KEYS_MAX 96u
+#define READS_MAX 256u
+#define TIMEOUT_MS 1000u
+#define PATIENCE_US (30 * SIM_S)
+
+/* Each key is written at most once. Times are stamps, and 0 means "not yet". */
+struct request {
+    uint32_t key;
+    uint64_t call, ret;
+    enum quo_verdict verdict;
+};
+
+static struct history {
+    struct request writes[KEYS_MAX], reads[READS_MAX];
+    uint32_t write_count, read_count, pending;
+    /* When the map was published that added, or removed, each namespace of this name. */
+    uint64_t added[SIM_ADDED_MAX], removed[SIM_ADDED_MAX];
+    uint32_t count;
+} history;
+
+/* ---- clients ---- */
+
+static void judge_read(struct sim *sim, const struct request *read)
+{
+    const struct request *write = &history.writes[read->key];
+
+    if (write->verdict != QUO_VERDICT_WRITTEN || write->ret > read->call)
+        return;
+    for (uint32_t i = 0; i < history.count; i++) {
+        if (read->verdict == QUO_VERDICT_FOUND && i > 0 && write->ret < history.removed[i - 1] &&
+            read->call > history.added[i])
+            sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
+                        "key %u of a removed namespace is read in the new one", read->key);
+        if (read->verdict == QUO_VERDICT_ABSENT && write->call > history.added[i] &&
+            history.removed[i] == 0)
+            sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
+                        "the strong write of key %u to the new namespace is lost", read->key);
+    }
+}
+
+static void on_answer(void *context, const struct quo_response *response)
+{
+    struct request *request = context;
+
+    request->verdict = response->verdict;
+    request->ret = sim_stamp(sim_world);
+    history.pending--;
+    sim_note(sim_world, NAME ": key %u, called at %llu: verdict %d", request->key,
+             (unsigned long long)request->call, (int)response->verdict);
+    if (request != &history.writes[request->key])
+        judge_read(sim_world, request);
+}
+
+/* The proxy looks the name up in its own map, as it does for a client. */
+static void submit_request(struct sim_process *proxy, enum quo_request_type type,
+                           struct request *request, uint32_t key)
+{
+    const struct quo_namespace *ns = quo_map_namespace(proxy->map, quo_slice_of(NAME));
+    char name[16];
+    quo_ticket ticket;
+
+    *request = (struct request){.key = key, .call = sim_stamp(sim_world)};
+    if (ns == NULL)
+        return;
+    snprintf(name, sizeof name, "item-%u", key);
+    const struct quo_request submission = {.type = type,
+                                           .ns = ns,
+                                           .key = quo_slice_of(name),
+                                           .consistency = quo_atomic_consistency(ns, TIMEOUT_MS),
+                                           .write = {.value = quo_slice_of("sold")}};
+    history.pending++;
+    if (quo_service_submit(proxy->service, &submission, on_answer, request, &ticket) != QUO_OK)
+        history.pending--;
+    sim_process_end_turn(proxy);
+}
+
+static struct sim_process *choose_proxy(struct sim *sim)
+{
+    return sim_proxy(sim, (uint32_t)sim_below(&sim->rng, sim->swarm.proxies));
+}
+
+static void read_key(struct sim *sim, uint32_t key)
+{
+    if (history.read_count < READS_MAX)
+        submit_request(choose_proxy(sim), QUO_REQUEST_GET, &history.reads[history.read_count++],
+                       key);
+}
+
+static void write_and_read(struct sim *sim)
+{
+    if (history.write_count < KEYS_MAX) {
+        const uint32_t key = history.write_count++;
+        submit_request(choose_proxy(sim), QUO_REQUEST_PUT, &history.writes[key], key);
+    }
+    read_key(sim, (uint32_t)sim_below(&sim->rng, history.write_count));
+}
+
+static void await_answers(struct sim *sim)
+{
+    const uint64_t until = sim->now + PATIENCE_US;
+
+    while (history.pending > 0 && !sim_failed(sim) && sim_advance_one(sim, until))
+        continue;
+    if (history.pending > 0)
+        sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "a request for " NAME " was never answered");
+}
+
+/* ---- the operator ---- */
+
+static void announce_map(struct sim *sim, struct sim_process *proxy)
+{
+    sim_share_offer(proxy, sim->map_count);
+    sim_process_end_turn(proxy);
+}
+
+/* Decides as a proxy does, by what the nodes have told it. Returns false if it is refused. */
+static bool change_namespace(struct sim *sim, struct sim_process *proxy,
+                             enum quo_namespace_verb verb)
+{
+    struct quo_namespace_wish wish = {.verb = verb, .ns = sim->all->namespaces[0]};
+    struct quo_map *map = sim->draft;
+    bool informed[SIM_NODES_MAX], is_changed = false;
+    struct sim_map kept;
+    char why[256];
+
+    sim_map_get(sim, sim->map_count, map);
+    for (uint32_t i = 0; i < map->node_count; i++)
+        informed[i] = proxy->has[sim_node_of(sim, map->nodes[i].replica)] >= map->epoch;
+    if (verb == QUO_NAMESPACE_ADD &&
+        quo_removal_check_add(map, informed, why, sizeof why) != QUO_PLAN_FINE) {
+        announce_map(sim, proxy);
+        return false;
+    }
+    snprintf(wish.ns.name, sizeof wish.ns.name, NAME);
+    const enum quo_status status =
+        quo_namespace_change(map, &wish, ++map->epoch, &is_changed, why, sizeof why);
+    sim_map_keep(sim, map, &kept);
+    const bool is_published = sim_map_publish(sim, &kept);
+    QUO_REQUIRE(status == QUO_OK && is_changed && is_published);
+    if (verb == QUO_NAMESPACE_ADD)
+        history.added[history.count++] = sim_stamp(sim);
+    else
+        history.removed[history.count - 1] = sim_stamp(sim);
+    sim_note(sim, "map %u %s " NAME, sim->map_count,
+             verb == QUO_NAMESPACE_ADD ? "adds" : "removes");
+    announce_map(sim, proxy);
+    return true;
+}
+
+static bool is_name_free(void)
+{
+    return history.count == 0 || history.removed[history.count - 1] != 0;
+}
+
+static bool all_proxies_know(struct sim *sim)
+{
+    for (uint32_t p = 0; p < sim->swarm.proxies; p++) {
+        if (sim_proxy(sim, p)->map->epoch < sim->map_count)
+            return false;
+    }
+    return true;
+}
+
+/* Once all is healed, the name can be given again, and every proxy learns of that. */
+static void demand_namespace(struct sim *sim)
+{
+    const uint64_t until = sim->now + PATIENCE_US;
+
+    while ((is_name_free() || !all_proxies_know(sim)) && !sim_failed(sim) && sim->now < until) {
+        announce_map(sim, sim_proxy(sim, 0));
+        if (is_name_free())
+            change_namespace(sim, sim_proxy(sim, 0), QUO_NAMESPACE_ADD);
+        sim_advance(sim, sim->now + 50 * SIM_MS);
+    }
+    if (is_name_free() || !all_proxies_know(sim))
+        sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, NAME " cannot be added though all is healed");
+}
+
+/* ---- the phase ---- */
+
+static void play_round(struct sim *sim)
+{
+    static const enum sim_fault_kind faults[] = {SIM_FAULT_HALVES, SIM_FAULT_HALVES,
+                                                 SIM_FAULT_BRIDGE, SIM_FAULT_CRASH};
+    struct sim_process *operator_proxy = choose_proxy(sim);
+    const uint32_t first_key = history.write_count;
+
+    for (uint32_t i = 0; i < 4; i++)
+        write_and_read(sim);
+    await_answers(sim);
+    sim_nemesis_strike(sim, SIM_FAULT_HALVES);
+    change_namespace(sim, operator_proxy, QUO_NAMESPACE_REMOVE);
+    for (uint32_t step = 0; step < STEPS && !sim_failed(sim); step++) {
+        if (sim_chance(&sim->rng, 60))
+            sim_nemesis_strike(sim, faults[sim_below(&sim->rng, QUO_COUNT(faults))]);
+        if (is_name_free() && sim_chance(&sim->rng, 500))
+            change_namespace(sim, operator_proxy, QUO_NAMESPACE_ADD);
+        write_and_read(sim);
+        sim_advance(sim, sim->now + sim_below(&sim->rng, 10 * SIM_MS));
+    }
+    sim_nemesis_heal_all(sim);
+    demand_namespace(sim);
+    await_answers(sim);
+    for (uint32_t key = first_key; key < history.write_count; key++) {
+        read_key(sim, key);
+        await_answers(sim);
+    }
+}
+
+void sim_namespaces_play(struct sim *sim)
+{
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++) {
+        if (sim->disks[n].wiped)
+            return;
+    }
+    if (sim_failed(sim) || sim->map_count + 2 * SIM_ADDED_MAX > SIM_MAPS_MAX)
+        return;
+    history = (struct history){0};
+    /* The oracle knows only the keys of the first namespaces, so clients are the judges here. */
+    sim->is_oracle_off = true;
+    sim->shares_maps = true;
+    for (uint32_t i = 0; i < SIM_PROCESSES_MAX && !sim->swarm.move; i++) {
+        if (sim->processes[i].alive)
+            sim_at(sim, sim->now, SIM_EVENT_SHARE, &sim->processes[i], 0, NULL);
+    }
+    demand_namespace(sim);
+    while (history.count < SIM_ADDED_MAX && !sim_failed(sim))
+        play_round(sim);
+}
