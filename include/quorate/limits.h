@@ -226,7 +226,8 @@
 #define QUO_HINTS_UNDER_WAY_MAX 1024u /* of one loop, that nobody awaits */
 #define QUO_MENDS_MAX 16u             /* keys that nodes asked to settle, under way on one loop */
 #define QUO_MEND_EVERY_MS 1000u       /* between two attempts at one key on one loop, at least */
-#define QUO_MEND_SLOTS 256u           /* attempts that one loop begins in that time at most */
+#define QUO_MEND_SLOTS 256u           /* recent attempts that one loop remembers for that */
+#define QUO_MENDS_WAITING_MAX 1024u   /* keys that wait on one loop to be settled */
 #define QUO_JSON_DEPTH_MAX 100u       /* nested objects and arrays of a merge patch or its target */
 #define QUO_JSON_MEMBERS_MAX 262144u  /* of all objects of such a document, but those in arrays */
 #define QUO_IDEMPOTENCY_KEY_MAX 255u

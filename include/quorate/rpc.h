@@ -29,6 +29,7 @@
 #define QUO_PROTOCOL_DELETIONS 5u
 /* And of QUO_KIND_SETTLES_REMOVED and QUO_REMOVED (own_namespace.h). */
 #define QUO_PROTOCOL_REMOVALS 6u
+#define QUO_PROTOCOL_MENDED 6u /* From here on, proxies answer a MEND that has an id. */
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
 
 enum quo_store_flag {

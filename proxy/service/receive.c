@@ -130,8 +130,10 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
     struct quo_event event = {.type = QUO_EVENT_REPLY, .now_us = quo_mono_us(service->env)};
     struct quo_msg_reply reply;
 
-    if (frame->type == QUO_MESSAGE_MEND)
-        quo_mend_take(service, frame);
+    if (frame->type == QUO_MESSAGE_MEND) {
+        quo_mend_take(service, peer, frame);
+        return;
+    }
     if (frame->type == QUO_MESSAGE_FRESHNESS)
         quo_bounds_on_frame(service, peer, frame);
     if (frame->type == QUO_MESSAGE_WOKEN)

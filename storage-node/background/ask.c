@@ -68,8 +68,7 @@ struct quo_question *quo_ask_find(const struct quo_server *server, uint64_t id)
     return question;
 }
 
-static void hand_answer_over(struct quo_server *server, uint64_t id,
-                             const struct quo_answer *answer)
+void quo_ask_on_answer(struct quo_server *server, uint64_t id, const struct quo_answer *answer)
 {
     struct quo_question *question = quo_ask_find(server, id);
     if (question == NULL)
@@ -80,7 +79,7 @@ static void hand_answer_over(struct quo_server *server, uint64_t id,
 
 void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_msg_reply *reply)
 {
-    hand_answer_over(server, id, &(struct quo_answer){.type = QUO_MESSAGE_REPLY, .reply = reply});
+    quo_ask_on_answer(server, id, &(struct quo_answer){.type = QUO_MESSAGE_REPLY, .reply = reply});
 }
 
 static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
@@ -91,7 +90,7 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
     if (frame->type == QUO_MESSAGE_REPLY && quo_msg_reply_decode(frame->body, &reply) == QUO_OK)
         answer.reply = &reply;
     QUO_TASKS_CALL((struct quo_server *)receiver, on_answer, receiver, frame);
-    hand_answer_over(receiver, frame->id, &answer);
+    quo_ask_on_answer(receiver, frame->id, &answer);
 }
 
 static void on_up(void *receiver, uint64_t peer)

@@ -22,6 +22,7 @@ enum quo_mesh_part {
     QUO_MESH_MISSED,        /* catch_up/missed.c */
     QUO_MESH_NOTES,         /* slot_notes.c */
     QUO_MESH_REMOVED,       /* deletes/removed.c, and to this node itself only */
+    QUO_MESH_MENDS,         /* compare/exchange_mend.c, and to proxies only */
     QUO_MESH_MAPS = 255,    /* map_sharing.h, which takes the answers */
 };
 
@@ -65,6 +66,8 @@ uint64_t quo_ask_nobody(struct quo_server *server, enum quo_mesh_part part);
 void quo_ask_learn(struct quo_server *server, uint32_t partition, struct quo_slice entry);
 
 extern const struct quo_transport_events quo_mesh_events;
+/* Passes an answer to the question with this id, if that is still under way. */
+void quo_ask_on_answer(struct quo_server *server, uint64_t id, const struct quo_answer *answer);
 /* The answer to a write of this node to itself. */
 void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_msg_reply *reply);
 

@@ -31,6 +31,7 @@ struct quo_copy_key {
     int what;                   /* is to be done: enum quo_mend or enum quo_heal */
     uint32_t peer;              /* that holds the record */
     struct quo_version version; /* of the record to be taken or dropped */
+    bool is_settled;            /* a proxy says that it has settled the key */
     size_t len;
     uint8_t bytes[]; /* the storage key */
 };

@@ -12,22 +12,48 @@
 struct quo_mend {
     struct quo_mend *next, *previous;
     struct quo_service *service;
-    const struct quo_namespace *ns;
+    uint64_t peer, id; /* of the MEND */
+    uint32_t ns;
     size_t key_len;
     uint8_t key[];
 };
 
-static void end(struct quo_mends *mends, struct quo_mend *mend)
-{
-    QUO_LIST_REMOVE(mends->first, mend);
-    mends->under_way--;
-    free(mend);
-}
-
 void quo_mends_free(struct quo_mends *mends)
 {
     QUO_CHAIN_FREE(mends->first);
+    QUO_CHAIN_FREE(mends->oldest);
     *mends = (struct quo_mends){0};
+}
+
+static void answer_node(struct quo_service *service, uint64_t peer, uint64_t id,
+                        enum quo_status status)
+{
+    const struct quo_msg_mended message = {.status = (uint8_t)status};
+
+    /* A node that cannot be told stops waiting by itself. */
+    if (id != 0)
+        (void)quo_send_mended(service->transport, peer, id, &message);
+}
+
+static void start_waiting(struct quo_service *service);
+
+static void end(struct quo_mend *mend, enum quo_status status)
+{
+    struct quo_service *service = mend->service;
+
+    answer_node(service, mend->peer, mend->id, status);
+    QUO_LIST_REMOVE(service->mends.first, mend);
+    service->mends.under_way--;
+    free(mend);
+    start_waiting(service);
+}
+
+/* Returns NULL if the map has no such namespace with consensus, or no longer has it. */
+static const struct quo_namespace *find_namespace(const struct quo_service *service, uint32_t id)
+{
+    const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, id);
+
+    return ns != NULL && (ns->kind == QUO_KIND_CAS || ns->kind == QUO_KIND_MIXED) ? ns : NULL;
 }
 
 /* Whether the record's intent has been there for so long that nodes ask about it. One that is
@@ -40,33 +66,46 @@ static bool is_abandoned(const struct quo_service *service, const struct quo_rec
            quo_version_ms(intent.next.version) + QUO_INTENT_ASK_MS / 2 < quo_now_ms(service);
 }
 
+static bool has_succeeded(const struct quo_response *response)
+{
+    return response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
+}
+
 static void submit_read(struct quo_mend *mend, enum quo_request_type type, quo_answer_fn *answer)
 {
-    struct quo_request request = {
-        .type = type,
-        .ns = mend->ns,
-        .key = quo_slice(mend->key, mend->key_len),
-        .consistency = quo_atomic_consistency(mend->ns, QUO_TIMEOUT_DEFAULT_MS),
-    };
+    const struct quo_namespace *ns = find_namespace(mend->service, mend->ns);
     quo_ticket ticket;
 
+    if (ns == NULL) {
+        end(mend, QUO_UNAVAILABLE);
+        return;
+    }
+    struct quo_request request = {
+        .type = type,
+        .ns = ns,
+        .key = quo_slice(mend->key, mend->key_len),
+        .consistency = quo_atomic_consistency(ns, QUO_TIMEOUT_DEFAULT_MS),
+    };
     if (type == QUO_REQUEST_GET) {
         request.consistency.level = QUO_LEVEL_QUORUM;
         request.consistency.strong = false;
     }
     if (quo_service_submit(mend->service, &request, answer, mend, &ticket) != QUO_OK)
-        end(&mend->service->mends, mend);
+        end(mend, QUO_BUSY);
+}
+
+static void settle_intent(const struct quo_mend *mend, const struct quo_record *record)
+{
+    const struct quo_namespace *ns = find_namespace(mend->service, mend->ns);
+
+    if (ns != NULL && is_abandoned(mend->service, record))
+        quo_settle_want_later(mend->service, ns, quo_slice(mend->key, mend->key_len), record);
 }
 
 static void on_shown(void *context, const struct quo_response *response)
 {
-    struct quo_mend *mend = context;
-    struct quo_service *service = mend->service;
-
-    if (is_abandoned(service, &response->record))
-        quo_settle_want_later(service, mend->ns, quo_slice(mend->key, mend->key_len),
-                              &response->record);
-    end(&service->mends, mend);
+    settle_intent(context, &response->record);
+    end(context, QUO_UNAVAILABLE);
 }
 
 /* While a release without intents is connected, nodes accept no record that has one, not even
@@ -75,56 +114,71 @@ static void ended(void *context, const struct quo_response *response)
 {
     struct quo_mend *mend = context;
 
-    if (response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT)
-        quo_count(&mend->service->stats.mends, 1);
-    if (response->refusal == QUO_BAD_KIND)
+    if (response->refusal == QUO_BAD_KIND) {
         submit_read(mend, QUO_REQUEST_GET, on_shown);
-    else
-        on_shown(mend, response);
+        return;
+    }
+    quo_count(&mend->service->stats.mends, has_succeeded(response));
+    settle_intent(mend, &response->record);
+    end(mend, has_succeeded(response) ? QUO_OK : QUO_UNAVAILABLE);
 }
 
-static struct quo_mend *make(struct quo_service *service, const struct quo_namespace *ns,
-                             struct quo_slice key)
+static void start_waiting(struct quo_service *service)
 {
-    struct quo_mend *mend = malloc(sizeof *mend + key.len);
+    struct quo_mends *mends = &service->mends;
 
-    if (mend == NULL)
-        return NULL;
-    *mend = (struct quo_mend){
-        .next = service->mends.first, .service = service, .ns = ns, .key_len = key.len};
-    memcpy(mend->key, key.data, key.len);
-    if (mend->next != NULL)
-        mend->next->previous = mend;
-    service->mends.first = mend;
-    service->mends.under_way++;
-    return mend;
+    /* A mend that ends at once calls this again, and leaves the next one to the running loop. */
+    if (mends->is_starting)
+        return;
+    mends->is_starting = true;
+    while (mends->oldest != NULL && mends->under_way < QUO_MENDS_MAX) {
+        struct quo_mend *mend = mends->oldest;
+        QUO_QUEUE_REMOVE(mends->oldest, mends->newest, mend);
+        mends->waiting--;
+        QUO_LIST_PUSH(mends->first, mend);
+        mends->under_way++;
+        submit_read(mend, QUO_REQUEST_SETTLE, ended);
+    }
+    mends->is_starting = false;
 }
 
 /* Whether the key may be mended now; the next time is not soon. */
-static bool begin(struct quo_service *service, uint32_t ns, struct quo_slice key)
+static bool admit(struct quo_service *service, uint32_t ns, struct quo_slice key)
 {
     struct quo_mends *mends = &service->mends;
-    struct quo_name name = quo_name_of(service->name_seed, ns, key);
-    uint64_t *until_us = &mends->until_us[name.hash % QUO_MEND_SLOTS];
-    uint64_t now_us = quo_mono_us(service->env);
+    const uint64_t hash = quo_name_of(service->name_seed, ns, key).hash;
+    const uint64_t now_us = quo_mono_us(service->env);
+    const size_t slot = hash % QUO_MEND_SLOTS;
 
-    if (mends->under_way >= QUO_MENDS_MAX || now_us < *until_us)
+    if (mends->waiting >= QUO_MENDS_WAITING_MAX ||
+        (mends->recent[slot].hash == hash && now_us < mends->recent[slot].until_us))
         return false;
-    *until_us = now_us + QUO_MEND_EVERY_MS * UINT64_C(1000);
+    mends->recent[slot].hash = hash;
+    mends->recent[slot].until_us = now_us + QUO_MEND_EVERY_MS * UINT64_C(1000);
     return true;
 }
 
-void quo_mend_take(struct quo_service *service, const struct quo_frame *frame)
+void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
 {
+    struct quo_mends *mends = &service->mends;
     struct quo_msg_mend message;
+    struct quo_mend *mend = NULL;
 
     if (quo_msg_mend_decode(frame->body, &message) != QUO_OK || message.key.len == 0)
         return;
-    const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, message.ns);
-    if (ns == NULL || (ns->kind != QUO_KIND_CAS && ns->kind != QUO_KIND_MIXED) ||
-        !begin(service, message.ns, message.key))
+    if (find_namespace(service, message.ns) != NULL && admit(service, message.ns, message.key))
+        mend = malloc(sizeof *mend + message.key.len);
+    if (mend == NULL) {
+        answer_node(service, peer, frame->id, QUO_BUSY);
         return;
-    struct quo_mend *mend = make(service, ns, message.key);
-    if (mend != NULL)
-        submit_read(mend, QUO_REQUEST_SETTLE, ended);
+    }
+    *mend = (struct quo_mend){.service = service,
+                              .peer = peer,
+                              .id = frame->id,
+                              .ns = message.ns,
+                              .key_len = message.key.len};
+    memcpy(mend->key, message.key.data, message.key.len);
+    QUO_QUEUE_APPEND(mends->oldest, mends->newest, mend);
+    mends->waiting++;
+    start_waiting(service);
 }

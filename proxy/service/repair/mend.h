@@ -2,7 +2,8 @@
  * a promise it has given, to a proposer that may be gone. A consensus write that changes nothing
  * gets past it. Nodes ask any proxy for that, with MEND.
  *
- * They ask again for what is not done, so everything that is too much is left out.
+ * A few keys are settled at once, and the others wait in a queue. A node that has many keys waits
+ * for the answers (MENDED), so it does not overrun the queue. What is refused, it asks for again.
  */
 #ifndef QUORATE_SERVICE_MEND_H
 #define QUORATE_SERVICE_MEND_H
@@ -16,12 +17,18 @@ struct quo_service;
 struct quo_mends {
     uint32_t under_way;
     struct quo_mend *first; /* of those */
-    /* By the hash of quo_name: keys that meet in a slot wait for each other. */
-    uint64_t until_us[QUO_MEND_SLOTS];
+    uint32_t waiting;
+    struct quo_mend *oldest, *newest; /* of those */
+    bool is_starting;
+    /* Recent keys, by the hash of quo_name. Keys that meet in a slot drive each other out. */
+    struct {
+        uint64_t hash, until_us;
+    } recent[QUO_MEND_SLOTS];
 };
 
-/* A MEND frame came; its body is borrowed until the return. What is malformed is ignored. */
-void quo_mend_take(struct quo_service *service, const struct quo_frame *frame);
+/* A MEND frame came from this node; its body is borrowed until the return. What is malformed is
+ * ignored. */
+void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_frame *frame);
 void quo_mends_free(struct quo_mends *mends);
 
 #endif

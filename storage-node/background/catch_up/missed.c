@@ -77,8 +77,8 @@ static void skip_rest(struct quo_missed_lane *lane)
     lane->more = false;
 }
 
-/* The writes that were under way at a crash are below its horizon, and only a proxy can settle
- * them. A comparison would read the whole partition to find that out. */
+/* Every write that this node lacked at a crash is below its horizon, and only a proxy can settle
+ * it. A comparison would read the whole partition to find that out. */
 static bool is_below_horizon(const struct quo_server *server, const struct quo_missed_slot *slot,
                              const struct quo_msg_reply *reply)
 {
@@ -86,6 +86,16 @@ static bool is_below_horizon(const struct quo_server *server, const struct quo_m
     return slot->version.hlc <= ours->horizon &&
            quo_version_compare(slot->version, reply->version) > 0 &&
            quo_version_compare(slot->version, ours->floors.sealed) > 0;
+}
+
+/* If the proxy has failed, the comparison that follows finds the key again. */
+static void on_settled(struct quo_server *server, struct quo_question *question,
+                       const struct quo_answer *answer)
+{
+    struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
+    if (answer->type != QUO_MESSAGE_MENDED)
+        skip_rest(slot->lane);
+    free_slot(server, slot);
 }
 
 static void on_written(struct quo_server *server, struct quo_question *question,
@@ -101,7 +111,9 @@ static void on_written(struct quo_server *server, struct quo_question *question,
         quo_count(&server->stats.mends_pulled, 1);
     } else if (reply->status == QUO_NACK && is_below_horizon(server, slot, reply)) {
         quo_count(&server->stats.differences, 1);
-        quo_mend_ask_proxy(server, quo_get_u32(key.data + 2), user_key_of(key));
+        if (quo_mend_await_proxy(server, question, on_settled, quo_get_u32(key.data + 2),
+                                 user_key_of(key)))
+            return;
     }
     free_slot(server, slot);
 }

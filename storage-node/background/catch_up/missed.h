@@ -32,7 +32,7 @@ struct quo_missed_item {
 
 /* A record on its way to the disk. */
 struct quo_missed_slot {
-    struct quo_question question; /* QUERY, or a write of this node to itself */
+    struct quo_question question; /* QUERY, MEND, or a write of this node to itself */
     struct quo_missed_lane *lane;
     struct quo_missed_item item; /* in the lane's page */
     struct quo_version version;  /* of the record that is being written */

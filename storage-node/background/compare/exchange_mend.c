@@ -22,28 +22,76 @@ static void succeed_with_key(struct quo_copying *copying)
     struct quo_server_stats *stats = &copying->copy->server->stats;
     const bool pushed = copying->key->what == QUO_MEND_PUSH;
     comparison_of(copying)->mended++;
+    comparison_of(copying)->settled += copying->key->is_settled;
     quo_count(pushed ? &stats->mends_pushed : &stats->mends_pulled, 1);
     quo_copy_end_key(copying);
 }
 
 /* Asking a proxy */
 
-void quo_mend_ask_proxy(struct quo_server *server, uint32_t ns, struct quo_slice key)
+static bool send_mend(struct quo_server *server, uint64_t id, uint32_t ns, struct quo_slice key)
 {
     const struct quo_msg_mend message = {.ns = ns, .key = key};
     uint64_t peer;
     if (server->any_proxy == NULL || !server->any_proxy(server->transport, &peer) ||
-        QUO_MUTANT(MEND_NOT_ASKED) || quo_send_mend(server->transport, peer, 0, &message) != QUO_OK)
-        return;
+        QUO_MUTANT(MEND_NOT_ASKED) ||
+        quo_send_mend(server->transport, peer, id, &message) != QUO_OK)
+        return false;
     if (server->background->exchanges != NULL)
         quo_exchanges_spend(server, QUO_FRAME_HEADER + quo_msg_mend_size(&message));
     quo_count(&server->stats.mends_asked, 1);
+    return true;
+}
+
+void quo_mend_ask_proxy(struct quo_server *server, uint32_t ns, struct quo_slice key)
+{
+    (void)send_mend(server, 0, ns, key);
+}
+
+bool quo_mend_await_proxy(struct quo_server *server, struct quo_question *question,
+                          quo_answered_fn *answered, uint32_t ns, struct quo_slice key)
+{
+    const bool is_answered = quo_server_oldest_peer(server) >= QUO_PROTOCOL_MENDED;
+    const uint64_t id = quo_ask_begin(server, question, QUO_MESH_MENDS, answered,
+                                      QUO_EXCHANGE_TIMEOUT_MS * UINT64_C(1000));
+    if (send_mend(server, is_answered ? id : 0, ns, key) && is_answered)
+        return true;
+    quo_ask_end(server, question);
+    return false;
+}
+
+/* An answer that was meant for this node before a restart must end no other kind of question. */
+void quo_handle_mended(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+{
+    (void)peer;
+    if (id >> QUO_MESH_PART_SHIFT == QUO_MESH_MENDS)
+        quo_ask_on_answer(server, id,
+                          &(struct quo_answer){.type = QUO_MESSAGE_MENDED, .body = body});
+}
+
+/* The proxy's quorum may have left out either replica, so the key is mended once more. Only that
+ * shows that both have its record: a vote may depend on it. */
+static void on_settled(struct quo_server *server, struct quo_question *question,
+                       const struct quo_answer *answer)
+{
+    struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
+    struct quo_msg_mended mended;
+    (void)server;
+    if (answer->type != QUO_MESSAGE_MENDED ||
+        quo_msg_mended_decode(answer->body, &mended) != QUO_OK || mended.status != QUO_OK) {
+        fail_key(copying);
+        return;
+    }
+    copying->key->is_settled = true;
+    quo_mend_start(copying);
 }
 
 static void ask_proxy(struct quo_copying *copying)
 {
-    quo_mend_ask_proxy(copying->copy->server, quo_copy_ns(copying), quo_copy_user_key(copying));
-    fail_key(copying);
+    if (copying->key->is_settled ||
+        !quo_mend_await_proxy(copying->copy->server, &copying->question, on_settled,
+                              quo_copy_ns(copying), quo_copy_user_key(copying)))
+        fail_key(copying);
 }
 
 /* An ACC below what a read-modify-write made since is refused like one below a promise. */

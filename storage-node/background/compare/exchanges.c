@@ -354,7 +354,7 @@ static void finish(struct quo_server *server, struct quo_comparison *c)
 }
 
 /* What was mended, by us or meanwhile by others, is looked at again soon, unless some of it has to
- * wait. */
+ * wait. While proxies settle some keys, the others are worth another try too. */
 static void finish_mended(struct quo_server *server, struct quo_comparison *c)
 {
     struct quo_exchanges *x = server->background->exchanges;
@@ -363,7 +363,7 @@ static void finish_mended(struct quo_server *server, struct quo_comparison *c)
     if (c->missing == 0)
         quo_returning_caught_up(server, c->partition, &c->entry, x->peers[c->peer].replica,
                                 c->began_us);
-    bool soon = c->failed == 0 && (c->mended > 0 || !c->again);
+    bool soon = c->settled > 0 || (c->failed == 0 && (c->mended > 0 || !c->again));
     if (soon && x->recheck_count < QUO_RECHECKS_MAX)
         x->rechecks[x->recheck_count++] = (struct quo_recheck){
             .partition = c->partition, .peer = c->peer, .again = true, .hurries = c->hurries};
@@ -626,10 +626,15 @@ static bool is_idle(const struct quo_server *server)
 }
 
 static const struct quo_message_handler messages[] = {
-    {QUO_MESSAGE_TREE, quo_handle_tree},     {QUO_MESSAGE_LEAF, quo_handle_leaf},
-    {QUO_MESSAGE_EQUAL, quo_handle_equal},   {QUO_MESSAGE_FRESH, quo_handle_fresh},
-    {QUO_MESSAGE_SUMS, quo_handle_sums},     {QUO_MESSAGE_ALIKE, quo_handle_alike},
-    {QUO_MESSAGE_DIGEST, quo_handle_digest}, {0, NULL},
+    {QUO_MESSAGE_TREE, quo_handle_tree},
+    {QUO_MESSAGE_LEAF, quo_handle_leaf},
+    {QUO_MESSAGE_EQUAL, quo_handle_equal},
+    {QUO_MESSAGE_FRESH, quo_handle_fresh},
+    {QUO_MESSAGE_SUMS, quo_handle_sums},
+    {QUO_MESSAGE_ALIKE, quo_handle_alike},
+    {QUO_MESSAGE_DIGEST, quo_handle_digest},
+    {QUO_MESSAGE_MENDED, quo_handle_mended},
+    {0, NULL},
 };
 
 static void count_answer(struct quo_server *server, const struct quo_frame *frame)

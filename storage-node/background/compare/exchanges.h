@@ -41,6 +41,7 @@ struct quo_comparison {
     enum quo_exchange_effect asked;
     struct quo_exchange machine;
     uint32_t mended, failed;
+    uint32_t settled; /* of the mended keys, those that needed a proxy */
     uint32_t missing; /* of those that failed, what the peer has and we still do not */
 };
 
@@ -148,6 +149,11 @@ void quo_keys_stop(struct quo_server *server);
 void quo_mend_start(struct quo_copying *copying);
 /* Asks a proxy for a read-modify-write that changes nothing, if there is one: a user's key. */
 void quo_mend_ask_proxy(struct quo_server *server, uint32_t ns, struct quo_slice key);
+/* Likewise, but `question` waits for the proxy's answer, so that a node with many such keys goes at
+ * the proxies' pace. Returns false, with the question ended, if no answer will come. */
+bool quo_mend_await_proxy(struct quo_server *server, struct quo_question *question,
+                          quo_answered_fn *answered, uint32_t ns, struct quo_slice key);
+quo_message_fn quo_handle_mended;
 
 /* tree_answers.c: one handler per message; the body is borrowed until the return. */
 

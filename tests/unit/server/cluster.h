@@ -47,6 +47,8 @@ struct cluster {
     /* What a client does with a reply of this node, unless NULL. */
     void (*on_reply)(struct cluster *c, uint32_t node, uint64_t id,
                      const struct quo_msg_reply *reply);
+    /* What the client, as a proxy, does with a MEND; NULL: it answers that it has failed. */
+    void (*on_mend)(struct cluster *c, uint32_t node, uint64_t id, const struct quo_msg_mend *mend);
     struct quo_map *map;
     uint64_t mono_us, seed;
     struct packet *packets, **packets_end, *reserved;
@@ -192,13 +194,28 @@ static inline bool node_any_proxy(struct quo_transport *transport, uint64_t *ret
 
 /* Life */
 
+static inline void answer_mend(struct cluster *c, uint32_t node, uint64_t id,
+                               enum quo_status status)
+{
+    const struct quo_msg_mended message = {.status = (uint8_t)status};
+    struct packet *packet = packet_new(c, quo_msg_mended_size(&message));
+    quo_msg_mended_encode(&message, packet->body);
+    packet->peer = CLIENT;
+    packet->node = node;
+    packet->to = &c->nodes[node].transport;
+    packet_send(c, packet, QUO_MESSAGE_MENDED, id);
+}
+
 static inline void take_answer(struct cluster *c, const struct packet *packet)
 {
     struct quo_msg_reply reply;
     struct quo_msg_mend mend;
     if (packet->frame.type == QUO_MESSAGE_MEND) {
         assert_int_equal(quo_msg_mend_decode(packet->frame.body, &mend), QUO_OK);
-        assert_int_equal(packet->frame.id, 0);
+        if (c->on_mend != NULL)
+            c->on_mend(c, (uint32_t)packet->peer, packet->frame.id, &mend);
+        else if (packet->frame.id != 0)
+            answer_mend(c, (uint32_t)packet->peer, packet->frame.id, QUO_UNAVAILABLE);
         c->mends++;
         c->last_mend_ns = mend.ns;
         snprintf(c->last_mend, sizeof c->last_mend, "%.*s", (int)mend.key.len,

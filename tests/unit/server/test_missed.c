@@ -221,6 +221,91 @@ TEST(what_the_horizon_of_a_crash_refuses_is_left_to_a_proxy)
     cluster_stop(&c);
 }
 
+/* A proxy with a queue, which settles a few keys each millisecond. */
+static struct {
+    uint32_t count;
+    struct asked {
+        uint32_t node, key;
+        uint64_t id;
+    } queue[QUO_MENDS_WAITING_MAX];
+} proxy;
+
+static void queue_mend(struct cluster *cluster, uint32_t node, uint64_t id,
+                       const struct quo_msg_mend *mend)
+{
+    char key[24];
+    (void)cluster;
+    snprintf(key, sizeof key, "%.*s", (int)mend->key.len, (const char *)mend->key.data);
+    assert_true(proxy.count < QUO_MENDS_WAITING_MAX);
+    proxy.queue[proxy.count++] = (struct asked){node, (uint32_t)strtoul(key, NULL, 10), id};
+}
+
+static void accept_key(uint32_t nodes, uint32_t number)
+{
+    char key[24];
+    snprintf(key, sizeof key, "%u", number);
+    for (uint32_t node = 0; node < NODES; node++)
+        if ((nodes >> node & 1) != 0)
+            client_acc(&c, node, (uint16_t)(number % PARTITIONS), NS_CAS, key, c.last_version,
+                       quo_slice_of("v"));
+}
+
+/* `nodes`: a bit for each one that gets the proxy's ACCs. */
+static void settle_for(uint32_t ms, uint32_t nodes)
+{
+    for (; ms > 0; ms--) {
+        for (uint32_t i = 0; i < 4 && proxy.count > 0; i++) {
+            const struct asked asked = proxy.queue[0];
+            memmove(proxy.queue, proxy.queue + 1, --proxy.count * sizeof asked);
+            c.last_version = QUO_MAX(c.last_version + 1, c.mono_us / 1000 << 16);
+            accept_key(nodes, asked.key);
+            answer_mend(&c, asked.node, asked.id, QUO_OK);
+        }
+        cluster_run(&c, 1000);
+    }
+}
+
+/* The last node crashes while it lacks so many keys, which are then below its horizon. */
+static void crash_while_behind(uint32_t keys)
+{
+    start_filled(0, 0);
+    isolate_node(2);
+    c.last_version = c.mono_us / 1000 << 16;
+    for (uint32_t i = 0; i < keys; i++)
+        accept_key(3, i);
+    client_prep(&c, 2, 3, NS_CAS, "other", c.last_version + 1);
+    cluster_run(&c, 100000);
+    quo_server_free(c.nodes[2].server);
+    node_open(&c.nodes[2]);
+    cluster_run(&c, 10000);
+    proxy.count = 0;
+    c.on_mend = queue_mend;
+}
+
+TEST(many_keys_below_the_horizon_are_settled_at_the_pace_of_the_proxy)
+{
+    /* Once they are fetched, and once they are found by comparisons. */
+    for (int is_older = 0; is_older < 2; is_older++) {
+        crash_while_behind(3 * QUO_MENDS_WAITING_MAX);
+        c.is_older = is_older != 0;
+        links_set(&c, true);
+        settle_for(5000, 7);
+        assert_true(all_equal(&c) && is_proven());
+        cluster_stop(&c);
+    }
+}
+
+TEST(a_key_is_not_mended_just_because_a_proxy_says_so)
+{
+    crash_while_behind(1);
+    links_set(&c, true);
+    settle_for(1000, 0);
+    assert_true(SUM(&c, mends_failed) > 0);
+    assert_int_equal(SUM(&c, mends_pulled) + SUM(&c, mends_pushed), 0);
+    assert_in_range(c.mends, 2, 10);
+    cluster_stop(&c);
+}
+
 /* Frames are lost or garbled, reads and commits fail, and links come and go. */
 TEST(faults_only_delay_it)
 {

@@ -124,19 +124,62 @@ TEST(waits_for_the_silent_half_of_the_time)
     assert_true(quo_version_compare(behind->held.version, before) > 0);
 }
 
-TEST(only_so_many_at_once)
+static void send_mends(uint32_t ns, unsigned count)
 {
-    uint32_t ns = put();
     char name[16];
 
-    for (unsigned i = 0; i < 4 * QUO_MENDS_MAX; i++) {
+    for (unsigned i = 0; i < count; i++) {
         snprintf(name, sizeof name, "key-%u", i);
         world_send_mend(&w, ns, quo_slice_of(name));
     }
+}
+
+TEST(a_few_are_settled_at_once_and_the_others_wait)
+{
+    send_mends(put(), QUO_MENDS_MAX + QUO_MENDS_WAITING_MAX + 5);
     assert_int_equal(quo_service_in_flight(w.services[0].service), QUO_MENDS_MAX);
     world_run(&w);
-    assert_int_equal(WORLD_COUNTED(&w, 0, mends), QUO_MENDS_MAX);
+    assert_int_equal(WORLD_COUNTED(&w, 0, mends), QUO_MENDS_MAX + QUO_MENDS_WAITING_MAX);
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
+    /* Older nodes send no id, and would not understand an answer. */
+    assert_int_equal(w.sent[QUO_MESSAGE_MENDED], 0);
+}
+
+TEST(those_that_wait_end_with_their_namespace)
+{
+    send_mends(put(), QUO_MENDS_WAITING_MAX);
+    const int queries = w.sent[QUO_MESSAGE_QUERY];
+    w.map.namespaces[0].id = 99;
+    world_run(&w);
+    assert_int_equal(w.sent[QUO_MESSAGE_QUERY], queries);
+    assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
+}
+
+static enum quo_status ask_with_id(uint32_t ns)
+{
+    struct quo_msg_mended mended;
+
+    w.mend_id++;
+    world_send_mend(&w, ns, KEY);
+    world_run_but(&w, QUO_MESSAGE_MENDED);
+    assert_int_equal(w.count, 1);
+    assert_int_equal(w.frames[0].id, w.mend_id);
+    assert_int_equal(quo_msg_mended_decode(quo_slice(w.frames[0].body, w.frames[0].len), &mended),
+                     QUO_OK);
+    world_drop(&w, 0);
+    return (enum quo_status)mended.status;
+}
+
+TEST(a_node_that_waits_is_answered)
+{
+    uint32_t ns = put();
+
+    assert_int_equal(ask_with_id(ns), QUO_OK);
+    assert_int_equal(ask_with_id(ns), QUO_BUSY);
+    assert_int_equal(ask_with_id(99), QUO_BUSY);
+    world_pass(&w, QUO_MEND_EVERY_MS);
+    w.replicas[0].refusal = w.replicas[1].refusal = QUO_BUSY;
+    assert_int_equal(ask_with_id(ns), QUO_UNAVAILABLE);
 }
 
 /* Bytes from outside. */

@@ -49,7 +49,8 @@ struct world {
     struct quo_audit_options audit;          /* of services that are started from now on */
     struct world_frame frames[WORLD_FRAMES]; /* under way, in the order in which they were sent */
     int count;
-    int sent[128]; /* by message type */
+    uint64_t mend_id; /* of the next MEND; 0: it wants no answer */
+    int sent[128];    /* by message type */
 };
 
 /* Environment */
@@ -249,6 +250,7 @@ static inline void world_send_mend(struct world *w, uint32_t ns, struct quo_slic
     uint8_t body[64];
     struct quo_msg_mend mend = {.ns = ns, .key = key};
     struct quo_frame frame = {.type = QUO_MESSAGE_MEND,
+                              .id = w->mend_id,
                               .body = quo_slice(body, quo_msg_mend_size(&mend))};
     struct quo_transport *t = &w->services[0].transport;
 
