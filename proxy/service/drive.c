@@ -244,6 +244,10 @@ static void apply(struct quo_service *service, struct quo_op *op, const struct q
     agenda->has_decision = true;
     agenda->decision = op->bundle.count > 0 ? quo_bundle_apply(service, op, effect, base)
                                             : quo_apply_change(service, op, effect, base);
+    /* A promise that this write has left unused is older than its entry. A repeated request that
+     * started with it would take that entry for its own, and not be marked as replayed. */
+    if (op->is_consensus && (op->forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op)))
+        quo_warm_drop(&service->warm, &op->name);
     agenda->notes =
         agenda->decision == QUO_DECISION_NOTE ? quo_notes_count(service, op) : (uint16_t)0;
     if (agenda->decision == QUO_DECISION_NOTE || agenda->decision == QUO_DECISION_RECALL)

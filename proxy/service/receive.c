@@ -61,12 +61,14 @@ static void observe_latency(struct quo_service *service, struct quo_op *op, uint
         quo_hedge_observe(&service->hedge, us);
 }
 
-/* How long a phase of consensus takes, for those that wait before they try again. */
+/* How long a phase of consensus takes, for those that wait before they try again. A replica that
+ * answers after a long silence must not make them wait as long, so the estimate grows in steps. */
 static void observe_phase(struct quo_service *service, const struct quo_op *op, uint16_t round)
 {
     if (op->is_answered || op->phase_us == 0 || op->phase_round != round)
         return;
-    quo_hedge_observe(&service->phases, quo_mono_us(service->env) - op->phase_us);
+    const uint64_t us = quo_mono_us(service->env) - op->phase_us;
+    quo_hedge_observe(&service->phases, QUO_MIN(us, 2 * quo_hedge_typical_us(&service->phases)));
 }
 
 /* Learns the entry of a refusal. Returns the operation's new plan, or NULL if it has the newest. */
@@ -256,8 +258,10 @@ static void on_seat_up(void *receiver, uint64_t peer)
 {
     struct quo_service *service = receiver;
 
-    if (is_seat(service, peer))
-        service->seat_up[peer] = true;
+    if (!is_seat(service, peer))
+        return;
+    service->seat_up[peer] = true;
+    service->seat_owes_us[peer] = 0;
 }
 
 static void on_seat_down(void *receiver, uint64_t peer)

@@ -71,6 +71,8 @@ struct quo_service {
     uint64_t name_seed;
     struct quo_seats seats;
     bool seat_up[QUO_SEATS_MAX];
+    /* When the seat got the first write since it last decided one; 0: it got none. */
+    uint64_t seat_owes_us[QUO_SEATS_MAX];
 
     struct quo_service_stats stats;
 };

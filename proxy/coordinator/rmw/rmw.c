@@ -161,7 +161,24 @@ static void on_timer(struct quo_rmw *rmw, const struct quo_event *event,
     } else if (rmw->phase == QUO_RMW_PREP) {
         quo_fetch_timer(&rmw->fetch, event->now_us);
         quo_rmw_judge_promises(rmw, event->now_us, effects);
+    } else if (rmw->phase == QUO_RMW_ACC && rmw->split_until_us != 0) {
+        quo_rmw_judge_acks(rmw, event->now_us, effects);
     }
+}
+
+/* Too few replicas can be reached: noticed in the accept phase, it would be on some of them by
+ * then. Returns whether it has answered. */
+static bool is_hopeless(struct quo_rmw *rmw, struct quo_effects *effects)
+{
+    struct quo_tally tally;
+
+    quo_tally_init(&tally, rmw->plan.sets,
+                   QUO_MAX(quo_rmw_need_promises(rmw), quo_rmw_need_acks(rmw)));
+    tally.unreachable = quo_plan_all(&rmw->plan) & (quo_members)~rmw->plan.up;
+    if (quo_tally_vote(&tally) != QUO_VOTE_LOST)
+        return false;
+    quo_rmw_fail(rmw, &tally, effects);
+    return true;
 }
 
 /* Another proposer has ended the operation, or is out of reach. */
@@ -176,7 +193,10 @@ static void on_forwarded(struct quo_rmw *rmw, const struct quo_event *event,
             quo_rmw_note_first(rmw, rmw->first_elsewhere);
         rmw->sent |= event->sent;
         rmw->doubt.silent = event->sent ? 0 : rmw->doubt.silent;
-        quo_rmw_begin(rmw, effects);
+        /* A write that was forwarded at once has not yet checked that it can reach a quorum. */
+        rmw->phase = QUO_RMW_TAG;
+        if (!rmw->options.forward_first || !is_hopeless(rmw, effects))
+            quo_rmw_begin(rmw, effects);
         return;
     }
     rmw->outcome = *event->outcome;
@@ -211,21 +231,6 @@ static void after_answer(struct quo_rmw *rmw, const struct quo_event *event)
         quo_rmw_take_ack(rmw, event->member, event->reply);
     else
         rmw->acks.unreachable |= late;
-}
-
-/* Too few replicas can be reached: noticed in the accept phase, it would be on some of them by
- * then. Returns whether it has answered. */
-static bool is_hopeless(struct quo_rmw *rmw, struct quo_effects *effects)
-{
-    struct quo_tally tally;
-
-    quo_tally_init(&tally, rmw->plan.sets,
-                   QUO_MAX(quo_rmw_need_promises(rmw), quo_rmw_need_acks(rmw)));
-    tally.unreachable = quo_plan_all(&rmw->plan) & (quo_members)~rmw->plan.up;
-    if (quo_tally_vote(&tally) != QUO_VOTE_LOST)
-        return false;
-    quo_rmw_fail(rmw, &tally, effects);
-    return true;
 }
 
 static void start(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
@@ -318,6 +323,8 @@ uint64_t quo_rmw_deadline(const struct quo_rmw *rmw)
         return rmw->deadline_us;
     if (rmw->phase == QUO_RMW_BACKOFF || rmw->phase == QUO_RMW_HELD)
         return QUO_MIN(rmw->deadline_us, rmw->wake_us);
+    if (rmw->split_until_us != 0)
+        return QUO_MIN(rmw->deadline_us, rmw->split_until_us);
     if (rmw->phase == QUO_RMW_PREP)
         return QUO_MIN(rmw->deadline_us, quo_fetch_deadline(&rmw->fetch));
     return rmw->deadline_us;

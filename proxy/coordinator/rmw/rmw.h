@@ -118,8 +118,9 @@ struct quo_rmw {
 
     struct quo_query promises; /* of this ballot */
     struct quo_fetch fetch;
-    quo_members contending; /* members that refused because of another ballot */
-    quo_members awaiting;   /* of them, promised it to a proposer that has yet to use it */
+    quo_members contending;  /* members that refused because of another ballot */
+    quo_members awaiting;    /* of them, promised it to a proposer that has yet to use it */
+    uint64_t split_until_us; /* PREP, ACC: when a split vote is given up; 0: it is not split */
     struct quo_clocks clocks;
 
     struct quo_notes notes;

@@ -32,11 +32,7 @@ static bool is_next_ours(const struct quo_rmw *rmw)
 
 void quo_rmw_judge_acks(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
-    enum quo_vote vote = quo_tally_vote(&rmw->acks);
-
-    if (vote == QUO_VOTE_LOST)
-        quo_rmw_on_lost(rmw, &rmw->acks, now_us, effects);
-    if (vote != QUO_VOTE_WON)
+    if (!quo_rmw_judge_vote(rmw, &rmw->acks, now_us, effects))
         return;
     if (rmw->warm)
         QUO_PROBE(WARM_HIT);

@@ -3,6 +3,8 @@
 
 /* So often the backoff of an operation doubles that may be on some replica. */
 #define SENT_TIMES_MAX 3u
+/* A split vote waits for the remaining replicas for so many typical round trips. */
+#define SPLIT_ROUND_TRIPS 4u
 
 void quo_rmw_next_round(struct quo_rmw *rmw, struct quo_effects *effects)
 {
@@ -16,6 +18,7 @@ void quo_rmw_next_round(struct quo_rmw *rmw, struct quo_effects *effects)
 
 bool quo_rmw_may_try_again(struct quo_rmw *rmw, struct quo_effects *effects)
 {
+    rmw->split_until_us = 0;
     if (rmw->outcome.restarts >= QUO_ATTEMPTS_MAX) {
         quo_rmw_time_out(rmw, effects);
         return false;
@@ -101,11 +104,12 @@ void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     rmw->wake_us = now_us + backoff_us(rmw);
 }
 
-/* If somebody wrote the key since, this is no contention yet. */
-static void on_warm_lost(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+/* A warm start that only finds that somebody wrote the key since has met no contention yet. */
+static void on_outbid(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
-    QUO_PROBE(WARM_LOST);
-    if (rmw->awaiting != 0)
+    if (rmw->warm)
+        QUO_PROBE(WARM_LOST);
+    if (!rmw->warm || rmw->awaiting != 0)
         quo_rmw_on_preempted(rmw, now_us, effects);
     else if (quo_rmw_may_try_again(rmw, effects))
         quo_rmw_begin(rmw, effects);
@@ -130,17 +134,15 @@ static bool may_yet_be_certain(const struct quo_rmw *rmw)
            rmw->acks.refused != 0 && silent != 0;
 }
 
-void quo_rmw_on_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
-                     struct quo_effects *effects)
+/* The quorum of this phase is lost: to another proposer, to clocks, or for good. */
+static void on_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
+                    struct quo_effects *effects)
 {
     uint8_t need = QUO_MAX(quo_rmw_need_promises(rmw), quo_rmw_need_acks(rmw));
     uint64_t clock_ms;
 
     if (is_lost_by(tally, rmw->contending)) {
-        if (rmw->warm)
-            on_warm_lost(rmw, now_us, effects);
-        else
-            quo_rmw_on_preempted(rmw, now_us, effects);
+        on_outbid(rmw, now_us, effects);
     } else if (is_lost_by(tally, rmw->contending | rmw->clocks.behind) &&
                quo_clocks_choose(&rmw->clocks, need, rmw->seen, &clock_ms)) {
         if (!quo_rmw_may_try_again(rmw, effects))
@@ -152,6 +154,42 @@ void quo_rmw_on_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_
     } else if (!may_yet_be_certain(rmw)) {
         quo_rmw_fail(rmw, tally, effects);
     }
+}
+
+/* Some fast replicas have promised another ballot, and only slow ones could still make up for it. A
+ * higher ballot needs none of the slow ones. */
+static bool is_left_to_the_slow(const struct quo_rmw *rmw, const struct quo_tally *tally)
+{
+    return rmw->contending != 0 && (rmw->plan.prompt & ~quo_tally_voted(tally)) == 0 &&
+           quo_tally_would_win(tally->sets, rmw->plan.prompt, tally->need) == QUO_VOTE_WON;
+}
+
+/* Whether the replicas that have answered an open vote could all agree to a higher ballot. The
+ * others may be silent without being known as slow: only reads measure that. */
+static bool is_split(const struct quo_rmw *rmw, const struct quo_tally *tally)
+{
+    return !QUO_MUTANT(SPLIT_VOTE_AWAITED) &&
+           quo_tally_would_win(tally->sets, tally->yes | rmw->contending, tally->need) ==
+               QUO_VOTE_WON;
+}
+
+bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
+                        struct quo_effects *effects)
+{
+    const enum quo_vote vote = quo_tally_vote(tally);
+    const uint64_t wait_us =
+        QUO_MAX(SPLIT_ROUND_TRIPS * rmw->options.round_trip_us, QUO_SLOW_MIN_US);
+
+    if (vote != QUO_VOTE_OPEN)
+        rmw->split_until_us = 0;
+    else if (rmw->split_until_us == 0 && is_split(rmw, tally))
+        rmw->split_until_us = now_us + wait_us;
+    if (vote == QUO_VOTE_LOST)
+        on_lost(rmw, tally, now_us, effects);
+    else if (vote == QUO_VOTE_OPEN && (is_left_to_the_slow(rmw, tally) ||
+                                       (rmw->split_until_us != 0 && now_us >= rmw->split_until_us)))
+        on_outbid(rmw, now_us, effects);
+    return vote == QUO_VOTE_WON;
 }
 
 void quo_rmw_take_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,

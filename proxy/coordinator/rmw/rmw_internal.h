@@ -73,9 +73,10 @@ bool quo_rmw_may_try_again(struct quo_rmw *rmw, struct quo_effects *effects);
 void quo_rmw_forward(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 /* Another proposer got in between: waits, or hands the operation on. May answer. */
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
-/* The quorum of this phase is lost: to another proposer, to clocks, or for good. May answer. */
-void quo_rmw_on_lost(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
-                     struct quo_effects *effects);
+/* Returns whether the vote of PREP or ACC is won. If it is lost, or split and not worth waiting
+ * for, the ballot is given up. May answer unless it is won. */
+bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
+                        struct quo_effects *effects);
 /* A member refused: remembers why, for the case that the quorum is lost. */
 void quo_rmw_take_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,
                           enum quo_status status);

@@ -52,27 +52,10 @@ static bool is_behind_time(struct quo_rmw *rmw, struct quo_effects *effects)
     return true;
 }
 
-/* Another ballot was promised by some of those that are fast, and only slow ones could still make
- * up for it. A higher ballot needs none of them. */
-static bool is_left_to_the_slow(const struct quo_rmw *rmw)
-{
-    const quo_members awaited = quo_query_waiting(&rmw->promises);
-
-    return rmw->contending != 0 && awaited != 0 && (awaited & rmw->plan.prompt) == 0 &&
-           quo_tally_would_win(rmw->plan.sets, rmw->plan.prompt, rmw->promises.replies.need) ==
-               QUO_VOTE_WON;
-}
-
 void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
-    enum quo_vote vote = quo_tally_vote(&rmw->promises.replies);
-
-    if (vote == QUO_VOTE_OPEN && is_left_to_the_slow(rmw))
-        quo_rmw_on_preempted(rmw, now_us, effects);
-    else if (vote == QUO_VOTE_LOST)
-        quo_rmw_on_lost(rmw, &rmw->promises.replies, now_us, effects);
-    else if (vote == QUO_VOTE_WON && !is_behind_time(rmw, effects) &&
-             has_bytes(rmw, now_us, effects))
+    if (quo_rmw_judge_vote(rmw, &rmw->promises.replies, now_us, effects) &&
+        !is_behind_time(rmw, effects) && has_bytes(rmw, now_us, effects))
         quo_rmw_apply(rmw, effects);
 }
 

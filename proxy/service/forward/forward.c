@@ -108,6 +108,7 @@ static enum quo_status hand_on(struct quo_service *service, struct quo_op *op,
     op->forward.under_way = true;
     op->forward.seat = seat;
     op->forward.round = effect->round;
+    quo_proposer_note_sent(service, seat);
     return QUO_OK;
 }
 
@@ -170,12 +171,15 @@ static void give_up(struct quo_service *service, struct quo_op *op)
     quo_drive(service, op, &event);
 }
 
-/* The other one has not ended it. */
+static bool may_be_done_twice(const struct quo_op *op)
+{
+    return quo_opid_is_keyed(&op->write.opid) || op->type == QUO_REQUEST_RESOLVE;
+}
+
+/* The other one has not decided it. */
 static void come_back(struct quo_service *service, struct quo_op *op, bool sent)
 {
-    bool may_be_done_twice = quo_opid_is_keyed(&op->write.opid) || op->type == QUO_REQUEST_RESOLVE;
-
-    if (sent && !may_be_done_twice && !QUO_MUTANT(HANDED_TWICE)) {
+    if (sent && !may_be_done_twice(op) && !QUO_MUTANT(HANDED_TWICE)) {
         give_up(service, op);
         return;
     }
@@ -275,10 +279,25 @@ static void on_answer(struct quo_service *service, struct quo_op *op,
         .type = QUO_EVENT_FORWARDED, .now_us = quo_mono_us(service->env), .outcome = &outcome};
 
     quo_hlc_observe(&service->clock, m->version.hlc, quo_wall_ms(service->env));
+    if (m->verdict == QUO_VERDICT_WRITTEN || m->verdict == QUO_VERDICT_DECLINED)
+        quo_proposer_note_decided(service, op->forward.seat);
     take_result(op, m);
     note_clock(service, m);
     op->forward.under_way = false;
     quo_drive_forwarded(service, op, &event, m->record);
+}
+
+/* Another proxy's failure says nothing about the nodes that this one reaches. A write that has used
+ * up its time or its attempts there without any effect ends as it is. */
+static bool is_worth_retrying(const struct quo_service *service, const struct quo_op *op,
+                              const struct quo_msg_forwarded *m)
+{
+    if (op->forward.seat < service->seats.loops || QUO_MUTANT(FORWARDED_TO_CUT_OFF))
+        return false;
+    if (m->outcome == QUO_UNKNOWN)
+        return may_be_done_twice(op);
+    return m->outcome == QUO_NOT_APPLIED &&
+           (m->verdict == QUO_VERDICT_UNAVAILABLE || m->verdict == QUO_VERDICT_REFUSED);
 }
 
 void quo_forward_on_frame(struct quo_service *service, uint64_t seat, const struct quo_frame *frame)
@@ -298,6 +317,8 @@ void quo_forward_on_frame(struct quo_service *service, uint64_t seat, const stru
         on_refusal(service, op, (enum quo_status)message.status);
     else if (!is_sound(&message))
         come_back(service, op, true);
+    else if (is_worth_retrying(service, op, &message))
+        come_back(service, op, message.outcome == QUO_UNKNOWN);
     else
         on_answer(service, op, &message);
 }

@@ -73,9 +73,13 @@ void quo_handed_answer(struct quo_service *service, const struct quo_op *op,
 
 /* The seat of the loop. Requires that there are seats. */
 uint32_t quo_proposer_owner(const struct quo_service *service, const struct quo_op *op);
-/* The seat of the key's own proxy, of those that can be reached; UINT32_MAX: that is this one, or
- * nobody is there. Requires that there are seats. */
+/* The seat of the key's own proxy, of those that can be reached and are not stalled; UINT32_MAX:
+ * that is this one, or nobody is there. Requires that there are seats. */
 uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op);
+/* A write was forwarded to this seat, or was decided there. A proxy that has decided none for
+ * QUO_STALLED_MS after getting one is stalled, for QUO_STALLED_AVOIDED_MS or until it does. */
+void quo_proposer_note_sent(struct quo_service *service, uint32_t seat);
+void quo_proposer_note_decided(struct quo_service *service, uint32_t seat);
 
 /* Where a consensus write should start, as far as those seats can be reached. */
 enum quo_proposer quo_proposer_choose(const struct quo_service *service, const struct quo_op *op);

@@ -1,7 +1,9 @@
 #include "proxy/service/forward/forward.h"
 
 #include "proxy/change/merge_patch.h"
+#include "proxy/service/drive.h"
 #include "proxy/service/submit.h"
+#include "quorate/testpoints.h"
 
 /* How far ahead of us another proposer's clock may be. Replicas refuse what is QUO_SKEW_MAX_MS
  * ahead of them; what is refused here goes on where the clock can be corrected. */
@@ -92,6 +94,18 @@ static uint32_t time_left_ms(struct quo_service *service, const struct quo_msg_f
     return (uint32_t)QUO_MIN(left_ms, (uint64_t)m->timeout_ms);
 }
 
+/* Without a quorum the write is refused rather than failed. A failure would have to be "unknown" if
+ * the sender has sent an ACC, and the sender could not go on with it. */
+static bool reaches_quorum(struct quo_service *service, const struct quo_request *request)
+{
+    const struct quo_consistency *want = &request->consistency;
+    struct quo_plan plan;
+
+    quo_drive_plan(service, quo_map_partition(service->map, request->ns->id, request->key),
+                   request->ns, &plan);
+    return quo_tally_would_win(plan.sets, plan.up, QUO_MAX(want->r, want->w)) == QUO_VOTE_WON;
+}
+
 static enum quo_status take(struct quo_service *service, uint64_t peer, uint64_t id,
                             struct quo_slice body, const struct quo_part *part)
 {
@@ -110,6 +124,8 @@ static enum quo_status take(struct quo_service *service, uint64_t peer, uint64_t
     quo_hlc_observe(&service->clock, m.first.hlc, quo_wall_ms(service->env));
     struct quo_request request = request_of(&m, ns);
     request.write.part = part;
+    if (!is_checked && !reaches_quorum(service, &request) && !QUO_MUTANT(FORWARDED_TO_CUT_OFF))
+        return QUO_UNAVAILABLE;
     /* It must not outlive the operation here: once that has ended as unknown it may be fenced. */
     if (is_checked)
         request.consistency.timeout_ms = time_left_ms(service, &m);

@@ -1,5 +1,10 @@
 #include "proxy/service/forward/forward.h"
 
+#include "quorate/testpoints.h"
+
+#define STALLED_US (QUO_STALLED_MS * UINT64_C(1000))
+#define AVOIDED_US (QUO_STALLED_AVOIDED_MS * UINT64_C(1000))
+
 static bool has_seats(const struct quo_service *service)
 {
     return service->seats.transport != NULL;
@@ -37,13 +42,40 @@ bool quo_proposer_may_change(const struct quo_service *service, const struct quo
            op->origin.hops < QUO_FORWARD_HOPS_MAX;
 }
 
+/* A proxy that is connected may still be unable to reach the nodes, and may not know it yet. */
+static bool is_stalled(const struct quo_service *service, uint32_t seat)
+{
+    const uint64_t since_us = service->seat_owes_us[seat];
+
+    if (since_us == 0 || QUO_MUTANT(FORWARDED_TO_CUT_OFF))
+        return false;
+    const uint64_t waited_us = quo_mono_us(service->env) - since_us;
+    return waited_us >= STALLED_US && waited_us < STALLED_US + AVOIDED_US;
+}
+
+void quo_proposer_note_sent(struct quo_service *service, uint32_t seat)
+{
+    const uint64_t now_us = quo_mono_us(service->env);
+    uint64_t *since_us = &service->seat_owes_us[seat];
+
+    if (*since_us == 0 || now_us - *since_us >= STALLED_US + AVOIDED_US)
+        *since_us = now_us;
+}
+
+void quo_proposer_note_decided(struct quo_service *service, uint32_t seat)
+{
+    service->seat_owes_us[seat] = 0;
+}
+
 uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op)
 {
     const struct quo_seats *seats = &service->seats;
     bool is_up[QUO_PROXIES_MAX];
 
-    for (uint32_t i = 0; i < service->map->proxy_count; i++)
-        is_up[i] = i == seats->proxy || service->seat_up[seats->loops + i];
+    for (uint32_t i = 0; i < service->map->proxy_count; i++) {
+        const uint32_t seat = seats->loops + i;
+        is_up[i] = i == seats->proxy || (service->seat_up[seat] && !is_stalled(service, seat));
+    }
     uint32_t proxy = quo_affinity(service->map, is_up, op->ns, op->part[QUO_OP_KEY]);
     return proxy == UINT32_MAX || proxy == seats->proxy ? UINT32_MAX : seats->loops + proxy;
 }

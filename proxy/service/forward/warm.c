@@ -135,6 +135,14 @@ struct quo_slice quo_warm_record(struct quo_warm *warm, const struct quo_name *n
     return quo_slice(entry->bytes + entry->key_len, entry->record_len);
 }
 
+void quo_warm_drop(struct quo_warm *warm, const struct quo_name *name)
+{
+    struct quo_warm_entry *entry = find(warm, name);
+
+    if (entry != NULL)
+        entry->is_taken = true;
+}
+
 bool quo_warm_take(struct quo_warm *warm, const struct quo_name *name, uint32_t epoch,
                    uint64_t now_us, struct quo_warm_start *ret)
 {

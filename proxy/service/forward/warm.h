@@ -40,6 +40,9 @@ void quo_warm_put(struct quo_warm *warm, const struct quo_name *name, uint32_t e
 struct quo_slice quo_warm_record(struct quo_warm *warm, const struct quo_name *name,
                                  uint64_t *ret_us);
 
+/* Voids the promise of this key, if there is one. */
+void quo_warm_drop(struct quo_warm *warm, const struct quo_name *name);
+
 /* Takes out the promise of this key. Returns false, *ret untouched, if there is none that was given
  * in this epoch within QUO_WARM_IDLE_MS. */
 bool quo_warm_take(struct quo_warm *warm, const struct quo_name *name, uint32_t epoch,

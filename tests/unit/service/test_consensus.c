@@ -451,6 +451,46 @@ TEST(a_preempted_write_tries_again)
     assert_int_equal(WORLD_COUNTED(&w, 0, forwards), 0);
 }
 
+/* One replica agrees, one has promised a higher ballot, and the third says nothing. */
+TEST(a_split_vote_does_not_wait_for_a_silent_replica)
+{
+    struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "n", NULL);
+    struct replica_key *outbid = world_key(&w, 1, 0, "n");
+
+    add.write.by = 1;
+    w.replicas[2].is_down = true;
+    for (int phase = 0; phase < 3; phase++) {
+        /* The votes are those on PREP, on a warm ACC, and on a cold one. */
+        if (phase == 2)
+            world_pass(&w, QUO_WARM_IDLE_MS + 1);
+        world_submit(&w, 0, &add, &a);
+        if (phase == 2)
+            world_run_but(&w, QUO_MESSAGE_ACC);
+        replica_promise_above(outbid, (struct quo_version){.hlc = w.wall_ms << 16});
+        world_run(&w);
+        assert_int_equal(a.calls, 0);
+        world_pass(&w, 100);
+        assert_int_equal(a.calls, 1);
+        assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+        assert_int_equal(a.response.change.counter, phase + 1);
+    }
+    world_pass(&w, QUO_TIMEOUT_DEFAULT_MS);
+}
+
+TEST(one_stalled_write_does_not_lengthen_the_backoff)
+{
+    struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");
+
+    world_submit(&w, 0, &put, &a);
+    world_wait(&w, 900);
+    world_run(&w);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    world_skip(&w, QUO_WARM_IDLE_MS + 1);
+    w.services[0].nack_preps = 2 * WORLD_REPLICAS;
+    world_do(&w, 0, &put, &a);
+    assert_in_range(a.response.elapsed_us, 0, 250000);
+}
+
 TEST(nothing_is_attempted_without_a_quorum)
 {
     struct quo_request put = world_request(&w, 0, QUO_REQUEST_PUT, "k", "one");

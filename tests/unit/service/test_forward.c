@@ -620,6 +620,117 @@ TEST(who_comes_back_and_waits_too_long_is_unsure)
     world_pass(&w, 1000);
 }
 
+static void lose_nodes(int service)
+{
+    struct quo_transport *t = &w.services[service].transport;
+
+    for (uint64_t peer = 0; peer < WORLD_REPLICAS; peer++)
+        t->events->on_down(t->receiver, peer);
+}
+
+TEST(a_proxy_without_a_quorum_gives_a_write_back)
+{
+    struct quo_request add = contended();
+
+    lose_nodes(2);
+    world_do(&w, 0, &add, &a);
+    assert_int_equal(reached(2), 2);
+    assert_int_equal(WORLD_COUNTED(&w, 2, forwarded_in), 1);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(a.response.change.counter, 2);
+}
+
+TEST(a_write_that_comes_back_is_not_attempted_without_a_quorum)
+{
+    struct quo_request add = contended();
+    const int preps = w.sent[QUO_MESSAGE_PREP];
+
+    lose_nodes(0);
+    lose_nodes(2);
+    world_do(&w, 0, &add, &a);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_UNAVAILABLE);
+    assert_int_equal(a.response.outcome, QUO_NOT_APPLIED);
+    assert_int_equal(w.sent[QUO_MESSAGE_PREP], preps);
+}
+
+/* Has the key's proxy lose its nodes when they have just accepted `request`, or have got its PREP.
+ */
+static void fail_elsewhere(const struct quo_request *request, uint8_t phase)
+{
+    world_skip(&w, QUO_WARM_IDLE_MS + 1);
+    until_forwarded(request);
+    world_run_but(&w, phase);
+    world_run_but(&w, QUO_MESSAGE_REPLY);
+    world_lose(&w, QUO_MESSAGE_REPLY);
+    lose_nodes(2);
+    world_pass(&w, 50);
+    assert_int_equal(a.calls, 1);
+}
+
+TEST(a_write_that_failed_elsewhere_without_effect_goes_on_here)
+{
+    struct quo_request add = contended();
+
+    fail_elsewhere(&add, QUO_MESSAGE_PREP);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(a.response.change.counter, 2);
+}
+
+TEST(an_unknown_outcome_elsewhere_is_found_out_only_with_a_key)
+{
+    struct quo_request add = keyed(contended(), 1);
+
+    fail_elsewhere(&add, QUO_MESSAGE_ACC);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(a.response.change.counter, 2);
+    assert_false(a.response.change.replayed);
+    world_free(&w);
+
+    add = contended();
+    fail_elsewhere(&add, QUO_MESSAGE_ACC);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_TIMEOUT);
+    assert_int_equal(a.response.outcome, QUO_UNKNOWN);
+}
+
+TEST(a_proxy_that_decides_nothing_is_avoided_for_a_while)
+{
+    struct quo_request add = contended();
+
+    world_submit(&w, 0, &add, &b);
+    assert_int_equal(world_lose(&w, QUO_MESSAGE_FORWARD), 1);
+    world_pass(&w, QUO_STALLED_MS);
+    world_do(&w, 0, &add, &a);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(reached(2), 1);
+    world_pass(&w, QUO_STALLED_AVOIDED_MS + 1);
+    until_forwarded(&add);
+    world_run(&w);
+    assert_int_equal(reached(2), 2);
+}
+
+TEST(a_repeated_write_is_marked_although_the_first_one_came_back)
+{
+    world_init(&w, 3, 1);
+    struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, key_of_proxy(2), NULL);
+    struct quo_service *service = w.services[0].service;
+    const struct quo_name name = quo_name_of(service->name_seed, add.ns->id, add.key);
+    uint64_t since_us;
+
+    add.write.by = 1;
+    world_do(&w, 0, &add, &a);
+    quo_contended_mark(&service->contended, name.hash, w.mono_us);
+    lose_nodes(2);
+    add = keyed(add, 1);
+    world_submit(&w, 0, &add, &a);
+    world_run_but(&w, QUO_MESSAGE_ACC);
+    /* The promise from the write before is older than this one's entry. */
+    assert_int_equal(quo_warm_record(&service->warm, &name, &since_us).len, 0);
+    world_run(&w);
+    assert_false(a.response.change.replayed);
+    world_do(&w, 0, &add, &a);
+    assert_true(a.response.change.replayed);
+}
+
 TEST(a_seat_that_is_full_is_no_way)
 {
     struct quo_request add = contended();
