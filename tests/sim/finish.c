@@ -363,6 +363,7 @@ void sim_finish(struct sim *sim)
         demand_snapshot(sim);
     if (sim->swarm.transfer_ops > 0)
         demand_books(sim);
+    sim_progress_demand(sim);
     demand_convergence(sim);
     await_quiet(sim);
     judge_answers(sim);

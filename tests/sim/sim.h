@@ -30,6 +30,7 @@
  *   order.c    judges the one order across keys, and snapshots
  *   finish.c   heal, then demand progress
  *   idle.c     of keys that nobody touches, too
+ *   progress.c of a busy key while a proxy is cut off or a node is silent
  *   converge.c and that replicas become equal
  *   oracle.c   judges frames and disks as they happen
  *   claims.c   and answers
@@ -1022,6 +1023,10 @@ void sim_finish(struct sim *sim);
 /* idle.c */
 /* Leaves keys as proposers do who die half-way, and takes a replica's vote. All must be healed. */
 void sim_idle(struct sim *sim);
+
+/* progress.c */
+/* In some seeds, a busy key must be served while one fault lasts. All must be healed. */
+void sim_progress_demand(struct sim *sim);
 
 /* maps.c */
 void sim_maps_make(struct sim *sim);
