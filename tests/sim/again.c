@@ -35,14 +35,42 @@ static void judge_agreement(struct sim *sim, const struct sim_op *first,
         disagree(sim, first, "with two counters that refused it");
 }
 
+void sim_again_note_forward(struct sim *sim, const struct sim_frame *frame)
+{
+    const struct quo_slice body = quo_slice(frame->body, frame->len);
+    struct quo_msg_forwarded answer;
+    struct quo_msg_forward forward;
+    if (frame->type == QUO_MESSAGE_FORWARDED && quo_msg_forwarded_decode(body, &answer) == QUO_OK &&
+        answer.outcome == QUO_UNKNOWN)
+        sim->forward_failed_at = sim->stamp;
+    /* The digest of a client's write is the id of its first request. */
+    if (frame->type != QUO_MESSAGE_FORWARD || quo_msg_forward_decode(body, &forward) != QUO_OK ||
+        sim_key_index(forward.ns, forward.key) == SIM_KEYS_MAX || forward.digest == 0 ||
+        forward.digest > sim->op_count)
+        return;
+    struct sim_op *first = &sim->ops[forward.digest - 1];
+    first->forwarded_at = sim->stamp;
+    if ((forward.flags & QUO_FORWARD_SENT) != 0)
+        first->forwarded_late_at = sim->stamp;
+}
+
+/* Whether the request changed proposers after one of them may have sent an ACC: it was forwarded
+ * then, or came back from a proxy that failed. The last proposer does not know the other's ballots,
+ * so it cannot tell this request's entry from an earlier request's. */
+static bool changed_proposers(const struct sim *sim, const struct sim_op *first,
+                              const struct sim_op *op)
+{
+    return first->forwarded_late_at >= op->call ||
+           (first->forwarded_at >= op->call && sim->forward_failed_at >= op->call);
+}
+
 /* Of a request that is no resolver's, and is told the decision. */
 static void judge_repetition(struct sim *sim, struct sim_op *first, const struct sim_op *op)
 {
     if (op->told.is_replayed && first->tries == 0)
         disagree(sim, first, "so the answer says, though it was sent once");
-    /* Of a proxy that took a write over and went silent, nobody knows which ballots it used. */
     if (!op->told.is_replayed && first->is_decided && op->call > first->seen.ret &&
-        !sim->swarm.seats)
+        !changed_proposers(sim, first, op))
         disagree(sim, first, "and the second answer does not say so");
     if (first->decided_since == 0)
         first->decided_since = op->told.since;

@@ -386,9 +386,9 @@ static struct sim_outbox *outbox_for(struct sim_process *p, uint64_t conn)
 static void judge_sent(struct sim_process *p, uint64_t conn, const struct sim_frame *frame)
 {
     bool accepted = sim_world->conns[conn].to == p->index;
-    if (is_between_proxies(&sim_world->conns[conn]))
-        return;
-    if (p->is_node && accepted) {
+    if (is_between_proxies(&sim_world->conns[conn])) {
+        sim_again_note_forward(sim_world, frame);
+    } else if (p->is_node && accepted) {
         sim_oracle_reply(p, conn, frame);
     } else if (p->is_node) {
         sim_oracle_relayed(p, sim_world->conns[conn].to, frame);
@@ -512,6 +512,8 @@ static void tell_down(struct sim_process *p, uint64_t c)
 {
     const struct sim_conn *conn = &sim_world->conns[c];
     const struct quo_transport *t = transport_of(p, conn);
+    if (is_between_proxies(conn))
+        sim_world->forward_failed_at = sim_world->stamp;
     if (is_told(p, side_of(p, conn), conn))
         t->events->on_down(t->receiver, peer_name(p, c));
 }

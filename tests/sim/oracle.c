@@ -2,6 +2,7 @@
 
 #include "sim.h"
 #include "storage-node/background/ask.h"
+#include "storage-node/server/holes.h"
 
 /* Of the keys of hints: be64 target | version | storage key. */
 #define HINT_KEY_VERSION (8u + QUO_VERSION_SIZE)
@@ -240,7 +241,8 @@ static struct sim_request request_of(struct sim_process *node, uint64_t conn,
                                   .id = frame->id,
                                   .type = frame->type,
                                   .key = SIM_KEYS_MAX,
-                                  .wall_ms = sim_process_wall_ms(node)};
+                                  .wall_ms = sim_process_wall_ms(node),
+                                  .last_hole = node->disk->last_hole};
     struct quo_slice body = quo_slice(frame->body, frame->len);
     struct quo_msg_query query;
     struct quo_msg_store store;
@@ -282,10 +284,13 @@ void sim_oracle_request(struct sim_process *node, uint64_t conn, const struct si
     if (request->key < SIM_KEYS_MAX)
         request->promised = sim->promised[node->number][request->key];
     /* Of two copies the first may be answered last. */
-    for (uint32_t i = n; i-- > 0;)
-        if (sim->requests[node->number][i].conn == conn &&
-            sim->requests[node->number][i].id == frame->id)
-            request->promised = sim->requests[node->number][i].promised;
+    for (uint32_t i = n; i-- > 0;) {
+        const struct sim_request *earlier = &sim->requests[node->number][i];
+        if (earlier->conn == conn && earlier->id == frame->id) {
+            request->promised = earlier->promised;
+            request->last_hole = earlier->last_hole;
+        }
+    }
     sim->request_count[node->number] = n + 1;
 }
 
@@ -418,6 +423,9 @@ static void judge_promise(struct sim_process *node, const struct sim_request *re
 {
     struct sim *sim = sim_world;
     struct quo_version *before = &sim->promised[node->number][request->key];
+    /* The promises of a key that is healed are followed only once its whole hole is closed. */
+    if (sim_disk_is_damaged(node->disk, request->key))
+        return;
     if (quo_version_compare(*before, promised) < 0 &&
         quo_version_compare(sim_disk_horizon(node->disk, request->partition), promised) < 0)
         sim_accuse(sim, request->key, "%s made a promise that is not on its disk",
@@ -486,6 +494,26 @@ static void judge_claim(struct sim_process *node, const struct sim_request *requ
     sim->sworn[n][key] = quo_version_max(sim->sworn[n][key], reply->version);
 }
 
+/* For a key in a hole, a node may show or accept only what is above the hole's bound. It heals a
+ * hole page by page, which the disk is not told, so the node says which keys are left. */
+static void judge_damaged(struct sim_process *node, const struct sim_request *request,
+                          const struct quo_msg_reply *reply)
+{
+    const bool writes = request->type == QUO_MESSAGE_STORE || request->type == QUO_MESSAGE_ACC;
+    const struct quo_version newest =
+        writes ? quo_version_max(request->version, reply->version) : reply->version;
+    uint8_t key[QUO_STORAGE_KEY_MAX + 1] = {0};
+    quo_put_u16(key, (uint16_t)request->partition);
+    quo_put_u32(key + 2, sim_key_namespace(request->key));
+    const size_t len = QUO_STORAGE_KEY_PREFIX +
+                       quo_slice_copy(key + QUO_STORAGE_KEY_PREFIX, sim_key(request->key)).len;
+    const struct quo_lost *hole =
+        quo_holes_between(node->server, quo_slice(key, len), quo_slice(key, len + 1));
+    if (hole != NULL && quo_version_compare(newest, hole->below) <= 0)
+        sim_accuse(sim_world, request->key, "%s answers for a key that it may have lost",
+                   sim_process_name(node));
+}
+
 void sim_oracle_reply(struct sim_process *node, uint64_t conn, const struct sim_frame *frame)
 {
     struct sim *sim = sim_world;
@@ -507,9 +535,12 @@ void sim_oracle_reply(struct sim_process *node, uint64_t conn, const struct sim_
     if ((reply.status != QUO_OK && reply.status != QUO_SUPERSEDED) || request.key == SIM_KEYS_MAX)
         return;
     judge_epoch(node, &request);
-    /* It may have been on its way when the block was damaged. */
-    if (sim_disk_is_damaged(node->disk, request.key))
-        return;
+    if (sim_disk_is_damaged(node->disk, request.key)) {
+        /* A request that came before the damage may have been judged before it. */
+        if (request.last_hole != node->disk->last_hole)
+            return;
+        judge_damaged(node, &request, &reply);
+    }
     struct quo_version durable = sim_disk_version(node->disk, request.key);
     if (request.type == QUO_MESSAGE_STORE)
         judge_store(node, &request, &reply, durable);

@@ -188,7 +188,7 @@ static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     sim->life++;
     sim->swarm = *swarm;
     sim->now = 1;
-    sim->stamp = 0;
+    sim->stamp = sim->forward_failed_at = 0;
     sim->heap.count = 0;
     sim->trace_hash = seed;
     sim->held = NULL;

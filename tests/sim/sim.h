@@ -312,6 +312,7 @@ struct sim_request {
     struct quo_version next;     /* of an ACC */
     uint64_t wall_ms;            /* the node's clock when it came; the latest of duplicates */
     struct quo_version promised; /* of the key, when it came */
+    uint64_t last_hole;          /* of the disk, when it came */
 };
 
 #define SIM_REQUESTS_MAX 2048u
@@ -372,7 +373,9 @@ struct sim_op {
     bool is_open;   /* some request of it may take effect yet, or may have */
     bool is_decided, is_fenced;
     uint64_t decided_since; /* as told by the first request of it that heard the decision */
-    bool is_shared; /* somebody else has sent it as well, who has not the client's session */
+    uint64_t forwarded_at,
+        forwarded_late_at; /* stamps of its last FORWARD, and last after an ACC */
+    bool is_shared;        /* somebody else has sent it as well, who has not the client's session */
 };
 
 /* A value that somebody saw or wrote, with its entity tag. */
@@ -678,6 +681,7 @@ struct sim {
     uint64_t first_held[SIM_NODES_MAX][SIM_KEYS_MAX];         /* when; 0: never */
     uint32_t served_epoch[SIM_NODES_MAX][SIM_PARTITIONS_MAX]; /* highest epoch answered under */
     uint64_t limit[SIM_PROXIES_MAX][SIM_KEYS_MAX]; /* the last deadline of any operation there */
+    uint64_t forward_failed_at; /* stamp: a proxy last lost track of a write that it forwarded */
     uint64_t replied_at[SIM_PROXIES_MAX][SIM_NODES_MAX]; /* stamp of the last reply received */
     struct sim_known_version versions[SIM_VERSIONS_MAX];
     uint32_t version_count;
@@ -902,6 +906,8 @@ void sim_op_lose(struct sim *sim, struct sim_op *op);
 /* again.c */
 /* A request of an operation has ended as op->told says. */
 void sim_again_ended(struct sim *sim, struct sim_op *op);
+/* A proxy sends a frame to another proxy or loop. */
+void sim_again_note_forward(struct sim *sim, const struct sim_frame *frame);
 /* `arg` of the event: the first request's index, and above it who asks. */
 void sim_again_try(struct sim *sim, uint64_t arg);
 void sim_again_resolve(struct sim *sim, uint64_t arg);
