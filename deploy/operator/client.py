@@ -6,6 +6,7 @@ import json
 import math
 import os
 import re
+import socket
 import ssl
 import urllib.parse
 from typing import Any, Dict, Iterable, List, NoReturn, Optional, Union
@@ -300,7 +301,7 @@ class Client:
             return Failure(f"{self.url} does not speak HTTPS; if it is HTTP, say http://")
         if isinstance(error, ssl.SSLError):
             return Failure(f"{self.url}: TLS failed: {error.reason or error}")
-        if isinstance(error, TimeoutError):
+        if isinstance(error, (TimeoutError, socket.timeout)):  # two classes before Python 3.10
             return Failure(f"{self.url} did not answer in time; --timeout allows longer")
         if isinstance(error, http.client.BadStatusLine) and \
                 not isinstance(error, http.client.RemoteDisconnected):

@@ -2,15 +2,18 @@
 import argparse
 import base64
 import datetime
+import functools
 import http.client
 import math
 import os
 import secrets
 import sys
+import time
 import urllib.parse
 from itertools import islice
 from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Tuple
 
+import streams
 from backup import connect
 from client import Client, Failure, Misuse, NoProxy, Refused, printable
 from connections import PASSING, Connections
@@ -21,6 +24,16 @@ from rules import VALUE_MAX
 
 PAGE_KEYS = 1000
 WAIT_SECONDS = 50  # less than load balancers allow
+POLL_SECONDS = 1  # between two looks at keys that no single request can wait for
+
+
+def read_status(text: str) -> int:
+    """1 and 2 mean other things here, and so does all above 125 in a shell."""
+    if not (text.isascii() and text.isdigit()) or int(text) in (1, 2) or int(text) > 125:
+        raise argparse.ArgumentTypeError("it should be 0, or 3 to 125")
+    return int(text)
+
+
 OPTIONS: Dict[str, Dict[str, Any]] = {
     "--prefix": {"action": "store_true", "help": "all keys that begin with KEY"},
     "--level": {"choices": LEVELS, "metavar": "LEVEL",
@@ -30,6 +43,10 @@ OPTIONS: Dict[str, Dict[str, Any]] = {
     "--limit": {"metavar": "NUMBER", "type": int, "help": "stop after this many lines"},
     "--json": {"action": "store_true", "help": "print a line of JSON for each key, with its ETag"},
     "--receipt": {"action": "store_true", "help": "print the receipts on standard error"},
+    "--absent-status": {"metavar": "NUMBER", "type": read_status, "dest": "own_status",
+                        "help": "if there is no such key, exit silently with this status"},
+    "--unmet-status": {"metavar": "NUMBER", "type": read_status, "dest": "own_status",
+                       "help": "if the condition is false, exit silently with this status"},
 }
 # Options of del: the route, and what is counted.
 DELETIONS = {"prefix": ("kv", "key", "keys"), "timeline": ("timelines", "entry", "entries"),
@@ -52,20 +69,21 @@ def register(subparsers) -> None:
         parser.add_argument("name", **{"metavar": "NAMESPACE/KEY", **argument})
         for option in f"{options} --level --receipt".split():
             parser.add_argument(option, **OPTIONS[option])
-        parser.set_defaults(run=run)
+        parser.set_defaults(run=functools.partial(run_with_own_status, run), own_status=None)
         return parser
 
     add("get", run_get, "print the value of a key", "Files and pipes get its bytes unchanged. "
-        "Exit status: 1 if there is no such key.", "--prefix --max-stale --json")
+        "Exit status: 1 if there is no such key, as for any failure.",
+        "--prefix --max-stale --json --absent-status")
     put = add("put", run_put, "write a key", "The value is VALUE, a file, or standard input.",
-              "--if-match --json")
+              "--if-match --json --unmet-status")
     put.add_argument("value", metavar="VALUE", nargs="?")
     put.add_argument("--file", help="read the value from this file")
     put.add_argument("--if-absent", action="store_true", help="only if the key has no value")
     put.add_argument("--ttl", metavar="DURATION", help="let the value expire, such as after 30s")
     put.add_argument("--content-type", metavar="TYPE", help="such as application/json")
     delete = add("del", run_del, "delete a key, or many, or a timeline, set or counter",
-                 "Many are deleted in pieces, not atomically.", "--if-match")
+                 "Many are deleted in pieces, not atomically.", "--if-match --unmet-status")
     choice = delete.add_mutually_exclusive_group()
     for what in DELETIONS:
         choice.add_argument(f"--{what}", dest="what", action="store_const", const=what,
@@ -210,7 +228,21 @@ def read_limit(args: argparse.Namespace) -> Optional[int]:
 
 # Commands
 
+def run_with_own_status(run: Callable[[Client, argparse.Namespace], int], client: Client,
+                        args: argparse.Namespace) -> int:
+    """Lets a script tell an answer about the key from a failure, which both have status 1."""
+    try:
+        return run(client, args)
+    except Refused as refused:
+        expected = "key-not-found" if args.command == "get" else "precondition-failed"
+        if args.own_status is None or refused.kind != expected:
+            raise
+        return int(args.own_status)
+
+
 def run_get(client: Client, args: argparse.Namespace) -> int:
+    if args.prefix and args.own_status is not None:
+        raise Misuse("--absent-status is for one key, not for --prefix")
     if args.prefix:
         for key in list_keys(client, args, with_values=True):
             show(args, key)
@@ -232,7 +264,7 @@ def read_value(args: argparse.Namespace) -> bytes:
         raise Misuse("give either VALUE or --file, not both")
     if args.value is not None:
         return os.fsencode(args.value)
-    if args.file is None and sys.stdin.isatty():
+    if args.file is None and (sys.stdin.isatty() or streams.is_input_closed()):
         raise Misuse("there is no value: give it after the key, with --file, or through a pipe")
     with sys.stdin.buffer if args.file is None else open(args.file, "rb") as file:
         value: bytes = file.read(VALUE_MAX + 1)
@@ -302,7 +334,8 @@ class Watcher:
         self.args = args
         self._tags: Dict[bytes, str] = {}
         self._page_tag: Optional[str] = None
-        self._is_failing = False
+        self._values: Optional[str] = "bytes"
+        self._is_failing = self._is_polling = False
 
     def changes(self, connections: Connections) -> Iterator[Key]:
         while True:
@@ -332,18 +365,33 @@ class Watcher:
         return [key] if key else []
 
     def _look_at_page(self, client: Client, wait: str) -> List[Key]:
-        page, tag = read_page(client, self.args, self._page_tag, values="bytes", wait=wait)
+        if self._is_polling:
+            time.sleep(POLL_SECONDS)
+        page, tag = read_page(client, self.args, self._page_tag, values=self._values, wait=wait)
         if page is None:
             return []
+        items = self._read_rest(client, page)
+        changed = [key_of_item(client, self.args, item, True) for name, item in items.items()
+                   if item["etag"] != self._tags.get(name)]
         if page["cursor"] is not None:
-            raise Misuse(f"the keys that begin with {printable(self.args.name)} do not fit on one "
-                         f"page of {PAGE_KEYS}\n  What to do: watch a longer prefix.")
-        items = {base64.b64decode(item["key-base64"]): item for item in page["keys"]}
-        keys = [Key(name, {}) for name in self._tags if name not in items] + \
-            [key_of_item(client, self.args, item, True) for name, item in items.items()
-             if item["etag"] != self._tags.get(name)]
-        self._page_tag = tag
-        return keys
+            self._values = None  # from now on only those that have changed are read
+        # A write that is still under way may be listed before it can be read.
+        self._is_polling = page["cursor"] is not None or \
+            any(key.facts.get("etag", "") < items[key.name]["etag"] for key in changed)
+        self._page_tag = None if self._is_polling else tag
+        return [Key(name, {}) for name in self._tags if name not in items] + changed
+
+    def _read_rest(self, client: Client, page: Dict[str, Any]) -> Dict[bytes, Dict[str, Any]]:
+        """Returns the keys of this page and of all later ones. A page also ends by size or time."""
+        items: Dict[bytes, Dict[str, Any]] = {}
+        while True:
+            items.update((base64.b64decode(item["key-base64"]), item) for item in page["keys"])
+            if len(items) > PAGE_KEYS:
+                raise Misuse(f"more than {PAGE_KEYS} keys begin with {printable(self.args.name)}\n"
+                             "  What to do: watch a longer prefix.")
+            if page["cursor"] is None:
+                return items
+            page = read_page(client, self.args, cursor=page["cursor"], values=self._values)[0] or {}
 
 
 def run_watch(client: Client, args: argparse.Namespace) -> int:

@@ -3,16 +3,19 @@
 """quorate get, put, del, ls and watch."""
 import json
 import os
+import re
+import select
 import subprocess
 import unittest
 
 from client import ROOT
-from cluster import Cluster
+from cluster import PATIENCE, Cluster
 from printed import examples_of
 
 COMMAND = ROOT / "deploy" / "quorate"
-COMPLETE = """. "$1"; COMP_LINE=$2 COMP_POINT=${#2}; read -ra COMP_WORDS <<<"$2"
-COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); _quorate "$3"; printf '%s\\n' "${COMPREPLY[@]}" """
+# Tab is pressed in a real bash, and the command is then replaced by one that prints its last word.
+COMPLETE = b"%s\t\x01last \n"
+LAST = b'last() { printf "<%s%s>\\n" "=" "${*: -1}"; }\n'
 
 
 class Values(unittest.TestCase):
@@ -137,15 +140,57 @@ class Values(unittest.TestCase):
         expect(b"put\tdefault/w/a\t3\n", one, every)
         self.assertEqual(one.wait(), 0)
 
+    def test_a_script_can_tell_an_answer_from_a_failure(self):
+        self.assertEqual(self.run_it("get", "bank/s", "--absent-status", "3", status=3).stderr, b"")
+        self.run_it("get", "nowhere/s", "--absent-status", "3", status=1)
+        self.run_it("get", "bank/s", "--absent-status", "3", "--url", f"{self.url}/x", status=1)
+        self.run_it("get", "bank/s", "--absent-status", "1", status=2)
+        for status in (0, 4):
+            self.run_it("put", "bank/s", "1", "--if-absent", "--unmet-status", "4", status=status)
+        self.run_it("del", "bank/s", "--if-match", 32 * "1", "--unmet-status", "4", status=4)
+        self.assertEqual(self.run_it("get", "bank/s", "--absent-status", "3").stdout, b"1")
+
+    def test_any_value_can_follow_two_dashes(self):
+        for value in ("--json", "--"):
+            self.run_it("put", "--", "default/dashes", value, data=b"not this")
+            self.assertEqual(self.client.get("dashes").body, value.encode())
+
+    def test_closed_streams(self):
+        def run(words):
+            done = subprocess.run(["sh", "-c", f'"$0" {words}', COMMAND], env=self.environment,
+                                  capture_output=True, text=True, check=False)
+            return done.returncode, done.stdout, done.stderr
+        self.assertEqual(run("put default/closed red <&- >&- 2>&-"), (0, "", ""))
+        self.assertIn("there is no value", run("put default/closed <&-")[2])
+        self.assertEqual(run("import default <&-"), (1, "", "quorate: standard input is closed\n"))
+        self.assertEqual(run("get default/closed --receipt 2>&-"), (1, "red", ""))
+
     def test_completion(self):
-        self.client.put("tab/a b", b"")
-        for typed, offered in (("get de", "default/\n"), ("del --prefix default/tab",
-                                                          "default/tab/a\\ b\n")):
-            run = subprocess.run(
-                ["bash", "-c", COMPLETE, "bash", ROOT / "deploy" / "completion.bash",
-                 f"quorate --url {self.url} {typed}", COMMAND], stdout=subprocess.PIPE, text=True,
-                check=True, env={**self.environment, "QUORATE_URL": f"{self.url}/nothing"})
-            self.assertEqual(run.stdout, offered)
+        keys = ["tab/a b", "tab/user:17=x", "tab/it's"]
+        for key in keys:
+            self.client.put(key, b"")
+        cases = {"get de": "default/", "del --prefix default/tab/a\\ ": "default/tab/a b",
+                 "get --level strong -- default/tab/user:1": "default/tab/user:17=x",
+                 "watch --json 'default/tab/i": "default/tab/it's",
+                 'ls "default/tab/a ': "default/tab/a b", "put default/tab/x defau": "defau",
+                 "namespace add --ki": "--kind"}
+        keyboard, terminal = os.openpty()
+        self.addCleanup(os.close, keyboard)
+        self.addCleanup(os.close, terminal)
+        bash = self.enterContext(subprocess.Popen(
+            ["bash", "--norc", "-i"], stdin=terminal, stdout=terminal, stderr=terminal,
+            cwd=ROOT / "deploy", start_new_session=True,
+            env={**self.environment, "QUORATE_URL": f"{self.url}/nothing", "TERM": "dumb",
+                 "HISTFILE": os.devnull, "INPUTRC": os.devnull}))
+        self.addCleanup(bash.kill)
+        os.write(keyboard, b". ./completion.bash; " + LAST)
+        for typed, completed in cases.items():
+            os.write(keyboard, COMPLETE % f"./quorate --url {self.url} {typed}".encode())
+            shown = b""
+            while not (found := re.search(b"<=(.*)>", shown)):
+                self.assertTrue(select.select([keyboard], [], [], 60 * PATIENCE)[0], shown)
+                shown += os.read(keyboard, 4096)
+            self.assertEqual(found[1].decode(), completed)
 
 
 if __name__ == "__main__":
