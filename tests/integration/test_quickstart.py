@@ -7,7 +7,9 @@ import os
 import pathlib
 import re
 import shlex
+import shutil
 import signal
+import socket
 import subprocess
 import unittest
 
@@ -222,6 +224,37 @@ class EveryTime(unittest.TestCase):
         self.assert_succeeds(start.run("start"))
         self.assertIn("here", self.shell([f"curl --noproxy '*' -si "
                                           f"http://127.0.0.1:{start.port}/v1/kv/default/place"])[0])
+
+    def test_a_copy_never_meets_the_original(self):
+        start = self.quickstart
+        self.assert_succeeds(start.begin("start", QUORATE_NODES="1", QUORATE_PROXIES="1"))
+        original = start.folder / "build" / "quickstart"
+        copy, moved = original.with_name("copy"), original.with_name("moved")
+        for folder in (copy, moved):
+            self.addCleanup(start.run, "stop", QUORATE_DATA=str(folder))
+
+        def run(folder, *words, **environment):
+            return start.run(*words, QUORATE_DATA=str(folder), **environment)
+
+        def assert_refused(call, why):
+            self.assertEqual(call[0], 1, call)
+            self.assertIn(why, call[1])
+        # With its pid files, and without the data, of which files come and go.
+        shutil.copytree(original, copy, ignore=shutil.ignore_patterns("node-1"))
+        for words in (["start"], ["restart", "proxy-1"]):
+            assert_refused(run(copy, *words, QUORATE_PORT=str(start.port + 1)),
+                           f"the same cluster is running in {original}")
+        self.assert_succeeds(run(copy, "stop"))
+        original.rename(moved)
+        pids = re.findall(r"ready +pid (\d+)", self.assert_succeeds(run(moved, "status")))
+        self.assertEqual(len(pids), 2)
+        self.assert_succeeds(run(moved, "stop"))
+        for pid in pids:
+            self.assertFalse(os.path.exists(f"/proc/{pid}/exe"))
+        assert_refused(run(moved, "restart", "node-1"), "was moved or copied")
+        port = re.search(r"admin .*port = (\d+)", (moved / "node-1.conf").read_text())[1]
+        with socket.create_server(("127.0.0.1", int(port))):
+            assert_refused(run(moved, "start"), f"node-1 cannot start: its port {port} is taken")
 
 
 if __name__ == "__main__":

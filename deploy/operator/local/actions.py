@@ -48,6 +48,10 @@ def _take_turn(lock: IO[bytes], waits: bool) -> bool:
 
 
 def _perform(processes: Processes, action: str, name: str) -> int:
+    if action not in ("status", "stop"):
+        processes.check_for_copies()
+    if action not in ("status", "stop", "start", "show"):
+        prepare.check_place(processes.folder)
     if action == "add":
         return nodes.add(processes)
     if action == "replace":
@@ -84,8 +88,15 @@ def _start(processes: Processes) -> None:
     ports.check_proxies(processes, wanted)
     _provide_programs(folder)
     prepare.write_all(processes, wanted)
+    ports.check_stopped(processes, folder.names())
     for name in folder.names():
         processes.start(name)
+    try:
+        processes.check_for_copies()  # one may have been started at the same time
+    except Failure:
+        for name in reversed(folder.names()):
+            processes.stop(name)
+        raise
     processes.await_ready(folder.names())
     processes.await_links()
     processes.follow_map()
@@ -114,6 +125,7 @@ def _restart(processes: Processes, name: str) -> None:
     if name not in processes.folder.names():
         raise Failure(f"there is no {name} in {processes.folder.path}")
     processes.stop(name)
+    ports.check_stopped(processes, [name])
     processes.start(name)
     # The others do without one that catches up, and it may wait for one that is stopped.
     lack = processes.await_start(name)

@@ -1,7 +1,7 @@
 """Which ports a local cluster can have."""
 import re
 import socket
-from typing import Dict, Iterator, Optional
+from typing import Dict, Iterator, List, Optional
 
 from client import Failure
 from local.processes import Processes
@@ -35,6 +35,19 @@ def check_proxies(processes: Processes, wishes: Wishes) -> None:
     for port, name in _of_proxies(wishes).items():
         if port not in ours and _is_taken(port):
             raise Failure(f"port {port} is taken by another program; set {name} to a free one")
+
+
+def check_stopped(processes: Processes, names: List[str]) -> None:
+    """Checks the ports of those that are about to start. Another program on such a port would
+    answer in their place."""
+    folder = processes.folder
+    mapped = {node["name"]: node["port"] for node in folder.map()["nodes"]}
+    for name in (name for name in names if not processes.pid(name)):
+        for port in (mapped.get(name), *(folder.port(name, setting)
+                                         for setting in ("listen", "admin", "tls"))):
+            if port and _is_taken(port):
+                raise Failure(f"{name} cannot start: its port {port} is taken by another program\n"
+                              f"  What to do: stop that program; ss -tanp sport = {port} names it.")
 
 
 def free(processes: Processes, wishes: Optional[Wishes] = None) -> Iterator[int]:

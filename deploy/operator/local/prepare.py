@@ -1,6 +1,7 @@
 """Writes what a local cluster needs to start: map, settings, certificates and tokens."""
 import hashlib
 import json
+import re
 import secrets
 import shutil
 import string
@@ -32,6 +33,15 @@ def write_all(processes: Processes, wishes: Wishes) -> None:
         _make_tokens(folder)
     _update_nodes(processes, wishes.guard)
     _update_proxies(processes, wishes)
+
+
+def check_place(folder: Folder) -> None:
+    """The settings of a copy name the files of the original until write_all() has run."""
+    for name in folder.names():
+        if not re.search(rf"(?m)^(data|map) = {re.escape(_path(folder, '')[:-1])}/",
+                         folder.read(f"{name}.conf")):
+            raise Failure(f"{name}.conf names another directory, so {folder.path} was moved or "
+                          f"copied\n  What to do: {folder.command} start")
 
 
 def _call(what: str, *command: object) -> str:

@@ -5,6 +5,7 @@ import http.client
 import json
 import os
 import pathlib
+import re
 import signal
 import ssl
 import subprocess
@@ -47,6 +48,20 @@ def _arguments_of(pid: int) -> List[str]:
         return []
 
 
+def _folder_of(pid: int, name: str) -> Optional[pathlib.Path]:
+    """Returns the folder of the cluster in which a process runs as `name`, or None if it is some
+    other program. Its command line says where the folder was when it started, and its open log says
+    where the folder is now."""
+    settings = [word for word in _arguments_of(pid) if word.endswith(f"/{name}.conf")]
+    if not settings:
+        return None
+    with contextlib.suppress(OSError):
+        log = pathlib.Path(os.readlink(f"/proc/{pid}/fd/1"))
+        if log.name.startswith(f"{name}.log") and log.with_name(f"{name}.conf").exists():
+            return log.parent
+    return pathlib.Path(settings[0]).parent
+
+
 def _is_ending(pid: int) -> bool:
     """A process loses its arguments before its last thread gives up ports and locks."""
     try:
@@ -68,12 +83,34 @@ class Processes:
 
     def pid(self, name: str) -> Optional[int]:
         """Of one that runs. A pid file outlives its process, and the number may belong to somebody
-        else by now: the command line decides."""
+        else by now. A copy of the folder has the pid files of the original."""
         child = self._children.get(name)
         if child and child.poll() is None:
             return child.pid  # its command line cannot be read while it loads a program
         pid = self._noted_pid(name)
-        return pid if f"{self.folder.path}/{name}.conf" in _arguments_of(pid) else None
+        home = _folder_of(pid, name)
+        try:
+            return pid if home and home.samefile(self.folder.path) else None
+        except FileNotFoundError:  # a move to another file system copies, and removes the original
+            return pid
+        except OSError:
+            return None
+
+    def check_for_copies(self) -> None:
+        """A copy of the folder has the same identities and ports. If both ran, even in part, each
+        cluster would take the other's nodes for its own."""
+        cluster = self.folder.map().get("cluster") if self.folder.has("map.json") else None
+        for pid in map(int, filter(str.isdecimal, os.listdir("/proc") if cluster else [])):
+            found = re.search(r"\0--config\0/[^\0]*/((node|proxy)-[0-9]+)\.conf$",
+                              "\0".join(_arguments_of(pid)))
+            home = _folder_of(pid, found[1]) if found else None
+            with contextlib.suppress(OSError, ValueError, KeyError, TypeError):
+                if home and not home.samefile(self.folder.path) and \
+                        json.loads((home / "map.json").read_bytes())["cluster"] == cluster:
+                    raise Failure(
+                        f"the same cluster is running in {home}, and two copies of a cluster "
+                        "cannot run at once\n  What to do: stop that one first. For a second "
+                        "cluster with the same data, start a new one and restore a backup into it.")
 
     def running(self, kind: str) -> List[str]:
         return [name for name in self.folder.names(kind) if self.pid(name)]
