@@ -3780,7 +3780,7 @@ components:
     BatchLine:
       description: |
         A request. Members that are not listed are its query parameters, as text, numbers, or `true` and
-        `false` for 1 and 0.
+        `false` for 1 and 0. `keep` takes neither `true` nor `false`.
       type: object
       required: [op, ns]
       properties:

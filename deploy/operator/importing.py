@@ -17,7 +17,8 @@ from table import Table, Wishes
 
 AGAIN = "To go on import all of it again: that does them no harm."
 TWICE = ("To go on import only the others: lines without an idempotency-key that add, append or "
-         "have a condition mean more when they come twice.")
+         "have a condition mean more when they come twice, and so do deletions of timelines, sets "
+         "and counters.")
 SHOWN_MAX = 500  # characters of a document
 # Compressed files and workbooks, about which lines.py knows what to do.
 PACKED = (b"\x1f\x8b", b"PK\x03\x04", b"\xd0\xcf\x11\xe0")

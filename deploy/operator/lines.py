@@ -7,7 +7,9 @@ from typing import Any, Dict, Iterable, Iterator
 
 from client import Failure
 
-WRITES = {"put", "delete", "patch", "add", "append", "add-elements", "remove-elements"}
+# These delete one piece at a time, and are repeated until nothing is left.
+DELETIONS = ("delete-timeline", "delete-set", "delete-counter")
+WRITES = {"put", "delete", "patch", "add", "append", "add-elements", "remove-elements", *DELETIONS}
 TEXTS = ("value", "base64", "content-type", "expires", "idempotency-key")
 MOMENT = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0-9]{3})?Z")
 EXAMPLE = '{"op":"put","ns":"default","key":"a","value":"b"}'
@@ -62,6 +64,9 @@ def _read_line(line: bytes) -> Item:
     for name in TEXTS:
         if not isinstance(document.get(name, ""), str):
             raise ValueError(f'"{name}" is no text, which stands between quotation marks')
+    # Proxies of earlier releases take false for 0, which deletes a whole timeline.
+    if isinstance(document.get("keep"), bool):
+        raise ValueError('"keep" is no number; say how many entries stay, or leave it out')
     try:
         if not key_of(document):
             raise ValueError

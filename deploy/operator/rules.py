@@ -17,7 +17,8 @@ TTL_MAX_DAYS = 3653
 UNITS = {"": 1, "ms": 1, "s": 1000, "m": 60_000, "h": 3_600_000, "d": 86_400_000}
 MOMENT = re.compile(r"([0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2})(\.[0-9]+)?"
                     r"(Z|[-+][0-9]{2}:[0-9]{2})", re.I)
-COLLECTIONS = ("append", "add-elements", "remove-elements")
+KEEP_MAX = 10_000  # entries
+COLLECTIONS = ("append", "add-elements", "remove-elements", "delete-timeline", "delete-set")
 CONDITIONS = ("if-match", "if-none-match")
 Test = Callable[[Any], object]
 
@@ -81,6 +82,9 @@ MEMBERS: Dict[str, Optional[Tuple[Test, str]]] = {
                  "an ETag with its own quotation marks, or *"),
     "if-none-match": (_text(r"\*"), "*"),
     "idempotency-key": (_text("[ -~]{1,255}"), "1 to 255 printable ASCII characters"),
+    "keep": (lambda value: _word("[0-9]{1,9}")(value) and int(value) <= KEEP_MAX,
+             f"a number of entries up to {KEEP_MAX}"),
+    "before": (_text("[0-9a-f]{32}([0-9a-f]{32})?"), "the id of an entry"),
     "prefer": (_text(".*"), "a text"), "session-token": (_text(".*"), "a text"),
 }
 # Members that only some operations have.
@@ -88,9 +92,11 @@ OWNERS = {**dict.fromkeys(("value", "base64", "ttl", "expires"), ("put", "patch"
           **dict.fromkeys(("by", "min", "max", "numbers"), ("add",)),
           **dict.fromkeys(CONDITIONS, ("put", "patch", "delete", "add")),
           "idempotency-key": ("put", "patch", "delete", "add", "append"),
-          "elements": ("add-elements", "remove-elements")}
+          "elements": ("add-elements", "remove-elements"),
+          **dict.fromkeys(("keep", "before"), ("delete-timeline",))}
 NEEDS = {"add": "by", "add-elements": "elements", "remove-elements": "elements"}
-RIVALS = (("key", "key-base64"), ("value", "base64"), ("ttl", "expires"), CONDITIONS)
+RIVALS = (("key", "key-base64"), ("value", "base64"), ("ttl", "expires"), ("keep", "before"),
+          CONDITIONS)
 
 
 def find_fault(item: Item) -> str:
@@ -121,9 +127,10 @@ def find_kinds(item: Item) -> Tuple[str, ...]:
         return ("crdt",)
     if op == "patch" or any(name in item for name in ("min", "max", *CONDITIONS)):
         return "cas", "mixed"
-    if op == "add" and len(key_of(item)) <= NAME_MAX:
+    is_counter = op in ("add", "delete-counter")
+    if is_counter and len(key_of(item)) <= NAME_MAX:
         return "cas", "mixed", "crdt"
-    return ("cas", "mixed") if op == "add" or "idempotency-key" in item else ()
+    return ("cas", "mixed") if is_counter or "idempotency-key" in item else ()
 
 
 class Demands:

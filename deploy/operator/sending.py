@@ -17,7 +17,7 @@ from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Set, Tu
 
 from client import Client, Failure, Refused, printable
 from connections import PASSING, Connections
-from lines import Item, body_of, is_over, key_of
+from lines import DELETIONS, Item, body_of, is_over, key_of
 from progress import Progress
 from records import ANY_TYPE, dump, moment, now, short_hash
 from rules import KEY_MAX
@@ -112,8 +112,7 @@ class Sender:
                     or (timeline is None and parcel.must_precede(item, key)):
                 self._send_parcel(parcel)
                 parcel = Parcel(timeline, item.group)
-            if timeline is None:
-                self._wait_for_others(item, key)
+            self._wait_for_others(item, key, timeline)
             if is_alone:
                 self._send_alone(item, key)
             else:
@@ -144,8 +143,9 @@ class Sender:
             del self._timelines[next(iter(self._timelines))]
         return self._timelines.setdefault(key, Timeline())
 
-    def _wait_for_others(self, item: Item, key: bytes) -> None:
+    def _wait_for_others(self, item: Item, key: bytes, timeline: Optional[Timeline]) -> None:
         while any(key in parcel.changes and parcel.must_precede(item, key)
+                  and not (timeline and parcel.timeline is timeline)
                   for parcel, _ in self._under_way):
             self._take_first()
 
@@ -209,6 +209,8 @@ class Sender:
                 (means_more or (self.needs_key and item["op"] in ("put", "delete", "patch"))):
             self.counts_twice |= means_more
             item["idempotency-key"] = f"{self._run}-{next(self._numbers)}"
+        # A second run would delete what later lines have written, and skip those that have a key.
+        self.counts_twice |= item["op"] in DELETIONS
         text = dump(item).encode()
         return b"%s,%s" % (text[:-1], item.rest) if item.rest else text
 
@@ -223,17 +225,20 @@ class Sender:
 
     def _send_batch(self, client: Client, parcel: Parcel) -> None:
         """Takes out of the parcel what is done, so that the next attempt sends only the rest."""
-        answers, is_done = self._post_batch(client, parcel.items)
-        if is_done:
-            return
-        failed = [(item, answer) for item, answer in zip(parcel.items, map(json.loads, answers))
-                  if answer["status"] >= 400]
-        # One that fails for good ends the whole.
-        failed.sort(key=lambda pair: pair[1]["status"] in PASSING)
-        parcel.items = [item for item, _ in failed]
-        item, problem = failed[0]
-        raise Refused(f"{item['op']} {item.get('key', item.get('key-base64'))}", problem["status"],
-                      problem["problem"])
+        while parcel.items:
+            answers, is_done = self._post_batch(client, parcel.items)
+            if is_done and not any(item["op"] in DELETIONS for item in parcel.items):
+                return
+            left = [(item, answer) for item, answer in zip(parcel.items, map(json.loads, answers))
+                    if answer["status"] >= 400
+                    or (item["op"] in DELETIONS and answer["document"]["more"])]
+            # One that fails for good ends the whole.
+            left.sort(key=lambda pair: (pair[1]["status"] < 400, pair[1]["status"] in PASSING))
+            parcel.items = [item for item, _ in left]
+            if not is_done:
+                item, problem = left[0]
+                raise Refused(f"{item['op']} {item.get('key', item.get('key-base64'))}",
+                              problem["status"], problem["problem"])
 
     def _send_together(self, client: Client, parcel: Parcel) -> None:
         """What is added to the same key is one line. The name of the group is its

@@ -173,10 +173,12 @@ class Import(unittest.TestCase):
             "timeout": [9000, "9s", "61s", "1m"], "sloppy": [False, 2], "numbers": ["text", 1],
             "content-type": ["a\nb"], "if-match": [tag, "*", f"W/{tag}, {tag}", tag[1:-1], ""],
             "if-none-match": ["*", tag], "idempotency-key": ['a "b"', "", 256 * "a", "\u00fc"],
-            "key": [1025 * "k", 4097 * "k"], "key-base64": ["YQ=="], "colour": ["red"]}
+            "key": [1025 * "k", 4097 * "k"], "key-base64": ["YQ=="], "colour": ["red"],
+            "keep": [0, "5", 10000, 10001, -1, False, 1.5], "before": [32 * "1", 64 * "a", "x", 1]}
         bases = {"put": {"value": "1"}, "delete": {}, "add": {"by": 1}, "append": {"value": "1"},
                  "patch": {"value": "{}", "content-type": "application/merge-patch+json"},
-                 "add-elements": {"elements": ["a"]}}
+                 "add-elements": {"elements": ["a"]}, "delete-timeline": {}, "delete-set": {},
+                 "delete-counter": {}}
         lines = [{"op": op, "key": op, **base, name: value} for op, base in bases.items()
                  for name in values for value in values[name]] + [{"op": "add", "key": "add"}]
         namespaces = self.client.request("GET", "/v1/namespaces").json["namespaces"]
@@ -230,6 +232,7 @@ class Import(unittest.TestCase):
             (b'{"op":"put"}\n', "it has no key"),
             (line("put", "x", value=5), '"value" is no text'),
             (line("put", "x", value="x", expires=5), '"expires" is no text'),
+            (line("delete-timeline", "x", keep=False), '"keep" is no number'),
             (line("append", "x", base64="%%"), "its value is no base64"))
         run = subprocess.run([sys.executable, "-B", "-c", READ], cwd=ROOT / "deploy" / "operator",
                              input=repr([data for data, _ in cases]), text=True, check=True,
@@ -264,6 +267,21 @@ class Import(unittest.TestCase):
         self.assertEqual([int(entry["value"]) for entry in page["entries"]],
                          list(range(19, 0, -2)))
         self.assertTrue(all("expires" in entry for entry in page["entries"]))
+
+    def test_deletions_are_complete_before_the_next_line(self):
+        """One request deletes only 1,000 elements."""
+        self.take(b"\n".join([
+            *(line("add-elements", "gone", elements=[f"{part}-{n}" for n in range(250)])
+              for part in range(5)),
+            line("delete-set", "gone"), line("add-elements", "gone", elements=["new"]),
+            line("add", "gone", by=5), line("delete-counter", "gone"), line("add", "gone", by=1),
+            *(line("append", "gone", value=value) for value in "ab"),
+            line("delete-timeline", "gone", keep=1), line("append", "gone", value="c")]), "social")
+        left = {kind: self.client.request("GET", f"/v1/{kind}/social/gone?level=quorum").json
+                for kind in ("sets", "counters", "timelines")}
+        self.assertEqual((left["sets"]["elements"], left["counters"]["value"],
+                          [entry["value"] for entry in left["timelines"]["entries"]]),
+                         (["new"], 1, ["c", "b"]))
 
     def test_values_end_when_they_did_before(self):
         end = time.strftime("%Y-%m-%dT%H:%M:%S.123Z", time.gmtime(time.time() + 3600))

@@ -93,6 +93,10 @@ static bool check_member(const struct op *op, const struct quo_batch_member *mem
         return REFUSE(problem, "%s is no %s", quoted, is_number ? "number" : "text");
     if (is_list != (member->type == QUO_JSON_PART_LIST))
         return REFUSE(problem, "%s is %s", quoted, is_list ? "no list of texts" : "a list");
+    /* Elsewhere false stands for 0, but keep=0 deletes a whole timeline. */
+    if (member->type == QUO_JSON_PART_BOOLEAN && quo_slice_is(member->name, "keep"))
+        return REFUSE(problem, "%s is no number; say how many entries stay, or leave it out",
+                      quoted);
     return true;
 }
 

@@ -262,6 +262,8 @@ TEST(members_of_another_kind_are_named)
         {"{\"op\":\"add-elements\",\"ns\":\"n\",\"key\":\"k\",\"elements\":[null]}",
          "\"elements\" is a list with something else than texts"},
         {"{\"op\":\"get\",\"ns\":\"n\",\"key\":null}", "\"key\" is null; leave it out"},
+        {"{\"op\":\"delete-timeline\",\"ns\":\"n\",\"key\":\"k\",\"keep\":false}",
+         "\"keep\" is no number"},
         {"{\"op\":\"get\",\"ns\":1,\"key\":\"k\"}", "\"ns\" is no text"},
         {"{\"op\":\"get\",\"ns\":\"n\",\"key\":true}", "\"key\" is no text"},
         {"{\"op\":\"get\",\"ns\":\"n\",\"key\":\"k\",\"if-match\":1}", "\"if-match\" is no text"},
