@@ -18,7 +18,7 @@ import browser
 import first_release
 import javascript
 from client_cases import LONG, METHODS, SUITE, Play, expect
-from cluster import ROOT, TIMEOUT_MS, ClusterTest, wait_until
+from cluster import ROOT, TIMEOUT_MS, Cluster, ClusterTest, wait_until
 from faulty_relay import FaultyRelay
 from javascript import quorate
 from test_access import AccessFile, identity, reload
@@ -59,6 +59,20 @@ class Suite:
 
     def play(self, case):
         Play(self, self.relay if case.get("relay") else None).steps(case["steps"])
+
+    def test_a_namespace_that_has_changed(self):
+        """Each way to write has its own client, which remembers the namespace as it was."""
+        cluster = self.enterContext(Cluster(nodes=1, replicas=1))  # other cases expect epoch 1
+        url = f"http://127.0.0.1:{cluster.proxies[0].http_port}"
+        single, batch = self.make(url, timeout=LONG), self.make(url, timeout=LONG)
+        for changes in (["add again --kind mixed"], ["remove again", "add again --kind lww"],
+                        ["remove again", "add again --kind cas --require-idempotency-key yes"]):
+            for words in changes:
+                subprocess.run([ROOT / "deploy" / "quorate", "--url", url, "namespace",
+                                *words.split(), "--yes"], check=True, stdout=subprocess.DEVNULL)
+            single.put("again", "single", "1")
+            answers = batch.batch([{"op": "put", "ns": "again", "key": "line", "value": "1"}])
+            self.assertEqual(answers[0]["status"], 204, answers)
 
     def test_arguments(self):
         """A right value is sent, and a wrong one is an error before anything is."""
@@ -241,7 +255,7 @@ class Node(Suite, ClusterTest):
 
 @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
 class Browser(Suite, ClusterTest):
-    test_arguments = None  # the same code checks them in Node.js
+    test_arguments = test_a_namespace_that_has_changed = None  # the same code runs in Node.js
 
     @classmethod
     def setUpClass(cls):

@@ -28,6 +28,8 @@ const WAITING_MAX = 100000;
 const TOKENS_MAX = 64; // session tokens in one request; more are merged first
 const ANSWER_MAX = 256 * 1024 * 1024; // bytes
 const NAMESPACES_AGE = 300000; // after which their kinds and default levels are asked for again
+// These refusals may mean that the namespace was changed or removed, so the client asks sooner.
+const OUTDATED = new Set(['kind-mismatch', 'idempotency-key-required', 'namespace-not-found']);
 const FOLLOWED_MAX = 10000; // keys with one prefix; new entries of a timeline
 // A follower of a timeline looks for late entries among so many, and so far back.
 const LATE_ENTRIES = 50, LATE_TIME = 10000;
@@ -640,16 +642,40 @@ export class Quorate {
         const all = Array.from(several('lines', lines), (line) => new Line(line));
         call.check();
         call.isKeyGiven = all.some((line) => line.isKeyGiven);
-        for (const line of all.filter((one) => !one.isKeyGiven)) {
+        await this.#chooseKeys(all, call).catch((error) => Promise.reject(call.verdict(error)));
+        await this.#settleLines(all, call);
+        const refused = all.filter((line) =>
+            !line.doubt && OUTDATED.has(slugOf(line.answer.problem)));
+        if (refused.length > 0) {
+            this.#namespacesEnd = 0;
+            // If the namespaces cannot be read, the lines keep their refusals.
+            await this.#settleLines(await this.#chooseKeys(refused, call).catch(() => []), call);
+        }
+        return told(all.map((line) => line.answer), call);
+    }
+
+    /* Gives an Idempotency-Key to the lines that need one, and takes it from the others. Returns
+     * the lines that this has changed. */
+    async #chooseKeys(lines, call) {
+        const changed = [];
+        for (const line of lines.filter((one) => !one.isKeyGiven)) {
             const { members } = line;
             const hasCondition = 'if-match' in members || 'if-none-match' in members;
-            if (await this.#needsKey(members.op, line, hasCondition, call)
-                .catch((error) => Promise.reject(call.verdict(error))))
+            const needsKey = await this.#needsKey(members.op, line, hasCondition, call);
+            line.isOnce = !needsKey && (members.op === 'add' || members.op === 'append');
+            if (needsKey !== ('idempotency-key' in members))
+                changed.push(line);
+            if (needsKey)
                 members['idempotency-key'] = newKey();
             else
-                line.isOnce = members.op === 'add' || members.op === 'append';
+                delete members['idempotency-key'];
         }
-        for (let open = all, pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
+        return changed;
+    }
+
+    /* Sends lines until each has its final answer, or the time is over. */
+    async #settleLines(lines, call) {
+        for (let open = lines, pause = PAUSE_MIN; ; pause = Math.min(2 * pause, PAUSE_MAX)) {
             const again = [];
             for (const some of portions(open))
                 again.push(...await this.#sendLines(some, call));
@@ -658,7 +684,7 @@ export class Quorate {
                 Math.min(least, Number(answer['retry-after']) || 0), Infinity);
             if (open.length === 0 || !call.hasTimeAfter(delay) ||
                 await call.sleep(delay).catch(() => true))
-                return told(all.map((line) => line.answer), call);
+                return;
         }
     }
 
@@ -751,16 +777,27 @@ export class Quorate {
     async #write(operation, request, call, key, isExact) {
         const { headers = {} } = request;
         const hasCondition = 'If-Match' in headers || 'If-None-Match' in headers;
-        const answer = await this.#inTurn(key, call, async () => {
-            // Without a key, an addition that the browser sends again would count twice.
-            call.isKeyOptional = IS_BROWSER && isExact === false && !call.key && !request.ask.else;
-            if (!call.key && (call.isKeyOptional ||
-                (isExact ?? await this.#needsKey(operation, request, hasCondition, call))))
-                call.key = newKey();
-            call.isOnce = !call.key && (operation === 'add' || operation === 'append');
+        const needsKey = async () => call.isKeyOptional ||
+            (isExact ?? this.#needsKey(operation, request, hasCondition, call));
+        const send = async (hasKey) => {
+            call.key = hasKey ? call.key ?? newKey() : undefined;
+            call.isOnce = !hasKey && (operation === 'add' || operation === 'append');
             if (key)
                 await this.#joinSession(request.namespace, key, [request], call);
             return this.#run(request, call);
+        };
+        const answer = await this.#inTurn(key, call, async () => {
+            // Without a key, an addition that the browser sends again would count twice.
+            call.isKeyOptional = IS_BROWSER && isExact === false && !call.key && !request.ask.else;
+            const hasKey = Boolean(call.key) || await needsKey();
+            return send(hasKey).catch(async (refusal) => {
+                if (!OUTDATED.has(refusal?.slug) || call.isKeyGiven || call.doubt)
+                    throw refusal;
+                this.#namespacesEnd = 0;
+                if (refusal.slug === 'namespace-not-found' || await needsKey() === hasKey)
+                    throw refusal;
+                return send(!hasKey);
+            });
         }).catch((last) => {
             const error = call.verdict(last);
             call.tell(error instanceof QuorateError && error.receipt);
@@ -820,7 +857,7 @@ export class Quorate {
         if (operation === 'append')
             return !mayFallBack;
         if (known.kind !== 'mixed' || hasCondition || known.require_idempotency_key)
-            return known.kind === 'cas' || known.kind === 'mixed';
+            return hasCondition || known.kind === 'cas' || known.kind === 'mixed';
         if (mayFallBack || ask.sloppy)
             return false;
         if (!ask.level && disks !== undefined)

@@ -18,6 +18,7 @@ from __future__ import annotations
 import base64
 import collections
 import concurrent.futures
+import contextlib
 import dataclasses
 import datetime
 import http.client
@@ -55,6 +56,8 @@ IDLE_MAX = 16  # connections that are kept for each proxy
 TOKENS_MAX = 64  # session tokens in one request; more are merged first
 ANSWER_MAX = 256 * 1024 * 1024  # bytes
 NAMESPACES_SECONDS = 300.0  # after which their kinds and default levels are asked for again
+# These refusals may mean that the namespace was changed or removed, so the client asks sooner.
+OUTDATED = {"kind-mismatch", "idempotency-key-required", "namespace-not-found"}
 FOLLOWED_MAX = 10000  # keys with one prefix; new entries of a timeline
 # A follower of a timeline looks for late entries among so many, and so many seconds back.
 LATE_ENTRIES, LATE_SECONDS = 50, 10
@@ -1038,18 +1041,36 @@ class Quorate:
         call = self._begin(timeout, on_receipt)
         call.is_key_given = any(line.is_key_given for line in all_lines)
         try:
-            for line in all_lines:
-                operation = str(line.members.get("op"))
-                has_condition = "if-match" in line.members or "if-none-match" in line.members
-                if line.is_key_given:
-                    continue
-                if self._needs_key(operation, line.namespace, line.ask, has_condition, call):
-                    line.members["idempotency-key"] = _new_key()
-                else:
-                    line.is_once = operation in ("add", "append")
+            self._choose_keys(all_lines, call)
         except QuorateError as error:
             raise call.verdict(error) from None
-        open_lines, pause = all_lines, PAUSE_MIN
+        self._settle_lines(all_lines, call)
+        refused = [line for line in all_lines
+                   if not line.doubt and _slug(line.answer.get("problem", {})) in OUTDATED]
+        if refused:
+            self._namespaces_end = 0.0
+            with contextlib.suppress(QuorateError):  # the lines keep their refusals
+                self._settle_lines(self._choose_keys(refused, call), call)
+        return _told([line.answer for line in all_lines], call)
+
+    def _choose_keys(self, lines: List[_Line], call: _Call) -> List[_Line]:
+        """Gives an Idempotency-Key to the lines that need one, and takes it from the others.
+        Returns the lines that this has changed."""
+        changed = []
+        for line in (line for line in lines if not line.is_key_given):
+            operation = str(line.members.get("op"))
+            has_condition = "if-match" in line.members or "if-none-match" in line.members
+            needs_key = self._needs_key(operation, line.namespace, line.ask, has_condition, call)
+            line.is_once = not needs_key and operation in ("add", "append")
+            if needs_key != bool(line.members.pop("idempotency-key", None)):
+                changed.append(line)
+            if needs_key:
+                line.members["idempotency-key"] = _new_key()
+        return changed
+
+    def _settle_lines(self, open_lines: List[_Line], call: _Call) -> None:
+        """Sends lines until each has its final answer, or the time is over."""
+        pause = PAUSE_MIN
         while open_lines := [line for some in _portions(open_lines)
                              for line in self._send_lines(some, call)]:
             delay = pause + min(float(line.answer.get("retry-after", 0)) for line in open_lines)
@@ -1057,7 +1078,6 @@ class Quorate:
                 break
             call.sleep(delay)
             pause = min(2 * pause, PAUSE_MAX)
-        return _told([line.answer for line in all_lines], call)
 
     def _send_lines(self, lines: List[_Line], call: _Call) -> List[_Line]:
         """Returns those that should be sent again."""
@@ -1139,14 +1159,29 @@ class Quorate:
                is_exact: Optional[bool] = None) -> _Answer:
         _check_within(request, call)
         has_condition = "If-Match" in request.headers or "If-None-Match" in request.headers
-        try:
-            if not call.key and (is_exact if is_exact is not None else self._needs_key(
-                    operation, request.namespace, request.ask, has_condition, call)):
-                call.key = _new_key()
-            call.is_once = not call.key and operation in ("add", "append")
+
+        def needs_key() -> bool:
+            return is_exact if is_exact is not None else self._needs_key(
+                operation, request.namespace, request.ask, has_condition, call)
+
+        def send(has_key: bool) -> _Answer:
+            call.key = (call.key or _new_key()) if has_key else None
+            call.is_once = not has_key and operation in ("add", "append")
             if key:
                 self._join_session(request.namespace, key, [request], call)
-            answer = self._run(request, call)
+            return self._run(request, call)
+
+        try:
+            has_key = bool(call.key) or needs_key()
+            try:
+                answer = send(has_key)
+            except NotApplied as refusal:
+                if refusal.slug not in OUTDATED or call.is_key_given or call.doubt:
+                    raise
+                self._namespaces_end = 0.0
+                if refusal.slug == "namespace-not-found" or needs_key() == has_key:
+                    raise
+                answer = send(not has_key)
         except QuorateError as last:
             error = call.verdict(last)
             call.tell(error.receipt)
@@ -1165,7 +1200,7 @@ class Quorate:
         if operation == "append":
             return not may_fall_back
         if known.get("kind") != "mixed" or has_condition or known.get("require_idempotency_key"):
-            return known.get("kind") in ("cas", "mixed")
+            return has_condition or known.get("kind") in ("cas", "mixed")
         if may_fall_back or "sloppy" in ask:
             return False
         disks = ask.get("dw", ask.get("w", ""))
