@@ -1,6 +1,8 @@
 #!/usr/bin/env python3
 # labels: integration
 """api/examples/bank: its commands, and its books while proxies, nodes and workers are killed."""
+import contextlib
+import io
 import itertools
 import json
 import os
@@ -10,6 +12,7 @@ import sys
 import tempfile
 import threading
 import unittest
+import unittest.mock
 
 from cluster import PATIENCE, ROOT, ClusterTest, Threads, die_with_parent, wait_until
 
@@ -52,6 +55,15 @@ class Commands(BankTest):
         self.q.add("bank", "account/ada", 1)
         self.assertEqual(self.bank.audit(), ["ada has 101, and its entries make 100",
                                              "the balances add up to 1"])
+        for name in 2 * ["caf\u00e9", 256 * "p"]:
+            self.bank.pay(name, "vault", "ada", 1)
+        self.assertEqual(self.q.counter("bank", "account/ada"), 103)
+
+    def test_it_says_why_it_waits(self):
+        outage = quorate.NotApplied("unreachable", 0, "not-applied", "No proxy answers", "", "")
+        with contextlib.redirect_stderr(io.StringIO()) as said:
+            self.assertEqual(bank.insist(unittest.mock.Mock(side_effect=[outage, outage, 7])), 7)
+        self.assertEqual(said.getvalue().count("No proxy answers"), 1)
 
 
 class Fenced(BankTest):

@@ -132,6 +132,15 @@ class Feed(ClusterTest):
         await_posts()
         self.assertEqual(list(self.q.elements("social", "followers/grace")), [])
         self.assertEqual(tab.problems, [])
+        # A frame uses the browser's six connections just as a tab does.
+        tab.run("for (let i = 0; i < 7; i++) document.body.append(Object.assign("
+                "document.createElement('iframe'), {src: `/?user=grace&frame=${i}`}))")
+        for text in ("pushed", "to all"):
+            if text == "to all":
+                self.call(site, "PUT", "/post?user=grace&text=to+all")
+            newest = ("[...document.querySelectorAll('iframe')].map(one => "
+                      "one.contentDocument.querySelector('article p')?.textContent)")
+            wait_until(lambda: tab.run(newest) == 7 * [text], 60, f"all frames show {text}")
 
 
 if __name__ == "__main__":

@@ -15,6 +15,7 @@ add up to zero.
 """
 import argparse
 import collections
+import hashlib
 import json
 import os
 import sys
@@ -35,12 +36,16 @@ class Refused(Exception):
 
 def insist(step: Callable[[], T]) -> T:
     """Repeats a step while the cluster is in trouble. Doing it twice must do no harm."""
+    is_told = False
     while True:
         try:
             return step()
         except QuorateError as error:
             if 400 <= error.status < 500 and error.slug not in ("snapshot-gone", "contention"):
                 raise
+            if not is_told and error.slug != "contention":
+                print(f"bank: {error.title}. {error.detail} Trying again.", file=sys.stderr)
+                is_told = True
             time.sleep(0.2)
 
 
@@ -51,7 +56,16 @@ def line(op: str, key: str, members: Document) -> Document:
 def check_name(name: str) -> str:
     if not name or "/" in name:
         raise Refused(f"{name!r} is no name: it is empty, or has a slash")
+    if any("\ud800" <= letter <= "\udfff" for letter in name):
+        raise Refused(f"{name!r} is no name: it is not UTF-8")
     return name
+
+
+def idempotency_key(payment: str) -> str:
+    """A key is short and ASCII, so other names are hashed. No name has the slash of a hash."""
+    if payment.isascii() and payment.isprintable() and len(payment) <= 255:
+        return payment
+    return "sha256/" + hashlib.sha256(payment.encode()).hexdigest()
 
 
 class Lock:
@@ -90,6 +104,7 @@ class Bank:
         with the same arguments, and the money moves once."""
         if amount <= 0 or payer == payee:
             raise Refused("a payment needs a positive amount and two different accounts")
+        payer, payee = check_name(payer), check_name(payee)
         limit = {} if payer == VAULT else {"min": 0}
         record = {"payment": check_name(payment), "payer": payer, "payee": payee, "amount": amount}
         # The cluster remembers the idempotency key for a day, and the entries remember it for good.
@@ -100,8 +115,9 @@ class Bank:
                  line("put", f"entry/{payer}/{payment}", new),
                  line("put", f"entry/{payee}/{payment}", new),
                  line("put", f"outbox/{payment}", new)]
+        key = idempotency_key(payment)
         try:
-            answers = insist(lambda: self.q.transfer(lines, idempotency_key=payment))
+            answers = insist(lambda: self.q.transfer(lines, idempotency_key=key))
         except QuorateError as error:
             if error.slug == "counter-bound":
                 raise Refused(f"{payer} has less than {amount}") from None
@@ -174,6 +190,8 @@ class Bank:
                 return False
             return True
 
+        # A follower waits for the cluster silently, which would hide a wrong address.
+        insist(lambda: self.q.counter(NAMESPACE, "delivered"))
         for key, value in self.q.follow_prefix(NAMESPACE, "outbox/"):
             while value is not None and not insist(lambda: hand_over(key)):
                 pass
@@ -197,7 +215,13 @@ def main() -> int:
     if args.command == "open":
         bank.open(args.name)
     elif args.command == "pay":
-        print(f"{args.payer} has {bank.pay(args.payment, args.payer, args.payee, args.amount)}")
+        try:
+            balance = bank.pay(args.payment, args.payer, args.payee, args.amount)
+        except KeyboardInterrupt:
+            print(f"bank: it may have been paid; repeat it with --payment {args.payment!r}",
+                  file=sys.stderr)
+            raise
+        print(f"{args.payer} has {balance}")
     elif args.command == "statement":
         entries, balance = bank.statement(args.name)
         print(*(f"{by:+8} {payment}" for payment, by in entries), f"{balance:8} balance", sep="\n")
@@ -213,7 +237,7 @@ def main() -> int:
 if __name__ == "__main__":
     try:
         sys.exit(main())
-    except (Refused, QuorateError) as failure:
+    except (Refused, QuorateError, ValueError) as failure:
         sys.exit(f"bank: {failure}")
     except KeyboardInterrupt:
         sys.exit(130)
