@@ -3,12 +3,12 @@
  */
 #include <errno.h>
 #include <inttypes.h>
-#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <time.h>
 #include <unistd.h>
 
+#include "api/runtime/machine.h"
 #include "made/build_name.h"
 #include "proxy/access/file/access_file.h"
 #include "proxy/program/newest_map.h"
@@ -164,13 +164,10 @@ static void raise_descriptors(void)
 
 static uint32_t choose_loops(void)
 {
-    cpu_set_t cores;
-
     if (settings->loops > 0)
         return (uint32_t)settings->loops;
-    if (sched_getaffinity(0, sizeof cores, &cores) != 0)
-        return 1;
-    return QUO_MIN((uint32_t)CPU_COUNT(&cores), QUO_LOOPS_MAX);
+    const uint32_t cores = quo_machine_measure("").cores;
+    return QUO_MIN(cores, QUO_LOOPS_MAX);
 }
 
 /* What other users of this machine can do. */

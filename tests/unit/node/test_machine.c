@@ -77,6 +77,39 @@ TEST(a_container_sees_its_own_group_at_the_top)
     assert_int_equal(measure_memory(), 100 * MIB);
 }
 
+TEST(an_lxc_container_shows_its_limit_only_in_meminfo)
+{
+    write_file("proc/self/cgroup", "0::/");
+    write_file("sys/fs/cgroup/memory.max", "max");
+    write_file("proc/meminfo", "MemTotal:         204800 kB\nMemFree:          102400 kB");
+    assert_int_equal(measure_memory(), 200 * MIB);
+}
+
+static uint32_t measure_cores(void)
+{
+    return quo_machine_measure(scratch.root).cores;
+}
+
+TEST(a_quota_of_processor_time_limits_the_cores)
+{
+    const uint32_t cores = measure_cores();
+
+    write_file("proc/self/cgroup", "0::/pod/container");
+    write_file("sys/fs/cgroup/pod/container/cpu.max", "max 100000");
+    assert_int_equal(measure_cores(), cores);
+    write_file("sys/fs/cgroup/pod/container/cpu.max", "110000 100000");
+    assert_int_equal(measure_cores(), QUO_MIN(cores, 2u));
+    write_file("sys/fs/cgroup/pod/cpu.max", "50000 100000");
+    assert_int_equal(measure_cores(), 1);
+
+    write_file("proc/self/cgroup", "4:memory:/docker/1f\n3:cpu,cpuacct:/docker/1f");
+    write_file("sys/fs/cgroup/cpu,cpuacct/cpu.cfs_period_us", "100000");
+    write_file("sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "-1");
+    assert_int_equal(measure_cores(), cores);
+    write_file("sys/fs/cgroup/cpu,cpuacct/cpu.cfs_quota_us", "100000");
+    assert_int_equal(measure_cores(), 1);
+}
+
 TEST(sizes_follow_the_machine)
 {
     static const struct {
