@@ -66,6 +66,14 @@ class Archive(unittest.TestCase):
                                  r"(?is)^\S+ is built from \S+ \S+ of .*copyright")
             self.assertNotIn("libcurl", loaded)
 
+    def test_code_that_is_compiled_in_has_its_notice(self):
+        documents = self.top / "share/doc"
+        for program in ("quorate-node", "quorate-proxy"):
+            self.assertRegex((documents / program / "licences/xxhash.txt").read_text(),
+                             r"(?s)Copyright .* Yann Collet.*Redistributions in binary form")
+        self.assertRegex((documents / "quorate-node/licences/librocksdb.txt").read_text(),
+                         r"(?s)The LevelDB Authors.*Neither the name of Google Inc")
+
     def test_a_cluster_starts_and_keeps_its_data_in_the_home_of_its_user(self):
         before = sorted(self.top.rglob("*"))
         status, said = self.quorate("try")

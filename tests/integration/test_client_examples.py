@@ -84,6 +84,8 @@ class Examples(ClusterTest):
         self.call("sh", "-c", f"cd {ROOT} && {pack} --pack-destination {self.folder}")
         self.assertTrue((self.folder / tarball).exists(), f"{pack} makes {tarball}")
         self.call("sh", "-c", f"{install} --offline")
+        self.assertEqual((self.folder / "node_modules" / "quorate" / "LICENSE").read_text(),
+                         (ROOT / "LICENSE").read_text())
         self.assert_sells("node", self.program(README, "js", "example.mjs"))
         self.assertEqual(self.call("node", self.program(
             CLIENTS / "javascript" / "README.md", "js", "first.mjs")), "one\n")

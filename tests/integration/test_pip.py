@@ -34,6 +34,8 @@ class Pip(unittest.TestCase):
                   "--no-cache-dir", "--target", self.site, what)
         self.assertEqual((self.site / "quorate" / "__init__.py").read_text(),
                          (ROOT / CLIENT / "quorate.py").read_text())
+        licences = self.site.glob("quorate-*.dist-info/**/LICENSE")
+        self.assertEqual([path.read_text() for path in licences], [(ROOT / "LICENSE").read_text()])
         release = self.call(ROOT / "deploy" / "build-name").strip().partition("+")[0]
         self.assertEqual(self.call(sys.executable, "-c", "import importlib.metadata as m, quorate\n"
                                    "print(quorate.Quorate.__name__, m.version('quorate'))"),
