@@ -19,12 +19,12 @@ function(quo_install_configured source folder)
     configure_file(${QUO_DEPLOY}/${source} ${path} @ONLY)
 endfunction()
 
-# The node's service, and a template for further nodes on the machine, which start and stop with it.
+# The node's service, and a template for further nodes on the machine, which start and reload with it.
 function(quo_install_node_services source folder)
     set(QUO_WANTED_BY multi-user.target)
     quo_install_configured(${source} ${folder})
     set(QUO_INSTANCE -%i)
-    set(QUO_PART_OF quorate-node.service)
+    set(QUO_RELOADED_WITH quorate-node.service)
     set(QUO_WANTED_BY quorate-node.service)
     set(path $ENV{DESTDIR}${CMAKE_INSTALL_PREFIX}/${folder}/quorate-node@.service)
     message(STATUS "Installing: ${path}")
