@@ -37,7 +37,8 @@ metadata:
 spec:
   serviceName: quorate-node
   replicas: 3
-  minReadySeconds: 3 # until all proxies have found a node again that was replaced
+  # A rolling update would stop one node while another is down. containers.md has a safe loop.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: quorate-node}

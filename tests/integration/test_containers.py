@@ -14,10 +14,29 @@ from typing import Any
 
 import yaml  # type: ignore[import]
 
-from cluster import BIN, PATIENCE, ROOT
+from cluster import BIN, PATIENCE, ROOT, Cluster, Ports, die_with_parent, wait_until
 
 FOLDER = ROOT / "deploy" / "container"
 SCRIPTS = {"quorate-remake-identity": ROOT / "deploy" / "remake-identity"}
+# Stands in for kubectl. The test stops a node when its name appears in the file `deleted`.
+KUBECTL = """
+sleep() { command sleep 0.1; }
+kubectl() {
+    case "$*" in
+    get*app=quorate-proxy*) echo pod/proxy-1 ;;
+    get*app=quorate-node*) printf 'pod/node-%s\\n' 1 2 3 ;;
+    "exec pod/proxy-1 -- quorate status") "$QUORATE" status || { echo >>refused && false; } ;;
+    delete*) echo "${2#pod/}" >>deleted && until [ -e "${2#pod/}.gone" ]; do sleep; done ;;
+    *) exit 1 ;;
+    esac
+}
+"""
+
+
+def commands_with(word: str) -> list[str]:
+    """The blocks of containers.md that have this word."""
+    page = (ROOT / "deploy" / "docs" / "containers.md").read_text(encoding="utf-8")
+    return [block for block in re.findall(r"(?ms)^```sh\n(.*?)^```$", page) if word in block]
 
 
 def variables_of(program: str) -> set[str]:
@@ -70,6 +89,47 @@ class Containerfile(unittest.TestCase):
             self.assertIn(f"127.0.0.1:{port[1]}/livez", part)
 
 
+class Docker(unittest.TestCase):
+    """Runs what `docker run` would, with the image's variables, settings and entry point."""
+
+    def without_docker(self, line: str, folder: pathlib.Path) -> list[str]:
+        words = shlex.split(line.replace("/var/lib/quorate", str(folder / "data")))
+        image = next(word for word in words if word in ("quorate-node", "quorate-proxy"))
+        stage = image.removeprefix("quorate-")
+        text = (FOLDER / "Containerfile").read_text(encoding="utf-8")
+        part = text.partition(f"AS {stage}\n")[2].partition("\nFROM")[0]
+        self.assertIn(f'ENTRYPOINT ["{image}", "--config", "/etc/quorate/{stage}.conf"]', part)
+        settings = (ROOT / "deploy" / "settings" / f"{stage}.conf").read_text(encoding="utf-8")
+        (folder / f"{stage}.conf").write_text(settings.replace("@QUO_ETC@", str(folder)).replace(
+            "/var/lib/quorate", str(folder / "data")))
+        variables = re.findall(r"(?m)^ENV (\S+)", part) + re.findall(r" -e (\S+)", line)
+        return ["env", *variables, str(BIN / image), "--config", str(folder / f"{stage}.conf"),
+                *words[words.index(image) + 1:]]
+
+    def test_the_commands_of_the_page_start_a_node(self) -> None:
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        lines = "".join(commands_with("docker run")).replace("\\\n", "").splitlines()
+        init, node, proxy = (self.without_docker(line, folder) for line in lines)
+        replica = subprocess.run(init, capture_output=True, text=True, check=True).stdout.strip()
+        ports = Ports()
+        self.addCleanup(ports.release)
+        # The address is one for documentation. As in a container, this machine does not have it.
+        (folder / "map.json").write_text(json.dumps({
+            "cluster": init[-1], "epoch": 1, "replicas": 1,
+            "nodes": [{"name": "a", "replica": replica, "host": "192.0.2.1", "port": ports.take()}],
+            "namespaces": [{"id": 1, "name": "default", "kind": "mixed"}]}))
+        subprocess.run([*proxy, "--check"], capture_output=True, check=True)
+        with open(folder / "log", "wb") as log, subprocess.Popen(
+                node, stderr=log, preexec_fn=die_with_parent,
+                env={**os.environ, "QUORATE_NODE_ADMIN_PORT": str(ports.take())}) as process:
+            try:
+                wait_until(lambda: process.poll() is not None or
+                           "node.started" in (folder / "log").read_text(), 30, "the node starts")
+            finally:
+                process.terminate()
+        self.assertEqual(process.returncode, 0, (folder / "log").read_text())
+
+
 class Kubernetes(unittest.TestCase):
     def setUp(self) -> None:
         self.objects = objects()
@@ -99,6 +159,34 @@ class Kubernetes(unittest.TestCase):
                 {"topologyKey": "kubernetes.io/hostname", "labelSelector": spec["selector"]}])
             self.assertEqual(self.objects["PodDisruptionBudget", name]["spec"],
                              {"maxUnavailable": 1, "selector": spec["selector"]})
+
+    def test_nodes_are_replaced_only_while_all_are_well(self) -> None:
+        strategy = self.objects["StatefulSet", "quorate-node"]["spec"]["updateStrategy"]
+        self.assertEqual(strategy["type"], "OnDelete")
+        cluster = Cluster()
+        cluster.write_map(partitions=16)
+        self.enterContext(cluster)
+        deleted, refused = cluster.folder / "deleted", cluster.folder / "refused"
+        deleted.touch()
+        cluster.nodes[2].terminate()
+        loop = self.enterContext(subprocess.Popen(
+            ["bash", "-c", KUBECTL + commands_with("all_is_well")[0]], cwd=cluster.folder,
+            stdout=subprocess.DEVNULL, preexec_fn=die_with_parent,
+            env={**os.environ, "QUORATE": str(ROOT / "deploy" / "quorate"),
+                 "QUORATE_URL": f"http://127.0.0.1:{cluster.proxies[0].http_port}"}))
+        self.addCleanup(loop.kill)
+        down = cluster.nodes[2]
+        for count, node in enumerate(cluster.nodes):
+            wait_until(refused.exists, 30, "the loop sees that a node is down")
+            self.assertEqual(len(deleted.read_text().split()), count)
+            down.start()
+            wait_until(lambda name=node.name: name in deleted.read_text(), 120, "the next one goes")
+            node.terminate()
+            down = node
+            refused.unlink()
+            (cluster.folder / f"{node.name}.gone").touch()
+        down.start()
+        self.assertEqual(loop.wait(120 * PATIENCE), 0)
 
     def test_the_map_names_the_pods(self) -> None:
         count = self.objects["StatefulSet", "quorate-node"]["spec"]["replicas"]
