@@ -515,8 +515,17 @@ TEST(the_rest_of_a_wave_of_deletions_comes_back_too)
     w.options.reclaim_every_ms = 10;
     open_anew();
     WAIT_UNTIL(read_figures().outdated_bytes == 0);
+    WAIT_UNTIL(bytes_on_disk() < (FILLED - FIRST) * (VALUE_MAX + 40));
+    const uint64_t before = bytes_on_disk();
+    /* The rest is in one partition, and is noted in one call, so that no pass can split it. */
+    w.value_len = 0;
+    for (uint32_t i = 0; i < REST; i++) {
+        const uint32_t number = (FIRST / PARTITIONS + 1 + i) * PARTITIONS;
+        change_records(DELETE, number, number + 1);
+    }
     quo_store_outdate(w.store, key_of(0, key), REST * VALUE_MAX);
     WAIT_UNTIL(read_figures().outdated_bytes == 0);
+    WAIT_UNTIL(bytes_on_disk() < before - REST * VALUE_MAX * 9 / 10);
 }
 
 TEST(what_is_deleted_is_remembered_over_a_restart)

@@ -13,6 +13,7 @@ from cluster import ClusterTest
 
 ROOM = 96 << 20
 CONTINUATION, STREAMS, FRAME_MAX = 0x9, 256, 16384
+PROTOCOL_ERROR = 0x1
 REQUEST = b"\x82\x86\x84"  # GET http /, from the static table
 NO_WINDOW = http2.frame(http2.SETTINGS, 0, 0, struct.pack(">HI", 4, 0))
 
@@ -46,22 +47,43 @@ class LittleMemory(ClusterTest):
             self.assertEqual(self.client.put(self.prefix, b"value").status, 204)
         return is_served
 
+    def floods(self):
+        """How many connections the proxy has closed because of their header fields."""
+        page = self.proxy.get("/metrics")[2].decode()
+        return int(re.search(r'(?m)^quo_http_floods_total{kind="headers"} (\d+)$', page)[1])
+
+    def assert_cut_off(self, requests):
+        """The limit on header fields must close the connection, not some mistake in the frames."""
+        before = self.floods()
+        self.assertFalse(self.outlives(requests))
+        self.assertEqual(self.floods(), before + 1)
+
     def test_requests_of_nothing_but_fields(self):
         fields = REQUEST + b"\x90" * 65000
-        self.assertFalse(self.outlives(block(2 * i + 1, fields) for i in range(STREAMS)))
+        self.assert_cut_off(block(2 * i + 1, fields) for i in range(STREAMS))
         self.assertIn("kind=headers", self.proxy.log())
 
     def test_cache_digests(self):
+        """The field's name is what ends the connection: under another name it is harmless."""
         digest = base64.urlsafe_b64encode(b"\xf8\x3f" + b"\xff" * 2998).decode()
-        first = b"\x40" + http2.text("cache-digest") + http2.text(digest)
-        self.assertFalse(self.outlives(block(2 * i + 1, REQUEST + first + b"\xbe" * 300)
-                                       for i in range(STREAMS)))
+
+        def request(stream, name):
+            first = b"\x40" + http2.text(name) + http2.text(digest)
+            return block(stream, REQUEST + first + b"\xbe" * 300)
+
+        self.assertTrue(self.outlives([request(1, "other-digest")]))
+        with http2.connect(self.proxy.http_port, 60) as s:
+            s.sendall(request(1, "cache-digest"))
+            goaway = next(payload for kind, _, _, payload in http2.frames(s)
+                          if kind == http2.GOAWAY)
+        self.assertEqual(goaway[4:8], struct.pack(">I", PROTOCOL_ERROR))
+        self.assertFalse(self.outlives(request(2 * i + 1, "cache-digest") for i in range(STREAMS)))
 
     def test_the_largest_blocks_and_trailers_of_clients_that_read_nothing(self):
         fields = b"\x90" * 390 + b"\x00" + http2.text("x") + http2.text("v" * 64000)
-        self.assertFalse(self.outlives(
+        self.assert_cut_off(
             block(2 * i + 1, REQUEST + fields) + block(2 * i + 1, fields, http2.END_STREAM)
-            for i in range(STREAMS)))
+            for i in range(STREAMS))
 
     def test_the_largest_requests_that_are_allowed_are_served(self):
         fields = REQUEST + (b"\x00" + http2.text("x") + http2.text("v" * 320)) * 100
