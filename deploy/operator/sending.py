@@ -364,4 +364,20 @@ class Sender:
             answer = self._send_body(client, "timelines", left[0],
                                      {"session-token": timeline.token})
             timeline.token = answer.headers["Session-Token"]
-            del left[0]
+            name = left[0]["idempotency-key"]
+            if answer.headers["Idempotent-Replayed"] and ENTRY_ID.match(name) and \
+                    not self._exists(client, answer.headers["Location"]):
+                # An earlier run has appended this exported entry, and it was deleted since.
+                left[0]["idempotency-key"] = f"{name[:32]}-{short_hash(name)}"
+            else:
+                del left[0]
+
+    @staticmethod
+    def _exists(client: Client, path: str) -> bool:
+        try:
+            client.open("GET", f"{path}?{ASK}").read()
+        except Refused as refused:
+            if refused.status != 404:
+                raise
+            return False
+        return True

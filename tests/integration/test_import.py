@@ -283,6 +283,16 @@ class Import(unittest.TestCase):
                           [entry["value"] for entry in left["timelines"]["entries"]]),
                          (["new"], 1, ["c", "b"]))
 
+    def test_exported_entries_come_back_after_each_deletion(self):
+        path = "/v1/timelines/social/diary"
+        self.client.request("POST", path, b"monday")
+        lines = b"\n".join(one for one in self.export("social").splitlines() if b'"diary"' in one)
+        for _ in range(3):
+            self.assertEqual(self.client.request("DELETE", path).json["deleted"], 1)
+            for _ in range(2):
+                self.take(lines, "social")
+                self.assertEqual(len(self.client.request("GET", path).json["entries"]), 1)
+
     def test_values_end_when_they_did_before(self):
         end = time.strftime("%Y-%m-%dT%H:%M:%S.123Z", time.gmtime(time.time() + 3600))
         self.take(line("put", "ends", value="x", expires=end))
