@@ -124,7 +124,8 @@ info:
     the newest entry first, by the clocks of the proxies. Every entry has an id, by which it can be read
     and deleted. A late entry may belong to a page that was already read, but no further entry will appear
     at or before `complete-before`. An append with an `Idempotency-Key` makes one entry, however late it
-    is repeated; while attempts overlap, the entry may still move to a newer place. If an append is
+    is repeated; only when that entry is deleted and the namespace's `idempotency_retention` has passed is
+    the key free again. While attempts overlap, the entry may still move to a newer place. If an append is
     answered with 504, `operation` names its entry: GET says whether it exists.
 
     The elements of a **set** are strings of 1 to 1024 bytes. If one client adds an element while another
@@ -1272,8 +1273,9 @@ paths:
       operationId: deleteEntry
       summary: Delete an entry
       description: |
-        A deleted entry does not come back, not even if its append is repeated. The answer is also 204 if
-        the entry was deleted before or never existed, and 404 if its id is from a time in the future.
+        A deleted entry does not come back, not even if its append is repeated within the namespace's
+        `idempotency_retention`. The answer is also 204 if the entry was deleted before or never existed,
+        and 404 if its id is from a time in the future.
       parameters:
         - $ref: '#/components/parameters/Level'
         - $ref: '#/components/parameters/W'

@@ -4,10 +4,12 @@
  *         └── found ──▶ see to it that the entry is where the level wants it
  *
  * An entry that is restored under its id needs no claim. But one is looked for: an older release
- * may have restored it under that key, with another id.
+ * may have restored it under that key, with another id, or an import may have appended it. Only if
+ * that entry still exists is there nothing to restore.
  */
 #include <stdlib.h>
 
+#include "proxy/collections/claim.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
@@ -20,6 +22,7 @@ struct append {
     struct quo_consistency want;
     uint64_t ttl_ms, ends_ms, above, digest;
     bool is_claimed; /* the claim is there already: it only remains to be confirmed */
+    bool is_reused;  /* it is that of another request */
     struct quo_entry_id id, restored;
     uint8_t looked;             /* round trips until it was known that there is no claim */
     struct quo_receipt receipt; /* of the writes so far */
@@ -235,6 +238,34 @@ static enum quo_status store_entry(struct append *a)
     return submit(a, &request, on_entry_stored);
 }
 
+static void decline_reused(struct append *a)
+{
+    struct quo_response reused = {
+        .verdict = QUO_VERDICT_DECLINED,
+        .outcome = QUO_NOT_APPLIED,
+        .receipt = a->receipt,
+        .change = {.code = QUO_CHANGE_KEY_REUSED},
+    };
+
+    finish(a, &reused, false);
+}
+
+/* Whether the entry is written anew if the one that a claim names is gone. */
+static bool is_restore(const struct append *a)
+{
+    return !quo_version_is_none(a->restored.version) && !QUO_MUTANT(RESTORE_TRUSTS_CLAIM);
+}
+
+static void store_unclaimed(struct append *a, uint8_t round_trips)
+{
+    a->is_claimed = false;
+    a->id.version = QUO_VERSION_NONE;
+    a->looked = round_trips;
+    const enum quo_status status = store_entry(a);
+    if (status != QUO_OK)
+        give_up(a, QUO_NOT_APPLIED, status);
+}
+
 /* The entry that the claim names, as strong as it was asked for. */
 static void on_entry_read(void *context, const struct quo_response *response)
 {
@@ -243,6 +274,15 @@ static void on_entry_read(void *context, const struct quo_response *response)
 
     if (response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) {
         fail(a, response, QUO_UNKNOWN);
+        return;
+    }
+    if (is_restore(a) && response->verdict == QUO_VERDICT_ABSENT) {
+        quo_job_then(&a->receipt, &response->receipt);
+        store_unclaimed(a, a->receipt.round_trips);
+        return;
+    }
+    if (a->is_reused) {
+        decline_reused(a);
         return;
     }
     /* A tombstone is an entry, too: one that somebody has deleted since. */
@@ -273,36 +313,32 @@ static void confirm_entry(struct append *a)
 /* An earlier attempt has come so far. */
 static void take_claim(struct append *a, const struct quo_response *response)
 {
-    struct quo_response reused = {
-        .verdict = QUO_VERDICT_DECLINED,
-        .outcome = QUO_NOT_APPLIED,
-        .receipt = response->receipt,
-        .change = {.code = QUO_CHANGE_KEY_REUSED},
-    };
-    uint64_t digest;
+    struct quo_claim claim;
 
-    if (!quo_claim_decode(response->record.value, &digest)) {
+    if (!quo_claim_read(response, &claim)) {
         give_up(a, QUO_UNKNOWN, QUO_CORRUPT);
-    } else if (digest != a->digest) {
-        finish(a, &reused, false);
-    } else {
-        a->is_claimed = true;
-        a->id.version = response->record.version;
-        /* It is on as many as showed it, at least; a strong read has seen to more. */
-        a->receipt = response->receipt;
-        a->receipt.acks = QUO_MAX(response->receipt.acks, 1);
-        a->receipt.disk = QUO_MAX(response->receipt.disk, 1);
-        if (is_weak(a))
-            succeed(a, true);
-        else
-            confirm_entry(a);
+        return;
     }
+    a->is_claimed = true;
+    a->is_reused = claim.digest != a->digest;
+    a->id.version = claim.entry;
+    /* It is on as many as showed it, at least; a strong read has seen to more. */
+    a->receipt = response->receipt;
+    a->receipt.acks = QUO_MAX(response->receipt.acks, 1);
+    a->receipt.disk = QUO_MAX(response->receipt.disk, 1);
+    if (is_restore(a) && claim.is_closed)
+        store_unclaimed(a, response->receipt.round_trips);
+    else if (is_restore(a) || !(a->is_reused || claim.is_closed || is_weak(a)))
+        confirm_entry(a);
+    else if (a->is_reused)
+        decline_reused(a);
+    else
+        succeed(a, true);
 }
 
 static void on_claim_read(void *context, const struct quo_response *response)
 {
     struct append *a = context;
-    enum quo_status status;
 
     if (response->verdict == QUO_VERDICT_FOUND && !QUO_MUTANT(CLAIM_NOT_SOUGHT)) {
         take_claim(a, response);
@@ -314,10 +350,10 @@ static void on_claim_read(void *context, const struct quo_response *response)
         fail(a, response, QUO_NOT_APPLIED);
         return;
     }
-    a->looked = response->receipt.round_trips;
-    status = store_entry(a);
-    if (status != QUO_OK)
-        give_up(a, QUO_NOT_APPLIED, status);
+    /* The new claim has to replace one that has expired or was deleted. */
+    if (response->verdict == QUO_VERDICT_ABSENT)
+        a->above = QUO_MAX(a->above, response->receipt.version.hlc);
+    store_unclaimed(a, response->receipt.round_trips);
 }
 
 static enum quo_status look_for_claim(struct append *a)

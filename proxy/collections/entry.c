@@ -1,7 +1,9 @@
 /* One entry of a timeline. The id of one with a key may be that of any attempt: the claim of its
- * operation says which entry is there, unless the one of that very id was restored. */
+ * operation says which entry is there, unless the one of that very id was restored. A delete of the
+ * claimed entry closes the claim afterwards. */
 #include <stdlib.h>
 
+#include "proxy/collections/claim.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/service/state.h"
 
@@ -15,6 +17,9 @@ struct entry {
     struct quo_consistency want;
     uint64_t above;
     struct quo_version claimed; /* by its operation; none: not at all */
+    struct quo_claim_closing closing;
+    bool must_close;            /* the claim, if its entry is the one that is deleted */
+    struct quo_receipt deleted; /* of the tombstone, while the claim is closed */
     uint8_t looked;             /* round trips until the claim was known */
     size_t name_len;
     uint8_t name[QUO_COLLECTION_NAME_MAX];
@@ -36,11 +41,45 @@ static void finish(struct entry *e, struct quo_response *response)
     quo_job_end(&e->job);
 }
 
-static void on_answer(void *context, const struct quo_response *response)
+static void on_closed(void *context, const struct quo_response *response)
 {
+    struct entry *e = context;
     struct quo_response ret = *response;
 
-    finish(context, &ret);
+    if (response->verdict == QUO_VERDICT_WRITTEN) {
+        ret.receipt = e->deleted;
+        quo_job_then(&ret.receipt, &response->receipt);
+        quo_receipt_count(&ret.receipt.round_trips, 1); /* Closing takes two writes. */
+        ret.receipt.version = e->deleted.version;
+    } else {
+        quo_job_fail(&ret, response->verdict, QUO_UNKNOWN, response->refusal);
+    }
+    finish(e, &ret);
+}
+
+static void on_answer(void *context, const struct quo_response *response)
+{
+    struct entry *e = context;
+    struct quo_response ret = *response;
+
+    if (response->verdict != QUO_VERDICT_WRITTEN || !e->must_close ||
+        !quo_version_equal(e->id.version, e->claimed)) {
+        finish(e, &ret);
+        return;
+    }
+    e->deleted = response->receipt;
+    e->closing = (struct quo_claim_closing){
+        .job = &e->job,
+        .ns = e->ns,
+        .name = quo_slice(e->name, e->name_len),
+        .want = &e->want,
+        .opid = e->id.opid,
+        .claim = e->closing.claim,
+        .is_by_clock = true,
+        .answer = on_closed,
+        .context = e,
+    };
+    quo_claim_close(&e->closing);
 }
 
 static enum quo_status submit(struct entry *e, struct quo_request *request, quo_answer_fn *answer)
@@ -164,11 +203,13 @@ static void on_unclaimed(void *context, const struct quo_response *response)
 static void on_claim(void *context, const struct quo_response *response)
 {
     struct entry *e = context;
+    struct quo_claim *claim = &e->closing.claim;
 
     if (!take_look(e, response))
         return;
-    if (response->verdict == QUO_VERDICT_FOUND)
-        e->claimed = response->record.version;
+    (void)quo_claim_read(response, claim);
+    e->claimed = e->is_delete ? claim->entry : quo_claim_shown(claim);
+    e->must_close = !claim->is_closed || !response->receipt.stable;
     if (quo_version_equal(e->claimed, e->id.version) ||
         (e->is_delete && quo_version_is_none(e->claimed))) {
         go_to_entry(e);

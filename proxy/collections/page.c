@@ -2,10 +2,12 @@
  *
  * Of the entries of one operation only that is shown which the claim names. It was stored before it
  * was claimed, so that a scan which begins after the claim was seen shows it: if it should be on
- * this page and is not, it is either deleted, or the scan was too early and is done again.
+ * this page and is not, it is either deleted, or the scan was too early and is done again. The
+ * operation's other entries are leftovers, and a reader has them deleted once they are sealed.
  */
 #include <stdlib.h>
 
+#include "proxy/collections/claim.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
@@ -223,10 +225,14 @@ static void keep_shown(struct page *p)
     for (uint32_t i = p->kept; i < p->count; i++)
         shown[i] = is_shown(p, &p->list[i]);
     for (uint32_t i = p->kept; i < p->count; i++) {
-        if (!shown[i])
-            drop(&p->list[i]);
-        else
+        const struct quo_entry_id *id = &p->list[i].entry.id;
+        if (shown[i]) {
             p->list[kept++] = p->list[i];
+            continue;
+        }
+        if (quo_version_compare(id->version, p->sealed) <= 0)
+            quo_leftover_delete(p->job.service, p->ns, name_of(p), id, p->sealed);
+        drop(&p->list[i]);
     }
     p->kept = p->count = kept;
 }
@@ -296,19 +302,23 @@ static void end_asking(struct page *p, const struct quo_response *response)
 static void on_claim(void *context, const struct quo_response *response)
 {
     struct candidate *candidate = context;
+    struct quo_claim claim;
 
-    if (response->verdict == QUO_VERDICT_FOUND)
-        candidate->claimed = response->record.version;
+    (void)quo_claim_read(response, &claim);
+    candidate->claimed = quo_claim_shown(&claim);
     end_asking(candidate->page, response);
 }
 
 static void on_claimed(void *context, const struct quo_response *response)
 {
     struct candidate *candidate = context;
+    /* The gate says so, not the seal: replicas forget their seal when the map changes. */
+    const bool is_collected = quo_version_compare(candidate->claimed, response->gate) <= 0 &&
+                              !QUO_MUTANT(LEFTOVER_STANDS_IN);
 
     if (response->verdict == QUO_VERDICT_FOUND)
         candidate->fate = CLAIMED_LATER;
-    else if (!quo_version_is_none(response->receipt.version))
+    else if (!quo_version_is_none(response->receipt.version) || is_collected)
         candidate->fate = CLAIMED_DELETED;
     else
         candidate->fate = CLAIMED_LOST;

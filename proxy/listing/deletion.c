@@ -1,6 +1,6 @@
 /* A deletion finds records, and deletes those that it has found, several at once:
  *
- *   timeline   [pages, up to the last entry to keep ──▶] scan ──▶ a tombstone each
+ *   timeline   [pages, up to the last entry to keep ──▶] scan ──▶ [close its claim ──▶] a tombstone
  *   set        scan ──▶ a tombstone each
  *   counter    scan ──▶ for each slot a strong read ──▶ its mark
  *   keys       sorted listing ──▶ a DELETE each
@@ -9,6 +9,7 @@
 
 #include <stdlib.h>
 
+#include "proxy/collections/claim.h"
 #include "proxy/collections/set.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/listing/list.h"
@@ -28,6 +29,7 @@ struct target {
     bool counts;
     bool has_mark;
     struct quo_slot mark; /* of a slot: the one that is there, then the one to be written */
+    struct quo_claim_closing closing; /* of a keyed entry */
 };
 
 struct deletion {
@@ -203,18 +205,77 @@ static void on_slot(void *context, const struct quo_response *response)
     end_target(d);
 }
 
+static void on_claim_closed(void *context, const struct quo_response *response)
+{
+    struct target *target = context;
+    struct deletion *d = target->deletion;
+
+    d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
+    if (response->verdict == QUO_VERDICT_WRITTEN) {
+        write_target(target);
+        return;
+    }
+    fail_deletion(d, response->verdict, response->refusal, &response->receipt);
+    end_target(d);
+}
+
+/* The claim goes before its entry, because only the entry leads a repeated deletion to it. */
+static void on_claim(void *context, const struct quo_response *response)
+{
+    struct target *target = context;
+    struct deletion *d = target->deletion;
+    struct quo_claim claim;
+    struct quo_entry_id id;
+
+    if (response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) {
+        fail_deletion(d, response->verdict, response->refusal, &response->receipt);
+        end_target(d);
+        return;
+    }
+    (void)quo_claim_read(response, &claim);
+    if (!quo_entry_key_parse(target->key, &id) ||
+        !quo_version_equal(quo_claim_shown(&claim), id.version)) {
+        write_target(target);
+        return;
+    }
+    target->closing = (struct quo_claim_closing){
+        .job = &d->job,
+        .ns = d->request.ns,
+        .name = d->request.name,
+        .want = &d->request.consistency,
+        .opid = id.opid,
+        .claim = claim,
+        .answer = on_claim_closed,
+        .context = target,
+    };
+    quo_claim_close(&target->closing);
+}
+
+static void begin_target(struct target *target)
+{
+    const struct quo_deletion_request *of = &target->deletion->request;
+    struct quo_request read = {.type = QUO_REQUEST_GET, .key = target->key};
+    uint8_t key[QUO_TIMELINE_KEY_MAX];
+    struct quo_entry_id id;
+
+    if (of->collection == QUO_COLLECTION_COUNTER) {
+        submit_step(target, &read, on_slot);
+    } else if (of->collection == QUO_COLLECTION_TIMELINE && quo_entry_key_parse(target->key, &id) &&
+               id.is_keyed) {
+        read.key = quo_slice(key, quo_claim_key(of->name, &id.opid, key));
+        submit_step(target, &read, on_claim);
+    } else {
+        write_target(target);
+    }
+}
+
 static void begin_targets(struct deletion *d)
 {
     d->is_beginning = true;
     while (d->next < d->count && d->pending < WINDOW && !has_failed(d) &&
            (d->next < WINDOW || !is_half_time(d))) {
-        struct target *target = &d->targets[d->next++];
-        struct quo_request read = {.type = QUO_REQUEST_GET, .key = target->key};
         d->pending++;
-        if (d->request.collection == QUO_COLLECTION_COUNTER)
-            submit_step(target, &read, on_slot);
-        else
-            write_target(target);
+        begin_target(&d->targets[d->next++]);
     }
     d->is_beginning = false;
     if (d->pending == 0)
@@ -347,7 +408,7 @@ static void on_keys(void *context, const struct quo_list_answer *list)
         bytes += list->keys[i].key.len;
     if (make_targets(d, list->count, bytes)) {
         for (uint32_t i = 0; i < list->count; i++)
-            add_target(d, list->keys[i].key);
+            add_target(d, list->keys[i].key)->counts = !list->keys[i].is_deleted;
     }
     end_page(d, list->more, list->after);
 }
@@ -425,11 +486,13 @@ static enum quo_status begin_search(struct deletion *d, const struct quo_consist
         return quo_service_submit(service, &read, on_key, d, &ticket);
     }
     if (of->collection == QUO_COLLECTION_NONE) {
-        const struct quo_list_request list = {.ns = of->ns,
-                                              .prefix = of->name,
-                                              .after = quo_slice(d->after, d->after_len),
-                                              .limit = QUO_SCAN_COUNT_MAX,
-                                              .consistency = *want};
+        const struct quo_list_request list = {
+            .ns = of->ns,
+            .prefix = of->name,
+            .after = quo_slice(d->after, d->after_len),
+            .limit = QUO_SCAN_COUNT_MAX,
+            .acks = QUO_MUTANT(PREFIX_LEFT_HALF) ? 0 : of->consistency.w,
+            .consistency = *want};
         return quo_service_list_sorted(service, &list, 0, on_keys, d, &job);
     }
     if (of->keep > 0) {

@@ -16,6 +16,9 @@ struct quo_list_request {
     struct quo_slice after;  /* in it, keys after this one; empty: from the first; copied;
                                 else it begins with the prefix */
     uint32_t limit;          /* 1 to QUO_SCAN_COUNT_MAX */
+    /* Of a sorted listing of keys: a deleted key is shown if fewer replicas show its delete; beyond
+     * the first round only if another replica still has the key. 0: none is. */
+    uint8_t acks;
     struct quo_consistency consistency; /* of quo_scan_resolve */
 };
 
@@ -27,7 +30,8 @@ struct quo_listed_key {
     struct quo_slice record; /* if it was asked for and is not too long; else empty */
     /* Of a name: the nodes do not agree on a record that shows it, or have not found one. */
     bool is_open;
-    bool is_held; /* in a snapshot, by an intent; never in an answer */
+    bool is_held;    /* in a snapshot, by an intent; never in an answer */
+    bool is_deleted; /* it is shown because of the request's `acks` */
 };
 
 struct quo_list_answer {

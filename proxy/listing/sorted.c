@@ -10,6 +10,9 @@
  * others do not may be deleted there: it is read by itself. Where those are many, or a read does
  * not say what was shown, the nodes are asked again and show what is deleted.
  *
+ * A deletion also needs the keys whose delete is on too few replicas. Its first round shows what is
+ * deleted. If it finds many such keys it asks all nodes, because one node may simply be behind.
+ *
  * In a snapshot the nodes are those of its roster, and all of them have to answer. */
 #include <stdlib.h>
 
@@ -64,6 +67,8 @@ struct sorted_list {
     enum quo_collection collection;
     struct quo_consistency want;
     uint32_t limit, value_max, rounds;
+    uint8_t acks;             /* see struct quo_list_request */
+    bool is_first_try;        /* with `acks`: only this round shows deleted keys */
     struct stand now, before; /* the round under way */
     bool is_wide;             /* it asks all nodes */
     bool shows_deleted;       /* they show deleted keys, too */
@@ -236,8 +241,8 @@ static uint32_t patience_ms(const struct sorted_list *l)
 
     if (l->want.fallback != 0)
         return QUO_MIN(within_left_ms(l), half_ms);
-    /* Time is left to ask the others. */
-    return l->is_wide ? left_ms : half_ms;
+    /* Time is left to ask the others, or to delete what was found. */
+    return l->is_wide && l->acks == 0 ? left_ms : half_ms;
 }
 
 static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint32_t count)
@@ -500,6 +505,17 @@ static bool is_certain(const struct sorted_list *l, const struct shown *shown, b
            QUO_MUTANT(KEY_OF_ONE_REPLICA);
 }
 
+/* Whether the item is a delete that too few replicas are known to have, and that was asked for. A
+ * replica that leaves out deletes and does not show the key may have it. A made-up delete, with
+ * which a node ends a page, has no time. */
+static bool is_half_deleted(const struct sorted_list *l, const struct shown *shown,
+                            const struct quo_scan_item *item)
+{
+    return l->acks > 0 && quo_version_ms(item->version) > 0 &&
+           (l->shows_deleted || shown->showing != shown->holders) &&
+           quo_tally_would_win(shown->plan.sets, shown->holders, l->acks) != QUO_VOTE_WON;
+}
+
 /* Its replicas differ, and not in that one of them has dropped a delete. */
 static void repair(struct sorted_list *l, const struct shown *shown, struct quo_slice key)
 {
@@ -536,7 +552,7 @@ static void merge(struct sorted_list *l, struct block *block)
         const bool is_live = quo_scan_item_may_be_live(&item, now_ms);
         const bool is_open = !is_held && !is_certain(l, &shown, is_live);
         l->is_skipping = !is_live && !l->shows_deleted;
-        if (!is_live && !is_open)
+        if (!is_live && !is_open && !is_half_deleted(l, &shown, &item))
             continue;
         if (!is_open)
             note_holders(l, &shown);
@@ -548,6 +564,7 @@ static void merge(struct sorted_list *l, struct block *block)
             .expires_ms = item.expires_ms,
             .is_open = is_open,
             .is_held = is_held,
+            .is_deleted = !is_live && !is_open,
         };
         key->key = copy(block, &at, item.key);
         key->record = copy(block, &at, item.record);
@@ -642,6 +659,8 @@ static bool has_done_enough(const struct sorted_list *l)
 static void go_on(struct sorted_list *l)
 {
     l->rounds++;
+    l->shows_deleted &= !l->is_first_try;
+    l->is_first_try = false;
     if (has_done_enough(l))
         finish(l, QUO_VERDICT_FOUND, QUO_OK);
     else
@@ -662,10 +681,22 @@ static void drop_deleted(struct sorted_list *l)
     l->now.count = kept;
 }
 
+/* Whether the round has found many half-written deletes, which the other nodes may have. If one
+ * node took no writes, a deletion would otherwise send the same deletes forever. */
+static bool must_ask_all(const struct sorted_list *l)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = l->before.count; i < l->now.count; i++)
+        count += l->keys[i].is_deleted;
+    return !l->is_wide && count > QUO_LIST_READS_MAX;
+}
+
 /* All of them were looked at. */
 static void judge(struct sorted_list *l)
 {
-    if (l->looks_failed) {
+    if (l->looks_failed || must_ask_all(l)) {
+        l->is_wide |= must_ask_all(l);
         l->now = l->before;
         l->shows_deleted = true;
         ask_again(l);
@@ -689,6 +720,11 @@ static void on_look(void *context, const struct quo_response *response)
         receipt->acks = QUO_MIN(receipt->acks, response->receipt.acks);
         receipt->disk = QUO_MIN(receipt->disk, response->receipt.disk);
         receipt->stable &= response->receipt.stable;
+    }
+    if (response->verdict == QUO_VERDICT_ABSENT && l->acks > 0 &&
+        (!response->receipt.stable || response->receipt.disk < l->acks)) {
+        look->key->is_open = false;
+        look->key->is_deleted = true;
     }
     l->look_trips = QUO_MAX(l->look_trips, response->receipt.round_trips);
     /* What was written since is shown by who is asked again. */
@@ -805,7 +841,9 @@ enum quo_status quo_service_list_sorted(struct quo_service *service,
     l->limit = request->limit;
     l->value_max = value_max;
     l->is_wide = is_of_snapshot(l);
-    l->shows_deleted = l->collection != QUO_COLLECTION_NONE;
+    l->acks = request->acks;
+    l->is_first_try = l->acks > 0;
+    l->shows_deleted = l->collection != QUO_COLLECTION_NONE || l->is_first_try;
     l->now.receipt = (struct quo_receipt){
         .level = l->want.level,
         .n = l->want.n,

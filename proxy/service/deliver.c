@@ -228,6 +228,9 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
     response.elapsed_us = quo_mono_us(service->env) - op->started_us;
     response.receipt.took_us = response.elapsed_us;
     memset(&response.record, 0, sizeof response.record);
+    response.gate = op->is_started && op->coordinator.type == QUO_COORDINATOR_GET
+                        ? op->coordinator.get.query.floor
+                        : QUO_VERSION_NONE;
     response.left_ms = 0;
     fill_change(service, op, &response);
     if (op->no_memory && response.verdict != QUO_VERDICT_TIMEOUT)

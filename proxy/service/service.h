@@ -155,6 +155,9 @@ struct quo_response {
      * consensus write: the key's record after it (version none: there is none). One that has
      * expired is shown as a tombstone. Borrowed until the callback returns. */
     struct quo_record record;
+    /* Of a GET that needed no consensus: the highest gate of the replicas that answered. Deletes
+     * above it have not been collected. */
+    struct quo_version gate;
     uint64_t left_ms;                /* that the record's value has still to live; 0: it stays */
     bool is_consensus;               /* opid, since and change say something */
     struct quo_opid opid;            /* the operation's name */

@@ -84,6 +84,8 @@ static void send_record(const struct quo_page_scan *scanning)
 
     quo_range_next(&scanning->range, &at, &entry);
     view.record_size = entry.value_len;
+    /* The gate tells the reader whether an absent record may be a collected delete. */
+    quo_partition_show_floors(scanning->server, scanning->request.partition, &view);
     quo_reply_record(scanning->server, &scanning->request, QUO_REPLY_DURABLE | QUO_REPLY_VALUE,
                      &view, entry.value);
 }

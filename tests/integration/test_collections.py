@@ -377,7 +377,9 @@ class Complete(CollectionTest):
         def is_forgotten():
             page = self.client.request("GET", self.timeline(query="level=all")).json
             sealed = page["complete-before"]
-            return sealed and sealed > first.json["id"] and self.tombstones() == 0
+            # What stays on each node is the closed claim, which expires after the retention.
+            return sealed and sealed > first.json["id"] and \
+                self.tombstones() == len(self.cluster.nodes)
 
         wait_until(is_forgotten, 60, "the tombstone is collected")
         again = self.append(b"once", "level=strong", **key)

@@ -9,9 +9,9 @@ static void ended(void *context, const struct quo_response *response)
 }
 
 /* Those who wait for an answer come first. */
-static bool is_busy(const struct quo_service *service)
+bool quo_scan_may_repair(const struct quo_service *service)
 {
-    return service->ops.in_use > service->ops.max / 4 || service->scans.repairs >= QUO_REPAIRS_MAX;
+    return service->ops.in_use <= service->ops.max / 4 && service->scans.repairs < QUO_REPAIRS_MAX;
 }
 
 /* Replies of everybody who can be reached, or as many as may be asked for. */
@@ -32,7 +32,7 @@ void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace
     struct quo_plan plan;
     quo_ticket ticket;
 
-    if (is_busy(service)) {
+    if (!quo_scan_may_repair(service)) {
         quo_count(&service->stats.repairs_shed, 1);
         return;
     }

@@ -129,4 +129,7 @@ void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace
                          enum quo_collection collection, uint16_t partition, struct quo_slice key);
 void quo_scan_repair(struct quo_service *service, const struct quo_scanning *scanning);
 
+/* Whether the loop has room for one more repair in the background. */
+bool quo_scan_may_repair(const struct quo_service *service);
+
 #endif

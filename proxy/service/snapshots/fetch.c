@@ -39,6 +39,7 @@ static void take_reply(const struct quo_snapshot_fetch *fetch, uint8_t member,
         return;
     }
     quo_plan_answered(&fetch->plan, member, &response->receipt);
+    response->gate = quo_version_max(response->gate, reply.floor);
     const int order = quo_version_compare(record.version, response->record.version);
     if (order > 0) {
         response->record = record;

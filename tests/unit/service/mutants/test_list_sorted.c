@@ -20,6 +20,7 @@ static bool is_silent[NODES];
 static bool is_old[NODES];     /* of a release that leaves no deleted keys out */
 static uint32_t epochs[NODES]; /* in force there, of partition 0 */
 static uint64_t random_state;
+static uint8_t acks; /* of the request */
 
 static struct {
     int calls;
@@ -62,6 +63,7 @@ static int setup(void **state)
             .n = 3,
             .replicas = {101 + p % NODES, 101 + (p + 1) % NODES, 101 + (p + 2) % NODES}};
     fake_start(&f, 0, 0);
+    acks = 0;
     memset(held, 0, sizeof held);
     memset(refuses, 0, sizeof refuses);
     memset(is_silent, 0, sizeof is_silent);
@@ -294,6 +296,7 @@ static int list_page(const char *prefix, uint32_t limit, enum quo_level level)
         .prefix = quo_slice_of(prefix),
         .after = quo_slice(got.after, got.after_len),
         .limit = limit,
+        .acks = acks,
     };
     struct quo_job *job = NULL;
 
@@ -462,6 +465,41 @@ TEST(few_keys_are_read_and_many_asked_for_again)
     assert_int_equal(list_page("", MANY, QUO_LEVEL_ALL), 8);
     assert_int_equal(got.count, MANY);
     assert_false(got.more);
+}
+
+/* The key was written everywhere, and its first `count` replicas have its delete. */
+static void delete_on(int number, int count)
+{
+    const struct quo_entry *entry = &f.map.entries[partition_of(number)];
+
+    for (int i = 0; i < 3; i++)
+        held[entry->replicas[i] - 101][number] = (1u << 20) + (i < count);
+}
+
+TEST(a_deletion_is_shown_the_deletes_that_one_replica_has)
+{
+    acks = 2;
+    for (int i = 0; i < MANY; i++)
+        delete_on(i, 3);
+    delete_on(0, 1);  /* in the first round */
+    delete_on(98, 1); /* in a later one, which leaves deletes out */
+    list_all("", 10, QUO_LEVEL_ALL);
+    assert_int_equal(got.count, 2);
+    assert_string_equal(got.keys[0], "a00");
+    assert_string_equal(got.keys[1], "b98");
+}
+
+TEST(a_node_that_is_behind_does_not_keep_a_deletion_busy)
+{
+    acks = 2;
+    for (int behind = 0; behind < NODES; behind++) {
+        for (int i = 0; i < MANY; i++) {
+            delete_on(i, 3);
+            held[behind][i] = 1u << 20;
+        }
+        list_all("", MANY, QUO_LEVEL_QUORUM);
+        assert_in_range(got.count, 0, QUO_LIST_READS_MAX);
+    }
 }
 
 TEST(as_few_nodes_are_asked_as_will_do)

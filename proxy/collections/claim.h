@@ -1,0 +1,52 @@
+/* What happens to the claim of a keyed append, and to the entries of its failed attempts, once they
+ * are no longer needed (api/protocol/collections.md, "Closing a claim"). */
+#ifndef QUORATE_COLLECTIONS_CLAIM_H
+#define QUORATE_COLLECTIONS_CLAIM_H
+
+#include "proxy/collections/rules/timeline.h"
+#include "proxy/service/jobs.h"
+
+struct quo_claim {
+    struct quo_version version; /* of its record; none: there is no claim */
+    struct quo_version entry;   /* the version in the id that the append was answered with */
+    uint64_t digest;
+    bool is_closed; /* the entry was deleted, and the claim expires */
+};
+
+/* Reads the answer to a GET of a claim, which is FOUND or ABSENT. Returns false if the record's
+ * value is no digest; everything else in *ret is set even then. */
+bool quo_claim_read(const struct quo_response *response, struct quo_claim *ret);
+
+/* The version of the entry that readers may show; none: they show no entry of the operation. */
+static inline struct quo_version quo_claim_shown(const struct quo_claim *claim)
+{
+    return claim->is_closed ? QUO_VERSION_NONE : claim->entry;
+}
+
+/* The steps of a job that deletes a claimed entry. The job owns this, and all that it points to. */
+struct quo_claim_closing {
+    struct quo_job *job;
+    const struct quo_namespace *ns;
+    struct quo_slice name;
+    const struct quo_consistency *want; /* of the writes */
+    struct quo_opid opid;
+    struct quo_claim claim; /* as it was read; it exists */
+    /* The claim also overrules attempts that are newer than its entry. That leaves a tombstone at
+     * the newest end of the timeline, where many would be in the way of readers. */
+    bool is_by_clock;
+    quo_answer_fn *answer;
+    void *context;
+};
+
+/* Makes the claim go away, but not before the namespace's retention has passed. Calls `answer`
+ * once, perhaps before it returns, as for one blind write. */
+void quo_claim_close(struct quo_claim_closing *closing);
+
+/* Deletes an entry that a failed attempt has left behind, in the background, if all replicas
+ * confirm that no claim names it. `sealed` is that of the scan that found it, and not below the
+ * entry's version. Does nothing while the loop has no room for repairs. */
+void quo_leftover_delete(struct quo_service *service, const struct quo_namespace *ns,
+                         struct quo_slice name, const struct quo_entry_id *id,
+                         struct quo_version sealed);
+
+#endif
