@@ -474,7 +474,7 @@ static bool await(struct sim *sim, const struct sim_collection_op *op, uint64_t 
     return op != NULL && op->outcome == QUO_HISTORY_OK;
 }
 
-static bool read_all(struct sim *sim, enum quo_collection collection)
+bool sim_collection_read_all(struct sim *sim, enum quo_collection collection)
 {
     return await(sim, start(sim, collection, SIM_READ, QUO_LEVEL_ALL, DEMAND_TIMEOUT_MS, 0),
                  2 * DEMAND_TIMEOUT_MS * SIM_MS);
@@ -496,7 +496,7 @@ static bool change_all(struct sim *sim, enum quo_collection collection,
 void sim_collection_demand(struct sim *sim, enum quo_collection collection)
 {
     enum quo_level level = any_level(sim);
-    if (!read_all(sim, collection))
+    if (!sim_collection_read_all(sim, collection))
         return;
     const struct sim_shown before = sim->shown[collection];
     const struct sim_collection_op *waiting =

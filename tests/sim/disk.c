@@ -1,6 +1,7 @@
 #include <stdlib.h>
 
 #include "sim.h"
+#include "storage-node/engine/merge.h"
 #include "storage-node/engine/range.h"
 #include "storage-node/gc/floors.h"
 #include "storage-node/server/horizon.h"
@@ -218,18 +219,45 @@ static size_t collect(struct sim_cell *cells, uint32_t cell_count, enum quo_fami
     return count;
 }
 
+/* Reads the runs of a sorted listing. Gaps are not jumped over: the filter leaves their keys out.
+ */
+static void fill_merged(struct sim_cell *cells, uint32_t cell_count, struct quo_range *range)
+{
+    struct sim_cell *hits[SIM_CELLS_MAX];
+    uint8_t from[QUO_STORAGE_KEY_MAX + 1];
+    struct quo_merge merge;
+    QUO_REQUIRE(range->names == NULL);
+    if (!quo_merge_begin(&merge, range))
+        return;
+    for (uint32_t run = 0; run < range->head_count; run++) {
+        const struct quo_slice lo = quo_slice(from, quo_merge_first(&merge, run, from));
+        const size_t count =
+            collect(cells, cell_count, QUO_FAMILY_DATA, lo, quo_slice_of("\xff"), hits);
+        for (size_t i = 0; i < count; i++)
+            if (!quo_merge_is_within(&merge, quo_merge_head(&merge, run),
+                                     blob_slice(hits[i]->key)) ||
+                !quo_merge_add(&merge, blob_slice(hits[i]->key), blob_slice(hits[i]->visible)))
+                break;
+    }
+    quo_merge_end(&merge);
+}
+
 static void fill(struct sim_disk *disk, struct quo_range *range)
 {
     struct sim_cell *hits[SIM_CELLS_MAX];
     struct quo_store_snapshot *snapshot = range->snapshot;
-    size_t count = snapshot != NULL ? collect(snapshot->cells, snapshot->count, QUO_FAMILY_DATA,
-                                              range->lo, range->hi, hits)
-                                    : collect(disk->cells, disk->cell_count, range->load.family,
-                                              range->lo, range->hi, hits);
+    struct sim_cell *cells = snapshot != NULL ? snapshot->cells : disk->cells;
+    const uint32_t cell_count = snapshot != NULL ? snapshot->count : disk->cell_count;
+    const enum quo_family family = snapshot != NULL ? QUO_FAMILY_DATA : range->load.family;
     quo_range_begin(range);
-    for (size_t i = 0; i < count; i++)
-        if (!quo_range_add(range, blob_slice(hits[i]->key), blob_slice(hits[i]->visible)))
-            break;
+    if (range->heads != NULL) {
+        fill_merged(cells, cell_count, range);
+    } else {
+        const size_t count = collect(cells, cell_count, family, range->lo, range->hi, hits);
+        for (size_t i = 0; i < count; i++)
+            if (!quo_range_add(range, blob_slice(hits[i]->key), blob_slice(hits[i]->visible)))
+                break;
+    }
     sim_world->blobs += range->bytes != NULL;
 }
 

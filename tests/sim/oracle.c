@@ -676,6 +676,7 @@ static bool is_judged_by_clients(const struct sim_cell *cell)
     uint8_t collection = quo_collection_of(quo_get_u32(cell->key->bytes + 2));
     return (collection != QUO_COLLECTION_NONE && collection != QUO_COLLECTION_NOTES) ||
            (collection == QUO_COLLECTION_NOTES && sim_world->swarm.deletes_collections) ||
+           sim_is_deleted_by_prefix(quo_slice(cell->key->bytes, cell->key->len)) ||
            (sim_world->swarm.transfer_ops > 0 &&
             sim_is_account(quo_slice(cell->key->bytes, cell->key->len)));
 }

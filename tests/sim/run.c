@@ -299,6 +299,7 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
             break;
     if (!sim_failed(sim))
         sim_finish(sim);
+    sim_deletions(sim);
     if (!sim_failed(sim))
         sim_verdict(sim);
     sim_order_judge_views(sim);

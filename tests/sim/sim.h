@@ -16,6 +16,7 @@
  *   waits.c    reads that wait for a change
  *   collections.c  likewise, of timelines, sets and counters that merge
  *   collections_verdict.c  what their reads may show
+ *   deletions.c  deletes after attempts that failed halfway, and the day after
  *   sessions.c what clients have seen, and their guarantees
  *   swarm.c    what a seed is like
  *   nemesis.c  what goes wrong in it, heal.c ends it
@@ -949,6 +950,13 @@ void sim_collection_submit(struct sim_process *proxy, uint32_t id);
 uint32_t sim_collection_partition(const struct sim *sim, enum quo_collection collection);
 /* Who waits for a change is told of it. All must be healed. */
 void sim_collection_demand(struct sim *sim, enum quo_collection collection);
+/* Reads the collection at level all into sim->shown. Returns whether that has succeeded. */
+bool sim_collection_read_all(struct sim *sim, enum quo_collection collection);
+
+/* deletions.c */
+void sim_deletions(struct sim *sim);
+/* Whether the storage key is one of those that it writes and deletes. */
+bool sim_is_deleted_by_prefix(struct quo_slice data_key);
 
 /* collections_verdict.c */
 void sim_collection_verdict(struct sim *sim);
