@@ -11,6 +11,7 @@ clocks begin in 2024 so that no clock of today is behind them:
 import json
 import pathlib
 import shutil
+import subprocess
 import sys
 import sysconfig
 import tarfile
@@ -148,6 +149,10 @@ class FirstRelease(unittest.TestCase):
         (self.cluster.folder / "map.json").write_text(json.dumps(document))
 
     def test_everything_is_there(self):
+        for node in self.cluster.nodes:
+            run = subprocess.run([BIN / node.program, "--config", node.config, "--check"],
+                                 capture_output=True, text=True, check=False)
+            self.assertIn("map and data are valid", run.stdout, run.stderr)
         with self.cluster as cluster:
             client = cluster.client()
             # All three are asked, and each may be away for a moment.
