@@ -131,7 +131,7 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
 #include "storage-node/admin/counters.def"
 #undef QUO_COUNTER
 
-    quo_metric_head(text, refused, "counter", "Requests that were answered with a status but ok.");
+    quo_metric_head(text, refused, "counter", "Replies with a status other than ok, by status.");
 #define QUO_REFUSAL(field, status)                                                                 \
     quo_metric_value(text, refused, "status=\"" status "\"", quo_counted(&server->field));
 #include "storage-node/admin/refusals.def"
@@ -139,42 +139,42 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
 
     add_all_hints(text, options->server, options->map);
     add_links(text, options);
-    quo_metric_head(text, commit, "histogram", "From the start of a commit to its completion.");
+    quo_metric_head(text, commit, "histogram",
+                    "Time from the start of a commit to its completion.");
     quo_metric_histogram(text, commit, "", &commits, 1);
-    quo_metric_head(
-        text, unequal, "gauge",
-        "How long ago the partition and peer were found equal that were so least lately, "
-        "or the node started.");
+    quo_metric_head(text, unequal, "gauge",
+                    "Longest time since a partition was last found equal with another replica, or "
+                    "since the node started.");
     quo_metric_value(text, unequal, "", quo_server_unequal_us(options->server) / 1000000);
     quo_metric_head(text, differing, "gauge",
-                    "Partitions and peers that were different when last compared, or were not "
-                    "compared since both nodes are up.");
+                    "Pairs of partition and replica that differed when last compared, or have not "
+                    "been compared since both nodes came up.");
     quo_metric_value(text, differing, "", quo_server_differing(options->server));
     add_gauge(text, "quorate_node_partitions_behind",
-              "Partitions in which the node may lack what it missed while it was away: proxies ask "
-              "others first where one replica is enough.",
+              "Partitions in which the node may still lack writes from its downtime. Proxies "
+              "prefer other replicas there.",
               quo_server_behind(options->server));
     quo_metric_head(text, tombstones, "gauge",
-                    "Deletes, and values that expire, that are kept here.");
+                    "Tombstones, and values with an expiry time, on this node.");
     quo_metric_value(text, tombstones, "", quo_server_tombstones(options->server));
-    add_gauge(text, "quorate_node_snapshots", "Snapshots that are kept here.",
+    add_gauge(text, "quorate_node_snapshots", "Snapshots that this node keeps.",
               quo_counted(&server->snapshots));
     quo_voting_metrics(options->server, text);
-    add_gauge(text, "quorate_node_links_plain",
-              "Connections with proxies and other nodes, from here or to here, that are up without "
-              "TLS.",
-              quo_links_plain());
+    add_gauge(
+        text, "quorate_node_links_plain",
+        "Open connections with proxies and other nodes, in either direction, that do not use TLS.",
+        quo_links_plain());
     if (options->links != NULL)
         add_gauge(text, "quorate_node_certificate_expires_seconds",
-                  "When the certificate ends that this node shows others, in seconds since 1970.",
+                  "When this node's certificate expires, in seconds since 1970.",
                   (uint64_t)quo_member_tls_expires(options->links));
     add_gauge(text, "quorate_node_open",
               "Whether anybody who reaches this node's port from another machine can read and "
               "change everything; the log says what to do (cluster.open).",
               options->open);
-    add_gauge(text, "quorate_node_serving", "Whether requests are served.",
+    add_gauge(text, "quorate_node_serving", "Whether the node serves requests.",
               quo_server_serving(options->server));
-    add_gauge(text, "quorate_node_writable", "Whether writes are taken.",
+    add_gauge(text, "quorate_node_writable", "Whether the node accepts writes.",
               quo_server_writable(options->server));
     options->engine_metrics(options->context, text);
     quo_metric_process(text);

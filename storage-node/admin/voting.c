@@ -103,8 +103,8 @@ void quo_voting_metrics(const struct quo_server *server, struct quo_text *text)
     char label[96];
     quo_server_voting(server, &voting);
     quo_metric_head(text, metric, "gauge",
-                    "Partitions held here that do not vote, since the node may have forgotten "
-                    "writes that it acknowledged.");
+                    "Partitions in which the node does not count toward quorums, because it may "
+                    "have lost acknowledged writes.");
     for (int loss = QUO_LOSS_NONE + 1; loss < QUO_LOSS_COUNT; loss++) {
         snprintf(label, sizeof label, "why=\"%s\"", quo_loss_text((enum quo_loss)loss));
         quo_metric_value(text, metric, label,

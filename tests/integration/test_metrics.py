@@ -2,6 +2,7 @@
 # labels: integration full
 """What /metrics says: in Prometheus' own eyes, and to people."""
 import json
+import os
 import re
 import shutil
 import subprocess
@@ -18,6 +19,8 @@ KEPT = re.compile(r"^(# \w+ )?quo_counter_additions_total\b.*\n", re.M)
 # Metrics begin so, and names of functions and structs too.
 METRIC = re.compile(r"\b(?:quo|quorate_node)_[a-z0-9_]+")
 ALERTS = ROOT / "deploy" / "alerts.yaml"
+MANUAL = ROOT / "deploy" / "docs" / "metrics.md"
+SECTIONS = {"Proxies": "quo_", "Storage nodes": "quorate_node_", "Both programs": "process_"}
 
 
 class Alerts(unittest.TestCase):
@@ -78,6 +81,18 @@ class Metrics(ClusterTest):
             for line in re.findall(r"^# HELP \w+ (.*)$", page, re.M):
                 self.assertNotRegex(line, r"(?i)\b(of|in|for) (those|such|them|that)\b|^those\b")
                 self.assertRegex(line, r"^[A-Z/].*\.$")
+
+    def test_the_manual_lists_them_all(self):
+        metrics = sorted(set(re.findall(r"^# HELP (\w+) (.*)$", "".join(self.pages()), re.M)))
+        listed = "".join(
+            f"\n## {heading}\n\n" + "".join(f"- `{name}`: {text}\n" for name, text in metrics
+                                            if name.startswith(prefix))
+            for heading, prefix in SECTIONS.items())
+        opening, mark, _ = MANUAL.read_text(encoding="utf-8").partition(" -->\n")
+        if os.environ.get("QUO_REWRITE"):
+            MANUAL.write_text(opening + mark + listed, encoding="utf-8")
+        self.assertEqual(MANUAL.read_text(encoding="utf-8"), opening + mark + listed,
+                         "set QUO_REWRITE=1 to update the page")
 
     def test_nodes_are_called_by_their_names(self):
         proxy, (first, _, third) = self.cluster.proxies[0], self.cluster.nodes

@@ -71,7 +71,8 @@ static void add_durations(const struct quo_http_sources *sources, struct quo_tex
     const struct quo_histogram *histograms[QUO_LOOPS_MAX];
     char labels[64];
 
-    quo_metric_head(text, name, "histogram", "Time from submission to answer of data operations.");
+    quo_metric_head(text, name, "histogram",
+                    "Time from the start of a data operation to its result.");
     for (int op = 0; op < 2; op++) {
         for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_ALL; level++) {
             for (uint32_t i = 0; i < sources->loops; i++)
@@ -106,7 +107,7 @@ static void add_verdicts(const struct quo_http_sources *sources, struct quo_text
     const char *name = "quo_requests_total";
     char labels[96];
 
-    quo_metric_head(text, name, "counter", "Data operations by how they ended.");
+    quo_metric_head(text, name, "counter", "Data operations, by outcome.");
     for (int op = 0; op < 2; op++) {
         for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_ALL; level++) {
             for (int verdict = QUO_VERDICT_FOUND; verdict < (int)QUO_VERDICTS; verdict++) {
@@ -129,7 +130,7 @@ static void add_fallbacks(const struct quo_http_sources *sources, struct quo_tex
     char labels[64];
 
     quo_metric_head(text, name, "counter",
-                    "Answers at a weaker level than the one asked for, which the request allowed.");
+                    "Responses at a weaker level than requested, where the request allowed that.");
     for (int asked = QUO_LEVEL_SESSION; asked <= QUO_LEVEL_ALL; asked++) {
         for (int level = QUO_LEVEL_EVENTUAL; level < asked; level++) {
             snprintf(labels, sizeof labels, "asked=\"%s\",level=\"%s\"",
@@ -148,14 +149,15 @@ static void add_behind(const struct quo_http_sources *sources, struct quo_text *
     char labels[32];
 
     quo_metric_head(text, behind, "histogram",
-                    "Of reads that missed something: how long before them it was written.");
+                    "For reads that missed a write: how long before the read it was made.");
     for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_BOUNDED; level++) {
         for (uint32_t i = 0; i < sources->loops; i++)
             histograms[i] = &sources->at[i].service->behind[level];
         snprintf(labels, sizeof labels, "level=\"%s\"", quo_level_name((enum quo_level)level));
         quo_metric_histogram(text, behind, labels, histograms, sources->loops);
     }
-    quo_metric_head(text, current, "counter", "Reads that missed nothing, as all replicas showed.");
+    quo_metric_head(text, current, "counter",
+                    "Reads that were checked against all replicas, and had missed no write.");
     for (int level = QUO_LEVEL_EVENTUAL; level <= QUO_LEVEL_BOUNDED; level++) {
         snprintf(labels, sizeof labels, "level=\"%s\"", quo_level_name((enum quo_level)level));
         quo_metric_value(text, current, labels, sum(sources, SERVICE(not_behind), (size_t)level));
@@ -170,12 +172,12 @@ static void add_scans(const struct quo_http_sources *sources, struct quo_text *t
     const struct quo_histogram *histograms[QUO_LOOPS_MAX];
     char labels[32];
 
-    quo_metric_head(text, name, "counter", "Scans of a partition by how they ended.");
+    quo_metric_head(text, name, "counter", "Scans of a partition, by outcome.");
     for (size_t i = 0; i < QUO_COUNT(ends); i++) {
         snprintf(labels, sizeof labels, "verdict=\"%s\"", verdict_names[ends[i]]);
         quo_metric_value(text, name, labels, sum(sources, SERVICE(scan_verdicts), ends[i]));
     }
-    quo_metric_head(text, duration, "histogram", "Time from a scan's beginning to its answer.");
+    quo_metric_head(text, duration, "histogram", "Time from the start of a scan to its result.");
     for (uint32_t i = 0; i < sources->loops; i++)
         histograms[i] = &sources->at[i].service->scan_latency;
     quo_metric_histogram(text, duration, "", histograms, sources->loops);
@@ -286,29 +288,29 @@ static void add_gauges(const struct quo_http_sources *sources, struct quo_text *
         ended += sum(sources, HTTP(responses), status);
     add_gauge(text, "quo_http_connections", "Connections that are open.",
               sum(sources, HTTP(accepted), 0) - closed);
-    add_gauge(text, "quo_tls_connections", "Open connections that speak TLS.",
+    add_gauge(text, "quo_tls_connections", "Open connections that use TLS.",
               sum(sources, HTTP(tls_handshakes), 0) - tls_closed);
-    add_gauge(text, "quo_http_requests_waiting", "Requests that wait for their answer.",
+    add_gauge(text, "quo_http_requests_waiting", "Requests that are waiting for their response.",
               sum(sources, HTTP(requests), 0) - ended);
     add_gauge(text, "quo_partitions_lacking_quorum",
               "Partitions in which strong operations of some namespace would fail now.",
               quo_http_lacking(sources));
     add_gauge(text, "quo_partitions_refusing_map",
-              "Partitions whose nodes refuse this proxy's cluster map, as far as requests have met "
-              "them: it needs the nodes' map and a restart.",
+              "Partitions whose nodes have refused this proxy's cluster map: it needs the nodes' "
+              "map and a restart.",
               quo_http_map_refused(sources));
     if (sources->tls != NULL)
         add_gauge(text, "quo_tls_certificate_expires_seconds",
-                  "When the certificate in use ends, in seconds since 1970.",
+                  "When the HTTPS certificate expires, in seconds since 1970.",
                   (uint64_t)quo_tls_expires(sources->tls));
-    add_gauge(text, "quo_links_plain",
-              "Connections with nodes and other proxies, from here or to here, that are up without "
-              "TLS.",
-              quo_links_plain());
+    add_gauge(
+        text, "quo_links_plain",
+        "Open connections with nodes and other proxies, in either direction, that do not use TLS.",
+        quo_links_plain());
     if (sources->links != NULL)
         add_gauge(text, "quo_links_certificate_expires_seconds",
-                  "When the certificate ends that this proxy shows nodes and other proxies, in "
-                  "seconds since 1970.",
+                  "When this proxy's certificate for nodes and other proxies expires, in seconds "
+                  "since 1970.",
                   (uint64_t)quo_member_tls_expires(sources->links));
 }
 
@@ -475,10 +477,9 @@ static void add_node_gauge(const struct quo_node_gauges *gauges, const struct qu
 void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,
                                 struct quo_text *text)
 {
-    add_node_gauge(
-        gauges, map, QUO_GAUGE_DISK_FREE, "quo_node_disk_free_bytes",
-        "Bytes that are free on the storage node's disk, as it said within the last 15 seconds.",
-        text);
+    add_node_gauge(gauges, map, QUO_GAUGE_DISK_FREE, "quo_node_disk_free_bytes",
+                   "Free bytes on the storage node's disk, as reported within the last 15 seconds.",
+                   text);
     add_node_gauge(gauges, map, QUO_GAUGE_DISK_SIZE, "quo_node_disk_bytes",
-                   "Bytes of the storage node's disk.", text);
+                   "Size of the storage node's disk.", text);
 }
