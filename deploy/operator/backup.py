@@ -49,7 +49,8 @@ def register(subparsers) -> None:
 
 def add_no_snapshot(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--no-snapshot", action="store_true",
-                        help="read each key at its own moment, which outlasts restarts of nodes")
+                        help="read without a snapshot: keys are read at different times, but a "
+                             "node's restart does not interrupt it")
 
 
 def add_choice(parser: argparse.ArgumentParser) -> None:

@@ -88,7 +88,7 @@ def add_options(parser: argparse.ArgumentParser, default: Optional[str] = None) 
                        help="a header to send, or @FILE with one per line, as in curl; for tokens "
                             "(QUORATE_HEADER)")
     group.add_argument("--cacert", default=default, metavar="FILE",
-                       help="authorities to trust instead of the system's (QUORATE_CACERT)")
+                       help="CA certificates to trust instead of the system's (QUORATE_CACERT)")
     group.add_argument("--cert", default=default, metavar="FILE",
                        help="a client certificate (QUORATE_CERT)")
     group.add_argument("--key", default=default, metavar="FILE",

@@ -11,10 +11,10 @@ TIMEOUT = "400"  # seconds; nodes read whole partitions, up to three times
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "compare", help="check that replicas hold the same bytes",
-        description="Has the replicas of every partition, or of those named, read all that they "
-                    "hold. Prints what is not equal, and one line at the end. Exit status: 0 if "
-                    "all are equal, 1 if some differ, 2 if that could not be told: a node or the "
-                    "proxy did not answer, or keys were being written.")
+        description="Compares all data on the replicas of every partition, or of the named ones. "
+                    "Prints the differences and a summary. Exit status: 0 if all are equal, 1 if "
+                    "some differ, 2 if it cannot tell, because a node or the proxy did not "
+                    "answer, or keys were being written.")
     parser.add_argument("partitions", metavar="PARTITION", nargs="*", type=int,
                         help="its number, counted from 0")
     parser.set_defaults(run=run)

@@ -28,11 +28,11 @@ JSON = re.compile(r'\s*(\{|\[\s*($|["{\[0-9]))')
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "import", help="write lines of JSON, or a table in a CSV file",
-        description="Writes lines as quorate export prints them, or others that POST /v1/batch "
-                    "takes, whatever namespace they name; lines that change the same key do so in "
-                    "their order. Of a table in a CSV file each row becomes a JSON document, and "
-                    "one column has the keys. A file in which something is wrong is refused as a "
-                    "whole.")
+        description="Imports the output of quorate export, or other lines for POST /v1/batch, "
+                    "into NAMESPACE, whichever namespace the lines name. Lines that change the "
+                    "same key are applied in order. From a CSV file, each row becomes a JSON "
+                    "document, and one column provides the keys. If the file has a mistake, "
+                    "nothing is imported.")
     parser.add_argument("namespace", metavar="NAMESPACE")
     parser.add_argument("file", metavar="FILE", nargs="?", default="-",
                         help="the file to read; default: standard input")
@@ -44,22 +44,21 @@ def register(subparsers) -> None:
     group.add_argument("--prefix", metavar="TEXT",
                        help="what each key begins with, such as product/")
     group.add_argument("--number", action="append", metavar="NAME",
-                       help="a column with numbers, all others are text; may be given several "
-                            "times")
+                       help="a column to import as numbers instead of text; may be repeated")
     group.add_argument("--decimal", choices=[".", ","], metavar="SIGN",
                        help="their decimal separator: a point or a comma")
     group.add_argument("--separator", metavar="CHARACTER", type=read_separator,
                        help="the character between cells, or 'tab'")
     group.add_argument("--names-line", metavar="LINE", type=int,
-                       help="the number of the line that has the names of the columns")
+                       help="the number of the header line")
     group.add_argument("--encoding", metavar="NAME",
                        help="the file's encoding, such as windows-1252")
     group.add_argument("--add", metavar="NAME",
                        help="a column with whole numbers, which are added to the values of the "
                             "keys; no documents are made")
     group.add_argument("--together", metavar="NAME",
-                       help="a column such as the number of a booking: rows that have the same "
-                            "there are written all or none")
+                       help="a column such as a booking number: rows with the same value in it "
+                            "are written atomically")
     group.add_argument("--all-rows", action="store_true",
                        help="also import rows that look like headings, notes or sums")
     parser.set_defaults(run=run_import)

@@ -11,8 +11,8 @@ from status import size, table
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "key", help="show each replica's version of a key",
-        description="Asks every replica what it has of a key, and changes nothing. It answers the "
-                    "question why a read has returned an old value. Exit status: 0 if all replicas "
+        description="Shows each replica's version of a key, without changing anything. Use it to "
+                    "find out why a read returned an old value. Exit status: 0 if all replicas "
                     "agree, 1 if not.")
     parser.add_argument("name", metavar="NAMESPACE/KEY",
                         help="the key as it is, not percent-encoded; default/colour, for example")

@@ -46,8 +46,8 @@ def register(subparsers) -> None:
                     "can never change. Exit status: 0 if it is there, 1 if it was refused.")
     add.add_argument("name", metavar="NAME")
     add.add_argument("--kind", required=True, metavar="KIND",
-                     help="mixed: every operation; cas: every write through consensus; lww: blind "
-                          "writes; crdt: what many change at once")
+                     help="mixed: every operation; cas: every write through consensus; lww: the "
+                          "last write wins; crdt: counters, timelines and sets that merge")
     add.set_defaults(run=run_add)
     change = commands.add_parser(
         "set", help="change a namespace",
@@ -83,7 +83,7 @@ def _add_members(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--require-idempotency-key", choices=tuple(SWITCH),
                         help="refuse writes without an Idempotency-Key")
     parser.add_argument("--yes", "-y", action="store_true",
-                        help="accepted as for other changes; nothing is asked here")
+                        help="has no effect, because this command never asks")
 
 
 def _option(member: str) -> str:

@@ -52,7 +52,8 @@ def register(subparsers) -> None:
                          help="running nodes with empty data directories, as many as were lost")
     cancel = subparsers.add_parser(
         "cancel", help="stop the plan that is under way",
-        description="What has moved stays where it is; partitions under way go back.")
+        description="Cancels a plan. Partitions that have moved stay where they are, and those in "
+                    "transit go back.")
     cancel.add_argument("id", metavar="PLAN", help="its number")
     cancel.set_defaults(run=run_cancel)
 
@@ -64,7 +65,8 @@ def _parser(subparsers, name: str, run, text: str, more: str) -> argparse.Argume
     parser.add_argument("--yes", "-y", action="store_true", help="begin without asking")
     parser.add_argument("--no-wait", action="store_true", help="do not wait until it has finished")
     parser.add_argument("--destroyed", action="store_true",
-                        help="promise that the silent nodes being removed will never run again")
+                        help="promise that the unreachable nodes being removed will never run "
+                             "again")
     parser.add_argument("--accept-loss", action="store_true",
                         help="continue even if completed writes may be lost")
     parser.set_defaults(run=run)

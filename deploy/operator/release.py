@@ -14,13 +14,13 @@ YOUNG = 10.0  # seconds in which a batch that is under way ends by itself
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "release", help="release a key that an atomic batch holds",
-        description="An atomic batch holds its keys for a moment. If its proxy dies, the nodes "
-                    "have it completed or undone after some seconds. Only if the key could not be "
-                    "reached for more than a day, nobody may know any more whether the batch took "
-                    "effect; then you have to say it. Exit status: 0 if nothing holds the key.")
+        description="Releases a key that an atomic batch still holds. If a batch's proxy dies, "
+                    "the cluster completes or undoes the batch within seconds. But if the key was "
+                    "unreachable for more than a day, the outcome may be lost, and you have to "
+                    "state it with --as. Exit status: 0 if nothing holds the key.")
     parser.add_argument("name", metavar="NAMESPACE/KEY", help="as it is, not percent-encoded")
     parser.add_argument("--as", dest="outcome", choices=["applied", "not-applied"],
-                        help="whether the batch took effect, for the case that nobody knows")
+                        help="whether the batch took effect, in case the cluster no longer knows")
     parser.set_defaults(run=run)
 
 

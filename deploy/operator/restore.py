@@ -24,8 +24,9 @@ READ_MAX = 2
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "restore", help="restore a backup",
-        description="Writes a backup into a cluster of any size, whose map has its namespaces. Run "
-                    "it again if it was interrupted. Exit status: 0 if all is restored, 1 if not.")
+        description="Restores a backup into a cluster of any size that has the backup's "
+                    "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
+                    "is restored, 1 if not.")
     parser.add_argument("directory", metavar="DIRECTORY", help="a directory made by quorate backup")
     parser.add_argument("--merge", action="store_true",
                         help="restore over other data: the backup's keys are overwritten, all "

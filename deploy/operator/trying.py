@@ -23,7 +23,7 @@ later start without them changes nothing.
 """
 # What each does, and what its argument is if it has one.
 ACTIONS = {
-    "start": ("start a cluster, or what is stopped of it, and leave it running", ""),
+    "start": ("start a cluster, or its stopped processes, and leave it running", ""),
     "show": ("the same, with a demonstration of the levels and of a failure", ""),
     "status": ("list the processes", ""),
     "restart": ("restart one process, running or not", "such as node-2 or proxy-1"),
