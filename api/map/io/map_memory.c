@@ -42,6 +42,7 @@ static void clear(struct quo_map *map)
     memset(map->nodes, 0, map->node_count * sizeof *map->nodes);
     memset(map->proxies, 0, map->proxy_count * sizeof *map->proxies);
     memset(map->namespaces, 0, map->namespace_count * sizeof *map->namespaces);
+    memset(map->removed, 0, map->removed_count * sizeof *map->removed);
     memset(map->entries, 0, map->partition_count * sizeof *map->entries);
     if (map->plan.id != 0)
         memset(map->wanted, 0, map->partition_count * sizeof *map->wanted);

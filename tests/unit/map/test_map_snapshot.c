@@ -190,3 +190,27 @@ TEST(the_text_is_kept_without_its_mark)
                      QUO_NOT_FOUND);
     assert_string_equal(why, "/nonexistent/map: No such file or directory");
 }
+
+/* The memory of a map that nobody holds any more is used for the next one. */
+TEST(a_removed_node_keeps_nothing_of_an_earlier_map)
+{
+    static const char *const removed[] = {"\"name\": \"node-10\", \"zone\": \"east\"",
+                                          "\"name\": \"n1\""};
+    struct quo_map_snapshot *snapshot = NULL;
+    char text[512], why[200];
+
+    for (size_t i = 0; i < QUO_COUNT(removed); i++) {
+        quo_map_snapshot_release(snapshot);
+        snprintf(
+            text, sizeof text,
+            "{\"cluster\": \"a1\", \"epoch\": 1, \"replicas\": 1, \"namespaces\": [],"
+            " \"nodes\": [{\"name\": \"n\", \"replica\": \"b2\", \"host\": \"h\", \"port\": 1}],"
+            " \"removed\": [{%s, \"time\": 1}]}",
+            removed[i]);
+        if (quo_map_snapshot_parse(quo_slice_of(text), &snapshot, why, sizeof why) != QUO_OK)
+            fail_msg("%s", why);
+    }
+    assert_string_equal(snapshot->map.removed[0].name, "n1");
+    assert_string_equal(snapshot->map.removed[0].zone, "");
+    quo_map_snapshot_release(snapshot);
+}
