@@ -2,7 +2,7 @@
 #include "proxy/http/common/write_json.h"
 #include "proxy/text/utf8.h"
 
-/* What an answer says of its own request, connection or body is no part of a line. */
+/* These headers describe a response's own request, connection or body, so lines leave them out. */
 static const char *const left_out[] = {
     "request-id",
     "server-timing",
@@ -27,11 +27,11 @@ static bool is_left_out(const struct quo_answer *answer, struct quo_slice name)
         if (quo_slice_is(name, left_out[i]))
             return true;
     }
-    /* Of a document of ours, which stands there as JSON. */
+    /* The proxy's own documents are embedded as JSON, and need no type. */
     return has_document(answer) && quo_slice_is(name, "content-type");
 }
 
-/* Others are escaped by six characters, and hardly meant to be read. */
+/* Other control characters take six bytes to escape, and suggest that the value is binary. */
 static bool is_text(struct quo_slice bytes)
 {
     for (size_t i = 0; i < bytes.len; i++) {
@@ -87,7 +87,7 @@ void quo_batch_answer_add(const struct quo_answer *answer, bool is_write, struct
     }
     add_body(w, answer);
     const size_t end = quo_json_finish(w, "\n");
-    /* A page shows entries that are JSON as they were written, with any line ends. */
+    /* A page embeds JSON values as they were written, and their line ends would split this line. */
     for (size_t i = begin; answer->body.data != (const uint8_t *)answer->document &&
                            answer->has_document && i + 1 < end;
          i++) {

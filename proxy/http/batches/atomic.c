@@ -1,4 +1,4 @@
-/* POST /v1/batch?atomic=1: the lines are read as those of any batch, but all are one operation. */
+/* POST /v1/batch?atomic=1 parses its lines like any batch, but runs them as one operation. */
 #include <stdlib.h>
 
 #include "proxy/atomic/atomic.h"
@@ -6,19 +6,19 @@
 #include "proxy/http/keys/keys.h"
 #include "proxy/http/server/exchange.h"
 
-/* While the request is read. */
+/* A line, while the request is being parsed. */
 struct line {
     struct quo_batch_line text;
     struct quo_wish wish;
 };
 
 struct lines {
-    size_t count; /* one more than there may be: there are too many */
+    size_t count; /* QUO_ATOMIC_MAX + 1 means that there are too many. */
     struct line *list;
     const struct quo_wish *wishes[QUO_ATOMIC_MAX + 1];
 };
 
-/* In the request's pool, until the answer. */
+/* This is kept in the request's pool until the response is made. */
 struct kept {
     size_t count;
     struct quo_operation operations[QUO_ATOMIC_MAX];
@@ -26,7 +26,7 @@ struct kept {
 
 /* ---- the answer ---- */
 
-/* As of a batch whose lines all have succeeded. */
+/* Answers in the same form as an ordinary batch whose lines have all succeeded. */
 static void answer_lines(struct quo_http_exchange *exchange, const struct quo_atomic_answer *answer)
 {
     const struct kept *kept = exchange->kept;
@@ -71,7 +71,7 @@ static void answer_failure(struct quo_http_exchange *exchange,
         answer_too_old(exchange);
         return;
     }
-    /* The value itself, which a line may prefer, could not say which line it is. */
+    /* The response must be a problem document, because a bare value could not name the line. */
     struct quo_operation operation = kept->operations[answer->line];
     operation.prefers_representation = false;
     exchange->facts.line = answer->line + 1u;
@@ -118,7 +118,7 @@ static void free_lines(struct lines *lines)
     free(lines->list);
 }
 
-/* Each line has the Idempotency-Key of the batch, as if it came alone. */
+/* Gives a line that writes the batch's Idempotency-Key, as if it were a request of its own. */
 static bool take_key(const struct quo_http_request *input, struct quo_batch_line *line,
                      struct quo_problem *problem)
 {
@@ -142,7 +142,7 @@ static bool read_check(struct line *line, struct quo_problem *problem)
 {
     if (!line->text.is_check)
         return true;
-    line->wish.write.digest = ~line->wish.write.digest; /* not that of a delete */
+    line->wish.write.digest = ~line->wish.write.digest; /* It must differ from a delete's. */
     return line->wish.write.condition != QUO_CONDITION_NONE ||
            QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "A check needs if-match or if-none-match.");
 }
@@ -159,7 +159,7 @@ static bool parse_line(struct quo_http_exchange *exchange, struct quo_slice text
            read_check(ret, problem);
 }
 
-/* *ret_line: the one that the problem is about, from 1; 0: none. */
+/* *ret_line is the line that the problem concerns, from 1, or 0 for the whole batch. */
 static bool parse_lines(struct quo_http_exchange *exchange, struct quo_slice rest,
                         struct lines *lines, uint32_t *ret_line, struct quo_problem *problem)
 {

@@ -1,5 +1,4 @@
 /* Inlined so that this object needs no symbol of a library. */
-/* Inlined so that this object needs no symbol of a library. */
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -15,7 +14,7 @@ static bool is_write(const struct quo_wish *wish)
     return quo_method_is_write(wish->method);
 }
 
-/* Level all is more than is needed, and may be asked for. */
+/* Lines are at level strong. Level all is more than is needed, but is allowed. */
 static bool check_ask(const struct quo_ask *ask, struct quo_problem *problem)
 {
     const bool is_strong = ask->level == QUO_LEVEL_STRONG || ask->level == QUO_LEVEL_ALL;
@@ -31,7 +30,7 @@ static bool check_ask(const struct quo_ask *ask, struct quo_problem *problem)
                     "else and all numbers.");
 }
 
-/* Headers that mean nothing for a part of the whole. */
+/* Refuses headers that make no sense for one line of an atomic batch. */
 static bool check_headers(const struct quo_http_request *line, bool writes,
                           struct quo_problem *problem)
 {

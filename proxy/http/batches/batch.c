@@ -3,11 +3,11 @@
 #include "proxy/http/batches/batches.h"
 #include "proxy/http/server/exchange.h"
 
-/* Bytes of answers that wait for the client to take them, beyond which no further line is begun. */
+/* No further line begins while this many bytes of answers wait for the client. */
 #define HELD_HIGH (256u * 1024)
-/* Bytes that the first answers are taken to have: a few begin, and show how large they are. */
+/* The size assumed for the first answers, so that only a few begin until real sizes are known. */
 #define FIRST_EXPECTED (HELD_HIGH / 4)
-/* Lines begun before others get their turn. */
+/* After about this many lines, a batch lets other work on the loop have a turn. */
 #define LINES_PER_TURN 64u
 
 enum line_state { LINE_FREE = 0, LINE_RUNNING, LINE_DONE };
@@ -15,26 +15,26 @@ enum line_state { LINE_FREE = 0, LINE_RUNNING, LINE_DONE };
 struct quo_line {
     struct quo_http_batch *batch;
     enum line_state state;
-    struct quo_http_exchange *exchange; /* RUNNING */
-    struct quo_text text;               /* DONE: its answer */
+    struct quo_http_exchange *exchange; /* Set while it is RUNNING. */
+    struct quo_text text;               /* Its answer, once it is DONE. */
 };
 
-/* Goes with its request. Line i is in slot i % QUO_HTTP_BATCH_WINDOW until its answer is in `out`.
- */
+/* A batch lives as long as its request. Line i is in slot i % QUO_HTTP_BATCH_WINDOW until its
+ * answer is in `out`. */
 struct quo_http_batch {
     struct quo_http_exchange *exchange;
-    struct quo_slice rest; /* of the body: lines that were not begun */
-    uint32_t begun, told;  /* lines */
+    struct quo_slice rest; /* The lines of the body that have not begun. */
+    uint32_t begun, told;  /* The lines begun, and those whose answer went to `out`. */
     uint32_t running;
     struct quo_line lines[QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_sum sum;
     struct quo_text out;
-    struct quo_text sending; /* the library has it while `is_sending` */
+    struct quo_text sending; /* The library uses it while `is_sending`. */
     bool is_sending;
-    uint64_t held;     /* bytes of answers that the client has not taken */
-    uint64_t expected; /* bytes of the next answer, going by those that came */
-    bool is_complete;  /* the last line is in `out` */
-    char body[];       /* a copy: the connection's buffer moves when that reads on */
+    uint64_t held;     /* The bytes of answers that the client has not taken. */
+    uint64_t expected; /* The size of the next answer, estimated from earlier ones. */
+    bool is_complete;  /* The summary line has been written. */
+    char body[];       /* A copy, because the connection's buffer moves as it reads on. */
 };
 
 /* A line has its answer, in http->answer. */
@@ -51,7 +51,7 @@ static void on_line_answered(struct quo_http_exchange *exchange)
     batch->held += line->text.size;
     batch->expected = QUO_MAX(batch->expected - batch->expected / 4, line->text.size);
     batch->running--;
-    /* The answers of this moment leave together, and no line begins inside the answer of another.
+    /* Continuing in the next turn sends answers together, and keeps new lines out of this callback.
      */
     quo_pieces_wake(batch->exchange);
 }
@@ -75,8 +75,7 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
                   "A check guards the other lines only in an atomic batch: add atomic=1."))) {
         batch->exchange->http->ops->serve(line->exchange, &parsed.request);
     } else {
-        line->exchange->operation.method =
-            QUO_METHOD_POST; /* so it says that nothing was written */
+        line->exchange->operation.method = QUO_METHOD_POST; /* A write's answer has an outcome. */
         quo_http_refuse(line->exchange, &problem);
     }
     quo_batch_line_free(&parsed);
@@ -99,8 +98,8 @@ static void collect(struct quo_http_batch *batch)
     }
 }
 
-/* Others' operations on this connection count as well; ours will end. Answers that are expected
- * count as those that are there: many large ones at once would keep the loop from all others. */
+/* Other requests on this connection count towards its limit, but one line may always run. Expected
+ * answers count like those already held: many large ones at once would starve other clients. */
 static bool may_begin(const struct quo_http_batch *batch)
 {
     bool is_full = quo_http_exchange_is_full(batch->exchange);
@@ -145,14 +144,14 @@ static void take_turn(struct quo_http_exchange *exchange, bool was_taken)
         quo_batch_answer_sum(&batch->sum, &batch->out);
         batch->is_complete = true;
     }
-    /* A line that is missing would make all that follow answer others. */
+    /* If a line were missing, the client would match all later answers to the wrong requests. */
     if (batch->out.failed)
         quo_pieces_cut(batch->exchange);
     else if (!batch->is_sending && batch->out.size > 0)
         send_some(batch);
 }
 
-/* The request is gone, and so is the batch. Returns whether it had not ended. */
+/* Frees the batch's buffers when its request is gone. Returns whether it was incomplete. */
 static bool on_request_gone(struct quo_http_exchange *exchange)
 {
     struct quo_http_batch *batch = exchange->work;
@@ -172,7 +171,7 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
     return is_open;
 }
 
-/* What is said of all lines together. */
+/* Parses the query parameters, which apply to the whole batch. */
 static bool parse_batch(struct quo_wish *ret, struct quo_problem *problem)
 {
     const unsigned allowed = QUO_PARAMETER_BIT(ATOMIC) | QUO_PARAMETER_BIT(TIMEOUT);

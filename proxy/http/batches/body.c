@@ -54,7 +54,7 @@ bool quo_batch_body_check(const struct quo_http_request *request, bool is_atomic
 
     if (!is_for_lines(request, is_atomic, problem) || !is_short(request->body, problem))
         return false;
-    /* No line of it could be read. */
+    /* Every single line would fail, so the batch is refused as a whole. */
     if (quo_json_is_utf16(lines))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
                         "The body is UTF-16; a batch is sent as UTF-8.");

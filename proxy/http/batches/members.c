@@ -5,7 +5,7 @@
 #define WANTED                                                                                     \
     "an object was expected, and all of it in one line: "                                          \
     "{\"op\": \"get\", \"ns\": \"default\", \"key\": \"a\"}"
-/* Mostly it is the next line. */
+/* Text after an object is usually the next line, without the line end between them. */
 #define MORE                                                                                       \
     "something stands behind an object, and each needs a line of its own. curl -d removes the "    \
     "ends of lines; --data-binary keeps them"
@@ -16,12 +16,12 @@ struct reader {
     uint8_t *arena;
     size_t used;
 
-    struct quo_slice name; /* of the value that comes next */
+    struct quo_slice name; /* The name of the value that comes next. */
     bool in_list;
-    size_t list_at; /* where in the arena the list begins */
+    size_t list_at; /* The offset in the arena at which the list begins. */
 };
 
-/* No text is longer without its escapes, so all of a line's find room. */
+/* Copies text into the arena. Unescaping never lengthens text, so a line's members always fit. */
 static struct quo_slice keep(struct reader *r, const void *text, size_t len)
 {
     uint8_t *out = r->arena + r->used;
@@ -32,10 +32,10 @@ static struct quo_slice keep(struct reader *r, const void *text, size_t len)
     return quo_slice(out, len);
 }
 
-/* Writes a text as JSON in the shortest way, so that it takes no more room than it did. */
+/* Writes a JSON string in its shortest form, so that it takes no more room than in the line. */
 static void keep_quoted(struct reader *r, const unsigned char *text, size_t len)
 {
-    static const char letters[] = "btn\0fr"; /* of the escapes for 8 to 13 */
+    static const char letters[] = "btn\0fr"; /* The escapes for the bytes 8 to 13. */
     char escape[8];
 
     keep(r, "\"", 1);
