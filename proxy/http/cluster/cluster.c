@@ -1,4 +1,5 @@
-/* What is asked of several nodes rather than of a key: how they are, debt, and equality. */
+/* This file serves the requests about nodes rather than keys: status, repair backlog and equality.
+ */
 #include "proxy/http/cluster/cluster.h"
 
 #include <stdio.h>
@@ -7,19 +8,19 @@
 #include "proxy/http/server/exchange.h"
 #include "proxy/service/scan/survey.h"
 
-/* Writes that are under way are on some replicas for a moment: it looks so often. */
+/* A write in progress makes replicas differ for a moment, so they are compared up to this often. */
 #define LOOKS_MAX 3u
 
 /* The replicas of one partition being compared, group by group. */
 struct equality_work {
     struct quo_equality equality;
     struct quo_entry entry;
-    uint32_t group; /* being asked */
+    uint32_t group; /* The group that is being asked. */
     uint32_t looks;
     uint32_t timeout_ms;
 };
 
-/* How the cluster is, and debt */
+/* Status and repair backlog */
 
 /* A node is up if any loop reaches it. */
 static bool is_up(const struct quo_http_sources *sources, uint32_t node)
@@ -49,7 +50,7 @@ static void look_at(const struct quo_http *http, uint32_t index, struct quo_node
             quo_node_gauge(&http->options.shared->gauges, index, (enum quo_gauge)gauge);
 }
 
-/* Of a partition that moves, those who leave and those who come count. */
+/* A partition that is moving counts for both its old and its new replicas. */
 static void count_partitions(const struct quo_http *http, struct quo_overview *ret)
 {
     const struct quo_map *map = http->options.map;
@@ -61,7 +62,7 @@ static void count_partitions(const struct quo_http *http, struct quo_overview *r
     }
 }
 
-/* What this proxy sees of the cluster without asking anybody: all but the debts. */
+/* Fills in what this proxy knows without asking any node, which is all but the repair backlog. */
 static void view_cluster(const struct quo_http *http, struct quo_overview *ret)
 {
     *ret = (struct quo_overview){.build = http->options.sources->build,
@@ -125,8 +126,8 @@ static void ask_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
                             &begun);
 }
 
-/* What the proxy heard some seconds ago may be of before a restart: an operator who is told that
- * all is well could go on to the next node, while the last one has not caught up yet. */
+/* The gauges are fetched afresh, because cached ones may predate a restart. An operator who is told
+ * that all is well could restart the next node before the last one has caught up. */
 static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_http_exchange *exchange = context;

@@ -1,5 +1,5 @@
-/* How the cluster is: cluster.c parses and asks the nodes, and the other files write the answers.
- */
+/* These files report the cluster's status: cluster.c parses requests and asks the nodes, and the
+ * others write the responses. */
 #ifndef QUORATE_HTTP_CLUSTER_CLUSTER_H
 #define QUORATE_HTTP_CLUSTER_CLUSTER_H
 
@@ -13,38 +13,36 @@
 #include "quorate/gauge.h"
 #include "quorate/metrics.h"
 
-/* What a request asks of the cluster: the query strings under /v1/cluster. Pure.
- */
+/* Parsing the query strings under /v1/cluster is pure. */
 
-/* Reads a query string of `timeout` into ret->ask and, of EQUALITY, of `partition`, which must be
- * there. Returns false with a BAD_QUERY or BAD_CONSISTENCY problem. */
+/* Parses `timeout` into ret->ask and, for EQUALITY, the required `partition`. Returns false with a
+ * BAD_QUERY or BAD_CONSISTENCY problem. */
 bool quo_cluster_parse(struct quo_wish *ret, struct quo_problem *problem);
 
-/* GET /v1/cluster/debt: what the nodes have still to deliver, compare and collect until all
- * replicas hold the same, each by itself and added up. Pure.
- */
+/* GET /v1/cluster/debt shows the repair backlog, per node and in total: what nodes must still
+ * deliver, compare and collect until all replicas are equal. These functions are pure. */
 
-/* What one node said. */
+/* One node's report of its repair backlog. */
 struct quo_node_debt {
-    uint32_t node;             /* by index of the map */
-    bool is_known;             /* it answered, and what it says makes sense */
-    struct quo_msg_debts says; /* `hints` borrowed; a whole number of targets */
+    uint32_t node;             /* The node's index in the map. */
+    bool is_known;             /* The node sent a valid answer. */
+    struct quo_msg_debts says; /* `hints` is borrowed, and holds only complete targets. */
 };
 
-/* Reads the body of a DEBTS message; empty: there was none. */
+/* Decodes the body of a DEBTS message, which is empty if the node did not answer. */
 struct quo_node_debt quo_debt_read(uint32_t node, struct quo_slice body);
 
-/* Seconds until everything that is known of has arrived, at the speed that the nodes have had
- * lately. Returns false if nobody can tell: a node is away, or has not got on lately. */
+/* Estimates the seconds until the known backlog is repaired, at the nodes' recent speed. Returns
+ * false if there is no estimate, because a node is unreachable or has made no progress lately. */
 bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint64_t *ret_s);
 
 /* Hints that nodes keep. */
 struct quo_debt_hints {
     uint64_t count, bytes;
-    uint64_t age_s; /* of the oldest one */
+    uint64_t age_s; /* The age of the oldest hint. */
 };
 
-/* Those for a replica that cannot be reached or has not taken them yet, on all nodes together. */
+/* Adds up the hints that all nodes keep for one replica. */
 struct quo_debt_hints quo_debt_hints_for(const struct quo_node_debt *debts, uint32_t count,
                                          uint64_t replica);
 
@@ -52,17 +50,17 @@ struct quo_debt_hints quo_debt_hints_for(const struct quo_node_debt *debts, uint
 void quo_debt_render(const struct quo_node_debt *debts, uint32_t count, const struct quo_map *map,
                      struct quo_text *text);
 
-/* GET /v1/cluster/equality: whether the replicas of a partition hold the same bytes, as they say
- * who read them all. Pure.
+/* GET /v1/cluster/equality shows whether the replicas of a partition hold the same bytes, by
+ * digests for which they read all their records. These functions are pure.
  *
- * Namespaces of fewer replicas than the partition has are on its first ones only: the replicas are
- * compared once for each number of replicas that namespaces ask for.
+ * A namespace with fewer replicas than the partition is stored only on the first ones, so the
+ * replicas are compared once for each replica count that namespaces use.
  */
 
-/* What one replica said. */
+/* One replica's answer. */
 struct quo_replica_digest {
-    uint32_t node; /* by index of the map */
-    bool is_known; /* it answered with a digest */
+    uint32_t node; /* The node's index in the map. */
+    bool is_known; /* It answered with a digest. */
     struct quo_msg_digested says;
 };
 
@@ -79,69 +77,67 @@ struct quo_equality {
 
 enum quo_equal { QUO_EQUAL_UNKNOWN = 0, QUO_EQUAL_YES, QUO_EQUAL_NO };
 
-/* The groups of a map, without digests. */
+/* Sets up one group for each replica count in the map, without digests yet. */
 void quo_equality_init(struct quo_equality *equality, const struct quo_map *map, uint16_t partition,
                        const struct quo_entry *entry);
-/* Reads the body of a DIGESTED message; empty: there was none. */
+/* Decodes the body of a DIGESTED message, which is empty if the node did not answer. */
 struct quo_replica_digest quo_equality_read(uint32_t node, struct quo_slice body);
 
-/* Not known: somebody did not answer, or they differ while somebody was written to or deletes are
- * being collected. */
+/* The result is UNKNOWN if a replica did not answer, or if the digests differ while a replica was
+ * being written to or deletes are being collected. */
 enum quo_equal quo_equality_of_group(const struct quo_equality_group *group);
-/* Of all groups. */
+/* Returns the combined result of all groups. */
 enum quo_equal quo_equality_of(const struct quo_equality *equality);
 
 /* Writes the JSON document. `text` fails when out of memory. */
 void quo_equality_render(const struct quo_equality *equality, const struct quo_map *map,
                          struct quo_text *text);
 
-/* How a proxy has kept the promises of the levels, as it has checked on its own answers, in a
- * sentence for operators. Pure.
- */
+/* The results of the proxy's audit of its own answers, in words for operators */
 
-/* "2,104,331 live answers were checked, with no consistency violation. 99.97 % of eventual reads
- * were up to date; the others were a median of 4 ms behind." Empty while nothing was checked.
- * Returns `out`. */
+/* Writes a text such as "2,104,331 live answers were checked, with no consistency violation. 99.97
+ * % of eventual reads were up to date; the others were a median of 4 ms behind." It is empty while
+ * nothing has been checked. Returns `out`. It is pure. */
 #define QUO_PROMISES_TEXT_MAX 320u
 const char *quo_promises_text(const struct quo_promises *promises, char out[QUO_PROMISES_TEXT_MAX]);
 
-/* GET /v1/cluster: how the cluster is, as this proxy sees it, and whether an operator has to do
- * something. Pure.
- */
+/* GET /v1/cluster shows the cluster's status as this proxy sees it, and whether an operator has to
+ * act. These functions are pure. */
 
 enum quo_node_state {
-    QUO_NODE_SILENT = 0, /* cannot be reached */
-    QUO_NODE_SLOW,       /* has answered clearly later than the fastest for long (pace.h) */
+    QUO_NODE_SILENT = 0, /* The node is unreachable. */
+    QUO_NODE_SLOW,       /* It has long been much slower than the fastest (health.h). */
     QUO_NODE_UP,
 };
 
 /* One storage node. */
 struct quo_node_view {
     enum quo_node_state state;
-    uint64_t silent_s;   /* since when it is silent */
-    uint32_t latency_us; /* of its answers; 0: not known */
-    uint32_t partitions; /* that it has a replica of */
+    uint64_t silent_s;   /* For how long it has been unreachable. */
+    uint32_t latency_us; /* The time that its answers take; 0 if unknown. */
+    uint32_t partitions; /* The partitions of which it has a replica. */
     bool knows_clock;
-    int64_t ahead_ms; /* its clock, of ours */
+    int64_t ahead_ms; /* How far its clock is ahead of ours. */
     uint64_t gauges[QUO_GAUGE_COUNT];
 };
 
 struct quo_overview {
-    const char *build; /* release and commit of the proxy */
+    const char *build; /* The proxy's release and commit. */
     const struct quo_map *map;
     struct quo_shortage shortage;
-    uint32_t refusing;                         /* partitions whose nodes refuse our map */
-    bool is_alone;                             /* no node was ever reached */
-    struct quo_node_view nodes[QUO_NODES_MAX]; /* by index in the map */
-    const struct quo_node_debt *debts;         /* of those that were asked */
+    uint32_t refusing;                         /* The partitions whose nodes refuse our map. */
+    bool is_alone;                             /* No node was ever reached. */
+    struct quo_node_view nodes[QUO_NODES_MAX]; /* By index in the map. */
+    const struct quo_node_debt *debts;         /* From the nodes that were asked. */
     uint32_t debt_count;
-    const char *state_service; /* that keeps the cluster's own state; NULL: the nodes do */
-    bool is_elsewhere;         /* a service keeps it, as other proxies have it, and not this one */
+    /* The service that keeps the cluster's state; NULL if the nodes do. */
+    const char *state_service;
+    bool is_elsewhere; /* Other proxies keep that state in a service that this one does not use. */
     struct quo_state_trouble state_trouble;
     struct quo_promises promises;
 };
 
-/* Whether the map has a node there: others may have left their place empty. */
+/* Returns whether the map has a node at this index; removed nodes leave their places empty. */
 static inline bool quo_overview_has(const struct quo_overview *overview, uint32_t node)
 {
     return overview->map->nodes[node].port != 0;
@@ -152,17 +148,18 @@ static inline uint64_t quo_trouble_seconds(const struct quo_state_trouble *troub
     return (trouble->us + 999999) / 1000000;
 }
 
-/* Of the zone whose loss would be worst now, without the nodes that are silent already. */
+/* Returns the worst effect that losing one zone would have now, on top of the unreachable nodes. */
 struct quo_zone_loss quo_overview_weigh_zones(const struct quo_overview *overview);
 
-/* Writes what is wrong, worst first, as one sentence in each of at most `max` texts; returns how
- * many things are. */
+/* Describes the cluster's problems, worst first, one in each of at most `max` texts. Returns the
+ * number of problems, which may be higher. */
 #define QUO_TROUBLE_MAX 512u
 size_t quo_overview_troubles(const struct quo_overview *overview, char (*ret)[QUO_TROUBLE_MAX],
                              size_t max);
 
-/* Appends what replicas lack, in sentences that end with a space; nothing if they lack nothing.
- * `differing`: pairs of replicas; `seconds`: until all are equal, NULL: nobody knows. */
+/* Appends sentences, each followed by a space, about what replicas still lack, if anything.
+ * `differing` counts pairs of replicas. `seconds` is the time until all are equal, or NULL if
+ * unknown. */
 void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t differing,
                                   const uint64_t *seconds, struct quo_text *text);
 

@@ -4,7 +4,7 @@
 #include "proxy/http/cluster/cluster.h"
 #include "proxy/http/common/write_json.h"
 
-#define TARGET_SIZE 32u /* see DEBTS in messages.def */
+#define TARGET_SIZE 32u /* See DEBTS in messages.def. */
 
 struct quo_node_debt quo_debt_read(uint32_t node, struct quo_slice body)
 {
@@ -79,7 +79,8 @@ bool quo_debt_converges(const struct quo_node_debt *debts, uint32_t count, uint6
         const uint64_t hints = all_hints(says).count;
         if (hints == 0 && says->differing == 0 && says->trees == 0)
             continue;
-        /* Nodes of earlier releases do not measure how fast they get on, and leave hints out. */
+        /* Nodes of earlier releases do not measure their progress, and their estimate omits hints.
+         */
         const bool omits_hints = hints > 0 && says->round_ms == QUO_EXCHANGE_EVERY_MS;
         if (says->round_ms == 0 || (omits_hints && says->drained == 0))
             return false;

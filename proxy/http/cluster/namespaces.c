@@ -1,5 +1,5 @@
-/* GET /v1/namespaces: those of which the sender may read anything, and what holds for requests that
- * say nothing else. Members are called as in the map file. */
+/* GET /v1/namespaces lists the namespaces in which the sender may read something, with their
+ * settings and defaults. Members have the same names as in the map file. */
 #include "api/map/members.h"
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"

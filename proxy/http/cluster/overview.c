@@ -10,7 +10,7 @@
 #include "quorate/own_namespace.h"
 
 #define TROUBLES_SHOWN_MAX 32u
-/* Of a clock: below this nobody needs to know. */
+/* Smaller clock differences than this are not worth a remark. */
 #define AHEAD_TOLD_MS 500
 
 static void put_address(struct quo_json_writer *w, const char *host, uint16_t port)
@@ -46,7 +46,7 @@ static void put_measures(struct quo_json_writer *w, const struct quo_node_view *
     put_gauge(w, "partitions_not_voting", node->gauges[QUO_GAUGE_NOT_VOTING]);
 }
 
-/* What is worth a word only now and then. */
+/* Writes remarks on whatever is unusual about the node. */
 static void put_remarks(struct quo_json_writer *w, const struct quo_node_view *node, uint64_t hints)
 {
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
@@ -114,7 +114,7 @@ static void put_proxies(struct quo_json_writer *w, const struct quo_map *map)
     quo_json_end(w);
 }
 
-/* In one line what an operator wants to know first. */
+/* Writes the one line that an operator wants to read first. */
 static void put_summary(struct quo_json_writer *w, const struct quo_overview *overview,
                         char (*troubles)[QUO_TROUBLE_MAX], size_t count)
 {
@@ -140,7 +140,7 @@ static void put_summary(struct quo_json_writer *w, const struct quo_overview *ov
                  comfort);
     else if (count == 1)
         snprintf(line, sizeof line, "%.*s%s", (int)QUO_TROUBLE_MAX, troubles[0], comfort);
-    else if (slow != NULL) /* no request fails for that, and a node far away is always so */
+    else if (slow != NULL) /* Slow nodes fail no request, and may just be far away. */
         snprintf(line, sizeof line,
                  "%" PRIu32 " nodes are up, and every key has its quorum, but %s answers slowly. "
                  "Look at its load, its disk and its network.",
@@ -177,7 +177,7 @@ static void put_repair(struct quo_json_writer *w, const struct quo_overview *ove
     quo_json_number(w, "pairs_differing", differing);
     put_gauge(w, "converged_in_seconds", converges ? seconds : QUO_GAUGE_UNKNOWN);
     quo_overview_describe_repair(overview, differing, converges ? &seconds : NULL, &text);
-    if (text.size > 0 && !text.failed) /* without the space at its end */
+    if (text.size > 0 && !text.failed) /* The final space is left out. */
         quo_json_bytes(w, "repair", quo_slice(text.data, text.size - 1));
     else
         quo_json_null(w, "repair");
@@ -217,7 +217,7 @@ static void put_plan(struct quo_json_writer *w, const struct quo_map *map)
         quo_json_null(w, "plan");
 }
 
-/* Of the namespaces whose requests fail. */
+/* Lists the namespaces that lack a quorum in some partitions. */
 static void put_shortage(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     quo_json_list(w, "namespaces_without_quorum");
@@ -234,7 +234,7 @@ static void put_shortage(struct quo_json_writer *w, const struct quo_overview *o
     quo_json_end(w);
 }
 
-/* How well replicas are spread over zones; nothing if there are none. */
+/* Writes how well replicas are spread over zones, if there are zones. */
 static void put_zones(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     const struct quo_zone_loss loss = quo_overview_weigh_zones(overview);

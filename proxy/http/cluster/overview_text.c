@@ -1,4 +1,4 @@
-/* What an operator is told of the cluster, in sentences. */
+/* This file describes the cluster to operators, in sentences. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -11,7 +11,7 @@
 
 /* With less of a disk left, the operator has to act soon. */
 #define FREE_PERCENT_MIN 5u
-#define NAMES_MAX 100u /* bytes of the names of nodes in one sentence */
+#define NAMES_MAX 100u /* The bytes for the names of nodes in one sentence. */
 #define NEXT_MAX (QUO_NAME_MAX + 100u)
 
 struct troubles {
@@ -72,7 +72,7 @@ static bool is_silent(const struct quo_overview *overview, uint32_t node)
     return overview->nodes[node].state == QUO_NODE_SILENT;
 }
 
-/* Whether the node is silent like all of its zone, and nodes of other zones are not. */
+/* Returns whether the node's whole zone is unreachable while some node outside it is up. */
 static bool is_lost_with_zone(const struct quo_overview *overview, uint32_t node)
 {
     const struct quo_map *map = overview->map;
@@ -96,7 +96,7 @@ struct quo_zone_loss quo_overview_weigh_zones(const struct quo_overview *overvie
     return quo_map_weigh_zones(overview->map, false, away);
 }
 
-/* What the loss of one more zone would mean, while every key has its quorum. */
+/* Describes what the loss of one more zone would mean, if every key still has its quorum. */
 static void describe_next_loss(const struct quo_overview *overview, char out[NEXT_MAX])
 {
     const struct quo_zone_loss next = quo_overview_weigh_zones(overview);
@@ -108,7 +108,7 @@ static void describe_next_loss(const struct quo_overview *overview, char out[NEX
                  next.zone, next.without_quorum, overview->map->partition_count);
 }
 
-/* One sentence for all nodes of the zone, of which `first` is the first. */
+/* Reports all nodes of a zone together; `first` is the index of its first node. */
 static void add_lost_zone(struct troubles *troubles, const struct quo_overview *overview,
                           uint32_t first)
 {
@@ -166,7 +166,8 @@ static void add_shortage(struct troubles *troubles, const struct quo_overview *o
         whose[0] == '\0' ? "fail there" : "for these keys fail");
 }
 
-/* After a map file has named other zones: a plan that names them spreads replicas. */
+/* Replicas can share a zone after a map file has changed the zones. A plan for zones spreads them.
+ */
 static void add_crowded(struct troubles *troubles, const struct quo_map *map)
 {
     const bool is_settled = map->plan.id == 0 && quo_map_has_zones(map);
@@ -249,7 +250,7 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
 
 #define GROUPED_MAX 32u
 
-/* "2,104,331" */
+/* Formats a number like "2,104,331". */
 static const char *group_digits(uint64_t number, char out[GROUPED_MAX])
 {
     char digits[GROUPED_MAX];
@@ -284,7 +285,7 @@ static size_t tell_checks(const struct quo_promises *promises, char out[QUO_PROM
                             group_digits(promises->violations, wrong), checked);
 }
 
-/* Never 100 % while one was behind. */
+/* The share is rounded down, so that it is never 100 % if a read was behind. */
 static size_t tell_reads(const struct quo_promises *promises, char *out, size_t size)
 {
     const uint64_t all = promises->current + promises->behind;
@@ -307,6 +308,6 @@ const char *quo_promises_text(const struct quo_promises *promises, char out[QUO_
 
     len += tell_reads(promises, out + len, QUO_PROMISES_TEXT_MAX - len);
     QUO_INVARIANT(len < QUO_PROMISES_TEXT_MAX);
-    out[len > 0 ? len - 1 : 0] = 0; /* without the space at the end */
+    out[len > 0 ? len - 1 : 0] = 0; /* This drops the final space. */
     return out;
 }

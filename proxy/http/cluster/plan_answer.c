@@ -19,10 +19,10 @@ static void put_zone_loss(struct quo_json_writer *w, const char *name,
     quo_json_end(w);
 }
 
-/* Before and after the plan; nothing without zones. */
+/* Writes the effect of losing a zone before and after the plan, if there are zones. */
 static void put_zone_losses(struct quo_json_writer *w, const struct quo_map *next)
 {
-    if (next->plan.id == 0 || !quo_map_has_zones(next)) /* 0: it only changes a namespace */
+    if (next->plan.id == 0 || !quo_map_has_zones(next)) /* Plan 0 changes only a namespace. */
         return;
     const struct quo_zone_loss before = quo_map_weigh_zones(next, false, NULL);
     const struct quo_zone_loss after = quo_map_weigh_zones(next, true, NULL);
@@ -70,7 +70,7 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
     quo_json_finish(w, "\n");
 }
 
-/* Why something waits, with %s for the node, and for the other one that it concerns. */
+/* The reasons for waiting. The first %s is the node waited for, and a second the other node. */
 static const char *const causes[] = {
     [QUO_MOVE_FOR_NOTHING] = "is about to move on",
     [QUO_MOVE_FOR_ITS_TURN] = "waits for its turn",
@@ -162,13 +162,13 @@ static void describe_trouble(const char *service, const struct quo_state_trouble
              trouble->answers ? "takes no changes" : "does not serve this proxy", trouble->why);
 }
 
-/* What is said of a plan that is under way. */
+/* The facts that are reported about a running plan. */
 struct progress_text {
     uint32_t id;
     const struct quo_map *map;
     const char *service;
     const struct quo_state_trouble *trouble;
-    uint32_t left, moving; /* partitions */
+    uint32_t left, moving; /* These count partitions. */
     const struct quo_move_wait *waits;
     uint32_t wait_count;
 };
@@ -184,7 +184,7 @@ static void put_trouble(struct quo_json_writer *w, const char *service,
     quo_json_end(w);
 }
 
-/* What to tell first: a node that does not answer, else whatever waits. NULL: nothing waits. */
+/* Returns the wait to report: one for an unreachable node, or else the first; NULL if none. */
 static const struct quo_move_wait *choose_wait(const struct quo_map *map,
                                                const struct quo_move_reports *reports,
                                                const struct quo_plan_silence *silences,
@@ -197,8 +197,8 @@ static const struct quo_move_wait *choose_wait(const struct quo_map *map,
     return count > 0 ? &waits[0] : NULL;
 }
 
-/* How far the plan is. While partitions move, each waits for something now and then, which is no
- * news unless a node does not answer. */
+/* Summarises the plan's progress. While partitions move, short waits are normal, so one is
+ * mentioned only if a node does not answer or nothing moves. */
 static void put_summary(struct quo_json_writer *w, const struct progress_text *of,
                         const struct quo_move_reports *reports,
                         const struct quo_plan_silence *silences)
@@ -211,7 +211,7 @@ static void put_summary(struct quo_json_writer *w, const struct progress_text *o
 
     quo_text_add(&text, "plan %u: %u of %u partitions are where they should be", (unsigned)of->id,
                  (unsigned)(of->map->partition_count - of->left), of->map->partition_count);
-    if (of->trouble->us > 0) { /* all of the plan waits for that */
+    if (of->trouble->us > 0) { /* The whole plan waits for that service. */
         describe_trouble(of->service, of->trouble, why);
         quo_text_add(&text, "; it %s", why);
     } else if (wait != NULL && (is_silent || of->moving == 0)) {
@@ -235,7 +235,7 @@ void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char
                               struct quo_move_reports *reports,
                               const struct quo_plan_silence *silences, struct quo_text *text)
 {
-    const bool is_new = id > map->epoch; /* this proxy does not have its map yet */
+    const bool is_new = id > map->epoch; /* This proxy does not have the plan's map yet. */
     const bool is_running = map->plan.id == id || is_new;
     struct quo_move_wait waits[QUO_PLAN_WAITS_SHOWN];
     struct quo_move_progress progress = {0};

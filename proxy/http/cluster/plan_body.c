@@ -25,7 +25,8 @@ static bool take_text(struct reader *r, const char *member, yajl_val value, char
     return true;
 }
 
-/* `of`: what has the member, for the problem; NULL: the plan. `size`: of the field at `out`. */
+/* `of` names the member's owner in the problem, and is NULL for the plan. `size` is that of *out.
+ */
 static bool take_number(struct reader *r, const char *member, const char *of, yajl_val value,
                         uint32_t max, void *out, size_t size)
 {
@@ -34,7 +35,7 @@ static bool take_number(struct reader *r, const char *member, const char *of, ya
     if (number < 1 || number > max)
         return REFUSE(r, "%s%s%s%s must be a whole number from 1 to %u.", of != NULL ? "The " : "",
                       member, of != NULL ? " of a " : "", of != NULL ? of : "", (unsigned)max);
-    memcpy(out, &number, size); /* little-endian (base.h) */
+    memcpy(out, &number, size); /* This relies on little-endian order (base.h). */
     return true;
 }
 
@@ -97,7 +98,7 @@ static bool take_node(struct reader *r, yajl_val value, struct quo_node_info *re
            REFUSE(r, "Of a node that comes the %s.", quo_host_fault(ret->host));
 }
 
-/* Returns NULL with the problem if there are too many. */
+/* Adds a change to the plan. Returns NULL with the problem if there are too many. */
 static struct quo_plan_change *next_change(struct reader *r, enum quo_plan_change_type type)
 {
     if (r->wish->count == QUO_PLAN_CHANGES_MAX) {
@@ -270,7 +271,7 @@ static bool take_namespace_member(const char *name, yajl_val value, struct quo_n
     return refuse_namespace_member(name, r);
 }
 
-/* What its numbers and levels mean together is judged by quo_namespace_change. */
+/* quo_namespace_change later checks whether the numbers and levels fit together. */
 static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
                            struct quo_namespace_wish *ret, struct reader *r)
 {

@@ -1,5 +1,5 @@
-/* Plans that change the cluster: what one would do, its beginning, its progress, its end. A
- * proposal is kept nowhere: its name says all of it. */
+/* This file previews, begins, reports on and cancels plans that change the cluster. A proposal is
+ * stored nowhere, because its name encodes all of it. */
 #include "proxy/http/cluster/plans.h"
 
 #include <stdio.h>
@@ -15,26 +15,26 @@
 #define PATH "/v1/cluster/plans/"
 #define GAUGES_MS 1000u
 
-/* Lives until the last thing that it has begun has ended, whatever becomes of the request. */
+/* The work for one request. It lives until its last step has ended, even if the request is gone. */
 struct work {
     struct quo_http *http;
-    struct quo_http_exchange *exchange; /* NULL: nobody waits for it any more */
+    struct quo_http_exchange *exchange; /* NULL once nobody waits for the answer. */
     enum quo_route route;
-    uint32_t number; /* of a plan that was begun; 0: `wish` is a proposal */
+    uint32_t number; /* The number of a plan that has begun; 0 if `wish` is a proposal. */
     char name[QUO_PLAN_NAME_MAX];
     struct quo_plan_wish wish;
-    uint32_t greeted; /* changes whose nodes were asked who they are */
-    struct quo_plan_disk guests[QUO_PLAN_CHANGES_MAX]; /* of those nodes */
-    uint64_t guests_know[QUO_PLAN_CHANGES_MAX];        /* of those nodes (releases.h) */
+    uint32_t greeted; /* The changes whose new nodes have been identified. */
+    struct quo_plan_disk guests[QUO_PLAN_CHANGES_MAX]; /* The disks of those nodes. */
+    uint64_t guests_know[QUO_PLAN_CHANGES_MAX];        /* What their peers support (releases.h). */
     struct quo_inquiry inquiry;
-    struct quo_map *next; /* with which it begins */
+    struct quo_map *next; /* The map with which the plan begins. */
     struct quo_plan_size size;
     struct quo_sample sample;
     enum quo_plan_fault fault;
     struct quo_safety safety;
-    uint32_t joined;  /* the plan that was under way and does what is wished; 0: none */
-    bool is_alone;    /* it begins without the state of the cluster */
-    uint32_t changed; /* the id of the namespace that `next` has added, set or removed; 0: none */
+    uint32_t joined;  /* A running plan that already makes this change; 0 if none. */
+    bool is_alone;    /* The plan begins without the stored state of the cluster. */
+    uint32_t changed; /* The id of the namespace that `next` adds, sets or removes; 0 if none. */
     /* The map that was announced to the nodes before a namespace is added; epoch 0: none was. */
     uint32_t announced_epoch, announced_removals;
     char why[QUO_PROBLEM_DETAIL_MAX];
@@ -54,7 +54,7 @@ static void free_work(struct work *work)
 
 /* Answers */
 
-/* Frees the work. Returns the exchange to be answered; NULL: nobody waits any more. */
+/* Frees the work. Returns the exchange to answer, or NULL if nobody waits any more. */
 static struct quo_http_exchange *end_work(struct work *work)
 {
     struct quo_http_exchange *exchange = work->exchange;
@@ -155,13 +155,13 @@ static void answer_begun(struct work *work, uint32_t id)
     respond(work, 202, name);
 }
 
-/* Nothing was changed. */
+/* Sets the problem for a change that the service with the cluster's state did not take. */
 static void explain_service(struct quo_cluster_state *state, struct quo_problem *problem)
 {
     struct quo_state_trouble trouble;
 
     state->ops->describe_trouble(state, &trouble);
-    if (trouble.us == 0) /* it is over by now, or this proxy had no room to ask */
+    if (trouble.us == 0) /* The trouble is over, or this proxy had no room to ask. */
         snprintf(trouble.why, sizeof trouble.why, "try again");
     quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
                     "%s, which keeps the state of the cluster, %s, and nothing was changed: %s.",
@@ -172,7 +172,7 @@ static void explain_service(struct quo_cluster_state *state, struct quo_problem 
     problem->advice = "Correct what the detail names, then try again. Reads and writes go on.";
 }
 
-/* The store of the cluster's state did not say that the change took effect. */
+/* Refuses the request because the store of the cluster's state did not confirm the change. */
 static void refuse_unkept(struct work *work, enum quo_update_result result)
 {
     struct quo_cluster_state *state = work->http->options.updates->state;
@@ -198,7 +198,8 @@ static void refuse_unkept(struct work *work, enum quo_update_result result)
     refuse(work, &problem);
 }
 
-/* A node that has confirmed an older map knows enough, unless a namespace was removed since. */
+/* [C9] A node that has confirmed an older map knows enough, unless a namespace was removed since.
+ */
 static enum quo_plan_fault check_removals(struct work *work, const struct quo_map *map)
 {
     const bool is_announced =
@@ -232,7 +233,7 @@ static bool start_plan(void *context, const struct quo_map *map, struct quo_map 
 
 static void on_started(void *context, enum quo_update_result result, uint32_t epoch);
 
-/* The state itself may be among what has lost its quorum, if the cluster's nodes keep it. */
+/* If the cluster's nodes keep its state, that state may itself have lost its quorum. */
 static bool may_start_alone(const struct work *work)
 {
     return work->wish.accept_loss && work->size.lacking > 0 && !work->is_alone &&
@@ -253,7 +254,7 @@ static void on_prepared(void *context, enum quo_update_result result, uint32_t e
     quo_update_begin(work->http->options.updates, start_plan, on_started, work);
 }
 
-/* This loop may just not have asked the nodes which map they have. */
+/* A node may seem uninformed only because this loop has not asked which map it has. */
 static void announce_and_retry(struct work *work)
 {
     work->announced_epoch = work->next->epoch;
@@ -304,7 +305,7 @@ static void on_stopped(void *context, enum quo_update_result result, uint32_t ep
         refuse_unkept(work, result);
 }
 
-/* What nodes say */
+/* Reports from the nodes */
 
 static void show_progress(struct work *work)
 {
@@ -337,7 +338,7 @@ static void show_progress(struct work *work)
     respond(work, 200, "");
 }
 
-/* Names a node that is there and does not understand the question; NULL: there is none. */
+/* Returns the name of a reachable node whose release does not know plans, or NULL. */
 static const char *find_old_release(const struct work *work)
 {
     const struct quo_map *map = work->http->options.map;
@@ -349,7 +350,7 @@ static const char *find_old_release(const struct work *work)
     return NULL;
 }
 
-/* One that has been emptied answers, and lacks what the others have. */
+/* A node whose data was wiped still answers, but lacks records that the others have. */
 static bool lacks_records(const struct quo_http *http, uint32_t node)
 {
     const uint64_t not_voting =
@@ -358,7 +359,7 @@ static bool lacks_records(const struct quo_http *http, uint32_t node)
     return not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN;
 }
 
-/* Nodes that come have answered a moment ago. */
+/* New nodes count as up, because they answered the greeting a moment ago. */
 static void note_who_answers(const struct work *work, bool up[QUO_NODES_MAX])
 {
     for (uint32_t i = 0; i < work->next->node_count; i++) {
@@ -429,7 +430,7 @@ static void judge_proposal(struct work *work, struct quo_plan_size *ret)
     work->fault = quo_plan_start(map, &work->wish, work->next, work->why, sizeof work->why);
     if (work->fault != QUO_PLAN_FINE)
         return;
-    if (changes_namespace(work)) { /* which moves nothing */
+    if (changes_namespace(work)) { /* Such a plan moves nothing. */
         *ret = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
         if (work->wish.ns.verb == QUO_NAMESPACE_REMOVE)
             check_releases(work);
@@ -441,7 +442,7 @@ static void judge_proposal(struct work *work, struct quo_plan_size *ret)
         check_room(work, ret);
     if (work->fault == QUO_PLAN_FINE)
         check_releases(work);
-    if (map->plan.id != 0) /* it was judged before it began */
+    if (map->plan.id != 0) /* A running plan was checked before it began. */
         work->fault = QUO_PLAN_FINE;
 }
 
@@ -474,8 +475,8 @@ static bool change_nothing(void *context, const struct quo_map *map, struct quo_
     return false;
 }
 
-/* The first change of a cluster makes the state, which takes a quorum, too. Where a service keeps
- * it, the nodes have to say which one (handover.h). */
+/* The first change of a cluster creates its stored state, which also needs a quorum. If a service
+ * keeps the state, the nodes need one too, to name that service (handover.h). */
 static void start(struct work *work)
 {
     const struct quo_http_options *options = &work->http->options;
@@ -544,7 +545,7 @@ static void ask_nodes(struct work *work)
         ask_for_moves(work);
 }
 
-/* Who comes */
+/* Identifying new nodes */
 
 static void greet_next(struct work *work);
 
@@ -575,7 +576,7 @@ static void on_greeted(void *context, const struct quo_greeted *greeted)
     greet_next(work);
 }
 
-/* The same command once more joins its plan, even if the new node has died since. */
+/* Repeating a command joins its running plan, even if the new node has died since. */
 static bool comes_already(const struct work *work, struct quo_node_info *node)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
@@ -662,7 +663,7 @@ static void show_plan(struct work *work)
         ask_nodes(work);
 }
 
-/* Whether the plan is wrong whatever the new nodes say: then they are not asked. */
+/* Returns whether the plan is wrong whatever the new nodes say, so that they need not be asked. */
 static bool is_hopeless(struct work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;

@@ -8,40 +8,40 @@
 #include "quorate/cluster_state.h"
 #include "quorate/metrics.h"
 
-/* The body that asks for a plan, with one or more of these members:
+/* The body of a request for a plan has one or more of these members:
  *
  *   {"replace": {"node-3": {"name": "node-4", "host": "10.0.0.14", "port": 7001}},
  *    "add": [{"name": "node-5", "host": "10.0.0.15", "port": 7001, "weight": 200}],
  *    "remove": ["node-2"], "weights": {"node-1": 50}, "zones": {"b": ["node-1", "node-6"]},
  *    "replicas": 5, "destroyed": false, "accept_loss": false}
  *
- * A node that comes may have its "replica" id and its "zone" beside these; otherwise it is asked
- * for the former. Or with one of these, whose members are those of a map file:
+ * A new node may also have a "zone" and a "replica" id; without an id, the node is asked for it.
+ * Alternatively the body changes one namespace, whose members are those of a map file:
  *
  *   {"add_namespace": {"name": "shop", "kind": "cas"}}
  *   {"set_namespace": {"name": "shop", "read": "session"}}
  *
- * Pure, but that the JSON library allocates.
+ * Parsing is pure, except that the JSON library allocates.
  */
 
 /* Returns false with a BAD_BODY or VALUE_TOO_LARGE problem. */
 bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_wish *ret,
                          struct quo_problem *problem);
 
-/* The name of a plan that nobody has begun is its whole body, so that every proxy can begin it; of
- * one that was begun it is a number. */
+/* The name of a proposed plan encodes its whole body, so that any proxy can begin it. A plan that
+ * has begun is named by a number. */
 #define QUO_PLAN_BODY_ROOM (QUO_PLAN_BODY_MAX + 2u)
 #define QUO_PLAN_NAME_MAX (QUO_PLAN_BODY_ROOM / 3u * 4u + 5u)
 void quo_plan_name_write(struct quo_slice body, char out[QUO_PLAN_NAME_MAX]);
-/* Sets *ret_number, or writes the body with *ret_number 0. Returns false for what is no name. */
+/* Sets *ret_number, or sets it to 0 and decodes the body. Returns false for an invalid name. */
 bool quo_plan_name_read(struct quo_slice name, uint32_t *ret_number,
                         uint8_t out[QUO_PLAN_BODY_ROOM], size_t *ret_len);
 
-/* Plans as JSON: what one would move, and how far one is. */
+/* Plans as JSON: what a proposal would move, and the progress of a running plan */
 
 #define QUO_PLAN_WAITS_SHOWN 16u
 
-/* A plan that nobody has begun; `next` is the map that it would begin with. */
+/* Writes a proposed plan. `next` is the map that it would begin with. */
 void quo_plan_render_proposal(const char *name, const struct quo_map *next,
                               const struct quo_plan_size *size, struct quo_text *text);
 
@@ -51,16 +51,16 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
 void quo_plan_render_unreached(const struct quo_map *next, uint32_t ns_id, const bool *informed,
                                struct quo_text *text);
 
-/* What is known of a node that has said nothing of its partitions. */
+/* The status of a node that has not reported on its partitions. */
 struct quo_plan_silence {
-    bool is_starting; /* it runs, and does not serve yet... */
-    bool catches_up;  /* ...or serves, and has no vote yet; else it has not answered... */
-    uint64_t seconds; /* ...for so long */
+    bool is_starting; /* It runs, but does not serve yet. */
+    bool catches_up;  /* It serves, but may not vote yet. */
+    uint64_t seconds; /* If neither is true, the time for which it has not answered. */
 };
 
-/* The plan that is under way, or with map->plan.id 0 one that is over. `service`: keeps the state
- * of the cluster; while it has trouble, all of the plan waits. NULL: none does. `silences`: by
- * index in the map. */
+/* Writes the progress of plan `id`, which is running or over. `service` names the service that
+ * keeps the cluster's state, or is NULL; while that has trouble, the whole plan waits. `silences`
+ * is indexed like the map's nodes. */
 void quo_plan_render_progress(uint32_t id, const struct quo_map *map, const char *service,
                               const struct quo_state_trouble *trouble,
                               struct quo_move_reports *reports,
