@@ -5,7 +5,7 @@
 #include "proxy/http/common/page.h"
 #include "proxy/text/percent.h"
 
-/* Of every path: what stands round the names, each byte of the name escaped, and the query. */
+/* The longest path has its fixed parts, the namespace, a fully escaped name, and the query. */
 #define PATH_MAX_BYTES                                                                             \
     (64u + QUO_NAME_MAX + 3u * QUO_COLLECTION_NAME_MAX + QUO_ASK_TEXT_MAX + QUO_SET_CURSOR_MAX)
 
@@ -37,7 +37,7 @@ static void put_entry_path(const struct quo_answer_case *of, const struct quo_en
     quo_entry_id_format(id, out + len + 9);
 }
 
-/* The Link to the page that follows (RFC 8288). */
+/* Adds the Link to the next page (RFC 8288). */
 static void add_next(const struct quo_answer_case *of, const char *start, const char *cursor,
                      struct quo_answer *ret)
 {
@@ -60,7 +60,7 @@ static void add_next(const struct quo_answer_case *of, const char *start, const 
 
 /* The ETags */
 
-/* What `complete-before` says moves on by itself, so it is left out, and the ETag is weak. */
+/* `complete-before` advances by itself, so the ETag leaves it out and is therefore weak. */
 static struct quo_version tag_of_page(const struct quo_operation *operation,
                                       const struct quo_page_answer *page)
 {
@@ -76,7 +76,7 @@ static struct quo_version tag_of_page(const struct quo_operation *operation,
         quo_version_encode(entry->id.version, shown);
         shown[QUO_VERSION_SIZE] = quo_value_is_shown(entry->value_len, entry->record);
         quo_page_tag_add(&tag, shown, sizeof shown);
-        /* Whatever else there is to an entry changes only when it is restored. */
+        /* The rest of an entry changes only when it is restored, which gives it another version. */
         if (entry->record.len > 0 && quo_record_peek(entry->record, &version, &flags) == QUO_OK &&
             !quo_version_equal(version, entry->id.version)) {
             quo_version_encode(version, shown);
@@ -95,7 +95,7 @@ bool quo_answer_timeline_is_news(const struct quo_operation *operation,
 static struct quo_version tag_of_set(const struct quo_operation *operation,
                                      const struct quo_set_list *list)
 {
-    /* Behind a single element there is nothing that is shown. */
+    /* The response for a single element does not show whether more follow. */
     const uint8_t more = operation->route == QUO_ROUTE_SET && list->after.len > 0;
     struct quo_page_tag tag;
 
@@ -161,7 +161,7 @@ void quo_answer_timeline(const struct quo_answer_case *of, const struct quo_page
     finish_body(&w, ret);
 }
 
-/* The entry can be asked for, whatever became of the append. */
+/* After a timeout, the problem names the entry's path, where the client can check the outcome. */
 static void add_entry_link(const struct quo_answer_case *of, const struct quo_entry_id *id,
                            struct quo_problem *problem, char *path)
 {

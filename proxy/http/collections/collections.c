@@ -1,4 +1,4 @@
-/* Requests for timelines and sets: from the wish to jobs of the service, and back. */
+/* This file starts the service's jobs for timelines and sets, and answers with their results. */
 #include "proxy/http/collections/collections.h"
 
 #include "proxy/http/server/exchange.h"
@@ -105,7 +105,7 @@ static bool is_other_page(void *context, const struct quo_page_answer *page)
 {
     const struct quo_http_exchange *exchange = context;
 
-    /* What was asked went with the request. */
+    /* Without the request, whose pool held the conditions, the wait ends. */
     return exchange->request == NULL || quo_answer_timeline_is_news(&exchange->operation, page);
 }
 
@@ -212,7 +212,7 @@ static void begin_collection(struct quo_http_exchange *exchange)
     exchange->operation.element =
         quo_http_exchange_keep(exchange, quo_slice(wish->element, wish->element_len));
     if (wish->route != QUO_ROUTE_ENTRY)
-        exchange->operation.if_match = quo_slice(NULL, 0); /* which is for writes */
+        exchange->operation.if_match = quo_slice(NULL, 0); /* These routes ignore If-Match. */
     quo_http_exchange_wait(exchange);
     quo_http_exchange_begun(
         exchange, start_job(exchange, wish, quo_slice(elements, len), count, &begun), &begun);

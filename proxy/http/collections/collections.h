@@ -7,10 +7,10 @@
 #include "proxy/collections/timeline.h"
 #include "proxy/http/common/answer.h"
 
-/* From the bytes of a request for a timeline or a set to what is wanted. Pure.
- */
+/* Parsing requests for timelines and sets is pure. */
 
-/* As `parse` of a handler. The elements of :add and :remove stay in the body. */
+/* This is the handler's `parse` function. It leaves the elements of :add and :remove in the body.
+ */
 bool quo_collection_request_parse(struct quo_wish *ret, struct quo_problem *problem);
 
 /* The body that adds elements to a set, or removes them:
@@ -30,7 +30,7 @@ bool quo_set_body_parse(struct quo_slice body, uint8_t *out, uint32_t *ret_count
 /* The answers to requests for timelines and sets. Pure, but for the JSON library's memory.
  */
 
-/* Each makes a whole answer; `of` needs no response. A long body goes into `body`. */
+/* Each makes a complete answer. `of` needs no response. A long body is written to `body`. */
 void quo_answer_appended(const struct quo_answer_case *of, const struct quo_append_answer *appended,
                          struct quo_answer *ret);
 void quo_answer_entry(const struct quo_answer_case *of, const struct quo_response *response,
@@ -44,7 +44,7 @@ void quo_answer_set(const struct quo_answer_case *of, const struct quo_set_list 
 void quo_answer_element(const struct quo_answer_case *of, const struct quo_set_list *list,
                         struct quo_text *body, struct quo_answer *ret);
 
-/* Whether a page, FOUND, is another answer than that whose ETag the client sends. */
+/* Returns whether a page with the verdict FOUND differs from the one whose ETag the client sent. */
 bool quo_answer_timeline_is_news(const struct quo_operation *operation,
                                  const struct quo_page_answer *page);
 /* The same for a set, or for one of its elements, as the operation's route says. */

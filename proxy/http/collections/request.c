@@ -35,7 +35,7 @@ static bool parse_element(struct quo_slice text, struct quo_wish *ret, struct qu
     return false;
 }
 
-/* Where a page starts, and of how many it is. */
+/* Parses where a page starts, how many items it has, and how it shows values. */
 static bool parse_page(const struct quo_query_string *query, struct quo_wish *ret,
                        struct quo_problem *problem)
 {
@@ -102,7 +102,7 @@ static bool parse_read(struct quo_wish *ret, struct quo_problem *problem)
     return quo_request_resolve_scan(ret, problem);
 }
 
-/* Entries and elements are there or not; a write cannot ask for more. */
+/* Writes to timelines and sets take no conditions, and only appends take an Idempotency-Key. */
 static bool check_conditions(struct quo_wish *ret, struct quo_problem *problem)
 {
     const bool may_be_keyed = ret->route == QUO_ROUTE_TIMELINE;
