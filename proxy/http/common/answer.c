@@ -10,7 +10,7 @@
 #define TIMING_MAX 96u
 #define RELATION ">; rel=\"/rels/operation\""
 
-/* Room in answer->text for a value of at most `size` bytes. */
+/* Returns room in answer->text for a value of at most `size` bytes. */
 static char *reserve(struct quo_answer *answer, size_t size)
 {
     QUO_INVARIANT(size <= QUO_ANSWER_TEXT_MAX - answer->text_len);
@@ -34,7 +34,7 @@ void quo_answer_add_copy(struct quo_answer *answer, const char *name, const char
     add_reserved(answer, name, len);
 }
 
-/* Microseconds are thousandths of what is shown. */
+/* Writes the metric's name and the duration, in milliseconds with three decimals. */
 static char *put_duration(char *out, const char *metric, size_t metric_len, uint64_t us)
 {
     memcpy(out, metric, metric_len);
@@ -140,7 +140,7 @@ void quo_answer_add_change(struct quo_answer *answer, const struct quo_response 
 
     if (!quo_version_is_none(changed))
         quo_answer_add_etag(answer, changed);
-    /* Of what another write has made since nothing is to be told. */
+    /* If another write has replaced the value since, its time to live is not reported. */
     if (value != NULL && quo_version_equal(value->changed, changed))
         quo_answer_add_ttl(answer, response);
 }
@@ -167,7 +167,7 @@ struct quo_slice quo_answer_add_operation_link(struct quo_answer *answer,
     return quo_slice(out + 1, len);
 }
 
-/* Whether a browser shows it as it is, whatever it holds: such types need no further header. */
+/* Returns whether browsers never render this type as a page, so that it needs no sandbox. */
 static bool is_no_page(struct quo_slice type)
 {
     return type.len == 0 || quo_is_media_type(type, "application/json") ||
@@ -181,9 +181,9 @@ void quo_answer_add_value(struct quo_answer *answer, const struct quo_record *re
         quo_answer_add_passing(answer, "content-type", record->content_type);
     else
         quo_answer_add(answer, "content-type", quo_slice_of("application/octet-stream"));
-    /* The bytes are a client's; no browser may guess them to be a page of ours. */
+    /* A client stored these bytes, so browsers must not guess that they are a page of this site. */
     quo_answer_add(answer, "x-content-type-options", quo_slice_of("nosniff"));
-    /* Nor may a page that somebody stored run scripts that act for its reader. */
+    /* A stored page must not run scripts with the rights of its reader either. */
     if (!is_no_page(record->content_type))
         quo_answer_add(answer, "content-security-policy", quo_slice_of("sandbox"));
     answer->body = record->value;
@@ -321,7 +321,7 @@ struct quo_operation quo_operation_of(const struct quo_wish *wish)
     };
 }
 
-/* A cache that several clients share would hand one's session to the others. */
+/* A shared cache would otherwise hand one client's session token to other clients. */
 static void make_private(struct quo_answer *answer)
 {
     for (size_t i = 0; i < answer->header_count; i++) {

@@ -1,5 +1,4 @@
-/* From the outcome of an operation to status, headers and body. Pure.
- */
+/* These pure functions turn the outcome of an operation into status, headers and body. */
 #ifndef QUORATE_HTTP_COMMON_ANSWER_H
 #define QUORATE_HTTP_COMMON_ANSWER_H
 
@@ -12,68 +11,68 @@
 #define QUO_HTTP_BATCH_TYPE "application/x-ndjson"
 
 #define QUO_ANSWER_HEADERS_MAX 20u
-/* A path, which only one header of an answer holds, and the rest. */
+/* This is room for one path, since only one header holds a path, and for the other values. */
 #define QUO_ANSWER_TEXT_MAX (QUO_OPERATION_PATH_MAX + QUO_RECEIPT_MAX + QUO_TOKEN_TEXT_MAX + 1024u)
 
-/* One answer. Header values are static, in `text`, or in the record or the page. */
+/* An HTTP response. Its header values are static, or point into `text`, a record or a page. */
 struct quo_answer {
     int status;
-    enum quo_effectuality outcome; /* of a write */
-    bool has_length;               /* Content-Length is sent */
-    bool has_document;             /* the body is JSON of ours, and no stored value */
-    bool lacks_memory;     /* it is not complete, and quo_http_reply sends a problem instead */
-    struct quo_slice body; /* borrowed; `document`, the record's value, or a page */
+    enum quo_effectuality outcome; /* Whether a write took effect. */
+    bool has_length;               /* Content-Length is sent. */
+    bool has_document;             /* The body is JSON that the proxy made, not a stored value. */
+    bool lacks_memory;     /* It is incomplete, so quo_http_reply sends a problem instead. */
+    struct quo_slice body; /* Borrowed from `document`, the record's value, or a page. */
     size_t header_count;
-    uint32_t passing; /* a bit for each header whose value is neither static nor in `text` */
-    struct quo_http_header headers[QUO_ANSWER_HEADERS_MAX]; /* names are static */
+    uint32_t passing; /* A bit for each header whose value is neither static nor in `text`. */
+    struct quo_http_header headers[QUO_ANSWER_HEADERS_MAX]; /* The names are static. */
     size_t text_len;
     char text[QUO_ANSWER_TEXT_MAX];
     char document[QUO_PROBLEM_DOCUMENT_MAX];
 };
 
-/* What every answer says of its request. */
+/* The facts about its request that every response reports. */
 struct quo_answer_facts {
     const char *request_id;
     uint64_t total_us;
-    uint32_t line; /* of an atomic batch, that the answer is about, from 1; 0: none */
+    uint32_t line; /* The line of an atomic batch that is meant, from 1, or 0 for none. */
 };
 
-/* What was asked for, of a data operation. */
+/* The parts of a data request that are needed to write its response. */
 struct quo_operation {
     enum quo_route route;
     enum quo_method method;
     struct quo_consistency consistency;
-    /* Of GET and HEAD of what has an ETag; empty: none. */
+    /* The conditions of a GET or HEAD of something with an ETag; empty if not given. */
     struct quo_slice if_match, if_none_match;
 
     const struct quo_namespace *ns;
-    struct quo_slice key;              /* or name, or prefix */
-    struct quo_version newer_than;     /* TIMELINE: `after` */
-    bool is_restore;                   /* an append with an id */
-    struct quo_slice element;          /* ELEMENT */
-    enum quo_condition_type condition; /* of a write */
-    bool has_weak_tag;                 /* in its If-Match */
+    struct quo_slice key;              /* The key, a collection's name, or a prefix. */
+    struct quo_version newer_than;     /* TIMELINE: the parameter `after`. */
+    bool is_restore;                   /* The request is an append with an id. */
+    struct quo_slice element;          /* Only for the route ELEMENT. */
+    enum quo_condition_type condition; /* Only for writes. */
+    bool has_weak_tag;                 /* If-Match lists a weak tag. */
     bool prefers_representation;
-    bool numbers_are_text;                 /* of a counter */
-    struct quo_operation_id id;            /* OPERATION, RESOLVE */
-    uint32_t limit;                        /* listings, whose `key` is the prefix */
-    enum quo_collection listed;            /* listings: whose names; NONE: keys */
-    struct quo_ask ask;                    /* listings and CLUSTER, as it was said */
-    bool wants_values;                     /* listings */
-    bool wants_bytes;                      /* listings and TIMELINE */
-    bool wants_lines;                      /* of LIST */
-    struct quo_list_partitions partitions; /* of LIST */
+    bool numbers_are_text;                 /* A counter's numbers are shown as strings. */
+    struct quo_operation_id id;            /* Only for OPERATION and RESOLVE. */
+    uint32_t limit;                        /* For listings, whose `key` is the prefix. */
+    enum quo_collection listed;            /* The type of collection listed; NONE for keys. */
+    struct quo_ask ask;                    /* Listings and CLUSTER: as the client gave it. */
+    bool wants_values;                     /* Only for listings. */
+    bool wants_bytes;                      /* Only for listings and TIMELINE. */
+    bool wants_lines;                      /* Only for LIST. */
+    struct quo_list_partitions partitions; /* Only for LIST. */
 };
 
-/* Takes over what the answer will need; `if_match`, `if_none_match` and `key` stay empty. */
+/* Copies what the response will need. `if_match`, `if_none_match` and `key` stay empty. */
 struct quo_operation quo_operation_of(const struct quo_wish *wish);
 
-/* Whether what was read, FOUND or ABSENT, is another answer than the one that the client has: not
- * 304, and not 404 unless the client knows a value. */
+/* Returns whether the result of a read, FOUND or ABSENT, differs from what the client has. It does
+ * not if the status would be 304, or 404 for a client that knows no value. */
 bool quo_answer_is_news(const struct quo_operation *operation, const struct quo_response *response);
 
-/* Adds the header with which the session goes on; without memory for that, the client keeps what it
- * has. */
+/* Adds the Session-Token header. If memory runs out, the header is left out and the client keeps
+ * its old token. */
 void quo_answer_add_token(struct quo_answer *answer, const struct quo_token *token,
                           const struct quo_token_secret *secret);
 
@@ -89,8 +88,8 @@ void quo_answer_problem(const struct quo_problem *problem, const struct quo_answ
 void quo_answer_page(int status, const char *type, struct quo_slice body,
                      const struct quo_answer_facts *facts, struct quo_answer *ret);
 
-/* Makes the answer to `/`, which depends on what the client accepts. `policy`: what a browser may
- * do with the page, copied; NULL: it is text. */
+/* Makes the response to `/`, which depends on what the client accepts. `policy` is the page's
+ * Content-Security-Policy, and is copied; NULL means that the body is plain text. */
 void quo_answer_index(struct quo_slice body, const char *policy,
                       const struct quo_answer_facts *facts, struct quo_answer *ret);
 
@@ -98,19 +97,19 @@ void quo_answer_index(struct quo_slice body, const char *policy,
 void quo_answer_options(uint32_t allowed, const struct quo_answer_facts *facts,
                         struct quo_answer *ret);
 
-/* Lets a page of `origin`, which outlives the answer, read it, and if it is an answer to OPTIONS,
- * send further requests (Fetch standard, "CORS protocol"). An empty one: the request came from no
- * page that may. Only for proxies that let pages of others in. */
+/* Adds the CORS headers that let a web page from `origin` read the response or, after OPTIONS, send
+ * further requests (Fetch standard, "CORS protocol"). `origin` must outlive the response, and is
+ * empty if no allowed page sent the request. Call this only if the proxy allows other origins. */
 void quo_answer_share(struct quo_answer *answer, struct quo_slice origin);
 
-/* What answers are put together from. */
+/* The building blocks of responses */
 
-/* The headers of a request on which it depends how new the answer to a read is. */
+/* The request headers that determine how fresh the response to a read is. */
 #define QUO_VARY_READS "consistency, session-token"
-/* Of a request for the index: a page or a text. */
+/* The request header that selects the index as HTML or as plain text. */
 #define QUO_VARY_INDEX "accept"
 
-/* One data operation that was answered. */
+/* A finished data operation, with everything that its response is made from. */
 struct quo_answer_case {
     const struct quo_operation *operation;
     const struct quo_response *response;
@@ -120,11 +119,12 @@ struct quo_answer_case {
 
 /* Begins an answer with its Request-Id. */
 void quo_answer_begin(struct quo_answer *answer, int status, const struct quo_answer_facts *facts);
-/* Begins the answer to a data operation: Server-Timing, the receipt, and of a consensus write its
- * name. */
+/* Begins the response to a data operation with Server-Timing, the receipt and, for a consensus
+ * write, its Operation-Id. */
 void quo_answer_begin_data(struct quo_answer *answer, int status, const struct quo_answer_case *of);
 
-/* `name` and `value` are static. Inline, so that lengths of literals are no work. */
+/* Adds a header whose `name` and `value` are static. It is inline so that the compiler computes the
+ * lengths of literals. */
 static inline void quo_answer_add(struct quo_answer *answer, const char *name,
                                   struct quo_slice value)
 {
@@ -133,7 +133,7 @@ static inline void quo_answer_add(struct quo_answer *answer, const char *name,
     answer->headers[answer->header_count++].value = value;
 }
 
-/* The same with a value that outlives the answer, but not its sending. */
+/* Adds a header whose value outlives the answer but may be gone before it has been sent. */
 static inline void quo_answer_add_passing(struct quo_answer *answer, const char *name,
                                           struct quo_slice value)
 {
@@ -142,88 +142,86 @@ static inline void quo_answer_add_passing(struct quo_answer *answer, const char 
 }
 
 void quo_answer_add_copy(struct quo_answer *answer, const char *name, const char *value);
-/* Server-Timing (W3C), milliseconds. `quorum_us` is NULL when no replica was asked. */
+/* Adds Server-Timing (W3C), in milliseconds. `quorum_us` is NULL if no replica was asked. */
 void quo_answer_add_timing(struct quo_answer *answer, const struct quo_answer_facts *facts,
                            const uint64_t *quorum_us);
-/* Cache-Control: a copy is shown only after asking here, since only replicas know whether it is
- * still true. Every answer has it, or caches would keep what they keep by default, such as a 404.
- */
+/* Adds Cache-Control, which makes caches revalidate: only the replicas know whether a copy is still
+ * current. Every response has it, or caches would keep what they keep by default, such as a 404. */
 void quo_answer_add_caching(struct quo_answer *answer);
-/* Quorate-Ttl: how long the value shown will still be there, in seconds; nothing if it stays. */
+/* Adds Quorate-Ttl, the seconds until the value expires, unless it never expires. */
 void quo_answer_add_ttl(struct quo_answer *answer, const struct quo_response *response);
-/* Returns it, NUL-terminated, borrowed from the answer. */
+/* Adds the ETag and returns it, NUL-terminated and borrowed from the answer. */
 const char *quo_answer_add_etag(struct quo_answer *answer, struct quo_version version);
-/* The same for an answer that may differ in what does not matter (RFC 9110 section 8.8.1). Returns
- * what stands behind the W/. */
+/* Adds a weak ETag, for a response that may vary in unimportant details (RFC 9110 section 8.8.1).
+ * Returns the part after the W/. */
 const char *quo_answer_add_weak_etag(struct quo_answer *answer, struct quo_version version);
-/* Idempotent-Replayed, if an earlier attempt did it. */
+/* Adds Idempotent-Replayed if the result is that of an earlier attempt. */
 void quo_answer_add_replayed(struct quo_answer *answer, const struct quo_response *response);
-/* Both of them, of what a write has made. */
+/* Adds the ETag and the Quorate-Ttl of the value that a write has made. */
 void quo_answer_add_change(struct quo_answer *answer, const struct quo_response *response);
-/* Content-Location: the path of the key's value. */
+/* Adds Content-Location with the path of the key's value. */
 void quo_answer_add_location(struct quo_answer *answer, const struct quo_operation *operation);
-/* Link to the operation of a write; returns its path, borrowed from the answer. */
+/* Adds a Link to a write's operation, and returns its path, borrowed from the answer. */
 struct quo_slice quo_answer_add_operation_link(struct quo_answer *answer,
                                                const struct quo_operation *operation,
                                                const struct quo_operation_id *id);
-/* Keeps the conditions of a read (RFC 9110 section 13.2.2) of what is there; `etag` is "" if it has
- * none. Returns false if that has made the whole answer, 412 or 304. */
+/* Evaluates the conditions of a read of an existing value (RFC 9110 section 13.2.2). `etag` is ""
+ * if the value has none. Returns false if it has completed the response, as 412 or 304. */
 bool quo_answer_meets(const struct quo_answer_case *of, const char *etag, struct quo_answer *ret);
-/* Whether what was read is another answer than the one that the client has, as quo_answer_is_news.
- * `tag`: its ETag, if it is there. */
+/* Works like quo_answer_is_news. `tag` is the ETag of what was read, if `is_there`. */
 bool quo_answer_tag_is_news(const struct quo_operation *operation, bool is_there,
                             struct quo_version tag);
-/* The failure of an If-Match that does not list `etag`, of what is there. `has_weak_tag`: it lists
- * one that would match if it were strong, or may. */
+/* Sets the problem for an If-Match that does not list `etag`, the tag of the existing value.
+ * `has_weak_tag` says that it lists a weak tag that would, or might, match if it were strong. */
 void quo_answer_mismatch(const char *etag, bool has_weak_tag, struct quo_problem *ret);
-/* The value of a record as body, with its type. */
+/* Sets a record's value as the body, with its Content-Type. */
 void quo_answer_add_value(struct quo_answer *answer, const struct quo_record *record);
-/* A JSON document as the body; an empty one means that there was no memory for it. */
+/* Sets a JSON document as the body. An empty one means that there was no memory for it. */
 void quo_answer_add_json(struct quo_answer *answer, struct quo_slice json);
-/* A short one, of numbers and of strings that need no escapes. */
+/* Formats a short JSON body, which may contain numbers and strings that need no escaping. */
 void quo_answer_print_json(struct quo_answer *answer, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
-/* The document that says what failed, with its status and headers. */
+/* Sets the problem document as the body, with its status and headers. */
 void quo_answer_add_document(struct quo_answer *answer, const struct quo_problem *problem,
                              const struct quo_answer_facts *facts);
 
-/* Adds the document of quo_failure_problem, with advice that leads where the answer does. */
+/* Adds the document for a problem from quo_failure_problem, with advice that fits the response. */
 void quo_answer_add_failure(struct quo_answer *answer, const struct quo_answer_case *of,
                             struct quo_problem *problem);
 
-/* The kinds of answers. Each makes a whole one. */
+/* The kinds of responses. Each function makes a complete one. */
 
-/* To FOUND and ABSENT, of a key. */
+/* Answers the verdicts FOUND and ABSENT for a key. */
 void quo_answer_read(const struct quo_answer_case *of, struct quo_answer *ret);
-/* To WRITTEN. */
+/* Answers the verdict WRITTEN. */
 void quo_answer_written(const struct quo_answer_case *of, struct quo_answer *ret);
-/* To DECLINED. */
+/* Answers the verdict DECLINED. */
 void quo_answer_declined(const struct quo_answer_case *of, struct quo_answer *ret);
-/* The seconds after which a record, or a slot, that remembers too many operations has room. */
+/* Returns the seconds until a record or counter slot whose ring is full has room again. */
 uint32_t quo_answer_room_s(const struct quo_answer_case *of);
-/* What UNAVAILABLE, TIMEOUT and REFUSED are called; without the operation. */
+/* Sets the problem for UNAVAILABLE, TIMEOUT or REFUSED, without the link to the operation. */
 void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *problem);
-/* To them. */
+/* Answers the verdicts UNAVAILABLE, TIMEOUT and REFUSED. */
 void quo_answer_failure(const struct quo_answer_case *of, struct quo_answer *ret);
 
-/* The failure that a declined write is answered with. Requires a code other than DONE. */
+/* Returns the problem type for a declined write. Requires a code other than DONE. */
 enum quo_problem_type quo_declined_problem(enum quo_change_code code);
 
-/* The version that a write has given the key; none: it made none. */
+/* Returns the version that a write has given the key, or none if it made no version. */
 struct quo_version quo_response_changed(const struct quo_response *response);
-/* The record that a response shows; NULL: there is none. A tombstone is one. */
+/* Returns the response's record, which may be a tombstone, or NULL if there is none. */
 const struct quo_record *quo_response_record(const struct quo_response *response);
-/* The same, but NULL for a tombstone. */
+/* Works like quo_response_record, but returns NULL for a tombstone. */
 const struct quo_record *quo_response_value(const struct quo_response *response);
 
-/* Of the result of a job that reads a page, which has no record of its own. */
+/* Converts the result of a job that reads a page into a response without a record. */
 #define QUO_RESPONSE_OF_PAGE(page)                                                                 \
     ((struct quo_response){.verdict = (page)->verdict,                                             \
                            .outcome = QUO_NOT_APPLIED,                                             \
                            .refusal = (page)->refusal,                                             \
                            .receipt = (page)->receipt,                                             \
                            .elapsed_us = (page)->elapsed_us})
-/* Begins the answer with a page. Returns false if it has made the whole answer, to a failure. */
+/* Begins the response for a page. If the read failed, completes it and returns false. */
 bool quo_answer_begin_page(const struct quo_answer_case *of, struct quo_answer *ret);
 
 #endif

@@ -41,7 +41,8 @@ static enum quo_problem_type refusal_problem(enum quo_status refusal)
     }
 }
 
-/* The names of the nodes that are missing: "node-2, node-3". Returns how many there are. */
+/* Lists the missing nodes that are down, or those that are not: "node-2, node-3". Returns the
+ * count. */
 static unsigned list_missing(const struct quo_answer_case *of, bool is_down,
                              char out[QUO_PROBLEM_DETAIL_MAX])
 {
@@ -61,7 +62,7 @@ static unsigned list_missing(const struct quo_answer_case *of, bool is_down,
     return count;
 }
 
-/* "2 of 3 replicas were needed, 1 answered", for reads and writes, and who did not. */
+/* Reports how many replicas a read or write needed, how many answered, and which did not. */
 static void set_shortage(struct quo_problem *problem, enum quo_problem_type type,
                          const struct quo_answer_case *of, const char *because)
 {
@@ -74,7 +75,7 @@ static void set_shortage(struct quo_problem *problem, enum quo_problem_type type
     char down[QUO_PROBLEM_DETAIL_MAX], silent[QUO_PROBLEM_DETAIL_MAX];
     const unsigned down_count = list_missing(of, true, down);
     const bool is_silent = list_missing(of, false, silent) > 0;
-    /* Those who refused have answered, if not as they were to. */
+    /* Replicas that refused did answer, so "No answer yet" would be wrong. */
     const char *are_silent = of->response->refusal == QUO_OK ? " No answer yet: " : " Missing: ";
 
     quo_problem_set(problem, type,
@@ -93,7 +94,7 @@ static bool is_slots(const struct quo_operation *operation)
     return operation->route == QUO_ROUTE_ADD && operation->ns->kind == QUO_KIND_CRDT;
 }
 
-/* Enough replicas are there for the level, but not the one that an addition belongs to. */
+/* Enough replicas are reachable for the level, but not the one that must count this addition. */
 static void set_keeper_away(struct quo_problem *problem, const char *down)
 {
     quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
@@ -106,7 +107,7 @@ static void set_keeper_away(struct quo_problem *problem, const char *down)
                       "another replica might count it twice.";
 }
 
-/* Nobody was asked, or waited for: it was clear from the beginning. */
+/* The operation failed without waiting, because too few replicas were known to be reachable. */
 static void set_unreachable(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_consistency *want = &of->operation->consistency;
@@ -130,7 +131,8 @@ static void set_unreachable(struct quo_problem *problem, const struct quo_answer
     problem->got = n - QUO_MIN(down_count, n);
 }
 
-/* A proxy asks nodes for nothing that its own map forbids, and knows no older peers of theirs. */
+/* A proxy sends nothing that its own map forbids. So BAD_KIND means that the nodes have another
+ * map, or that they are connected to an older release, which this proxy cannot know. */
 static void set_bad_kind(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_operation *operation = of->operation;
@@ -150,7 +152,7 @@ static void set_bad_kind(struct quo_problem *problem, const struct quo_answer_ca
                     ns->name, ns->id, quo_kind_name(ns->kind));
 }
 
-/* Enough answered for anybody who had seen nothing. */
+/* Enough replicas answered for a new session, but they may lack what this session has seen. */
 static void set_unsatisfied(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_receipt *receipt = &of->response->receipt;
@@ -162,7 +164,7 @@ static void set_unsatisfied(struct quo_problem *problem, const struct quo_answer
         receipt->replies, receipt->n, of->response->elapsed_us / 1000);
 }
 
-/* Refused by the one replica whose word counts, for what it holds. */
+/* Returns whether the replica that owns a counter's slot refused because of the slot's content. */
 static bool is_slots_own(enum quo_status refusal)
 {
     return refusal == QUO_OUT_OF_BOUNDS || refusal == QUO_KEY_REUSED || refusal == QUO_RING_FULL ||
@@ -173,7 +175,7 @@ uint32_t quo_answer_room_s(const struct quo_answer_case *of)
 {
     const uint64_t room_ms = of->response->room_ms;
 
-    /* At the latest. */
+    /* If the exact time is unknown, the answer is the longest that it can take. */
     if (room_ms == 0)
         return (uint32_t)(quo_ring_keyed_ms(of->operation->ns->retention_s) / 1000);
     return (uint32_t)((room_ms + 999) / 1000);
@@ -194,7 +196,7 @@ static void set_declined(struct quo_problem *problem, const struct quo_answer_ca
         problem->outcome = QUO_UNKNOWN;
 }
 
-/* Why a replica, or this proxy, did nothing. A node without a vote says that it is busy. */
+/* Says why a replica or this proxy did nothing. A node that may not vote also answers BUSY. */
 static const char *refusal_text(enum quo_status refusal)
 {
     if (refusal == QUO_BUSY)
@@ -202,7 +204,7 @@ static const char *refusal_text(enum quo_status refusal)
     return refusal != QUO_OK ? quo_status_text(refusal) : "";
 }
 
-/* Why a write is not decided although enough replicas answered. */
+/* Says why a write is not decided although enough replicas answered. */
 static const char *obstacle(const struct quo_response *response)
 {
     if (response->change.code == QUO_CHANGE_HISTORY_LOST)
@@ -210,7 +212,7 @@ static const char *obstacle(const struct quo_response *response)
     return "other operations on the key were in the way";
 }
 
-/* Returns false if the failure is one that any read may have. */
+/* Sets the problem if the failure is specific to snapshots. Otherwise returns false. */
 static bool set_snapshot_failure(struct quo_problem *problem, const struct quo_answer_case *of)
 {
     const struct quo_response *response = of->response;
@@ -283,15 +285,15 @@ void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *p
     problem->outcome = response->outcome;
 }
 
-/* Where to ask what becomes of a write that was not answered in time. */
+/* Adds the link at which the client can look up the outcome of a write that timed out. */
 static void add_operation(struct quo_problem *problem, const struct quo_answer_case *of,
                           struct quo_answer *ret)
 {
     const enum quo_route route = of->operation->route;
     struct quo_operation_id id;
 
-    /* An addition to a slot is known by its Idempotency-Key alone, and what is done to other
-     * collections can be done again without harm. */
+    /* An addition to a slot is identified only by its Idempotency-Key, and writes to other
+     * collections can be repeated without harm. */
     if (quo_problem_info(problem->type)->status != 504 || is_slots(of->operation) ||
         (route != QUO_ROUTE_KEY && route != QUO_ROUTE_ADD && route != QUO_ROUTE_RESOLVE) ||
         !quo_method_is_write(of->operation->method) || !quo_operation_id_of(of->response, &id))
@@ -299,7 +301,7 @@ static void add_operation(struct quo_problem *problem, const struct quo_answer_c
     problem->operation = quo_answer_add_operation_link(ret, of->operation, &id);
 }
 
-/* What to do when the time was over; NULL: as the type says, follow the link to the operation. */
+/* Returns the advice after a timeout, or NULL for the default: follow the link to the operation. */
 static const char *advice_when_late(const struct quo_answer_case *of,
                                     const struct quo_problem *problem)
 {

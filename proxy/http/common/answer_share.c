@@ -1,14 +1,13 @@
-/* What browsers want to read before they let a page of another origin use an answer. */
+/* Browsers need these CORS headers before they let a page of another origin use a response. */
 #include "proxy/http/common/answer.h"
 
-/* For how long a browser need not ask again, seconds: the most that any of them takes. */
+/* The seconds for which a browser may cache a preflight. No browser accepts more. */
 #define ASK_AGAIN "86400"
-/* All headers of requests. '*' does not cover Authorization, and old browsers take it for a name.
- */
+/* All request headers. '*' does not cover Authorization, and old browsers take it for a name. */
 #define REQUEST_HEADERS                                                                            \
     "authorization, consistency, content-type, idempotency-key, if-match, if-none-match, prefer, " \
     "request-id, session-token, *"
-/* All headers of answers but those that pages may always read. */
+/* All response headers except those that pages may always read. */
 #define ANSWER_HEADERS                                                                             \
     "accept-patch, allow, consistency-receipt, content-location, date, etag, "                     \
     "idempotent-replayed, "                                                                        \
@@ -24,7 +23,7 @@ static struct quo_http_header *find(struct quo_answer *answer, const char *name)
     return NULL;
 }
 
-/* Caches must not show one page what was allowed to another. */
+/* Caches must not give one origin a response that was meant for another. */
 static void vary(struct quo_answer *answer)
 {
     struct quo_http_header *before = find(answer, "vary");

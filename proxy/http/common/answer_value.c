@@ -1,4 +1,4 @@
-/* The answers to reads and writes of one value: of a key, or of an entry of a timeline. */
+/* This file answers reads and writes of a single value: a key, or an entry of a timeline. */
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -75,7 +75,7 @@ static void answer_found(const struct quo_answer_case *of, struct quo_answer *re
         quo_answer_add_value(ret, record);
 }
 
-/* Whatever the conditions: they are for answers that would succeed (RFC 9110 section 13.2.1). */
+/* Conditions are ignored: they apply only if the read would succeed (RFC 9110 section 13.2.1). */
 static void answer_absent(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_receipt *receipt = &of->response->receipt;
@@ -133,7 +133,7 @@ void quo_answer_add_replayed(struct quo_answer *answer, const struct quo_respons
         quo_answer_add(answer, "idempotent-replayed", quo_slice_of("?1"));
 }
 
-/* The present value in the answer to a write (RFC 7240 section 4.2; RFC 8144 section 3 with 412).
+/* Adds the current value to a write's response (RFC 7240 section 4.2; for 412, RFC 8144 section 3).
  */
 static void add_representation(const struct quo_answer_case *of, const struct quo_record *record,
                                struct quo_answer *ret)
@@ -154,7 +154,7 @@ void quo_answer_written(const struct quo_answer_case *of, struct quo_answer *ret
     quo_answer_add_change(ret, response);
     if (of->operation->prefers_representation && response->is_consensus && value != NULL &&
         quo_version_equal(value->changed, changed)) {
-        /* What another write has replaced since the first attempt is not what this one made. */
+        /* The value is shown only if no other write has replaced it since the first attempt. */
         add_representation(of, value, ret);
     } else {
         ret->status = 204;

@@ -6,8 +6,8 @@
 #include "proxy/http/syntax/sf.h"
 #include "proxy/text/moment.h"
 
-#define VALUE_MAX 36u        /* bytes of a parameter's value: all that mean something are shorter */
-#define COUNT_MAX 999999999u /* of replicas: whatever is above is none */
+#define VALUE_MAX 36u        /* Every valid value of a parameter has fewer bytes. */
+#define COUNT_MAX 999999999u /* A larger number is not accepted as a count of replicas. */
 
 static bool parse_level(struct quo_slice name, enum quo_level *ret, struct quo_problem *problem)
 {
@@ -25,7 +25,7 @@ static bool set_level(struct quo_slice name, struct quo_ask *ask, struct quo_pro
     return ask->has_level;
 }
 
-/* What stands before a number of which UINT64_MAX is all that is known. */
+/* Returns the words to put before a number that may have saturated at UINT64_MAX. */
 static const char *at_least(uint64_t number)
 {
     return number == UINT64_MAX ? "at least " : "";
@@ -81,8 +81,8 @@ static bool is_duration(enum quo_parameter parameter)
            parameter == QUO_PARAMETER_MAX_STALE;
 }
 
-/* "250ms" or "2s"; "5m", "1h" or "30d" of what is longer than a wait; "250" of what is mostly said
- * in milliseconds. */
+/* Parses a duration such as "250ms" or "2s". All parameters but timeout and within also take "5m",
+ * "1h" or "30d". All but ttl and wait also take a bare number of milliseconds. */
 static bool parse_duration(struct quo_slice text, enum quo_parameter parameter, uint64_t *ret_ms)
 {
     static const struct {
@@ -134,7 +134,7 @@ static bool set_expires(const struct quo_query_string *query, struct quo_slice v
     if (!quo_moment_parse(value, &ms))
         return quo_query_refuse(query, QUO_PARAMETER_EXPIRES,
                                 "a moment like 2026-12-18T19:00:09.828Z was expected", problem);
-    ask->expires_ms = QUO_MAX(ms, 1); /* 0: nothing was said */
+    ask->expires_ms = QUO_MAX(ms, 1); /* 0 would mean that it was not given. */
     return true;
 }
 

@@ -1,4 +1,4 @@
-/* What a client says of consistency, in the query string or in the Consistency header. Pure.
+/* These pure functions parse the consistency in a query string or a Consistency header:
  *
  *   ?level=strong&r=2&w=2&dw=1&timeout=250ms&ttl=30s
  *   ?expires=2026-12-18T19:00:09Z
@@ -14,13 +14,13 @@
 
 #include "proxy/http/common/query.h"
 
-/* Takes what is said of consistency out of a query.
- * Returns true with *ret, or false with a BAD_QUERY or BAD_CONSISTENCY problem. */
+/* Reads the consistency parameters of a query. Returns true with *ret, or false with a BAD_QUERY or
+ * BAD_CONSISTENCY problem. */
 bool quo_ask_of_query(const struct quo_query_string *query, struct quo_ask *ret,
                       struct quo_problem *problem);
 
-/* Reads for how long a request waits for a change. Requires that it is given. Returns false with a
- * BAD_QUERY problem. */
+/* Reads `wait`, the time for which a request waits for a change. Requires that the parameter is
+ * given. Returns false with a BAD_QUERY problem. */
 bool quo_ask_wait_of_query(const struct quo_query_string *query, uint32_t *ret_ms,
                            struct quo_problem *problem);
 
@@ -28,14 +28,15 @@ bool quo_ask_wait_of_query(const struct quo_query_string *query, uint32_t *ret_m
  * Returns true with *ret, or false with a BAD_HEADER or BAD_CONSISTENCY problem. */
 bool quo_ask_parse_header(struct quo_slice field, struct quo_ask *ret, struct quo_problem *problem);
 
-/* Nothing said. */
+/* The value for a request that gives none of these parameters. */
 #define QUO_ASK_NOTHING ((struct quo_ask){.r = -1, .w = -1, .dw = -1})
-/* Of consistency alone. */
+/* These two compare only the consistency, and ignore the time to live and the snapshot. */
 bool quo_ask_is_nothing(const struct quo_ask *ask);
 bool quo_ask_equal(const struct quo_ask *a, const struct quo_ask *b);
 
-/* Writes what a page was asked for, to be asked of the next one: "level=quorum&r=2&timeout=250&",
- * and a NUL. Returns its length; 0: nothing was. */
+/* Writes the consistency of a request for a page as query parameters for the next page, such as
+ * "level=quorum&r=2&timeout=250&", and a NUL. Returns the length, which is 0 if none was requested.
+ */
 #define QUO_ASK_TEXT_MAX 96u
 size_t quo_ask_format(const struct quo_ask *ask, char out[QUO_ASK_TEXT_MAX]);
 

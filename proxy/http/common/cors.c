@@ -8,7 +8,7 @@
 #define LETTERS "abcdefghijklmnopqrstuvwxyz"
 #define DIGITS "0123456789"
 
-/* Returns why browsers never send it so; NULL: they may. */
+/* Returns why this origin cannot be used, or NULL if it is valid. */
 static const char *fault_of(const char *origin)
 {
     const char *host = strstr(origin, "://");
@@ -78,7 +78,7 @@ struct quo_slice quo_origins_of_page(const struct quo_http_request *request)
     return quo_slice(NULL, 0);
 }
 
-/* Whether a browser sends such a request without asking the server first (Fetch standard,
+/* Returns whether a browser sends such a request without a preflight (Fetch standard,
  * "CORS-safelisted"). */
 static bool is_sent_unasked(const struct quo_http_request *request)
 {
@@ -101,14 +101,14 @@ static bool is_same_host(struct quo_slice a, struct quo_slice b)
            strncasecmp((const char *)a.data, (const char *)b.data, a.len) == 0;
 }
 
-/* Whether an Origin, "http://host:port", is what the browser took the API to be. A proxy in front
- * that gives the request another Host says which one it had. */
+/* Returns whether an Origin, "http://host:port", is the host by which the browser reached the API.
+ * A reverse proxy that changes Host passes the original in X-Forwarded-Host. */
 static bool is_own_origin(const struct quo_http_request *request, struct quo_slice origin)
 {
     const struct quo_http_header *forwarded = quo_request_header(request, "x-forwarded-host");
     const uint8_t *slashes = memmem(origin.data, origin.len, "://", 3);
 
-    if (slashes == NULL) /* "null": of a page that has none */
+    if (slashes == NULL) /* A page without an origin sends "null". */
         return false;
     const size_t at = (size_t)(slashes - origin.data) + 3;
     const struct quo_slice host = quo_slice(origin.data + at, origin.len - at);

@@ -1,7 +1,5 @@
-/* Whose web pages may use the API: the setting cors_origins (Fetch standard, "CORS protocol").
- *
- * Pure.
- */
+/* These pure functions decide whose web pages may use the API, by the setting cors_origins (Fetch
+ * standard, "CORS protocol"). */
 #ifndef QUORATE_HTTP_COMMON_CORS_H
 #define QUORATE_HTTP_COMMON_CORS_H
 
@@ -10,45 +8,45 @@
 #include "quorate/limits.h"
 #include "quorate/status.h"
 
-/* Zero-initialise: none. */
+/* A list of origins. A zeroed struct is an empty list. */
 struct quo_origins {
     uint32_t count;
-    struct quo_slice at[QUO_ORIGINS_MAX]; /* in `text` */
+    struct quo_slice at[QUO_ORIGINS_MAX]; /* These point into `text`. */
     char text[QUO_ORIGINS_TEXT_MAX];
 };
 
-/* Reads origins with commas or spaces between them, each as browsers write it but for capital
- * letters: "https://app.example.com, http://localhost:3000". Returns QUO_OK; QUO_INVALID with
- * "'ORIGIN' ...", what is wrong and what to do, in why (NUL-terminated, cut to fit). */
+/* Parses origins separated by commas or spaces, such as "https://app.example.com,
+ * http://localhost:3000". Each must be written as browsers send it, except that case is ignored.
+ * Returns QUO_OK, or QUO_INVALID with the fault and its remedy in `why` ("'ORIGIN' ...",
+ * NUL-terminated, cut to fit). */
 enum quo_status quo_origins_parse(const char *text, struct quo_origins *ret, char *why,
                                   size_t why_size);
 
-/* Returns the origin of the page that has sent a request, if it is one of request->origins, and for
- * as long as these are there; otherwise an empty one. */
+/* Returns the origin of the page that sent the request if it is in request->origins, from which the
+ * result is borrowed. Otherwise returns an empty slice. */
 struct quo_slice quo_origins_of_page(const struct quo_http_request *request);
 
-/* Writes that a web page has a visitor's browser send, while the visitor means something else
- * (CSRF). The proxy knows no users: anybody who reaches it may write, and a browser inside reaches
- * it for pages outside.
+/* This pure check stops cross-site request forgery (CSRF), in which a web page makes its visitor's
+ * browser send a write. Without access rules anybody who reaches the proxy may write, and a browser
+ * inside the network reaches it on behalf of pages outside.
  *
- * A browser says with Sec-Fetch-Site whose page it was (W3C Fetch Metadata):
+ * A browser tells in Sec-Fetch-Site whose page sent the request (W3C Fetch Metadata):
  *
- *   same-origin, none   the API's own, or nobody's: let through
- *   cross-site          refused
- *   same-site           a page of the same host on another port, or of a sibling domain, which may
- *                       be anybody's: refused if the browser sends the request without asking.
- *                       Other requests it announces first (CORS preflight), and the proxy does
- *                       not agree: if one comes, something in front of the proxy has.
+ *   same-origin, none   The API's own page, or no page: allowed.
+ *   cross-site          Refused.
+ *   same-site           A page on another port or a sibling domain, which may be anybody's:
+ *                       refused if browsers send such a request without a CORS preflight. The
+ *                       proxy agrees to no preflight from it, so any other request that arrives
+ *                       was allowed by something in front of the proxy.
  *
- * To plain http:// on other hosts than localhost browsers send no Sec-Fetch-Site. There Origin has
- * to be that of the request's Host, for requests that are sent without asking.
+ * Browsers send no Sec-Fetch-Site to plain http:// on hosts other than localhost. There, the Origin
+ * of a request that needs no preflight must match its Host.
  *
- * Pages of the origins that the request names in `origins` may write, and the proxy agrees.
- *
- * Programs send neither header. Pure.
+ * Pages from the origins in request->origins may write, and their preflights succeed. Programs
+ * other than browsers send neither header.
  */
 
-/* Whether a write may be carried out. Returns false with CROSS_SITE. */
+/* Returns whether a write may be carried out. If not, the problem is CROSS_SITE. */
 bool quo_cross_site_check(const struct quo_http_request *request, struct quo_problem *problem);
 
 #endif

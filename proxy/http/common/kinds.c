@@ -11,7 +11,7 @@ bool quo_kinds_needs_consensus(const struct quo_wish *wish)
            wish->method == QUO_METHOD_PATCH || wish->route == QUO_ROUTE_ADD;
 }
 
-/* Why a write needs consensus. */
+/* Says why a write needs consensus. */
 static const char *need_of(const struct quo_wish *wish)
 {
     if (wish->route == QUO_ROUTE_ADD)
@@ -61,7 +61,7 @@ bool quo_kinds_check_consistency(const struct quo_wish *wish, struct quo_problem
         need_of(wish), quo_level_name(want->level), want->w, want->dw, ns->ws, ns->name);
 }
 
-/* Why the write has to reach the level that it asks for, or fail; NULL: it need not. */
+/* Says why the write may not fall back to a weaker level, or returns NULL if it may. */
 static const char *find_need(const struct quo_wish *wish)
 {
     if (wish->ns->kind == QUO_KIND_CAS)

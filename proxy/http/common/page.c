@@ -16,7 +16,7 @@ static bool is_json(const struct quo_record *record)
            quo_json_check(record->value, why, sizeof why) == QUO_OK;
 }
 
-/* Writes the member `text`, or `base64` if the bytes are no text. */
+/* Writes the member named `text`, or the one named `base64` if the bytes are not UTF-8. */
 static void put_bytes(struct quo_json_writer *w, const char *text, const char *base64,
                       struct quo_slice bytes)
 {

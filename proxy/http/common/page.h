@@ -1,5 +1,5 @@
-/* Values in JSON documents: JSON as it is, text as a string, and everything else as base64.
- */
+/* Values appear in JSON documents in three forms: JSON as it is, text as a string, and everything
+ * else as base64. */
 #ifndef QUORATE_HTTP_COMMON_PAGE_H
 #define QUORATE_HTTP_COMMON_PAGE_H
 
@@ -12,18 +12,19 @@
 #include "quorate/record.h"
 #include "quorate/version.h"
 
-/* Whether a page shows a value of so many bytes, if its record has come with the page: a longer one
- * is read by itself. */
+/* Returns whether a page shows a value of `len` bytes. It does if the record came with the page and
+ * the value is short enough; a client reads longer values separately. */
 static inline bool quo_value_is_shown(uint32_t len, struct quo_slice record)
 {
     return len <= QUO_PAGE_VALUE_MAX && record.len > 0;
 }
 
 /* Writes the members size and expires and, if the value is shown, content-type, encoding and value.
- * `bytes`: its record. `as_bytes`: never as JSON, of which the blanks around it are lost. */
+ * `bytes` is the encoded record. With `as_bytes` the value is never embedded as JSON, which would
+ * lose the whitespace around it. */
 void quo_value_put(struct quo_json_writer *w, uint32_t len, uint64_t expires_ms,
                    struct quo_slice bytes, bool as_bytes);
-/* Writes the members of a line of a batch that puts the record, but for op and ns. */
+/* Writes the members of a batch line that would put this record, except for op and ns. */
 void quo_value_put_write(struct quo_json_writer *w, struct quo_slice key,
                          const struct quo_record *record, uint64_t expires_ms);
 
@@ -40,7 +41,7 @@ static inline void quo_page_tag_begin(struct quo_page_tag *tag)
     XXH3_128bits_reset(&tag->state);
 }
 
-/* Requires that where one piece ends can be told from the pieces. */
+/* Requires that the boundaries between the pieces can be told from their content. */
 static inline void quo_page_tag_add(struct quo_page_tag *tag, const void *bytes, size_t len)
 {
     XXH3_128bits_update(&tag->state, bytes, len);

@@ -4,7 +4,7 @@
 
 #include "proxy/text/percent.h"
 
-#define LIST_MAX 256u /* of all names, with what stands between them */
+#define LIST_MAX 256u /* The bytes for all names and their separators. */
 
 static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_LEVEL] = "level",
@@ -65,7 +65,7 @@ static bool refuse_name(struct quo_slice name, unsigned allowed, struct quo_prob
                     (allowed & (allowed - 1)) != 0 ? "are" : "is", allowed != 0 ? list : "none");
 }
 
-/* One name=value. */
+/* Parses one name=value pair. */
 static bool take_pair(struct quo_slice pair, unsigned allowed, struct quo_query_string *query,
                       struct quo_problem *problem)
 {

@@ -1,10 +1,10 @@
-/* The one way in which query strings are read, on all routes that have parameters. Pure.
+/* All routes that have parameters parse their query string with these pure functions.
  *
  *   ?prefix=old+stuff%2F&limit=100&level=quorum
  *
- * A '+' is a space, as HTML forms and the libraries of most languages write it; a real one comes as
- * %2B. (In a path a plus is a plus.) A parameter that is unknown or given twice is refused. One
- * without a value is what its type makes of it: no prefix and no cursor are fine, no level is none.
+ * A '+' means a space, as HTML forms and most libraries write it; a real plus is %2B. (In a path, a
+ * plus is a plus.) Unknown and repeated parameters are refused. Whether a value may be empty
+ * depends on the parameter: an empty prefix or cursor is fine, an empty level is not.
  */
 #ifndef QUORATE_HTTP_COMMON_QUERY_H
 #define QUORATE_HTTP_COMMON_QUERY_H
@@ -45,7 +45,7 @@ enum quo_parameter {
 };
 
 #define QUO_PARAMETER_BIT(name) (1u << QUO_PARAMETER_##name)
-/* Those that struct quo_ask is made of. */
+/* The parameters that make up struct quo_ask. */
 #define QUO_PARAMETERS_OF_ASK                                                                      \
     (QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(R) | QUO_PARAMETER_BIT(W) |                      \
      QUO_PARAMETER_BIT(DW) | QUO_PARAMETER_BIT(TIMEOUT) | QUO_PARAMETER_BIT(MAX_STALE) |           \
@@ -53,18 +53,18 @@ enum quo_parameter {
      QUO_PARAMETER_BIT(TTL) | QUO_PARAMETER_BIT(EXPIRES))
 
 struct quo_query_string {
-    unsigned given;                               /* bits; the values of others are not set */
-    struct quo_slice values[QUO_PARAMETER_COUNT]; /* as they stand, borrowed */
+    unsigned given; /* A bit for each parameter that is given. Other values are not set. */
+    struct quo_slice values[QUO_PARAMETER_COUNT]; /* Borrowed, and not yet decoded. */
 };
 
 /* Returns false, *ret untouched, for an unknown name. */
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret);
 
-/* Splits what follows the '?'. `allowed`: bits. Returns false with a BAD_QUERY problem. */
+/* Splits the text after the '?'. `allowed` is a bit mask. Returns false with BAD_QUERY. */
 bool quo_query_parse(struct quo_slice text, unsigned allowed, struct quo_query_string *ret,
                      struct quo_problem *problem);
 
-/* Reads one parameter, and passes over all others: probes may be asked with anything. As above. */
+/* Works like quo_query_parse, but ignores all other parameters, as health checks may send any. */
 bool quo_query_parse_one(struct quo_slice text, enum quo_parameter parameter,
                          struct quo_query_string *ret, struct quo_problem *problem);
 
@@ -73,8 +73,8 @@ static inline bool quo_query_has(const struct quo_query_string *query, enum quo_
     return (query->given >> parameter & 1) != 0;
 }
 
-/* Decodes the value of a parameter that is given, of which no valid one is longer than `size`.
- * Returns false with a BAD_QUERY problem. */
+/* Decodes the value of a parameter, which must be given. `size` must be enough for every valid
+ * value. Returns false with a BAD_QUERY problem. */
 bool quo_query_word(const struct quo_query_string *query, enum quo_parameter parameter,
                     uint8_t *out, size_t size, struct quo_slice *ret, struct quo_problem *problem);
 
@@ -82,28 +82,27 @@ bool quo_query_word(const struct quo_query_string *query, enum quo_parameter par
 bool quo_query_refuse(const struct quo_query_string *query, enum quo_parameter parameter,
                       const char *wanted, struct quo_problem *problem);
 
-/* Reads decimal digits and nothing else; of a number above UINT64_MAX it makes that. Returns false
- * for anything else. */
+/* Parses decimal digits, saturating at UINT64_MAX. Returns false for any other text. */
 bool quo_query_number(struct quo_slice text, uint64_t *ret);
 
 /* Reads 1 or 0, if the parameter is given. Returns false with a BAD_QUERY problem. */
 bool quo_query_switch(const struct quo_query_string *query, enum quo_parameter parameter, bool *ret,
                       struct quo_problem *problem);
 
-/* What a request for a page says in its query string beside its consistency. Pure.
+/* The query parameters of a request for a page, apart from its consistency. For example:
  *
  *   ?prefix=user%2F&limit=100&cursor=...&level=quorum
  */
 
 struct quo_paging {
-    uint32_t limit; /* 1 to QUO_SCAN_COUNT_MAX; QUO_PAGE_DEFAULT unless it was said */
+    uint32_t limit; /* From 1 to QUO_SCAN_COUNT_MAX; the default is QUO_PAGE_DEFAULT. */
     size_t prefix_len;
-    struct quo_slice cursor, before; /* as they stand, borrowed; empty: not there */
-    uint8_t prefix[QUO_KEY_MAX];     /* decoded */
+    struct quo_slice cursor, before; /* Borrowed and not decoded; empty if not given. */
+    uint8_t prefix[QUO_KEY_MAX];     /* Already decoded. */
 };
 
-/* Takes them out of a query. Returns true with *ret; or false with BAD_QUERY, or BAD_KEY for the
- * prefix. */
+/* Reads the paging parameters of a query. Returns true with *ret, or false with BAD_QUERY or, for
+ * the prefix, BAD_KEY. */
 bool quo_paging_of_query(const struct quo_query_string *query, struct quo_paging *ret,
                          struct quo_problem *problem);
 

@@ -112,7 +112,7 @@ struct string_list {
     const char *member;
     quo_string_take_fn *take;
     void *context;
-    enum quo_json_part last; /* 0: nothing has come yet */
+    enum quo_json_part last; /* 0 before the first part. */
 };
 
 static bool take_listed(struct quo_json_reader *reader, enum quo_json_part part,
@@ -155,7 +155,7 @@ bool quo_may_be_json(const struct quo_http_request *request)
         "application/ndjson",
         "application/jsonl",
         "application/x-jsonlines",
-        /* What says nothing of the body */
+        /* Clients send these by default, so they say nothing about the body. */
         "application/x-www-form-urlencoded",
         "text/plain",
         "application/octet-stream",

@@ -1,8 +1,8 @@
-/* The one way in which JSON of a client is read: bodies, and lines of a batch. Pure, but that the
- * library allocates.
+/* All JSON from clients, in bodies and in lines of a batch, is read through these functions. They
+ * are pure, except that the library allocates memory.
  *
- * Strings arrive as they were meant, or not at all: with half a surrogate pair, or bytes that are
- * no UTF-8, the text is refused and the member named. A byte order mark in front is passed over.
+ * Strings are never altered: if one has half a surrogate pair or invalid UTF-8, the text is refused
+ * and the member is named. A leading byte order mark is skipped.
  */
 #ifndef QUORATE_HTTP_COMMON_READ_JSON_H
 #define QUORATE_HTTP_COMMON_READ_JSON_H
@@ -11,33 +11,33 @@
 #include "proxy/http/syntax/headers.h"
 
 enum quo_json_part {
-    QUO_JSON_PART_NAME = 1, /* of a member */
-    QUO_JSON_PART_TEXT,     /* without its escapes */
-    QUO_JSON_PART_NUMBER,   /* as it stands */
-    QUO_JSON_PART_BOOLEAN,  /* "1" or "0" */
+    QUO_JSON_PART_NAME = 1, /* The name of a member. */
+    QUO_JSON_PART_TEXT,     /* A string, already unescaped. */
+    QUO_JSON_PART_NUMBER,   /* The number as it is written. */
+    QUO_JSON_PART_BOOLEAN,  /* The text is "1" or "0". */
     QUO_JSON_PART_NULL,
-    QUO_JSON_PART_OBJECT, /* inside the object */
+    QUO_JSON_PART_OBJECT, /* The start of a nested object. */
     QUO_JSON_PART_LIST,
     QUO_JSON_PART_LIST_END,
 };
 
-/* Reads one object. It comes first in the struct of the code that uses it. */
+/* The state for reading one object. Its user embeds it as the first member of its own struct. */
 struct quo_json_reader {
-    const char *what;   /* "body": what is not valid */
-    const char *wanted; /* "an object like {...} was expected" */
+    const char *what;   /* The text's name in error messages, such as "body". */
+    const char *wanted; /* A message such as "an object like {...} was expected". */
     /* Gets each part of the object in turn, borrowed. Returns false with the problem to stop. */
     bool (*take)(struct quo_json_reader *reader, enum quo_json_part part, struct quo_slice text);
     struct quo_problem *problem;
-    unsigned depth; /* of objects; begins as 0 */
-    bool has_ended; /* the object is complete, whatever follows it */
+    unsigned depth; /* The nesting depth of objects; it starts at 0. */
+    bool has_ended; /* The object is complete, whatever follows it. */
 };
 
-/* Is false, with the problem "The body is not valid: ...". `format` is a literal. */
+/* Sets the problem "The body is not valid: ..." and yields false. `format` must be a literal. */
 #define QUO_JSON_FAIL(reader, format, ...)                                                         \
     QUO_FAIL((reader)->problem, QUO_PROBLEM_BAD_BODY, "The %s is not valid: " format ".",          \
              (reader)->what, __VA_ARGS__)
 
-/* Whether the strings of a text can be kept. Returns false with a BAD_BODY problem. */
+/* Checks that all strings in a JSON text are valid Unicode. Returns false with BAD_BODY. */
 bool quo_json_body_check(struct quo_slice text, const char *what, struct quo_problem *problem);
 
 /* Reads a text that is one whole object. Returns false with the problem: that of `take`, BAD_BODY,
@@ -53,20 +53,19 @@ typedef bool quo_string_take_fn(void *context, struct quo_slice string,
 bool quo_string_list_parse(struct quo_slice body, const char *member, quo_string_take_fn *take,
                            void *context, struct quo_problem *problem);
 
-/* What a body is called where only JSON can be meant. Clients name it by what they are, not by what
- * they carry: `curl -d` says application/x-www-form-urlencoded, fetch says text/plain of a string,
- * and many say nothing. Pure.
- */
+/* Where a body can only be JSON, its Content-Type is checked leniently, because many clients send a
+ * default: `curl -d` sends application/x-www-form-urlencoded, fetch sends text/plain for a string,
+ * and others send none. These checks are pure. */
 
-/* Whether the Content-Type lets the body be JSON. One that names something else, such as text/xml
- * or a JSON Patch, does not; none at all does. */
+/* Returns whether the Content-Type is compatible with JSON. A missing one is; one that names
+ * another format, such as text/xml or a JSON Patch, is not. */
 bool quo_may_be_json(const struct quo_http_request *request);
 
-/* The same for a request called `what`. Returns false with BODY_TYPE_UNSUPPORTED. */
+/* Checks this for a request that messages call `what`. Returns false with BODY_TYPE_UNSUPPORTED. */
 bool quo_json_type_check(const struct quo_http_request *request, const char *what,
                          struct quo_problem *problem);
 
-/* Also whether the body has at most `max` bytes: VALUE_TOO_LARGE if not. */
+/* Checks the type, and also fails with VALUE_TOO_LARGE if the body exceeds `max` bytes. */
 bool quo_json_size_check(const struct quo_http_request *request, const char *what, uint32_t max,
                          struct quo_problem *problem);
 

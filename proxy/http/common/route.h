@@ -1,5 +1,4 @@
-/* From the method and the target of a request to a route of routes.def. Pure.
- */
+/* These pure functions map the method and target of a request to a route in routes.def. */
 #ifndef QUORATE_HTTP_COMMON_ROUTE_H
 #define QUORATE_HTTP_COMMON_ROUTE_H
 
@@ -14,7 +13,7 @@ enum quo_method {
     QUO_METHOD_DELETE = 1u << 3,
     QUO_METHOD_PATCH = 1u << 4,
     QUO_METHOD_POST = 1u << 5,
-    QUO_METHOD_OPTIONS = 1u << 6, /* everywhere */
+    QUO_METHOD_OPTIONS = 1u << 6, /* Every route allows it. */
     QUO_METHOD_OTHER = 1u << 7,
 };
 
@@ -28,7 +27,7 @@ enum quo_route {
     QUO_ROUTE_COUNT
 };
 
-/* Who may come to a route; see routes.def. */
+/* The access that a route requires; see routes.def. */
 enum quo_route_access {
     QUO_ROUTE_IS_OPEN = 1,
     QUO_ROUTE_IS_KNOWN,
@@ -41,9 +40,9 @@ enum quo_route_access {
 
 struct quo_target {
     enum quo_route route;
-    struct quo_slice path;                       /* without scheme and authority */
-    struct quo_slice query;                      /* what follows the '?' */
-    struct quo_slice captures[QUO_CAPTURES_MAX]; /* of the pattern's {x}, as they stand */
+    struct quo_slice path;                       /* The path without scheme and authority. */
+    struct quo_slice query;                      /* The text after the '?'. */
+    struct quo_slice captures[QUO_CAPTURES_MAX]; /* The pattern's {x} parts, not decoded. */
 };
 
 /* Returns QUO_METHOD_OTHER for an unknown name. */
@@ -66,39 +65,40 @@ static inline bool quo_route_deletes_many(enum quo_route route, enum quo_method 
  * QUO_ROUTE_NONE when there is none. Never normalises: keys may hold %2F and "..". */
 struct quo_target quo_route_find(struct quo_slice target);
 
-/* Whether each parameter of a query must have a meaning there: on all routes of /v1 but that of
- * merging sessions. Balancers, monitoring and browsers may ask the others with anything. */
+/* Returns whether the route refuses unknown query parameters. All routes under /v1 do, except for
+ * merging sessions. The others ignore them, since balancers, monitoring and browsers add their own.
+ */
 bool quo_route_reads_query(enum quo_route route);
 
-/* Whether its path names a key. Requires a route. */
+/* Returns whether the route's path contains a key. Requires a route other than NONE. */
 bool quo_route_has_key(enum quo_route route);
 
-/* Requires a route. */
+/* Requires a route other than NONE. */
 enum quo_route_access quo_route_access(enum quo_route route);
 
-/* The methods of a route without OPTIONS. */
+/* Returns the methods of a route as a bit mask, without OPTIONS. */
 uint32_t quo_route_methods(enum quo_route route);
 
 /* Writes "GET, HEAD, OPTIONS" for Allow. */
 #define QUO_ALLOW_MAX 64u
 void quo_methods_format(uint32_t methods, char out[QUO_ALLOW_MAX]);
 
-/* Writes the plain text of "/": every route with what it is. Returns its length. */
+/* Writes the plain text for "/", which lists and describes every route. Returns its length. */
 size_t quo_routes_page(char *out, size_t size);
 
-/* How long the body of a request may be, known before the body is there. Pure.
- */
+/* The limits on the size of request bodies, which are known before a body arrives. */
 
 #define QUO_PLAN_BODY_MAX 4096u
 
-/* The longest body of any request. */
+/* Returns the size in bytes of the largest body that any request may have. */
 size_t quo_body_limit_of_all(const struct quo_map *map);
 
-/* The longest body that a request to `target` may have; that of all where none is wanted, since
- * such requests are refused for other reasons, or do not look at it. */
+/* Returns the size of the largest body that a request to `target` may have. If the target takes no
+ * body, this is the overall limit: such a request is refused for another reason, or ignores it. */
 size_t quo_body_limit(struct quo_slice target, const struct quo_map *map);
 
-/* Why a body is not read: it is longer than that; too many others are held (bytes in all). */
+/* These set the problem for a body that is not read, because it exceeds `limit` or because the
+ * memory for all bodies, `max` bytes, is used up. */
 void quo_problem_too_large(struct quo_problem *problem, uint64_t size, uint64_t limit);
 void quo_problem_no_memory_for_body(struct quo_problem *problem, uint64_t max);
 

@@ -23,7 +23,8 @@ bool quo_session_add(struct quo_slice text, const struct quo_token_secret *secre
     }
 }
 
-/* One line, which somebody on the way may have put together from several (RFC 9110 section 5.3). */
+/* Merges the tokens of one header line. An intermediary may have joined several lines with commas
+ * (RFC 9110 section 5.3). */
 static bool merge_line(struct quo_slice line, const struct quo_token_secret *secret,
                        struct quo_token *token, struct quo_problem *problem)
 {

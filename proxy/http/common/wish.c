@@ -101,7 +101,7 @@ static bool check_ttl(const struct quo_wish *wish, struct quo_problem *problem)
         wish->ask.ttl_ms != 0 ? "A ttl" : "expires");
 }
 
-/* Its replicas are those that were counted when it was taken, and they are a quorum. */
+/* A snapshot is read from the replicas that were counted when it was taken, a quorum [I4]. */
 static bool parse_snapshot(const struct quo_query_string *query, struct quo_ask *ask,
                            struct quo_problem *problem)
 {
@@ -247,7 +247,7 @@ static bool parse_content_type(struct quo_wish *ret, struct quo_problem *problem
     return true;
 }
 
-/* What a value cannot come back as, and what is no JSON. */
+/* Refuses encoded and partial bodies, which could be neither returned as sent nor read as JSON. */
 static bool check_encoding(const struct quo_http_request *request, struct quo_problem *problem)
 {
     const struct quo_http_header *encoding = quo_request_header(request, "content-encoding");

@@ -1,5 +1,4 @@
-/* From the bytes of a request to what is wanted. Pure.
- */
+/* The parsed form of a request, and the pure functions that parse and check it. */
 #ifndef QUORATE_HTTP_COMMON_WISH_H
 #define QUORATE_HTTP_COMMON_WISH_H
 
@@ -12,87 +11,87 @@
 #include "proxy/http/common/route.h"
 #include "proxy/http/syntax/headers.h"
 
-/* Where a listing begins. */
+/* The position at which a listing begins. */
 struct quo_list_place {
-    bool is_sorted; /* in the order of keys, whatever partition they are of */
+    bool is_sorted; /* The listing is in key order across all partitions. */
     uint16_t partition;
     size_t after_len;
     uint8_t after[QUO_KEY_MAX];
 };
 
-/* Those that a listing is asked for. `end` is not among them; 0: none were named. */
+/* The partitions that a listing covers. `end` is exclusive, and 0 if the client named none. */
 struct quo_list_partitions {
     uint32_t first, end;
 };
 
-/* What a request wants. Slices borrow from the request. */
+/* A parsed request. Its slices borrow from the HTTP request. */
 struct quo_wish {
     const struct quo_http_request *request;
-    const struct quo_map *map; /* by which it was read */
+    const struct quo_map *map; /* The map under which the request was parsed. */
     struct quo_target target;
     enum quo_method method;
     enum quo_route route;
-    uint32_t allowed; /* methods of the route, for Allow */
+    uint32_t allowed; /* The methods of the route, for the Allow header. */
 
-    /* Routes of data */
+    /* For data routes */
     const struct quo_namespace *ns;
     struct quo_ask ask;
     struct quo_consistency consistency;
 
-    struct quo_write write; /* as struct quo_request has it, but without `value` */
-    bool has_weak_tag;      /* in its If-Match */
+    struct quo_write write; /* As in struct quo_request, but without `value`. */
+    bool has_weak_tag;      /* If-Match lists a weak tag. */
     bool prefers_representation;
 
-    bool numbers_are_text; /* of a counter, in the answer */
-    uint32_t wait_ms;      /* of a read: how long the answer may wait for a change */
+    bool numbers_are_text; /* The response shows a counter's numbers as strings. */
+    uint32_t wait_ms;      /* How long a read may wait for a change. */
 
-    struct quo_operation_id operation; /* OPERATION, RESOLVE */
-    bool needs_quorum;                 /* READY: only with one in every partition */
-    bool wants_page;                   /* INDEX: a browser asks */
-    uint16_t partition;                /* EQUALITY */
-    bool is_atomic;                    /* BATCH: all lines or none; `ask` has the timeout */
-    uint32_t limit;                    /* listings, TIMELINE, SET */
-    enum quo_collection listed;        /* listings of names; NONE: of keys */
-    bool wants_order;                  /* LIST: of the keys, and nothing else will do */
-    bool wants_values;                 /* LIST */
-    bool wants_bytes;                  /* LIST, TIMELINE: values as text or base64, not as JSON */
-    bool wants_lines;                  /* LIST: keys and values as lines of a batch */
-    struct quo_list_partitions partitions; /* LIST */
+    struct quo_operation_id operation;     /* For OPERATION and RESOLVE. */
+    bool needs_quorum;                     /* READY: every partition must have a quorum. */
+    bool wants_page;                       /* INDEX: a browser asks for HTML. */
+    uint16_t partition;                    /* For EQUALITY. */
+    bool is_atomic;                        /* BATCH: all lines or none; `ask` has the timeout. */
+    uint32_t limit;                        /* For listings, TIMELINE and SET. */
+    enum quo_collection listed;            /* The type of collection listed; NONE for keys. */
+    bool wants_order;                      /* LIST: the client insists on key order. */
+    bool wants_values;                     /* For LIST. */
+    bool wants_bytes;                      /* LIST, TIMELINE: values as text or base64, not JSON. */
+    bool wants_lines;                      /* LIST: keys and values as lines of a batch. */
+    struct quo_list_partitions partitions; /* For LIST. */
 
-    /* Routes of timelines and sets, whose names are keys */
-    struct quo_entry_id entry;     /* ENTRY; of an append its id, if that is given */
-    struct quo_version newer_than; /* a page of a timeline: `after` */
-    uint32_t keep;                 /* DELETE of a timeline */
-    struct quo_version before;     /* a page of a timeline: older than this; none: the newest */
-    size_t after_len;              /* a page of a set: `after`, if there is one */
-    size_t element_len;            /* ELEMENT */
+    /* For routes of timelines and sets, whose name is in `key` */
+    struct quo_entry_id entry;     /* For ENTRY, and for an append that gives an id. */
+    struct quo_version newer_than; /* The parameter `after` of a timeline's page. */
+    uint32_t keep;                 /* For DELETE of a timeline. */
+    struct quo_version before;     /* A timeline's page shows older entries; none: the newest. */
+    size_t after_len;              /* The length of `after` for a set's page, if it is given. */
+    size_t element_len;            /* For ELEMENT. */
 
-    /* Routes of data; of listings the prefix */
+    /* The key of a data route, or the prefix of a listing. */
     size_t key_len;
     uint8_t key[QUO_KEY_MAX];
-    struct quo_list_place place; /* listings: where to begin */
+    struct quo_list_place place; /* The position at which a listing begins. */
     uint8_t after[QUO_ELEMENT_TAIL_MAX];
     uint8_t element[QUO_ELEMENT_MAX];
-    size_t prefix_len; /* of a counter that is made of slots */
+    size_t prefix_len; /* `prefix` is the key prefix of a counter's slots. */
     uint8_t prefix[2 + QUO_COLLECTION_NAME_MAX];
 };
 
-/* Passes on the moment at which a value is to end, if one was given, and how long it is there from
- * `now_ms` on; one that is over already ends at once. Returns false, with a BAD_QUERY problem, for
- * one too far ahead. Also notes whether an operation that is asked for is old. Requires a wish
- * that was read. */
+/* Completes the parts of a parsed request that depend on the current time. If `expires` is given,
+ * sets the write's expiry time and its time to live from `now_ms`; a time in the past expires at
+ * once. Also notes whether a requested operation is old. Returns false with a BAD_QUERY problem if
+ * `expires` or an entry's id is too far in the future. */
 bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem *problem);
 
-/* What to submit for a wish of data. `body` and the wish are borrowed by the result. */
+/* Returns the service request for a parsed data request. It borrows from `wish` and `body`. */
 struct quo_request quo_wish_submission(const struct quo_wish *wish, struct quo_slice body);
 
-/* What the parsers of the features share. */
+/* Helpers that the parsers of all features share */
 
 /* Sets ret->ns. Returns false with NAMESPACE_NOT_FOUND. */
 bool quo_request_find_namespace(struct quo_wish *ret, struct quo_problem *problem);
 
-/* Sets `ask`: consistency, time to live and snapshot. The header and the query string may both
- * speak, if they say the same. Returns false with the problem. */
+/* Sets `ask`: the consistency, time to live and snapshot. A request may give its consistency in
+ * both the header and the query string if they agree. Returns false with the problem. */
 bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_wish *wish,
                            struct quo_problem *problem);
 
@@ -113,73 +112,68 @@ bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t de
 /* Sets the consistency of a read of many records. Returns false with BAD_CONSISTENCY. */
 bool quo_request_resolve_scan(struct quo_wish *wish, struct quo_problem *problem);
 
-/* If-Match and If-None-Match of a write (RFC 9110 section 13.1). Pure.
- */
+/* If-Match and If-None-Match on writes (RFC 9110 section 13.1) */
 
-/* Reads what the headers say into `condition` and `tags` of the write; tags that no value of ours
- * ever had are left out, weak ones among them, which match nothing. Returns true with both, or
- * false with a BAD_HEADER problem: what is ill-formed, contradicts itself, is too much, or cannot
- * be kept is refused, since ignoring it would lose updates. */
+/* Parses these headers into the write's `condition` and `tags`. Tags that cannot match, because
+ * they are weak or not in Quorate's format, are left out. Returns true with both outputs. Returns
+ * false with BAD_HEADER if the conditions are malformed, contradictory, too many or cannot be
+ * enforced, because ignoring them would lose updates. */
 bool quo_conditions_parse(const struct quo_http_request *request, struct quo_write *ret,
                           bool *ret_has_weak_tag, struct quo_problem *problem);
 
-/* Idempotency-Key (draft-ietf-httpapi-idempotency-key-header): how a client names a write, so that
- * trying it again is not doing it again. Pure.
- */
+/* Idempotency-Key (draft-ietf-httpapi-idempotency-key-header) lets a client name a write, so that a
+ * retry does not take effect twice. */
 
-/* Reads the header, which must be there: a Structured Field String, or the same characters bare if
- * they are a token. Returns true with the operation's name, or false with a BAD_HEADER problem. */
+/* Parses the header, which must be present. It is a Structured Field String, or a token without
+ * quotes. Returns true with the operation's id, or false with a BAD_HEADER problem. */
 bool quo_idempotency_parse(const struct quo_http_request *request, struct quo_opid *ret,
                            struct quo_problem *problem);
 
-/* A digest of what the write asks for, consistency apart: two requests with one key and different
- * digests are a mistake of the client. It is kept in records, so it never changes its meaning.
- * Requires a write's wish that is complete. */
+/* Returns a digest of the write, apart from its consistency. Two requests with the same
+ * Idempotency-Key and different digests are a client's mistake. Records store the digest, so its
+ * definition must never change. Requires a completely parsed write. */
 uint64_t quo_idempotency_digest(const struct quo_wish *wish, struct quo_slice body);
 
-/* Which writes the kind of a namespace can keep. The replicas hold to it as well. Pure.
- */
+/* The kind of a namespace limits which writes it allows. Replicas enforce this too. */
 
 /* Whether a write can only be decided by consensus, whatever the namespace: it has a condition or
  * an Idempotency-Key, or depends on the value that is there. */
 bool quo_kinds_needs_consensus(const struct quo_wish *wish);
 
-/* Checks a write's wish once its conditions and its key are read, before its consistency is known.
+/* Checks a write once its conditions and its key are parsed, before its consistency is known.
  * Returns true, or false with a KIND_MISMATCH or IDEMPOTENCY_KEY_REQUIRED problem. */
 bool quo_kinds_check_write(const struct quo_wish *wish, struct quo_problem *problem);
 
 /* Checks the consistency of a write as well. Returns true, or false with KIND_MISMATCH. */
 bool quo_kinds_check_consistency(const struct quo_wish *wish, struct quo_problem *problem);
 
-/* Checks whether the write may fall back to a weaker level, as it asks for: returns true, or false
- * with a BAD_CONSISTENCY problem. Where only the namespace has a default for that, a write that may
- * not gets none. */
+/* Checks that the write may fall back to a weaker level, if it asks to. Returns true, or false with
+ * a BAD_CONSISTENCY problem. A fallback that is only the namespace's default is removed instead. */
 bool quo_kinds_check_fallback(struct quo_wish *wish, struct quo_problem *problem);
 
-/* Checks the name of an operation that is asked about or, with RESOLVE, to be decided. Returns
- * true, or false with KIND_MISMATCH. */
+/* Checks that the id of an operation that is looked up, or decided with RESOLVE, fits the namespace
+ * and the route. Returns true, or false with KIND_MISMATCH. */
 bool quo_kinds_check_operation(const struct quo_wish *wish, struct quo_problem *problem);
 
-/* Whether the kind has counters. Returns true, or false with KIND_MISMATCH. */
+/* Checks that the namespace's kind has counters. Returns true, or false with KIND_MISMATCH. */
 bool quo_kinds_check_counter(const struct quo_wish *wish, struct quo_problem *problem);
 
-/* Whether the request is for a counter that is made of slots, or for the names of such. */
+/* Returns whether the route is for a counter made of slots, or lists such counters. */
 bool quo_counter_has_slots(const struct quo_namespace *ns, enum quo_route route);
 
-/* Returns false with KIND_MISMATCH if the namespace of the wish has no timelines and sets. */
+/* Returns false with KIND_MISMATCH if the request's namespace has no timelines and sets. */
 bool quo_collection_check_kind(const struct quo_wish *wish, struct quo_problem *problem);
-/* Which collection a route is of, of timelines and sets. */
+/* Returns the type of collection for a route of timelines or sets. */
 enum quo_collection quo_route_collection(enum quo_route route);
 
-/* Whether the body of a write, and what is said of it, can be used. Pure.
- */
+/* Checks of a write's body and of the headers that describe it */
 
 #define QUO_PATCH_TYPE "application/merge-patch+json"
 
-/* Checks Content-Encoding; of a value also its size and Content-Type, which it keeps in `write`.
- * Requires a wish whose namespace is known. Returns false with the problem. */
+/* Checks Content-Encoding. For a value it also checks the size and the Content-Type, which it
+ * stores in `write`. Requires that ret->ns is set. Returns false with the problem. */
 bool quo_body_check(struct quo_wish *ret, struct quo_problem *problem);
-/* Whether the namespace takes a body of that size, which is called `what`. */
+/* Checks that the namespace allows a body of this size. The problem calls the body `what`. */
 bool quo_body_check_size(const struct quo_http_request *request, const char *what,
                          const struct quo_namespace *ns, struct quo_problem *problem);
 

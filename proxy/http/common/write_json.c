@@ -20,7 +20,7 @@ static void print_text(void *context, const char *bytes, size_t len)
     quo_text_append(w->text, bytes, len);
 }
 
-/* Returns whether anything can be written. */
+/* Writes the member's name, if it has one. Returns false if the writer has no generator. */
 static bool put_name(struct quo_json_writer *w, const char *name)
 {
     if (w->gen != NULL && name != NULL)
@@ -112,7 +112,7 @@ void quo_json_format(struct quo_json_writer *w, const char *name, const char *fo
 void quo_json_raw(struct quo_json_writer *w, const char *name, struct quo_slice json)
 {
     if (put_name(w, name))
-        yajl_gen_number(w->gen, (const char *)json.data, json.len); /* which copies any text */
+        yajl_gen_number(w->gen, (const char *)json.data, json.len); /* It copies any text. */
 }
 
 void quo_json_signed(struct quo_json_writer *w, const char *name, int64_t number)

@@ -1,5 +1,5 @@
-/* The one way in which the proxy writes JSON: an object, member by member. `name` is NULL for an
- * item of a list. A lack of memory shows once, at the end. */
+/* The proxy writes JSON objects with these functions, member by member. `name` is NULL for an item
+ * of a list. Running out of memory is reported once, at the end. */
 #ifndef QUORATE_HTTP_COMMON_WRITE_JSON_H
 #define QUORATE_HTTP_COMMON_WRITE_JSON_H
 
@@ -8,15 +8,15 @@
 #include "quorate/version.h"
 
 struct quo_json_writer {
-    struct yajl_gen_t *gen; /* NULL: there was no memory for it */
+    struct yajl_gen_t *gen; /* NULL if there was no memory for it. */
     struct quo_text *text;
-    struct quo_text fixed; /* of quo_json_begin_in */
-    uint32_t lists; /* a bit for each level that is open, the innermost lowest: it is a list */
+    struct quo_text fixed; /* Wraps the buffer given to quo_json_begin_in. */
+    uint32_t lists; /* A bit for each open level, the innermost lowest, set if it is a list. */
 };
 
 /* Begins an object at the end of `text`, which is marked as failed when out of memory. */
 void quo_json_begin(struct quo_json_writer *w, struct quo_text *text);
-/* The same in a buffer that is known to be large enough. */
+/* Begins an object in a fixed buffer, which must be large enough. */
 void quo_json_begin_in(struct quo_json_writer *w, char *out, size_t size);
 /* Ends the object, writes `ending`, and begins another one. */
 void quo_json_next(struct quo_json_writer *w, const char *ending);
@@ -30,27 +30,27 @@ void quo_json_end(struct quo_json_writer *w);
 
 /* Requires UTF-8. */
 void quo_json_bytes(struct quo_json_writer *w, const char *name, struct quo_slice text);
-/* Of NULL it writes null. */
+/* Writes null if `text` is NULL. */
 void quo_json_string(struct quo_json_writer *w, const char *name, const char *text);
-/* A string, cut at 1,023 bytes. */
+/* Writes a formatted string, cut at 1,023 bytes. */
 void quo_json_format(struct quo_json_writer *w, const char *name, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* What is JSON already. */
+/* Writes text that is already JSON. */
 void quo_json_raw(struct quo_json_writer *w, const char *name, struct quo_slice json);
 void quo_json_signed(struct quo_json_writer *w, const char *name, int64_t number);
-/* Above 2^63 it writes that; other programs lose digits above 2^53 anyway. */
+/* Writes at most INT64_MAX; other programs lose digits above 2^53 anyway. */
 void quo_json_number(struct quo_json_writer *w, const char *name, uint64_t number);
 void quo_json_bool(struct quo_json_writer *w, const char *name, bool value);
 void quo_json_null(struct quo_json_writer *w, const char *name);
 
-/* Strings made of other things. */
+/* The following functions encode other data as strings. */
 void quo_json_base64(struct quo_json_writer *w, const char *name, struct quo_slice bytes);
-/* A header or an element, which may be any bytes (quo_utf8_of_any). */
+/* Writes a header value or a set element, which may be any bytes (see quo_utf8_of_any). */
 void quo_json_any(struct quo_json_writer *w, const char *name, struct quo_slice bytes);
-/* A key or name as it stands in a path. */
+/* Writes a key or name percent-encoded, as in a path. */
 void quo_json_percent(struct quo_json_writer *w, const char *name, struct quo_slice key);
 void quo_json_etag(struct quo_json_writer *w, const char *name, struct quo_version version);
-/* RFC 3339. Of UINT64_MAX, which means never, it writes no member. */
+/* Writes a time as in RFC 3339. For UINT64_MAX, which means never, it writes no member. */
 void quo_json_moment(struct quo_json_writer *w, const char *name, uint64_t ms);
 
 #endif
