@@ -61,7 +61,7 @@ static const struct {
     {QUO_ROUTE_SNAPSHOT, QUO_METHODS_READ, " To read from it, add snapshot=ID to any read."},
 };
 
-/* Which request may have been meant: a sentence with a space before it, or "". */
+/* Returns a hint at the request that was probably meant, with a leading space, or "". */
 static const char *find_advice(enum quo_route route, uint32_t method)
 {
     for (size_t i = 0; i < QUO_COUNT(advice); i++) {
@@ -100,7 +100,7 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
 {
     struct quo_query_string query;
 
-    /* All but the key, which is large and knows its length. */
+    /* The large buffers from `key` on are not cleared, because their lengths are stored. */
     memset(ret, 0, offsetof(struct quo_wish, key));
     ret->request = request;
     ret->map = map;

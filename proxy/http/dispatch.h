@@ -1,12 +1,11 @@
-/* From a request to the handler of its route. quo_http_new (server/server.h) puts it to work. */
+/* Requests are passed to the handlers of their routes by a server from quo_http_new (server.h). */
 #ifndef QUORATE_HTTP_DISPATCH_H
 #define QUORATE_HTTP_DISPATCH_H
 
 #include "proxy/http/common/wish.h"
 
-/* Reads a request.
- * Returns true with *ret. Returns false with the problem; then of *ret only method, route and
- * allowed are set. */
+/* Parses a request. Returns true with *ret, or false with the problem; in that case only `method`,
+ * `route` and `allowed` of *ret are valid. */
 bool quo_request_parse(const struct quo_http_request *request, const struct quo_map *map,
                        struct quo_wish *ret, struct quo_problem *problem);
 
