@@ -16,7 +16,7 @@ static const char *const verdict_names[] = {NULL,      "found",       "absent",
 
 enum part { PART_SERVICE, PART_NET, PART_HTTP };
 
-/* Where in a part a counter is. */
+/* The location of a counter in one of a loop's three structs of statistics. */
 struct place {
     enum part part;
     size_t offset;
@@ -84,8 +84,8 @@ static void add_durations(const struct quo_http_sources *sources, struct quo_tex
     }
 }
 
-/* A read never ends as written or declined, a write never as found, absent or unsatisfied, nor does
- * a read at another level than session. */
+/* Returns whether this verdict is possible. Reads are never written or declined, writes are never
+ * found or absent, and only a read at level session can be unsatisfied. */
 static bool may_end(bool is_write, int level, int verdict)
 {
     switch (verdict) {
@@ -141,7 +141,7 @@ static void add_fallbacks(const struct quo_http_sources *sources, struct quo_tex
     }
 }
 
-/* Of reads after which all replicas were asked. */
+/* Writes how stale reads were, for those that were afterwards compared with all replicas. */
 static void add_behind(const struct quo_http_sources *sources, struct quo_text *text)
 {
     const char *behind = "quo_read_behind_seconds", *current = "quo_reads_current_total";
@@ -234,7 +234,8 @@ void quo_http_shortage(const struct quo_http_sources *sources, struct quo_shorta
     }
 }
 
-/* The bound of the bucket in which the middle one stands, in us; of the last, its lower bound. */
+/* Returns the upper bound in us of the bucket with the median; for the last bucket, its lower
+ * bound. */
 static uint64_t median_us(const uint64_t counts[QUO_HISTOGRAM_BUCKETS], uint64_t total)
 {
     uint64_t passed = 0;
@@ -279,7 +280,7 @@ static void add_gauge(struct quo_text *text, const char *name, const char *help,
 
 static void add_gauges(const struct quo_http_sources *sources, struct quo_text *text)
 {
-    /* What ends is read before what begins, so that no difference is below zero. */
+    /* The counts of ends are read before those of beginnings, so that no difference is negative. */
     uint64_t closed = sum(sources, HTTP(closed), 0);
     uint64_t tls_closed = sum(sources, HTTP(tls_closed), 0);
     uint64_t ended = sum(sources, HTTP(cancelled), 0);

@@ -1,4 +1,4 @@
-/* What the proxy keeps of each node: its gauges, its pace, and when it was last reached. */
+/* This file tracks each node's gauges, its latency, and when it was last reached. */
 #include "proxy/http/health/health.h"
 #include "proxy/service/nodes/gauges.h"
 #include "proxy/service/scan/survey.h"
@@ -30,7 +30,7 @@ static void on_gauges(void *context, const struct quo_survey_answer *answers, ui
     quo_node_gauges_hear(context, answers, count);
 }
 
-/* Sooner if a node is there that did not say anything when it was asked last. */
+/* Nodes are asked again sooner if a reachable one reported nothing the last time. */
 static bool is_due(const struct quo_node_gauges *gauges, const struct quo_service *service,
                    const struct quo_map *map, uint64_t passed_us)
 {
@@ -49,17 +49,17 @@ void quo_node_gauges_look(struct quo_node_gauges *gauges, struct quo_service *se
     uint64_t asked_us = atomic_load(&gauges->asked_us);
     quo_ticket ticket = 0;
 
-    /* Of all loops, the one that notes the moment asks. */
+    /* Only the loop that succeeds in storing the time asks. */
     if ((asked_us != 0 && !is_due(gauges, service, map, now_us - asked_us)) ||
         !atomic_compare_exchange_strong(&gauges->asked_us, &asked_us, now_us))
         return;
-    /* While nobody can be reached, as at the start, the next look tries again. */
+    /* If no node can be reached, as at the start, the next call tries again. */
     if (quo_gauges_ask(service, NULL, 0, TIMEOUT_MS, on_gauges, gauges, &ticket) != QUO_OK ||
         ticket == 0)
         atomic_store(&gauges->asked_us, 0);
 }
 
-/* The shorter of two ways, of which 0 is none. */
+/* Returns the shorter of two round-trip times, where 0 means unknown. */
 static uint32_t choose_way(uint32_t a, uint32_t b)
 {
     return a == 0 || (b != 0 && b < a) ? b : a;

@@ -5,7 +5,7 @@
 #include "proxy/http/health/health.h"
 #include "quorate/own_namespace.h"
 
-/* So many are named, of more than two the first ones. */
+/* At most this many namespaces are named; the others are only counted. */
 #define NAMED_MAX 2u
 
 static const char *name_some(const char *const names[NAMED_MAX], uint32_t count, char *out)
@@ -47,7 +47,7 @@ const char *quo_shortage_text(const struct quo_map *map, const struct quo_shorta
     return out;
 }
 
-/* Whether some loop reaches no node at all: its connections get nothing but 503. */
+/* Returns whether some loop reaches no node at all, so that its connections get only 503. */
 static bool is_cut_off(const struct quo_http_sources *sources, const struct quo_map *map)
 {
     for (uint32_t i = 0; i < sources->loops; i++) {
