@@ -23,13 +23,13 @@ static void answer_added(const struct quo_answer_case *of, struct quo_answer *re
         add_value(of, ret, response->change.counter);
         return;
     }
-    /* In kind crdt, what the others have added is not known here. And the key of a line may have
-     * forgotten an atomic batch that is sent again. */
+    /* No value can be shown. In kind crdt, the additions at other replicas are not known here. And
+     * when an atomic batch is sent again, a line's key may have forgotten it. */
     ret->status = 204;
     ret->has_length = false;
 }
 
-/* `fault`: why there is no number; NULL: it is `value`. */
+/* Answers with `value`, or with a problem if `fault` gives the reason why there is no number. */
 static void answer_number(const struct quo_answer_case *of, const char *fault, int64_t value,
                           struct quo_version tag, struct quo_answer *ret)
 {
@@ -47,7 +47,7 @@ static void answer_number(const struct quo_answer_case *of, const char *fault, i
         add_value(of, ret, value);
 }
 
-/* Of a key that is a counter. */
+/* Answers a read of a counter that is an ordinary key. */
 static void answer_counter(const struct quo_answer_case *of, struct quo_answer *ret)
 {
     const struct quo_record *record = &of->response->record;
@@ -62,7 +62,7 @@ static void answer_counter(const struct quo_answer_case *of, struct quo_answer *
                   record->changed, ret);
 }
 
-/* No version names what all replicas together have, so the number does. */
+/* No single version identifies the sum of all slots, so the ETag is made from the number. */
 static struct quo_version tag_of_sum(const struct quo_operation *operation, int64_t value)
 {
     return (struct quo_version){operation->numbers_are_text, (uint64_t)value};
@@ -97,18 +97,18 @@ void quo_answer_sum(const struct quo_operation *operation, const struct quo_resp
                   value, tag_of_sum(operation, value), ret);
 }
 
-/* What is told of a write. */
+/* The outcome of a write, as it is reported to the client. */
 struct story {
     enum quo_operation_state state;
-    bool has_code; /* it was decided, by consensus */
+    bool has_code; /* The write was decided by consensus. */
     enum quo_change_code code;
-    struct quo_version changed; /* of an applied one: its ETag */
+    struct quo_version changed; /* Its ETag, if it was applied. */
     bool has_value;
-    int64_t value; /* of a counter that refused */
+    int64_t value; /* The value of a counter that refused the addition. */
 };
 
-/* A blind write is seen by its version. Below the version that is there it can never be seen any
- * more: whether it ever was is not known. */
+/* A blind write is recognised by its version. Once the record is newer, the write can never become
+ * visible, and nobody can tell whether it ever was. */
 static struct story tell_blind(const struct quo_record *record, struct quo_version version)
 {
     struct story ret = {.state = QUO_OPERATION_IN_FLIGHT, .changed = version};
@@ -120,9 +120,9 @@ static struct story tell_blind(const struct quo_record *record, struct quo_versi
     return ret;
 }
 
-/* Of a write that the record does not show: whether it can no longer be under way. One whose id
- * came with its decision may have gone with its record, or be a batch that another key refused.
- * Only a key that stays held keeps an old one open. */
+/* Returns whether a write that the record does not show can no longer be under way. If its id was
+ * issued with its decision, it may have vanished with its record, or be a batch that another key
+ * refused. An old write stays open only while the key has an intent. */
 static bool is_long_over(const struct quo_operation_id *id, const struct quo_record *record)
 {
     if (id->since == QUO_SINCE_EVER)
@@ -151,7 +151,7 @@ static struct story tell_read(const struct quo_answer_case *of)
     return ret;
 }
 
-/* Whether a resolution decided nothing: the one who asked must do something else first. */
+/* Returns whether a resolution decided nothing, so that the client must first remove the cause. */
 static bool is_undecided(enum quo_change_code code)
 {
     return code == QUO_CHANGE_RING_FULL || code == QUO_CHANGE_NO_MEMORY ||
@@ -230,7 +230,7 @@ static void answer_operation(const struct quo_answer_case *of, struct quo_answer
     tell_story(of->operation, &story, ret);
 }
 
-/* A resolution that found out that nothing can be told any more. */
+/* Returns whether a resolution found that the write's outcome can no longer be determined. */
 static bool is_untold(const struct quo_answer_case *of)
 {
     return of->operation->route == QUO_ROUTE_RESOLVE &&

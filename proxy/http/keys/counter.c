@@ -26,7 +26,7 @@ static enum quo_status resolve_addition(const struct quo_wish *wish, struct quo_
     enum quo_status status = quo_consistency_resolve(wish->ns, &ask, true, &c, why, why_size);
     if (status != QUO_OK)
         return status;
-    /* Numbers that make a quorum make no more than that. */
+    /* Numbers that reach a quorum do not make an addition strong. */
     if (c.level == QUO_LEVEL_STRONG)
         c.level = QUO_LEVEL_QUORUM;
     c.strong = false;
@@ -79,13 +79,13 @@ bool quo_counter_check_body(const struct quo_wish *wish, struct quo_problem *pro
 }
 
 #define WANTED "an object like {\"by\": 1, \"min\": 0, \"max\": 100} was expected"
-#define NUMBER_MAX 20u /* characters of "-9223372036854775808" */
+#define NUMBER_MAX 20u /* The length of "-9223372036854775808". */
 
 struct addition {
     struct quo_json_reader reader;
     struct quo_write write;
     bool has_by;
-    const char *name; /* of the member whose value comes next */
+    const char *name; /* The member whose value comes next. */
     int64_t *member;
 };
 
@@ -127,7 +127,7 @@ static bool parse_number(struct quo_slice text, int64_t *ret)
     return errno == 0 && *end == 0;
 }
 
-/* JavaScript can write a number above 2^53 only as text. */
+/* Numbers may be strings, because JavaScript cannot otherwise write one above 2^53. */
 static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
                       struct quo_slice text)
 {

@@ -21,16 +21,16 @@ static void answer_key(struct quo_http_exchange *exchange, const struct quo_resp
     quo_http_reply(exchange, has_slots ? response->receipt.version.hlc : 0);
 }
 
-/* An operation that the record of its key no longer remembers takes a second read, of its note. */
+/* If a key's record no longer remembers an operation, a second read looks for its note. */
 
-/* In the request's pool, until the note is there. */
+/* This is kept in the request's pool while the note is read. */
 struct asking {
-    struct quo_response response; /* to the read of the key; only the record's past is left of it */
+    struct quo_response response; /* From the key's read, without the record's value. */
     uint8_t ring[];
 };
 
-/* Whether the operation that is asked about may be noted, where the record of its key does not show
- * it (quorate/note.h). */
+/* Returns whether the requested operation is missing from its key's record and may have become a
+ * note (quorate/note.h). */
 static bool may_be_noted(const struct quo_operation *operation, const struct quo_response *response)
 {
     const bool is_read =
@@ -41,7 +41,7 @@ static bool may_be_noted(const struct quo_operation *operation, const struct quo
                                    operation->ns->retention_s);
 }
 
-/* As if the record remembered what the note says. */
+/* Adds the note's entry to the saved ring, as if the record still remembered the operation. */
 static void take_note(struct asking *asking, const struct quo_operation *operation,
                       const struct quo_response *response)
 {
@@ -58,7 +58,7 @@ static void on_note(void *context, const struct quo_response *response)
     struct quo_http_exchange *exchange = context;
     struct asking *asking;
 
-    /* With the request goes what it has kept. */
+    /* If the request is gone, so is `kept`, which was in its pool. */
     if (exchange->request == NULL) {
         quo_http_exchange_resume(exchange, NULL);
         return;
@@ -67,7 +67,7 @@ static void on_note(void *context, const struct quo_response *response)
     if (response->verdict == QUO_VERDICT_FOUND) {
         take_note(asking, &exchange->operation, response);
     } else if (response->verdict == QUO_VERDICT_REFUSED && response->refusal == QUO_BAD_KIND) {
-        /* Replicas of an older release know of no notes: the record is all there is. */
+        /* Replicas of an older release have no notes, so only the record counts. */
         asking->response.record.ring = quo_slice(NULL, 0);
     } else if (response->verdict != QUO_VERDICT_ABSENT) {
         answer_key(exchange, response);
@@ -85,7 +85,7 @@ static uint32_t left_ms(const struct quo_http_exchange *exchange)
     return spent_ms < timeout_ms ? timeout_ms - (uint32_t)spent_ms : QUO_TIMEOUT_MIN_MS;
 }
 
-/* Reads the note, and answers as if the record showed what that says. */
+/* Reads the note, and answers as if the record contained it. */
 static void ask_for_note(struct quo_http_exchange *exchange, const struct quo_response *response)
 {
     const struct quo_operation *operation = &exchange->operation;
@@ -134,7 +134,7 @@ static bool is_news(void *context, const struct quo_response *response)
 {
     const struct quo_http_exchange *exchange = context;
 
-    /* What was asked went with the request. */
+    /* Without the request, whose pool held the conditions, the wait ends. */
     return exchange->request == NULL || quo_answer_is_news(&exchange->operation, response);
 }
 

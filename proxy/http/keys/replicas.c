@@ -1,4 +1,4 @@
-/* GET /v1/kv/{ns}/{key}/replicas: one question to each replica, and nothing is written back. */
+/* GET /v1/kv/{ns}/{key}/replicas queries each replica, and writes nothing back. */
 #include "proxy/http/keys/replicas.h"
 
 #include <stdlib.h>
@@ -7,14 +7,16 @@
 #include "proxy/http/server/exchange.h"
 #include "proxy/service/scan/survey.h"
 
-/* A move may change the replicas while they are asked: they say so, and are asked anew. */
+/* If a move changes the replica set meanwhile, the query starts again, with up to this many
+ * entries. */
 #define ENTRIES_MAX 4u
 
 struct work {
     struct quo_key_replicas replicas;
     struct quo_entry entry;
-    uint32_t entries;               /* how many were gone by */
-    uint8_t asked[QUO_MEMBERS_MAX]; /* places in `replicas`, in the order of the survey's nodes */
+    uint32_t entries; /* The number of entries used so far. */
+    /* Indices into `replicas`, in the order of the survey's nodes. */
+    uint8_t asked[QUO_MEMBERS_MAX];
     const struct quo_namespace *ns;
     uint16_t partition;
     uint64_t deadline_us;
@@ -34,7 +36,7 @@ static void finish_exchange(struct quo_http_exchange *exchange)
     quo_http_reply_text(exchange, 200, "application/json");
 }
 
-/* The replicas that the entry names, of which nothing is known yet. */
+/* Starts afresh with the replicas that the entry names. */
 static void use_entry(struct work *work, const struct quo_entry *entry, const struct quo_map *map)
 {
     struct quo_plan plan;
@@ -51,8 +53,8 @@ static void use_entry(struct work *work, const struct quo_entry *entry, const st
 
 static void ask_all(struct quo_http_exchange *exchange);
 
-/* Asks for the whole record where no replica has shown it: only that says when the value changed.
- * Returns whether there was something to ask. */
+/* Asks for a whole record that no replica has sent yet, because only the record says when the value
+ * changed. Returns whether it asked. */
 static bool ask_rest(struct quo_http_exchange *exchange);
 
 static void on_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
@@ -76,8 +78,8 @@ static void on_answers(void *context, const struct quo_survey_answer *answers, u
     }
 }
 
-/* For how long to wait for answers. If a replica is silent, some time must be left to ask another
- * one for the whole record. */
+/* Returns how long to wait for answers. If a replica does not answer, some time must be left to ask
+ * another one for the whole record. */
 static uint32_t wait_ms(const struct quo_http_exchange *exchange, bool in_full)
 {
     const struct work *work = exchange->work;
@@ -87,7 +89,7 @@ static uint32_t wait_ms(const struct quo_http_exchange *exchange, bool in_full)
     return (uint32_t)(((in_full ? left_us : left_us / 4 * 3) + 999) / 1000);
 }
 
-/* Asks the replicas at the `count` places in work->asked. */
+/* Queries the replicas at the first `count` indices in work->asked. */
 static void ask_replicas(struct quo_http_exchange *exchange, uint32_t count, bool in_full)
 {
     struct work *work = exchange->work;
@@ -143,7 +145,7 @@ static bool ask_rest(struct quo_http_exchange *exchange)
     return true;
 }
 
-/* Of each replica by itself there is no level. */
+/* This route takes no level, because it shows each replica separately. */
 static bool parse_replicas(struct quo_wish *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;

@@ -1,7 +1,7 @@
-/* GET /v1/kv/{ns}/{key}/replicas: what each replica has of a key, as it says itself. Pure.
+/* These pure functions collect and show what each replica reports about a key, for GET
+ * /v1/kv/{ns}/{key}/replicas.
  *
- * A replica that holds the record of another one's version holds the same bytes, so one of them is
- * enough to know what the version is.
+ * Replicas with the same version hold the same bytes, so only one of them has to send the record.
  */
 #ifndef QUORATE_HTTP_KEYS_REPLICAS_H
 #define QUORATE_HTTP_KEYS_REPLICAS_H
@@ -14,25 +14,25 @@
 
 struct quo_key_replica {
     uint64_t replica;
-    int node;                   /* its place in the map; -1: it has none */
-    uint64_t took_us;           /* until it answered, or nobody waited for it any more */
-    bool is_heard;              /* it has answered */
-    enum quo_status refusal;    /* QUO_OK: it shows what it has */
-    struct quo_version version; /* of its record; none: it has none */
+    int node;                   /* Its index in the map, or -1 if it is not there. */
+    uint64_t took_us;           /* The time until it answered or the wait ended. */
+    bool is_heard;              /* It has answered. */
+    enum quo_status refusal;    /* QUO_OK if it reported what it has. */
+    struct quo_version version; /* The version of its record, or none. */
     bool on_disk;
-    bool is_known; /* some replica has shown the record of this version: the rest is said */
-    bool was_asked_in_full;     /* for its record, whatever its size */
+    bool is_known;              /* The members from `flags` on are known from some replica. */
+    bool was_asked_in_full;     /* It was asked for its record, whatever the size. */
     uint8_t flags;              /* enum quo_record_flag */
-    struct quo_version changed; /* its ETag; none: the key never had a value */
-    uint64_t size;              /* of the value */
-    uint64_t expires_ms;        /* UINT64_MAX: never */
+    struct quo_version changed; /* Its ETag; none if the key never had a value. */
+    uint64_t size;              /* The size of the value in bytes. */
+    uint64_t expires_ms;        /* UINT64_MAX means never. */
 };
 
 /* The atomic batch that is about to change the key. */
 struct quo_key_holder {
-    struct quo_version of; /* the record that says so; none: nobody holds the key */
+    struct quo_version of; /* The version of the record with the intent; none if there is none. */
     struct quo_operation_id id;
-    uint32_t ns; /* of the key at which it is decided */
+    uint32_t ns; /* The namespace of the deciding key. */
     size_t key_len;
     uint8_t key[QUO_KEY_MAX];
 };
@@ -43,13 +43,14 @@ struct quo_key_replicas {
     struct quo_key_holder holder;
 };
 
-/* Takes in what one of them has said: the body of a REPLY; empty: nothing. *ret_entry: with
- * WRONG_EPOCH, the entry that it goes by, borrowed from the body; else empty. */
+/* Records the answer of replica `i`. `body` is that of a REPLY, or empty if none came. After
+ * WRONG_EPOCH, *ret_entry is the replica's own entry, borrowed from the body; otherwise it is
+ * empty. */
 void quo_key_replicas_hear(struct quo_key_replicas *replicas, uint8_t i, struct quo_slice body,
                            uint64_t took_us, struct quo_slice *ret_entry);
 
-/* One of them that holds a version of which nobody has shown the record yet, and was not asked for
- * it in full; -1: there is none. */
+/* Returns the index of a replica whose version's record is still unknown and which has not been
+ * asked for it in full, or -1 if there is none. */
 int quo_key_replicas_unknown(const struct quo_key_replicas *replicas);
 
 /* Writes the JSON document. `now_ms`: decides what has expired. `text` fails when out of memory. */

@@ -18,7 +18,8 @@ enum state {
     STATE_COUNT,
 };
 
-/* In the document; and in its summary, behind the names of several replicas and of one. */
+/* Each state's name in the document, and its words in the summary for several replicas and for one.
+ */
 static const struct {
     const char *name, *many, *one;
 } states[STATE_COUNT] = {
@@ -32,7 +33,7 @@ static const struct {
     [STATE_SILENT] = {"silent", "did not answer", "did not answer"},
 };
 
-/* What they say */
+/* Collecting the replies */
 
 static void learn_holder(struct quo_key_holder *holder, const struct quo_record *record)
 {
@@ -63,7 +64,7 @@ static void learn_record(struct quo_key_replicas *replicas, const struct quo_rec
     }
 }
 
-/* Two replies may have come in any order: what one has shown is true of the others too. */
+/* Replies arrive in any order, so this copies the details from a replica with the same version. */
 static void learn_of_others(struct quo_key_replicas *replicas, uint8_t i)
 {
     for (uint8_t k = 0; k < replicas->count; k++) {
@@ -95,7 +96,7 @@ void quo_key_replicas_hear(struct quo_key_replicas *replicas, uint8_t i, struct 
     const enum quo_status status = quo_query_judge(&reply);
     if (status == QUO_WRONG_EPOCH)
         *ret_entry = reply.entry;
-    /* What it has shown before it goes on to be true of it. */
+    /* A later refusal does not cancel what the replica has reported before. */
     if (status != QUO_OK && one->is_heard)
         return;
     one->is_heard = true;
@@ -126,15 +127,15 @@ int quo_key_replicas_unknown(const struct quo_key_replicas *replicas)
     return -1;
 }
 
-/* What that means */
+/* Interpreting the replies */
 
-/* A record of consensus that says that nothing ever was. */
+/* Returns whether there is no record, or only a consensus record that never had a value. */
 static bool is_nothing(const struct quo_key_replica *one)
 {
     return !shows_record(one) || (one->is_known && quo_version_is_none(one->changed));
 }
 
-/* The one with the newest record; NULL: none has any. */
+/* Returns the replica with the newest record, or NULL if none has one. */
 static const struct quo_key_replica *find_newest(const struct quo_key_replicas *replicas)
 {
     const struct quo_key_replica *newest = NULL;
@@ -176,8 +177,8 @@ static enum state state_of(const struct quo_key_replica *one, const struct quo_k
 struct findings {
     enum state of[QUO_MEMBERS_MAX];
     uint8_t counts[STATE_COUNT];
-    enum state best; /* of what the newest record says */
-    uint8_t agree;   /* replicas by which a read is answered as by the newest record */
+    enum state best; /* The state of the newest record. */
+    uint8_t agree;   /* The replicas that would answer a read as the newest does. */
 };
 
 static struct findings judge_replicas(const struct quo_key_replicas *replicas, uint64_t now_ms)
@@ -209,7 +210,7 @@ static const char *name_of(const struct quo_key_replica *one, const struct quo_m
     return out;
 }
 
-/* "; node-2 and node-3 have something older" */
+/* Appends a clause such as "; node-2 and node-3 have something older". */
 static void say_others(struct quo_text *sentence, const struct quo_key_replicas *replicas,
                        const struct findings *found, enum state state, const struct quo_map *map)
 {
@@ -242,14 +243,14 @@ static void write_summary(struct quo_text *sentence, const struct quo_key_replic
     for (int state = 0; state < STATE_COUNT; state++)
         say_others(sentence, replicas, found, (enum state)state, map);
     quo_text_add(sentence, ".");
-    /* Those who look here mostly ask why they have read something else. */
+    /* Most people look here because a read has surprised them. */
     const unsigned others = found->counts[STATE_OLDER] +
                             (found->best == STATE_NEWEST ? found->counts[STATE_ABSENT] : 0u);
     if (others > 0)
         quo_text_add(sentence, " A read at level eventual may show that.");
 }
 
-/* What is known of the value. */
+/* Writes the details of the value, if they are known. */
 static void put_value(struct quo_json_writer *w, const struct quo_key_replica *one)
 {
     if (!one->is_known)
@@ -282,7 +283,7 @@ static void put_replica(struct quo_json_writer *w, const struct quo_map *map,
     quo_json_end(w);
 }
 
-/* Only what the newest record says counts. */
+/* An intent is shown only if it is in the newest record. */
 static void put_holder(struct quo_json_writer *w, const struct quo_key_replicas *replicas,
                        const struct quo_map *map)
 {

@@ -4,7 +4,8 @@
 #include "proxy/http/keys/keys.h"
 #include "proxy/text/json/text.h"
 
-/* A JSON Patch (RFC 6902), which some clients call application/json, is an array. */
+/* Tells a merge patch from a JSON Patch (RFC 6902), an array that may also come as
+ * application/json. */
 static bool is_object(struct quo_slice body)
 {
     const struct quo_slice text = quo_json_text(body);
@@ -53,8 +54,7 @@ static bool check_body(struct quo_wish *ret, struct quo_problem *problem)
             quo_counter_body_parse(ret->request->body, &ret->write, problem));
 }
 
-/* The level that is asked for: by name, or as nothing else is said. 0: numbers ask for another one.
- */
+/* Returns the level that is named, or the namespace's default; 0 if only numbers are given. */
 static int asked_level(const struct quo_wish *wish, bool is_write)
 {
     const struct quo_ask *ask = &wish->ask;
@@ -66,8 +66,9 @@ static int asked_level(const struct quo_wish *wish, bool is_write)
     return (int)(is_write ? wish->ns->write_level : wish->ns->read_level);
 }
 
-/* `decided`: the request makes sense by consensus, or as a strong read, only; it is so unless it
- * says something else. A write of a session is always allowed to be more. */
+/* `decided` means that the request makes sense only by consensus or as a strong read, so a weaker
+ * default level is raised. A write at level session is raised too, since stronger is always
+ * allowed. */
 static bool resolve_consistency(struct quo_wish *wish, bool decided, struct quo_problem *problem)
 {
     bool is_write = quo_method_is_write(wish->method);
@@ -151,7 +152,7 @@ static bool reads_value(const struct quo_wish *wish)
            !quo_method_is_write(wish->method);
 }
 
-/* What to take for true of an atomic batch, should nobody know what became of it. */
+/* Parses `as`, the outcome to assume for an atomic batch if the real one is no longer known. */
 static bool parse_as(const struct quo_query_string *query, struct quo_wish *ret,
                      struct quo_problem *problem)
 {
@@ -168,7 +169,8 @@ static bool parse_as(const struct quo_query_string *query, struct quo_wish *ret,
     return true;
 }
 
-/* How numbers are to be shown and for how long to wait, besides what is said of consistency. */
+/* Splits the query, and parses the parameters other than consistency: `as`, `wait` and `numbers`.
+ */
 static bool parse_query(struct quo_slice text, struct quo_wish *ret,
                         struct quo_query_string *ret_query, struct quo_problem *problem)
 {
