@@ -4,12 +4,13 @@
 
 #define RELATION ">; rel=\"next\""
 
-/* Text that begins with a Link's value, of link_len bytes, and goes on with the body. */
+/* A page being written. Its text begins with the value of the Link header, and then has the body.
+ */
 struct page {
     const struct quo_operation *operation;
     const struct quo_list_answer *list;
     char cursor[QUO_LIST_CURSOR_MAX];
-    size_t cursor_len; /* 0: there is nothing more */
+    size_t cursor_len; /* 0 if this is the last page. */
 };
 
 static void make_cursor(struct page *page, const struct quo_map *map)
@@ -26,7 +27,7 @@ static void make_cursor(struct page *page, const struct quo_map *map)
             quo_list_cursor_format(&scope, page->list->partition, page->list->after, page->cursor);
 }
 
-/* The ETag: what the page says of each key, and whether more follow. */
+/* The ETag covers each key and its version, the page's format, and whether more keys follow. */
 
 static struct quo_version tag_of(const struct quo_operation *operation,
                                  const struct quo_list_answer *list)
@@ -57,7 +58,7 @@ bool quo_answer_list_is_news(const struct quo_operation *operation,
     return quo_answer_tag_is_news(operation, true, tag_of(operation, list));
 }
 
-/* What is listed: the segment of the path. */
+/* Returns the path segment for the type of thing that is listed. */
 static const char *listed_name(const struct quo_operation *operation)
 {
     switch (operation->route) {
@@ -98,7 +99,7 @@ static void add_link(struct quo_text *text, const struct page *page)
 static void put_key(struct quo_json_writer *w, const struct quo_listed_key *key, bool as_bytes)
 {
     quo_json_percent(w, "key", key->key);
-    quo_json_base64(w, "key-base64", key->key); /* as a batch takes it */
+    quo_json_base64(w, "key-base64", key->key); /* This is the form that a batch takes. */
     quo_json_etag(w, "etag", key->changed);
     quo_value_put(w, key->value_len, key->expires_ms, key->record, as_bytes);
 }
@@ -111,8 +112,8 @@ static void put_cursor(struct quo_json_writer *w, const struct page *page)
         quo_json_null(w, "cursor");
 }
 
-/* For each key the line that writes it again; if its value is not shown, what any page says of it.
- * The last line has all that a backup needs to know, so that it need not parse the others. */
+/* Writes for each key the batch line that restores it or, if its value is not shown, its ordinary
+ * listing. The last line has all that a backup needs to know, so it need not parse the others. */
 static void put_lines(struct quo_json_writer *w, const struct page *page)
 {
     uint32_t largest = 0;

@@ -5,7 +5,8 @@
 
 #include "proxy/http/server/exchange.h"
 
-/* What it deletes: never more because something was left out or empty. */
+/* The prefix is required, so that a missing or empty parameter never deletes more than was meant.
+ */
 
 static bool parse_prefix(const struct quo_query_string *query, struct quo_wish *ret,
                          struct quo_problem *problem)
@@ -112,7 +113,8 @@ static void on_deleted(void *context, const struct quo_deletion_answer *deleted)
     quo_answer_begin_data(&http->answer, 200, &of);
     quo_answer_print_json(&http->answer, "{\"deleted\":%" PRIu32 ",\"more\":%s}\n", deleted->count,
                           deleted->more ? "true" : "false");
-    /* The token has no room for these keys, so the session takes any key for deleted up to then. */
+    /* The token has no room for these keys, so the session assumes any key may be deleted up to
+     * `hlc`. */
     if (exchange->in_session && exchange->operation.listed == QUO_COLLECTION_NONE)
         quo_token_merge(&exchange->token, &(struct quo_token){.low_firm = hlc});
     quo_http_reply(exchange, hlc);

@@ -26,8 +26,8 @@ static struct quo_list_request request_of(const struct quo_operation *operation)
     };
 }
 
-/* Of a listing whose order nobody has asked for: nodes of earlier releases know none, so then it
- * goes partition by partition, in the time that is left. */
+/* Nodes of earlier releases cannot list in key order. If the client did not ask for that order, a
+ * failed listing is retried partition by partition, in the time that is left. */
 static void on_sorted(void *context, const struct quo_list_answer *list)
 {
     struct quo_http_exchange *exchange = context;
@@ -53,7 +53,7 @@ static bool is_news(void *context, const struct quo_list_answer *list)
 {
     const struct quo_http_exchange *exchange = context;
 
-    /* What was asked went with the request. */
+    /* Without the request, whose pool held the conditions, the wait ends. */
     return exchange->request == NULL || quo_answer_list_is_news(&exchange->operation, list);
 }
 
@@ -86,7 +86,7 @@ static void begin_listing(struct quo_http_exchange *exchange)
 
     if (!quo_http_exchange_admit(exchange))
         return;
-    exchange->operation.if_match = quo_slice(NULL, 0); /* which is for writes */
+    exchange->operation.if_match = quo_slice(NULL, 0); /* Listings ignore If-Match. */
     exchange->operation.key = quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
     quo_http_exchange_wait(exchange);
     quo_http_exchange_begun(exchange, start_job(exchange, wish, &begun), &begun);

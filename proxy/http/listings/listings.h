@@ -8,16 +8,16 @@
 #include "quorate/cluster.h"
 #include "quorate/metrics.h"
 
-/* The answer to a listing. Pure, but for the JSON library's memory.
+/* The response to a listing looks like this. Making it is pure, except that the library allocates.
  *
  *   {"keys": [{"key": "user%2Fada", "etag": "\"01a2...\"", "size": 5}], "cursor": "AQAF..." }
  *   Link: </v1/kv/default?prefix=user%2F&limit=100&level=quorum&cursor=AQAF...>; rel="next"
  *
- * Names of timelines, sets and counters:
+ * Names of timelines, sets and counters are listed like this:
  *
  *   {"timelines": [{"name": "user%2Fada"}], "cursor": null}
  *
- * Keys and names stand as they do in paths: percent-encoded, so that any bytes are text.
+ * Keys and names are percent-encoded as in paths, so that any bytes can be shown as text.
  */
 
 /* Makes the answer; its body and Link are in `text`, which outlives it. */
@@ -25,41 +25,41 @@ void quo_answer_list(const struct quo_operation *operation, const struct quo_lis
                      const struct quo_map *map, const struct quo_answer_facts *facts,
                      struct quo_text *text, struct quo_answer *ret);
 
-/* Whether the listing is another one than that whose ETag the client sends. */
+/* Returns whether the listing differs from the one whose ETag the client sent. */
 bool quo_answer_list_is_news(const struct quo_operation *operation,
                              const struct quo_list_answer *list);
 
-/* Where a listing goes on, as clients carry it about: opaque, checked, and good for the namespace
- * and prefix it was given for only. Pure.
+/* A cursor tells where a listing continues. It is opaque to clients, has a checksum, and is valid
+ * only for the namespace and prefix that it was issued for. These functions are pure.
  *
- * Base64url of  u8 1 | be16 partition | be64 hash of namespace, prefix and what stands around it |
- * the key after which to go on; none: the partition's first one. In the order of keys it begins
- * with 2, and the partition is 0.
+ * It is the base64url of: u8 1 | be16 partition | be64 hash of the namespace, the prefix and the
+ * other fields | the key after which to continue, or nothing for the start of the partition. In a
+ * listing in key order, the first byte is 2 and the partition is 0.
  */
 
-/* Characters of the longest one. */
+/* The length of the longest cursor. */
 #define QUO_LIST_CURSOR_MAX ((11u + QUO_KEY_MAX + 2) / 3 * 4)
 
-/* What a cursor is good for. */
+/* The listing for which a cursor is valid. */
 struct quo_list_scope {
     const struct quo_map *map;
     uint32_t ns;
     struct quo_slice prefix;
 };
 
-/* Returns its length. Requires after.len <= QUO_KEY_MAX. */
+/* Writes a cursor and returns its length. Requires after.len <= QUO_KEY_MAX. */
 size_t quo_list_cursor_format(const struct quo_list_scope *scope, uint16_t partition,
                               struct quo_slice after, char out[QUO_LIST_CURSOR_MAX]);
-/* The same for a place in the order of keys. */
+/* Does the same for a listing in key order. */
 size_t quo_list_cursor_format_sorted(const struct quo_list_scope *scope, struct quo_slice after,
                                      char out[QUO_LIST_CURSOR_MAX]);
 
-/* Returns false, with *ret undefined, for anything but what quo_list_cursor_format writes of this
- * scope and a place of it. */
+/* Returns false, with *ret undefined, unless the text is a cursor that was written for a position
+ * in this scope. */
 bool quo_list_cursor_parse(const struct quo_list_scope *scope, struct quo_slice text,
                            struct quo_list_place *ret);
 
-/* As `parse` of a handler. */
+/* This is the `parse` function of the handler (struct quo_handler). */
 bool quo_listing_parse(struct quo_wish *ret, struct quo_problem *problem);
 
 #endif

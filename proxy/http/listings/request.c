@@ -11,7 +11,7 @@
 #define PARAMETERS_OF_KEYS                                                                         \
     (QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(VALUES) | QUO_PARAMETER_BIT(PARTITIONS))
 
-/* Which names are listed. Returns false if the namespace has none such. */
+/* Sets the type of collection to list. Returns false if the namespace's kind has none. */
 static bool set_listed(struct quo_wish *ret, struct quo_problem *problem)
 {
     ret->listed = QUO_COLLECTION_NONE;
@@ -26,8 +26,9 @@ static bool set_listed(struct quo_wish *ret, struct quo_problem *problem)
     return quo_collection_check_kind(ret, problem);
 }
 
-/* Every write to any collection may bring or take a name, and to see whether it did each name is
- * looked up: one client that waits would have a busy namespace read all the time. */
+/* Listings of names cannot wait. Any write to a collection may add or remove a name, and finding
+ * out looks up every name, so one waiting client would keep a busy namespace under constant reads.
+ */
 static bool set_wait(const struct quo_query_string *query, struct quo_wish *ret,
                      struct quo_problem *problem)
 {
@@ -54,7 +55,7 @@ static bool set_values(const struct quo_query_string *query, struct quo_wish *re
                             problem);
 }
 
-/* "0-255", or "7". */
+/* Parses a range such as "0-255", or a single number such as "7". */
 static bool parse_partitions(struct quo_slice text, uint32_t count, struct quo_list_partitions *ret)
 {
     const struct quo_slice from = quo_slice_cut(&text, '-');
@@ -105,8 +106,8 @@ static bool set_order(const struct quo_query_string *query, struct quo_wish *ret
     return set_wait(query, ret, problem);
 }
 
-/* A key before the prefix leaves out nothing, and behind one that comes after all of them there is
- * nothing. */
+/* An `after` that sorts before the prefix excludes nothing. One that sorts after all keys with the
+ * prefix is refused. */
 static bool set_after(const struct quo_query_string *query, struct quo_wish *ret,
                       struct quo_problem *problem)
 {
@@ -164,7 +165,7 @@ static bool find_place(const struct quo_query_string *query, struct quo_wish *re
     return true;
 }
 
-/* Of a name longer than any there is, nothing but its beginning matters. */
+/* If `after` is longer than any name can be, only its beginning matters. */
 static bool fit_names(struct quo_wish *ret, struct quo_problem *problem)
 {
     if (ret->listed == QUO_COLLECTION_NONE)
