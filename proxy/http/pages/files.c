@@ -29,7 +29,7 @@ struct quo_slice quo_page(void)
     return quo_slice(quo_page_begin, (size_t)(quo_page_end - quo_page_begin));
 }
 
-/* What stands between the first such tag and its end. */
+/* Returns the text of the page between the first `tag` and the next `end`. */
 static struct quo_slice inside(const char *tag, const char *end)
 {
     const struct quo_slice page = quo_page();

@@ -4,15 +4,14 @@
 
 #include "quorate/base.h"
 
-/* What a browser is shown at the root: the files in proxy/http/pages/browser, as they were when the
- * program was built. */
+/* The page that browsers get at the root is built into the program from the files in
+ * proxy/http/pages/browser. */
 
 #define QUO_PAGE_POLICY_MAX 384u
 
 struct quo_slice quo_page(void);
-/* Writes its Content-Security-Policy: only the script and the styles that it has itself are run,
- * which are named by their SHA-256, and it speaks to nobody but this proxy. Returns false when out
- * of memory. */
+/* Writes the page's Content-Security-Policy. It allows only the page's own script and styles, named
+ * by their SHA-256, and connections only to this proxy. Returns false when out of memory. */
 bool quo_page_policy(char out[QUO_PAGE_POLICY_MAX]);
 
 /* api/http/openapi.yaml, byte for byte, as it was when the program was built. */

@@ -1,11 +1,11 @@
-/* What the proxy says of itself: the index, health, metrics, and the pages that answers link to. */
+/* This file serves the index, health checks, metrics, and the pages that responses link to. */
 #include "proxy/http/pages/files.h"
 #include "proxy/http/server/exchange.h"
 
 #define PAGE_MAX 8192u
 #define PLAIN "text/plain; charset=utf-8"
 
-/* Only browsers name this type; others take anything, or nothing in particular. */
+/* Only browsers name text/html in Accept; other clients accept anything, or send no such header. */
 static bool parse_index(struct quo_wish *ret, struct quo_problem *problem)
 {
     static const char type[] = "text/html";
@@ -46,7 +46,7 @@ static void show_life(struct quo_http_exchange *exchange)
     show_page(exchange, PLAIN, quo_slice_of("alive\n"));
 }
 
-/* Somebody was told "ready", perhaps one who will be told when it is not so any more. */
+/* Notes that a client was told "ready", and whether it polls often enough to notice a change. */
 static void note_watcher(struct quo_http *http)
 {
     struct quo_http_shared *shared = http->options.shared;
@@ -57,7 +57,7 @@ static void note_watcher(struct quo_http *http)
         atomic_store(&shared->watched_us, now_us);
 }
 
-/* A proxy that has just started reaches one node after the other. */
+/* A proxy that has just started connects to the nodes one by one, and may still lack quorums. */
 static bool is_connecting(struct quo_http *http)
 {
     struct quo_http_shared *shared = http->options.shared;
