@@ -9,28 +9,28 @@
 #include "quorate/sha256.h"
 
 #define FIELD_MAX (QUO_BEARER_MAX + 16u)
-/* Kept out of what every request runs through, which is slower with their variables. */
+/* Rare paths are not inlined, because their variables would slow down every request. */
 #define RARE __attribute__((noinline))
 
-/* Of a connection: who has sent its last request that was not refused, and by what field. */
+/* A connection's cache of the last sender that it identified, and of its Authorization field. */
 struct quo_credential {
     struct quo_caller caller;
-    size_t len; /* of the field; 0: there was none */
+    size_t len; /* The length of the field; 0 if there was none. */
     uint8_t field[FIELD_MAX];
 };
 
-/* What a request wants to do. */
+/* The right that a request needs, and on what. */
 struct want {
     enum quo_route_access access;
     enum quo_right right;
-    struct quo_slice ns;  /* DATA */
-    struct quo_slice key; /* DATA, if `has_key` */
+    struct quo_slice ns;  /* Only for QUO_ROUTE_IS_DATA. */
+    struct quo_slice key; /* The same, and only if `has_key`. */
     bool has_key;
 };
 
-/* Who */
+/* Identifying the sender */
 
-/* The field Authorization, and how many there are. */
+/* Returns the last Authorization field, and in *ret_count how many there are. */
 static struct quo_slice find_field(const struct quo_http_request *input, size_t *ret_count)
 {
     static const char name[] = "authorization";
@@ -61,12 +61,12 @@ static inline pair difference(const uint8_t *a, const uint8_t *b)
     return x ^ y;
 }
 
-/* Takes as long for any two of the same length: a client that shares a connection with others,
- * behind a balancer, must not find out their tokens by it. */
+/* Compares in constant time. Clients behind a balancer may share a connection, and must not be able
+ * to find out each other's tokens by timing. */
 static inline bool is_same(const uint8_t *a, const uint8_t *b, size_t len)
 {
     if (len < sizeof(pair))
-        return len == 0; /* no token is so short */
+        return len == 0; /* No token is this short. */
     const size_t last = len - sizeof(pair);
     pair all = difference(a + last, b + last);
     for (size_t i = 0; i < last; i += sizeof(pair))
@@ -88,15 +88,16 @@ static enum quo_refusal find_identity(const struct quo_connection *connection,
     return refusal;
 }
 
-/* A browser that has sent a password once sends it again by itself, whichever page wants that. So
- * none is ever asked for one, and none is taken from it. */
+/* A browser that has sent a password once resends it automatically, for any page. So the proxy
+ * never asks a browser for a password, and accepts none from it. */
 static bool is_from_browser(const struct quo_http_request *input)
 {
     return quo_request_header(input, "sec-fetch-site") != NULL ||
            quo_request_header(input, "origin") != NULL;
 }
 
-/* Of a request that does not come with what the last one of its connection came with. */
+/* Identifies the sender of a request for which the connection's cached credential does not apply.
+ */
 RARE static enum quo_refusal identify_anew(struct quo_connection *connection,
                                            const struct quo_http_request *input,
                                            struct quo_slice field, size_t field_count)
@@ -123,7 +124,7 @@ RARE static enum quo_refusal identify_anew(struct quo_connection *connection,
     if (field.len <= FIELD_MAX && field.len > 0 && !is_password)
         memcpy(credential->field, field.data, field.len);
     else if (field.len > 0)
-        credential->caller.table = 0; /* a password, or many spaces: look again next time */
+        credential->caller.table = 0; /* Passwords and overlong fields are not cached. */
     return QUO_REFUSAL_NONE;
 }
 
@@ -154,7 +155,7 @@ static bool is_line(const struct quo_http_exchange *exchange)
     return exchange->line != NULL || exchange->reads_lines;
 }
 
-/* A line has the identity of its batch, with the rights that this has now. */
+/* A line has the identity of its batch, with that identity's current rights. */
 static enum quo_refusal identify_line(struct quo_http_exchange *exchange,
                                       const struct quo_identity **ret)
 {
@@ -168,7 +169,7 @@ static enum quo_refusal identify_line(struct quo_http_exchange *exchange,
     return refusal;
 }
 
-/* What */
+/* Finding the right that is needed */
 
 static enum quo_right right_of(enum quo_route_access access, enum quo_method method)
 {
@@ -195,8 +196,8 @@ static struct want want_of_wish(const struct quo_wish *wish)
     return ret;
 }
 
-/* Of a request that was not understood, and of whose wish nothing can be relied on: what is wrong
- * with it may tell of its namespace. The key counts if it can be read; it is written to `key`. */
+/* Finds the right for a request that could not be parsed, because even its error may reveal
+ * something about a namespace. The key counts if it can be decoded, and is written to `key`. */
 RARE static struct want want_of_target(const struct quo_http_request *input,
                                        uint8_t key[QUO_KEY_MAX])
 {
@@ -248,7 +249,7 @@ static const struct {
     [QUO_RIGHT_OPERATE] = {"operate", LACKS("operate")},
 };
 
-/* `"default" at "cart"`, with text from outside made printable. */
+/* Describes the target like `"default" at "cart"`, with the client's text made printable. */
 #define WHAT_MAX (2 * QUO_PROBLEM_QUOTE_MAX + 16u)
 static const char *describe_want(const struct want *want, char out[WHAT_MAX])
 {
@@ -260,7 +261,7 @@ static const char *describe_want(const struct want *want, char out[WHAT_MAX])
                  want->access == QUO_ROUTE_IS_READER ? "any namespace" : "the cluster");
     else if (!want->has_key)
         snprintf(out, WHAT_MAX, "%s", ns);
-    else if (want->key.len == 0) /* a listing without a prefix */
+    else if (want->key.len == 0) /* This is a listing without a prefix. */
         snprintf(out, WHAT_MAX, "all of %s", ns);
     else
         snprintf(out, WHAT_MAX, "%s at %s", ns, quo_problem_quote(want->key, key));

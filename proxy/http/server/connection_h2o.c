@@ -1,4 +1,4 @@
-/* What all connections have in common: their beginning, their time limits, their end. */
+/* This file opens, times out and closes connections, whichever protocol they speak. */
 #include <linux/tcp.h>
 #include <netdb.h>
 #include <stdlib.h>
@@ -7,9 +7,9 @@
 #include "proxy/http/server/server_h2o.h"
 #include "quorate/log.h"
 
-#define PREFACE_START "PRI" /* of HTTP/2; no HTTP/1 method is called so */
+#define PREFACE_START "PRI" /* It begins HTTP/2; no HTTP/1 method starts like this. */
 #define PREFACE_START_LEN 3u
-/* While stopping: how long a client may neither send the rest of a request nor take an answer. */
+/* While the proxy stops, a client may send nothing and take nothing for at most this long. */
 #define PATIENCE_STOPPING_US 1000000u
 
 struct quo_connection *quo_connection_of_socket(h2o_socket_t *socket)
@@ -83,7 +83,7 @@ void quo_connection_flooded(struct quo_connection *connection, enum quo_flood fl
     quo_connection_cut(connection);
 }
 
-/* By what has come so far. */
+/* Returns the version of HTTP, as far as the bytes received so far show it. */
 static enum quo_http_version version_of(const struct quo_connection *connection)
 {
     const h2o_buffer_t *input = connection->socket->input;
@@ -153,10 +153,8 @@ static void cut_counted(struct quo_connection *connection, _Atomic uint64_t *cou
     quo_connection_cut(connection);
 }
 
-/* Ends an idle connection at once: a request that is on its way then has no effect, and its client
- * is told so by the end of the connection. Whether that was begun only now; the connection may be
- * gone.
- */
+/* Ends an idle connection at once. A request in transit then has no effect, which the client learns
+ * from the close. Returns false if the close had already begun. The connection may be gone. */
 static bool retire(struct quo_connection *connection)
 {
     h2o_socket_t *socket = connection->socket;
@@ -180,8 +178,8 @@ static void sweep_handshake(struct quo_connection *connection, uint64_t now_us)
         cut_counted(connection, &http->stats.tls_slow);
 }
 
-/* The library says goodbye to an idle connection properly, and listens until then; what is left
- * after that is a write. */
+/* The library itself ends an idle connection properly, and reads until it does. A connection that
+ * is no longer read waits only for a write, so the write timeout applies. */
 static void sweep_http2(struct quo_connection *connection, uint64_t now_us)
 {
     struct quo_http *http = connection->http;
@@ -195,7 +193,7 @@ static void sweep_http2(struct quo_connection *connection, uint64_t now_us)
         cut_counted(connection, &http->stats.stuck_writes);
 }
 
-/* Between requests: idle too long, or a request that does not arrive? */
+/* Between requests, ends a connection that is idle too long or sends its request too slowly. */
 static void sweep_waiting(struct quo_connection *connection, uint64_t now_us)
 {
     struct quo_http *http = connection->http;
@@ -248,8 +246,8 @@ void quo_connection_end_outlived(struct quo_connection *connection, uint64_t now
 
 /* Stopping */
 
-/* Whether it is the client that keeps us, since it neither sends nor takes anything. What waits for
- * it may grow meanwhile, and on a busy machine does so for long. */
+/* Returns whether the client delays the stop by neither sending nor taking anything. Progress is
+ * measured in acknowledged bytes, because the unsent data may keep growing on a busy machine. */
 static bool is_stuck(struct quo_connection *connection, uint64_t now_us)
 {
     struct tcp_info info = {0};

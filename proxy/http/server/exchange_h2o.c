@@ -7,17 +7,17 @@
 
 h2o_generator_t quo_http_exchange_generator = {NULL, NULL};
 
-/* In the request's pool: knows when the request goes. */
+/* This lives in the request's pool, so that its destructor runs when the request is freed. */
 struct anchor {
     struct quo_http_exchange *exchange;
 };
 
-/* In the pool of a request whose answer is sent in pieces. */
+/* The state of a streamed response, in its request's pool. */
 struct quo_pieces {
     h2o_generator_t generator;
-    h2o_timeout_entry_t timer; /* for the next turn of the loop */
+    h2o_timeout_entry_t timer; /* It fires in the next turn of the loop. */
     struct quo_http_exchange *exchange;
-    uint64_t bytes; /* sent so far */
+    uint64_t bytes; /* The bytes sent so far. */
 };
 
 static void free_exchange(struct quo_http_exchange *exchange)
@@ -26,7 +26,7 @@ static void free_exchange(struct quo_http_exchange *exchange)
     h2o_mem_free_recycle(&exchange->http->server->exchanges, exchange);
 }
 
-/* A client that takes nothing for too long is cut off. */
+/* Starts the write timeout, so that a client that takes nothing for too long is cut off. */
 static void mark_unsent(struct quo_http_exchange *exchange)
 {
     quo_http2_attend(exchange->connection);
@@ -42,7 +42,7 @@ static void mark_sent(struct quo_http_exchange *exchange)
     exchange->is_unsent = false;
 }
 
-/* A client that asks much and waits for nothing is a flood. */
+/* A client that keeps cancelling its requests counts as a flood. */
 static void count_cancelled(struct quo_http_exchange *exchange, uint64_t now_us)
 {
     struct quo_connection *connection = exchange->connection;
@@ -165,7 +165,7 @@ void quo_http_reject(struct quo_http *http, h2o_req_t *request,
 
     exchange->operation.method = quo_method_parse(input->method);
     quo_http_exchange_forget_query(exchange);
-    /* How long a value may be tells of its namespace. */
+    /* The size limit reveals something about the namespace, so rights are checked first. */
     if (http->access != NULL && problem->type == QUO_PROBLEM_VALUE_TOO_LARGE &&
         !quo_access_admits(exchange, input, NULL, &other))
         problem = &other;
@@ -420,7 +420,7 @@ void quo_http_reply_text(struct quo_http_exchange *exchange, int status, const c
     quo_http_reply(exchange, 0);
 }
 
-/* An answer in pieces */
+/* Responses that are streamed in pieces */
 
 static void on_woken(h2o_timeout_entry_t *timer)
 {

@@ -1,16 +1,15 @@
-/* HTTP/2 clients that keep no header table, or a small one. The library compresses for one of 4,096
- * bytes whatever they say. For them it is made to compress without a table, which has to be told at
- * the beginning of the first head (RFC 7541 section 4.2).
- */
+/* This file serves HTTP/2 clients that keep a small header table, or none. The library always
+ * compresses for a table of 4,096 bytes. For these clients it is made to use no table, which must
+ * be announced at the start of the first header block (RFC 7541 section 4.2). */
 #include <h2o.h>
 #include <h2o/http2.h>
 #include <h2o/http2_internal.h>
 
 #include "proxy/http/server/server_h2o.h"
 
-#define NO_TABLE 0x20 /* "from here on the table has 0 bytes" */
+#define NO_TABLE 0x20 /* The HPACK instruction that sets the table's size to 0. */
 
-/* Stands before the library's own stream of the answer, which writes the head at once. */
+/* This filter precedes the library's own output stream, which writes the headers at once. */
 static void write_first_head(h2o_ostream_t *stream, h2o_req_t *request, h2o_iovec_t *bufs,
                              size_t count, h2o_send_state_t state)
 {
@@ -43,7 +42,7 @@ void quo_http2_mind_table(h2o_req_t *request)
     const h2o_hpack_header_table_t *table = &conn->_output_header_table;
     h2o_ostream_t *stream;
 
-    /* Who changes its mind after the first answer keeps what it had. */
+    /* A client that shrinks its table after the first response keeps the old size. */
     if (conn->peer_settings.header_table_size >= table->hpack_capacity || table->num_entries > 0)
         return;
     stream = h2o_mem_alloc_pool(&request->pool, sizeof *stream);

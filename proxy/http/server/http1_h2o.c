@@ -1,14 +1,13 @@
-/* Connections that speak HTTP/1: from bytes to requests, and from answers to bytes.
+/* This file is the HTTP/1 server: it parses requests and writes responses.
  *
- * The library's own server of HTTP/1 is not used, for two reasons that nothing around it can mend.
- * It takes what RFC 9112 forbids (two lengths, a chunk size with letters behind it), and then sees
- * other requests than a balancer in front of us. And it closes as soon as it has answered, so
- * that a client which is still sending loses the answer. Here syntax/framing judges, linger_h2o.c
- * closes, and the library has the sockets, the request objects and the streams of the answers.
+ * The library's HTTP/1 server has two faults that cannot be worked around. It accepts what RFC 9112
+ * forbids (two lengths, or letters after a chunk size), and so may see other requests than a
+ * balancer in front does. And it closes as soon as it has answered, so a client that is still
+ * sending loses the response. Instead, syntax/framing.c parses and linger_h2o.c closes; the library
+ * provides only sockets, request objects and output streams.
  *
- * A request is in the socket's buffer until it is dispatched, and nothing of it after that. While
- * it is answered the connection is read on, so that a client that goes is noticed; what comes
- * waits.
+ * A request stays in the socket's buffer until it is dispatched, and no longer. While it is being
+ * answered, reading continues so that a disconnect is noticed; further requests wait.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -16,34 +15,34 @@
 #include "proxy/http/server/server_h2o.h"
 #include "proxy/http/syntax/framing.h"
 
-#define HEAD_FIXED_MAX 160u /* bytes of an answer's first lines, without the reason */
-#define PIECES_MAX 8u       /* of one write: the library's filters add three at most */
+#define HEAD_FIXED_MAX 160u /* The bytes of a response's first lines, without the reason. */
+#define PIECES_MAX 8u       /* The buffers of one write; the library's filters add at most three. */
 
 enum stage {
-    STAGE_HEAD = 0,  /* waits for a request */
-    STAGE_BODY,      /* has its head, which begins the buffer */
-    STAGE_ANSWERING, /* `request` exists */
+    STAGE_HEAD = 0,  /* The connection waits for a request. */
+    STAGE_BODY,      /* The request's head is at the start of the buffer. */
+    STAGE_ANSWERING, /* `request` exists. */
 };
 
 struct quo_http1 {
     h2o_conn_t super;
     struct quo_connection *connection;
-    h2o_ostream_t last; /* of the answer's streams: writes to the socket */
+    h2o_ostream_t last; /* The last output stream, which writes to the socket. */
     enum stage stage;
-    bool has_begun;    /* the answer's head was written */
-    bool has_ended;    /* the client sends no more */
-    bool may_send;     /* it may, though the connection ends after the answer */
-    bool continues;    /* waits for 100 Continue to be written */
-    bool is_parked;    /* there is no room for its request yet */
-    bool is_dismissed; /* nor will there be */
+    bool has_begun;    /* The response's head was written. */
+    bool has_ended;    /* The client sends no more. */
+    bool may_send;     /* The client may still be sending when the connection ends. */
+    bool continues;    /* 100 Continue is being written. */
+    bool is_parked;    /* The request waits for room. */
+    bool is_dismissed; /* The request will get no room. */
     bool is_chunked;
     struct quo_chunks chunks;
-    size_t known;     /* bytes of an unfinished head that were looked at */
-    size_t head_size; /* BODY */
-    size_t body_size; /* BODY: of its content, whole or so far */
-    uint64_t length;  /* BODY, not chunked */
-    uint64_t unread;  /* of a refused body, to be dropped before the next request */
-    uint64_t held;    /* of the memory for bodies */
+    size_t known;     /* The bytes of an incomplete head that were already examined. */
+    size_t head_size; /* Valid in STAGE_BODY. */
+    size_t body_size; /* In STAGE_BODY, the size of the content, or of its chunks so far. */
+    uint64_t length;  /* In STAGE_BODY, the Content-Length, unless it is chunked. */
+    uint64_t unread;  /* The bytes of a refused body to drop before the next request. */
+    uint64_t held;    /* Its share of the memory for bodies, in bytes. */
     h2o_req_t request;
 };
 
@@ -55,7 +54,7 @@ static bool is_answering(const struct quo_http1 *self)
     return self->stage == STAGE_ANSWERING;
 }
 
-/* The end */
+/* Closing */
 
 static void end(struct quo_http1 *self, bool in_stages)
 {
@@ -110,7 +109,7 @@ static h2o_iovec_t make_head(struct quo_http1 *self)
     return h2o_iovec_init(base, out - base);
 }
 
-/* Without a length or chunks the end of the connection is the end of the answer. */
+/* Without a length or chunks, only closing the connection can mark the end of a response. */
 static bool tells_its_end(const h2o_res_t *res)
 {
     return res->content_length != SIZE_MAX || res->status == 204 || res->status == 304 ||
@@ -122,7 +121,7 @@ static void finish_answer(struct quo_http1 *self)
     struct quo_connection *connection = self->connection;
     h2o_socket_t *socket = connection->socket;
 
-    /* Who still sends would lose the answer if the connection just ended. */
+    /* A client that is still sending would lose the response in an abrupt close. */
     if (!self->request.http1_is_persistent) {
         end(self, self->may_send && !self->has_ended && !connection->cut);
         return;
@@ -193,7 +192,7 @@ static void begin_request(struct quo_http1 *self, const struct quo_head *head)
     request->version = head->is_11 ? 0x101 : 0x100;
     request->http1_is_persistent =
         head->persists && !self->has_ended && !self->connection->is_extra;
-    /* Only whether it is HEAD matters to filters, and that after the buffer has moved. */
+    /* Filters only check for HEAD, but do so after the buffer has moved, so this is static. */
     request->input.method = quo_slice_equal(head->method, quo_slice_of("HEAD"))
                                 ? h2o_iovec_init(H2O_STRLIT("HEAD"))
                                 : h2o_iovec_init(H2O_STRLIT("GET"));
@@ -204,8 +203,8 @@ static void begin_request(struct quo_http1 *self, const struct quo_head *head)
     self->may_send = head->persists;
 }
 
-/* Answers without having looked at the body. `rest`: how much of it is still to come; if that is
- * little the connection goes on after it, otherwise, as with UINT64_MAX, it ends. */
+/* Answers with a problem without reading the body, of which `rest` bytes are left. If that is
+ * little, it is skipped and the connection goes on. Otherwise, as for UINT64_MAX, it ends. */
 static void refuse(struct quo_http1 *self, const struct quo_head *head,
                    const struct quo_problem *problem, uint64_t rest)
 {
@@ -285,11 +284,11 @@ static void say_continue(struct quo_http1 *self)
     h2o_socket_write(self->connection->socket, &text, 1, on_continue_written);
 }
 
-/* The head is whole and well-formed. Whether its body is wanted; if not, that is answered. */
+/* Returns whether the body that a valid head announces is accepted. If not, refuses the request. */
 static bool admit_body(struct quo_http1 *self, const struct quo_head *head)
 {
     struct quo_http *http = self->connection->http;
-    /* Who waits for a word before it sends a body may send none now. */
+    /* A client that waits for 100 Continue may never send the body, so it cannot be skipped. */
     const uint64_t rest = head->expects_continue ? UINT64_MAX : head->length;
     struct quo_problem problem;
     size_t limit;
@@ -326,7 +325,7 @@ static void drop_empty_lines(h2o_buffer_t **input)
     h2o_buffer_consume(input, count);
 }
 
-/* Whether there is room for the request. If not, it waits or is answered. */
+/* Returns whether there is room for the request. If not, it is parked or refused. */
 static bool admit(struct quo_http1 *self, const struct quo_head *head)
 {
     struct quo_problem problem;
@@ -341,7 +340,7 @@ static bool admit(struct quo_http1 *self, const struct quo_head *head)
     return false;
 }
 
-/* Returns true with the head of a request whose body is wanted or absent. */
+/* Returns true with the head of a request that has no body, or one that is accepted. */
 static bool take_head(struct quo_http1 *self, struct quo_head *ret)
 {
     struct quo_http *http = self->connection->http;
@@ -390,8 +389,8 @@ static bool take_head(struct quo_http1 *self, struct quo_head *ret)
 
 /* Bodies */
 
-/* Of a request whose body is longer than one read: its head once more, since the buffer has moved
- * and other requests have used the place for the fields. */
+/* Parses the head again for a request whose body took several reads, because the buffer has moved
+ * and other requests have reused the array of header fields. */
 static void read_head_again(struct quo_http1 *self, struct quo_head *ret)
 {
     const char *why;
@@ -402,7 +401,7 @@ static void read_head_again(struct quo_http1 *self, struct quo_head *ret)
     QUO_INVARIANT(framing == QUO_FRAMING_WHOLE);
 }
 
-/* More of a chunked body has come. */
+/* Counts `content` more bytes of a chunked body. Returns false if it refused the request. */
 static bool grow(struct quo_http1 *self, size_t content)
 {
     struct quo_http *http = self->connection->http;
@@ -458,7 +457,7 @@ static bool take_body(struct quo_http1 *self)
     self->body_size = (size_t)self->length;
     if ((*input)->size - self->head_size >= self->body_size)
         return true;
-    /* At once, instead of doubling again and again; pages that are not written cost nothing. */
+    /* Reserving it all at once avoids repeated doubling; untouched pages cost no memory. */
     h2o_buffer_reserve(input, self->head_size + self->body_size - (*input)->size);
     return false;
 }
@@ -474,7 +473,7 @@ static bool drop_unread(struct quo_http1 *self)
     return self->unread == 0;
 }
 
-/* Does what can be done with the bytes that are there. */
+/* Takes the current request as far as the buffered bytes allow. */
 static void take(struct quo_http1 *self)
 {
     struct quo_connection *connection = self->connection;
@@ -512,7 +511,7 @@ static void on_read(h2o_socket_t *socket, const char *err)
     struct quo_http1 *self = socket->data;
 
     self->connection->read_us = quo_mono_us(self->connection->http->env);
-    /* What came before a connection was given up must not take effect any more. */
+    /* Requests that arrived before the connection was cut must no longer take effect. */
     if (self->connection->cut || (err != NULL && !is_answering(self))) {
         end(self, false);
         return;

@@ -1,7 +1,8 @@
-/* Connections that speak HTTP/2: the library's server, with a guard before it and a gentle end.
+/* This file wraps the library's HTTP/2 server with a guard against floods and a graceful shutdown.
  *
- * The library has no place for either, so this file looks into its connections and streams.
- * `socket->_cb.read` tells whether its connection still exists: with TLS the socket outlives it.
+ * The library has no hooks for either, so this file looks into its connections and streams.
+ * `socket->_cb.read` tells whether the library's connection still exists: with TLS the socket
+ * outlives it.
  */
 #include <h2o.h>
 #include <h2o/http2.h>
@@ -10,12 +11,12 @@
 #include "proxy/http/server/server_h2o.h"
 
 #define NO_ERROR 0
-/* Of a client that was refused and goes on sending. */
+/* A client may go on sending a refused body for this long. */
 #define REFUSED_PATIENCE_US 3000000u
 
 static void on_read(h2o_socket_t *socket, const char *err);
 
-/* The library's connection; NULL if it is gone, or if that cannot be told now. */
+/* Returns the library's connection, or NULL if it is gone or that cannot be told now. */
 static h2o_http2_conn_t *conn_of(const struct quo_connection *connection)
 {
     const h2o_socket_t *socket = connection->socket;
@@ -28,8 +29,8 @@ static h2o_http2_conn_t *conn_of(const struct quo_connection *connection)
 
 /* The guard */
 
-/* The library makes megabytes of a Cache-Digest, before anybody has looked at the request. Nothing
- * here uses that field, and no browser sends it. */
+/* The library expands a Cache-Digest header to megabytes before the request is even checked.
+ * Nothing here uses that field, and no browser sends it. */
 __attribute__((constructor)) static void refuse_cache_digests(void)
 {
     H2O_TOKEN_CACHE_DIGEST->http2_should_reject = 1;
@@ -47,7 +48,7 @@ static void count_open(struct quo_connection *connection, const h2o_http2_conn_t
     connection->http->server->body_bytes += quo_guard_held(guard);
 }
 
-/* Shows new bytes to the guard, and keeps the sum of all connections. */
+/* Feeds new bytes to the guard, and updates the total of bytes that all connections hold. */
 static enum quo_flood watch(struct quo_connection *connection, struct quo_slice bytes)
 {
     struct quo_http *http = connection->http;
@@ -72,8 +73,8 @@ void quo_http2_attend(struct quo_connection *connection)
         h2o_linklist_insert(&connection->http->server->attended, &connection->attended);
 }
 
-/* While much waits to be written the library does not read, and then goes on with its own reader.
- * The guard must see every byte: it is put back before more can come. */
+/* The library stops reading while much output is pending, and then resumes with its own read
+ * callback. The guard must see every byte, so on_read is put back before more can arrive. */
 static bool put_guard_back(struct quo_connection *connection)
 {
     h2o_socket_t *socket = connection->socket;
@@ -92,7 +93,7 @@ static bool takes_body(const h2o_http2_stream_t *stream)
     return stream->state == H2O_HTTP2_STREAM_STATE_RECV_BODY;
 }
 
-/* Notes what all streams hold; the library keeps a body until its request is gone. */
+/* Accounts for the bodies of all streams; the library keeps each until its request is gone. */
 static void hold_bodies(struct quo_connection *connection, const h2o_http2_conn_t *conn)
 {
     const khash_t(h2o_http2_stream_t) *streams = conn->streams;
@@ -112,7 +113,7 @@ static void hold_bodies(struct quo_connection *connection, const h2o_http2_conn_
     connection->held = bytes;
 }
 
-/* Whether a body that has begun is wanted. */
+/* Returns whether a body that has begun to arrive is accepted. If not, sets the problem. */
 static bool admit_body(struct quo_connection *connection, const h2o_http2_stream_t *stream,
                        struct quo_problem *problem)
 {
@@ -159,8 +160,9 @@ static struct quo_http_request describe(struct quo_http *http, const h2o_req_t *
     return ret;
 }
 
-/* Answers before a body has come. For the library the stream goes on receiving: it refuses with an
- * error whatever comes after an answer of its own, and then clients forget the answer. */
+/* Writes a response before the request's body is complete. The library must see the stream as still
+ * receiving: after a response that it knows of, it treats further data as an error, and clients
+ * then discard the response. */
 static void write_early(h2o_ostream_t *ostream, h2o_req_t *request, h2o_iovec_t *bufs, size_t count,
                         h2o_send_state_t state)
 {
@@ -224,8 +226,8 @@ static void reset(h2o_http2_stream_t *stream, int error)
     h2o_http2_stream_reset(conn, stream);
 }
 
-/* Drops what still comes of a body that was refused. Who does not stop by itself is told to,
- * without an error, so that the answer counts (RFC 9113 section 8.1). */
+/* Drops the rest of a refused body. If the client does not stop by itself, the stream is reset
+ * without an error, so that the response still counts (RFC 9113 section 8.1). */
 static void drop_body(struct quo_connection *connection, h2o_http2_stream_t *stream)
 {
     h2o_buffer_consume(&stream->_req_body, stream->_req_body->size);
@@ -255,7 +257,7 @@ static void look_at_bodies(struct quo_connection *connection, h2o_http2_conn_t *
 
 /* Reading */
 
-/* Stands before the library's reader. */
+/* Wraps the library's read callback, so that the guard sees the bytes first. */
 static void on_read(h2o_socket_t *socket, const char *err)
 {
     struct quo_connection *connection = quo_connection_of_socket(socket);
@@ -266,7 +268,7 @@ static void on_read(h2o_socket_t *socket, const char *err)
     if (err != NULL) {
         connection->cut = true;
     } else if (connection->cut) {
-        /* What came before it was given up must not take effect any more. */
+        /* Requests that arrived before the connection was cut must no longer take effect. */
         err = h2o_socket_error_closed;
     } else if (socket->bytes_read > 0) {
         count_open(connection, socket->data);
@@ -292,8 +294,8 @@ static void on_read(h2o_socket_t *socket, const char *err)
         quo_http2_attend(connection);
 }
 
-/* Gives the connection to the library. That would begin at once to read what has come, but must be
- * told first how many requests there may be. */
+/* Gives the connection to the library. The input is hidden meanwhile, because the library would
+ * read it at once, before the limit on streams has been raised. */
 static void hand_over(struct quo_connection *connection, struct timeval connected_at)
 {
     struct quo_http *http = connection->http;
@@ -381,10 +383,10 @@ int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request)
         /* Its body was refused, and has ended now. */
         h2o_http2_stream_reset((h2o_http2_conn_t *)(void *)request->conn, stream);
     } else if (connection->takes_no_more && stream->stream_id > connection->last_stream) {
-        /* The client was told that it has no effect, and may send it elsewhere. */
+        /* GOAWAY told the client that this request has no effect, so it may retry elsewhere. */
         reset(stream, -H2O_HTTP2_ERROR_REFUSED_STREAM);
     } else if (stream->_req_body == NULL && length != SIZE_MAX && length != 0) {
-        /* RFC 9113 section 8.1.1. The library compares the length with a body that there is. */
+        /* The library checks the length only if there is a body (RFC 9113 section 8.1.1). */
         reset(stream, -H2O_HTTP2_ERROR_PROTOCOL);
     } else {
         quo_http2_mind_table(request);
@@ -393,7 +395,7 @@ int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request)
     return 0;
 }
 
-/* The end */
+/* Graceful shutdown */
 
 static void say_goodbye(h2o_http2_conn_t *conn, uint32_t last_stream)
 {

@@ -1,6 +1,6 @@
-/* The end of a connection in stages (RFC 9112 section 9.6). Who closes while the other side still
- * sends makes it lose what it has not read yet: the answer that says why. So we say that no more
- * will come, and take what comes, without looking at it, until the client closes as well. */
+/* This file closes connections in stages (RFC 9112 section 9.6). Closing while the client is still
+ * sending makes it lose what it has not yet read, including the response that says why. So the
+ * proxy shuts down its sending side, and discards what arrives until the client closes too. */
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -9,14 +9,14 @@
 
 #include "proxy/http/server/server_h2o.h"
 
-/* Of the longest time without a byte from the client. */
+/* The longest time without a byte from the client, normally and while the proxy stops. */
 #define SILENCE_US 2000000u
 #define SILENCE_STOPPING_US 500000u
-#define TAKEN_AT_ONCE (4u * 1024 * 1024) /* bytes, before others get their turn */
+#define TAKEN_AT_ONCE (4u * 1024 * 1024) /* The bytes to discard before others get a turn. */
 
 struct ending {
     struct quo_http *http;
-    h2o_linklist_t link; /* in http->server->lingering, oldest first */
+    h2o_linklist_t link; /* In http->server->lingering, oldest first. */
     h2o_socket_t *socket;
     uint64_t begun_us, heard_us;
 };
@@ -39,7 +39,7 @@ static void on_bytes(h2o_socket_t *socket, const char *err)
 
     (void)err;
     ending->heard_us = quo_mono_us(ending->http->env);
-    /* Of a TCP socket, MSG_TRUNC drops the bytes instead of copying them. */
+    /* On a TCP socket, MSG_TRUNC drops the bytes instead of copying them. */
     for (size_t taken = 0; taken < TAKEN_AT_ONCE; taken += (size_t)len) {
         len = recv(fd, NULL, TAKEN_AT_ONCE, MSG_TRUNC | MSG_DONTWAIT);
         if (len <= 0)

@@ -1,6 +1,6 @@
-/* Who may connect. `connections_max` are served as they come. Some more are let in to be looked at:
- * health checks are answered however many clients there are, the others wait here for
- * room, and the one that has waited longest leaves when there are too many of them. */
+/* This file limits connections. Up to `connections_max` are served at once. Some extra ones are
+ * accepted so that health checks are answered however many clients there are. Other requests on
+ * them wait for room, and when there are too many extras, the oldest is turned away. */
 #include <errno.h>
 
 #include "proxy/http/server/server_h2o.h"
@@ -81,7 +81,7 @@ void quo_room_close(struct quo_http_listener *listener)
     listener->socket = NULL;
 }
 
-/* Places */
+/* Admission */
 
 bool quo_room_admits(const struct quo_connection *connection, struct quo_slice target)
 {
@@ -106,7 +106,7 @@ static struct quo_connection *first_extra(const struct quo_http *http)
     return QUO_CONTAINER_OF(http->server->extras.next, struct quo_connection, extra);
 }
 
-/* Nothing of it has taken effect. */
+/* Turns away an extra connection. No request that it waits with has taken effect. */
 static void dismiss(struct quo_connection *connection)
 {
     if (connection->http1 != NULL && quo_http1_is_parked(connection->http1))
@@ -126,7 +126,7 @@ void quo_room_enter(struct quo_connection *connection)
     h2o_linklist_insert(&http->server->extras, &connection->extra);
     if (++http->server->extra_count <= http->options.extras_max)
         return;
-    /* It stays until its end, but no longer as the oldest. */
+    /* The oldest extra stays open until it has ended, but leaves the queue now. */
     connection = first_extra(http);
     h2o_linklist_unlink(&connection->extra);
     http->server->extra_count--;

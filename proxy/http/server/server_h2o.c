@@ -7,12 +7,13 @@
 #include "quorate/log.h"
 #include "quorate/map_sharing.h"
 
-/* Read buffers kept for requests under way; the library keeps 16 and asks malloc for the others. */
+/* The number of read buffers kept for reuse. By default the library keeps 16 and allocates the
+ * rest. */
 #define READ_BUFFERS_KEPT 256u
 #define SWEEP_US 1000000u
 #define SWEEP_STOPPING_US 20000u
-#define LOOK_US 100000u /* while some partitions lack a quorum */
-/* Longer bodies are refused before the library would; see http2_h2o.c. */
+#define LOOK_US 100000u /* The interval while some partitions lack a quorum. */
+/* The library's limit on bodies is so high that the proxy's own comes first; see http2_h2o.c. */
 #define ENTITY_MAX (1024u * 1024 * 1024)
 
 void quo_http_make_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX + 1])
@@ -21,7 +22,7 @@ void quo_http_make_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX + 1])
     out[QUO_HEX_TEXT] = 0;
 }
 
-/* Responses that clients do not take hold memory. */
+/* Cuts off clients that do not take their responses in time, because those hold memory. */
 static void cut_stuck(struct quo_http *http, uint64_t now_us)
 {
     uint64_t limit_us = (uint64_t)http->options.write_timeout_ms * 1000;
@@ -38,7 +39,7 @@ static void cut_stuck(struct quo_http *http, uint64_t now_us)
     }
 }
 
-/* Connections may go while they are looked at, but no other than that. */
+/* Sweeping a connection may free it, but never another one. */
 static uint64_t sweep_connections(struct quo_http *http, uint64_t now_us)
 {
     h2o_linklist_t *at = http->server->connections.next;
@@ -53,8 +54,8 @@ static uint64_t sweep_connections(struct quo_http *http, uint64_t now_us)
     return held;
 }
 
-/* A client whose certificate has expired loses its identity. It can show a newer one in
- * another connection. */
+/* A client whose certificate has expired loses its identity. It can present a newer one on a new
+ * connection. */
 static void end_outlived(struct quo_http *http, uint64_t now_us)
 {
     const int64_t now_s = (int64_t)(quo_wall_ms(http->env) / 1000);
@@ -119,7 +120,7 @@ static uint64_t look_deadline(struct quo_timed *timed)
     return QUO_CONTAINER_OF(timed, struct quo_http_server, look)->next_look_us;
 }
 
-/* Says once in the life of the process that it needs another map. */
+/* Logs, once per process, that nodes refuse this proxy's map. */
 static void tell_of_map(const struct quo_http *http)
 {
     static atomic_flag told = ATOMIC_FLAG_INIT;
@@ -132,7 +133,7 @@ static void tell_of_map(const struct quo_http *http)
                 (unsigned)http->options.map->epoch, (unsigned long long)refused);
 }
 
-/* Says once that clocks differ by more than replicas allow. */
+/* Logs, once per process, that clocks differ by more than replicas allow. */
 static void tell_of_clocks(const struct quo_http *http)
 {
     static atomic_flag told = ATOMIC_FLAG_INIT;
@@ -148,7 +149,7 @@ static void tell_of_clocks(const struct quo_http *http)
                 node, (long long)ahead_ms / 1000);
 }
 
-/* The other loops' answers to /readyz depend on ours. */
+/* Each loop refreshes its view regularly, because the others' answers to /readyz depend on it. */
 static void on_look(struct quo_timed *timed, uint64_t now_us)
 {
     struct quo_http *http = &QUO_CONTAINER_OF(timed, struct quo_http_server, look)->http;
@@ -307,7 +308,7 @@ void quo_http_release(struct quo_http *http, uint64_t bytes)
         atomic_fetch_sub_explicit(&http->options.shared->bodies_held, bytes, memory_order_relaxed);
 }
 
-/* The end */
+/* Stopping */
 
 void quo_http_drain(struct quo_http *http)
 {

@@ -1,4 +1,4 @@
-/* What the files of the server share. No other folder includes it, or h2o. */
+/* This header is private to the server. No other folder includes it, or h2o. */
 #ifndef QUORATE_HTTP_SERVER_SERVER_H2O_H
 #define QUORATE_HTTP_SERVER_SERVER_H2O_H
 
@@ -7,8 +7,8 @@
 #include "proxy/http/server/exchange.h"
 #include "quorate/log.h"
 
-/* While stopping: time for requests that are on their way, and would be lost if connections were
- * ended at once (RFC 9113 section 6.8). */
+/* While the proxy stops, connections stay open this long for requests that are in transit and would
+ * otherwise be lost (RFC 9113 section 6.8). */
 #define QUO_HTTP_GAP_US 200000u
 
 struct quo_http1;
@@ -16,7 +16,7 @@ struct quo_secure;
 struct quo_credential;
 
 struct st_h2o_http2_conn_t;
-/* Takes one frame. Returns the bytes that it has, or an error of the library. */
+/* Decodes one frame. Returns its size in bytes, or an error code of the library. */
 typedef ssize_t quo_http2_decode_fn(struct st_h2o_http2_conn_t *conn, const uint8_t *bytes,
                                     size_t len, const char **err);
 
@@ -24,49 +24,50 @@ enum quo_http_version { QUO_HTTP_UNKNOWN = 0, QUO_HTTP_1 = 1, QUO_HTTP_2 = 2 };
 
 struct quo_connection {
     struct quo_http *http;
-    struct quo_secure *secure;         /* NULL: without TLS */
-    struct quo_http1 *http1;           /* NULL: speaks something else, or nothing any more */
-    struct quo_credential *credential; /* NULL: nobody has asked who it is */
-    h2o_linklist_t link;               /* in http->server->connections */
-    h2o_socket_t *socket;              /* until it is closed, when we go as well */
-    bool *ret_closed;                  /* told when we go; may be NULL */
+    struct quo_secure *secure;         /* NULL without TLS. */
+    struct quo_http1 *http1;           /* NULL unless it is speaking HTTP/1. */
+    struct quo_credential *credential; /* NULL until a request has to be authenticated. */
+    h2o_linklist_t link;               /* In http->server->connections. */
+    h2o_socket_t *socket;              /* Closing it frees this struct. */
+    bool *ret_closed;                  /* Set to true when this is freed; may be NULL. */
     enum quo_http_version version;
-    bool cut;                          /* the socket was shut down: the end is near */
-    bool is_extra;                     /* there was no room for it; see room_h2o.c */
-    h2o_linklist_t extra;              /* in http->server->extras */
-    uint32_t open;                     /* exchanges whose request still exists */
-    uint32_t operations;               /* exchanges whose operation has not ended */
-    struct quo_http_exchanges pending; /* those exchanges */
-    uint64_t quiet_since;   /* mono us: opened, TLS agreed upon, or the last request ended */
-    uint64_t partial_since; /* part of a request was first seen waiting; 0: none is */
-    uint64_t read_us;       /* last sign of life, as far as it is noted */
-    uint64_t taken;         /* while stopping: bytes that the client had taken lately */
-    int kept_fd;            /* of the socket, for an end in stages; -1: none */
+    bool cut;                          /* The socket was shut down and will soon be closed. */
+    bool is_extra;                     /* There was no room for it; see room_h2o.c. */
+    h2o_linklist_t extra;              /* In http->server->extras. */
+    uint32_t open;                     /* The number of exchanges whose request still exists. */
+    uint32_t operations;               /* The number of exchanges with unfinished work. */
+    struct quo_http_exchanges pending; /* The list of those exchanges. */
+    uint64_t quiet_since;   /* Monotonic time of the accept, handshake or last request's end. */
+    uint64_t partial_since; /* When an incomplete request was first seen; 0 if there is none. */
+    uint64_t read_us;       /* When activity of the client was last noticed. */
+    uint64_t taken;         /* While stopping: the bytes acknowledged at the last check. */
+    int kept_fd;            /* A duplicate of the socket for a lingering close, or -1. */
 
     /* HTTP/2 */
     struct quo_guard *guard;
-    quo_http2_decode_fn *library_decode; /* what the library makes of the next frame */
-    bool is_greeted;                     /* the client was sent our SETTINGS */
-    size_t bytes_written;                /* at the last read */
-    uint64_t held;                       /* of the memory for bodies */
-    h2o_linklist_t attended;             /* in http->server->attended */
-    uint64_t goodbye_us;                 /* when the end was announced; 0: it was not */
-    bool takes_no_more;                  /* requests above last_stream */
+    quo_http2_decode_fn *library_decode; /* The library's decoder for the next frame. */
+    bool is_greeted;                     /* Our SETTINGS were sent to the client. */
+    size_t bytes_written;                /* The socket's count at the last read. */
+    uint64_t held;                       /* Its share of the memory for bodies, in bytes. */
+    h2o_linklist_t attended;             /* In http->server->attended. */
+    uint64_t goodbye_us;                 /* When the first GOAWAY was sent; 0 if none was. */
+    bool takes_no_more;                  /* Requests above last_stream are refused. */
     uint32_t last_stream;
-    uint64_t refused_us; /* when a body was refused last */
+    uint64_t refused_us; /* When a body was last refused. */
 };
 
 /* head_h2o.c */
 
-#define QUO_HEAD_NAMES 128u /* slots; answers have fewer than half as many different names */
+/* Responses use fewer than half as many header names as there are slots. */
+#define QUO_HEAD_NAMES 128u
 
-/* What the library calls the names that answers have, found by where they stand: they are static.
- * Zero-initialise. Moves no more once it is in use. */
+/* Maps the header names of responses, which are static, by their address to the library's names.
+ * Zero-initialise it, and do not move it once it is in use. */
 struct quo_head_names {
     struct quo_head_name {
-        const uint8_t *at; /* NULL: a free slot */
+        const uint8_t *at; /* NULL if the slot is free. */
         h2o_iovec_t text;
-        h2o_iovec_t *name; /* the library's own, or `text` */
+        h2o_iovec_t *name; /* The library's own name, or `text`. */
     } slots[QUO_HEAD_NAMES];
     uint32_t count;
 };
@@ -78,12 +79,12 @@ void quo_head_put(struct quo_head_names *names, h2o_req_t *request,
 /* An address that clients connect to. */
 struct quo_http_listener {
     struct quo_http *http;
-    h2o_socket_t *socket; /* NULL: no longer */
-    bool secure;          /* they speak TLS */
+    h2o_socket_t *socket; /* NULL once it is closed. */
+    bool secure;          /* Its clients speak TLS. */
     bool accepting;
 };
 
-/* What only the connections need of a loop's server. */
+/* The part of a loop's server that only the connections need. */
 struct quo_http_server {
     struct quo_http http;
     h2o_globalconf_t config;
@@ -91,7 +92,7 @@ struct quo_http_server {
     h2o_accept_ctx_t accept;
     uint32_t listener_count;
     struct quo_http_listener listeners[2 * QUO_ADDRESSES_MAX];
-    uint64_t drain_us; /* since when it stops */
+    uint64_t drain_us; /* When it began to stop. */
     struct quo_turn_hook turn;
     struct quo_timed sweep;
     uint64_t next_sweep_us;
@@ -99,24 +100,23 @@ struct quo_http_server {
     uint64_t next_look_us;
 
     uint32_t connection_count;
-    uint32_t extra_count;     /* of them, that wait for room */
-    uint32_t lingering_count; /* sockets whose connection has ended */
-    uint32_t handshakes;      /* of TLS, under way */
+    uint32_t extra_count;     /* The connections among them that wait for room. */
+    uint32_t lingering_count; /* The sockets in a lingering close. */
+    uint32_t handshakes;      /* The TLS handshakes under way. */
     h2o_linklist_t connections;
-    h2o_linklist_t extras;            /* oldest first */
-    h2o_linklist_t lingering;         /* oldest first */
-    h2o_linklist_t attended;          /* HTTP/2 connections to be looked at when the turn ends */
-    h2o_socket_cb library_read;       /* the library's reader of HTTP/2 */
-    struct quo_http_exchanges unsent; /* answered and not yet taken by the client, oldest first */
+    h2o_linklist_t extras;            /* Oldest first. */
+    h2o_linklist_t lingering;         /* Oldest first. */
+    h2o_linklist_t attended;          /* The HTTP/2 connections to check when the turn ends. */
+    h2o_socket_cb library_read;       /* The library's read callback for HTTP/2. */
+    struct quo_http_exchanges unsent; /* Responses that clients have not taken, oldest first. */
     h2o_mem_recycle_t exchanges;
-    uint64_t body_bytes; /* quo_guard_held() of all HTTP/2 connections */
-    uint64_t id_base;    /* random; request ids count from it */
+    uint64_t body_bytes; /* The sum of quo_guard_held() over HTTP/2 connections. */
+    uint64_t id_base;    /* The random start of the request ids. */
     uint64_t id_next;
-    uint32_t access_table; /* how many there were */
+    uint32_t access_table; /* A generation number; raising it voids cached identities. */
     struct quo_log_gate flood_log, handshake_log, slow_log, refusal_log;
     struct quo_head_names names;
-    struct quo_http_header
-        headers[QUO_HTTP_HEADER_COUNT_MAX]; /* of the request that is being read */
+    struct quo_http_header headers[QUO_HTTP_HEADER_COUNT_MAX]; /* For the current request. */
 };
 
 /* connection_h2o.c */
@@ -125,32 +125,31 @@ struct quo_http_server {
 void quo_connection_open(const struct quo_http_listener *listener, h2o_socket_t *socket);
 struct quo_connection *quo_connection_of(h2o_req_t *request);
 struct quo_connection *quo_connection_of_socket(h2o_socket_t *socket);
-/* Goes on when it can be told which version of HTTP the client speaks. */
+/* Reads until the client's first bytes show its version of HTTP, and then begins to serve it. */
 void quo_connection_await_first_bytes(struct quo_connection *connection);
 /* Writes the client's address, "?" if there is none any more. Returns `out`. */
 #define QUO_FROM_MAX 1025u
 const char *quo_connection_from(const struct quo_connection *connection, char out[QUO_FROM_MAX]);
-/* Ends a connection without regard to what it does; it is freed in a later turn. */
+/* Aborts a connection, whatever it is doing. It is freed in a later turn. */
 void quo_connection_cut(struct quo_connection *connection);
-/* Ends it for a flood: counted and logged. */
+/* Aborts a connection because of a flood, and counts and logs that. */
 void quo_connection_flooded(struct quo_connection *connection, enum quo_flood flood);
 /* Called each second; the connection may be gone then. Returns the bytes that unfinished requests
  * hold. */
 uint64_t quo_connection_sweep(struct quo_connection *connection, uint64_t now_us);
-/* Called each second from when the client's certificate has ended: ends the connection as soon as
- * the requests that have come are answered. It may be gone then. */
+/* Called each second once the client's certificate has expired. Ends the connection as soon as the
+ * requests received so far are answered. The connection may be gone when this returns. */
 void quo_connection_end_outlived(struct quo_connection *connection, uint64_t now_us);
-/* Called often while the proxy stops, instead: ends the connection as soon as nothing is under way.
- */
+/* Called often while the proxy stops. Ends the connection as soon as nothing is under way. */
 void quo_connection_drain(struct quo_connection *connection, uint64_t now_us);
 
 /* linger_h2o.c */
 
-/* Closes the socket so that a client that still sends can read what it was told. */
+/* Closes the socket in stages, so that a client that is still sending can read its response. */
 void quo_connection_close_in_stages(struct quo_connection *connection);
-/* Has the socket closed in stages when it is closed. */
+/* Arranges that a later close of the socket happens in stages. */
 void quo_connection_keep_for_stages(struct quo_connection *connection);
-/* Does the rest with a duplicate of a socket that was closed, which it takes over. */
+/* Begins the lingering close. Takes ownership of `fd`, a duplicate of the closed socket. */
 void quo_linger_begin(struct quo_http *http, int fd);
 void quo_linger_sweep(struct quo_http *http, uint64_t now_us);
 
@@ -160,10 +159,11 @@ void quo_room_open(struct quo_http *http, const struct quo_listeners *listeners,
 void quo_room_close(struct quo_http_listener *listener);
 /* Accepts again where it was paused, if there is room. */
 void quo_room_resume(struct quo_http *http);
-/* Whether a request of the connection may be served now; if not, the problem when it must leave. */
+/* The first returns whether the connection may have this request served now. The second sets the
+ * problem for a request that is turned away for lack of room. */
 bool quo_room_admits(const struct quo_connection *connection, struct quo_slice target);
 void quo_room_problem(const struct quo_http *http, struct quo_problem *ret);
-/* A connection has come; it has gone. */
+/* These are called when a connection has opened, and when it has closed. */
 void quo_room_enter(struct quo_connection *connection);
 void quo_room_leave(struct quo_connection *connection);
 
@@ -171,9 +171,10 @@ void quo_room_leave(struct quo_connection *connection);
 
 /* Begins to serve HTTP/1; bytes may have come. The connection may be gone when it returns. */
 void quo_http1_begin(struct quo_connection *connection);
-/* Reads on, to see the end of a connection that was cut. */
+/* Resumes reading, so that the end of a connection that was cut is noticed. */
 void quo_http1_notice_end(struct quo_http1 *self);
-/* Whether its request waits for room; then: there is room, or there is none for it. */
+/* A request that waits for room is "parked". quo_http1_unpark serves it once there is room, and
+ * quo_http1_dismiss turns it away. */
 bool quo_http1_is_parked(const struct quo_http1 *self);
 void quo_http1_unpark(struct quo_http1 *self);
 void quo_http1_dismiss(struct quo_http1 *self);
@@ -182,13 +183,13 @@ void quo_http1_dismiss(struct quo_http1 *self);
 
 /* Begins to serve HTTP/2; its first bytes have come. The connection may be gone when it returns. */
 void quo_http2_begin(struct quo_connection *connection, struct timeval connected_at);
-/* To be called when something was written to it: looks after it when the turn ends. No-op for
- * HTTP/1. */
+/* Call this after writing to a connection, to have it checked when the turn ends. It does nothing
+ * for HTTP/1. */
 void quo_http2_attend(struct quo_connection *connection);
 void quo_http2_end_turn(struct quo_http *http);
-/* The handler of every request of the library. */
+/* The library calls this handler for every request. */
 int quo_http2_on_request(h2o_handler_t *handler, h2o_req_t *request);
-/* One step towards the end of the connection. It may be gone when it returns. */
+/* Takes the next step of a graceful shutdown. The connection may be gone when this returns. */
 void quo_http2_drain(struct quo_connection *connection, uint64_t now_us);
 
 /* streams_h2o.c */
@@ -199,7 +200,7 @@ void quo_http2_raise_streams(struct quo_connection *connection, struct st_h2o_ht
 
 /* header_table_h2o.c */
 
-/* Minds what the client keeps of heads; to be called before the request is answered. */
+/* Respects a client's small HPACK table. Call this before the request is answered. */
 void quo_http2_mind_table(h2o_req_t *request);
 
 /* secure_h2o.c */
@@ -208,63 +209,64 @@ void quo_http2_mind_table(h2o_req_t *request);
 void quo_secure_begin(struct quo_connection *connection);
 /* Whether its handshake is under way. */
 bool quo_secure_shaking(const struct quo_connection *connection);
-/* What was agreed upon in the handshake; HTTP/1 if nothing was. */
+/* Returns the version that the handshake negotiated, or HTTP/1 if it negotiated none. */
 enum quo_http_version quo_secure_version(const struct quo_connection *connection);
-/* Ends an idle connection, with a word to the client. False: that was begun before. */
+/* Ends an idle connection and notifies the client. Returns false if that had already begun. */
 bool quo_secure_retire(struct quo_connection *connection);
-/* A request of it has gone. */
+/* Called when one of the connection's requests is gone. */
 void quo_secure_request_gone(struct quo_connection *connection);
-/* Looks whether the client's certificate has ended; if so it does not count any more. Returns
- * whether that is new. */
+/* Checks whether the client's certificate has expired, in which case it no longer counts. Returns
+ * true only when it first finds that. */
 bool quo_secure_look_at_date(struct quo_connection *connection, int64_t now_s);
-/* Whether the client's certificate has ended since the connection began. */
+/* Returns whether the client's certificate has expired since the connection began. */
 bool quo_secure_has_outlived(const struct quo_connection *connection);
 /* Fills in what is known of the client's certificate, if it has shown one. */
 void quo_secure_show(const struct quo_connection *connection, struct quo_shown *ret);
 /* Says whose the certificate is and what is wrong with it. Requires that there is one. Returns
  * `out`. */
 const char *quo_secure_fault(const struct quo_connection *connection, char *out, size_t size);
-/* The connection has closed. No-op without TLS. */
+/* Frees the TLS state of a closed connection. It does nothing without TLS. */
 void quo_secure_free(struct quo_connection *connection);
 
 /* access_h2o.c */
 
-/* Has all clients identified again. Those that wait for a change are answered, and ask again. */
+/* Makes all clients authenticate again. Requests that wait for a change are answered, so that their
+ * clients ask again. */
 void quo_access_look_again(struct quo_http *http);
-/* The connection has closed. */
+/* Wipes and frees the cached credential of a closed connection. */
 void quo_credential_free(struct quo_connection *connection);
 
 /* exchange_h2o.c */
 
-/* Serves a request. `header_count`: how many fields it has, of which `input` shows no more than
- * QUO_HTTP_HEADER_COUNT_MAX. Nothing looks at `input` after the return. */
+/* Serves a request. `header_count` is its real number of fields, of which `input` holds at most
+ * QUO_HTTP_HEADER_COUNT_MAX. `input` is not used after the return. */
 void quo_http_take(struct quo_http *http, h2o_req_t *request, const struct quo_http_request *input,
                    size_t header_count);
-/* Answers a request with a problem without looking further into it. Of `input`, method and target
- * are set, as far as they are known. */
+/* Answers a request with a problem without parsing it. `input` has the method and the target, as
+ * far as they are known. */
 void quo_http_reject(struct quo_http *http, h2o_req_t *request,
                      const struct quo_http_request *input, const struct quo_problem *problem);
-/* The client sends no more, and may be gone: what waits for a change waits no longer. */
+/* Ends the waits for changes of a client that has stopped sending and may be gone. */
 void quo_http_exchange_hurry(struct quo_connection *connection);
-/* The connection has closed: gives up the work of its requests. */
+/* Abandons the work of a closed connection's requests. */
 void quo_http_exchange_disown(struct quo_connection *connection);
 /* The generator that marks a response as ours. */
 extern h2o_generator_t quo_http_exchange_generator;
 
 /* own_errors_h2o.c */
 
-/* Makes problem documents of the errors that the library answers by itself. */
+/* Turns the error responses that the library makes by itself into problem documents. */
 void quo_own_errors_register(struct quo_http *http, h2o_pathconf_t *path);
 
 /* server_h2o.c */
 
 /* Writes a new request id. */
 void quo_http_make_id(struct quo_http *http, char out[QUO_REQUEST_ID_MAX + 1]);
-/* Takes from the memory for bodies, or, when there is too little left, returns false. */
+/* Reserves bytes of the memory for bodies. Returns false if too little is left. */
 bool quo_http_hold(struct quo_http *http, uint64_t bytes);
-/* Whether that would succeed now. */
+/* Returns whether quo_http_hold would succeed now. */
 bool quo_http_has_room(const struct quo_http *http, uint64_t bytes);
-/* For what is there already. */
+/* Reserves bytes even above the limit, for bodies that have already arrived. */
 void quo_http_hold_anyway(struct quo_http *http, uint64_t bytes);
 void quo_http_release(struct quo_http *http, uint64_t bytes);
 

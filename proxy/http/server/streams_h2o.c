@@ -1,9 +1,6 @@
-/* How many requests one HTTP/2 connection may have under way. The library
- * allows 100, whatever it is told. A client that waits for a hundred changes could send nothing
- * else then.
- *
- * So this file stands between the library's reader and its decoder of frames.
- */
+/* This file raises the number of concurrent requests on one HTTP/2 connection. The library allows
+ * 100, however it is configured, so a client that waits for a hundred changes could send nothing
+ * else. To get past that, this code runs between the library's reader and its frame decoder. */
 #include <h2o.h>
 #include <h2o/http2.h>
 #include <h2o/http2_internal.h>
@@ -23,8 +20,8 @@ static void correct_greeting(uint8_t *frame, size_t size)
     }
 }
 
-/* The library refuses a request when it counts more than LIBRARY_MAX: it is shown fewer than there
- * are. It never closes the connection in here. */
+/* The library refuses a request when it counts more than LIBRARY_MAX, so it is shown fewer than
+ * there are. Its decoder never closes the connection, so `conn` stays valid. */
 static ssize_t decode(h2o_http2_conn_t *conn, const uint8_t *bytes, size_t len, const char **err)
 {
     struct quo_connection *connection = quo_connection_of_socket(conn->sock);
