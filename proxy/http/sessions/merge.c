@@ -3,7 +3,7 @@
 #include "proxy/http/common/read_json.h"
 #include "proxy/http/server/exchange.h"
 
-/* What reads the tokens of a body. */
+/* The state for merging the tokens of a body. */
 struct merger {
     const struct quo_token_secret *secret;
     struct quo_token *token;

@@ -4,9 +4,10 @@
 
 #include "proxy/http/common/session.h"
 
-#define QUO_SESSION_BODY_MAX 32768u /* bytes of the JSON that names tokens */
+#define QUO_SESSION_BODY_MAX 32768u /* The limit on the JSON body, in bytes. */
 
-/* As quo_session_parse, with the tokens of the body as well; there must be some. */
+/* Works like quo_session_parse, but also merges the body's tokens. There must be a token in the
+ * headers or the body. */
 bool quo_session_merge(const struct quo_http_request *request,
                        const struct quo_token_secret *secret, struct quo_token *ret,
                        struct quo_problem *problem);
