@@ -4,7 +4,7 @@
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"
 
-#define TIMEOUT_MS 5000u /* enough for all attempts */
+#define TIMEOUT_MS 5000u /* This is enough for all attempts. */
 #define PATH "/v1/snapshots/"
 
 /* ---- the answer ---- */
@@ -120,7 +120,7 @@ static bool parse_snapshots(struct quo_wish *ret, struct quo_problem *problem)
                     "%s is not the id of a snapshot, which has 32 digits 0-9a-f.", QUO_QUOTE(id));
 }
 
-/* Of the namespaces that are named, or else of all that the sender may read. */
+/* Finds the quorums for the namespaces that are named, or else for all that the sender may read. */
 static bool find_quorums(const struct quo_http *http, quo_quorums *ret, struct quo_problem *problem)
 {
     const struct quo_map *map = http->options.map;
