@@ -2,13 +2,13 @@
 
 #include <strings.h>
 
-/* Bytes of chunk extensions and trailer fields of one body. Nobody needs them; some send them. */
+/* The limit on the bytes of one body's chunk extensions and trailers, which are ignored. */
 #define CHUNK_LINES_MAX 16384u
 
-/* What a reader of one line says when there is nothing to say. */
+/* The parsers below return the reason for a refusal, or this if there is none. */
 static const char *const fine = NULL;
 
-/* Of each byte that a token may hold its lower case, 0 of all others (RFC 9110 section 5.6.2). */
+/* Maps each byte allowed in a token to lower case, and all others to 0 (RFC 9110 section 5.6.2). */
 static const uint8_t token_bytes[256] = {
     ['!'] = '!', ['#'] = '#', ['$'] = '$', ['%'] = '%', ['&'] = '&', ['\''] = '\'', ['*'] = '*',
     ['+'] = '+', ['-'] = '-', ['.'] = '.', ['^'] = '^', ['_'] = '_', ['`'] = '`',   ['|'] = '|',
@@ -28,7 +28,7 @@ static bool is_blank(uint8_t c)
     return c == ' ' || c == '\t';
 }
 
-/* Whether some byte is a control character other than a tab. Eight at a time. */
+/* Returns whether there is a control character other than a tab. It tests eight bytes at a time. */
 static bool has_control(struct quo_slice text)
 {
     const uint64_t ones = UINT64_C(0x0101010101010101), highs = ones * 0x80;
@@ -40,7 +40,7 @@ static bool has_control(struct quo_slice text)
         memcpy(&word, text.data + i, 8);
         del = word ^ ones * 0x7f;
         if ((((word - ones * 0x20) & ~word) | ((del - ones) & ~del)) & highs)
-            break; /* perhaps a tab */
+            break; /* It may be only a tab; the next loop decides. */
     }
     for (; i < text.len; i++) {
         if ((text.data[i] < 0x20 && text.data[i] != '\t') || text.data[i] == 0x7f)
@@ -63,7 +63,7 @@ static bool equals(struct quo_slice text, const char *lower)
     return text.len == strlen(lower) && strncasecmp((const char *)text.data, lower, text.len) == 0;
 }
 
-/* Takes what stands before the next comma. */
+/* Takes the text before the next comma. */
 static bool take_member(struct quo_slice *list, struct quo_slice *ret)
 {
     const uint8_t *comma;
@@ -144,7 +144,7 @@ static const char *read_request_line(struct quo_slice line, struct quo_head *ret
 
 /* Fields that say how the request is sent */
 
-/* What is gathered from them. */
+/* The facts gathered from these fields. */
 struct framing_fields {
     uint32_t hosts, lengths, encodings;
     bool closes, stays;
@@ -157,7 +157,7 @@ static const char *read_host(struct quo_slice value, struct framing_fields *seen
         return "There are two Host fields.";
     if (!is_host(value))
         return "The Host field is no host with or without a port.";
-    if (ret->host.data == NULL) /* the host of a whole URL counts instead */
+    if (ret->host.data == NULL) /* The host in a full URL takes precedence. */
         ret->host = value;
     return fine;
 }
@@ -178,7 +178,7 @@ static const char *read_length(struct quo_slice value, struct framing_fields *se
             return "Content-Length is not one decimal number.";
         if (__builtin_mul_overflow(ret->length, 10, &ret->length) ||
             __builtin_add_overflow(ret->length, c - '0', &ret->length))
-            ret->length = UINT64_MAX / 10 + 1; /* which another digit makes overflow again */
+            ret->length = UINT64_MAX / 10 + 1; /* Another digit overflows again. */
     }
     return fine;
 }
@@ -300,7 +300,7 @@ static bool take_line(uint8_t **at, const uint8_t *end, uint8_t **ret, size_t *r
     return true;
 }
 
-/* What begins like no request need not be waited for. */
+/* Returns false for bytes that cannot begin a request, so that the rest is not waited for. */
 static bool may_be_method(const uint8_t *bytes, size_t len)
 {
     for (size_t i = 0; i < QUO_MIN(len, 64u); i++) {
@@ -348,7 +348,7 @@ enum quo_framing quo_head_parse(uint8_t *bytes, size_t len, struct quo_http_head
 bool quo_head_may_end(const uint8_t *bytes, size_t len, size_t known)
 {
     const uint8_t *end = bytes + len;
-    /* An empty line may have begun before. */
+    /* The empty line may have begun in the bytes already seen. */
     const uint8_t *at = bytes + (known > 2 ? known - 2 : 0);
 
     while ((at = memchr(at, '\n', (size_t)(end - at))) != NULL) {
@@ -359,18 +359,18 @@ bool quo_head_may_end(const uint8_t *bytes, size_t len, size_t known)
     return false;
 }
 
-/* Chunks. Nothing is forgiven here: readers that forgave a missing CR, or took an extension for
- * something else, have let requests through that others did not see. */
+/* Chunks are parsed strictly. Parsers that forgave a missing CR, or misread an extension, have let
+ * through requests that others did not see. */
 
 enum chunk_state {
     CHUNK_SIZE = 0,
-    CHUNK_BLANK,     /* after the size */
-    CHUNK_EXTENSION, /* after a semicolon */
+    CHUNK_BLANK,     /* After the size. */
+    CHUNK_EXTENSION, /* After a semicolon. */
     CHUNK_SIZE_LF,
     CHUNK_CONTENT,
     CHUNK_CONTENT_CR,
     CHUNK_CONTENT_LF,
-    CHUNK_TRAILER, /* the beginning of a line */
+    CHUNK_TRAILER, /* At the beginning of a line. */
     CHUNK_TRAILER_LINE,
     CHUNK_TRAILER_LF,
     CHUNK_LAST_LF,
@@ -408,7 +408,7 @@ static const char *expect(struct quo_chunks *chunks, uint8_t c, char wanted, enu
     return c == (uint8_t)wanted ? fine : bad_end;
 }
 
-/* A byte of an extension or a trailer field. */
+/* Skips a byte of an extension or a trailer field. */
 static const char *skip(struct quo_chunks *chunks, uint8_t c, enum chunk_state at_cr)
 {
     if (++chunks->line_size > CHUNK_LINES_MAX)
@@ -418,7 +418,7 @@ static const char *skip(struct quo_chunks *chunks, uint8_t c, enum chunk_state a
     return c == '\r' || c == '\t' || (c >= 0x20 && c != 0x7f) ? fine : bad_end;
 }
 
-/* Any byte that is not content. */
+/* Parses a byte that is not content. */
 static const char *read_byte(struct quo_chunks *chunks, uint8_t c)
 {
     switch ((enum chunk_state)chunks->state) {

@@ -1,7 +1,6 @@
-/* Where one HTTP/1 request ends and the next one begins (RFC 9112), judged here and nowhere else.
- * Two programs that disagree about it take one request for two: whatever can be read in two ways is
- * refused, and what follows it is never looked at. Pure.
- */
+/* These pure functions alone decide where one HTTP/1 request ends and the next begins (RFC 9112).
+ * If two programs disagree about that, one of them takes one request for two. So anything ambiguous
+ * is refused, and the bytes after it are never parsed. */
 #ifndef QUORATE_HTTP_SYNTAX_FRAMING_H
 #define QUORATE_HTTP_SYNTAX_FRAMING_H
 
@@ -9,7 +8,7 @@
 
 enum quo_framing {
     QUO_FRAMING_WHOLE = 0,
-    QUO_FRAMING_MORE, /* bytes are missing */
+    QUO_FRAMING_MORE, /* More bytes are needed. */
     QUO_FRAMING_BAD,
 };
 
@@ -17,18 +16,18 @@ enum quo_framing {
 struct quo_head {
     struct quo_slice method;
     struct quo_slice target;
-    struct quo_slice host; /* of the target if it is a whole URL; empty: none was given */
-    bool is_11;            /* HTTP/1.1; else HTTP/1.0 */
-    bool persists;         /* the client wants to send further requests */
+    struct quo_slice host; /* The host of a full URL, or else the Host field; may be empty. */
+    bool is_11;            /* The version is HTTP/1.1 rather than HTTP/1.0. */
+    bool persists;         /* The client wants to send further requests. */
     bool is_chunked;
     bool has_length;
-    uint64_t length;       /* of the body; a number that does not fit is above UINT64_MAX / 10 */
-    bool expects_continue; /* and may send no body before that, or none at all */
-    bool expects_other;    /* what nobody knows */
-    /* Fields in `headers`, and those that had no room there. Host, Content-Length,
-     * Transfer-Encoding, Expect and Upgrade are not among them. */
+    uint64_t length;       /* The body's size; above UINT64_MAX / 10 if the number overflows. */
+    bool expects_continue; /* The client may hold back the body until 100 Continue, or for ever. */
+    bool expects_other;    /* Expect has a value other than 100-continue. */
+    /* The number of fields, including those that did not fit into `headers`. Host, Content-Length,
+     * Transfer-Encoding, Expect and Upgrade are neither counted nor stored. */
     size_t field_count;
-    size_t size; /* in bytes, with the empty line */
+    size_t size; /* In bytes, including the empty line. */
 };
 
 /* The host and port of a target that is a whole URL, "http://host:80/path", as clients send it to
@@ -42,21 +41,21 @@ struct quo_slice quo_target_authority(struct quo_slice target);
 enum quo_framing quo_head_parse(uint8_t *bytes, size_t len, struct quo_http_header *headers,
                                 size_t max, struct quo_head *ret, const char **ret_why);
 
-/* Whether a head that was not whole may be whole now: cheaper than to read it again. `known`: its
- * bytes at that time. */
+/* Returns whether an incomplete head may now be complete, which is cheaper than parsing it again.
+ * `known` is the number of bytes at the previous attempt. */
 bool quo_head_may_end(const uint8_t *bytes, size_t len, size_t known);
 
-/* A chunked body under way; all zero at its beginning. */
+/* The state of decoding a chunked body. It starts as all zero. */
 struct quo_chunks {
     uint8_t state;
-    uint8_t digits;     /* of the size of the chunk */
-    uint32_t line_size; /* bytes of extensions and trailers, all together */
-    uint64_t left;      /* of the chunk */
+    uint8_t digits;     /* The digits read of the chunk's size. */
+    uint32_t line_size; /* The total bytes of extensions and trailers. */
+    uint64_t left;      /* The bytes left in the chunk. */
 };
 
-/* Takes the next bytes of a chunked body and moves what is content to their front, *ret_content
- * bytes. *ret_taken: how many belong to the body; with QUO_FRAMING_WHOLE others may follow, which
- * stay where they are. Returns QUO_FRAMING_BAD with the reason as above. */
+/* Decodes the next bytes of a chunked body in place, moving *ret_content bytes of content to the
+ * front. *ret_taken is the number of input bytes that belong to the body; with QUO_FRAMING_WHOLE
+ * more may follow, which stay where they are. Returns QUO_FRAMING_BAD with the reason as above. */
 enum quo_framing quo_chunks_decode(struct quo_chunks *chunks, uint8_t *bytes, size_t len,
                                    size_t *ret_content, size_t *ret_taken, const char **ret_why);
 

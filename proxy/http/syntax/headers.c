@@ -63,7 +63,7 @@ bool quo_is_media_type(struct quo_slice field, const char *type)
     return len == field.len || field.data[len] == ';';
 }
 
-/* Takes what stands before the next `end` outside quotes, which is dropped, or everything. */
+/* Takes the text before the next `end` outside quotes and drops that byte, or else takes it all. */
 static struct quo_slice take(struct quo_slice *rest, uint8_t end)
 {
     struct quo_slice taken = *rest;
@@ -100,7 +100,7 @@ bool quo_prefers_representation(const struct quo_http_request *request)
             continue;
         while (field.len > 0) {
             struct quo_slice preference = take(&field, ',');
-            struct quo_slice value = take(&preference, ';'); /* parameters say nothing to us */
+            struct quo_slice value = take(&preference, ';'); /* Parameters are ignored. */
             struct quo_slice name = take(&value, '=');
 
             value = quo_slice_trim(value, " \t");
@@ -120,7 +120,7 @@ static bool is_of_token(uint8_t c)
            (c != 0 && strchr("-._~+/=", c) != NULL);
 }
 
-/* Returns false for another scheme. */
+/* Removes the scheme and the spaces after it. Returns false if the value has another scheme. */
 static bool cut_scheme(struct quo_slice *value, const char *scheme)
 {
     size_t begin = strlen(scheme);

@@ -1,7 +1,7 @@
 #include "proxy/http/syntax/hpack.h"
 
 #define MORE 0x80u
-#define SHIFT_MAX 49u /* no block is that long; the sum stays within 64 bits */
+#define SHIFT_MAX 49u /* No block is that long, and the sum stays within 64 bits. */
 
 static void begin_field(struct quo_hpack_count *count, uint8_t byte)
 {

@@ -6,18 +6,18 @@
 
 #include "quorate/base.h"
 
-/* Zero at the beginning of a block. */
+/* Zero this at the beginning of each block. */
 struct quo_hpack_count {
     uint32_t fields;
-    uint8_t strings; /* of this field that have not begun: its name, its value */
-    bool in_number;  /* an index or a length goes on in the next byte */
+    uint8_t strings; /* The strings of this field (name, value) that have not begun. */
+    bool in_number;  /* An index or a length continues in the next byte. */
     bool is_length;
     uint8_t shift;
-    uint64_t length; /* of the string: as far as it is known, then what is still to come */
+    uint64_t length; /* The string's length as decoded so far, then its remaining bytes. */
 };
 
-/* Takes the next bytes of the block. Of a malformed block, the count is at least that of the fields
- * before the fault. */
+/* Takes the next bytes of the block. If the block is malformed, the count includes at least the
+ * fields before the fault. */
 void quo_hpack_count(struct quo_hpack_count *count, struct quo_slice bytes);
 
 #endif
