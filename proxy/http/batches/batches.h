@@ -12,7 +12,7 @@
 
 /* Checks a batch as a whole, before its lines are parsed. Only an atomic batch may have an
  * Idempotency-Key. Returns true with the lines, borrowed from the body, or false with a problem:
- * BODY_TYPE_UNSUPPORTED, BAD_QUERY, BAD_HEADER, VALUE_TOO_LARGE or BAD_BODY. */
+ * BODY_TYPE_UNSUPPORTED, BAD_HEADER, VALUE_TOO_LARGE or BAD_BODY. */
 bool quo_batch_body_check(const struct quo_http_request *request, bool is_atomic,
                           struct quo_slice *ret_lines, struct quo_problem *problem);
 
