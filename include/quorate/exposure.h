@@ -1,6 +1,5 @@
-/* What others than the operator can reach. Programs warn of it when they start, and go on. Threads:
- * start-up only.
- */
+/* Checks for sockets and files that are exposed to people other than the operator. Programs warn
+ * about them at start-up, and continue. Threads: start-up only. */
 #ifndef QUORATE_EXPOSURE_H
 #define QUORATE_EXPOSURE_H
 
@@ -8,8 +7,8 @@
 
 #include "quorate/listen.h"
 
-/* Whether some of these sockets takes connections from other machines, as far as its address says:
- * all but those of loopback do. */
+/* Returns whether any of these sockets accepts connections from other machines, judging by its
+ * address: all but loopback addresses do. */
 bool quo_listeners_are_public(const struct quo_listeners *listeners);
 
 /* Logs a warning (file.readable) if every user of this machine can read the file, which holds

@@ -1,5 +1,5 @@
-/* Asks a process that is no peer yet who it is, whether it takes writes, and what room it has:
- * connects to it, takes its HELLO and GAUGES, and hangs up.
+/* Asks a process that is not yet a peer for its identity, whether it accepts writes, and its disk
+ * space: connects, reads its HELLO and GAUGES, and disconnects.
  *
  * Threads: the loop's.
  */
@@ -12,24 +12,24 @@
 
 struct quo_greeting {
     struct quo_loop *loop;
-    struct quo_member_tls *tls; /* as quo_peers_options has it */
-    uint64_t cluster;           /* of which it must be */
-    uint32_t epoch;             /* of our map */
+    struct quo_member_tls *tls; /* as in quo_peers_options */
+    uint64_t cluster;           /* the cluster that the process must belong to */
+    uint32_t epoch;             /* the epoch of our map */
     const char *host;           /* copied */
     uint16_t port;
 };
 
-/* Borrowed until the return. */
+/* The result, borrowed during the callback. */
 struct quo_greeted {
-    uint64_t replica; /* its id; 0: it was not reached, or is of no use, and `why` says so */
-    const char *why;  /* a clause */
-    uint64_t gauges[QUO_GAUGE_COUNT]; /* QUO_GAUGE_UNKNOWN: it did not say that */
+    uint64_t replica;                 /* its id; 0 if it was unreachable or unusable */
+    const char *why;                  /* the reason for an id of 0, as a clause */
+    uint64_t gauges[QUO_GAUGE_COUNT]; /* QUO_GAUGE_UNKNOWN where it reported nothing */
 };
 
 typedef void quo_greeted_fn(void *context, const struct quo_greeted *greeted);
 
-/* Calls `done` exactly once, in a later turn of the loop, after seconds at most. Returns false when
- * out of memory; then it does not. */
+/* Calls `done` exactly once, in a later turn of the loop and within seconds. Returns false when out
+ * of memory, and then never calls it. */
 bool quo_greet(const struct quo_greeting *greeting, quo_greeted_fn *done, void *context);
 
 #endif

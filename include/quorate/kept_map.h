@@ -1,6 +1,6 @@
-/* The newest cluster map that a program has taken up: the file MAP in a directory of its own, as a
- * map file. So a program that is started with an older file goes on with what it knows, also when
- * none of the nodes is left that the file names.
+/* A program saves the newest cluster map that it has adopted as the map file MAP, in its own
+ * directory. If it is restarted with an older map file, it continues with the saved map, even when
+ * none of the nodes in the older file is left.
  *
  * Threads: one at a time for each directory.
  */
@@ -11,15 +11,15 @@
 
 #define QUO_KEPT_MAP_NAME "MAP"
 
-/* Puts the text in the place of what was kept; returns when that is on disk. QUO_OK; QUO_IO_ERROR,
- * with a sentence in `why`: what was kept before still is. */
+/* Replaces the saved map with `text`, and returns once it is on disk. Returns QUO_OK, or
+ * QUO_IO_ERROR with a sentence in `why`; the previous map is then still saved. */
 enum quo_status quo_kept_map_write(const char *directory, struct quo_slice text, char *why,
                                    size_t why_size);
 
-/* Returns the map that was kept, which the caller holds, if a program with this map file begins
- * with it: because it is a newer one of the same cluster, or because the file cannot have come
- * after it, whatever its epoch says; `why` then has a sentence that says so, and else is empty.
- * NULL: the program begins with the file. Logs why what was kept cannot be used. */
+/* Returns the saved map if the program should start with it instead of `file`; the caller must
+ * release it. That is the case if it is a newer map of the same cluster (`why` is then empty), or
+ * if `file` cannot be its successor, whatever the epochs say (`why` then explains this). Otherwise
+ * returns NULL. If the saved map is unusable, logs the reason. */
 struct quo_map_snapshot *quo_kept_map_read(const char *directory, const struct quo_map *file,
                                            char *why, size_t why_size);
 

@@ -1,8 +1,8 @@
-/* Maps that change while a process runs: a snapshot is the text of a map file and what it says, is
- * never changed, and is freed when nobody holds it any more.
+/* Supports maps that change while a process runs. A map snapshot holds the text of a map file and
+ * the parsed map. It is immutable and reference-counted.
  *
- * Every event loop has a map of its own, which nobody else reads, and follows the newest snapshot
- * in a task of its mailbox (quo_map_follow), so between any two events and never within one.
+ * Every event loop has a private copy of the map. It switches to the newest snapshot in a mailbox
+ * task (quo_map_follow), so the map never changes in the middle of an event.
  */
 #ifndef QUORATE_MAP_SNAPSHOT_H
 #define QUORATE_MAP_SNAPSHOT_H
@@ -14,12 +14,12 @@
 
 struct quo_map_snapshot {
     _Atomic uint32_t holders;
-    struct quo_slice text; /* as it was written */
+    struct quo_slice text; /* the original text */
     struct quo_map map;
 };
 
-/* Reads a map file, or parses its text, of which it keeps a copy. Returns as quo_map_load and
- * quo_map_parse, or QUO_NO_MEMORY, with a sentence in `why`; the caller holds *ret. */
+/* These read a map file, or parse and copy its text. They return the statuses of quo_map_load and
+ * quo_map_parse, or QUO_NO_MEMORY, with a sentence in `why`. The caller must release *ret. */
 enum quo_status quo_map_snapshot_read(const char *path, struct quo_map_snapshot **ret, char *why,
                                       size_t why_size);
 enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_snapshot **ret,
@@ -29,29 +29,29 @@ enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_sna
 struct quo_map_snapshot *quo_map_snapshot_hold(struct quo_map_snapshot *snapshot);
 void quo_map_snapshot_release(struct quo_map_snapshot *snapshot);
 
-/* Memory for quo_map_copy, which may have held another map; NULL when there is none. It has room
- * for the largest one, but only what is written takes memory and time. `free` accepts NULL. */
+/* Returns memory for quo_map_copy, possibly with old contents, or NULL when out of memory. It fits
+ * the largest map, but only the part that is written costs memory and time. `free` accepts NULL. */
 struct quo_map *quo_map_new(void);
 void quo_map_free(struct quo_map *map);
 
 /* Returns a loop's own copy of the map, for quo_map_free; NULL when out of memory. */
 struct quo_map *quo_map_snapshot_copy(const struct quo_map_snapshot *snapshot);
 
-/* Has a loop with a map of its own, made from *current, go on with what `newer` says
- * (quo_map_follow); then holds that one in the place of *current. */
+/* Updates a loop's own map, made from *current, to `newer` (quo_map_follow). Then releases *current
+ * and replaces it with a reference to `newer`. */
 void quo_map_snapshot_follow(struct quo_map *map, struct quo_map_snapshot **current,
                              struct quo_map_snapshot *newer);
 
-/* The way of snapshots to a loop, which takes the last one that was posted. Set `task.run` and
- * `mailbox`, zero the rest. */
+/* Passes snapshots to a loop, which receives only the last one posted. Set `task.run` and
+ * `mailbox`, and zero the rest. */
 struct quo_map_inbox {
     struct quo_task task;
     struct quo_mailbox *mailbox;
     struct quo_map_snapshot *_Atomic next;
 };
-/* Any thread. Takes over one hold; has the task run, in which quo_map_inbox_take is called. */
+/* Takes over one reference and schedules the task, which calls quo_map_inbox_take. Any thread. */
 void quo_map_inbox_post(struct quo_map_inbox *inbox, struct quo_map_snapshot *snapshot);
-/* Hands the hold to the caller. */
+/* Returns the posted snapshot, and passes its reference to the caller. */
 struct quo_map_snapshot *quo_map_inbox_take(struct quo_map_inbox *inbox);
 
 #endif

@@ -1,7 +1,6 @@
-/* The namespace in which the cluster keeps its own state: its first change adds it to the map, and
- * no client reaches it (quo_map_namespace). Nor those that were removed, which stay in the map
- * under a name of their own, so that every node learns to drop their records.
- */
+/* Namespaces that clients cannot reach (quo_map_namespace). One holds the cluster's own state, and
+ * is added to the map by the cluster's first change. The others are removed namespaces, which stay
+ * in the map under a reserved name so that every node learns to drop their records. */
 #ifndef QUORATE_OWN_NAMESPACE_H
 #define QUORATE_OWN_NAMESPACE_H
 
@@ -15,7 +14,7 @@
  * settles a key there, or looks up what that key has decided for an atomic batch [C8]. */
 #define QUO_KIND_SETTLES_REMOVED 0x80u
 
-/* Whether it is the cluster's own, or removed. */
+/* Returns whether this is the cluster's own namespace or a removed one. */
 static inline bool quo_namespace_is_hidden(const struct quo_namespace *ns)
 {
     return ns->name[0] == '_';
@@ -25,10 +24,10 @@ static inline bool quo_namespace_is_removed(const struct quo_namespace *ns)
     return quo_namespace_is_hidden(ns) &&
            memcmp(ns->name, QUO_REMOVED_NAMESPACE, sizeof QUO_REMOVED_NAMESPACE - 1) == 0;
 }
-/* Gives it the name of one that is removed. */
+/* Renames the namespace to mark it as removed. */
 void quo_namespace_remove(struct quo_namespace *ns);
 
-/* Returns NULL when there is none. Borrowed from the map. */
+/* Returns the cluster's own namespace, borrowed from the map, or NULL if there is none. */
 const struct quo_namespace *quo_map_cluster_namespace(const struct quo_map *map);
 
 #endif
