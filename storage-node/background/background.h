@@ -1,7 +1,6 @@
-/* What a node does by itself: it compares its replicas with those of other nodes and mends them,
- * delivers hints, collects deletes, moves partitions, and catches up when its store has lost or
- * forgotten something. Here is what it tells of that; the tasks are in tasks.c.
- */
+/* The status of a node's background tasks, which are listed in tasks.c. They compare and repair
+ * replicas, deliver hints, collect deletes, move partitions, and catch up when the store has lost
+ * or forgotten something. */
 #ifndef QUORATE_NODE_BACKGROUND_H
 #define QUORATE_NODE_BACKGROUND_H
 
@@ -9,28 +8,29 @@
 #include "storage-node/lives/lives.h"
 #include "storage-node/server/server.h"
 
-/* For the options of a server. */
+/* The table of tasks, to be passed in the server's options. */
 extern const struct quo_node_tasks quo_background_tasks;
 
-/* How long ago, in microseconds, the partition and peer that were found equal least lately were, or
- * this node started; of those that it compares. 0 when there are none. */
+/* Among the pairs of partition and peer that this node compares, finds the one that was found equal
+ * longest ago. Returns the microseconds since then, or since the node started if it never was.
+ * Returns 0 if there are no pairs. */
 uint64_t quo_server_unequal_us(const struct quo_server *server);
-/* How many such pairs of partition and peer are not known to be equal: they were different when
- * last compared, or were not compared since both nodes are up. */
+/* Returns how many such pairs are not known to be equal: they differed when last compared, or have
+ * not been compared since both nodes came up. */
 uint32_t quo_server_differing(const struct quo_server *server);
 
 /* In how many partitions this node may lack what it missed while it was away (compare/behind.h). */
 uint32_t quo_server_behind(const struct quo_server *server);
 
-/* What is kept for another node, and what became of it since the start. */
+/* The hints stored for one other node, and totals since this node started. */
 struct quo_server_hints {
-    uint64_t target;                                     /* replica id */
-    uint64_t count, bytes;                               /* kept now */
-    uint64_t oldest_ms;                                  /* wall clock; 0 without any */
-    uint64_t kept, delivered, expired, useless, refused; /* so far */
+    uint64_t target;       /* replica id */
+    uint64_t count, bytes; /* kept now */
+    uint64_t oldest_ms;    /* the wall-clock time of the oldest; 0 if there is none */
+    uint64_t kept, delivered, expired, useless, refused; /* totals */
 };
-/* Writes one for each node that hints were kept or refused for, QUO_NODES_MAX at most; returns how
- * many. */
+/* Fills in one element for each node for which hints were stored or refused, at most QUO_NODES_MAX.
+ * Returns how many. */
 size_t quo_server_hints(const struct quo_server *server,
                         struct quo_server_hints ret[QUO_NODES_MAX]);
 /* Hints delivered in the last minute. */
@@ -38,30 +38,31 @@ uint64_t quo_server_hints_drained(const struct quo_server *server);
 
 /* Whether the server votes, and why not. */
 struct quo_server_voting {
-    struct quo_life life; /* this one; none until it is on disk, or without numbers */
-    uint32_t partitions;  /* held here, that do not vote */
-    enum quo_loss loss;   /* why they do not */
-    uint64_t wait_ms;     /* until comparisons count, if there are any such partitions */
-    uint64_t missing;   /* a replica that they have to be compared with and that cannot be reached;
-                           0: there is none */
-    bool moves;         /* some wait until they have stopped moving */
-    bool asks;          /* nothing votes yet: other nodes are asked what they remember */
-    uint64_t met_twin;  /* nothing votes: this node says that somebody else uses our identity */
-    uint64_t twins;     /* of other nodes, turned away since the start */
-    uint64_t last_twin; /* replica id of the last of those */
+    /* the current life; none until it is on disk, or if lives are not numbered */
+    struct quo_life life;
+    uint32_t partitions; /* how many partitions held here do not vote */
+    enum quo_loss loss;  /* why they do not */
+    uint64_t wait_ms;    /* the time until their comparisons count, if there are any */
+    uint64_t missing;    /* an unreachable replica that they must be compared with, or 0 */
+    bool moves;          /* some of them wait for a move to end */
+    bool asks;           /* nothing votes yet: the node is asking peers about its lives */
+    /* a peer that reports another process with our identity; nothing votes then */
+    uint64_t met_twin;
+    uint64_t twins;     /* how many twins of other nodes were rejected since the start */
+    uint64_t last_twin; /* the replica id of the last rejected twin */
 };
 void quo_server_voting(const struct quo_server *server, struct quo_server_voting *ret);
-/* Whether the partition has nothing to catch up with, and is not about to be emptied. */
+/* Returns whether the partition votes: it need not catch up, and is not about to be emptied. */
 bool quo_server_votes(const struct quo_server *server, uint16_t partition);
 
-/* How far this node has come with the partitions from `from` on that move, or did until their last
- * change: the answer to MOVES. `items` has room for QUO_MOVING_BYTES_MAX bytes; ret->items borrows
- * from it. */
+/* Builds the reply to MOVES: this node's progress with each partition, starting at `from`, that is
+ * moving or whose last change ended a move. `items` must have room for QUO_MOVING_BYTES_MAX bytes,
+ * and ret->items points into it. */
 void quo_server_moving(const struct quo_server *server, uint32_t from, uint8_t *items,
                        struct quo_msg_moving *ret);
 
-/* Deletes, and values that expire, that this node still keeps: of partitions whose hash trees are
- * ready. 0 without a mesh. */
+/* Returns how many tombstones and expiring values this node holds, in partitions whose hash trees
+ * are ready. Returns 0 if it has no connections to other nodes (no mesh). */
 uint64_t quo_server_tombstones(const struct quo_server *server);
 
 #endif

@@ -1,5 +1,5 @@
-/* What a node says of itself. DEBT: what it has still to deliver, compare and collect. GAUGE: what
- * it is measured by. */
+/* Answers DEBT with what this node still has to deliver, compare and collect, and GAUGE with its
+ * measurements. */
 #include "quorate/gauge.h"
 #include "storage-node/background/internal.h"
 
@@ -22,7 +22,8 @@ static uint64_t hints_kept(const struct quo_server *server)
     return count;
 }
 
-/* About once a second, if there is a turn anyway; less often where there is more to count. */
+/* Samples the remaining work about once a second, or less often with many partitions. It never
+ * wakes the loop for this. */
 static void note_progress(struct quo_server *server)
 {
     struct quo_background *background = server->background;
@@ -36,7 +37,7 @@ static void note_progress(struct quo_server *server)
     quo_progress_note(&background->hints_left, hints_kept(server), now_us);
 }
 
-/* As `round_ms` of DEBTS. */
+/* Returns the estimate for `round_ms` in DEBTS, or 0 if there is none. */
 static uint32_t estimate_ms(const struct quo_server *server, uint64_t pairs_left)
 {
     const struct quo_background *background = server->background;
@@ -49,7 +50,7 @@ static uint32_t estimate_ms(const struct quo_server *server, uint64_t pairs_left
 
 #define TARGET_SIZE 32u
 
-/* Those for whom there is nothing now are left out. */
+/* Encodes the totals of each node for which hints are currently stored. */
 static struct quo_slice targets(const struct quo_server *server, uint8_t out[])
 {
     struct quo_server_hints hints[QUO_NODES_MAX];
@@ -66,7 +67,7 @@ static struct quo_slice targets(const struct quo_server *server, uint8_t out[])
     return quo_slice(out, len);
 }
 
-/* `hints` has room for TARGET_SIZE bytes of each node there can be. */
+/* `hints` must have room for QUO_NODES_MAX * TARGET_SIZE bytes. */
 static void fill(const struct quo_server *server, uint8_t hints[], struct quo_msg_debts *ret)
 {
     struct quo_pairs_sum sum = quo_pairs_sum(server);
@@ -106,7 +107,7 @@ static void measure(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUN
     struct quo_server_voting voting;
     struct quo_store_space space;
 
-    memset(&space, 0xff, sizeof space); /* QUO_GAUGE_UNKNOWN */
+    memset(&space, 0xff, sizeof space); /* sets all members to QUO_GAUGE_UNKNOWN */
     if (store->space != NULL)
         (void)store->space(server->store, &space);
     quo_server_voting(server, &voting);

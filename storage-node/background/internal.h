@@ -1,5 +1,4 @@
-/* What the tasks share: what each of them knows, and the inside of the server.
- */
+/* The state that the background tasks share, and their access to the server's internals. */
 #ifndef QUORATE_NODE_BACKGROUND_INTERNAL_H
 #define QUORATE_NODE_BACKGROUND_INTERNAL_H
 
@@ -19,41 +18,42 @@
 
 struct quo_background {
     uint64_t last_mesh_id;
-    struct quo_question *questions, **questions_end; /* under way; ask.h */
+    struct quo_question *questions, **questions_end; /* outstanding requests; see ask.h */
     struct quo_trees *trees;                         /* NULL: none are kept */
     struct quo_exchanges *exchanges;                 /* NULL: there is no mesh */
     struct quo_hints *hints;                         /* NULL: there is no mesh */
     struct quo_collector *collector;                 /* NULL: there is no mesh */
     struct quo_healing healing;
     struct quo_missed missed;
-    struct quo_progress pairs_left, hints_left; /* debt.c */
-    uint64_t progress_us;                       /* they are noted again then */
+    struct quo_progress pairs_left, hints_left; /* samples of the remaining work; see debt.c */
+    uint64_t progress_us;                       /* when to take the next samples */
     struct quo_voting *voting;                  /* NULL: lives are not numbered */
     struct quo_floor_question floor_questions[QUO_FLOOR_QUESTIONS_MAX];
     struct quo_moves moves;
     struct quo_intents intents;
-    struct quo_noting *notings;    /* slots whose keys are being noted */
+    struct quo_noting *notings;    /* slots whose older keys are being moved to notes */
     struct quo_dropping *dropping; /* NULL: no namespace was removed */
-    struct quo_listing *listings;  /* under way */
+    struct quo_listing *listings;  /* listings in progress */
     uint32_t listing_count;
     struct quo_digesting *digesting; /* NULL: none is under way */
-    uint64_t namespaces_digest;      /* of their ids and numbers of replicas */
-    bool marked;                     /* without trees: the store may hold the mark of some */
+    uint64_t namespaces_digest;      /* a digest of the namespaces' ids and numbers of replicas */
+    bool marked; /* the store may hold a mark of saved trees; used if no trees are kept */
 };
 
-/* Whether no task works: the server is about to end, serves nothing yet, or can write no more. */
+/* Returns whether tasks must stop: the server is shutting down, not serving yet, or has failed. */
 static inline bool quo_tasks_rest(const struct quo_server *server)
 {
     return server->draining || server->failed || !server->serving;
 }
 
-/* Whether so many bytes wait to be written that tasks add none: clients wait for the same disk. */
+/* Returns whether so many bytes wait to be written that tasks should add none, because clients wait
+ * for the same disk. */
 static inline bool quo_tasks_yield(const struct quo_server *server)
 {
     return server->memory > server->memory_max / 8;
 }
 
-/* Visits what is stored under META with keys that begin with the prefix. QUO_OK, QUO_NO_MEMORY,
+/* Visits the META entries whose keys begin with the prefix. Returns QUO_OK, QUO_NO_MEMORY,
  * QUO_IO_ERROR or QUO_CORRUPT. */
 enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
                                bool (*visit)(void *context, struct quo_slice key,

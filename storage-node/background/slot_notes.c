@@ -4,17 +4,17 @@
  *        ▲ without those keys                        │
  *        └───────────────────────────────────────────┘
  *
- * Answers only count; each step begins at the end of a turn. */
+ * Replies are only recorded; each step begins at the end of a turn. */
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"
 
 #define NOTINGS_MAX 256u
-#define ANSWER_US 1000000u /* for each step, and the pause after one that failed */
+#define ANSWER_US 1000000u /* the timeout of each step, and the pause after a failure */
 
 enum step { BEGIN, ASK, COPY, NOTE, PAUSE };
 
-/* A replica. The first is this node. */
+/* One replica that takes part. The first is this node. */
 struct side {
     struct quo_noting *noting;
     struct quo_question question;
@@ -26,12 +26,12 @@ struct quo_noting {
     struct quo_noting *next;
     enum step step;
     uint64_t pause_us;      /* when the pause ends */
-    uint64_t asked_ms;      /* a proxy's clock, at the addition that began this */
-    struct quo_entry entry; /* under which all steps are taken */
+    uint64_t asked_ms;      /* the proxy's clock at the addition that triggered this */
+    struct quo_entry entry; /* all steps run under this entry */
     struct side sides[QUO_ENTRY_MEMBERS_MAX];
     uint8_t side_count, need;
     struct quo_version noted;
-    struct quo_slice key, record; /* of the slot, in what follows */
+    struct quo_slice key, record; /* the slot's key and record, stored in the arrays below */
     uint8_t key_bytes[QUO_STORAGE_KEY_PREFIX + 2 + QUO_COLLECTION_NAME_MAX + QUO_SLOT_KEY_SUFFIX];
     uint8_t record_bytes[QUO_SLOT_RECORD_MAX];
 };
@@ -74,7 +74,7 @@ static void ask_for_slot(struct quo_server *server, struct quo_noting *noting)
     quo_write_start(server, &request, 0);
 }
 
-/* Adds one answer to those that the side's question waits for. */
+/* Stores the record on the side's replica, and makes its question wait for one more reply. */
 static void store_record(struct quo_server *server, struct side *side, struct quo_slice key,
                          struct quo_slice record)
 {
@@ -112,7 +112,7 @@ static void copy_slot(struct quo_server *server, struct quo_noting *noting)
     }
 }
 
-/* Returns false if the slot is short enough. */
+/* Stores the slot's older keys as notes [Q2]. Returns false if the slot is already short enough. */
 static bool store_notes(struct quo_server *server, struct quo_noting *noting)
 {
     uint8_t key[QUO_SLOT_NOTE_KEY_SIZE], note[QUO_NOTE_RECORD_SIZE];
@@ -123,8 +123,8 @@ static bool store_notes(struct quo_server *server, struct quo_noting *noting)
     if (quo_version_is_none(noting->noted))
         return false;
     begin_step(server, noting, NOTE);
-    /* Notes have versions by our clock. If that is ahead, no other replica would take them, and
-     * ours would differ from theirs until that time has come. */
+    /* Notes have versions from our clock. If it is ahead, the other replicas would refuse them, and
+     * would differ from this one until their clocks catch up. */
     noting->sides[0].has_failed = quo_replica_skew(noting->noted, noting->asked_ms) != QUO_OK;
     if (noting->sides[0].has_failed)
         return true;
@@ -143,7 +143,7 @@ static bool store_notes(struct quo_server *server, struct quo_noting *noting)
     return true;
 }
 
-/* Takes the next steps, as far as their answers are there. Returns false at the end. */
+/* Advances through the steps whose replies have arrived. Returns false when the work is over. */
 static bool take_steps(struct quo_server *server, struct quo_noting *noting)
 {
     while (noting->step != PAUSE) {
@@ -205,7 +205,7 @@ static bool shorten_slot(struct quo_server *server, const struct quo_data_reques
     if (quo_server_oldest_peer(server) < QUO_PROTOCOL_DELETIONS ||
         !find_sides(server, request, replicas, &count, &need))
         return false;
-    /* Without room it is tried again with the next addition. */
+    /* If there is no room, the next addition tries again. */
     if (under_way == NOTINGS_MAX || (noting = calloc(1, sizeof *noting)) == NULL)
         return true;
     noting->next = server->background->notings;
@@ -245,6 +245,7 @@ static void free_notings(struct quo_server *server)
     end_notings(server, true);
 }
 
-/* No deadline: an answer brings a turn, and so does the addition for which a pause has to end. */
+/* The task needs no deadline: each reply causes a turn, and so does the next addition after a
+ * pause. */
 const struct quo_node_task quo_slot_notes_task = {
     .free = free_notings, .turn = end_turn, .shorten_slot = shorten_slot};

@@ -1,5 +1,5 @@
-/* The table of tasks. Its order is that of their turns, and the opposite of that in which they are
- * opened: holes, which the store tells of at once, find the hash trees that they make invalid. */
+/* The table of tasks. They take their turns in this order, and are opened in reverse order. The
+ * store reports its holes at once, so the hash trees that these invalidate must be open already. */
 #include "storage-node/background/internal.h"
 
 enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,

@@ -1,9 +1,9 @@
-/* Drops the records of removed namespaces (api/protocol/deletes.md), page by page and by writes of
- * our own, so that hash trees and cache hear of them.
+/* Drops the records of removed namespaces (api/protocol/deletes.md), page by page. It uses ordinary
+ * writes, so that the hash trees and the cache are updated.
  *
  * Proxies of older releases may still write for a moment, settling an atomic batch writes too, and
- * a drop may be refused. So a node goes through these namespaces again and again, after pauses that
- * double. */
+ * a drop may be refused. So the node repeats its pass, doubling the pause each time.
+ */
 #include <stdlib.h>
 
 #include "quorate/collection.h"
@@ -14,16 +14,16 @@
 #define PAUSE_MAX_US (QUO_COLLECT_EVERY_MS * UINT64_C(1000))
 
 struct quo_dropping {
-    uint32_t removed; /* namespaces */
-    uint32_t next;    /* QUO_COLLECTIONS for each of `namespaces_known` */
+    uint32_t removed; /* the number of removed namespaces */
+    uint32_t next;    /* index in `namespaces_known` * QUO_COLLECTIONS + collection */
     uint64_t wake_us, pause_us;
-    uint64_t settled_us; /* until then a key of kind cas may decide about keys elsewhere */
+    uint64_t settled_us; /* until then, a cas key may still decide an atomic batch */
     bool is_ranging;
     struct quo_range range;
     struct quo_question drops;
     size_t lo_len;
-    uint8_t lo[QUO_KEY_MAX + 1]; /* the next page is of keys from here on */
-    uint8_t heads[];             /* one for each partition */
+    uint8_t lo[QUO_KEY_MAX + 1]; /* the first key of the next page */
+    uint8_t heads[];             /* a storage key prefix for each partition */
 };
 
 static void ignore_answer(struct quo_server *server, struct quo_question *question,
@@ -121,7 +121,7 @@ static void end_turn(struct quo_server *server)
     d->pause_us = QUO_MIN(2 * d->pause_us, PAUSE_MAX_US);
 }
 
-/* Without memory the space stays taken until the next map or start. */
+/* If memory runs out, the records stay until the next map or restart. */
 static void find_removed(struct quo_server *server)
 {
     struct quo_dropping *d = server->background->dropping;

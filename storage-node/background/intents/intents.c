@@ -14,7 +14,7 @@
 struct quo_intent_note {
     struct quo_overlay_entry entry; /* its key is the storage key, in `bytes` */
     struct quo_intent_note *older, *newer;
-    uint64_t ask_us; /* monotonic */
+    uint64_t ask_us; /* when to ask a proxy to settle it, by the monotonic clock */
     uint8_t bytes[];
 };
 
@@ -50,7 +50,7 @@ static void unlink_note(struct quo_intents *intents, struct quo_intent_note *not
         intents->oldest = note->newer;
 }
 
-/* What finds no room is left to other replicas, and to a proxy that needs the key. */
+/* If there is no room, the key is left to other replicas, or to a proxy that needs it. */
 static void remember_key(struct quo_server *server, struct quo_slice key)
 {
     struct quo_intents *intents = &server->background->intents;
@@ -89,13 +89,13 @@ static struct quo_slice name_of(struct quo_slice key, uint8_t out[PREFIX_LEN + Q
     return quo_slice(out, PREFIX_LEN + key.len);
 }
 
-/* What the records of the group say goes to the disk with them. */
+/* Records in the same group which of its keys gain or lose an intent. */
 static void commit_notes(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     uint8_t name[PREFIX_LEN + QUO_STORAGE_KEY_MAX];
     for (struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
-        /* Of a key that was written again since, that write counts. */
+        /* If the key has been written again since, only that later write counts. */
         if (!at->brings_record || !at->newest)
             continue;
         if (at->has_intent) {
@@ -107,7 +107,7 @@ static void commit_notes(struct quo_group *group)
     }
 }
 
-/* Only here: if the disk was full, the records have their intents still. */
+/* Keys are forgotten only once the group is on disk: if it fails, they still have their intents. */
 static void forget_released(struct quo_group *group)
 {
     const struct quo_intents *intents = &group->server->background->intents;
@@ -167,7 +167,7 @@ static void free_intents(struct quo_server *server)
 
 /* ---- asking ---- */
 
-/* Whether the record has none any more: the partition was emptied, or a commit has failed. */
+/* Returns whether the intent is gone, because the partition was emptied or a commit failed. */
 static bool is_over(struct quo_server *server, const struct quo_intent_note *note)
 {
     struct quo_version version;
@@ -182,7 +182,7 @@ static bool is_over(struct quo_server *server, const struct quo_intent_note *not
     return (flags & QUO_RECORD_INTENT) == 0;
 }
 
-/* Returns false if there is no memory for it. */
+/* Returns false when out of memory. */
 static bool delete_note(struct quo_server *server, struct quo_intent_note *note)
 {
     uint8_t name[PREFIX_LEN + QUO_STORAGE_KEY_MAX];

@@ -1,6 +1,6 @@
-/* Keys whose record has an intent (quorate/record.h): a write of several keys is to change them. It
- * is carried out or removed in a moment, unless its proxy has died. So the node asks a proxy to
- * settle what has been there for too long.
+/* Tracks the keys whose record has an intent of an atomic batch (quorate/record.h). An intent is
+ * carried out or removed within moments, unless its proxy has died. So the node asks a proxy to
+ * settle any intent that stays too long.
  *
  * Under META: "intent", storage key -> nothing.
  */
@@ -14,7 +14,7 @@ struct quo_intent_note;
 
 struct quo_intents {
     struct quo_overlay table;
-    struct quo_intent_note *oldest, *newest; /* by when they are asked about */
+    struct quo_intent_note *oldest, *newest; /* ordered by `ask_us` */
 };
 
 extern const struct quo_node_task quo_intents_task;

@@ -1,5 +1,6 @@
-/* Partitions that have come: when they are found equal with each old replica that votes, under the
- * very entry in force, and have taken over the highest gate of those, they are ready. */
+/* Tracks the partitions in which this node is a new replica. Such a partition is ready when it has
+ * been found equal with each voting old replica under the current entry [J2], and has stored their
+ * highest gate. */
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
@@ -24,7 +25,7 @@ void quo_arrivals_emptied(struct quo_server *server, uint32_t partition)
     server->background->moves.arrive_us = 0;
 }
 
-/* What was found out under another entry says nothing of those who vote under this one. */
+/* Resets the results from an earlier entry, under which other replicas may have voted. */
 static struct quo_arrival *arrival_of(struct quo_server *server, uint32_t partition)
 {
     struct quo_arrival *arrival = &server->background->moves.arrivals[partition];
@@ -35,9 +36,9 @@ static struct quo_arrival *arrival_of(struct quo_server *server, uint32_t partit
     return arrival;
 }
 
-/* It was no replica, so it may have taken what the others refuse. Up to now that was to its good:
- * it could get records of theirs that are older than their gate. Under this entry the gate does not
- * rise any more. */
+/* Adopts the old replicas' highest gate, so that this replica refuses what they refuse [J3]. With
+ * the gate it could not have copied their older records, so this comes last. Gates do not rise
+ * under a joint entry. */
 static void take_gate(struct quo_server *server, uint32_t partition, struct quo_arrival *arrival)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
@@ -61,7 +62,8 @@ static bool is_equal(const struct quo_server *server, uint32_t partition, uint64
     return quo_exchanges_equal_us(server, partition, replica) != 0;
 }
 
-/* Returns whether there is nothing left to find out. */
+/* Returns whether all voting old replicas are equal to this one and have reported their gates. Asks
+ * those for which either is missing. */
 static bool look_at_all(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
@@ -88,7 +90,7 @@ static bool look_at_all(struct quo_server *server, uint32_t partition)
     return equal == count && (known == count || QUO_MUTANT(FILLED_ACROSS_EPOCHS));
 }
 
-/* Returns whether it has to be looked at again. */
+/* Returns whether the partition must be checked again. */
 static bool advance_arrival(struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];

@@ -1,9 +1,9 @@
-/* Deletes all that is held of a partition, page by page and by ordinary writes: whoever remembers
- * records hears of them, as of any. Nobody reads or writes there meanwhile: either it has come and
- * serves nothing yet, or it has left. */
+/* Deletes all data of a partition, page by page. It uses ordinary writes, so that caches of records
+ * are updated. Nobody reads or writes the partition meanwhile: this node either is a new replica
+ * that serves nothing yet [J1], or has left it [J4]. */
 #include "storage-node/background/internal.h"
 
-/* Those whose keys begin with the partition. */
+/* The families whose keys begin with the partition number. */
 static const enum quo_family families[] = {QUO_FAMILY_DATA, QUO_FAMILY_PROMISE};
 
 static void begin_family(struct quo_emptying *emptying)
@@ -33,7 +33,7 @@ void quo_emptying_start(struct quo_server *server, uint32_t partition)
     begin(server, partition);
 }
 
-/* Whether what is held may go: an entry may have come. */
+/* Returns whether the data should still be deleted, which a new entry may have changed. */
 static bool is_wanted(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
@@ -41,7 +41,7 @@ static bool is_wanted(const struct quo_server *server, uint32_t partition)
            (ours->has_leftovers || !quo_entry_has(&ours->entry, server->replica));
 }
 
-/* Returns false when it cannot be written now. */
+/* Returns false if the deletion cannot be written now. */
 static bool delete_key(struct quo_server *server, enum quo_family family, struct quo_slice key)
 {
     const size_t need = key.len + sizeof(struct quo_slice);
@@ -110,7 +110,7 @@ static void read_page(struct quo_server *server)
     server->store->ops->range(server->store, &emptying->range);
 }
 
-/* Nothing is left of it, on disk too. */
+/* Called when the partition is empty on disk too. */
 static void finish(struct quo_server *server, uint32_t partition)
 {
     server->partitions[partition].has_leftovers = false;
@@ -123,8 +123,8 @@ static void finish(struct quo_server *server, uint32_t partition)
         quo_trees_empty(server, partition);
 }
 
-/* The mark goes with the last of what it stands for. Until that is on disk others are emptied:
- * nobody is served from a partition that has come before. */
+/* Deletes the floors and the "arrive" mark, no earlier than the last of the data. A new replica
+ * serves nothing until that is on disk; meanwhile other partitions are emptied. */
 static void end(struct quo_server *server)
 {
     struct quo_moves *moves = &server->background->moves;
@@ -185,15 +185,14 @@ void quo_emptying_revert(struct quo_server *server)
     server->background->moves.emptied_count = 0;
 }
 
-/* An entry has come that makes it a partition like any. */
+/* Stops emptying, because a new entry has made this an ordinary partition again. */
 static void give_up(struct quo_server *server)
 {
     server->background->moves.emptying.active = false;
     server->background->moves.look_us = 0;
 }
 
-/* A read from before may bring a record that is deleted by now, and a later write would share it.
- */
+/* An earlier read may still return a record that is now deleted, and a later write could use it. */
 static bool is_being_read(const struct quo_server *server, uint32_t partition)
 {
     for (const struct quo_reading *at = server->readings; at != NULL; at = at->next)

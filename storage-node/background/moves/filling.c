@@ -1,8 +1,10 @@
-/* Pages of what an old replica holds, for one that has come: namespace by namespace, in key order,
- * and each record by the ordinary rules, as a copy. Comparisons find what this misses; alone they
- * would take a hundred times as long. Most partitions have records of few namespaces, or none,
- * which the first keys tell in one question. A partition that has records here already, as after a
- * restart, is first compared by the roots of the hash trees: if they are equal, nothing is missing.
+/* Copies a partition from one old replica to this new one [J2]: namespace by namespace, in pages,
+ * applying each record by the ordinary rules for copies. Exchanges find whatever this misses, but
+ * on their own they would take a hundred times as long.
+ *
+ * Most partitions have records in few namespaces or none, and one LEAF request shows which. If the
+ * partition already has records here, as after a restart, the roots of the hash trees are compared
+ * first; if they are equal, nothing is copied.
  */
 #include <stdlib.h>
 
@@ -11,16 +13,17 @@
 
 #define MS UINT64_C(1000)
 #define ANSWER_US (10000u * MS)
-#define RETRY_US (200u * MS) /* until another replica is asked, or the same one again */
-/* Of a page so much is taken at once; the rest when that is on disk. Clients wait meanwhile. */
+#define RETRY_US (200u * MS) /* the pause before a retry, with the same or another replica */
+/* Clients wait while a page is applied, so it is applied in slices, each once the last is on
+ * disk. */
 #define SLICE_BYTES (64u * 1024)
 #define SLICE_RECORDS 64u
-#define ROOT_TRIES 3u /* to learn a root, until pages are asked for without it */
+#define ROOT_TRIES 3u /* attempts to get the root before copying without comparing */
 
 /* Budget */
 
-/* Returns how long to wait before more is asked for or taken; 0: not at all. What was not used
- * earlier is lost but for a moment's worth, so that the work comes in small pieces. */
+/* Returns how long to wait before fetching or applying more, or 0 to continue now. At most 5 ms of
+ * unused budget accumulates, so that the work comes in small pieces. */
 static uint64_t pause_us(struct quo_server *server, uint64_t now_us)
 {
     struct quo_moves *moves = &server->background->moves;
@@ -33,7 +36,7 @@ static uint64_t pause_us(struct quo_server *server, uint64_t now_us)
     return moves->budget > 0 ? 0 : (uint64_t)-moves->budget * 1000 * MS / QUO_FILL_RATE + 1;
 }
 
-/* Course */
+/* Starting and stopping */
 
 static struct quo_filling *find_active(struct quo_server *server, uint32_t partition)
 {
@@ -102,9 +105,9 @@ static bool holds(const struct quo_entry *entry, uint64_t replica, const struct 
     return place >= 0 && place < ns->n;
 }
 
-/* Chooses one of the old replicas that hold the namespace; each next try takes another one, and
- * partitions begin with different ones. Returns false when none can be reached; `*ret_any`: there
- * is one. */
+/* Chooses a voting old replica that holds the namespace. Each retry takes the next one, and
+ * different partitions start with different ones. Returns false if none is reachable. *ret_any says
+ * whether any exists. */
 static bool choose_peer(struct quo_server *server, struct quo_filling *filling,
                         const struct quo_namespace *ns, bool *ret_any)
 {
@@ -147,7 +150,7 @@ static uint64_t begin_question(struct quo_server *server, struct quo_filling *fi
     return quo_ask_begin(server, &filling->question, QUO_MESH_FILLING, on_answer, ANSWER_US);
 }
 
-/* What cannot be sent to one replica is asked of another. */
+/* Charges the request to the budget, or tries another replica if it could not be sent. */
 static void end_sending(struct quo_server *server, struct quo_filling *filling,
                         enum quo_status status)
 {
@@ -157,7 +160,8 @@ static void end_sending(struct quo_server *server, struct quo_filling *filling,
         try_another(server, filling);
 }
 
-/* Of the namespaces that we hold the one of the fewest replicas: who holds that one holds all. */
+/* Returns the namespace with the fewest replicas among those held here. A replica that holds it
+ * holds all the others too. */
 static const struct quo_namespace *narrowest(const struct quo_server *server,
                                              const struct quo_entry *entry)
 {
@@ -170,7 +174,7 @@ static const struct quo_namespace *narrowest(const struct quo_server *server,
     return found;
 }
 
-/* How many replicas a namespace must have for both of us to hold it. */
+/* Returns how many replicas a namespace must have for both this node and the peer to hold it. */
 static uint8_t replicas_with(const struct quo_server *server, const struct quo_filling *filling)
 {
     return quo_pairs_replicas(entry_of(server, filling), server->replica,
@@ -204,7 +208,7 @@ static void ask_root(struct quo_server *server, struct quo_filling *filling)
     end_sending(server, filling, quo_send_tree(server->mesh, filling->peer, id, &message));
 }
 
-/* Which namespaces have records behind the one that was taken last. */
+/* Asks which namespaces have records, after those already copied. */
 static void ask_keys(struct quo_server *server, struct quo_filling *filling)
 {
     const struct quo_entry *entry = entry_of(server, filling);
@@ -249,7 +253,7 @@ static void ask_page(struct quo_server *server, struct quo_filling *filling,
     end_sending(server, filling, quo_send_scan(server->mesh, filling->peer, id, &message));
 }
 
-/* A record that is too long for a page comes by itself. */
+/* Fetches a record that was too long for the page. */
 static void ask_record(struct quo_server *server, struct quo_filling *filling,
                        const struct quo_scan_item *item)
 {
@@ -293,7 +297,7 @@ static void ask_next_page(struct quo_server *server, struct quo_filling *filling
         filling->ns = 0;
 }
 
-/* Taking */
+/* Applying records */
 
 static void on_applied(struct quo_server *server, struct quo_question *question,
                        const struct quo_answer *answer)
@@ -301,7 +305,7 @@ static void on_applied(struct quo_server *server, struct quo_question *question,
     struct quo_filling *filling = QUO_CONTAINER_OF(question, struct quo_filling, question);
     const enum quo_status status =
         answer->reply != NULL ? (enum quo_status)answer->reply->status : QUO_UNAVAILABLE;
-    /* What a promise refuses is left to comparisons. */
+    /* A record that a promise refuses is left to exchanges. */
     if (status == QUO_OK)
         server->background->moves.arrivals[filling->partition].records++;
     else if (answer->type == 0)
@@ -310,7 +314,7 @@ static void on_applied(struct quo_server *server, struct quo_question *question,
         filling->refused = true;
 }
 
-/* The records that follow share a question, until quo_ask_count_down. */
+/* The writes that follow share one question, which the caller closes with quo_ask_count_down. */
 static void begin_taking(struct quo_server *server, struct quo_filling *filling)
 {
     quo_ask_begin(server, &filling->question, QUO_MESH_FILLING, on_applied, ANSWER_US);
@@ -329,7 +333,7 @@ static void take(struct quo_server *server, struct quo_filling *filling, struct 
         quo_ask_count_down(server, &filling->question);
 }
 
-/* Takes the next slice of the page, or what comes before a record that has to be asked for. */
+/* Applies the next slice of the page, stopping at a record that must be fetched separately. */
 static void take_items(struct quo_server *server, struct quo_filling *filling)
 {
     const struct quo_slice items = quo_slice(filling->page, filling->len);
@@ -351,7 +355,7 @@ static void take_items(struct quo_server *server, struct quo_filling *filling)
     quo_ask_count_down(server, &filling->question);
 }
 
-/* The next page begins after its last key. */
+/* Drops the page, and continues after its last key or with the next namespace. */
 static void turn_page(struct quo_filling *filling)
 {
     const struct quo_slice items = quo_slice(filling->page, filling->len);
@@ -397,7 +401,7 @@ static void take_page(struct quo_server *server, struct quo_filling *filling,
     filling->more = scanned->more != 0;
 }
 
-/* The record that was too long for the page. */
+/* Applies the record that was too long for the page. */
 static void take_reply(struct quo_server *server, struct quo_filling *filling,
                        const struct quo_msg_reply *reply)
 {
@@ -414,7 +418,7 @@ static void take_reply(struct quo_server *server, struct quo_filling *filling,
     quo_ask_count_down(server, &filling->question);
 }
 
-/* With equal roots there is nothing to take. */
+/* If the roots are equal, there is nothing to copy. */
 static void take_root(struct quo_server *server, struct quo_filling *filling,
                       const struct quo_msg_tree_hashes *answer)
 {
@@ -447,7 +451,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     if (answer->type != 0)
         server->background->moves.budget -= (int64_t)(QUO_FRAME_HEADER + answer->body.len);
     if (entry_of(server, filling)->epoch != filling->epoch)
-        return; /* other replicas may vote since it was asked; go_on ends this */
+        return; /* the voting replicas may have changed; go_on() stops this filling */
     if (answer->type == QUO_MESSAGE_TREE_HASHES && !filling->compared &&
         quo_msg_tree_hashes_decode(answer->body, &hashes) == QUO_OK)
         take_root(server, filling, &hashes);
@@ -500,7 +504,7 @@ static uint64_t deadline_of(const struct quo_filling *filling)
     return filling->active && filling->question.waits == 0 ? filling->wake_us : UINT64_MAX;
 }
 
-/* Each goes as far as it can at once. */
+/* Advances each filling until it has to wait. */
 void quo_filling_end_turn(struct quo_server *server)
 {
     for (size_t i = 0; i < QUO_FILLINGS_MAX; i++) {

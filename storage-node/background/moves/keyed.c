@@ -1,7 +1,7 @@
-/* Additions with an Idempotency-Key, for some time after the counter's replicas have changed. A key
- * belongs to one slot, chosen among the replicas; so it may have belonged to another one, and the
- * addition may be in that one's slot already. Until everything that is there is here as well nobody
- * can say that it is not. */
+/* Handles additions with an Idempotency-Key for some time after a counter's replicas have changed
+ * [J6]. Each such key belongs to one replica's slot, and before the change that may have been
+ * another replica, whose slot may already contain the addition. This replica can rule that out only
+ * once it has everything that the other one has. */
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -10,24 +10,24 @@
 #include "quorate/slot.h"
 #include "storage-node/background/internal.h"
 
-/* Under META: "former", be16 partition -> be64 wall clock ms | be64 replica, of each. */
+/* Under META: "former", be16 partition -> be64 wall clock ms | be64 id of each former replica. */
 #define PREFIX "former"
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 2)
-#define SLOTS_MAX 1024u /* of one counter */
+#define SLOTS_MAX 1024u /* per counter */
 #define SLOTS_BYTES_MAX (16u * 1024 * 1024)
 
-/* A look at all slots of a counter. */
+/* A search through all slots of a counter. */
 struct quo_slot_search {
     struct quo_slot_search *next;
     struct quo_server *server;
     struct quo_parked *parked;
-    bool equal; /* when it began, nothing was missing here */
+    bool equal; /* this replica lacked nothing when the search began */
     struct quo_range range;
     uint8_t hi[QUO_STORAGE_KEY_MAX];
 };
 
-/* Who held the partition before */
+/* Former replicas */
 
 void quo_keyed_put(struct quo_group *group, uint32_t partition)
 {
@@ -54,7 +54,7 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice value)
         return true;
     struct quo_former *former =
         &server->background->moves.formers[quo_get_u16(key.data + PREFIX_LEN)];
-    /* The map has brought another change at this start. */
+    /* The map has changed the replicas again at this start, so the former ones are unknown. */
     if (former->since_ms != 0) {
         former->n = 0;
         return true;
@@ -71,8 +71,8 @@ enum quo_status quo_keyed_open(struct quo_server *server)
     return quo_tasks_read(server, PREFIX, visit, server);
 }
 
-/* Of a longer list the first ones count: the number of replicas changes only while no namespace has
- * more than the shorter one. */
+/* Compares only the common start of the lists, because the number of replicas changes only while no
+ * namespace uses more than the shorter list. */
 static bool same_adders(const struct quo_entry *a, const struct quo_entry *b)
 {
     return memcmp(a->replicas, b->replicas, QUO_MIN(a->n, b->n) * sizeof *a->replicas) == 0;
@@ -85,7 +85,7 @@ void quo_keyed_follow(struct quo_server *server, uint32_t partition,
         return;
     struct quo_former *former = &server->background->moves.formers[partition];
     const uint64_t now_ms = quo_wall_ms(server->env);
-    /* Of two changes in a short time nobody knows who had the key between them. */
+    /* After two changes within the longest retention, a key's former owner is unknown. */
     const bool again =
         former->since_ms != 0 && now_ms < former->since_ms + QUO_RETENTION_MAX_S * UINT64_C(1000);
     *former = (struct quo_former){.since_ms = QUO_MAX(now_ms, 1u), .n = again ? 0 : previous->n};
@@ -101,7 +101,7 @@ bool quo_keyed_has_left(const struct quo_entry *entry, struct quo_slice key)
                                 quo_get_u64(key.data + key.len - QUO_SLOT_KEY_SUFFIX));
 }
 
-/* What has to be here before */
+/* Equality with former owners */
 
 static bool has_come(struct quo_server *server, uint32_t partition, uint64_t replica)
 {
@@ -111,8 +111,8 @@ static bool has_come(struct quo_server *server, uint32_t partition, uint64_t rep
     return false;
 }
 
-/* Whether all that whoever the key belonged to had is here; of one that has left, all that anybody
- * has. */
+/* Returns whether this replica has everything that the Idempotency-Key's former owner had. If that
+ * owner has left or is unknown, this replica must be equal with all others. */
 static bool is_complete(struct quo_server *server, const struct quo_data_request *request)
 {
     const struct quo_entry *entry = &server->partitions[request->partition].entry;
@@ -135,7 +135,7 @@ static bool is_complete(struct quo_server *server, const struct quo_data_request
 
 /* Searching */
 
-/* Returns whether it was found, and answered. */
+/* Answers the request if this slot contains its Idempotency-Key, and returns whether it did. */
 static bool answer_found(struct quo_server *server, const struct quo_data_request *request,
                          const struct quo_range_entry *entry)
 {
@@ -200,7 +200,7 @@ static void was_read(struct quo_load *load)
 static void search(struct quo_server *server, const struct quo_data_request *request)
 {
     struct quo_slot_search *search = NULL;
-    /* Who answers from what is on disk speaks for no epoch that is not. */
+    /* The search answers from the disk, so it is refused while the entry is not on disk. */
     if (server->partitions[request->partition].adopting == NULL &&
         server->background->moves.search_count < QUO_SLOT_SEARCHES_MAX)
         search = calloc(1, sizeof *search);

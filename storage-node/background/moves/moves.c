@@ -1,4 +1,4 @@
-/* Which partitions have come, have to be emptied or are left. */
+/* Tracks which partitions this node joins or leaves, and when they must be emptied. */
 #include "storage-node/background/moves/moves.h"
 
 #include <stdio.h>
@@ -6,7 +6,8 @@
 
 #include "storage-node/background/internal.h"
 
-/* Under META: "arrive", be16 partition -> nothing: it holds leftovers and serves nothing. */
+/* Under META: "arrive", be16 partition -> nothing. It marks a partition that may hold leftovers,
+ * and serves nothing until they are deleted. */
 #define PREFIX "arrive"
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 2)
@@ -41,9 +42,9 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice value)
     return true;
 }
 
-/* What it holds of partitions that others have got is kept for as long as if they had got them at
- * this moment: at a start, or if a request brought the entry before the map did, nobody knows when
- * that was. */
+/* Schedules the deletion of partitions that this node has left [J4]. The delay counts from now,
+ * because the time of leaving is unknown at a start, or if a request brought the entry before the
+ * map did. */
 static void map_followed(struct quo_server *server)
 {
     const uint64_t leave_us = quo_mono_us(server->env) + server->background->moves.keep_us;
@@ -54,7 +55,7 @@ static void map_followed(struct quo_server *server)
     server->background->moves.look_us = 0;
 }
 
-/* The map's newer entries, of which the server has not told. */
+/* Handles the entries that the map replaced at start-up, for which follow_entry() is not called. */
 static void follow_replaced(struct quo_server *server)
 {
     for (uint32_t i = 0; i < server->partition_count; i++)
@@ -123,7 +124,7 @@ static void follow_entry(struct quo_group *group, uint32_t partition,
     quo_emptying_again(server, partition);
 }
 
-/* An entry that is on disk may have brought or taken a partition. */
+/* A newly stored entry may have added or removed a partition, so check them again. */
 static void look_at_stored(struct quo_group *group)
 {
     if (group->adoptions != NULL || group->starts)
@@ -134,7 +135,7 @@ static void forget_lost(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     quo_emptying_revert(server);
-    /* What was to bring a gate to the disk may have been lost. */
+    /* The group that was to store a gate may be among the lost ones. */
     for (uint32_t i = 0; server->background->moves.arrivals != NULL && i < server->partition_count;
          i++)
         if (!server->background->moves.arrivals[i].ready)
@@ -144,7 +145,8 @@ static void forget_lost(struct quo_group *group)
 
 /* Time */
 
-/* Whether what it holds of the partition can go now; if not, perhaps from *ret_us on. */
+/* Returns whether the partition's data can be deleted now. If it can be later, lowers *ret_us to
+ * that time. */
 static bool may_empty(const struct quo_server *server, uint32_t partition, uint64_t now_us,
                       uint64_t *ret_us)
 {

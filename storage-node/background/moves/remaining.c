@@ -10,7 +10,7 @@ bool quo_remaining_next(struct quo_remaining *remaining, uint32_t *ret_id)
     return true;
 }
 
-/* A key of no bytes, which no record has: it comes before all others of its namespace. */
+/* The result has an empty user key, which no record has, so it sorts first in its namespace. */
 struct quo_slice quo_remaining_after(const struct quo_remaining *remaining, uint32_t partition,
                                      uint8_t out[QUO_STORAGE_KEY_PREFIX])
 {
@@ -21,7 +21,8 @@ struct quo_slice quo_remaining_after(const struct quo_remaining *remaining, uint
     return quo_slice(out, QUO_STORAGE_KEY_PREFIX);
 }
 
-/* The id in a storage key; 0, which is none, if it is of another partition or was known before. */
+/* Returns the namespace id in a storage key, or 0 if the key is in another partition or in a
+ * namespace that is already known. */
 static uint32_t id_from(const struct quo_remaining *remaining, uint32_t partition,
                         struct quo_slice key)
 {
@@ -30,8 +31,8 @@ static uint32_t id_from(const struct quo_remaining *remaining, uint32_t partitio
     return id >= remaining->past && id < UINT32_MAX ? id : 0;
 }
 
-/* When the answer ends within a namespace, its other keys come with its pages, or are of no
- * interest like the first ones. */
+/* If the reply ends within a namespace, the rest of that namespace is skipped: its keys either come
+ * with its pages or are not needed. */
 bool quo_remaining_learn(struct quo_remaining *remaining, uint32_t partition,
                          const struct quo_msg_leaf_keys *answer)
 {

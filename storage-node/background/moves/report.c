@@ -1,9 +1,9 @@
-/* MOVES: what this node tells whoever moves partitions. */
+/* Answers MOVES, which tells the mover how far this node has come. */
 #include "quorate/moving.h"
 
 #include "storage-node/background/internal.h"
 
-/* Bits of those that are not known to be equal to us since the entry is on disk. */
+/* Returns a bit for each voting replica not yet found equal with this one under the entry. */
 static uint16_t find_unequal(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
@@ -38,10 +38,10 @@ static bool tells_of(const struct quo_server *server, uint32_t partition)
     return ours->adopting == NULL && (ours->entry.state != QUO_ENTRY_NORMAL || ours->has_moved);
 }
 
-/* Whether no partition can move before this node has caught up: where it has no vote it is compared
- * with others only while nothing moves, and gets back what it has lost only then [V4]. One whose
- * store was emptied is compared all the same, as long as all are there; but when it lacks nothing
- * any more, the move may be waiting for its vote. */
+/* Returns whether this node must catch up before any partition can move [V4]. Where it has no vote,
+ * it is compared with others, and so recovers what it lost, only while nothing moves. An emptied
+ * store is compared during a move too, if all replicas are reachable; but once it lacks nothing,
+ * the move may be waiting for its vote. */
 static bool holds_up_moves(const struct quo_server *server)
 {
     struct quo_server_voting voting;

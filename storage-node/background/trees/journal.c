@@ -1,9 +1,9 @@
-/* What groups have changed in the trees since these were saved, under META:
+/* The journal holds the changes to the trees since they were saved, under META:
  *
  *   "journal" be64 number  ->  for each record: be16 partition | be16 leaf | u8 replicas | u8 flags
  *                              | be64 difference | with GONE_AFTER, be64 gone_ms
  *
- * An entry is part of the group that it speaks of, so no crash leaves one without the other.
+ * An entry is committed with the group that it describes, so no crash leaves one without the other.
  */
 #include "storage-node/background/internal.h"
 
@@ -12,7 +12,7 @@
 #define KEY_LEN (PREFIX_LEN + 8)
 #define STEP_LEN 14u
 #define STEP_LEN_MAX (STEP_LEN + 8u)
-#define DELETES_MAX 64u /* in one group */
+#define DELETES_MAX 64u /* journal entries deleted per group */
 
 enum flag { GONE_BEFORE = 1, GONE_AFTER = 2, MERGING_BEFORE = 4, MERGING_AFTER = 8 };
 
@@ -25,7 +25,7 @@ static struct quo_slice key_of(uint64_t number, uint8_t out[KEY_LEN])
     return quo_slice(out, KEY_LEN);
 }
 
-/* The partition needs the entries from this one on, until it is saved again. */
+/* Records that the partition needs the journal from this entry on, until it is saved again. */
 static void note_changed(struct quo_server *server, uint32_t partition, uint64_t number)
 {
     struct quo_saved *saved = &server->background->trees->saved;
@@ -96,7 +96,7 @@ struct replay {
     bool has_entries, is_broken;
 };
 
-/* Returns false at the end, or where the bytes are no step. */
+/* Returns false at the end of the entry, or if the bytes are malformed. */
 static bool decode_step(const struct quo_server *server, struct quo_slice entry, size_t *at,
                         struct quo_tree_step *ret)
 {
@@ -154,7 +154,7 @@ enum quo_status quo_journal_replay(struct quo_server *server)
     struct replay replay = {.server = server};
     const enum quo_status status = quo_tasks_read(server, PREFIX, replay_entry, &replay);
     for (uint32_t i = 0; i < server->partition_count; i++) {
-        /* All entries were deleted: the numbers go on where the saved trees expect them. */
+        /* If the journal is empty, numbering continues where the saved trees expect it. */
         if (!replay.has_entries && trees->partitions[i].is_saved)
             span->first = span->next = QUO_MAX(span->next, trees->partitions[i].since);
         if (replay.is_broken)

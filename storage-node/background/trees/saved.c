@@ -1,16 +1,16 @@
-/* The trees in the store, under META, so that no start has to read all records:
+/* Saves the trees in the store, under META, so that no start has to read all records:
  *
  *   "trees"                ->  be64 life | be64 digest of what trees depend on besides records
  *   "tree" be16 partition  ->  be64 life | be64 gone, gone_ms, merging, of struct quo_forest
  *                              | be64 the first entry of the journal that they do not include
  *                              | for each tree: u8 replicas | be64 bit per page | pages
  *
- * Whenever a group is on disk, the trees of the life that the mark "trees" names, and the journal
- * (journal.c), come to what a scan would make. Groups take the trees of some partition along now
- * and then, so that the journal stays short.
+ * Only trees with the life in the mark "trees" are valid. After every commit, they and the journal
+ * (journal.c) together equal what a scan would build. Now and then a group also saves the trees of
+ * one partition, so that the journal stays short.
  *
- * Earlier releases saved trees only when they stopped, without that number, and keep no journal.
- * They take nothing under another digest, and delete the mark with their first group.
+ * Earlier releases saved trees only when they stopped, without a journal or an entry number.
+ * They ignore trees with another digest, and delete the mark with their first group.
  */
 #include <stdlib.h>
 
@@ -24,18 +24,17 @@
 #define MARK_VALUE_LEN 16u
 #define PAGE_LEN (QUO_TREE_LEAVES * 8u)
 #define TREE_LEN_MAX (1u + 8u + QUO_TREE_BRANCHES * PAGE_LEN)
-#define HEAD_LEN 40u /* before the trees */
+#define HEAD_LEN 40u /* the bytes before a partition's trees */
 #define FORMAT 4u
 #define EARLIER_HEAD_LEN 32u
 #define EARLIER_FORMAT 3u
-/* For each byte of the journal so many of trees are saved. So it stays at a fourth of their size.
- */
+/* Bytes of trees saved per byte of journal. This keeps the journal at a quarter of their size. */
 #define JOURNAL_SHARE 4
-#define UNSAVED_BYTES_MAX ((size_t)256 * 1024) /* in one group, of trees that the store lacks */
+#define UNSAVED_BYTES_MAX ((size_t)256 * 1024) /* bytes of unsaved trees written per group */
 
 _Static_assert(HEAD_LEN + QUO_REPLICAS_MAX * TREE_LEN_MAX <= QUO_TREES_SCRATCH, "all trees fit");
 
-/* A namespace's id and number of replicas say in which tree its records are. */
+/* The digest covers each namespace's id and number of replicas, which decide a record's tree. */
 static uint64_t digest_of(const struct quo_server *server, uint8_t format)
 {
     uint8_t bytes[1 + QUO_NAMESPACES_MAX * 5];
@@ -74,7 +73,7 @@ static size_t encode_tree(const struct quo_tree *tree, uint8_t replicas, uint8_t
     return len;
 }
 
-/* As they are before this group. Returns their bytes. */
+/* Saves the partition's trees as they are before this group. Returns their size in bytes. */
 static size_t save_partition(struct quo_group *group, uint32_t partition)
 {
     struct quo_trees *trees = group->server->background->trees;
@@ -105,8 +104,8 @@ static void put_mark(struct quo_group *group)
     saved->is_marked = true;
 }
 
-/* Deletes all trees that no longer hold, and saves some that the store lacks: none while the disk
- * is full, where they would only be in the way of what clients write. */
+/* Deletes all stale trees from the store, and saves some of the unsaved ones. It saves none while
+ * the disk is full, because they would compete with clients' writes. */
 static void catch_up_store(struct quo_group *group)
 {
     struct quo_server *server = group->server;
@@ -168,7 +167,8 @@ void quo_saved_settle(struct quo_server *server)
     saved->stale_for -= saved->stale_for > 0;
 }
 
-/* The store is as before, and right. The next group makes all of it void, by a new life. */
+/* The saved trees are unchanged and still correct, but memory no longer says which they are. The
+ * next group invalidates them all by marking a new life. */
 void quo_saved_revert(struct quo_server *server)
 {
     struct quo_trees *trees = server->background->trees;
@@ -193,7 +193,7 @@ void quo_saved_forget(struct quo_server *server, uint32_t partition)
     trees->saved.stale_for = server->committing ? 2 : 1;
 }
 
-/* While the disk is full only stale trees are worth another try. */
+/* While the disk is full, only the deletion of stale trees is worth retrying. */
 uint64_t quo_saved_deadline(const struct quo_server *server)
 {
     const struct quo_saved *saved = &server->background->trees->saved;
@@ -205,7 +205,7 @@ uint64_t quo_saved_deadline(const struct quo_server *server)
     return saved->stale_for > 0 && !server->draining ? server->probe_at_us : UINT64_MAX;
 }
 
-/* The mark is there only so that the group is not empty. */
+/* The mark is written only so that the group is not empty. */
 void quo_saved_end_turn(struct quo_server *server)
 {
     struct quo_group *group = NULL;
@@ -216,7 +216,7 @@ void quo_saved_end_turn(struct quo_server *server)
         put_mark(group);
 }
 
-/* Finding */
+/* Loading */
 
 struct finding {
     struct quo_server *server;
@@ -237,7 +237,7 @@ static bool visit_mark(void *context, struct quo_slice key, struct quo_slice val
     return false;
 }
 
-/* Returns how many bytes a tree takes; 0 when it is none, SIZE_MAX when out of memory. */
+/* Returns the number of bytes decoded, 0 if they are malformed, or SIZE_MAX when out of memory. */
 static size_t decode_tree(struct quo_trees *trees, struct quo_forest *forest,
                           struct quo_slice bytes)
 {

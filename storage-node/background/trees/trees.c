@@ -100,8 +100,7 @@ void quo_trees_lose(struct quo_server *server, uint32_t partition)
 void quo_trees_empty(struct quo_server *server, uint32_t partition)
 {
     struct quo_trees *trees = server->background->trees;
-    /* A scan that is under way still has to find out that it is of no use; then there is another.
-     */
+    /* A running scan must first notice that it is obsolete; another one then builds the trees. */
     if ((trees->rebuild.active && trees->rebuild.partition == partition) ||
         quo_holes_in_partition(server, partition))
         return;
@@ -137,7 +136,7 @@ bool quo_trees_find_step(const struct quo_server *server, struct quo_slice key,
                          struct quo_share before, struct quo_share after, struct quo_tree_step *ret)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key.data + 2));
-    /* Nobody asks for what belongs to no namespace. */
+    /* Records of unknown namespaces are never compared. */
     if (ns == NULL || before.hash == after.hash)
         return false;
     QUO_INVARIANT(ns->n >= 1 && ns->n <= QUO_REPLICAS_MAX);
@@ -199,7 +198,7 @@ static void take_group(struct quo_group *group)
     if (server->background->trees == NULL)
         return;
     quo_saved_settle(server);
-    /* An epoch that came may have made us a replica. */
+    /* A new entry may have made this node a replica. */
     if (group->adoptions != NULL)
         server->background->trees->wanted = true;
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
@@ -213,7 +212,7 @@ static void lose_all(struct quo_server *server)
         quo_trees_lose(server, i);
 }
 
-/* After a failure for good nobody knows what is on the disk. */
+/* After a permanent failure the contents of the disk are unknown, so all trees are dropped. */
 static void lose_after_failure(struct quo_group *group)
 {
     if (group->server->background->trees != NULL)
@@ -222,8 +221,8 @@ static void lose_after_failure(struct quo_group *group)
         lose_all(group->server);
 }
 
-/* The store may hold records of a new namespace, if an earlier map had it: what belongs to none is
- * in no tree. A store that is not older than this server has none. */
+/* If an earlier map had a new namespace, the store may hold its records, and these are in no tree.
+ * So the trees are rebuilt, unless the store was fresh when this server started. */
 static void follow_map(struct quo_server *server, const struct quo_map_change *change)
 {
     if (!change->has_new_namespaces || server->background->trees == NULL)
