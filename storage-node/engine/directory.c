@@ -24,7 +24,7 @@ static bool lock_after_readers(int directory)
     return true;
 }
 
-/* RocksDB's own lock comes too late for the look at the logs. */
+/* We lock the directory ourselves, because the logs are checked before RocksDB takes its lock. */
 enum quo_status quo_directory_hold(const char *path, int *ret_directory, char *why, size_t why_size)
 {
     int parent;

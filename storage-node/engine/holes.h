@@ -1,7 +1,7 @@
-/* Which keys a store may have lost entries of, and which blocks of tables are to blame: a list that
- * outlives the process, in a file beside the tables.
+/* The list of holes: the key ranges in which a store may have lost entries, each with the damaged
+ * table block that caused it. It is saved in a file beside the tables.
  *
- * Threads: the caller's; the functions that take a directory block.
+ * Threads: the caller's. The functions that take a directory block on I/O.
  */
 #ifndef QUORATE_NODE_HOLES_H
 #define QUORATE_NODE_HOLES_H
@@ -9,15 +9,15 @@
 #include "quorate/store.h"
 #include "storage-node/engine/rocksdb/table_block.h"
 
-#define QUO_HOLES_MAX 64u /* a disk with more damage is no disk to mend */
+#define QUO_HOLES_MAX 64u /* a disk with more damage is not worth repairing */
 
 struct quo_hole_entry {
     struct quo_hole_entry *next;
     uint64_t id;
-    struct quo_hole hole; /* its keys follow the entry */
+    struct quo_hole hole; /* its bounds point into `keys` */
     struct quo_table_block block;
     bool emptied; /* the block was taken out of its table */
-    bool told;    /* to whom it concerns; of this life */
+    bool told;    /* the hole has been announced since this process started */
     uint8_t keys[];
 };
 
@@ -36,10 +36,10 @@ struct quo_hole_entry *quo_holes_find(const struct quo_hole_list *list,
                                       const struct quo_table_block *block);
 void quo_holes_free(struct quo_hole_list *list);
 
-/* Reads what the last life knew into an empty list. QUO_OK, also without a file; QUO_CORRUPT,
+/* Reads the saved list into an empty one. Returns QUO_OK, also if there is no file; QUO_CORRUPT,
  * QUO_IO_ERROR or QUO_NO_MEMORY. */
 enum quo_status quo_holes_read(struct quo_hole_list *list, int directory);
-/* Durable when it returns QUO_OK; else QUO_IO_ERROR, or QUO_NO_MEMORY. */
+/* Saves the list. Returns QUO_OK once it is durable, or QUO_IO_ERROR or QUO_NO_MEMORY. */
 enum quo_status quo_holes_write(const struct quo_hole_list *list, int directory);
 
 #endif

@@ -14,10 +14,10 @@
 #define WORD_NAME "ACCEPT-LOSS"
 #define TEXT_MAX 256
 
-/* Which file it is. Not the device: its number may be another one after each boot. */
+/* Identifies a file. The device number is left out, because it may change with each boot. */
 struct file_id {
     uint64_t inode;
-    uint64_t born_s; /* 0: the file system does not tell */
+    uint64_t born_s; /* 0 if the file system does not record birth times */
     uint32_t born_ns;
 };
 
@@ -56,7 +56,7 @@ static size_t format_text(struct quo_life life, const struct file_id *id, char t
     return (size_t)len;
 }
 
-/* There is one way to write it: what was read must be what would be written. */
+/* The text has only one valid form, so it is verified by formatting the parsed values again. */
 static bool parse_text(const char *text, size_t len, struct quo_life *ret_life,
                        struct file_id *ret_id)
 {
@@ -117,7 +117,7 @@ out:
     return status;
 }
 
-/* In one piece, which lies in one sector. Returns false with errno. */
+/* Uses a single write, which stays within one sector. Returns false with errno. */
 static bool write_text(int fd, struct quo_life life)
 {
     struct file_id id;

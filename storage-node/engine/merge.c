@@ -143,7 +143,7 @@ static void drop_greatest(struct quo_merge *merge)
     free(greatest);
 }
 
-/* Gives up the greatest for as long as the others fill the range. */
+/* Drops the greatest entries for as long as the others still fill the range. */
 static void shrink(struct quo_merge *merge)
 {
     while (merge->count > merge->range->count_max ||
@@ -178,7 +178,7 @@ static bool take(struct quo_merge *merge, struct quo_slice key, struct quo_slice
     return true;
 }
 
-/* The run was looked at up to this key and no further, so nothing is known of what is greater. */
+/* Ends the range at this key: the run was read no further, so greater keys may be missing. */
 static void cut(struct quo_merge *merge, struct quo_slice key)
 {
     while (compare(tail(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len)),
@@ -243,7 +243,7 @@ void quo_merge_end(struct quo_merge *merge)
     const uint32_t count = merge->count;
     bool fits = merge->range->load.status == QUO_OK;
 
-    /* The greatest goes last, which makes an array in order of the heap. */
+    /* Heapsort: moving each greatest entry to the end leaves the array in ascending order. */
     while (merge->count > 0) {
         struct quo_merge_entry *greatest = pop(merge);
         merge->heap[merge->count] = greatest;

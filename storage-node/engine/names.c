@@ -2,7 +2,7 @@
 
 #include "quorate/collection.h"
 
-/* Of a record whose value is looked at: enough for all that stands before its own value. */
+/* How much of a record is returned. It covers all fields that precede the record's value. */
 #define HEAD_MAX 512u
 
 struct reading {
@@ -19,7 +19,7 @@ static int compare(struct quo_slice a, struct quo_slice b)
     return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
 }
 
-/* To the first key of a name of this length that is not below `from`, or else of a longer one. */
+/* Seeks to the first name of this length that is not below `from`, or else to a longer name. */
 static void seek_name(struct reading *r, size_t length, struct quo_slice from)
 {
     const size_t len = QUO_MIN(from.len, length);
@@ -30,7 +30,7 @@ static void seek_name(struct reading *r, size_t length, struct quo_slice from)
     r->cursor->seek(r->cursor->context, quo_slice(r->at, r->head.len + 2 + len));
 }
 
-/* Past all keys of the names of this length that begin so. */
+/* Seeks past all names of this length that begin with `name`. */
 static void seek_past(struct reading *r, size_t length, struct quo_slice name)
 {
     uint8_t *bytes = r->at + r->head.len;
@@ -38,19 +38,19 @@ static void seek_past(struct reading *r, size_t length, struct quo_slice name)
 
     quo_put_u16(bytes, (uint16_t)length);
     quo_slice_copy(bytes + 2, name);
-    while (bytes[len - 1] == UINT8_MAX) /* at the latest the first byte of the length is not */
+    while (bytes[len - 1] == UINT8_MAX) /* stops at the latest at the length's high byte */
         len--;
     bytes[len - 1]++;
     r->cursor->seek(r->cursor->context, quo_slice(r->at, r->head.len + len));
 }
 
-/* What the cursor stands at. */
+/* The entry at the cursor. */
 struct place {
     struct quo_slice key, value; /* the key without the head */
     struct quo_slice name, tail;
 };
 
-/* Returns false behind the run. */
+/* Returns false at the end of the run. */
 static bool read_place(const struct reading *r, struct place *ret)
 {
     const struct quo_slice head = r->head;
@@ -71,8 +71,8 @@ static bool is_name(const struct place *place)
            quo_get_u16(place->key.data) == place->name.len;
 }
 
-/* Looks at the records of the name, which is kept in `at`, until one shows that it is there or so
- * many have not. Returns false if there are no more of them. */
+/* Advances through the name's records until one shows that the name exists, or looks_max of them
+ * have not. Returns false if the records run out first. */
 static bool find_record(const struct reading *r, struct quo_slice name, struct place *place)
 {
     const struct quo_range_names *names = r->merge->range->names;
@@ -91,7 +91,7 @@ static bool find_record(const struct reading *r, struct quo_slice name, struct p
     return false;
 }
 
-/* Returns false if no greater ones will be wanted, as quo_merge_add does. */
+/* Adds the name to the merge. Like quo_merge_add, returns false if no greater name is needed. */
 static bool add(const struct reading *r, struct quo_slice name, const struct place *place)
 {
     uint8_t key[QUO_STORAGE_KEY_PREFIX + QUO_COLLECTION_NAME_MAX], value[2 + HEAD_MAX];
@@ -117,7 +117,7 @@ static void take(struct reading *r, struct quo_slice found)
         seek_past(r, name.len, quo_slice(NULL, 0));
         return;
     }
-    /* Most have few records: the next one is nearer than a seek. */
+    /* Most names have few records, so try one step first, which is cheaper than a seek. */
     if (read_place(r, &place) && compare(place.name, name) == 0)
         r->cursor->next(r->cursor->context);
     if (read_place(r, &place) && compare(place.name, name) == 0)

@@ -1,23 +1,22 @@
-/* The names among the keys of one run, for a range of names. Alike for every engine, which brings a
- * cursor. Threads: any, one at a time.
- */
+/* Finds the names of collections among the keys of one run, for a range of names (store.h). All
+ * engines use this, each with its own cursor. Threads: any, one at a time. */
 #ifndef QUORATE_NODE_ENGINE_NAMES_H
 #define QUORATE_NODE_ENGINE_NAMES_H
 
 #include "storage-node/engine/merge.h"
 
-/* Stands at a key, or behind the last one. */
+/* An iterator that is positioned at a key, or past the last one. */
 struct quo_cursor {
     void *context;
-    /* To the first key that is not below this one. */
+    /* Moves to the first key that is not below this one. */
     void (*seek)(void *context, struct quo_slice key);
     void (*next)(void *context);
-    /* What it stands at, borrowed until it moves. Returns false behind the last key. */
+    /* Returns the current entry, borrowed until the cursor moves, or false past the last key. */
     bool (*read)(void *context, struct quo_slice *ret_key, struct quo_slice *ret_value);
 };
 
-/* Takes into the merge what its range wants of the run. A name costs a seek and the records that
- * had to be looked at, however many it has; so does each length that names have. */
+/* Adds the run's names that the range asks for to the merge. Each name costs one seek plus the
+ * records examined, however many it has. Each distinct length of names costs a seek too. */
 void quo_names_read(struct quo_merge *merge, uint32_t run, const struct quo_cursor *cursor);
 
 #endif

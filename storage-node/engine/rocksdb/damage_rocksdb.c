@@ -5,13 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define OTHERS_MAX 3u /* damaged tables over each other */
+#define OTHERS_MAX 3u /* how many overlapping damaged tables are followed */
 
 static const char remedy[] =
     "stop the node, remove the directory store/ in its data directory and start it again: it takes "
     "its data from the other replicas";
 
-/* Telling */
+/* Reporting */
 
 static void tell(const struct quo_damage *damage, const char *event, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
@@ -29,7 +29,7 @@ static void tell(const struct quo_damage *damage, const char *event, const char 
     damage->tell(event, sentence);
 }
 
-/* Once for each table; returns whether it is news. Requires the mutex. */
+/* Reports a table that cannot be repaired, once. Returns whether it is new. Requires the mutex. */
 static bool give_up(struct quo_damage *damage, const char *file, const char *why)
 {
     for (uint32_t i = 0; i < damage->lasting_count; i++)
@@ -70,7 +70,7 @@ uint32_t quo_damage_holes(struct quo_damage *damage)
     return count;
 }
 
-/* What RocksDB 7.8.3 says */
+/* Parsing the messages of RocksDB 7.8.3 */
 
 bool quo_damage_parse(const char *message, struct quo_table_block *ret)
 {
@@ -89,7 +89,7 @@ bool quo_damage_parse(const char *message, struct quo_table_block *ret)
 
 /* Which keys the block covered */
 
-/* Keys of a table, or of what is missing. */
+/* The key range of a table or of a hole. */
 struct bounds {
     uint8_t lo[QUO_DATABASE_KEY_MAX], hi[QUO_DATABASE_KEY_MAX];
     size_t lo_len, hi_len;
@@ -100,10 +100,10 @@ struct probe {
     rocksdb_column_family_handle_t *family;
     rocksdb_readoptions_t *options;
     const struct quo_table_block *block;
-    struct quo_slice from; /* where a read fails */
-    struct bounds table;   /* its first and its last key */
-    /* Damage in another table, which hides whether the block has a key: what RocksDB said of it, to
-     * be freed, or NULL, and at which key. */
+    struct quo_slice from; /* a key at which a read fails */
+    struct bounds table;   /* the table's first and last keys */
+    /* Set if damage in another table hides whether the block covers a key: RocksDB's message about
+     * it, to be freed, or NULL; and that key. */
     char *hidden_by;
     uint8_t hidden[QUO_DATABASE_KEY_MAX];
     size_t hidden_len;
@@ -121,7 +121,7 @@ static bool is_in_table(const struct probe *probe, struct quo_slice key)
            compare(key, quo_slice(probe->table.hi, probe->table.hi_len)) <= 0;
 }
 
-/* The table as the database lists it. Returns its number in the list, or -1. */
+/* Returns the table's index in the database's list of files, or -1. */
 static int find_table(const rocksdb_livefiles_t *files, const char *name)
 {
     for (int i = 0; i < rocksdb_livefiles_count(files); i++) {
@@ -132,8 +132,8 @@ static int find_table(const rocksdb_livefiles_t *files, const char *name)
     return -1;
 }
 
-/* Of several tables that cannot be read at a key, RocksDB names the one on the lowest level, and
- * there the youngest. */
+/* If several tables are unreadable at a key, RocksDB reports the one with the lowest level number,
+ * and within a level the newest. */
 static bool is_named_before(const struct probe *probe, const char *other)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(probe->database->db);
@@ -159,8 +159,8 @@ static char *seek(const struct probe *probe, struct quo_slice key)
     return message;
 }
 
-/* Whether a scan that begins at the key fails at the block, as far as another one does not hide it.
- */
+/* Returns whether a scan from the key fails at the block. If damage in another table hides the
+ * answer, records that in the probe and returns false. */
 static bool meets_block(struct probe *probe, struct quo_slice key)
 {
     struct quo_table_block met = {0};
@@ -189,8 +189,8 @@ static bool is_not_behind(struct probe *probe, struct quo_slice key)
     return compare(key, probe->from) <= 0 || (is_in_table(probe, key) && meets_block(probe, key));
 }
 
-/* Writes the highest key that `holds` is true of, as it is of all below; returns its length. Finds
- * it byte by byte: each time the highest byte that can follow, until none can. */
+/* Writes the highest key for which `holds` is true, and returns its length. `holds` must be true
+ * for all lower keys. Each byte in turn is found by binary search, until no byte can follow. */
 static size_t find_highest(struct probe *probe,
                            bool (*holds)(struct probe *probe, struct quo_slice key),
                            uint8_t out[QUO_DATABASE_KEY_MAX])
@@ -215,7 +215,7 @@ static size_t find_highest(struct probe *probe,
     return len;
 }
 
-/* Returns false if the database has the table no more. */
+/* Returns false if the database no longer has the table. */
 static bool find_bounds(const struct probe *probe, struct bounds *ret)
 {
     const rocksdb_livefiles_t *files = rocksdb_livefiles(probe->database->db);
@@ -235,8 +235,8 @@ static bool find_bounds(const struct probe *probe, struct bounds *ret)
     return found;
 }
 
-/* Writes the first key that is covered and the first one behind. Returns false if they cannot be
- * told: then `hidden_by` says why, or the table is gone. */
+/* Finds the first key that the block covers, and the first key after it. Returns false if the table
+ * is gone, or if other damage is in the way (`hidden_by`). */
 static bool measure(struct probe *probe, struct bounds *ret)
 {
     if (!find_bounds(probe, &probe->table))
@@ -254,7 +254,8 @@ static bool measure(struct probe *probe, struct bounds *ret)
         ret->lo_len = find_highest(probe, is_before, ret->lo);
         ret->lo[ret->lo_len++] = 0;
     }
-    /* Scans from below the table fail at its first block too, which has none of their keys. */
+    /* Scans that start below the table also fail at its first block, which cannot hold their
+     * keys. */
     if (compare(quo_slice(ret->lo, ret->lo_len), first) < 0) {
         ret->lo_len = first.len;
         memcpy(ret->lo, first.data, first.len);
@@ -288,7 +289,8 @@ static bool add(struct quo_damage *damage, const struct quo_hole *hole,
     return true;
 }
 
-/* What only this node has, or what a table cannot do without. Returns whether it is set right. */
+/* Corrects a block that no other replica can replace, or that its table needs in order to be read.
+ * Returns whether that succeeded. */
 static bool correct(struct quo_damage *damage, const struct quo_table_block *block)
 {
     if (quo_table_block_correct(damage->directory, block) != QUO_OK)
@@ -308,7 +310,8 @@ bool quo_damage_correct(struct quo_damage *damage, const char *message)
            !quo_table_block_is_data(damage->directory, &block) && correct(damage, &block);
 }
 
-/* Whether it is news and can be mended in place. Sets *ret_told when it cannot, which is said. */
+/* Returns whether the block is a new hole that can be repaired in place. If it cannot be repaired,
+ * reports that, and sets *ret_told to whether the report was new. */
 static bool is_new(struct quo_damage *damage, enum quo_family family,
                    const struct quo_table_block *block, bool *ret_told)
 {
@@ -329,8 +332,8 @@ static bool is_new(struct quo_damage *damage, enum quo_family family,
     return ret;
 }
 
-/* As quo_damage_found. Where damage of several tables is at the same keys, only the one that
- * RocksDB meets first can be measured: it is looked for among so many others. */
+/* Implements quo_damage_found. If several tables are damaged at the same keys, only the one that
+ * RocksDB meets first can be measured, so this follows up to `others` further tables. */
 static bool find(struct quo_damage *damage, const struct quo_database *database,
                  enum quo_family family, struct quo_slice key, const char *message, uint32_t others)
 {
@@ -363,8 +366,8 @@ bool quo_damage_found(struct quo_damage *damage, const struct quo_database *data
     return find(damage, database, family, key, message, OTHERS_MAX);
 }
 
-/* Goes on until it fails; *ret_len is how long the key is at which it did. Returns NULL when it
- * does not. */
+/* Scans from `first` to `last`. If that fails, returns RocksDB's message, with the failing key in
+ * `at` and its length in *ret_len. Otherwise returns NULL. */
 static char *read_through(const struct quo_database *database, int family, struct quo_slice first,
                           struct quo_slice last, uint8_t at[QUO_DATABASE_KEY_MAX], size_t *ret_len)
 {
@@ -422,9 +425,9 @@ bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *dat
     return news;
 }
 
-/* Mending */
+/* Repair */
 
-/* A hint is a help and no promise: nothing brings one back, and nobody has to know. */
+/* Hints are best effort, so holes among them are neither healed nor announced. */
 static void forget_hints(struct quo_hole_list *holes)
 {
     struct quo_hole_entry *next;
@@ -459,8 +462,8 @@ void quo_damage_mend(struct quo_damage *damage, bool all)
     pthread_mutex_unlock(&damage->mutex);
 }
 
-/* Returns the newest that was not announced, as announced; NULL: there is none. Only this thread
- * removes holes, so it stays. */
+/* Marks the newest unannounced hole as announced and returns it, or NULL if there is none. Only
+ * this thread removes holes, so the pointer stays valid. */
 static const struct quo_hole_entry *take_news(struct quo_damage *damage)
 {
     struct quo_hole_entry *at;
@@ -492,7 +495,7 @@ void quo_damage_close_hole(struct quo_damage *damage, uint64_t id)
     pthread_mutex_unlock(&damage->mutex);
 }
 
-/* Life */
+/* Opening and freeing */
 
 enum quo_status quo_damage_open(struct quo_damage *damage, int directory, const char *path,
                                 void (*tell_them)(const char *event, const char *sentence),

@@ -6,7 +6,7 @@
 
 #define BLOOM_BITS_PER_KEY 10.0
 #define BLOCK_BYTES 4096
-#define CACHE_SHARD_BYTES (16u << 20) /* at least: the whole index of an old table must fit */
+#define CACHE_SHARD_BYTES (16u << 20) /* a minimum: an old table's whole index must fit */
 #define CACHE_SHARD_BITS_MAX 6
 #define WRITE_BACK_BYTES (1u << 20)
 #define ZSTD_LEVEL 1
@@ -24,7 +24,7 @@ static const unsigned family_share[QUO_DATABASE_FAMILIES] = {
     [QUO_FAMILY_META] = 8, [QUO_FAMILY_COUNT] = 64,
 };
 
-/* Returns what kind of failure RocksDB's message is of, which it frees. */
+/* Copies RocksDB's message to `why`, frees it, and returns the matching status. */
 static enum quo_status fail(char *message, char *why, size_t why_size)
 {
     const bool is_corrupt = strncmp(message, "Corruption", strlen("Corruption")) == 0;
@@ -48,8 +48,8 @@ static rocksdb_block_based_table_options_t *table_options(rocksdb_cache_t *cache
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
     rocksdb_block_based_options_set_cache_index_and_filter_blocks_with_high_priority(table, 1);
     rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
-    /* Both come in parts of a block's size, so a read loads as much of them whatever the size of
-     * the store. Only the short lists of those parts stay in memory. */
+    /* Both are partitioned into block-sized parts, so a read loads the same amount whatever the
+     * size of the store. Only the short lists of those parts stay in memory. */
     rocksdb_block_based_options_set_index_type(
         table, rocksdb_block_based_table_index_type_two_level_index_search);
     rocksdb_block_based_options_set_partition_filters(table, 1);
@@ -81,13 +81,13 @@ static void set_options(rocksdb_options_t *options, const struct quo_engine_opti
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_create_missing_column_families(options, 1);
     rocksdb_options_set_paranoid_checks(options, 1);
-    /* Incomplete records at the end are dropped, anything else refuses; see also wal_check.h. */
+    /* Incomplete records at the end are dropped, and other damage is an error; see wal_check.h. */
     rocksdb_options_set_wal_recovery_mode(options,
                                           rocksdb_tolerate_corrupted_tail_records_recovery);
     rocksdb_options_set_db_write_buffer_size(options, wanted->write_buffer_bytes);
     rocksdb_options_set_max_total_wal_size(options, 2 * wanted->write_buffer_bytes);
     rocksdb_options_set_max_write_buffer_number(options, 4);
-    /* There is one writer, and tables with buckets take no more. */
+    /* There is only one writer, and hashed memtables do not support more. */
     rocksdb_options_set_allow_concurrent_memtable_write(options, 0);
     rocksdb_options_set_max_open_files(options, wanted->open_tables_max > 0
                                                     ? (int)wanted->open_tables_max
@@ -97,7 +97,7 @@ static void set_options(rocksdb_options_t *options, const struct quo_engine_opti
     rocksdb_options_set_max_background_flushes(options, 1);
     rocksdb_options_set_max_background_compactions(options,
                                                    (int)QUO_MAX(wanted->compaction_threads, 1u));
-    /* A table that goes to the disk all at once holds up the syncs of the log. */
+    /* Writing a whole table to the disk at once would delay the syncs of the log. */
     rocksdb_options_set_bytes_per_sync(options, WRITE_BACK_BYTES);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
@@ -107,15 +107,15 @@ static void set_options(rocksdb_options_t *options, const struct quo_engine_opti
     rocksdb_options_set_keep_log_file_num(options, INFO_LOGS);
     rocksdb_options_set_stats_dump_period_sec(options, 0);
     rocksdb_options_set_stats_persist_period_sec(options, 0);
-    /* What was measured and does not pay here: pipelined writes, a bloom filter for memtables
-     * (records are remembered above, see store_cached.h), insertion with a hint for each partition
-     * (it saves half of the comparisons but no time, and takes 250 bytes of each memtable for each
-     * partition). */
+    /* These were measured and do not pay off here: pipelined writes; a bloom filter for memtables
+     * (records are cached above the engine, see store_cached.h); and an insertion hint for each
+     * partition, which halves the comparisons but saves no time, and costs 250 bytes per partition
+     * in each memtable. */
 }
 
-/* Every write by consensus puts a promise, and finding its place among all others by comparisons
- * costs as much as for a record. Nobody asks for promises in their order but who reads them all, so
- * they are found by their hash: a bucket for so many bytes of the table. */
+/* Inserting a promise into a sorted memtable costs as many comparisons as inserting a record. Only
+ * readers of all promises need them in order, so their memtable is a hash table, with one bucket
+ * for this many bytes. */
 #define PROMISE_BUCKET_BYTES 128u
 
 static void hash_promises(struct quo_database *database, uint64_t table_bytes)
@@ -134,9 +134,9 @@ static void compress_last_level(rocksdb_options_t *options)
                                                        1);
 }
 
-/* Later releases count what a compaction reads, and stop all writes if a table has fewer records
- * than it once had. So it is after a block was taken out (table_block.h). Releases that do not
- * count do not know the option, and leave the options as they are. */
+/* Later releases of RocksDB stop all writes if a compaction finds fewer records in a table than it
+ * once had, which happens after a block is removed (table_block.h). Releases without this check do
+ * not know the option, and leave the options unchanged. */
 static void allow_mended_tables(rocksdb_options_t *options)
 {
     char *message = NULL;
@@ -155,8 +155,8 @@ enum quo_status quo_database_tune(struct quo_database *database,
     char *message = NULL;
 
     database->options = rocksdb_options_create();
-    /* Closed logs are listed in the MANIFEST with their sizes, and a missing or shorter one
-     * refuses. The C interface knows this option by its text alone. */
+    /* The MANIFEST lists closed logs with their sizes, so that opening fails if one is missing or
+     * shorter. The C interface can set this option only from text. */
     rocksdb_get_options_from_string(basic, "track_and_verify_wals_in_manifest=true",
                                     database->options, &message);
     rocksdb_options_destroy(basic);
@@ -182,7 +182,7 @@ enum quo_status quo_database_tune(struct quo_database *database,
     return QUO_OK;
 }
 
-/* Life. */
+/* Opening and closing. */
 
 enum quo_status quo_database_open(struct quo_database *database, const char *path, bool compacts,
                                   char *why, size_t why_size)
@@ -208,7 +208,7 @@ enum quo_status quo_database_open_read_only(struct quo_database *database, const
 {
     char *message = NULL;
 
-    /* A start cuts off a batch that a power cut has torn. Here the log is only read up to it. */
+    /* A normal start cuts off a batch torn by a power cut. Here, reading simply stops at it. */
     rocksdb_options_set_wal_recovery_mode(database->options, rocksdb_point_in_time_recovery);
     database->db = rocksdb_open_for_read_only_column_families(
         database->options, path, QUO_DATABASE_FAMILIES, quo_database_family_names,
@@ -261,7 +261,7 @@ int quo_database_family_of(const char *name)
     return family;
 }
 
-/* Figures. */
+/* Statistics. */
 
 uint64_t quo_database_sum(const struct quo_database *database, const char *property)
 {

@@ -22,11 +22,11 @@ bool quo_full_disk_said(const char *message)
     return says(message, QUO_NO_SPACE) || says(message, NO_QUOTA);
 }
 
-/* Reads RocksDB 7.8.3's messages: the C interface gives no more than them. DISK_FULL promises that
- * nothing was applied. That is so when the append to the log failed, since the end of the batch is
- * then missing from it, or when writes are refused after a failed flush or compaction (a .sst
- * file). After any other failure, of an fsync or of the MANIFEST behind a written log, the batch
- * may be there. */
+/* Parses the messages of RocksDB 7.8.3, because the C interface offers nothing else. DISK_FULL
+ * promises that nothing was applied. That is true if the append to the log failed, because the log
+ * then lacks the end of the batch, and if writes are refused after a failed flush or compaction (a
+ * .sst file). After any other failure, such as in an fsync or in the MANIFEST after the log was
+ * written, the batch may have been stored. */
 enum quo_attempt quo_attempt_judge(const char *message)
 {
     const char *file = strrchr(message, '/');
@@ -37,7 +37,7 @@ enum quo_attempt quo_attempt_judge(const char *message)
         return QUO_ATTEMPT_DAMAGED;
     if (!quo_full_disk_said(message) || file == NULL || says(file, "MANIFEST"))
         return QUO_ATTEMPT_UNKNOWN;
-    /* RocksDB waits for room by itself, but takes a quota for an error that stays. */
+    /* RocksDB recovers from a full disk by itself, but treats an exceeded quota as permanent. */
     if (says(file, ".sst"))
         return says(message, NO_QUOTA) ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_NO_ROOM;
     return append && says(file, ".log") ? QUO_ATTEMPT_LOG_BROKEN : QUO_ATTEMPT_UNKNOWN;
@@ -54,7 +54,7 @@ bool quo_full_disk_measure(int directory, uint64_t *ret_free, uint64_t *ret_size
     return true;
 }
 
-/* Returns 0 if that cannot be told. */
+/* Returns the free bytes, or 0 if they cannot be measured. */
 static uint64_t measure_free(int directory)
 {
     uint64_t disk_free, disk_size;
@@ -76,7 +76,7 @@ bool quo_full_disk_take_room(int directory, uint64_t reserve, uint64_t bytes, ui
     return disk_free >= needed;
 }
 
-/* Whether a file of this size can be made: a quota shows in no other way. */
+/* Returns whether a file of this size can be created, which is the only way to detect a quota. */
 static bool can_allocate(int directory, uint64_t bytes)
 {
     int fd = openat(directory, ".", O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);

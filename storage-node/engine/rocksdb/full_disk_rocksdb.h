@@ -1,4 +1,4 @@
-/* What a disk without room does to writes, and when the database can be opened anew.
+/* Classifies failed writes on a full disk, and decides when the database can be reopened.
  *
  * Threads: any.
  */
@@ -13,26 +13,26 @@
 enum quo_attempt {
     QUO_ATTEMPT_OK,
     QUO_ATTEMPT_NO_ROOM,    /* nothing was applied */
-    QUO_ATTEMPT_LOG_BROKEN, /* likewise; no more is taken until the store is opened anew */
+    QUO_ATTEMPT_LOG_BROKEN, /* nothing was applied; writes fail until the store is reopened */
     QUO_ATTEMPT_DAMAGED,    /* nothing was applied: a compaction met a damaged table */
-    QUO_ATTEMPT_UNKNOWN,    /* it may or may not survive */
+    QUO_ATTEMPT_UNKNOWN,    /* the write may or may not survive */
 };
 
-/* Of a write that ended with this message of RocksDB's. */
+/* Classifies a write that failed with this message from RocksDB. */
 enum quo_attempt quo_attempt_judge(const char *message);
 
-/* Whether the message is of a disk, or a quota, that is full. */
+/* Returns whether the message reports a full disk or an exceeded quota. */
 bool quo_full_disk_said(const char *message);
 
-/* Bytes of the file system of the directory. Returns false if they cannot be told. */
+/* Measures the directory's file system, in bytes. Returns false if that fails. */
 bool quo_full_disk_measure(int directory, uint64_t *ret_free, uint64_t *ret_size);
 
-/* Whether `bytes` can be written to the file system of the directory and leave `reserve` free; with
- * no reserve they always can. `allowance` is the caller's, 0 at first: bytes that may be written
- * without asking the file system again. There are any only while the disk is far from full. */
+/* Returns whether writing `bytes` to the directory's file system leaves `reserve` free; always true
+ * if `reserve` is 0. *allowance, which the caller keeps and starts at 0, is how many bytes may be
+ * written before measuring again. It is above 0 only while the disk is far from full. */
 bool quo_full_disk_take_room(int directory, uint64_t reserve, uint64_t bytes, uint64_t *allowance);
 
-/* Whether there is room for what opening the database anew writes, and for `reserve`. */
+/* Returns whether the disk has room for what reopening the database writes, plus `reserve`. */
 bool quo_full_disk_may_reopen(const struct quo_database *database, int directory, uint64_t reserve);
 
 #endif

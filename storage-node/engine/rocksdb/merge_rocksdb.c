@@ -8,8 +8,8 @@
 #include "storage-node/engine/names.h"
 
 #define SHARE_EXTRA 3u /* entries of a run in the first pass, beyond the average */
-#define ASK_EVERY 256u /* moves of the iterator */
-/* With a stand-in: entries that RocksDB may skip in a row, for all runs and at least for each. */
+#define ASK_EVERY 256u /* iterator moves between two checks of the budget */
+/* With a stand-in: how many entries RocksDB may skip in a row, in total and at least per run. */
 #define SKIPPED_MAX 131072u
 #define SKIPPED_LEAST 128u
 #define HALVINGS_MAX 256u
@@ -26,13 +26,13 @@ struct walk {
     struct quo_rocksdb_merge *reading;
     rocksdb_readoptions_t *options;
     rocksdb_iterator_t *iterator;
-    rocksdb_perfcontext_t *counters; /* of this thread */
+    rocksdb_perfcontext_t *counters; /* this thread's RocksDB counters */
     uint64_t moves, marks;
-    uint64_t skipped_max;  /* in a row, after which the run is cut; 0: it never is */
-    struct quo_slice head; /* of the run */
+    uint64_t skipped_max;  /* the run is cut after this many skips in a row; 0 for never */
+    struct quo_slice head; /* the current run's head */
     char *message;
     struct stop *stops;
-    uint8_t end[QUO_STORAGE_KEY_MAX + 2]; /* of the run */
+    uint8_t end[QUO_STORAGE_KEY_MAX + 2]; /* the iterator's upper bound */
 };
 
 static bool is_over(const struct walk *walk)
@@ -109,8 +109,8 @@ static bool read_pair(void *context, struct quo_slice *ret_key, struct quo_slice
 
 /* Runs */
 
-/* Up to the key of the run with this tail, or through it. The iterator heeds a new end from its
- * next seek on. */
+/* Ends the run at the key with this tail, inclusive if `is_through`. The iterator uses the new
+ * bound from its next seek on. */
 static void end_at(struct walk *walk, struct quo_slice tail, bool is_through)
 {
     const size_t len = walk->head.len + tail.len;
@@ -123,7 +123,7 @@ static void end_at(struct walk *walk, struct quo_slice tail, bool is_through)
                                                 len + is_through);
 }
 
-/* Without an end a seek passes deletion marks up to the next entry, through all later runs. */
+/* Without an upper bound, a seek would skip deletion marks through all later runs. */
 static void set_end(struct walk *walk, uint32_t run)
 {
     const struct quo_merge *merge = &walk->reading->merge;
@@ -162,7 +162,8 @@ static uint64_t eight_bytes(const struct tail *tail, size_t at)
     return quo_get_u64(bytes);
 }
 
-/* Makes up a key halfway, with an ending that no real one has. Returns false if there is none. */
+/* Invents a key halfway between, with an ending that no real key has. Returns false if none
+ * fits. */
 static bool find_middle(const struct tail *lo, const struct tail *hi, struct tail *ret)
 {
     size_t same = 0;
@@ -179,7 +180,7 @@ static bool find_middle(const struct tail *lo, const struct tail *hi, struct tai
     return true;
 }
 
-/* Takes the message back if it says that. */
+/* Returns whether RocksDB gave up after too many skipped entries, and if so clears the error. */
 static bool has_skipped_too_many(struct walk *walk)
 {
     static const char incomplete[] = "Result incomplete";
@@ -192,7 +193,7 @@ static bool has_skipped_too_many(struct walk *walk)
     return true;
 }
 
-/* Ends the range at a key up to which the run has nothing but marks, and a good many of them. */
+/* Ends the range at a key up to which the run has only deletion marks, preferably many of them. */
 static void cut_among_marks(struct walk *walk)
 {
     struct quo_rocksdb_merge *reading = walk->reading;
@@ -244,7 +245,7 @@ static bool leave_run(struct walk *walk, uint32_t run, struct quo_slice key)
     return true;
 }
 
-/* From its beginning and no more than its share, or else all from where it was left. */
+/* Without `stop`, reads the run's share from its beginning. With it, reads on from that key. */
 static void read_run(struct walk *walk, uint32_t run, const struct stop *stop)
 {
     struct quo_merge *merge = &walk->reading->merge;
@@ -267,7 +268,7 @@ static void read_run(struct walk *walk, uint32_t run, const struct stop *stop)
     }
     if (!has_skipped_too_many(walk))
         return;
-    /* Most of the marks may lie behind a range that is full already. */
+    /* If the range is already full, most of the marks may lie beyond its end. */
     if (!quo_merge_cut_if_full(merge) ||
         !leave_run(walk, run, quo_slice(walk->reading->at, walk->reading->at_len)))
         cut_among_marks(walk);
@@ -316,7 +317,7 @@ char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading)
     rocksdb_set_perf_level(rocksdb_enable_count);
     walk.counters = rocksdb_perfcontext_create();
     rocksdb_perfcontext_reset(walk.counters);
-    /* One for all runs: making an iterator costs more than a seek. */
+    /* All runs share one iterator, because creating one costs more than a seek. */
     walk.iterator = rocksdb_create_iterator_cf(reading->db, walk.options, reading->family);
     read_runs(&walk);
     count_steps(&walk);

@@ -10,22 +10,22 @@ struct quo_rocksdb_merge {
     rocksdb_t *db;
     rocksdb_column_family_handle_t *family;
     const rocksdb_snapshot_t *snapshot; /* or NULL */
-    uint64_t marks_max; /* deletion marks in a row, after which it fails; 0: any number */
-    /* Asked again and again. If not, the range ends with QUO_BUSY. */
+    uint64_t marks_max; /* the read fails after this many deletion marks in a row; 0: no limit */
+    /* Called periodically. If it returns false, the range ends with QUO_BUSY. */
     bool (*may_go_on)(const struct quo_rocksdb_merge *reading);
-    /* So many deletion marks were passed in the run with this head. */
+    /* Reports that `count` deletion marks were skipped in the run with this head. */
     void (*note_marks)(const struct quo_rocksdb_merge *reading, struct quo_slice head,
                        uint64_t count);
     void *context;
-    /* Set with QUO_BUSY if no key could be made up for a stand-in. Begin again with it set. */
+    /* Set, with QUO_BUSY, if no key could be invented for a stand-in. Retry with it set. */
     bool needs_all_marks;
-    /* Filled. */
+    /* Outputs: */
     uint64_t steps;                       /* entries and deletion marks so far */
     uint8_t at[QUO_DATABASE_KEY_MAX + 1]; /* the key that comes next, or a lower one */
     size_t at_len;
 };
 
-/* Returns NULL; or RocksDB's message, to be freed with rocksdb_free: it stopped at `at`. */
+/* Returns NULL, or RocksDB's message if it failed at `at`. Free the message with rocksdb_free. */
 char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading);
 
 #endif

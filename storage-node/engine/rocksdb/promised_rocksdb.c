@@ -5,8 +5,8 @@
 
 #include "storage-node/engine/rocksdb/database_rocksdb.h"
 
-/* Only so many keys of former lives are looked at: more would fill the bits anyway. Releases that
- * wrote every promise have left one of each key. */
+/* At most this many stored keys are read, because more would fill the bitmap anyway. Releases that
+ * wrote every promise have left one for each key. */
 #define KEYS_MAX 1000000u
 
 static uint32_t hash_of(struct quo_slice key)
@@ -20,7 +20,7 @@ static bool has_bit(const _Atomic uint64_t *words, uint32_t number)
            0;
 }
 
-/* Nearly always it is there, and a look is cheaper than a write. */
+/* The bit is nearly always set already, and reading it is cheaper than writing it. */
 static void set_bit(_Atomic uint64_t *words, uint32_t number)
 {
     if (!has_bit(words, number))
@@ -41,7 +41,7 @@ static void seek_partition(rocksdb_iterator_t *iterator, uint32_t partition)
     rocksdb_iter_seek(iterator, (const char *)at, sizeof at);
 }
 
-/* Adds all keys, and of further ones the first of each partition. */
+/* Adds the first KEYS_MAX keys, and after those only the first key of each partition. */
 static void add_all(struct quo_promised *promised, rocksdb_iterator_t *iterator)
 {
     uint32_t count = 0;
@@ -93,7 +93,7 @@ bool quo_promised_any(struct quo_promised *promised, rocksdb_t *db,
                       rocksdb_column_family_handle_t *promises, struct quo_slice lo,
                       struct quo_slice hi)
 {
-    /* No key of the partition that hi begins with is below it if that is all of hi. */
+    /* If hi is just a partition number, no key of that partition is below it. */
     const uint32_t end = quo_database_partition(hi) + (hi.len > 2);
 
     if (!atomic_load(&promised->complete))

@@ -7,7 +7,8 @@
 #include "storage-node/engine/rocksdb/reopen_rocksdb.h"
 #include "storage-node/engine/rocksdb/scan_rocksdb.h"
 
-/* At so many times that of deletion marks in a row it stops in any case, and they are compacted. */
+/* A scan stops after range_steps_max times this many deletion marks in a row, and has them
+ * compacted. */
 #define MARKS_PER_STEP 4u
 
 /* See is_worth_trying(). */
@@ -22,7 +23,8 @@ static bool is_of(const char *message, const char *class)
     return strncmp(message, class, strlen(class)) == 0;
 }
 
-/* Of a read that failed at the key. */
+/* Returns the status of a read that failed at the key, records any damage, and frees the
+ * message. */
 static enum quo_status read_status(struct rocks_store *s, enum quo_family family,
                                    struct quo_slice key, char *message)
 {
@@ -36,7 +38,7 @@ static enum quo_status read_status(struct rocks_store *s, enum quo_family family
     return status;
 }
 
-/* Requires the gate, or to be the loop. */
+/* The caller must hold the gate, or be the loop. */
 static enum quo_status read_pinned(struct rocks_store *s, const rocksdb_readoptions_t *options,
                                    enum quo_family family, struct quo_slice key,
                                    struct quo_pinned *ret)
@@ -54,8 +56,8 @@ static enum quo_status read_pinned(struct rocks_store *s, const rocksdb_readopti
     if (pinned == NULL)
         return QUO_NOT_FOUND;
     const char *data = rocksdb_pinnableslice_value(pinned, &len);
-    /* Of a table that is not open, which is so for all but sixteen after a start, a read that may
-     * not block says that it found an empty value, whether the key is there or not. */
+    /* If a table is not open, as all but sixteen are after a start, a non-blocking read reports an
+     * empty value whether the key exists or not. */
     if (len == 0 && options == s->read_cached) {
         rocksdb_pinnableslice_destroy(pinned);
         return QUO_WOULD_BLOCK;
@@ -168,7 +170,7 @@ static const rocksdb_snapshot_t *snapshot_of(const struct quo_range *range)
     return range->snapshot != NULL ? range->snapshot->native : NULL;
 }
 
-/* Of a scan that failed at the key. One that met too many deletion marks has them removed. */
+/* Like read_status(), for a scan. If it met too many deletion marks, requests a compaction. */
 static enum quo_status scan_status(struct rocks_store *s, enum quo_family family,
                                    struct quo_slice key, char *message)
 {
@@ -180,7 +182,7 @@ static enum quo_status scan_status(struct rocks_store *s, enum quo_family family
     return QUO_BUSY;
 }
 
-/* Requires the gate, or to be the loop. */
+/* The caller must hold the gate, or be the loop. */
 static enum quo_status run_scan(struct rocks_store *s, enum quo_family family,
                                 struct quo_rocksdb_scan *scan)
 {
@@ -202,8 +204,8 @@ enum quo_status quo_rocks_scan(struct quo_store *store, enum quo_family family, 
     return run_scan(rocks_of(store), family, &scan);
 }
 
-/* Marks that nothing will remove, or that a snapshot keeps, have to be passed, however many they
- * are. */
+/* Returns how many deletion marks in a row a scan may skip. There is no limit (0) if no compaction
+ * will remove them, or if a snapshot keeps them. */
 static uint64_t marks_allowed(struct rocks_store *s)
 {
     const bool can_go = s->reclaim.every_ms > 0 && may_compact(s) && s->snapshots == NULL;
@@ -225,7 +227,7 @@ static void note_marks(const struct quo_rocksdb_merge *reading, struct quo_slice
     quo_reclaim_note_passed(&((struct rocks_store *)reading->context)->reclaim, head, count);
 }
 
-/* Returns `needs_all_marks` of the merge, and takes it too. */
+/* Returns whether the read must be repeated with `needs_all_marks` set. */
 static bool read_merged(struct rocks_store *s, struct quo_range *range, bool needs_all_marks)
 {
     struct quo_rocksdb_merge reading = {

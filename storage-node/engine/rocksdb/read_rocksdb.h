@@ -20,7 +20,7 @@ enum quo_status quo_rocks_scan(struct quo_store *store, enum quo_family family, 
                                bool (*visit)(void *, struct quo_slice, struct quo_slice),
                                void *context);
 
-/* What readers do with their loads, and the loop when they are done. */
+/* The `serve` functions run in reader threads, and the `finish` functions then run on the loop. */
 void quo_rocks_serve_keys(struct quo_readers *readers, struct quo_load *first);
 void quo_rocks_serve_range(struct quo_readers *readers, struct quo_load *load);
 void quo_rocks_finish_keys(struct quo_task *task);

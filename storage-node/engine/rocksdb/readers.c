@@ -20,7 +20,8 @@ static void move_loads(struct quo_load_list *from, uint32_t count, struct quo_lo
     to->count += count;
 }
 
-/* A device answers several threads at once, so then each takes one load. Requires the mutex. */
+/* A device serves several threads at once, so while reads go to the device each thread takes only
+ * one load. Requires the mutex. */
 static uint32_t group_size(const struct quo_readers *readers)
 {
     return readers->is_from_disk ? 1 : readers->group_max;
@@ -121,8 +122,8 @@ void quo_readers_hand_over(struct quo_readers *readers)
     pthread_mutex_lock(&readers->mutex);
     move_loads(&readers->gathered, readers->gathered.count, &readers->waiting);
     pthread_mutex_unlock(&readers->mutex);
-    /* Outside the lock, or the reader would wake only to wait for it. If it leaves loads behind, it
-     * wakes the next one. */
+    /* Signal outside the lock, or the reader would wake only to wait for it. A reader that leaves
+     * loads in the queue wakes the next one. */
     pthread_cond_signal(&readers->came);
 }
 

@@ -1,5 +1,5 @@
-/* Threads that read off the loop: takes loads from the loop and hands them back, both in groups,
- * because waking a thread costs more than a read from memory.
+/* A pool of threads that read off the loop. It takes loads from the loop and returns them in
+ * groups, because waking a thread costs more than a read from memory.
  *
  * Threads: the loop's, except for `serve`.
  */
@@ -22,8 +22,8 @@ struct quo_load_list {
 
 /* The owner sets the members down to `group_max`, and zeros the others. */
 struct quo_readers {
-    void (*begin)(void); /* in each reader, when it starts */
-    /* In a reader: does the loads from this one on, which ->engine links. */
+    void (*begin)(void); /* called in each reader thread when it starts */
+    /* Runs in a reader, and performs the list of loads, which are linked through ->engine. */
     void (*serve)(struct quo_readers *readers, struct quo_load *first);
     struct quo_mailbox *mailbox;
     struct quo_task done_task; /* posted when quo_readers_take_done() has something */
@@ -31,11 +31,11 @@ struct quo_readers {
 
     pthread_t threads[QUO_READERS_MAX];
     uint32_t thread_count;
-    struct quo_load_list gathered; /* the loop's own */
+    struct quo_load_list gathered; /* used only by the loop */
     pthread_mutex_t mutex;         /* guards what follows */
     pthread_cond_t came;
     struct quo_load_list waiting, done;
-    uint32_t idle;     /* threads */
+    uint32_t idle;     /* the number of waiting threads */
     bool is_from_disk; /* the last group had to wait for the device */
     bool is_stopping;
 };
@@ -49,9 +49,9 @@ void quo_readers_stop(struct quo_readers *readers);
 /* Keeps the load until quo_readers_hand_over(). */
 void quo_readers_gather(struct quo_readers *readers, struct quo_load *load);
 void quo_readers_hand_over(struct quo_readers *readers);
-/* Returns the first of those that are done, which ->engine links; NULL: there is none. */
+/* Returns the finished loads, linked through ->engine, or NULL if there are none. */
 struct quo_load *quo_readers_take_done(struct quo_readers *readers);
-/* Whether a load waits that no thread is free for. Any thread. */
+/* Returns whether more loads are waiting than threads are idle. Any thread. */
 bool quo_readers_are_short(struct quo_readers *readers);
 
 #endif

@@ -11,21 +11,21 @@
 
 #define FILE_NAME "OUTDATED"
 #define ACCOUNTS (QUO_FAMILY_COUNT + QUO_PARTITIONS_MAX)
-#define URGENT (UINT64_C(1) << 63) /* a flag in an account */
-#define SHARE 16u                  /* so a deleted byte costs at most so many rewritten ones */
+#define URGENT (UINT64_C(1) << 63) /* a flag in an account: compact at any cost */
+#define SHARE 16u                  /* a deleted byte costs at most this many rewritten ones */
 #define SHARE_OF_ENTRIES 4u        /* the same in entries, for the other families */
-#define SHARE_OF_REST 128u         /* once after each such pass, when deleting has ended */
-#define ENTRIES_LEAST 16u          /* of those, that are worth a look */
-#define SPAN_BUFFERS 4u            /* the size of a span, in write buffers... */
-#define LEAST_PER_BUFFER 64u       /* ...and the least that is worth it, as a divisor */
-#define PAUSES_PER_LOOK 4u         /* between two spans it pauses for this part of every_ms */
-#define FAILED_LOOKS 12u           /* that are left out after a compaction has failed */
-/* Passing a mark takes as long as rewriting some 32 bytes. So marks are removed when scans have
- * spent as much on them as that costs. */
+#define SHARE_OF_REST 128u         /* used for one more pass when deleting has ended */
+#define ENTRIES_LEAST 16u          /* the fewest deleted entries that are worth a compaction */
+#define SPAN_BUFFERS 4u            /* the size of a span, in write buffers */
+#define LEAST_PER_BUFFER 64u       /* `least` is the write buffer's size divided by this */
+#define PAUSES_PER_LOOK 4u         /* the pause between two spans is every_ms divided by this */
+#define FAILED_LOOKS 12u           /* the pause after a failed compaction, in units of every_ms */
+/* Skipping a deletion mark takes as long as rewriting about 32 bytes. So marks are removed once
+ * scans have spent as much time on them as removing them costs. */
 #define PASSED_MARK_BYTES (32u / SHARE)
 #define FORCE_OPTIMIZED 3 /* BottommostLevelCompaction: the C header has no names for them */
 
-/* Notes */
+/* Accounting */
 
 static uint32_t account_of(enum quo_family family, struct quo_slice key)
 {
@@ -77,8 +77,8 @@ void quo_reclaim_urge(struct quo_reclaim *reclaim, enum quo_family family, struc
     note_unseen(reclaim, reclaim->least);
 }
 
-/* The file has a be64 for each account. It is a help and no promise, so it is not synced: a wrong
- * number costs a compaction, or puts one off. */
+/* The file has a be64 for each account. It is only advisory, so it is not synced: a wrong number
+ * causes an extra compaction, or delays one. */
 
 static void write_accounts(const struct quo_reclaim *reclaim)
 {
@@ -120,7 +120,7 @@ struct table {
     const char *file;
     int family;
     uint64_t bytes;
-    uint32_t first, last; /* accounts */
+    uint32_t first, last; /* the accounts of its first and last keys */
 };
 
 static struct table table_at(const rocksdb_livefiles_t *files, int number)
@@ -140,7 +140,7 @@ static struct table table_at(const rocksdb_livefiles_t *files, int number)
     return table;
 }
 
-/* Counts them, and with `urges` has them compacted. */
+/* Counts the tables of earlier releases, and with `urges` marks them for compaction. */
 static void find_old_tables(struct quo_reclaim *reclaim, const struct quo_database *database,
                             bool urges)
 {
@@ -164,13 +164,14 @@ static void find_old_tables(struct quo_reclaim *reclaim, const struct quo_databa
 /* Accounts that are compacted together: partitions of DATA, or one other family. */
 struct span {
     uint32_t first, end;
-    uint64_t bytes; /* of its tables, about */
+    uint64_t bytes; /* the approximate size of its tables */
 };
 
-/* DATA, cut into spans of equal numbers of partitions. Keys are hashed, so they are of one size. */
+/* DATA, cut into spans with equally many partitions. Keys are hashed, so their sizes are
+ * similar. */
 struct layout {
     uint32_t end, width;
-    uint64_t bytes, raw_bytes; /* of a span, on disk and before compression */
+    uint64_t bytes, raw_bytes; /* a span's size, on disk and before compression */
 };
 
 static struct layout measure_data(const struct quo_reclaim *reclaim,
@@ -205,7 +206,7 @@ static struct layout measure_data(const struct quo_reclaim *reclaim,
 
 /* Choosing */
 
-/* While many are deleted, a compaction would soon have to be done again. */
+/* Returns whether deleting has slowed down. Until then, a compaction would soon be needed again. */
 static bool has_settled(uint64_t amount, uint64_t *seen)
 {
     const uint64_t before = *seen;
@@ -248,7 +249,7 @@ static uint64_t family_figure(const struct quo_database *database, uint32_t fami
                : 0;
 }
 
-/* Sets *is_growing if one may become due without further notes. */
+/* Sets *is_growing if a family may become due without further deletes. */
 static bool choose_family(struct quo_reclaim *reclaim, const struct quo_database *database,
                           bool *is_growing, struct span *ret)
 {
@@ -271,7 +272,7 @@ static bool choose_family(struct quo_reclaim *reclaim, const struct quo_database
 
 /* Compacting */
 
-/* A write-ahead log goes only when all families have what is in it in their tables. */
+/* RocksDB deletes a write-ahead log only when all families have flushed its contents. */
 static bool flush_all(const struct quo_database *database)
 {
     rocksdb_flushoptions_t *options = rocksdb_flushoptions_create();
@@ -294,7 +295,7 @@ static void compact_span(const struct quo_database *database, struct span span)
     quo_put_u16(lo, (uint16_t)(span.first - QUO_FAMILY_COUNT));
     quo_put_u16(hi, (uint16_t)(span.end - QUO_FAMILY_COUNT));
     rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
-    /* Also the tables of the last level that nothing lies over. */
+    /* Also rewrite the tables of the last level that no higher table overlaps. */
     rocksdb_compactoptions_set_bottommost_level_compaction(options, FORCE_OPTIMIZED);
     rocksdb_compact_range_cf_opt(
         database->db, database->families[is_data ? QUO_FAMILY_DATA : span.first], options,
@@ -303,7 +304,7 @@ static void compact_span(const struct quo_database *database, struct span span)
     rocksdb_compactoptions_destroy(options);
 }
 
-/* The new tables are written before the old ones go, those that lie over the span too. */
+/* New tables are written before the old ones are deleted, including those overlapping the span. */
 static bool has_room(const struct quo_reclaim *reclaim, const struct quo_database *database,
                      struct span span)
 {
@@ -322,7 +323,7 @@ static bool reclaim_span(struct quo_reclaim *reclaim, const struct quo_database 
     uint64_t *amounts = calloc(span.end - span.first, sizeof *amounts);
     bool is_done = amounts != NULL && has_room(reclaim, database, span);
 
-    /* What is noted from here on may not be in the tables that are compacted. */
+    /* Only these amounts are subtracted: later deletes may not be in the compacted tables. */
     for (uint32_t i = span.first; is_done && i < span.end; i++)
         amounts[i - span.first] = atomic_load(&reclaim->accounts[i]);
     is_done = is_done && (reclaim->next > 0 || flush_all(database));
@@ -376,7 +377,7 @@ int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *dat
                              : reclaim->every_ms * FAILED_LOOKS);
     }
     reclaim->next = 0;
-    /* Also after a pass, which may have moved a table to another level as it was. */
+    /* This is also needed after a pass, which may have moved a table without rewriting it. */
     if (atomic_load(&reclaim->old_tables) > 0)
         find_old_tables(reclaim, database, true);
     return is_passing || is_growing || atomic_load(&reclaim->old_tables) > 0
@@ -398,7 +399,7 @@ void quo_reclaim_resume(struct quo_reclaim *reclaim, const struct quo_database *
     atomic_store(&reclaim->is_interrupted, false);
 }
 
-/* Life */
+/* Opening and freeing */
 
 bool quo_reclaim_open(struct quo_reclaim *reclaim, const struct quo_engine_options *options,
                       const struct quo_database *database, int directory, int bell)

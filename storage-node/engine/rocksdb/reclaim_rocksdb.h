@@ -1,12 +1,12 @@
-/* Gets the space of deleted records back, and rewrites the tables of earlier releases.
+/* Reclaims the space of deleted records, and rewrites the tables of earlier releases.
  *
- * RocksDB compacts only when it is written to, so what was deleted last would stay for ever. This
- * counts what is deleted in each partition, and compacts a span of partitions when that has come to
- * a sixteenth of it. A long wave of deletions would leave a rest below that, so one more pass
- * follows when it has ended. The counts are kept in a file beside the tables.
+ * RocksDB compacts only when it is written to, so the last deletes would stay forever. This module
+ * counts the deleted bytes of each partition, and compacts a span of partitions when a sixteenth of
+ * it is deleted. A long wave of deletes would leave a remainder below that, so one more pass
+ * follows when it ends. The counts are saved in a file beside the tables.
  *
- * Threads: quo_reclaim_step() in one thread; the notes in any; the others in the one that opens and
- * closes the database.
+ * Threads: quo_reclaim_step() runs in one thread; the `note` and `urge` functions in any; the
+ * others in the thread that opens and closes the database.
  */
 #ifndef QUORATE_NODE_ENGINE_RECLAIM_ROCKSDB_H
 #define QUORATE_NODE_ENGINE_RECLAIM_ROCKSDB_H
@@ -18,36 +18,37 @@
 /* Zero-initialise. */
 struct quo_reclaim {
     int directory, bell; /* borrowed */
-    uint32_t every_ms;   /* 0: it does nothing */
-    uint64_t span_bytes; /* of tables, that are compacted in one step */
-    uint64_t least;      /* deleted bytes that are worth a compaction */
+    uint32_t every_ms;   /* the interval between checks; 0 disables reclaiming */
+    uint64_t span_bytes; /* the bytes of tables compacted in one step */
+    uint64_t least;      /* the fewest deleted bytes that are worth a compaction */
 
-    /* Bytes by partition of DATA. Before them come the other families, which count entries. */
+    /* The deleted entries of each other family, then the deleted bytes of each partition of
+     * DATA. */
     _Atomic uint64_t *accounts;
-    _Atomic uint32_t account_count; /* the others are 0 */
-    _Atomic uint64_t total;         /* of the partitions */
-    _Atomic uint64_t unseen;        /* noted since the last look */
+    _Atomic uint32_t account_count; /* all later accounts are 0 */
+    _Atomic uint64_t total;         /* the sum of the partitions' accounts */
+    _Atomic uint64_t unseen;        /* bytes counted since the last step */
     _Atomic uint64_t old_tables;
     atomic_bool is_asleep, is_interrupted;
 
-    /* The stepping thread's own. */
-    uint64_t seen_total, seen[QUO_FAMILY_COUNT]; /* at the last look */
-    uint32_t next;  /* the account at which a pass through all of them goes on; 0: there is none */
-    uint32_t share; /* this pass compacts spans of which one part in so many is deleted */
+    /* Used only by the thread that calls quo_reclaim_step(). */
+    uint64_t seen_total, seen[QUO_FAMILY_COUNT]; /* the amounts at the last step */
+    uint32_t next;  /* the account at which the current pass continues; 0 between passes */
+    uint32_t share; /* this pass compacts spans of which 1/share is deleted */
     bool may_take_rest;
 };
 
-/* Requires the open database. `bell` is an eventfd, which is rung when a step is wanted sooner than
- * the last one said. Returns false when out of memory. */
+/* Requires an open database. `bell` is an eventfd, which is signalled when a step is needed sooner
+ * than the last one said. Returns false when out of memory. */
 bool quo_reclaim_open(struct quo_reclaim *reclaim, const struct quo_engine_options *options,
                       const struct quo_database *database, int directory, int bell);
-/* Also if it was never opened. */
+/* May be called even if it was never opened. */
 void quo_reclaim_free(struct quo_reclaim *reclaim);
 
-/* So many bytes, before compression, of this key are of no use any more. */
+/* Counts `bytes` of this key, before compression, as deleted. */
 void quo_reclaim_note_deleted(struct quo_reclaim *reclaim, enum quo_family family,
                               struct quo_slice key, uint64_t bytes);
-/* A scan had to pass so many deletion marks in the partition of this key. */
+/* Counts deletion marks that a scan had to skip in this key's partition. */
 void quo_reclaim_note_passed(struct quo_reclaim *reclaim, struct quo_slice key, uint64_t marks);
 /* The partition of this key is to be compacted now, whatever it costs. */
 void quo_reclaim_urge(struct quo_reclaim *reclaim, enum quo_family family, struct quo_slice key);

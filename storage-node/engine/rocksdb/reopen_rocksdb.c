@@ -5,9 +5,9 @@
 
 #include "storage-node/engine/rocksdb/wal_check.h"
 
-#define CORRECTIONS_MAX 16u /* of indexes and filters, while the database is opened */
+#define CORRECTIONS_MAX 16u /* indexes and filters corrected during one open */
 
-/* Takes the gate, for which a compaction of the keeper must stop. */
+/* Locks the gate for writing, after interrupting any compaction by the keeper. */
 static void close_gate(struct rocks_store *s)
 {
     quo_reclaim_interrupt(&s->reclaim, &s->database);
@@ -15,7 +15,8 @@ static void close_gate(struct rocks_store *s)
     quo_reclaim_resume(&s->reclaim, &s->database);
 }
 
-/* Requires the closed gate. No snapshot outlasts it. */
+/* Requires the gate locked for writing. Releases all snapshots, which cannot outlive the
+ * database. */
 static void close_database(struct rocks_store *s)
 {
     for (struct quo_store_snapshot *at = s->snapshots; at != NULL; at = at->next) {
@@ -26,7 +27,7 @@ static void close_database(struct rocks_store *s)
     quo_database_close(&s->database);
 }
 
-/* Sees to it that RocksDB recovers all that was acknowledged, or nothing. */
+/* Checks the logs, so that RocksDB either recovers all acknowledged writes or is not opened. */
 static enum quo_status prepare_logs(const struct rocks_store *s, uint64_t *ret_last,
                                     char *ret_message)
 {
@@ -109,7 +110,7 @@ void quo_rocks_mend_damage(struct rocks_store *s)
         s->wants_mending = false;
         close_database(s);
         quo_damage_mend(&s->damage, false);
-        /* Blocks that were read before must not outlive what they are copies of. */
+        /* The cache may hold old copies of the blocks that were just replaced. */
         quo_database_forget_blocks(&s->database);
         s->log_broken = quo_rocks_open_database(s, s->failure) != QUO_OK;
     }

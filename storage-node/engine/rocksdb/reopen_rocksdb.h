@@ -4,20 +4,19 @@
 
 #include "storage-node/engine/rocksdb/state_rocksdb.h"
 
-/* Checks the logs first. `ret_message` has MESSAGE_MAX bytes. */
+/* Checks the logs, then opens the database. `ret_message` must have MESSAGE_MAX bytes. */
 enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message);
 
-/* A full disk broke the log. RocksDB starts a fresh one only when it has something to flush, and
- * before that an attempt to write may abort the process: so open everything anew. Runs on the loop,
- * which stands still for it, because batches and reads of the loop name families of the open
- * database. */
+/* Reopens the database after a full disk has broken the log. RocksDB starts a new log only when it
+ * has something to flush, and a write before that may abort the process. This runs on the loop and
+ * blocks it, because the loop's batches and reads use the open database's families. */
 enum quo_status quo_rocks_open_anew(struct rocks_store *s);
 
-/* Tells the watcher of new damage, which is then to be mended. */
+/* Tells the watcher of new damage, and schedules its removal. */
 void quo_rocks_announce_damage(struct rocks_store *s);
 
-/* Takes damaged blocks out of the tables, for which the database must be closed. Waits until nobody
- * holds anything of it. */
+/* Removes damaged blocks from the tables, closing and reopening the database for that. While a
+ * commit is running or a value is pinned, it leaves the work to a later call. */
 void quo_rocks_mend_damage(struct rocks_store *s);
 
 #endif

@@ -1,6 +1,6 @@
 #include "storage-node/engine/rocksdb/scan_rocksdb.h"
 
-/* What was visited is behind us. */
+/* Advances `at` past a key that has been visited. */
 static void pass(struct quo_rocksdb_scan *scan, struct quo_slice key)
 {
     if (key.len > QUO_DATABASE_KEY_MAX)
@@ -18,9 +18,9 @@ static rocksdb_readoptions_t *make_options(const struct quo_rocksdb_scan *scan)
                                                 scan->hi.len);
     rocksdb_readoptions_set_max_skippable_internal_keys(options, scan->marks_max);
     rocksdb_readoptions_set_fill_cache(options, 0);
-    /* The iterator that heeds range deletions drops the error when it enters a file whose first
-     * block cannot be read, and the scan would end early as if nothing more were there. Nothing
-     * makes range deletions, which tests/lint sees to. */
+    /* An iterator that heeds range deletions drops the error when it enters a file whose first
+     * block is unreadable, so the scan would end early as if it were complete. We never write range
+     * deletions, and tests/lint checks that. */
     rocksdb_readoptions_set_ignore_range_deletions(options, 1);
     rocksdb_readoptions_set_total_order_seek(options, 1);
     if (scan->snapshot != NULL)

@@ -9,16 +9,16 @@ struct quo_rocksdb_scan {
     rocksdb_column_family_handle_t *family;
     const rocksdb_snapshot_t *snapshot; /* or NULL */
     struct quo_slice lo, hi;            /* lo <= key < hi */
-    uint64_t marks_max; /* deletion marks in a row, after which it fails; 0: any number */
+    uint64_t marks_max; /* the scan fails after this many deletion marks in a row; 0: no limit */
     bool (*visit)(void *context, struct quo_slice key, struct quo_slice value);
     void *context;
-    /* Filled: the key that comes next, or lower; borrowed from `lo` or `next`. */
+    /* Output: the next key, or a lower one. It points into `lo` or `next`. */
     struct quo_slice at;
     uint8_t next[QUO_DATABASE_KEY_MAX + 1];
 };
 
-/* Visits entries in key order until `visit` returns false. Returns NULL; or RocksDB's message, to
- * be freed with rocksdb_free: it stopped at `at`. */
+/* Visits entries in key order until `visit` returns false. Returns NULL, or RocksDB's message if it
+ * failed at `at`. Free the message with rocksdb_free. */
 char *quo_scan_rocksdb(struct quo_rocksdb_scan *scan);
 
 #endif

@@ -18,7 +18,8 @@
 
 struct quo_store_snapshot {
     struct quo_store_snapshot *next;
-    const rocksdb_snapshot_t *native; /* NULL: it went with its database; changes under the gate */
+    /* NULL once its database was closed; changes under the gate */
+    const rocksdb_snapshot_t *native;
 };
 
 struct rocks_store {
@@ -29,15 +30,15 @@ struct rocks_store {
     uint64_t reserve; /* bytes of the disk that writes leave free */
     void (*tell)(const char *event, const char *sentence); /* or NULL */
 
-    rocksdb_readoptions_t *read_cached; /* what memory holds, else "incomplete" */
+    rocksdb_readoptions_t *read_cached; /* reads only from memory, or fails as "incomplete" */
     rocksdb_readoptions_t *read_disk;
     rocksdb_writeoptions_t *write_synced;
     rocksdb_writeoptions_t *write_unsynced;
 
-    /* The loop opens and closes it: alone against the readers and the keeper by the gate, against
-     * the writer because that one has nothing to do then. */
+    /* Only the loop opens and closes the database. This lock keeps the readers and the keeper out
+     * meanwhile; the writer is idle then. */
     pthread_rwlock_t gate;
-    struct quo_database database; /* closed when it could not be opened anew */
+    struct quo_database database; /* stays closed if reopening failed */
     _Atomic size_t pins;
     _Atomic(struct quo_store_snapshot *) snapshots; /* the loop's; others only test for NULL */
     struct quo_promised promised;
@@ -45,38 +46,38 @@ struct rocks_store {
     /* The writer. */
     pthread_t writer;
     bool writer_runs;
-    sem_t commit_came;  /* a condition and its mutex would cost two more system calls a commit */
-    uint64_t allowance; /* bytes that it may write before it looks at the disk again */
+    sem_t commit_came;        /* a condition variable would cost two more system calls per commit */
+    uint64_t allowance;       /* bytes that it may write before it looks at the disk again */
     enum quo_attempt attempt; /* the writer's result, handed over with the task */
     char attempt_message[MESSAGE_MAX];
     struct quo_task commit_task;
     /* The loop's own from here on; the writer only reads `commit`, after commit_came. */
-    struct quo_commit *commit; /* under way */
-    bool log_broken;           /* an append failed: this log takes no more */
+    struct quo_commit *commit; /* the commit in progress */
+    bool log_broken;           /* an append failed, so this log accepts no more writes */
     struct quo_damage damage;
     struct quo_hole_watcher *watcher; /* or NULL */
-    bool wants_mending;               /* the database is to be opened anew for that */
-    _Atomic bool damage_found;        /* there is something new of it */
-    bool failed;                      /* a write may or may not survive: no more of them */
+    bool wants_mending;               /* the database must be reopened to remove damage */
+    _Atomic bool damage_found;        /* there is new damage to announce */
+    bool failed;                      /* a write's outcome is unknown, so no more are accepted */
     char failure[MESSAGE_MAX];
 
     /* The readers. Ranges have their own, so that no read of a key waits behind one. */
     struct quo_readers key_readers, range_readers;
     bool has_turns;
     uint32_t range_steps_max;
-    size_t loads_under_way;   /* the loop's own... */
-    uint32_t misses, untried; /* ...and so are these, of reads that may not block */
+    size_t loads_under_way;   /* used only by the loop */
+    uint32_t misses, untried; /* used only by the loop; see is_worth_trying() */
 
-    /* The keeper does what takes long and nobody waits for. */
+    /* The keeper thread does slow work that nobody waits for. */
     pthread_t keeper;
     bool keeper_runs;
     int keeper_bell; /* an eventfd */
     struct quo_reclaim reclaim;
-    _Atomic bool takes_writes; /* the database: none has failed since it was opened */
+    _Atomic bool takes_writes; /* no write has failed since the database was opened */
     _Atomic bool stopping;
-    pthread_mutex_t mutex;            /* guards the next two */
-    bool survey;                      /* it is to look for what stopped a compaction... */
-    char survey_message[MESSAGE_MAX]; /* ...which said this */
+    pthread_mutex_t mutex; /* guards the next two */
+    bool survey;           /* the keeper must find the damage that stopped a compaction */
+    char survey_message[MESSAGE_MAX]; /* that compaction's error message */
 
     _Atomic uint64_t commits, syncs, loads_served, reopened, ranges_stopped;
 };
@@ -92,8 +93,8 @@ static inline bool may_compact(struct rocks_store *s)
            !quo_damage_is_lasting(&s->damage);
 }
 
-/* RocksDB counts every comparison of keys and more for each thread, which nobody reads here: that
- * was a fifth of the instructions of a put. To be called in each thread that calls RocksDB. */
+/* Turns off RocksDB's per-thread counters, such as of key comparisons, which took a fifth of the
+ * instructions of a put. Call it in each thread that uses RocksDB. */
 static inline void count_nothing(void)
 {
     rocksdb_set_perf_level(rocksdb_disable);

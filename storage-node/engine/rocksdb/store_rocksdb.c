@@ -1,4 +1,4 @@
-/* The RocksDB engine: its start and end, its threads, and what it says of itself. */
+/* The RocksDB engine: opening and closing, threads, and statistics. */
 #include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -13,14 +13,14 @@
 
 #define READ_CACHED_ONLY 1 /* kBlockCacheTier: the C header has no name for it */
 
-#define LOADS_AT_ONCE 32u /* that one reader takes */
+#define LOADS_AT_ONCE 32u /* loads that a reader takes at once */
 
-/* Of a range, see range_steps_max. A reader takes some two million steps a second. */
+/* The default for range_steps_max. A reader takes about two million steps a second. */
 #define RANGE_STEPS_DEFAULT 500000u
 
 #define INSPECTION_BYTES (32u << 20) /* for each of the block cache and the write buffer */
 
-/* Follows what is wrong with the log. */
+/* Appended to the message about a corrupt log. */
 static const char corrupt_advice[] =
     "; writes that were acknowledged may be missing, so this replica must not serve: while all "
     "other nodes are up, remove store/ from its data directory, leave the rest there, and start it";
@@ -37,8 +37,8 @@ const char *__tsan_default_suppressions(void)
 
 /* The keeper. */
 
-/* Something may have stopped a compaction. When it is found, or is not there any more, the database
- * can be opened anew. */
+/* Looks for the damage that stopped a compaction, if asked to. Once it is found, or has
+ * disappeared, the database can be reopened. */
 static void survey(struct rocks_store *s)
 {
     char message[MESSAGE_MAX];
@@ -94,7 +94,7 @@ static bool go_on(void *context, struct quo_slice key, struct quo_slice value)
     return true;
 }
 
-/* A start needs all of META. A bit that is wrong there is set right when it is met. */
+/* A start needs all of META. Reading it once in advance corrects any flipped bits. */
 static void read_meta(struct rocks_store *s)
 {
     quo_rocks_scan(&s->store, QUO_FAMILY_META, quo_slice("", 0), quo_slice("\xff\xff", 2), go_on,
@@ -133,7 +133,7 @@ static bool rocks_space(struct quo_store *store, struct quo_store_space *ret)
     return true;
 }
 
-/* Life. */
+/* Opening and closing. */
 
 static void stop_threads(struct rocks_store *s)
 {
@@ -184,7 +184,8 @@ static void rocks_close(struct quo_store *store)
     char *message = NULL;
 
     QUO_REQUIRE(s->commit == NULL && s->loads_under_way == 0 && atomic_load(&s->pins) == 0);
-    /* For commits that did not ask for it. If it fails they are lost, as they may be. */
+    /* Sync the commits that did not ask for it. If this fails they may be lost, which is
+     * allowed. */
     if (s->database.db != NULL && !s->failed && !s->log_broken)
         rocksdb_flush_wal(s->database.db, 1, &message);
     if (message != NULL)

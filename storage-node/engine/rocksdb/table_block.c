@@ -11,7 +11,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#define OWN "rocksdb" /* what the names of its blocks and properties begin with */
+#define OWN "rocksdb" /* the prefix of RocksDB's names for blocks and properties */
 #define TRAILER 5u    /* u8 compression, le32 checksum */
 #define FOOTER                                                                                     \
     53u /* u8 checksum type, handles of metaindex and index, le32 version, le64 magic              \
@@ -21,12 +21,12 @@
 #define NOT_COMPRESSED 0u
 #define INTERNAL_KEY_TAIL 8u /* u8 type, le56 sequence number */
 #define DELETION 0u
-/* The oldest that a write can have. RocksDB gives 0 to what is on the last level, where the same
- * key may be: it aborts when it meets two with 0. */
+/* The oldest sequence number that a write can have. RocksDB gives 0 to entries on the last level,
+ * which may include the same key, and aborts if it meets two with 0. */
 #define OLDEST 1u
 #define CORRECTED_MAX (64u * 1024)
-#define RESTARTS 8u       /* one at 0, and their count */
-#define ENTRY_LENGTHS 11u /* shared, key, value */
+#define RESTARTS 8u       /* one restart point at offset 0, and the count */
+#define ENTRY_LENGTHS 11u /* the lengths of the shared prefix, key and value */
 
 static void put_le32(uint8_t *out, uint32_t value)
 {
@@ -49,7 +49,7 @@ static bool read_varint(struct quo_slice bytes, size_t *at, uint64_t *ret)
     return false;
 }
 
-/* In five bytes, whatever the value: readers take that too. */
+/* Always writes five bytes, whatever the value; RocksDB accepts that. */
 static uint8_t *put_varint(uint8_t *out, uint32_t value)
 {
     for (int i = 0; i < 4; i++, value >>= 7)
@@ -58,8 +58,8 @@ static uint8_t *put_varint(uint8_t *out, uint32_t value)
     return out;
 }
 
-/* Finds the block that lists those which are not data. Returns false if this is not a table of the
- * kind that this store writes. */
+/* Finds the metaindex block, which lists the blocks that are not data. Returns false if the table
+ * is not in the format that this store writes. */
 static bool read_footer(int fd, struct quo_table_block *ret)
 {
     uint8_t footer[FOOTER];
@@ -77,7 +77,8 @@ static bool read_footer(int fd, struct quo_table_block *ret)
            read_varint(handles, &at, &ret->offset) && read_varint(handles, &at, &ret->size);
 }
 
-/* One entry, whose value of zeros fills the block. Returns false when there is no room for it. */
+/* Fills the block with one deletion, padded by a value of zeros. Returns false if it does not
+ * fit. */
 static bool fill(uint8_t *block, size_t size, struct quo_slice key)
 {
     size_t used = ENTRY_LENGTHS + key.len + INTERNAL_KEY_TAIL + RESTARTS;
@@ -95,7 +96,7 @@ static bool fill(uint8_t *block, size_t size, struct quo_slice key)
     return true;
 }
 
-/* The byte behind the block counts in a way of its own. */
+/* RocksDB mixes in the compression byte after the block separately. */
 static uint32_t checksum_of(const uint8_t *block, size_t size)
 {
     return (uint32_t)XXH3_64bits(block, size) ^ (block[size] * UINT32_C(0x6b9083d9));
@@ -106,14 +107,13 @@ static uint32_t stored_checksum(const uint8_t *block, size_t size)
     return __builtin_bswap32(quo_get_u32(block + size + 1));
 }
 
-/* What is wrong may be the copy in memory. */
+/* Drops the block from the page cache, because only that copy may be damaged. */
 static void forget_copy(int fd, const struct quo_table_block *block)
 {
     posix_fadvise(fd, (off_t)block->offset, (off_t)(block->size + TRAILER), POSIX_FADV_DONTNEED);
 }
 
-/* Returns the block and its trailer as they are on disk, to be freed; NULL when they cannot be had.
- */
+/* Returns the block with its trailer, to be freed, or NULL if it cannot be read. */
 static uint8_t *read_block(int fd, const struct quo_table_block *block)
 {
     size_t len = block->size + TRAILER;
@@ -156,10 +156,10 @@ static bool write_block(int fd, const struct quo_table_block *block, uint8_t *by
            fsync(fd) == 0;
 }
 
-/* What a table says of itself */
+/* Table properties */
 
-/* Reads the numbers that the value of an entry begins with: of the first one in the block whose
- * name begins so. Returns false if there is none. */
+/* Finds the block's first entry whose key begins with `name`, and reads `count` varints from its
+ * value. Returns false if there is none. */
 static bool find_numbers(struct quo_slice block, const char *name, size_t count, uint64_t *ret)
 {
     const size_t name_len = strlen(name);
@@ -217,7 +217,7 @@ static bool read_facts(int fd, struct quo_table_facts *ret)
         return false;
     uint8_t *bytes = read_sound_block(fd, &block);
     const struct quo_slice entries = quo_slice(bytes, bytes != NULL ? block.size : 0);
-    /* The list of a filter's parts follows them. */
+    /* The index of a filter's parts comes right after them, so its offset is their end. */
     (void)find_numbers(entries, "partitionedfilter.", 1, &facts.filters_end);
     const bool has_properties = find_numbers(entries, OWN ".properties", 2, place);
     free(bytes);
@@ -245,9 +245,9 @@ static bool is_between(const struct quo_table_block *block, uint64_t begin, uint
            block->offset < end && block->size + TRAILER <= end - block->offset;
 }
 
-/* Mending */
+/* Repair */
 
-/* Returns the number of the bit, counted from the block's beginning; SIZE_MAX: it is not one. */
+/* Returns the index of the one flipped bit that explains the checksum, or SIZE_MAX if none does. */
 static size_t find_changed_bit(uint8_t *bytes, size_t size)
 {
     uint32_t stored = stored_checksum(bytes, size), difference = checksum_of(bytes, size) ^ stored;
@@ -265,7 +265,7 @@ static size_t find_changed_bit(uint8_t *bytes, size_t size)
     return SIZE_MAX;
 }
 
-/* RocksDB takes a part of a filter that is all zeros to say that any key may be there. */
+/* A damaged part of a filter is zeroed, which RocksDB reads as "any key may be there". */
 static enum quo_status correct(int fd, const struct quo_table_block *block, uint8_t *bytes)
 {
     struct quo_table_facts facts;

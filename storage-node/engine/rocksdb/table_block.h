@@ -1,14 +1,14 @@
 /* Takes a damaged data block out of a table file of RocksDB, so that the rest of the file can be
- * read and compacted again: in its place comes a block of the same size that holds one deletion.
+ * read and compacted again: it is replaced by a block of the same size that holds one deletion.
  *
- * What the block held is gone, deletions too, so older values of its keys may show again. Whoever
- * calls this must know these keys, and not believe what the store says of them.
+ * The block's entries are lost, including deletions, so older values of its keys may reappear. The
+ * caller must know these keys, and must not trust the store about them.
  *
  * Source: RocksDB 7.8.3, table/format.cc (footer, checksums), table/meta_blocks.cc (properties) and
  * table/block_based/block_builder.cc (entries of varint32 shared, unshared and value length, key,
  * value; le32 restarts and their count).
  *
- * Threads: any; reads and writes the file, blocks. No store may have the file open.
+ * Threads: any; the functions block on file I/O. No store may have the file open.
  */
 #ifndef QUORATE_NODE_TABLE_BLOCK_H
 #define QUORATE_NODE_TABLE_BLOCK_H
@@ -26,11 +26,11 @@ struct quo_table_block {
     uint64_t offset, size;
 };
 
-/* What a table says of itself. Its data come first, then its filter, then all else. */
+/* A table's properties. Its data blocks come first, then its filter, then everything else. */
 struct quo_table_facts {
     uint64_t data_end;
     uint64_t filters_end; /* 0: the filter is in one piece */
-    uint64_t raw_bytes;   /* of keys and values, before compression */
+    uint64_t raw_bytes;   /* the size of keys and values before compression */
     bool is_old;          /* its index is in one piece, as earlier releases wrote it */
 };
 
@@ -40,17 +40,17 @@ bool quo_table_read_facts(int directory, const char *file, struct quo_table_fact
 /* Whether the block is one of a table's data, and not of its index, filter or properties. */
 bool quo_table_block_is_data(int directory, const struct quo_table_block *block);
 
-/* Looks for the one bit whose change explains the checksum, and sets it right, in a block of any
- * sort up to 64 KiB. Damage of another sort passes for that with a chance of 1 in 8,000 for the
- * longest block, so this is for what can be had from nobody else. A damaged part of a filter is
- * replaced by one that lets every key pass. The store may have the file open.
- * QUO_OK: the block is sound on disk; QUO_UNSUPPORTED: it cannot be corrected; QUO_IO_ERROR. */
+/* Corrects a single flipped bit, found by the checksum, in any kind of block up to 64 KiB. Other
+ * damage is mistaken for one with a chance of 1 in 8,000 in the longest block, so use this only for
+ * data that no other node has. A damaged part of a filter is replaced by one that lets every key
+ * pass. The store may have the file open. Returns QUO_OK if the block is now sound on disk,
+ * QUO_UNSUPPORTED if it cannot be corrected, or QUO_IO_ERROR. */
 enum quo_status quo_table_block_correct(int directory, const struct quo_table_block *block);
 
-/* `key` is where the deletion is put: no key before the block may be above it, and none behind the
- * block at or below it. QUO_OK: the new block is on disk, or the old one is sound after all;
- * QUO_NOT_FOUND: the file is gone, and the damage with it; QUO_UNSUPPORTED: this is no data block,
- * or one that has no room; QUO_IO_ERROR. In the last two cases `why` says it. */
+/* Replaces the block by a deletion of `key`, which must be at or above all keys before the block,
+ * and below all keys after it. Returns QUO_OK if the new block is on disk or the old one is sound
+ * after all; QUO_NOT_FOUND if the file is gone; QUO_UNSUPPORTED if this is not a data block or is
+ * too small; or QUO_IO_ERROR. The last two come with a sentence in `why`. */
 enum quo_status quo_table_block_replace(int directory, const struct quo_table_block *block,
                                         struct quo_slice key, char *why, size_t why_size);
 

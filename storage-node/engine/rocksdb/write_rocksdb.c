@@ -9,7 +9,7 @@
 
 struct quo_batch {
     rocksdb_writebatch_t *native;
-    bool incomplete; /* filled while there was no database to name the families */
+    bool incomplete; /* writes were dropped because the database was closed */
 };
 
 /* Batches. */

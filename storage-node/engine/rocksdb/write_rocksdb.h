@@ -14,7 +14,7 @@ void quo_rocks_batch_delete(struct quo_store *store, struct quo_batch *batch,
                             enum quo_family family, struct quo_slice key);
 void quo_rocks_commit(struct quo_store *store, struct quo_commit *commit);
 
-/* The writer's thread, and what the loop does when it is done with a commit. */
+/* The writer's thread function, and the task that the loop runs after each commit. */
 void *quo_rocks_run_writer(void *store);
 void quo_rocks_finish_commit(struct quo_task *task);
 
