@@ -1,5 +1,5 @@
-/* What a node does at start with its map and the entries that it has stored: takes what is newer,
- * and refuses what would lose data. */
+/* Compares the map with the stored entries when a node starts. It adopts newer entries, and refuses
+ * a map that would lose data. */
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -59,7 +59,7 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice value)
     return true;
 }
 
-/* Names the first replica that `with` has and `without` has not; "none" if there is no such. */
+/* Returns the name of the first replica that is in `with` but not in `without`, or "none". */
 static const char *name_difference(const struct quo_map *map, const struct quo_entry *with,
                                    const struct quo_entry *without, char out[17])
 {
@@ -73,8 +73,8 @@ static const char *name_difference(const struct quo_map *map, const struct quo_e
     return "none";
 }
 
-/* Whether each strong write that `ours` has acknowledged is on some replica that stays one, in
- * every namespace: those have the first replicas of an entry. */
+/* Returns whether every strong write acknowledged under `ours` is on a replica that stays in
+ * `next`. Each namespace is checked separately, because it uses only the first n replicas. */
 static bool keeps_writes(const struct quo_map *map, const struct quo_entry *ours,
                          const struct quo_entry *next)
 {
@@ -121,8 +121,8 @@ static bool take_from_map(struct opening *opening, uint32_t partition,
     struct quo_server *server = opening->server;
     struct quo_partition *ours = &server->partitions[partition];
     if (ours->entry.epoch != 0) {
-        /* Others have the newer map, and this node will hear of it: a request may have told of an
-         * entry before its map came. What is stored is in force meanwhile. */
+        /* A request may have brought the entry before its map arrived. The stored entry stays in
+         * force, and other nodes will send the newer map. */
         if (from_map->epoch < ours->entry.epoch)
             return true;
         if (server->may_take_replicas && quo_replica_unmoved(&ours->entry, from_map) &&

@@ -1,11 +1,11 @@
-/* A newer map, taken up while the server runs. */
+/* Adopts a newer map while the server runs. */
 #include <stdlib.h>
 
 #include "quorate/collection.h"
 #include "quorate/note.h"
 #include "storage-node/server/internal.h"
 
-#define WANT_US 1000000u /* until entries that could not be written are tried again */
+#define WANT_US 1000000u /* the pause before retrying entries that could not be written */
 
 static struct quo_namespace *find(struct quo_server *server, uint32_t id)
 {
@@ -16,7 +16,7 @@ static struct quo_namespace *find(struct quo_server *server, uint32_t id)
     return NULL;
 }
 
-/* Requests under way point to a namespace, so it stays where it is; only the list is in order. */
+/* Running requests point to their namespace, so namespaces never move; only pointers are sorted. */
 static void add_namespace(struct quo_server *server, const struct quo_namespace *ns)
 {
     uint32_t at = server->namespace_count;
@@ -43,8 +43,8 @@ void quo_follow_namespaces(struct quo_server *server, const struct quo_map *map)
     }
 }
 
-/* Entries of a map that names them. Requests bring them as well, so nothing is lost with one that
- * cannot be taken: but who moves partitions waits for it. */
+/* Schedules a retry for a map's entry that could not be adopted. Requests carry entries too, so
+ * this is not needed for safety, but the mover waits until the entry is stored. */
 
 void quo_follow_want(struct quo_server *server, uint32_t partition, const struct quo_entry *entry)
 {

@@ -1,6 +1,6 @@
-/* Gaps: runs of keys among which this node has nothing to show, since all were deleted. Who reads
- * keys goes around them, so what many deletes leave is passed over once and not for each page. Only
- * kept in memory; a key that is written is in no gap any more. */
+/* A gap is a range in which all keys on this node are deleted or expired. Readers jump over gaps,
+ * so a long run of deletes is read once and not for every page. Gaps are kept only in memory, and
+ * writing a key removes it from its gap. */
 #include <stdlib.h>
 
 #include "quorate/scan.h"
@@ -12,7 +12,7 @@
 struct quo_gap {
     struct quo_gap *next;
     struct quo_passing_place place;
-    uint64_t now_ms;       /* some have only expired by then */
+    uint64_t now_ms;       /* valid only from this time on, because some keys have merely expired */
     size_t lo_len, hi_len; /* lo <= key < hi */
     uint8_t lo[QUO_KEY_MAX + 1], hi[QUO_KEY_MAX + 1];
 };
@@ -56,7 +56,7 @@ void quo_gaps_clear(struct quo_server *server)
         drop(&server->gaps);
 }
 
-/* Finds those that the run has, in their order. */
+/* Finds the gaps that overlap the range, in key order. */
 static uint32_t find(const struct quo_server *server, struct quo_passing_place place,
                      uint64_t now_ms, const struct quo_range *range,
                      const struct quo_gap *found[GAPS_MAX])
@@ -99,7 +99,7 @@ struct quo_range_gap *quo_gaps_copy(const struct quo_server *server, struct quo_
     return gaps;
 }
 
-/* Makes room: the oldest goes. */
+/* Drops the oldest gaps beyond GAPS_MAX. */
 static void limit_count(struct quo_server *server)
 {
     struct quo_gap **at = &server->gaps;
@@ -110,7 +110,7 @@ static void limit_count(struct quo_server *server)
         drop(at);
 }
 
-/* Takes in those that the gap meets. */
+/* Merges all gaps that overlap or touch `made` into it. */
 static void join(struct quo_server *server, struct quo_gap *made)
 {
     for (struct quo_gap **at = &server->gaps; *at != NULL;) {
@@ -146,7 +146,7 @@ void quo_gaps_learn(struct quo_server *server, struct quo_passing_place place, u
     limit_count(server);
 }
 
-/* What is behind the key is a gap of its own. */
+/* Ends the gap at the key. The part after the key becomes a new gap. */
 static void split(struct quo_gap *gap, struct quo_slice key)
 {
     struct quo_gap *rest = malloc(sizeof *rest);

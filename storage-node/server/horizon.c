@@ -17,8 +17,9 @@ enum quo_status quo_horizon_read(struct quo_horizon *horizon, struct quo_slice v
     return QUO_OK;
 }
 
-/* A replica that comes to a partition has written its promises there. It still copies what is older
- * than its last crash, and would have to refuse all of that. */
+/* After a crash, everything up to the horizon counts as promised [U2]. Partitions that this replica
+ * is joining are exempt: their promises were all written, and it must still copy records older than
+ * the crash. */
 void quo_horizon_open(struct quo_server *server)
 {
     for (uint32_t i = 0; i < server->partition_count && !QUO_MUTANT(HORIZON_FORGOTTEN); i++) {
@@ -28,7 +29,7 @@ void quo_horizon_open(struct quo_server *server)
     }
 }
 
-/* What an earlier crash may have forgotten is promised for good. */
+/* Returns the horizon of an earlier crash, which must stay even after a normal stop. */
 static uint64_t lasting_horizon(const struct quo_server *server)
 {
     uint64_t highest = 0;
@@ -56,7 +57,7 @@ void quo_horizon_show(const struct quo_server *server, const struct quo_data_req
     if (!quo_replica_kind_promises(request->ns->kind))
         return;
     quo_view_add_promise(view, quo_promises_find(&server->horizon.promises, request->key));
-    /* This one is not kept beside the record. */
+    /* The horizon is not a promise stored for this key, so it only raises `promised`. */
     view->promised = quo_version_max(
         view->promised, horizon_version(server->partitions[request->partition].horizon));
 }
@@ -76,8 +77,9 @@ static void put_horizon(struct quo_group *group, uint64_t hlc)
     horizon->group = group;
 }
 
-/* While the disk is full, a promise that is written shows whether it still is. And a horizon that
- * is far ahead of the clock would keep this replica from accepting anything after a crash. */
+/* Returns whether the promise may stay in memory [U4]. On a full disk, only a write shows whether
+ * it is still full. A horizon far ahead of the clock would keep this replica from accepting
+ * anything after a crash. */
 static bool may_promise(const struct quo_server *server, uint32_t partition,
                         struct quo_version ballot)
 {
@@ -139,7 +141,7 @@ static void write_promise(struct quo_group *group, struct quo_promised *promised
     quo_promises_write(&group->server->horizon.promises, promised, group->sequence);
 }
 
-/* What was promised before a partition has come goes with all else that is left of it. */
+/* Promises from before this replica joined the partition are dropped with the other leftovers. */
 static bool is_outdated(const struct quo_server *server, const struct quo_promised *promised)
 {
     return server->partitions[quo_get_u16(promised->entry.key.data)].has_leftovers;
@@ -161,8 +163,8 @@ static void write_due(struct quo_group *group)
     }
 }
 
-/* While ballots come one after the other, groups bring new horizons before a PREP would have to
- * wait for one. Of two groups the later one has the higher horizon. */
+/* Under load, groups advance the horizon before a PREP has to wait for it [U1]. A later group
+ * always has the higher horizon. */
 void quo_horizon_commit(struct quo_group *group)
 {
     const struct quo_horizon *horizon = &group->server->horizon;
@@ -172,7 +174,7 @@ void quo_horizon_commit(struct quo_group *group)
         put_horizon(group, horizon->newest + LEAD);
 }
 
-/* A record that consensus has made is its own promise. */
+/* A record made by consensus replaces the promises up to its version [U3]. */
 void quo_horizon_settle(const struct quo_group *group)
 {
     struct quo_horizon *horizon = &group->server->horizon;
@@ -225,7 +227,7 @@ static bool write_all(struct quo_server *server)
 void quo_horizon_end_turn(struct quo_server *server)
 {
     struct quo_horizon *horizon = &server->horizon;
-    /* What waits for a group or a reading may still be promised something. */
+    /* A request that waits for a group or a read may still obtain a promise. */
     const bool is_busy = server->groups != NULL && server->groups->puts > 0;
     if (!server->draining || horizon->is_left || is_busy || server->readings != NULL)
         return;

@@ -2,7 +2,7 @@
 
 #include "quorate/record.h"
 
-/* What a name is known to be there by. */
+/* Makes the item for a name from the record that shows whether the name exists. */
 static bool read_name(const struct quo_range_entry *entry, struct quo_slice name,
                       struct quo_scan_item *ret)
 {
@@ -16,9 +16,10 @@ static bool read_name(const struct quo_range_entry *entry, struct quo_slice name
     return true;
 }
 
-/* The value of the entry may be cut within the record's value. Returns false if it is no record.
- * One with an intent is left out, as if it were too long, and read by itself: whoever is of an
- * older release is told that it is there, and no more. Only readers of a snapshot learn why. */
+/* Makes an item from an entry, whose record may be cut off within its value. Returns false if the
+ * entry is not a record. A record with an intent is omitted as if it were too long, so that it is
+ * fetched separately and older releases learn only that it exists. Only readers of a snapshot see
+ * the intent flag. */
 static bool read_item(const struct quo_range *range, const struct quo_range_entry *entry,
                       uint32_t value_max, struct quo_scan_item *ret)
 {

@@ -1,5 +1,4 @@
-/* From what the engine has read to the items of an answer (scan.h): how far they go into one frame.
- */
+/* Converts a range that the engine has read into reply items (scan.h), as many as fit a frame. */
 #ifndef QUORATE_NODE_SERVER_ITEMS_H
 #define QUORATE_NODE_SERVER_ITEMS_H
 
@@ -9,11 +8,11 @@
 /* The first entries of a range, as many as one answer has room for. */
 struct quo_items_page {
     uint32_t count;
-    size_t size; /* of their items */
+    size_t size; /* the bytes of their items */
 };
 
-/* Records of up to `value_max` bytes are shown. QUO_OK or QUO_CORRUPT. A record that fits in no
- * answer is left out of it. */
+/* Measures the page. Items include the bytes of records up to `value_max`, except for a record that
+ * would fit in no reply. Returns QUO_OK or QUO_CORRUPT. */
 enum quo_status quo_items_measure(const struct quo_range *range, uint32_t value_max,
                                   struct quo_items_page *ret);
 /* Writes page->size bytes. */

@@ -1,9 +1,10 @@
-/* LIST: the first keys, in the order of their bytes, of all that this node holds of a namespace.
- * NAMES: likewise the names of its timelines, counters or sets.
+/* Answers LIST with the first keys of a namespace across all partitions of this node, sorted
+ * bytewise, and NAMES with the names of its timelines, counters or sets.
  *
- * One question takes the place of one for each partition. So it is answered only if all of them
- * could be: the node votes in each, and has the very entries in force that the proxy goes by. In
- * a snapshot its roster says which partitions these are. */
+ * One request replaces one per partition, so it is answered only if all of those could be: the node
+ * must vote in each partition, and have exactly the entries that the proxy uses. For a snapshot,
+ * the roster says which partitions are read.
+ */
 #include <stdlib.h>
 
 #include "api/list.h"
@@ -18,16 +19,16 @@ struct quo_key_list {
     struct quo_key_list *next;
     struct quo_server *server;
     uint64_t peer, id, entries;
-    uint64_t expires_us; /* the proxy waits no longer */
-    uint64_t judged_at;  /* of server->adoptions, when our entries gave the same digest */
+    uint64_t expires_us; /* when the proxy's timeout ends */
+    uint64_t judged_at;  /* server->adoptions when the digests last matched */
     uint32_t ns, value_max;
     uint8_t kind;
-    struct quo_snapshot *snapshot; /* NULL: it shows the present */
+    struct quo_snapshot *snapshot; /* NULL to read current data */
     struct quo_range range;
-    uint64_t now_ms;            /* of LIST: keys gone by then are left out; 0: none are */
-    struct quo_passing passing; /* then */
+    uint64_t now_ms;            /* LIST omits keys that are gone by this time; 0 omits none */
+    struct quo_passing passing; /* used only if `now_ms` is set */
     struct quo_range_names names;
-    uint8_t *heads; /* of the partitions */
+    uint8_t *heads; /* a storage key prefix for each partition */
     uint8_t lo[QUO_KEY_MAX + 1], hi[QUO_KEY_MAX + 1];
 };
 
@@ -38,7 +39,7 @@ static void reply(struct quo_server *server, uint64_t peer, uint64_t id,
         quo_count(&server->stats.dropped, 1);
 }
 
-/* Tells what is in force here, so that the proxy can go by it. */
+/* Refuses with WRONG_EPOCH and this node's entries, so that the proxy can update its own. */
 static void reply_entries(struct quo_server *server, const struct quo_key_list *list, uint8_t n)
 {
     uint8_t *entries = malloc(QUO_LIST_ENTRIES_MAX);
@@ -171,7 +172,7 @@ static void was_read(struct quo_load *load)
 
 /* Reading */
 
-/* Returns how many partitions there are; their heads are to be freed. */
+/* Builds a head for each partition to read, and returns how many. The caller frees *ret. */
 static uint32_t make_heads(const struct quo_key_list *list, uint8_t **ret)
 {
     const struct quo_server *server = list->server;
@@ -218,7 +219,7 @@ static void start(struct quo_key_list *list, const struct quo_msg_list *message,
     const struct quo_slice from = message->after.len > 0 ? message->after : message->prefix;
 
     quo_slice_copy(list->lo, from);
-    list->lo[from.len] = 0; /* of `after` this is the next key */
+    list->lo[from.len] = 0; /* `after` plus a 0 is the next possible key */
     list->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = was_read, .context = list},
         .lo = quo_slice(list->lo, from.len + (message->after.len > 0)),
@@ -249,8 +250,8 @@ static bool is_proper(const struct quo_msg_list *message)
             (after.len >= prefix.len && memcmp(after.data, prefix.data, prefix.len) == 0));
 }
 
-/* What the proxy says beside a replica id: of ours the digest of our entries. 0, which is that of
- * none, if it says nothing. */
+/* Returns the number that the proxy sent for a replica id: for ours, the digest of our entries; for
+ * id 0, its clock. Returns 0, the digest of no entries, if it sent none. */
 static uint64_t find_beside(struct quo_slice entries, uint64_t replica)
 {
     for (size_t at = 0; at + 16 <= entries.len; at += 16) {
@@ -271,7 +272,7 @@ static void refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum q
     reply(server, peer, id, &(struct quo_msg_listed){.status = (uint8_t)status});
 }
 
-/* Returns whether it has begun, and has taken the snapshot over; otherwise it was refused. */
+/* Returns true if the read has begun and now owns the snapshot, or false if it was refused. */
 static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
                        const struct quo_msg_list *message, const struct quo_range_names *names,
                        struct quo_snapshot *snapshot)
@@ -314,7 +315,7 @@ static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
     return true;
 }
 
-/* Reads a NAMES as a LIST, and what else it says. */
+/* Decodes NAMES into a LIST message, with its extra fields in *ret_names. */
 static bool read_names(struct quo_slice body, struct quo_msg_list *ret,
                        struct quo_range_names *ret_names)
 {
@@ -378,7 +379,8 @@ void quo_lists_abandon(struct quo_server *server, uint64_t peer)
             list->range.is_abandoned = true;
 }
 
-/* Needs no timer: each range that ends brings a turn, and so does whatever waits for a reader. */
+/* Abandons expired lists. No timer is needed, because a turn follows whenever a range ends or has
+ * to wait for a reader. */
 void quo_lists_end_turn(struct quo_server *server)
 {
     const uint64_t now_us = server->lists != NULL ? quo_mono_us(server->env) : 0;

@@ -1,4 +1,4 @@
-/* What tasks have found out of a partition, as answers show it. */
+/* Applies what the background tasks know about a partition to the replies to requests. */
 #include "storage-node/server/internal.h"
 
 bool quo_partition_votes(const struct quo_server *server, const struct quo_data_request *request)

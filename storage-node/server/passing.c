@@ -6,7 +6,7 @@
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 
-#define GAP_MIN 64u /* deleted records, from which on it is worth knowing where they are */
+#define GAP_MIN 64u /* the shortest run of deleted records that is remembered as a gap */
 
 bool quo_passing_shows(struct quo_slice record, uint64_t now_ms)
 {
@@ -20,8 +20,8 @@ bool quo_passing_shows(struct quo_slice record, uint64_t now_ms)
            QUO_MAX(now_ms, quo_version_ms(version)) < expires_ms;
 }
 
-/* What is no record is not passed over: the answer will say so. In a snapshot, a deleted key may
- * have its value in an intent. */
+/* A malformed record is not skipped, so that the reply reports it. In a snapshot, a deleted key
+ * with an intent is not skipped either, because the intent may hold its value. */
 static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice value)
 {
     struct quo_passing *passing = QUO_CONTAINER_OF(filter, struct quo_passing, filter);
@@ -31,7 +31,7 @@ static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice va
     if (quo_passing_shows(value, filter->now_ms) ||
         quo_record_peek(value, &version, &flags) != QUO_OK ||
         (passing->range->snapshot != NULL && (flags & QUO_RECORD_INTENT) != 0)) {
-        /* Of several runs at once, what comes before the first key is all that can be told. */
+        /* With several runs, only a gap before the first wanted key can be learned. */
         if (passing->range->head_count == 1) {
             passing->passed = 0;
             passing->wanted++;
@@ -45,7 +45,7 @@ static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice va
     return false;
 }
 
-/* Proxies pass over it like any delete, and every real record is newer. */
+/* Makes the stand-in: a tombstone older than any real record, which proxies skip like any other. */
 static struct quo_slice oldest_tombstone(struct quo_passing *passing)
 {
     const struct quo_record record = {.flags = QUO_RECORD_TOMBSTONE | QUO_RECORD_BLIND,
@@ -65,7 +65,7 @@ void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
     passing->range = range;
     passing->passed = passing->wanted = passing->longest = passing->longest_at = 0;
     passing->written_len = 0;
-    /* Gaps are of the present. */
+    /* Gaps describe current data, so they do not apply to snapshots. */
     passing->gaps =
         range->snapshot == NULL ? quo_gaps_copy(server, place, now_ms, range, &count) : NULL;
     if (count > 0 && quo_scan_key_compare(passing->gaps[0].lo, range->lo) <= 0)
@@ -105,7 +105,7 @@ static struct quo_slice next_key(struct quo_slice key, uint8_t out[QUO_KEY_MAX +
     return quo_slice(out, key.len + 1);
 }
 
-/* Where the longest run that was passed over ends, if the range says so. */
+/* Finds the end of the longest skipped run. Returns false if the range does not show it. */
 static bool find_end(const struct quo_passing *passing, size_t at, uint8_t out[QUO_KEY_MAX + 1],
                      struct quo_slice *ret)
 {
@@ -113,14 +113,14 @@ static bool find_end(const struct quo_passing *passing, size_t at, uint8_t out[Q
     struct quo_range_entry next;
 
     if (quo_range_next(range, &at, &next)) {
-        /* Where the range ended among deleted keys, this one is one of them. */
+        /* If the range ended among deleted keys, this key is one of them and belongs to the gap. */
         const bool is_shown = quo_passing_shows(next.value, passing->filter.now_ms);
         *ret = is_shown ? key_of(&next) : next_key(key_of(&next), out);
         return true;
     }
     if (range->more)
         return false;
-    memset(out, UINT8_MAX, QUO_KEY_MAX + 1); /* behind all keys */
+    memset(out, UINT8_MAX, QUO_KEY_MAX + 1); /* above all keys */
     *ret = range->hi.len > 0 ? range->hi : quo_slice(out, QUO_KEY_MAX + 1);
     return true;
 }
@@ -144,7 +144,7 @@ void quo_passing_learn(struct quo_server *server, const struct quo_passing *pass
     if (!find_end(passing, at, end, &hi))
         return;
     if (written.len > 0 && quo_scan_key_compare(written, hi) < 0)
-        hi = written; /* others may have been written behind it */
+        hi = written; /* greater keys may have been written too */
     quo_gaps_learn(server, passing->place, passing->filter.now_ms, lo, hi);
 }
 
@@ -163,7 +163,7 @@ static void note_written(struct quo_passing *passing, struct quo_slice key)
     passing->written_len = key.len;
 }
 
-/* Deletes and what is dropped end no gap. */
+/* Returns whether the write makes the key visible. Deletes and drops do not end a gap. */
 static bool shows_key(const struct quo_unsynced *unsynced)
 {
     return unsynced->brings_record && !quo_version_is_none(unsynced->view.version) &&

@@ -1,7 +1,6 @@
-/* Reading runs of keys without those that are deleted, or have expired by the reader's clock: for
- * SCAN_LIVE and LIST. Where many follow each other is kept in mind as a gap, and the next read goes
- * around it, until a key is written there.
- */
+/* Reads ranges for SCAN_LIVE and LIST, skipping keys that are deleted or have expired by the
+ * reader's clock. A long run of such keys is remembered as a gap, which later reads jump over until
+ * a key is written there. */
 #ifndef QUORATE_NODE_SERVER_PASSING_H
 #define QUORATE_NODE_SERVER_PASSING_H
 
@@ -11,7 +10,7 @@
 struct quo_group;
 struct quo_server;
 
-/* Whose keys a read or a gap is of. */
+/* The namespace and partition of a read or a gap. */
 struct quo_passing_place {
     uint32_t ns;
     uint32_t partition; /* or QUO_PASSING_EVERYWHERE: all that the node holds */
@@ -24,41 +23,41 @@ struct quo_passing {
     struct quo_passing_place place;
     struct quo_range *range;
     struct quo_range_filter filter;
-    uint8_t stand_in[32];       /* of the filter */
-    struct quo_range_gap *gaps; /* of the filter */
-    /* Records passed over since the last that was wanted, and how many of those there were. */
+    uint8_t stand_in[32];       /* storage for filter.stand_in */
+    struct quo_range_gap *gaps; /* storage for filter.gaps */
+    /* The records skipped since the last wanted one, and the number of wanted ones so far. */
     uint32_t passed, wanted;
-    uint32_t longest, longest_at; /* likewise, of the longest such run */
+    uint32_t longest, longest_at; /* `passed` and `wanted` at the longest skipped run */
     /* The smallest of the range's keys that was written since it began; empty: none. */
     size_t written_len;
     uint8_t written[QUO_KEY_MAX];
 };
 
-/* Whether a reader whose clock says so sees the record. */
+/* Returns whether the record is neither deleted nor expired at `now_ms`. */
 bool quo_passing_shows(struct quo_slice record, uint64_t now_ms);
 
-/* Requires a range with heads that is about to be read; may move its `lo`. Both stay where they are
- * until the end. */
+/* Installs the filter in a range with heads that is about to be read, and may advance its `lo`.
+ * `passing` and `range` must stay at their addresses until quo_passing_end. */
 void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
                        struct quo_passing_place place, struct quo_range *range, uint64_t now_ms);
-/* The range was read, and shows what the node holds. */
+/* Remembers the longest skipped run as a gap. The range must have been read, and still be valid. */
 void quo_passing_learn(struct quo_server *server, const struct quo_passing *passing);
 void quo_passing_end(struct quo_server *server, struct quo_passing *passing);
 
-/* The group is on disk: nobody passes over its keys any more. */
+/* Removes the keys of a committed group from the gaps, including those that reads may yet learn. */
 void quo_passing_committed(struct quo_group *group);
 
 /* gaps.c */
 
-/* Those that the range of `place` has, for its filter; to be freed. NULL: none. */
+/* Returns a copy of the gaps in the range, for its filter, or NULL if none. The caller frees it. */
 struct quo_range_gap *quo_gaps_copy(const struct quo_server *server, struct quo_passing_place place,
                                     uint64_t now_ms, const struct quo_range *range,
                                     uint32_t *ret_count);
-/* Whoever's clock says now_ms or later sees nothing with lo <= key < hi. Both are at most
- * QUO_KEY_MAX + 1 bytes. */
+/* Records that a reader at `now_ms` or later sees no key with lo <= key < hi. Both bounds have at
+ * most QUO_KEY_MAX + 1 bytes. */
 void quo_gaps_learn(struct quo_server *server, struct quo_passing_place place, uint64_t now_ms,
                     struct quo_slice lo, struct quo_slice hi);
-/* The key was written in this partition. */
+/* Removes a key that was written in this partition from all gaps. */
 void quo_gaps_end(struct quo_server *server, struct quo_passing_place place, struct quo_slice key);
 void quo_gaps_clear(struct quo_server *server);
 

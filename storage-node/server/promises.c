@@ -5,7 +5,7 @@
 #include "api/list.h"
 #include "quorate/limits.h"
 
-#define SHORT_KEY 64u /* bytes; promises of keys up to this are used again */
+#define SHORT_KEY 64u /* the structs of keys up to this many bytes are reused */
 #define SPARE_MAX 1024u
 
 enum quo_status quo_promises_init(struct quo_promises *promises)
@@ -116,7 +116,7 @@ void quo_promises_end(struct quo_promises *promises, struct quo_slice key,
         drop_promised(promises, at);
 }
 
-/* The way to the disk */
+/* Writing to disk */
 
 struct quo_promised *quo_promises_oldest(const struct quo_promises *promises)
 {
@@ -151,14 +151,14 @@ void quo_promises_renew(struct quo_promises *promises, struct quo_promised *prom
     link_last(&promises->kept, promised);
 }
 
-/* Groups come to the disk in order. One that stands behind a later one leaves with that. */
+/* Groups reach the disk in order. A promise queued behind one of a later group leaves with it. */
 void quo_promises_settle(struct quo_promises *promises, uint64_t sequence)
 {
     while (promises->leaving.first != NULL && promises->leaving.first->sequence <= sequence)
         drop_promised(promises, promises->leaving.first);
 }
 
-/* They are older than all that are kept. */
+/* They go to the front of `kept`, because they are older than all promises there. */
 void quo_promises_revert(struct quo_promises *promises)
 {
     while (promises->leaving.last != NULL) {

@@ -1,19 +1,19 @@
-/* What the record of a key adds to what is known of its partition: to the hash trees, and to the
- * deletes that will be collected. A write notes it before and after, since only then are the bytes
- * of both at hand. */
+/* A record's share is its contribution to its partition's hash trees and count of deletes to
+ * collect. A write computes the old and the new share, because only then are both records at
+ * hand. */
 #ifndef QUORATE_NODE_SERVER_SHARE_H
 #define QUORATE_NODE_SERVER_SHARE_H
 
 #include "quorate/base.h"
 
 struct quo_share {
-    uint64_t hash;    /* to a tree; 0: there is no record */
-    uint64_t gone_ms; /* of a record: quo_floors_gone_ms */
+    uint64_t hash;    /* its hash in the tree; 0 if there is no record */
+    uint64_t gone_ms; /* quo_floors_gone_ms() of the record */
 };
 #define QUO_SHARE_NONE ((struct quo_share){.hash = 0, .gone_ms = UINT64_MAX})
 
-/* The share of a record, of which the first QUO_RECORD_EXPIRY_HEAD bytes are enough; none for no
- * bytes. */
+/* Returns a record's share, or QUO_SHARE_NONE if `record` is empty. The first
+ * QUO_RECORD_EXPIRY_HEAD bytes are enough. */
 struct quo_share quo_share_of(struct quo_slice key, struct quo_slice record);
 
 #endif

@@ -5,7 +5,7 @@
 #include "storage-node/server/internal.h"
 
 #define MS UINT64_C(1000)
-#define UNKEPT_MS 5000u /* for which one that is taken waits for its roster */
+#define UNKEPT_MS 5000u /* how long a new snapshot waits for its roster */
 #define CHECK_EVERY_MS 1000u
 #define NOT_SHOWN UINT8_MAX
 
@@ -42,8 +42,8 @@ static uint64_t measure_room(const struct quo_server *server)
 
 /* ---- ending ---- */
 
-/* What has gathered is committed at once, so that pauses which follow each other starve no write.
- */
+/* When a pause ends, the gathered writes are committed at once, so that back-to-back pauses cannot
+ * starve them. */
 static void review_pause(struct quo_server *server)
 {
     const bool was_paused = server->snapshots.is_paused;
@@ -95,7 +95,7 @@ void quo_snapshots_free(struct quo_server *server)
 
 /* ---- the steps ---- */
 
-/* A pause that is joined gets no longer. */
+/* Pauses commits [I1]. A second snapshot shares the running pause and does not extend it. */
 static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, uint64_t id,
                                      struct quo_version name)
 {
@@ -125,7 +125,7 @@ static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, u
     return QUO_OK;
 }
 
-/* Counts itself where it would answer a strong read from what is on disk. */
+/* This node counts itself in each partition where it could answer a strong read from its disk. */
 static size_t write_own_roster(const struct quo_server *server, uint64_t peer, uint8_t *out)
 {
     size_t len = 0;
@@ -143,7 +143,7 @@ static size_t write_own_roster(const struct quo_server *server, uint64_t peer, u
     return len;
 }
 
-/* Nothing was committed since the PAUSE was answered, so the store is still as it was then. */
+/* Nothing was committed since PAUSE was answered, so the store is still as it was then [I2]. */
 static void take_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
                           struct quo_snapshot *snapshot)
 {
@@ -247,7 +247,8 @@ static void do_step(struct quo_server *server, uint64_t peer, uint64_t id,
 
 /* ---- time, room and damage ---- */
 
-/* A store that is mended loses its snapshots, and what they showed may have been lost before. */
+/* Ends snapshots on timeout or low disk space [I7], and on new damage [I8]: repairing the store
+ * releases its snapshots, and they may already have lacked the damaged data. */
 static void end_expired(struct quo_server *server)
 {
     struct quo_snapshots *all = &server->snapshots;

@@ -8,26 +8,26 @@
 #include "storage-node/server/tasks.h"
 
 enum quo_snapshot_state {
-    QUO_SNAPSHOT_AWAITS_COMMIT = 1, /* the one that is under way; no other begins */
+    QUO_SNAPSHOT_AWAITS_COMMIT = 1, /* waits for the running commit; no other may begin */
     QUO_SNAPSHOT_PAUSED,
     QUO_SNAPSHOT_TAKEN,
     QUO_SNAPSHOT_KEPT,
-    QUO_SNAPSHOT_ENDED, /* and freed with its last reader */
+    QUO_SNAPSHOT_ENDED, /* it is freed when its last reader is done */
 };
 
 struct quo_snapshot {
     struct quo_snapshot *next;
     struct quo_version id;
     enum quo_snapshot_state state;
-    uint64_t peer, request;        /* of the PAUSE */
-    uint64_t taken_us, ends_us;    /* the second unless it is used */
-    uint64_t room;                 /* for writes on the disk, when it was taken */
-    struct quo_store_snapshot *of; /* from TAKEN on */
-    uint32_t namespace_count;      /* that the node knew when it was taken */
+    uint64_t peer, request;        /* the PAUSE request's connection and id */
+    uint64_t taken_us, ends_us;    /* each use postpones `ends_us` */
+    uint64_t room;                 /* the disk space free for writes when it was taken */
+    struct quo_store_snapshot *of; /* the engine's snapshot, from TAKEN on */
+    uint32_t namespace_count;      /* how many namespaces the node knew when it was taken */
     uint32_t readers;              /* ranges under way */
     /* From KEPT on */
-    uint8_t *least_n; /* by partition: the fewest replicas of a namespace that is read here */
-    uint8_t *roster;  /* in the same memory */
+    uint8_t *least_n; /* by partition: the smallest N for which this node is read */
+    uint8_t *roster;  /* shares the allocation of `least_n` */
     size_t roster_len;
 };
 
@@ -35,12 +35,13 @@ struct quo_snapshots {
     struct quo_snapshot *first;
     bool is_paused;    /* no commit may begin */
     uint64_t check_us; /* when to look at the disk's room */
-    uint64_t holes;    /* that the store had had when the last one was taken */
+    uint64_t holes;    /* stats.holes at the last check */
 };
 
 quo_message_fn quo_handle_snapshot, quo_handle_as_of;
 
-/* Returns a snapshot that is kept, and renews it; NULL if there is none. Release it. */
+/* Renews and returns the snapshot if it is in state KEPT, or returns NULL. The caller releases
+ * it. */
 struct quo_snapshot *quo_snapshot_acquire(struct quo_server *server, struct quo_version id);
 /* Accepts NULL. */
 void quo_snapshot_release(struct quo_server *server, struct quo_snapshot *snapshot);
@@ -57,7 +58,7 @@ static inline bool quo_snapshot_shows(const struct quo_snapshot *snapshot, uint3
     return snapshot->least_n[partition] <= n;
 }
 
-/* The connection is closed: a pause that it asked for ends with this turn. */
+/* Called when a connection closes. Any pause that it requested ends with this turn. */
 void quo_snapshots_abandon(struct quo_server *server, uint64_t peer);
 /* To be called before the turn's commit. */
 void quo_snapshots_end_turn(struct quo_server *server);

@@ -10,9 +10,9 @@ int quo_storage_key_compare(struct quo_slice a, struct quo_slice b);
 /* Writes the first key past a partition, at most QUO_STORAGE_KEY_MAX + 1 bytes; returns its length.
  */
 size_t quo_partition_end(uint32_t partition, uint8_t *out);
-/* Whether pages of the partition can go on after this: a storage key of it, or nothing. */
+/* Returns whether `after` is a valid cursor in the partition: one of its storage keys, or empty. */
 bool quo_key_is_cursor(uint32_t partition, struct quo_slice after);
-/* Writes the first key there can be behind such a cursor, and returns its length. */
+/* Writes the smallest possible key after such a cursor, and returns its length. */
 size_t quo_key_after(uint32_t partition, struct quo_slice after,
                      uint8_t out[QUO_STORAGE_KEY_MAX + 1]);
 

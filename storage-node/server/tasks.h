@@ -1,8 +1,8 @@
-/* What a node does by itself, as the server sees it: a table of tasks, of which it knows none by
- * name. At each of the moments below it calls all of them, in the order of the table.
+/* The server's interface to its background tasks. It has a table of them and knows none by name. At
+ * each of the moments below it calls all of them, in the order of the table.
  *
- * storage-node/background has the tasks. They know the server, as internal.h shows it, and set what
- * its answers depend on: the members of struct quo_partition, `doubts` and `holes`.
+ * The tasks are in storage-node/background. They see the server through internal.h, and affect its
+ * answers by setting the members of struct quo_partition, `doubts` and `holes`.
  */
 #ifndef QUORATE_NODE_SERVER_TASKS_H
 #define QUORATE_NODE_SERVER_TASKS_H
@@ -23,28 +23,27 @@ struct quo_message_handler {
     quo_message_fn *handle;
 };
 
-/* What a newer map brings besides entries. */
+/* The changes that a newer map brings, other than entries. */
 struct quo_map_change {
     const struct quo_map *map; /* borrowed for the call */
     uint64_t delete_grace_ms;  /* as in the options of the server */
     bool has_new_namespaces;
 };
 
-/* A task leaves out what it has no use for: those members are NULL. */
+/* A task leaves the members that it does not need NULL. */
 struct quo_node_task {
     /* The messages that it answers; ends with a handler that is NULL. */
     const struct quo_message_handler *messages;
 
-    /* At the start, from the last task to the first: the server has its entries and namespaces.
-     * Returns as quo_server_new does. */
+    /* Called at start-up, from the last task to the first, once the server has its entries and
+     * namespaces. Returns the same statuses as quo_server_new. */
     enum quo_status (*open)(struct quo_server *server, const struct quo_server_options *options,
                             char *why, size_t why_size);
-    /* Also after `open` has failed, or was not called. No read is under way, or never calls back.
-     */
+    /* Called even if `open` failed or was not called. No read will call back afterwards. */
     void (*free)(struct quo_server *server);
 
-    /* There is a newer map. Its entries are followed afterwards, and then `map_followed` is called
-     * if the map names any. */
+    /* `follow_map` is called with a newer map, before its entries are adopted. `map_followed` is
+     * called afterwards, if the map lists entries. */
     void (*follow_map)(struct quo_server *server, const struct quo_map_change *change);
     void (*map_followed)(struct quo_server *server);
 
@@ -54,40 +53,40 @@ struct quo_node_task {
     /* At the start the map had a newer entry, which is stored with this group. */
     void (*start_entry)(struct quo_group *group, uint32_t partition);
 
-    /* The group is about to go to the disk, and may take something along; has come there; or is
-     * lost, with all groups behind it. */
+    /* `commit` is called just before the group is committed, and may add to it. `on_disk` is called
+     * when it is on disk, and `lost` if it is lost, together with all later groups. */
     void (*commit)(struct quo_group *group);
     void (*on_disk)(struct quo_group *group);
     void (*lost)(struct quo_group *group);
 
-    /* At the end of every turn of the loop: goes on with what is due. */
+    /* Called at the end of every turn of the loop, to do any work that is due. */
     void (*turn)(struct quo_server *server);
     /* The monotonic microseconds at which it wants a turn at the latest; UINT64_MAX: never. */
     uint64_t (*deadline)(const struct quo_server *server);
-    /* Whether it reads nothing, and has nothing left to write before the server ends. */
+    /* Returns whether the task has no read running, and nothing to write before the server ends. */
     bool (*idle)(const struct quo_server *server);
 
-    /* Another node can be reached, or no longer; or it has sent a frame, before the question that
-     * this answers hears of it. `peer` is its index in the map. */
+    /* Called when another node becomes reachable or unreachable; `peer` is its index in the map.
+     * `on_answer` sees each frame from another node before the question that it answers does. */
     void (*on_up)(struct quo_server *server, uint32_t peer);
     void (*on_down)(struct quo_server *server, uint32_t peer);
     void (*on_answer)(struct quo_server *server, const struct quo_frame *frame);
-    /* A connection that was accepted is closed. */
+    /* Called when an incoming connection has closed. */
     void (*closed)(struct quo_server *server, uint64_t conn);
-    /* Whether the task answers this keyed SLOT, now or later, in place of the server. */
+    /* Returns whether the task, not the server, answers this SLOT with an Idempotency-Key. */
     bool (*take_addition)(struct quo_server *server, struct quo_data_request *request);
-    /* The slot of this SLOT has many keys. Returns whether the task is making room; it writes
-     * nothing before its next turn. */
+    /* Called when the request's slot holds many keys. Returns whether the task is making room. The
+     * task must not write before its next turn. */
     bool (*shorten_slot)(struct quo_server *server, const struct quo_data_request *request);
 };
 
 struct quo_node_tasks {
     const struct quo_node_task *const *all; /* ends with NULL */
-    /* Of struct quo_background, in which they keep what they know; zeros at first. */
+    /* The size of struct quo_background, the tasks' state, which starts zeroed. */
     size_t state_size;
-    /* What becomes of the answers of other nodes. */
+    /* The receiver for the connections to other nodes. */
     const struct quo_transport_events *mesh;
-    /* The answer to a request that a task made to this node itself (QUO_PEER_SELF). */
+    /* Receives the reply to a request that a task made to this node itself (QUO_PEER_SELF). */
     void (*answered)(struct quo_server *server, uint64_t id, const struct quo_msg_reply *reply);
 };
 

@@ -1,8 +1,8 @@
-/* WATCH: proxies hear once when something new of a key has come to the disk. Of a collection they
- * watch what the keys of all its records begin with, as if that were a key.
+/* Handles WATCH: the proxy is told once when a change of the key is on disk. For a collection, it
+ * watches the common prefix of all its records as if that were a key.
  *
- * Those who wait for a change read the key when they hear of one, and every few seconds anyway. So
- * a watch may be forgotten at any time: when it is old, when there are too many, or at a restart.
+ * A waiting read rereads the key when it is told, and every few seconds anyway. So a watch may be
+ * dropped at any time: when it is old, when there are too many, or at a restart.
  */
 #include <stdlib.h>
 
@@ -17,7 +17,7 @@ struct quo_watch {
     struct quo_watch *in_bucket;
     struct quo_watch *next, *previous;
     uint64_t hash, peer, expires_us;
-    struct quo_slice key; /* the storage key, which follows */
+    struct quo_slice key; /* the storage key, stored after this struct */
 };
 
 static struct quo_watch **bucket_of(struct quo_watches *watches, uint64_t hash)
@@ -78,13 +78,13 @@ static void add(struct quo_server *server, uint64_t peer, struct quo_slice key)
     watches->count++;
 }
 
-/* Beginnings of keys, in any partition: few, which each change is compared with. */
+/* A watch of a key prefix in all partitions. There are few, so each change is compared with all. */
 
 struct quo_prefix_watch {
     struct quo_prefix_watch *next;
     uint64_t peer, expires_us;
     uint32_t ns;
-    struct quo_slice prefix; /* follows */
+    struct quo_slice prefix; /* stored after this struct */
 };
 
 static void forget_prefix(struct quo_watches *watches, struct quo_prefix_watch **link)
@@ -95,7 +95,7 @@ static void forget_prefix(struct quo_watches *watches, struct quo_prefix_watch *
     free(watch);
 }
 
-/* The same one, what is old, and the oldest where there are too many. */
+/* Drops an identical watch, expired ones, and the oldest if there are too many. */
 static void make_room_for_prefix(struct quo_server *server, uint64_t peer,
                                  const struct quo_msg_watch *message)
 {
