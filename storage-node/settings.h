@@ -16,7 +16,7 @@ struct quo_node_settings {
 #undef QUO_SWITCH
 };
 
-/* The only ones of the process: filled by quo_program_read_settings at the start. */
+/* The process's settings, filled in by quo_program_read_settings at start-up. */
 extern struct quo_node_settings quo_node_settings;
 
 struct quo_node_arguments {
@@ -28,7 +28,7 @@ struct quo_node_arguments {
     bool new_replicas;
 };
 
-/* Fails the program for arguments that are no good. */
+/* Ends the program if the arguments are invalid. */
 void quo_node_parse_arguments(int argc, char **argv, struct quo_node_arguments *ret);
 
 #endif

@@ -11,7 +11,7 @@
 
 static const struct quo_node_settings *const settings = &quo_node_settings;
 static struct quo_store *engine;
-static struct quo_store *store; /* the engine, or what remembers its records */
+static struct quo_store *store; /* the engine, or the record cache in front of it */
 
 bool quo_node_uses_rocksdb(void)
 {

@@ -1,5 +1,5 @@
-/* The node's only store: the engine that the settings name, with the cache that they want before
- * it. Threads: those of the node's loop, but for the start. */
+/* The node's only store: the configured engine, with the configured record cache in front of it.
+ * Threads: the node's loop, except during start-up. */
 #ifndef QUORATE_STORAGE_NODE_STORE_SETTING_H
 #define QUORATE_STORAGE_NODE_STORE_SETTING_H
 
@@ -18,8 +18,8 @@ const char *quo_node_store_path(char out[QUO_NODE_STORE_PATH_MAX]);
 struct quo_store *quo_node_open_store(struct quo_mailbox *mailbox,
                                       const struct quo_node_sizes *sizes, uint32_t open_tables_max);
 
-/* For the admin's pages, once it is open. What they are given as context is not used. */
-const char *quo_node_engine_failure(void *context); /* "": it works */
+/* Callbacks for the admin pages, valid once the store is open. They ignore `context`. */
+const char *quo_node_engine_failure(void *context); /* "" if the engine works */
 void quo_node_engine_advice(void *context, struct quo_text *text);
 void quo_node_engine_metrics(void *context, struct quo_text *text);
 

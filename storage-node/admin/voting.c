@@ -1,4 +1,4 @@
-/* What a node says of its voting, in its log and to its probes. */
+/* Reports whether the node votes, and why not, in its log, health checks and metrics. */
 #include <inttypes.h>
 #include <stdio.h>
 

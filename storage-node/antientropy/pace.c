@@ -1,11 +1,11 @@
 #include "storage-node/antientropy/pace.h"
 
 #define SECOND_US UINT64_C(1000000)
-#define QUIET_BYTES 32768u /* in a period: so little is no mending */
+#define QUIET_BYTES 32768u /* a period with fewer bytes counts as one without repair */
 #define LEARN_EVERY_US (2 * SECOND_US)
-#define SETTLE_US 20000u /* at the beginning of a rest, until what was under way is on disk */
+#define SETTLE_US 20000u /* ignored at the start of a rest, while earlier repairs finish */
 
-/* What is not used is lost but for 5 ms' worth, so that the work comes in small pieces. */
+/* At most 5 ms of unused budget accumulates, so that the work comes in small pieces. */
 static int64_t burst_of(const struct quo_pace *pace)
 {
     return (int64_t)(pace->rate / 200 + 1);
@@ -34,7 +34,7 @@ static void end_period(struct quo_pace *pace, uint64_t now_us)
     const bool mended = !pace->rests && pace->spent >= QUIET_BYTES;
     if (!mended && pace->worst_us != 0)
         learn_usual(pace, now_us);
-    /* Half of what was used: to halve a rate that the disks do not reach would change nothing. */
+    /* Halve the rate actually used: halving a limit that is never reached would change nothing. */
     if (mended && pace->usual_us != 0 && pace->worst_us > 2 * pace->usual_us)
         pace->rate = QUO_MAX(QUO_MIN(pace->rate, pace->spent * SECOND_US / passed_us) / 2,
                              QUO_PACE_RATE_MIN);

@@ -2,7 +2,8 @@
 
 void quo_progress_note(struct quo_progress *progress, uint64_t left, uint64_t now_us)
 {
-    /* The time before the work began, as while a node was away, says nothing of its speed. */
+    /* Start again if the work has not shrunk: time spent idle or waiting says nothing about
+     * speed. */
     if (left >= progress->samples[0].left)
         progress->count = 0;
     if (progress->count == QUO_PROGRESS_SAMPLES)

@@ -1,4 +1,4 @@
-/* When some work will be done, judging by how fast it has become less lately. Pure. */
+/* Estimates when some work will be done, from how fast it has shrunk recently. Pure. */
 #ifndef QUORATE_NODE_PROGRESS_H
 #define QUORATE_NODE_PROGRESS_H
 
@@ -14,9 +14,9 @@ struct quo_progress {
     uint32_t count;
 };
 
-/* So much is left at this moment. */
+/* Records how much work is left now. */
 void quo_progress_note(struct quo_progress *progress, uint64_t left, uint64_t now_us);
-/* Returns the milliseconds until nothing is left; UINT64_MAX: it has not become less lately. */
+/* Returns the milliseconds until nothing is left, or UINT64_MAX if the work is not shrinking. */
 uint64_t quo_progress_ms(const struct quo_progress *progress, uint64_t left, uint64_t now_us);
 
 #endif

@@ -7,7 +7,7 @@ uint64_t quo_grace_least_ms(const struct quo_map *map)
     uint64_t least = QUO_MAX(QUO_HINT_TTL_MS, UNDER_WAY_MS);
 
     for (uint32_t i = 0; i < map->namespace_count; i++) {
-        if (map->namespaces[i].kind != QUO_KIND_LWW) /* which has no Idempotency-Keys */
+        if (map->namespaces[i].kind != QUO_KIND_LWW) /* kind lww has no Idempotency-Keys */
             least = QUO_MAX(least, 2000 * (uint64_t)map->namespaces[i].retention_s);
     }
     return least;

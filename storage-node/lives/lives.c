@@ -98,9 +98,8 @@ const char *quo_loss_text(enum quo_loss loss)
     QUO_UNREACHABLE();
 }
 
-/* A store that knows its lives was served with a mark beside it, which was there before the first
- * of them and names the last one soon after its start. So the mark is behind after a crash, and
- * never ahead. */
+/* The mark is created before a store's first life, and names each life soon after its start. So
+ * after a crash it may be behind the store, but it is never ahead. */
 enum quo_loss quo_lives_judge(const struct quo_mark *mark, const struct quo_lives *stored,
                               bool has_epochs)
 {
@@ -114,7 +113,7 @@ enum quo_loss quo_lives_judge(const struct quo_mark *mark, const struct quo_live
     return QUO_LOSS_NONE;
 }
 
-/* Bit of a replica; 0: it is none of the entry's. */
+/* Returns the replica's bit, or 0 if it is not in the entry. */
 static uint8_t bit_of(const struct quo_entry *entry, uint64_t replica)
 {
     for (uint8_t i = 0; i < entry->n; i++)

@@ -1,9 +1,9 @@
-/* Lives of a node, and what they tell: whether its disk may have forgotten what the node has
- * acknowledged, and from when on it may vote again (api/protocol/catching-up.md, "Lives").
+/* A node's lives, which show whether its disk may have forgotten acknowledged writes, and when it
+ * may vote again (api/protocol/catching-up.md, "Lives").
  *
- * Each start is a life, with a number and a random part. The store keeps all lives that it has
+ * Each start begins a life, with a number and a random part. The store keeps all lives that it has
  * seen. A mark beside the store keeps the last one, and peers keep the newest that they have met.
- * Whoever of these names a life that the store does not know has seen a later state of it.
+ * If the mark or a peer names a life that the store does not know, the store has gone back in time.
  *
  * Pure.
  */
@@ -17,12 +17,12 @@
 
 struct quo_life {
     uint64_t number; /* above that of the life before it; goes up while the life lasts */
-    uint64_t random; /* never 0; stays */
+    uint64_t random; /* never 0; constant during the life */
 };
 #define QUO_LIFE_NONE ((struct quo_life){0, 0})
 /* Stands for all lives with numbers up to this one. */
 #define QUO_LIFE_ALL_UP_TO(number) ((struct quo_life){(number), 1})
-/* Those under releases that did not number them. */
+/* Stands for the lives under releases that did not number them. */
 #define QUO_LIFE_UNNUMBERED QUO_LIFE_ALL_UP_TO(0)
 
 static inline bool quo_life_is_none(struct quo_life life)
@@ -40,38 +40,38 @@ static inline bool quo_life_goes_on(struct quo_life life, struct quo_life later)
     return life.random == later.random && life.number < later.number;
 }
 
-/* The lives that a store has seen, oldest first, as far as they had come. */
+/* The lives that a store has seen, oldest first, each with its last number. */
 struct quo_lives {
     uint32_t count;
     struct quo_life at[QUO_LIVES_MAX];
 };
-/* Returns the last one. */
+/* Returns the last life, or none. */
 struct quo_life quo_lives_last(const struct quo_lives *lives);
-/* Whether the store has seen it as far as this; true for none. */
+/* Returns whether the store has seen this life up to this number. Returns true for none. */
 bool quo_lives_has(const struct quo_lives *lives, struct quo_life life);
-/* The life that runs goes on: whoever hears of that will miss it in an older copy of the store.
- * Returns the life. */
+/* Raises the running life's number and returns the life. A peer that learns the new number can then
+ * recognise an older copy of the store. */
 struct quo_life quo_lives_renew(struct quo_lives *lives, struct quo_life life);
-/* Adds the next one; the oldest goes if there is no room. */
+/* Appends a life, dropping the oldest if there is no room. */
 void quo_lives_add(struct quo_lives *lives, struct quo_life life);
-/* Of no life with a number up to this one is anything missing any more: from here on the store has
- * seen them all, whichever somebody remembers. */
+/* Records that nothing is missing from any life up to this number. From now on all of them count as
+ * seen, whichever one a peer remembers. */
 void quo_lives_settle(struct quo_lives *lives, uint64_t number);
 
-/* In storage: be64 number | be64 random, of each. Returns the length. */
+/* Each life is stored as be64 number | be64 random. `encode` returns the length. */
 #define QUO_LIFE_SIZE 16u
 size_t quo_lives_encode(const struct quo_lives *lives, uint8_t out[QUO_LIVES_MAX * QUO_LIFE_SIZE]);
 /* QUO_OK or QUO_MALFORMED. */
 enum quo_status quo_lives_decode(struct quo_slice bytes, struct quo_lives *ret);
 
-/* What stands beside the store. */
+/* The contents of the file LIFE beside the store. */
 struct quo_mark {
     bool is_there;
     bool is_copy;         /* the file is not the one that was written here */
-    struct quo_life life; /* the last that served; none: none did yet, or nobody can read it */
+    struct quo_life life; /* the last life that served; none if none has, or it is unreadable */
 };
 
-/* What may have been forgotten, and how that was found out. The order is that of the texts. */
+/* Why the store may have forgotten something. The order matches that of the texts. */
 enum quo_loss {
     QUO_LOSS_NONE = 0,
     QUO_LOSS_EMPTIED,    /* there was a store, and it is gone */
@@ -79,14 +79,14 @@ enum quo_loss {
     QUO_LOSS_REPLACED,   /* the store is older than the mark beside it */
     QUO_LOSS_REMEMBERED, /* a peer has met a life that the store does not know */
     QUO_LOSS_MAP,        /* the map gives partitions to other replicas than before */
-    QUO_LOSS_CLOCK,      /* what was promised before a crash is far ahead of the clock */
+    QUO_LOSS_CLOCK,      /* the horizon from a crash is far ahead of the clock */
     QUO_LOSS_COUNT
 };
-/* For people: a clause that says how a node came to be so. */
+/* Returns a clause that explains the loss to an operator. */
 const char *quo_loss_text(enum quo_loss loss);
 
-/* What the directory alone tells at a start. `has_epochs`: some life has served from this store,
- * which releases that did not number lives show by nothing else. */
+/* Detects a loss at start-up, from the data directory alone. `has_epochs` means that the store has
+ * served before; it is the only sign of that from releases that did not number lives. */
 enum quo_loss quo_lives_judge(const struct quo_mark *mark, const struct quo_lives *stored,
                               bool has_epochs);
 
@@ -94,14 +94,14 @@ enum quo_loss quo_lives_judge(const struct quo_mark *mark, const struct quo_live
  * one epoch. All zero at first. */
 struct quo_return {
     uint32_t epoch;
-    uint8_t caught; /* bit i: with replica i of the entry */
+    uint8_t caught; /* bit i is set if it has caught up with replica i of the entry */
 };
-/* Caught up with one of them under this entry. */
+/* Records that the partition has caught up with `replica` under this entry. */
 void quo_return_note(struct quo_return *at, const struct quo_entry *entry, uint64_t replica);
-/* Whether this replica still is to be caught up with. */
+/* Returns whether the partition has yet to catch up with `replica`. */
 bool quo_return_needs(const struct quo_return *at, const struct quo_entry *entry, uint64_t replica);
-/* Whether `self` has caught up with all the others. Never during a move: who is a replica then is
- * not settled. Alone, there is nobody who knows more. */
+/* Returns whether `self` has caught up with all other replicas [L2], which a sole replica always
+ * has. Returns false during a move, when the set of replicas is still changing. */
 bool quo_return_is_over(const struct quo_return *at, const struct quo_entry *entry, uint64_t self);
 
 #endif

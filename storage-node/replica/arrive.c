@@ -15,7 +15,7 @@ bool quo_replica_comes(const struct quo_entry *entry, uint64_t self)
     return list_has(entry->next, entry->n_next, self) && !list_has(entry->replicas, entry->n, self);
 }
 
-/* Who leaves was given up meanwhile; the move is the same one. */
+/* Returns whether this is still the same move, with the leaving replica now marked as gone. */
 static bool goes_on(const struct quo_entry *previous, const struct quo_entry *next)
 {
     return previous->state == QUO_ENTRY_JOINT && next->state == QUO_ENTRY_GONE &&

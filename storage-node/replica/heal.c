@@ -12,9 +12,9 @@ bool quo_replica_knows(const struct quo_replica_view *view, enum quo_replica_op 
            (writes && quo_version_compare(version, below) > 0);
 }
 
-/* A completed write is on Ws replicas, so on Ws - 1 of the others at least, and these meet any
- * N - Ws + 1 of them. What was promised nobody else knows: there all others have to show whether
- * something was made of it. */
+/* A completed write is on Ws replicas, so on at least Ws - 1 of the others, and any N - Ws + 1
+ * others include one of those. But no other replica knows what this one promised, so in kinds with
+ * promises all others must show what came of it. */
 uint8_t quo_heal_quorum(const struct quo_namespace *ns)
 {
     uint8_t others = (uint8_t)(ns->n - 1);
@@ -26,11 +26,11 @@ uint8_t quo_heal_quorum(const struct quo_namespace *ns)
     return quo_replica_kind_promises(ns->kind) ? others : (uint8_t)(ns->n - ns->ws + 1);
 }
 
-/* Where promises are kept, a record that is on fewer than a write quorum may not have been chosen,
- * and another one may be on its way. To hold it as well could complete it, after what this replica
- * had promised to the other. If every promise is given by all replicas, who holds the record has
- * given that one, too, and the other proposer has built on it; and nobody could decide without us.
- */
+/* In kinds with promises, a record on less than a write quorum may not have been chosen, and
+ * another proposal may be under way. One more copy could complete the record against a promise that
+ * this replica has lost, so a proposer must settle the key. The exception is Rs = N: then the
+ * record's holder gave that promise too, so the other proposer has built on the record; and no
+ * proposer could settle the key without this replica. */
 enum quo_heal quo_heal_judge(const struct quo_namespace *ns, const struct quo_heal_votes *votes)
 {
     int newer = quo_version_compare(votes->newest, votes->held);
@@ -49,7 +49,7 @@ struct quo_replica_verdict quo_replica_heal(const struct quo_replica_view *view,
 {
     struct quo_replica_verdict verdict = {.status = QUO_OK, .reply = *view};
     int against_held = quo_version_compare(incoming->version, view->version);
-    /* A newer record has made the key whole meanwhile: its promises are those of any replica. */
+    /* If a newer record has made the key whole meanwhile, its promises bind as usual. */
     bool is_promised = incoming->promises && quo_version_compare(view->version, below) > 0 &&
                        quo_version_compare(incoming->version, view->promised) < 0;
 

@@ -1,5 +1,5 @@
-/* What a replica does about a key of which it may have lost records or promises with a damaged
- * block: when it may speak of it all the same, and what makes it whole again.
+/* The rules for a key in a hole, whose records or promises may have been lost with a damaged block:
+ * when the replica may still answer for the key, and how the key is healed.
  *
  * Threads: pure functions of their arguments.
  */
@@ -8,22 +8,22 @@
 
 #include "storage-node/replica/replica.h"
 
-/* Whether the replica may judge and answer the request: `below` is above everything that was lost,
- * versions and promises. So a newer record that is held says it all, and a newer one that comes may
- * take its place; `version` is that of the request. */
+/* Returns whether the replica may judge and answer a request with this `version`. `below` is above
+ * all lost versions and promises. So the replica can answer if it holds a record above `below`, or
+ * if the request writes one. */
 bool quo_replica_knows(const struct quo_replica_view *view, enum quo_replica_op op,
                        struct quo_version version, struct quo_version below);
 
-/* How many other replicas have to be asked, so that no completed write can be missed: one of them
- * has it. UINT8_MAX: it may be on none. */
+/* Returns how many other replicas must answer so that one of them has every completed write, or
+ * UINT8_MAX if such a write may be on none of them. */
 uint8_t quo_heal_quorum(const struct quo_namespace *ns);
 
-/* What replicas hold of a key. */
+/* The versions that the replicas hold of one key. */
 struct quo_heal_votes {
-    struct quo_version held;   /* what is left here; none: nothing */
-    struct quo_version newest; /* of the others, of whom a quorum was asked */
-    uint8_t holders;           /* others that hold that one */
-    struct quo_version sealed; /* of the partition, here */
+    struct quo_version held;   /* the version left on this replica, or none */
+    struct quo_version newest; /* the newest version among a quorum of the others */
+    uint8_t holders;           /* how many others hold `newest` */
+    struct quo_version sealed; /* this replica's sealed floor for the partition */
 };
 enum quo_heal {
     QUO_HEAL_KEEP,   /* nobody else has something newer */
@@ -33,9 +33,9 @@ enum quo_heal {
 };
 enum quo_heal quo_heal_judge(const struct quo_namespace *ns, const struct quo_heal_votes *votes);
 
-/* Writes what was judged: the record of the others in place of what is left, unless something newer
- * came meanwhile, or nothing (`size` 0) in place of just that version. Then nothing below `below`
- * is accepted, in kinds that promise. Status: QUO_OK or QUO_SUPERSEDED. */
+/* Carries out that decision. It replaces the remaining record by the others', unless a newer one
+ * has arrived meanwhile; with a `record_size` of 0, it drops exactly that version. In kinds with
+ * promises, it also promises `below`. The status is QUO_OK or QUO_SUPERSEDED. */
 struct quo_replica_verdict quo_replica_heal(const struct quo_replica_view *view,
                                             const struct quo_replica_incoming *incoming, bool blind,
                                             struct quo_version below);
