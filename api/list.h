@@ -1,12 +1,11 @@
-/* Lists of structs that have a member `next`. Unlike the queues of <sys/queue.h>, these are empty
- * when they are all zero, as the structs that hold them begin. Arguments are evaluated repeatedly.
- */
+/* Linked lists of structs that have a member `next`. Unlike the queues of <sys/queue.h>, a zeroed
+ * list is empty, so a zeroed struct needs no setup. Arguments are evaluated more than once. */
 #ifndef QUORATE_API_LIST_H
 #define QUORATE_API_LIST_H
 
 #include <stddef.h>
 
-/* Items that have only `next`. Removing one that is not there does nothing. */
+/* Singly linked lists. Removing an item that is not in the list does nothing. */
 #define QUO_CHAIN_REMOVE(first, item)                                                              \
     do {                                                                                           \
         __typeof__(&(first)) at_ = &(first);                                                       \
@@ -32,7 +31,7 @@
         }                                                                                          \
     } while (0)
 
-/* Items that also have `previous`. */
+/* Doubly linked lists, whose items also have `previous`. */
 #define QUO_LIST_PUSH(first, item)                                                                 \
     do {                                                                                           \
         (item)->previous = NULL;                                                                   \
@@ -48,7 +47,7 @@
             (item)->next->previous = (item)->previous;                                             \
     } while (0)
 
-/* The same for a list whose last item is known too. */
+/* Doubly linked lists that also track their last item. */
 #define QUO_QUEUE_PUSH(first, last, item)                                                          \
     do {                                                                                           \
         QUO_LIST_PUSH(first, item);                                                                \

@@ -21,7 +21,7 @@ static bool holds(const struct quo_balance *b, uint32_t partition, uint32_t numb
     return false;
 }
 
-/* Compares by half of the step that one replica more or less makes. */
+/* Compares the loads relative to size, as if each node had half a replica less. */
 static bool is_fuller(const struct quo_load *a, const struct quo_load *b)
 {
     return (2 * (uint64_t)a->held - 1) * b->size > (2 * (uint64_t)b->held - 1) * a->size;
@@ -32,9 +32,9 @@ static bool is_emptier(const struct quo_load *a, const struct quo_load *b)
     return (2 * (uint64_t)a->held + 1) * b->size < (2 * (uint64_t)b->held + 1) * a->size;
 }
 
-/* The partition at this place of an order that the seed decides: steps that each lose nothing of
- * the number. In their own order, nodes that come one after the other would share partitions with
- * each other more than with the rest. */
+/* Returns the partition at position `at` of a permutation that depends on the seed; each step is a
+ * bijection. In natural order, neighbouring nodes would share more partitions with each other than
+ * with the rest. */
 static uint32_t shuffled(const struct quo_balance *b, uint32_t at)
 {
     const uint32_t mask = b->partition_count - 1;
@@ -47,9 +47,9 @@ static uint32_t shuffled(const struct quo_balance *b, uint32_t at)
     return at;
 }
 
-/* Who has a partition already keeps its position in the list (quo_map_target). So with zones it
- * must not come back to another one, where it would be in the way of the first replicas of a key,
- * which are spread by themselves for the namespaces that have no more. */
+/* A node that already has a partition keeps its position in the list (quo_map_target). So with
+ * zones it must not be given another position: it could upset the spread of the first replicas,
+ * which are all that the smaller namespaces use. */
 static bool may_come(const struct quo_balance *b, uint32_t partition, uint8_t place,
                      uint32_t number)
 {
@@ -66,8 +66,8 @@ static bool may_come(const struct quo_balance *b, uint32_t partition, uint8_t pl
     return true;
 }
 
-/* Whether the node can take this place of a list, with no zone getting more of the key than it may
- * have, or keeping less than it must. */
+/* Returns whether the node can take this position in the partition's list, without any zone ending
+ * up with more replicas than it may have or fewer than it must have. */
 static bool fits_list(const struct quo_balance *b, uint32_t partition, uint8_t place,
                       uint32_t number)
 {
@@ -90,7 +90,7 @@ static bool fits_list(const struct quo_balance *b, uint32_t partition, uint8_t p
     return true;
 }
 
-/* ---- what nodes leave ---- */
+/* ---- replicas of leaving nodes ---- */
 
 static void count_held(const struct quo_balance *b)
 {
@@ -131,7 +131,10 @@ static void inherit(const struct quo_balance *b)
     }
 }
 
-/* Of those that fit; else, in a list that will be mended, of all. */
+/*
+ * Returns the emptiest node that fits the list. If none fits, returns the emptiest node that lacks
+ * the partition, and leaves the list to be repaired later.
+ */
 static uint32_t find_emptiest(const struct quo_balance *b, uint32_t partition, uint8_t place)
 {
     uint32_t emptiest = 0, fitting = 0;
@@ -159,7 +162,7 @@ static uint32_t count_faults(const struct quo_balance *b, uint32_t partition)
     return quo_spread_faults(&b->spread, zones);
 }
 
-/* How many faults the list would have with the node in this place. */
+/* Returns how many faults the list would have with the node in this position. */
 static uint32_t count_faults_with(const struct quo_balance *b, uint32_t partition, uint8_t place,
                                   uint32_t number)
 {
@@ -171,8 +174,8 @@ static uint32_t count_faults_with(const struct quo_balance *b, uint32_t partitio
     return faults;
 }
 
-/* Who comes to a place that nobody had yet: the emptiest node of those after which the list has the
- * fewest faults. */
+/* Chooses the node for a new position in the list: the emptiest of the nodes that leave the list
+ * with the fewest faults. */
 static uint32_t find_newcomer(const struct quo_balance *b, uint32_t partition, uint8_t place)
 {
     const bool has_zones = quo_balance_has_zones(b) && !QUO_MUTANT(ZONES_NOT_SPREAD);
@@ -206,7 +209,7 @@ static void empty_who_leaves(const struct quo_balance *b, uint32_t partition)
     }
 }
 
-/* Hands the places of a partition that nobody had yet to emptier nodes. Returns whether it did. */
+/* Gives the new positions in a partition's list to emptier nodes. Returns whether any changed. */
 static bool choose_newcomers_again(const struct quo_balance *b, uint32_t partition)
 {
     bool has_changed = false;
@@ -224,15 +227,15 @@ static bool choose_newcomers_again(const struct quo_balance *b, uint32_t partiti
     return has_changed;
 }
 
-/* Zones leave some partitions no choice. A node that was the emptiest when it got a place may be
- * the fullest after those, so the choices are made again. That moves no data. */
+/* Zones leave some partitions no choice of node. After those, a node that was the emptiest when it
+ * was chosen may be the fullest, so the choices are made again. That moves no data. */
 static void even_out_newcomers(const struct quo_balance *b)
 {
     uint32_t staying = 0;
 
     for (uint32_t i = 0; i < b->node_count; i++)
         staying += b->nodes[i].weight != 0;
-    /* If every node has every partition, there is nobody else to choose. */
+    /* If every node has every partition, there is no other node to choose. */
     if (b->entries == NULL || !quo_balance_has_zones(b) || staying <= b->spread.replicas)
         return;
     /* This ends, since each change makes the nodes more even. */
@@ -243,9 +246,9 @@ static void even_out_newcomers(const struct quo_balance *b)
     }
 }
 
-/* ---- what is not spread ---- */
+/* ---- lists that are badly spread over zones ---- */
 
-/* Returns the emptiest node that makes the list better in this place; 0: there is none. */
+/* Returns the emptiest node that reduces the list's faults in this position, or 0 if none does. */
 static uint32_t find_help(const struct quo_balance *b, uint32_t partition, uint8_t place)
 {
     const uint32_t faults = count_faults(b, partition);
@@ -266,7 +269,7 @@ static uint32_t find_help(const struct quo_balance *b, uint32_t partition, uint8
     return best;
 }
 
-/* Each move goes from the fullest node for which there is one. */
+/* Each move replaces the fullest node for which there is a better choice. */
 static void mend_list(const struct quo_balance *b, uint32_t partition)
 {
     while (!QUO_MUTANT(ZONES_NOT_SPREAD) && count_faults(b, partition) > 0) {
@@ -288,7 +291,7 @@ static void mend_list(const struct quo_balance *b, uint32_t partition)
 
 /* ---- how many to move ---- */
 
-/* Between zones as many can move as one has to spare and the other has room for. */
+/* A replica can move between zones only if one has a replica to spare and the other has room. */
 static bool may_give(const struct quo_balance *b, const struct quo_load *from,
                      const struct quo_load *to)
 {
@@ -298,7 +301,7 @@ static bool may_give(const struct quo_balance *b, const struct quo_load *from,
     return a == other || (a->held > a->held_least && other->held < other->held_most);
 }
 
-/* Who gives to the one that has too few, the fullest first. NULL: nobody can. */
+/* Returns the fullest node that can give a replica to `poor`, or NULL if there is none. */
 static struct quo_load *find_giver_for(const struct quo_balance *b, const struct quo_load *poor)
 {
     struct quo_load *giver = NULL;
@@ -338,8 +341,8 @@ static void count_move(const struct quo_balance *b, struct quo_load *from, struc
         to->takes++;
 }
 
-/* Counts one replica that has to move, if there is any: to who has too few, from the fullest; then
- * from who has too many, to the emptiest. */
+/* Counts one more replica to move, and returns false if there is none. Nodes with too few are
+ * served first, from the fullest node; then nodes with too many give to the emptiest. */
 static bool count_next(const struct quo_balance *b)
 {
     struct quo_load *poorest = NULL, *richest = NULL;
@@ -362,7 +365,7 @@ static bool count_next(const struct quo_balance *b)
     return giver != NULL || taker != NULL;
 }
 
-/* ---- which ones ---- */
+/* ---- which replicas to move ---- */
 
 static uint32_t find_taker(const struct quo_balance *b, uint32_t partition, uint8_t place)
 {
@@ -377,9 +380,9 @@ static uint32_t find_taker(const struct quo_balance *b, uint32_t partition, uint
     return to;
 }
 
-/* Moves one replica of the partition from who has to give to who has to take, if both are there,
- * the one with most left first. Who comes should be at the front of as many lists as others, since
- * some namespaces use only the first replicas: so the search begins at another place each time. */
+/* Moves one replica of the partition from a node that must give to one that must take, preferring
+ * those with the most moves left. Some namespaces use only the first replicas, so a new node should
+ * be at the front of as many lists as other nodes: `turn` varies where the search begins. */
 static bool move_one(const struct quo_balance *b, uint32_t partition, uint32_t turn)
 {
     uint32_t to = 0;
@@ -402,10 +405,10 @@ static bool move_one(const struct quo_balance *b, uint32_t partition, uint32_t t
     return true;
 }
 
-/* A search for the shortest way from who has to give to who has to take, by way of others. */
+/* A breadth-first search for a chain of moves from a node that must give to one that must take. */
 struct search {
-    uint32_t giver, last, taker; /* last: the node that was found last */
-    uint32_t left;               /* nodes that were not found yet */
+    uint32_t giver, last, taker; /* `last` is the node that was found most recently. */
+    uint32_t left;               /* The number of nodes not found yet. */
 };
 
 static bool is_passed_on(const struct quo_balance *b, const struct search *search, uint32_t number,
@@ -418,7 +421,7 @@ static bool is_passed_on(const struct quo_balance *b, const struct search *searc
     return false;
 }
 
-/* Finds all that can take something from the node. */
+/* Adds to the search all nodes that can take a replica from this node. */
 static void find_next(const struct quo_balance *b, struct search *search, uint32_t from)
 {
     for (uint32_t i = 0; i < b->partition_count && search->left > 0; i++) {
@@ -445,10 +448,10 @@ static void find_next(const struct quo_balance *b, struct search *search, uint32
     }
 }
 
-/* Nothing that the node has to give fits one that has to take: others pass it on, each with a
- * replica of another partition. Where there are as many zones as replicas, or more, there always is
- * a way: giving each partition the same fractions of the nodes would be a solution, so by the
- * theorem on integral flows there is one in whole replicas. */
+/* No replica of the giver fits a node that must take one, so other nodes pass it on, each giving up
+ * a replica of another partition. With at least as many zones as replicas such a chain always
+ * exists: giving each partition the same fractions of the nodes would be a solution, so by the
+ * integral flow theorem there is one in whole replicas. */
 static bool pass_on_replica(const struct quo_balance *b, uint32_t giver)
 {
     struct search search = {.giver = giver, .last = giver};
@@ -470,7 +473,7 @@ static bool pass_on_replica(const struct quo_balance *b, uint32_t giver)
     return true;
 }
 
-/* Each turn takes one replica of a partition at most, as long as there are others. */
+/* Each pass moves at most one replica per partition, so that moves are spread over partitions. */
 static void move_counted(const struct quo_balance *b)
 {
     uint32_t left = 0;
@@ -493,8 +496,8 @@ static void move_counted(const struct quo_balance *b)
     }
 }
 
-/* Without `entries` who has given a partition away may come back to it. That is better than a zone
- * that is crowded, or a node without its share. */
+/* The second attempt ignores `entries`, so a node may return to a partition that it has given away.
+ * That is better than a crowded zone, or a node without its share. */
 static void mend_all(struct quo_balance *balance)
 {
     const struct quo_entry *entries = balance->entries;

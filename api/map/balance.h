@@ -1,33 +1,34 @@
-/* Which partitions move when nodes come, go, weigh something else or are told their zones. Where
- * hashing alone decides (quo_map_place), chance gives some nodes more than their share, the more so
- * the more nodes there are. Moves are counted out instead, from what each node has. Pure.
+/*
+ * Decides which partitions move when nodes join, leave, or change their weight or zone. With
+ * hashing alone (quo_map_place), chance gives some nodes more than their share, especially in large
+ * clusters. So moves are calculated from what each node holds. Pure.
  *
- * Greedy: from the fullest to the emptiest, compared by share as in the method of Webster and
- * Sainte-Lague, which gives whole seats to shares.
+ * The algorithm is greedy: replicas move from the fullest node to the emptiest, compared as in the
+ * Webster/Sainte-Lague method of apportioning seats.
  */
 #ifndef QUORATE_API_CLUSTER_BALANCE_H
 #define QUORATE_API_CLUSTER_BALANCE_H
 
 #include "api/map/spread.h"
 
-/* A node. Its number is its place in the list plus 1. */
+/* A node. Its number is its index in the list plus 1. */
 struct quo_load {
-    uint32_t weight; /* 0: it leaves, and gives away all that it has */
-    uint32_t heir;   /* of one that leaves: the number of who takes its place; 0: nobody does */
-    uint16_t zone;   /* the number of its zone (spread.h) */
+    uint32_t weight; /* 0 if the node is leaving, and gives away all its replicas. */
+    uint32_t heir;   /* The number of the node that replaces this leaving one, or 0. */
+    uint16_t zone;   /* The number of its zone (spread.h). */
     uint64_t replica;
-    bool is_vacancy; /* no node: what it has are places that nobody had yet */
-    /* The rest is for quo_balance, which leaves in `held` how many replicas the node should have
-     * and in `least` and `most` what counts as its share. */
-    uint64_t share; /* in parts of a partition */
-    uint64_t size;  /* by which it is compared with others: as its share */
+    bool is_vacancy; /* This is not a real node: it stands in for a new position in the lists. */
+    /* The rest is for quo_balance. It sets `held` to the number of replicas that the node should
+     * have, and `least` and `most` to the range that counts as its share. */
+    uint64_t share; /* In fractions of a partition (PARTS in shares.c). */
+    uint64_t size;  /* Proportional to the share; used to compare nodes. */
     uint32_t held, least, most;
     uint32_t gives, takes;
     struct quo_link_of_chain {
-        uint32_t from; /* who gives the node a replica; 0: nobody was found */
+        uint32_t from; /* The node that gives this one a replica; 0 if none was found. */
         uint32_t partition;
         uint8_t place;
-        uint32_t next; /* the node that was found after this one */
+        uint32_t next; /* The node that was found after this one. */
     } chain;
 };
 
@@ -35,12 +36,11 @@ struct quo_balance {
     struct quo_load *nodes;
     uint32_t node_count;
     uint32_t partition_count;              /* a power of two */
-    struct quo_spread spread;              /* over the zones of the nodes; at most as many replicas
-                                              as nodes stay */
-    uint16_t (*holders)[QUO_REPLICAS_MAX]; /* numbers of the nodes that have a partition */
-    const struct quo_entry *entries;       /* where partitions are; NULL: all replicas keep their
-                                              places in the lists of `holders` */
-    uint64_t seed;                         /* chooses among partitions that would do as well */
+    struct quo_spread spread;              /* Has no more replicas than there are staying nodes. */
+    uint16_t (*holders)[QUO_REPLICAS_MAX]; /* By partition, the numbers of its nodes. */
+    /* The current entries. If NULL, all replicas keep the positions that they have in `holders`. */
+    const struct quo_entry *entries;
+    uint64_t seed; /* Breaks ties between partitions. */
 };
 
 /* Whether some zone has several nodes. */
@@ -49,16 +49,16 @@ static inline bool quo_balance_has_zones(const struct quo_balance *balance)
     return balance->spread.zone_count < balance->node_count;
 }
 
-/* Changes `holders` to what should be. Heirs get what they inherit. What else nodes leave goes to
- * the emptiest of the others that can take it; vacancies go to zones that need a replica first. If
- * `evenly`, so many further replicas move as it takes for each key to be spread over the zones, and
- * for each node to have its share, within 5 % or to the next whole number; a node that had none
- * gets all of its share. Shares are by weight, as far as zones have room for them. Nobody holds a
+/* Changes `holders` to the target placement. An heir gets the replicas of the node that it
+ * replaces. Other replicas of leaving nodes go to the emptiest node that can take them; vacancies
+ * go first to zones that need a replica. If `evenly` is set, further replicas move until each key
+ * is spread over the zones and each node has its share, within 5 % or to the next whole number; an
+ * empty node gets its full share. Shares follow the weights, as far as zones allow. No node holds a
  * partition twice. */
 void quo_balance(struct quo_balance *balance, bool evenly);
 
-/* A part of that: sets `share`, `least` and `most` of each node that stays. Requires what nodes
- * have in `held`. */
+/* A step of quo_balance: sets `share`, `least` and `most` of each staying node. Requires that
+ * `held` is up to date. */
 void quo_balance_set_shares(const struct quo_balance *balance);
 
 #endif

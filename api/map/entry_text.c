@@ -2,7 +2,7 @@
 
 #include "api/map/sentence.h"
 
-/* Reads a number of digits up to `max` and moves on. Returns false if there is none. */
+/* Consumes a decimal number. Returns false if there is none, or if it is above `max`. */
 static bool read_number(struct quo_slice *text, uint64_t max, uint64_t *ret)
 {
     uint64_t number = 0;
@@ -20,7 +20,7 @@ static bool read_number(struct quo_slice *text, uint64_t max, uint64_t *ret)
     return true;
 }
 
-/* Whether the character comes next; moves on if so. */
+/* Consumes the character if it comes next, and returns whether it did. */
 static bool skip(struct quo_slice *text, char c)
 {
     if (text->len == 0 || text->data[0] != (uint8_t)c)

@@ -1,9 +1,9 @@
-/* What a running process may take up of a newer map, and how it does. */
+/* Decides whether a running process may adopt a newer map, and applies that map. */
 #include "api/map/sentence.h"
 #include "quorate/cluster.h"
 #include "quorate/own_namespace.h"
 
-/* Writes the parts, one after the other, up to a NULL. */
+/* Concatenates the parts, up to a NULL, into `why`. */
 static enum quo_status refuse(char *why, size_t why_size, const char *const *parts)
 {
     struct quo_sentence sentence = quo_sentence(why, why_size);
@@ -56,9 +56,9 @@ static const struct quo_namespace *find_namespace(const struct quo_map *map, uin
     return NULL;
 }
 
-/* Names what must stay and has not, or returns NULL. Proxies and nodes take the map up one after
- * the other: quorums of either map have to meet those of the other, and the time for which keys of
- * idempotent requests are remembered decides for how long nodes keep deletes. */
+/* Returns the name of a setting that must not change but has, or NULL [C3]. Processes adopt a map
+ * at different times, so quorums under both maps must intersect. The retention of idempotency keys
+ * also determines how long nodes keep deletes. */
 static const char *find_lasting_change(const struct quo_namespace *ns,
                                        const struct quo_namespace *next)
 {
@@ -104,8 +104,8 @@ static bool same_replicas(const struct quo_entry *a, const struct quo_entry *b)
            memcmp(a->next, b->next, a->n_next * sizeof *a->next) == 0;
 }
 
-/* The name of the first node that `with` has and `without` has not; "none" if they have the same
- * ones in another order. */
+/* Returns the name of the first node that `with` has and `without` lacks, or "none" if they differ
+ * only in order. */
 static const char *name_difference(const struct quo_map *map, const struct quo_entry *with,
                                    const struct quo_entry *without)
 {
@@ -117,8 +117,8 @@ static const char *name_difference(const struct quo_map *map, const struct quo_e
     return "none";
 }
 
-/* Of two entries of one partition the one of the higher epoch counts. A copy of an older map whose
- * epoch somebody has raised would bring back replicas that have given their data away. */
+/* For each partition, the entry with the higher epoch counts [C7]. Otherwise a copy of an older map
+ * with a raised epoch would bring back replicas that have given their data away. */
 enum quo_status quo_map_knows_moves(const struct quo_map *map, const struct quo_map *newer,
                                     char *why, size_t why_size)
 {
@@ -136,8 +136,8 @@ enum quo_status quo_map_knows_moves(const struct quo_map *map, const struct quo_
     return QUO_OK;
 }
 
-/* Who holds nothing may go. Whether it was marked first is known to those who had the map before
- * this one; others may have missed it. */
+/* A node may disappear from the map only if it was marked as leaving. Only a process that has the
+ * immediately preceding map can check that; others may have missed the mark. */
 static enum quo_status check_leavers(const struct quo_map *map, const struct quo_map *newer,
                                      char *why, size_t why_size)
 {
@@ -186,8 +186,8 @@ static enum quo_status check_room(const struct quo_map *map, const struct quo_ma
     return QUO_OK;
 }
 
-/* Who names what has to be mended may also say "restart with this map": so what no restart helps
- * against is looked for first. */
+/* Some refusals advise a restart with this map. So the errors that a restart cannot fix are checked
+ * first. */
 enum quo_status quo_map_may_follow(const struct quo_map *map, const struct quo_map *newer,
                                    bool in_force, char *why, size_t why_size)
 {

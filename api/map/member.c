@@ -7,7 +7,7 @@
 
 #define DIGITS 16u
 
-/* Returns a number above 15 for what is no hexadecimal digit. DNS names have no case. */
+/* Returns a number above 15 if `c` is not a hexadecimal digit. DNS names are case-insensitive. */
 static uint8_t digit_of(uint8_t c)
 {
     if (c >= '0' && c <= '9')
@@ -17,7 +17,7 @@ static uint8_t digit_of(uint8_t c)
     return c >= 'A' && c <= 'F' ? c - 'A' + 10 : UINT8_MAX;
 }
 
-/* Returns 0 for a name that is no replica id. */
+/* Returns 0 if the name is not a replica id. */
 static uint64_t replica_of(struct quo_slice name)
 {
     uint64_t replica = 0;

@@ -121,7 +121,7 @@ static const char *list_kinds(char *out, size_t size)
     return out;
 }
 
-/* A bound is for reads alone. */
+/* The level "bounded" exists only for reads. */
 static const char *list_levels(const struct quo_map_member *member, char *out, size_t size)
 {
     const bool writes = member->offset == offsetof(struct quo_namespace, write_level);
@@ -170,7 +170,7 @@ const char *quo_map_member_takes(enum quo_map_place place, const struct quo_map_
 
 struct quo_map_members quo_namespace_settings(void)
 {
-    /* Id and name come first. */
+    /* The first two members, id and name, are not settings. */
     return (struct quo_map_members){namespace_fields + 2, QUO_COUNT(namespace_fields) - 2};
 }
 

@@ -1,11 +1,10 @@
-/* The members that the text of a cluster map has, object by object, and what each takes.
- */
+/* The JSON members of each object in a cluster map, and the values that they accept. */
 #ifndef QUORATE_API_MAP_MEMBERS_H
 #define QUORATE_API_MAP_MEMBERS_H
 
 #include "quorate/cluster.h"
 
-/* Where in the document the parser stands. */
+/* The parser's position in the document. */
 enum quo_map_place {
     QUO_PLACE_OUTSIDE,
     QUO_PLACE_ROOT,
@@ -38,27 +37,28 @@ struct quo_map_member {
     const char *name;
     enum quo_map_takes type;
     bool optional;
-    size_t offset, size; /* of the field in its struct; of a LIST or an OBJECT its place */
-    uint64_t min, max;   /* of a NUMBER */
+    /* The field in its struct. For a LIST or an OBJECT, `offset` is its quo_map_place. */
+    size_t offset, size;
+    uint64_t min, max; /* The range of a NUMBER. */
 };
 
 struct quo_map_members {
     const struct quo_map_member *members;
     size_t count;
 };
-/* Requires a place within an object. */
+/* Returns the members of the object at this place. Requires a place within an object. */
 struct quo_map_members quo_map_members(enum quo_map_place place);
 
-/* The members of a namespace but its id and name: plans set them, and /v1/namespaces shows them. */
+/* Returns a namespace's members except id and name. Plans set them; /v1/namespaces shows them. */
 struct quo_map_members quo_namespace_settings(void);
-/* Writes the value of one as JSON. Returns false if it is not used: then it is left out, since
- * earlier releases refuse a map with a member that they do not know. */
+/* Writes a setting's value as JSON. Returns false if it is unset: it must then be omitted, because
+ * older releases refuse a map with a member that they do not know. */
 #define QUO_SETTING_TEXT_MAX 16u
 bool quo_namespace_setting_text(const struct quo_namespace *ns, const struct quo_map_member *member,
                                 char out[QUO_SETTING_TEXT_MAX]);
 
-/* For people: "text of 1 to 63 bytes". `member`: the one whose value comes at this place, NULL if
- * there is none. May write to `out`. */
+/* Describes the accepted values for people, as in "text of 1 to 63 bytes". `member` is the one
+ * whose value comes at this place, or NULL if there is none. May write to `out`. */
 const char *quo_map_member_takes(enum quo_map_place place, const struct quo_map_member *member,
                                  char *out, size_t size);
 

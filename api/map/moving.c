@@ -11,7 +11,7 @@ void quo_moving_encode(const struct quo_moving *item, uint8_t *out)
 
 bool quo_moving_next(struct quo_slice items, size_t *at, struct quo_moving *ret)
 {
-    /* There may be no bytes at all, and nothing to point to. */
+    /* The length is checked first, because an empty slice may have a NULL pointer. */
     if (items.len - *at < QUO_MOVING_SIZE)
         return false;
     const uint8_t *bytes = items.data + *at;

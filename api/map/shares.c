@@ -1,7 +1,7 @@
-/* How much each node should have. */
+/* Calculates how many replicas each node should have. */
 #include "api/map/balance.h"
 
-#define PARTS (UINT64_C(1) << 20) /* of a partition, in shares */
+#define PARTS (UINT64_C(1) << 20) /* One partition, in the units of a share. */
 
 static struct quo_load *load_of(const struct quo_balance *b, uint32_t number)
 {
@@ -13,7 +13,7 @@ static struct quo_zone *zone_of(const struct quo_balance *b, uint32_t number)
     return &b->spread.zones[load_of(b, number)->zone - 1];
 }
 
-/* Whether the node is of this zone; of 0: of one whose share is not settled. */
+/* Returns whether the node stays and is in this zone. Zone 0 means any unsettled zone. */
 static bool takes_part(const struct quo_balance *b, uint32_t number, uint32_t zone)
 {
     const struct quo_load *node = load_of(b, number);
@@ -21,8 +21,9 @@ static bool takes_part(const struct quo_balance *b, uint32_t number, uint32_t zo
     return node->weight != 0 && (zone != 0 ? node->zone == zone : !zone_of(b, number)->is_settled);
 }
 
-/* Shares these replicas out among the nodes of a zone, or of all that are not settled. Nodes so
- * heavy that their share is more than all partitions get all, and the others share the rest. */
+/* Divides the replicas by weight among the nodes of a zone, or of all unsettled zones if `zone` is
+ * 0. A node whose share exceeds the number of partitions gets one replica of each, and the others
+ * divide the rest. */
 static void share_replicas(const struct quo_balance *b, uint32_t zone, uint64_t replicas)
 {
     const uint64_t all = b->partition_count;
@@ -55,9 +56,9 @@ static void share_replicas(const struct quo_balance *b, uint32_t zone, uint64_t 
     }
 }
 
-/* Settles the zones with a share above what they may have, or those with one below what they must
- * have, whichever is the larger trouble. Returns how many replicas these take; 0: there are none.
- */
+/* Fixes the shares of the zones that are above their maximum, or of those below their minimum,
+ * whichever are further off in total. Returns how many replicas they take, or 0 if there are
+ * none. */
 static uint64_t settle_zones(const struct quo_balance *b)
 {
     uint64_t over = 0, under = 0, settled = 0;
@@ -109,7 +110,7 @@ void quo_balance_set_shares(const struct quo_balance *b)
     } while (settled > 0);
     for (uint32_t i = 0; i < b->node_count; i++) {
         struct quo_load *node = &b->nodes[i];
-        /* Weights say the same without rounding, as long as no zone limits a share. */
+        /* Unless a zone limits a share, weights give the same proportions without rounding. */
         node->size = quo_balance_has_zones(b) ? node->share : node->weight;
         const uint64_t below = node->share / PARTS, above = (node->share + PARTS - 1) / PARTS;
         const uint64_t least = (95 * node->share + 100 * PARTS - 1) / (100 * PARTS);

@@ -72,7 +72,7 @@ uint32_t quo_spread_faults(const struct quo_spread *spread, const uint16_t *zone
         faults += spread->least[n];
         for (uint8_t i = 0; i < n; i++) {
             const struct quo_zone *zone = &spread->zones[zones[i] - 1];
-            uint8_t count = 1; /* of the zone, up to this one */
+            uint8_t count = 1; /* Replicas in this zone, up to and including this one. */
             for (uint8_t other = 0; other < i; other++)
                 count += zones[other] == zones[i];
             faults += count > zone->most[n];
@@ -82,7 +82,7 @@ uint32_t quo_spread_faults(const struct quo_spread *spread, const uint16_t *zone
     return faults;
 }
 
-/* Of a node that the map does not have any more nobody knows the zone. */
+/* A node that is no longer in the map has no known zone, so its partitions count as not spread. */
 static bool is_spread(const struct quo_map *map, const struct quo_spread *spread,
                       const uint16_t *numbers, const struct quo_entry *entry)
 {
@@ -105,7 +105,7 @@ uint32_t quo_map_count_not_spread(const struct quo_map *map)
 
     quo_map_number_zones(map, numbers);
     struct quo_spread spread = quo_spread_of(map, map->replicas, numbers, zones);
-    /* Replicas keep their places in the list: with few zones no plan can spread the first ones. */
+    /* Replicas keep their list positions, so with few zones no plan can spread the first ones. */
     spread.sizes = (uint8_t)(1u << map->replicas);
     for (uint32_t i = 0; i < map->partition_count; i++)
         count += !is_spread(map, &spread, numbers, &map->entries[i]);

@@ -1,49 +1,48 @@
-/* How the replicas of a key are spread over zones. They are dealt out in rounds, in each of which
- * every zone gets one, as long as it has nodes left: so no zone has two while another one could
- * have the first, and none has three while another one could have the second. Pure.
- */
+/* Spreads the replicas of a key over zones. They are dealt out in rounds, one to each zone that has
+ * nodes left. So no zone gets a second replica while another could get its first, nor a third while
+ * another could get its second. Pure. */
 #ifndef QUORATE_API_CLUSTER_SPREAD_H
 #define QUORATE_API_CLUSTER_SPREAD_H
 
 #include "quorate/cluster.h"
 
-/* A zone. Its number is its place in the list plus 1. */
+/* A zone. Its number is its index in the list plus 1. */
 struct quo_zone {
-    uint32_t nodes; /* that stay */
-    /* Of the first n replicas of a key, by n: how many it must have, and how many it may have. */
+    uint32_t nodes; /* The number of staying nodes. */
+    /* By n, how many of a key's first n replicas the zone must have, and may have. */
     uint8_t least[QUO_REPLICAS_MAX + 1], most[QUO_REPLICAS_MAX + 1];
-    /* The rest is for quo_balance: replicas of all partitions together. */
+    /* The rest is for quo_balance, and counts the replicas of all partitions together. */
     uint32_t held, held_least, held_most;
     uint64_t share;
-    bool is_settled; /* its share is one of these two */
-    uint8_t faults;  /* of the list that is looked at, with one node more of the zone */
+    bool is_settled; /* Its share is fixed at `held_least` or `held_most`. */
+    uint8_t faults;  /* The faults of the current list if a node of this zone is put in. */
 };
 
 struct quo_spread {
     struct quo_zone *zones;
     uint32_t zone_count;
     uint8_t replicas;
-    uint8_t sizes; /* a bit for each n that namespaces have: the first n are spread as well */
-    uint16_t least[QUO_REPLICAS_MAX + 1]; /* of all zones together, by n */
+    uint8_t sizes; /* A bit for each n of a namespace: the first n replicas are spread too. */
+    uint16_t least[QUO_REPLICAS_MAX + 1]; /* By n, the sum of `least` over all zones. */
 };
 
 /* Writes the number of each node's zone; a node without one is alone in its own. Returns how many
  * zones there are. */
 uint32_t quo_map_number_zones(const struct quo_map *map, uint16_t ret[QUO_NODES_MAX]);
 
-/* Spreads so many replicas of a key over `zones`, whose nodes it counts: of the caller's, for as
- * many as there are nodes. `numbers`: as above. */
+/* Returns the spread for this number of replicas, and fills in `zones`. The caller owns `zones`,
+ * which needs one element per node. `numbers` comes from quo_map_number_zones. */
 struct quo_spread quo_spread_of(const struct quo_map *map, uint8_t replicas,
                                 const uint16_t *numbers, struct quo_zone *zones);
 
-/* Partitions whose replicas are not spread as well as the map's zones allow. */
+/* Counts the partitions whose replicas are not spread as well as the map's zones allow. */
 uint32_t quo_map_count_not_spread(const struct quo_map *map);
 
-/* Sets `least` and `most` of all zones. Requires `nodes` of each and the other members. */
+/* Sets `least` and `most` of all zones. Requires each zone's `nodes` and the rest of *spread. */
 void quo_spread_deal(struct quo_spread *spread);
 
-/* Returns how many replicas of a key are in a zone that has too many, or lack in one that has too
- * few; 0: it is spread as well as can be. `zones`: the number of each replica's zone. */
+/* Returns how many replicas of a key are surplus in one zone or missing from another; 0 means the
+ * best possible spread. `zones` has the number of each replica's zone. */
 uint32_t quo_spread_faults(const struct quo_spread *spread, const uint16_t *zones);
 
 #endif

@@ -1,4 +1,4 @@
-/* The replicas that a plan wants partitions to have. */
+/* Calculates a plan's target: the replicas that each partition should end up with. */
 #include "api/map/balance.h"
 #include "quorate/cluster.h"
 
@@ -7,7 +7,7 @@ static uint64_t seat_of(const struct quo_node_info *node)
     return node->seat != 0 ? node->seat : node->replica;
 }
 
-/* The number of the node that has taken the place of one that leaves; 0: there is none. */
+/* Returns the number of the node that replaces a leaving one, or 0 if there is none. */
 static uint32_t find_heir(const struct quo_map *map, const struct quo_node_info *leaving)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
@@ -27,7 +27,7 @@ static uint32_t find_number(const uint64_t *replicas, uint32_t count, uint64_t r
     return at + 1;
 }
 
-/* Places that no replica has yet get the numbers behind those of the nodes (add_vacancies). */
+/* New positions in the lists get numbers above those of the real nodes (add_vacancies). */
 static void write_holders(struct quo_map *map)
 {
     const uint8_t replicas = quo_map_planned_replicas(map);
@@ -46,8 +46,8 @@ static void write_holders(struct quo_map *map)
     }
 }
 
-/* To the balance these places belong to nodes that leave, each in a zone of its own. So it finds
- * somebody for them. */
+/* Each new position is presented to quo_balance as a leaving node in a zone of its own, so that it
+ * finds real nodes to fill it. */
 static void add_vacancies(struct quo_balance *balance, uint8_t count)
 {
     for (; count > 0; count--) {

@@ -4,12 +4,12 @@
 
 struct weighing {
     const struct quo_map *map;
-    uint16_t zones[QUO_NODES_MAX]; /* their numbers, by node */
-    /* The largest strong quorum of a namespace, and the smallest of a write, by its number of
-     * replicas; 0: there is no such namespace. */
+    uint16_t zones[QUO_NODES_MAX]; /* The zone number of each node. */
+    /* By number of replicas, the largest strong quorum and the smallest write quorum of any
+     * namespace; 0 if there is no such namespace. */
     uint8_t quorums[QUO_REPLICAS_MAX + 1], writes[QUO_REPLICAS_MAX + 1];
-    const bool *away; /* by node; NULL: none is */
-    uint32_t lacking; /* partitions without a quorum whatever zone is lost besides */
+    const bool *away; /* By node, whether it is already missing; NULL if none is. */
+    uint32_t lacking; /* Partitions that lack a quorum even if no zone is lost. */
     uint32_t without_quorum[QUO_NODES_MAX + 1], losing_writes[QUO_NODES_MAX + 1]; /* by zone */
 };
 
@@ -29,8 +29,8 @@ static void find_quorums(struct weighing *w)
     }
 }
 
-/* Whether strong requests fail without the zone, and in *ret_loses whether writes may be lost with
- * it. Zone 0 is none. */
+/* Returns whether strong requests fail without the zone, and in *ret_loses whether writes may be
+ * lost with it. Zone 0 means that no zone is lost. */
 static bool lacks_quorum(const struct weighing *w, const struct weighed *replicas, uint16_t zone,
                          bool *ret_loses)
 {

@@ -1,20 +1,20 @@
-/* What it would mean to lose all nodes of one zone. Pure. */
+/* Calculates the effect of losing all nodes of one zone. Pure. */
 #ifndef QUORATE_API_CLUSTER_ZONE_LOSS_H
 #define QUORATE_API_CLUSTER_ZONE_LOSS_H
 
 #include "quorate/cluster.h"
 
 struct quo_zone_loss {
-    const char *zone; /* the name, in the map; "": the map has no zones */
+    const char *zone; /* The name, which points into the map; "" if the map has no zones. */
     /* Partitions in which strong requests of some namespace would fail. */
     uint32_t without_quorum;
-    /* Partitions in which no other node may have some completed strong write. */
+    /* Partitions in which a completed strong write may be on none of the remaining nodes. */
     uint32_t losing_writes;
 };
 
-/* Of the zone for which that is worst. `planned`: as partitions will be when the plan that is under
- * way has ended, else as they are. `away`: nodes that are missing besides, by index in the map;
- * NULL: none is. */
+/* Returns the effect for the zone whose loss is worst. If `planned` is set, it uses the running
+ * plan's target instead of the current entries. `away` marks nodes that are already missing, by
+ * index in the map, and may be NULL. */
 struct quo_zone_loss quo_map_weigh_zones(const struct quo_map *map, bool planned, const bool *away);
 
 #endif

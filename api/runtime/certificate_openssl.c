@@ -1,4 +1,4 @@
-/* Certificates that peers have shown. */
+/* Inspects the certificates that peers have presented. */
 #include <openssl/x509v3.h>
 
 #include "quorate/tls.h"

@@ -1,4 +1,4 @@
-/* From when and until when certificates are good. */
+/* Checks and logs the validity periods of certificates. */
 #include <inttypes.h>
 #include <openssl/x509v3.h>
 #include <time.h>
@@ -32,7 +32,10 @@ int64_t quo_tls_first_end(const STACK_OF(X509) * chain)
     return first;
 }
 
-/* Who has signed it; of several, as one that was renewed, that which ends last. */
+/*
+ * Returns the certificate's issuer. If several match, as after a renewal, returns the one that
+ * expires last.
+ */
 static const X509 *find_issuer(const STACK_OF(X509) * among, const X509 *certificate)
 {
     const X509 *found = NULL;
@@ -63,7 +66,7 @@ const X509 *quo_tls_find_first_end(SSL_CTX *context)
     return first;
 }
 
-/* As a field of a log line. */
+/* Returns the subject, quoted for a log line. */
 static const char *quote_subject(const X509 *certificate, char out[600])
 {
     char subject[256];

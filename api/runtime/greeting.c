@@ -8,7 +8,7 @@
 #include "api/runtime/link.h"
 
 #define LIFE_US 5000000u
-/* A node that has not said by then whether it takes writes is accepted all the same. */
+/* A node that has not said within this time whether it takes writes is accepted anyway. */
 #define GAUGE_US 1000000u
 #define TICK_US 20000u
 
@@ -20,11 +20,11 @@ struct guest {
     void *context;
     uint64_t cluster;
     uint64_t end_us, tick_us;
-    uint64_t asked_us;         /* when it was asked whether it takes writes; 0: it was not */
-    struct quo_lookup *lookup; /* under way */
+    uint64_t asked_us;         /* When the node was asked whether it takes writes; 0 if not yet. */
+    struct quo_lookup *lookup; /* The DNS lookup in progress, or NULL. */
     struct quo_addresses addresses;
     uint32_t tried;
-    uint64_t replica; /* as it says */
+    uint64_t replica; /* The id in the node's HELLO. */
     uint64_t gauges[QUO_GAUGE_COUNT];
     bool is_over;
     char why[200];
@@ -75,8 +75,8 @@ static void on_up(struct quo_link *link)
     guest->asked_us = quo_mono_us(quo_loop_env(link->loop));
 }
 
-/* A plan would begin, and wait for a node that has no room. Earlier releases answer something else.
- */
+/* A node that takes no writes is refused, because a plan would begin and then wait for it. Older
+ * releases reply with another message, and are accepted. */
 static void on_frame(struct quo_link *link, const struct quo_frame *frame)
 {
     struct guest *guest = guest_of(link);
@@ -112,7 +112,7 @@ static void on_end(struct quo_link *link, const struct quo_link_end *end, bool w
     try_next(guest);
 }
 
-/* The link may be closed here, and not in its own events. */
+/* The link is closed here, because it must not be closed from its own callbacks. */
 static void finish(struct guest *guest)
 {
     struct quo_loop *loop = guest->link.loop;

@@ -1,4 +1,4 @@
-/* What links need of TLS: the handshake, and why one failed. */
+/* Starts the TLS handshake of a link, and explains why one failed. */
 #include <stdio.h>
 
 #include "api/runtime/link.h"
@@ -13,10 +13,11 @@ void quo_link_shake(struct quo_link *link, void (*done)(h2o_socket_t *socket, co
     link->secure = true;
     link->names = (struct quo_member_names){0};
     link->refusal = NULL;
-    /* For the library only who connects has a name to look for. It would compare the peer's
-     * certificate with "quorate", which none has, but in TLS 1.3, the only version here, it never
-     * does. The real check is in take_hello: it compares the names with who the peer says it is.
-     * The connection keeps the context; the link may be gone afterwards. */
+    /* h2o acts as the client only if it is given a server name. It would compare the peer's
+     * certificate with "quorate", which none contains, but skips that in TLS 1.3, the only version
+     * used here. The real check is in take_hello, which compares the certificate's names with the
+     * identity that the peer claims. The connection keeps its own reference to the context, and the
+     * link may have been freed when this call returns. */
     h2o_socket_ssl_handshake(link->socket, context, link->is_server ? NULL : "quorate", done);
     quo_tls_release(context);
 }
@@ -24,8 +25,7 @@ void quo_link_shake(struct quo_link *link, void (*done)(h2o_socket_t *socket, co
 const char *quo_link_tls_failure(const struct quo_link *link, const char *err,
                                  char out[QUO_LINK_TLS_FAILURE])
 {
-    /* The library's own words say less than those of OpenSSL, but for what is wrong with the peer's
-     * certificate. */
+    /* h2o's messages say less than OpenSSL's, except about the peer's certificate. */
     const bool is_general =
         strcmp(err, "ssl handshake failure") == 0 || strcmp(err, h2o_socket_error_ssl_decode) == 0;
 

@@ -14,12 +14,12 @@
 #include "quorate/member.h"
 
 #define SUITES "TLS_CHACHA20_POLY1305_SHA256"
-#define CERTIFICATES_MAX (32 * 1024) /* bytes of what one peer shows */
+#define CERTIFICATES_MAX (32 * 1024) /* The most bytes of certificates from one peer. */
 
-/* Of the certificates that lead to the authority the one that ends first. */
+/* The certificate that expires first in the chain that leads to the CA. */
 struct first {
     X509 *certificate;
-    bool is_authority; /* it is in the authority's file */
+    bool is_authority; /* It comes from the CA's file. */
 };
 
 struct contexts {
@@ -72,7 +72,7 @@ static bool set_rules(SSL_CTX *context)
     SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, NULL);
     SSL_CTX_set_max_cert_list(context, CERTIFICATES_MAX);
     SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
-    /* Frames say where they end, and the peers themselves say goodbye. */
+    /* Frames carry their length and peers say goodbye, so close_notify is not needed. */
     SSL_CTX_set_quiet_shutdown(context, 1);
     SSL_CTX_set_info_callback(context, on_info);
     return SSL_CTX_set_num_tickets(context, 0) == 1 &&
@@ -95,8 +95,8 @@ static void find_first(X509_STORE_CTX *verification, struct first *ret)
     ret->is_authority = first >= X509_STORE_CTX_get_num_untrusted(verification);
 }
 
-/* What the others will say to the certificate, but for dates: those are for the moment of a
- * connection. Returns NULL, and *ret_first, if it is good. */
+/* Verifies the certificate as peers will, except for the dates, which are checked on each
+ * connection. Returns the reason for a failure, or returns NULL and sets *ret_first. */
 static const char *judge(SSL_CTX *context, int purpose, struct first *ret_first)
 {
     X509_STORE_CTX *verification = X509_STORE_CTX_new();
@@ -120,7 +120,7 @@ static const char *judge(SSL_CTX *context, int purpose, struct first *ret_first)
     return why;
 }
 
-/* Whether the others will take this member for who it is. */
+/* Returns whether peers will accept this member's certificate and identity. */
 static bool is_good(SSL_CTX *context, const struct quo_member_tls_options *options,
                     struct first *ret_first, const struct quo_tls_complaint *complaint)
 {
@@ -205,7 +205,7 @@ static void install(struct quo_member_tls *tls, const struct contexts *contexts)
     tls->current = *contexts;
     pthread_mutex_unlock(&tls->mutex);
     free_contexts(&before);
-    /* Whoever reads this line finds the certificate in use. */
+    /* This is logged last, so that the certificate is already in use when the line appears. */
     quo_tls_log_certificate(tls->options.certificate, SSL_CTX_get0_certificate(contexts->server),
                             contexts->first.certificate);
 }

@@ -17,7 +17,7 @@ enum state { STARTING, SERVING, STOPPING };
 
 static _Atomic enum state state = STARTING;
 
-/* Returns the length of the address of the manager's socket; 0: it is none that can be reached. */
+/* Returns the length of the service manager's socket address, or 0 if the name is unusable. */
 static socklen_t find_manager(const char *name, struct sockaddr_un *ret)
 {
     const size_t len = strlen(name);
@@ -26,13 +26,13 @@ static socklen_t find_manager(const char *name, struct sockaddr_un *ret)
         return 0;
     *ret = (struct sockaddr_un){.sun_family = AF_UNIX};
     memcpy(ret->sun_path, name, len);
-    /* An abstract name: it begins with a zero byte and ends with the address. */
+    /* An abstract name begins with a zero byte, and the address length marks its end. */
     if (name[0] == '@')
         ret->sun_path[0] = '\0';
     return (socklen_t)(offsetof(struct sockaddr_un, sun_path) + len);
 }
 
-/* Whoever waits for the message would wait in vain, so a failure is logged. */
+/* A failure is logged, because the service manager would wait for the message in vain. */
 static void tell(const char *message)
 {
     const char *name = getenv("NOTIFY_SOCKET");

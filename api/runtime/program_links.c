@@ -1,4 +1,4 @@
-/* The group `cluster` of the settings: how links between members begin. */
+/* Reads the settings in the group `cluster`, which configure TLS between members. */
 #include <stdio.h>
 #include <string.h>
 

@@ -11,13 +11,16 @@
 #define WHY_MAX 2048u
 #define NAMES_MAX 512u
 
-/* Values beside those in force, for all keys of a program. */
+/* A separate copy of all of a program's settings. */
 struct copy {
-    struct quo_config_key *keys; /* as the program's, but for where the values go */
+    struct quo_config_key *keys; /* The program's keys, redirected to `values`. */
     char (*values)[QUO_CONFIG_TEXT_MAX];
 };
 
-/* What was read last: what has changed since is told apart from what the command line said. */
+/*
+ * The settings as read at startup, before the command line overrode any. Changes are found by
+ * comparing with this copy.
+ */
 static struct copy last;
 
 static void free_copy(struct copy *copy)
@@ -105,7 +108,7 @@ static bool is_same(const struct quo_config_key *a, const struct quo_config_key 
                   a->type == QUO_CONFIG_NUMBER ? sizeof(uint64_t) : sizeof(bool)) == 0;
 }
 
-/* Writes the names of settings that are no longer as they were read last, but for `applied`. */
+/* Writes the names of the settings that differ from `last`, except the one at `applied`. */
 static void name_changes(const struct copy *now, size_t count, size_t applied, char *out,
                          size_t size)
 {

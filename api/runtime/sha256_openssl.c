@@ -3,7 +3,7 @@
 
 #include "quorate/sha256.h"
 
-/* To look the algorithm up takes three times as long as to use it. */
+/* The algorithm is cached, because looking it up takes three times as long as using it. */
 static EVP_MD *algorithm;
 
 static void find_algorithm(void)

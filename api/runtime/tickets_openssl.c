@@ -1,12 +1,12 @@
-/* Who resumes a session shows no certificate: the ticket says until when the client's is good, and
- * from then on is no good itself, so that the client has to show one in a whole handshake. Without
- * that one ticket would bring the next for ever. */
+/* A client that resumes a TLS session presents no certificate. So each ticket records when the
+ * client's certificate expires, and is refused from then on, which forces a full handshake.
+ * Otherwise each ticket would earn the next one for ever. */
 #include <openssl/ssl.h>
 #include <time.h>
 
 #include "api/runtime/tls_internal.h"
 
-/* What the ticket said from which the session was resumed; 0 if that cannot be read. */
+/* Returns the expiry recorded in the session's ticket, or 0 if it cannot be read. */
 static int64_t read_ticket(SSL_SESSION *session)
 {
     void *data = NULL;
@@ -22,7 +22,7 @@ int64_t quo_tls_client_until(const SSL *ssl)
 {
     if (SSL_session_reused(ssl))
         return read_ticket(SSL_get_session(ssl));
-    /* What was wrong with a certificate may be mended, or its time may begin: look again. */
+    /* A rejected certificate may be fixed or become valid, so it must be verified again. */
     if (SSL_get_verify_result(ssl) != X509_V_OK)
         return 0;
     return quo_tls_first_end(SSL_get0_verified_chain(ssl));

@@ -1,4 +1,4 @@
-/* What the contexts for HTTPS and those for links between members have in common. */
+/* Helpers shared by the TLS contexts for HTTPS and for links between members. */
 #ifndef QUORATE_RUNTIME_TLS_INTERNAL_H
 #define QUORATE_RUNTIME_TLS_INTERNAL_H
 
@@ -8,7 +8,7 @@
 
 #include "quorate/tls.h"
 
-/* Where a failure is described. */
+/* The buffer for an error message. */
 struct quo_tls_complaint {
     char *text;
     size_t size;
@@ -16,46 +16,45 @@ struct quo_tls_complaint {
 /* Writes "what path: why". Returns false. */
 bool quo_tls_complain(const struct quo_tls_complaint *complaint, const char *what, const char *path,
                       const char *why);
-/* Why nothing was found in a file: `nothing`, unless it could not be read. */
+/* Returns why a PEM file yielded nothing: the error if it was unreadable, else `nothing`. */
 const char *quo_tls_failure_in_pem(const char *nothing);
 
-/* Has the context show the certificate, with those behind it in its file, and use its key. Returns
- * false after a complaint. */
+/* Loads the certificate, the chain that follows it in its file, and its key into the context. On
+ * failure, writes the complaint and returns false. */
 bool quo_tls_use_files(SSL_CTX *context, const char *certificate, const char *key,
                        const struct quo_tls_complaint *complaint);
 
 /* "valid", "not-yet-valid" or "expired". */
 const char *quo_tls_state(const X509 *certificate);
-/* When it ends, seconds since 1970. */
+/* Returns the certificate's expiry, in seconds since 1970. */
 int64_t quo_tls_end(const X509 *certificate);
-/* When the first of them ends, likewise; INT64_MAX if there is none. NULL is fine. */
+/* Returns the earliest expiry in the chain, or INT64_MAX if the chain is empty or NULL. */
 int64_t quo_tls_first_end(const STACK_OF(X509) * chain);
-/* Of a context's certificate, and those of its file by which it is trusted, the one that ends
- * first.
- */
+/* Returns the certificate that expires first, among the context's own and its chain of issuers in
+ * the same file. */
 const X509 *quo_tls_find_first_end(SSL_CTX *context);
-/* Logs the certificate that was read, with a warning unless it is valid. `first`: it is good until
- * this one ends, which may be itself. */
+/* Logs the certificate that was read, as a warning unless it is valid. `first` is the certificate
+ * in its chain that expires first, which may be the same one. */
 void quo_tls_log_certificate(const char *file, const X509 *certificate, const X509 *first);
 
-/* What can no longer be trusted, from when on, and what comes of that. */
+/* An approaching expiry: its time, the certificate's file, and the consequence. */
 struct quo_tls_ending {
     int64_t at; /* seconds since 1970 */
     const char *file, *why;
 };
-/* Logs a warning once a day if the end is near. `due`: when the next one is, 0 at first. */
+/* Logs a warning once a day if the expiry is near. *due is the time of the next, 0 at first. */
 void quo_tls_remind_of_end(_Atomic int64_t *due, const struct quo_tls_ending *ending,
                            uint64_t wall_ms);
 
-/* Has the context take tickets of a client only as long as the certificates are good that it showed
- * in the first place. Returns false when out of memory. */
+/* Makes the context accept a client's session tickets only while the certificates that it first
+ * presented are valid. Returns false when out of memory. */
 bool quo_tls_limit_tickets(SSL_CTX *context);
-/* Of a server's connection: when the first of those certificates ends, seconds since 1970;
- * INT64_MAX: it showed none; 0: they are no good. */
+/* For a server's connection, returns the earliest expiry of the client's certificates, in seconds
+ * since 1970. Returns INT64_MAX if it presented none, and 0 if they are invalid. */
 int64_t quo_tls_client_until(const SSL *ssl);
 
-/* For an info callback: gives the bytes of an alert that refuses a handshake to on_refusal, see
- * struct quo_tls_options. */
+/* Called from an info callback. Passes the bytes of an alert that refuses a handshake to
+ * on_refusal; see struct quo_tls_options. */
 void quo_tls_pass_refusal(const SSL *ssl, int where,
                           void (*on_refusal)(void *transport, struct quo_slice alert));
 

@@ -18,8 +18,8 @@ static uint64_t hash_words(const char *event, const char *peer, struct quo_slice
 #define SECOND_BITS 20u
 #define SECOND_MASK ((UINT64_C(1) << SECOND_BITS) - 1)
 
-/* What is logged now, as a slot keeps it: a hash of the words, one of the loop, and the second. The
- * loops of a process are few, so two of them hardly ever have the same hash. */
+/* Packs a log line into a slot's value: a hash of the text, a hash of the loop, and the second. A
+ * process has few loops, so their hashes hardly ever collide. */
 static uint64_t make_news(uint64_t words, const void *loop, uint64_t second)
 {
     const uint64_t teller = XXH3_64bits(&loop, sizeof loop) >> (64 - TELLER_BITS);
@@ -33,7 +33,7 @@ static bool is_same_teller(uint64_t a, uint64_t b)
     return ((a ^ b) >> SECOND_BITS & ((UINT64_C(1) << TELLER_BITS) - 1)) == 0;
 }
 
-/* Another loop may have read the clock earlier, and be here later. */
+/* The difference may be negative: a loop may have read the clock earlier but arrive here later. */
 static bool is_recent(uint64_t news, uint64_t last)
 {
     const uint64_t passed = (news - last) & SECOND_MASK;
@@ -41,8 +41,7 @@ static bool is_recent(uint64_t news, uint64_t last)
     return passed < QUO_TWICE_TOLD_S || passed > SECOND_MASK - QUO_TWICE_TOLD_S;
 }
 
-/* A slot holds what was logged last of all that shares it. Two that collide cost a line that could
- * have been spared. */
+/* A slot holds the last line that hashed to it. A collision costs only a redundant log line. */
 bool quo_is_twice_told(struct quo_twice_told *told, const void *loop, const char *event,
                        const char *peer, struct quo_slice why, uint64_t mono_us)
 {

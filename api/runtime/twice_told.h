@@ -1,5 +1,6 @@
-/* Every event loop has links of its own to each peer, and they mostly fail together, each in its
- * own thread: what one loop has just logged is not worth a line of another one.
+/*
+ * Suppresses duplicate log lines. Every event loop has its own links to each peer, and they mostly
+ * fail together, so one loop need not repeat what another has just logged.
  *
  * Threads: any.
  */
@@ -8,11 +9,11 @@
 
 #include "quorate/net.h"
 
-/* For so long another loop need not say the same. */
+/* For this many seconds, other loops do not repeat a line. */
 #define QUO_TWICE_TOLD_S 30u
 
-/* Whether another loop has said so of this peer in the last seconds. If not, the caller is to log
- * it. `loop` only tells the loops apart. Returns false for NULL. */
+/* Returns whether another loop has recently logged the same about this peer. If not, the caller
+ * must log it. `loop` only tells the loops apart. Returns false if `told` is NULL. */
 bool quo_is_twice_told(struct quo_twice_told *told, const void *loop, const char *event,
                        const char *peer, struct quo_slice why, uint64_t mono_us);
 

@@ -11,7 +11,7 @@
 #define WHY_MAX 2048u
 #define NEW_NAME QUO_KEPT_MAP_NAME ".new"
 
-/* Returns false with errno. */
+/* Writes and syncs the text. Returns false on failure, with errno set. */
 static bool write_all(int fd, struct quo_slice text)
 {
     while (text.len > 0) {
@@ -54,8 +54,8 @@ static void log_useless(const char *why)
             quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
 }
 
-/* Whether a map can have come after the other one. The epoch alone does not tell, since people
- * raise that of old copies; but once a map has entries, all later ones do. */
+/* Returns whether `newer` can be a successor of `map`. The epoch alone does not tell, because
+ * people raise it in old copies; but once a map has entries, all later ones do. */
 static bool may_succeed(const struct quo_map *map, const struct quo_map *newer, char *why,
                         size_t why_size)
 {
@@ -64,8 +64,8 @@ static bool may_succeed(const struct quo_map *map, const struct quo_map *newer, 
     return quo_map_knows_moves(map, newer, why, why_size) == QUO_OK;
 }
 
-/* Whether the program begins with what was kept, and in `why` what is wrong with a file that has
- * the higher epoch. */
+/* Returns whether the program starts with the kept map instead of the map file. If the file is
+ * rejected although its epoch is not lower, `why` gives the reason. */
 static bool goes_on(const struct quo_map *kept, const struct quo_map *file, const char *path,
                     char *why, size_t why_size)
 {

@@ -11,8 +11,8 @@
 
 #define WEIGHT_DEFAULT 100u
 
-/* Checks what the members say together. The sentence of quo_map_check names the element of a list:
- * "nodes[1]: ..."; here it gets its line as well. */
+/* Checks that the members are consistent. If the message from quo_map_check names an element of a
+ * list, as in "nodes[1]: ...", its line number is added. */
 static enum quo_status check_members(const struct quo_map *map, const struct quo_map_json *found,
                                      struct quo_slice json, char *why, size_t why_size)
 {
@@ -33,7 +33,7 @@ static enum quo_status check_members(const struct quo_map *map, const struct quo
     return QUO_INVALID;
 }
 
-/* A list that was changed by hand would give partitions to nodes that have not their data. */
+/* A list that was edited by hand would give partitions to nodes that do not have their data. */
 static enum quo_status settle_entries(struct quo_map *map, const struct quo_map_json *found,
                                       char *why, size_t why_size)
 {
@@ -67,7 +67,7 @@ static enum quo_status settle_entries(struct quo_map *map, const struct quo_map_
     return QUO_INVALID;
 }
 
-/* A plan that forgot a partition of a node that leaves would send the node away with it. */
+/* If a plan overlooked a partition of a leaving node, the node would leave with that data. */
 static enum quo_status settle_wanted(struct quo_map *map, const struct quo_map_json *found,
                                      char *why, size_t why_size)
 {

@@ -12,9 +12,9 @@ struct parser {
     struct quo_map *map;
     enum quo_map_place place;
     const struct quo_map_member *field; /* the member whose value comes next */
-    uint32_t root_seen;                 /* a bit per row of the table: members that came */
-    uint32_t seen;                      /* the same for the element of a list being read */
-    char trouble[256];                  /* what went wrong; empty while nothing did */
+    uint32_t root_seen;                 /* The root's members seen so far, one bit per table row. */
+    uint32_t seen;                      /* The same for the nested object being read. */
+    char trouble[256];                  /* The error message; empty if there is none. */
     yajl_handle yajl;
     struct quo_map_json *found;
 };
@@ -68,7 +68,7 @@ static size_t write_path(const struct parser *p, char *out, size_t size)
     return len > 0 ? (size_t)len : 0;
 }
 
-/* Notes what is wrong at this place. Returns 0, with which a callback makes yajl stop. */
+/* Records an error at the current path. Returns 0, which stops yajl when a callback returns it. */
 static int refuse(struct parser *p, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 static int refuse(struct parser *p, const char *format, ...)
@@ -83,14 +83,14 @@ static int refuse(struct parser *p, const char *format, ...)
     return 0;
 }
 
-/* Refuses a value that is not what its member takes. */
+/* Refuses a value that has the wrong type or range for its member. */
 static int refuse_value(struct parser *p)
 {
     char text[160];
     return refuse(p, "must be %s", quo_map_member_takes(p->place, p->field, text, sizeof text));
 }
 
-/* Where the value of the current member goes. */
+/* Returns the field that receives the current member's value. */
 static void *target(struct parser *p)
 {
     uint8_t *base = (uint8_t *)p->map;
@@ -137,7 +137,7 @@ static int on_number(void *context, const char *text, size_t len)
 
     if (p->field == NULL || p->field->type != QUO_TAKES_NUMBER)
         return refuse_value(p);
-    /* yajl hands out the text as written: no sign, point or exponent, and no rounding. */
+    /* yajl passes the number as written, so signs, points and exponents can be refused. */
     for (size_t i = 0; i < len; i++) {
         if (text[i] < '0' || text[i] > '9' || number > p->field->max)
             return refuse_value(p);
@@ -378,7 +378,7 @@ static const yajl_callbacks callbacks = {
     .yajl_end_array = on_end_array,
 };
 
-/* What people do that yajl describes in words of its own. */
+/* Returns a hint for common mistakes that yajl describes obscurely. */
 static const char *explain_syntax_error(const char *text)
 {
     if (strstr(text, "invalid char in json") != NULL)
@@ -388,7 +388,7 @@ static const char *explain_syntax_error(const char *text)
     return "";
 }
 
-/* Takes yajl's own sentence, which ends with a newline. */
+/* Records yajl's error message, without its trailing newline. */
 static void note_syntax_error(struct parser *p, yajl_handle yajl)
 {
     unsigned char *text = yajl_get_error(yajl, 0, NULL, 0);
@@ -416,7 +416,7 @@ enum quo_status quo_map_json_read(struct quo_slice json, struct quo_map *map,
     }
     parser.yajl = yajl;
     yajl_status status = yajl_parse(yajl, json.data, json.len);
-    /* Without a rest yajl has seen all; its count then no longer says where. */
+    /* Once yajl has consumed all input, its byte count no longer locates an error. */
     size_t offset = status == yajl_status_ok ? json.len : yajl_get_bytes_consumed(yajl);
     if (status == yajl_status_ok)
         status = yajl_complete_parse(yajl);

@@ -39,7 +39,7 @@ static uint64_t hash_text(struct quo_slice text)
     return XXH3_64bits(text.data, text.len);
 }
 
-/* Of the file as it is; 0 if it cannot be read. */
+/* Returns the hash of the file's current text, or 0 if it cannot be read. */
 static uint64_t hash_file(const char *path)
 {
     const char *trouble;
@@ -53,8 +53,8 @@ static uint64_t hash_file(const char *path)
     return hash;
 }
 
-/* SIGHUP is also sent for new certificates. Nobody need keep the file up to date, so one that is as
- * it was the last time, and older than the map in force, is no attempt to change anything. */
+/* SIGHUP is also sent for new certificates, and operators need not keep the map file up to date. So
+ * an unchanged file that is older than the current map is not an attempt to change it. */
 static bool is_left_alone(struct quo_map_keeper *keeper, const struct quo_map_snapshot *file)
 {
     const uint64_t before = keeper->file_hash;
@@ -71,7 +71,7 @@ static void judge_file(struct quo_task *task)
 
     if (is_left_alone(keeper, newer))
         quo_program_log_other_map(keeper->options.path, &newer->map, own, "");
-    /* Each step of a plan makes a map, and one epoch must not mean two. */
+    /* Each step of a plan makes a new map, and two maps must not share an epoch. */
     else if (own->plan.id != 0 && newer->map.epoch > own->epoch)
         quo_program_refuse_map(
             keeper->options.path,

@@ -2,16 +2,16 @@
 
 #include <sys/mman.h>
 
-/* Behind the snapshot is room for the longest text, and one byte more. */
+/* The snapshot is followed by room for the longest text, plus one byte. */
 #define TEXT_SIZE (QUO_MAP_FILE_MAX + 1u)
 #define SNAPSHOT_SIZE (sizeof(struct quo_map_snapshot) + TEXT_SIZE)
 
-static struct quo_map_snapshot *_Atomic kept_snapshot; /* zeroed; NULL: none */
-static struct quo_map *_Atomic kept_map;               /* to be copied into; NULL: none */
+static struct quo_map_snapshot *_Atomic kept_snapshot; /* Zeroed for reuse, or NULL. */
+static struct quo_map *_Atomic kept_map;               /* Kept for the next copy, or NULL. */
 
-/* Returns zeroed pages of their own; NULL when out of memory. A map has room for 65,536 partitions,
- * 9 MB, and most have 1,024. The heap would clear all of it, which takes a loop 25 ms while its
- * requests wait; the kernel clears a page when it is used. */
+/* Returns fresh zeroed pages, or NULL when out of memory. A map has room for 65,536 partitions (9
+ * MB), but most have 1,024. calloc would clear all of it, stalling the event loop for 25 ms; the
+ * kernel clears a page only when it is used. */
 static void *take_pages(size_t size)
 {
     void *pages = mmap(NULL, size, PROT_READ | PROT_WRITE,
@@ -70,7 +70,7 @@ struct quo_map *quo_map_new(void)
     return map != NULL ? map : take_pages(sizeof *map);
 }
 
-/* A copy takes the place of everything but `wanted`, which not every map has. */
+/* The next copy overwrites everything but `wanted`, which only maps with a plan have. */
 void quo_map_free(struct quo_map *map)
 {
     if (map == NULL)

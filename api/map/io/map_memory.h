@@ -1,8 +1,9 @@
-/* Memory for cluster maps, which have room for the largest one and mostly use a hundredth of it.
+/*
+ * Memory for cluster maps. Each has room for the largest map, and mostly uses a hundredth of it.
  *
- * The steps of a plan bring every loop one map after the other while requests wait, and most of the
- * time that a map took was the kernel's, which hands out and clears one page after the other. So
- * the memory of one map of each sort is kept for the next. Any thread.
+ * During a plan, every event loop receives map after map while requests wait, and most of that time
+ * would go to the kernel supplying cleared pages. So one snapshot and one map are kept for reuse.
+ * Any thread may call these functions.
  */
 #ifndef QUORATE_API_MAP_MEMORY_H
 #define QUORATE_API_MAP_MEMORY_H
@@ -11,12 +12,15 @@
 
 /* Returns zeroed memory for quo_map_parse; NULL when there is none. */
 struct quo_map_snapshot *quo_map_memory_take(void);
-/* Puts the text into the snapshot's memory, cut where quo_map_parse finds that it is too long. */
+/*
+ * Copies the text into the snapshot's memory. A text that is too long is cut one byte over the
+ * limit, so that quo_map_parse still refuses it.
+ */
 struct quo_slice quo_map_memory_copy_text(struct quo_map_snapshot *snapshot, struct quo_slice text);
-/* Requires that the map was parsed whole and not changed since: what lies beyond its counts is
- * taken for zero. */
+/* Keeps the memory for reuse. Requires that the map was fully parsed and not changed since, because
+ * everything beyond its counts is assumed to be zero. */
 void quo_map_memory_keep(struct quo_map_snapshot *snapshot);
-/* For a map that was not parsed whole. */
+/* Frees the memory. Use this for a map that was not fully parsed. */
 void quo_map_memory_drop(struct quo_map_snapshot *snapshot);
 
 #endif

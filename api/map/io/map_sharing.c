@@ -5,15 +5,15 @@
 #include "quorate/map_file.h"
 #include "quorate/rpc.h"
 
-#define SETTLED_US 3000000u  /* after which a new map has come to all */
-#define COMPARE_US 60000000u /* how often some node is asked for its map of the same epoch */
+#define SETTLED_US 3000000u  /* The time that a new map needs to reach all processes. */
+#define COMPARE_US 60000000u /* How often our map is compared with that of a node. */
 
 static uint32_t epoch_of(const struct quo_map_sharing *sharing)
 {
     return (*sharing->options.newest)->map.epoch;
 }
 
-/* The newest epoch of which the text is not needed any more. */
+/* Returns the newest epoch whose text we no longer need. */
 static uint32_t known(const struct quo_map_sharing *sharing)
 {
     const uint32_t epoch = QUO_MAX(epoch_of(sharing), sharing->refused);
@@ -26,7 +26,7 @@ static uint64_t question_id(const struct quo_map_sharing *sharing)
     return QUO_MAP_SHARING_ID | quo_mono_us(sharing->options.env);
 }
 
-/* Asks a node for something newer, or sends it our map. */
+/* Asks a node for a newer map or, if `offers` is set, sends it ours. */
 static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers, uint64_t id)
 {
     const struct quo_msg_map message = {
@@ -41,7 +41,7 @@ static void ask(struct quo_map_sharing *sharing, uint32_t node, bool offers, uin
         sharing->nodes[node].offered = message.epoch;
 }
 
-/* Whoever is asked for something newer than the epoch before ours sends what he has of ours. */
+/* Claims to have the previous epoch, so that the node sends its own text for our epoch. */
 static void ask_for_same(struct quo_map_sharing *sharing, uint32_t node)
 {
     const struct quo_msg_map message = {.epoch = epoch_of(sharing) - 1};
@@ -57,7 +57,7 @@ static void ask_all(struct quo_map_sharing *sharing)
         ask(sharing, i, false, id);
 }
 
-/* Returns the map, which the caller holds; NULL if it is known or cannot be read. */
+/* Returns a reference to the parsed map, or NULL if it is already known or cannot be parsed. */
 static struct quo_map_snapshot *read_text(struct quo_map_sharing *sharing, uint32_t epoch,
                                           struct quo_slice text, const char *from)
 {
@@ -73,7 +73,7 @@ static struct quo_map_snapshot *read_text(struct quo_map_sharing *sharing, uint3
     return NULL;
 }
 
-/* Files that were written differently may say the same. */
+/* Compares the maps in canonical form, because differently written files may be equivalent. */
 static bool says_the_same(const struct quo_map *one, const struct quo_map *other)
 {
     struct quo_text texts[2] = {{0}, {0}};
@@ -94,8 +94,8 @@ static void tell_shared(const struct quo_map_sharing *sharing)
         sharing->options.on_shared(sharing->options.context);
 }
 
-/* Whether the other side has the same map. Nobody takes up a map of the epoch that he has, so two
- * of them would stay side by side. */
+/* Returns whether the peer has the same map, and logs a conflict. No process adopts a map with the
+ * epoch that it already has, so two different ones would coexist for ever. */
 static bool has_same(const struct quo_map_snapshot *own, struct quo_slice text, const char *from)
 {
     struct quo_map_snapshot *theirs;
@@ -126,7 +126,7 @@ static void compare(const struct quo_map_sharing *sharing, const struct quo_msg_
         tell_shared(sharing);
 }
 
-/* What is not followed is not looked at again. Takes over a hold. */
+/* Consumes a reference to the snapshot. A refused map is not considered again. */
 static void offer(struct quo_map_sharing *sharing, struct quo_map_snapshot *snapshot,
                   const char *from, bool in_force)
 {
@@ -142,8 +142,8 @@ static void offer(struct quo_map_sharing *sharing, struct quo_map_snapshot *snap
 
 /* From nodes */
 
-/* Whether the node is asked at all, and by the newer map to be heard on it: not if that was made
- * without it, since it has left or is lost for good. */
+/* Returns whether the node counts towards a majority for the newer map. It does not if it has no
+ * address, or if that map shows that it has left or is lost for good [G4]. */
 static bool has_a_say(const struct quo_node_info *node, const struct quo_map *newer)
 {
     const int at = quo_map_node(newer, node->replica);
@@ -162,7 +162,7 @@ static bool is_in_force(const struct quo_map_sharing *sharing, const struct quo_
         count += sharing->nodes[i].has >= newer->epoch &&
                  quo_map_node(newer, map->nodes[i].replica) >= 0;
     }
-    /* Nodes that come cannot be asked yet, and another one may be dead. */
+    /* Joining nodes cannot be asked yet, and one of the others may be dead. */
     return count > QUO_MIN(known, newer->node_count) / 2;
 }
 
@@ -182,9 +182,9 @@ static bool is_strange(const struct quo_map *map, const struct quo_entry *entry)
     return true;
 }
 
-/* Whether of each partition that begins to move some replica has the map that says so. Else those
- * who come would be asked before anybody who holds the partition has let them in. Replicas that our
- * map does not have cannot be asked: their moves are deferred (quo_map_defer_moves). */
+/* Returns whether, for each partition that begins to move, an old replica has the newer map.
+ * Otherwise new replicas would be asked before any old one knows of the move. Replicas that are
+ * missing from our map cannot be asked, so their moves are deferred (quo_map_defer_moves). */
 static bool holders_know(const struct quo_map_sharing *sharing, const struct quo_map *newer)
 {
     const struct quo_map *map = sharing->options.map;
@@ -201,8 +201,8 @@ static bool holders_know(const struct quo_map_sharing *sharing, const struct quo
     return true;
 }
 
-/* A single node may have been started with a wrong file. And requests that need the newer map
- * succeed at most nodes when they come. */
+/* A proxy waits until most nodes have a map [C5], because a single node may have been started with
+ * the wrong file. Requests that need the newer map then also succeed on most nodes. */
 static void consider(struct quo_map_sharing *sharing, struct quo_map_snapshot *newer,
                      const char *from)
 {
@@ -238,8 +238,8 @@ static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, uint64_t a
         ask(sharing, node, true, question_id(sharing));
 }
 
-/* Counts the answers to questions from `asked_us` on. Nodes that do not know of maps that change
- * have no newer one. */
+/* Reports our map as current if half of the nodes confirm it in replies to requests sent since
+ * `asked_us` [C10]. A node that does not support MAP cannot have a newer map. */
 static void tell_current(const struct quo_map_sharing *sharing, uint64_t asked_us)
 {
     const struct quo_map *map = sharing->options.map;
@@ -299,7 +299,7 @@ static const struct quo_transport_events events_of_nodes = {
     .on_down = on_down,
 };
 
-/* From those who ask */
+/* From processes that ask this node */
 
 static void on_asked(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
@@ -352,7 +352,7 @@ static uint64_t deadline(struct quo_timed *timed)
     return sharing->told != epoch_of(sharing) ? 0 : sharing->next_us;
 }
 
-/* All are told of a new map, but only by its epoch: who lacks it is then sent the text. */
+/* A new map is announced to all nodes by its epoch only; those that lack it then get the text. */
 static void expire(struct quo_timed *timed, uint64_t mono_us)
 {
     struct quo_map_sharing *sharing = QUO_CONTAINER_OF(timed, struct quo_map_sharing, timed);

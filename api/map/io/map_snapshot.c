@@ -10,7 +10,7 @@
 enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_snapshot **ret,
                                        char *why, size_t why_size)
 {
-    const char *trouble; /* which the parser finds as well */
+    const char *trouble; /* Ignored here, because the parser reports it too. */
     struct quo_map_snapshot *snapshot = quo_map_memory_take();
 
     if (snapshot == NULL) {
@@ -76,7 +76,7 @@ void quo_map_snapshot_follow(struct quo_map *map, struct quo_map_snapshot **curr
     *current = newer;
 }
 
-/* What was posted before and not taken is outdated, and its task is still to run. */
+/* A map that was posted but not yet taken is replaced; its task is still queued. */
 void quo_map_inbox_post(struct quo_map_inbox *inbox, struct quo_map_snapshot *snapshot)
 {
     struct quo_map_snapshot *before = atomic_exchange(&inbox->next, snapshot);

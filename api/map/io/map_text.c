@@ -1,17 +1,17 @@
-/* A map as the text of a map file. */
+/* Writes a map as the text of a map file. */
 #include <inttypes.h>
 
 #include "api/map/entry_text.h"
 #include "api/map/members.h"
 #include "quorate/map_file.h"
 
-/* What is added to each line of a list but the last one. */
+/* Returns the separator after a list element: a comma for all but the last. */
 static const char *comma(uint32_t at, uint32_t count)
 {
     return at + 1 < count ? "," : "";
 }
 
-/* Releases without zones refuse the member, so it is there only if it says something. */
+/* Releases without zones refuse this member, so it is omitted when empty. */
 static void write_zone(const char *zone, struct quo_text *text)
 {
     if (zone[0] != '\0')
@@ -65,7 +65,7 @@ static void write_plan(const struct quo_map_plan *plan, struct quo_text *text)
     quo_text_add(
         text, ",\n  \"plan\": {\"id\": %" PRIu32 ", \"destroyed\": %s, \"accept_loss\": %s",
         plan->id, plan->destroyed ? "true" : "false", plan->accept_loss ? "true" : "false");
-    /* Earlier releases refuse this, too. */
+    /* Older releases refuse this member too. */
     if (plan->replicas != 0)
         quo_text_add(text, ", \"replicas\": %u", (unsigned)plan->replicas);
     quo_text_add(text, "}");
@@ -83,7 +83,10 @@ static void write_removed(const struct quo_map *map, struct quo_text *text)
     quo_text_add(text, "  ]");
 }
 
-/* One of up to 65,536, eight to a line: quo_text_add would take half of the time of a map. */
+/*
+ * Writes one of up to 65,536 items, eight per line. quo_text_add is avoided because it would double
+ * the time to write a map.
+ */
 static void write_item(struct quo_text *text, uint32_t at, const char *item)
 {
     const char *before = at == 0 ? "\n    \"" : at % 8 == 0 ? ",\n    \"" : ", \"";
@@ -106,7 +109,7 @@ static void write_entries(const struct quo_map *map, struct quo_text *text)
     quo_text_add(text, "\n  ]");
 }
 
-/* Only of partitions that are not there yet. */
+/* Lists only the partitions that have not reached their target. */
 static void write_wanted(const struct quo_map *map, struct quo_text *text)
 {
     char wanted[QUO_ENTRY_TEXT_MAX];

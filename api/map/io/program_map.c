@@ -8,7 +8,7 @@
 
 #define WHY_MAX 2048u
 
-/* The first line that has the host in quotes, from 1; 0: it is written in another way. */
+/* Returns the first line, from 1, that has the host in quotes; 0 if it is spelled differently. */
 static unsigned find_line(struct quo_slice text, const char *host)
 {
     char quoted[QUO_HOST_MAX + 3];
@@ -95,7 +95,7 @@ bool quo_program_takes_map(const struct quo_map *own, const struct quo_map_snaps
         quo_program_refuse_map(offer->from, offer->in_force ? advice : why);
         return false;
     }
-    /* What most nodes have is followed, or the proxy would be of no use. */
+    /* A proxy follows most nodes despite any objection, or it could serve no requests. */
     if (offer->objection != NULL && !offer->in_force) {
         quo_program_refuse_map(offer->from, offer->objection);
         return false;
@@ -107,7 +107,7 @@ void quo_program_log_map(const struct quo_map_offer *offer, uint32_t epoch, uint
 {
     const struct quo_map *taken = &offer->map->map;
     char quoted[QUO_CONFIG_TEXT_MAX];
-    /* The steps of one plan are many. */
+    /* A plan has many steps, so they are logged only at level debug. */
     const bool is_step = plan != 0 && taken->plan.id == plan;
     quo_log(is_step ? QUO_LOG_DEBUG : QUO_LOG_INFO, "map.taken", "from=%s epoch=%u before=%u",
             quo_log_quote(quo_slice_of(offer->from), quoted, sizeof quoted), (unsigned)taken->epoch,

@@ -1,4 +1,5 @@
-/* What every program does with a cluster map that it reads at its start or is offered later.
+/*
+ * Helpers that both programs use for a cluster map read at startup or offered later.
  *
  * Threads: any.
  */
@@ -8,31 +9,31 @@
 #include "quorate/cluster.h"
 #include "quorate/map_snapshot.h"
 
-/* Returns the map in the file, which the caller holds. Fails the program without one. */
+/* Returns a reference to the map in the file. Ends the program if there is no valid map. */
 struct quo_map_snapshot *quo_program_read_map(const char *path);
-/* Logs that the map in force stays. */
+/* Logs that a map was refused, and that the current one stays. */
 void quo_program_refuse_map(const char *from, const char *why);
-/* Logs that the program goes on with the map `own` and not with that of its map file: because the
- * file is older, which is no fault, or for the reason `why`, unless that is empty. */
+/* Logs that the program uses the map `own` instead of its map file. `why` is the reason; if it is
+ * empty, the file is merely older, which is not an error. */
 void quo_program_log_other_map(const char *path, const struct quo_map *file,
                                const struct quo_map *own, const char *why);
-/* A map that somebody brings to a running process. */
+/* A map that is offered to a running process. */
 struct quo_map_offer {
     const struct quo_map_snapshot *map;
-    const char *from;      /* who: for the log */
-    const char *objection; /* what this program has against it; NULL: nothing */
-    bool in_force;         /* as quo_map_may_follow has it */
+    const char *from;      /* The source, for the log. */
+    const char *objection; /* This program's reason to refuse it, or NULL. */
+    bool in_force;         /* As for quo_map_may_follow. */
 };
-/* Whether a loop with the map `own`, of which `current` is the newest snapshot, goes on with the
- * one offered. A log line says why not; there is none if the two maps say the same. */
+/* Returns whether an event loop with the map `own`, whose newest snapshot is `current`, adopts the
+ * offered map. If not, the reason is logged, unless the two maps are equal. */
 bool quo_program_takes_map(const struct quo_map *own, const struct quo_map_snapshot *current,
                            const struct quo_map_offer *offer);
-/* Logs that the map offered is in force. `epoch` and `plan` are those of the map before it. */
+/* Logs that the offered map was adopted. `epoch` and `plan` belong to the previous map. */
 void quo_program_log_map(const struct quo_map_offer *offer, uint32_t epoch, uint32_t plan);
 
-/* Whether the hosts of a map file are some that can be reached, as far as their form says. Maps
- * that a cluster has in force are not judged again. Returns QUO_OK, or QUO_INVALID with a sentence
- * in `why` that names file and line. */
+/* Checks that the hosts in a map file have the form of a reachable host. Maps that a cluster
+ * already uses are not checked again. Returns QUO_OK, or QUO_INVALID with a message in `why` that
+ * names file and line. */
 enum quo_status quo_program_check_map_hosts(const struct quo_map_snapshot *snapshot,
                                             const char *path, char *why, size_t why_size);
 

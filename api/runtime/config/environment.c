@@ -1,4 +1,4 @@
-/* Environment variables: which of them say something, and which were meant to. */
+/* Reads settings from environment variables, and detects misspelled variable names. */
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -43,7 +43,7 @@ void quo_config_source(const struct quo_config_key *key, const char *path, char 
         snprintf(out, size, "%s", key->name);
 }
 
-/* What all variables begin with, up to a "_": "QUORATE_PROXY_". */
+/* Returns the prefix that all variables share, up to a "_": "QUORATE_PROXY_". */
 static struct quo_slice common_prefix(const struct quo_config_key *keys, size_t count)
 {
     const char *first = "";
@@ -62,7 +62,7 @@ static struct quo_slice common_prefix(const struct quo_config_key *keys, size_t 
     return quo_slice(first, len);
 }
 
-/* Levenshtein's distance of two names; of `b` the first NAME_MAX_BYTES count. */
+/* Returns the Levenshtein distance of two names, using at most NAME_MAX_BYTES of `b`. */
 static unsigned distance(const char *a, const char *b)
 {
     unsigned row[NAME_MAX_BYTES + 1];
@@ -90,7 +90,7 @@ static unsigned mistakes(const char *meant, const char *known)
     return distance(meant, known);
 }
 
-/* Returns NULL when `name` is one of the keys' own. */
+/* Returns the known variable that is most like `name`, or NULL if `name` itself is known. */
 static const char *nearest(const struct quo_config_key *keys, size_t count, size_t prefix,
                            const char *name)
 {

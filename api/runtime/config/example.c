@@ -1,4 +1,4 @@
-/* A settings file that shows every setting, made from the table that reads it. */
+/* Prints an example file with every setting, from the same table that the parser uses. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,7 +27,7 @@ static void print_comment(unsigned indent, const char *text)
     }
 }
 
-/* As libconfig takes it: a number that does not fit 32 bits has an L behind it. */
+/* libconfig needs an L after a number that does not fit in 32 bits. */
 static void print_value(const struct quo_config_key *key)
 {
     switch (key->type) {
@@ -61,7 +61,7 @@ static void print_key(const struct quo_config_key *key, unsigned indent, const c
     printf(";\n");
 }
 
-/* How many bytes of the groups in `name` are open already: those that `group` begins with too. */
+/* Returns the length of the prefix of `name` whose groups are already open, as part of `group`. */
 static size_t shared_groups(const char *group, size_t group_len, const char *name)
 {
     size_t shared = 0;

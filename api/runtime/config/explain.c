@@ -1,5 +1,5 @@
-/* Why a configuration text has a syntax error: libconfig says only that there is one, and often
- * notices it lines later. Here the text is read by the same grammar, up to the first thing that
+/* Explains a syntax error in a configuration text. libconfig says only that there is one, and often
+ * notices it lines later. This file parses the text by the same grammar, up to the first token that
  * does not fit. */
 #include <stdint.h>
 #include <stdio.h>
@@ -16,8 +16,8 @@ enum expected { NAME, SIGN, VALUE, SEPARATOR };
 struct explainer {
     struct quo_config_scanner s;
     enum expected next;
-    char before; /* how the last word began */
-    /* Of the last text that has ended in another line than it began, both lines. */
+    char before; /* The first character of the previous token. */
+    /* The first and last line of the most recent string that spans several lines. */
     unsigned long_text, long_end;
     unsigned depth;
     char open[DEPTH_MAX]; /* brackets that are not closed yet */
@@ -58,8 +58,8 @@ static bool is_word(const char *at, const char *word)
     return word_length(at) == strlen(word) && strncasecmp(at, word, strlen(word)) == 0;
 }
 
-/* Each of these gets what begins at e->s.at. They return what is wrong with it, or NULL, and then
- * e->next says what may follow. */
+/* Each of these functions examines the token at e->s.at. It returns an error message, or returns
+ * NULL and sets e->next to what may follow. */
 
 static const char *take_opening(struct explainer *e, char c)
 {
@@ -119,7 +119,7 @@ static const char *take_value(struct explainer *e, char c)
     if (is_one_of(c, "{[("))
         return take_opening(e, c);
     if (is_one_of(c, "])") && e->before == innermost(e))
-        return take_closing(e, c); /* of an empty list */
+        return take_closing(e, c); /* The list is empty. */
     if (is_one_of(c, "])") && e->before == ',')
         return "nothing stands behind the last comma";
     if (is_letter(c))
@@ -145,7 +145,7 @@ static const char *take_separator(struct explainer *e, char c)
         return NULL;
     }
     if (c == '"' && e->before == '"')
-        return NULL; /* it goes on the text before */
+        return NULL; /* Adjacent strings are joined. */
     if (!in_group)
         return "a comma is missing before this";
     return take_name(e, c); /* a semicolon is not needed */
@@ -193,8 +193,7 @@ void quo_config_explain(const char *text, unsigned *line, char *out, size_t size
         e.before = c;
     }
     out[0] = '\0';
-    /* A forgotten quotation mark makes a text of several lines, and what follows it makes no sense.
-     */
+    /* A missing quotation mark makes a string span lines, and what follows it makes no sense. */
     if (e.long_text != 0 && e.long_end == e.s.line) {
         *line = e.long_text;
         snprintf(out, size, "a text that begins here has no closing quotation mark");

@@ -6,7 +6,7 @@
 
 #include "api/runtime/config/scan.h"
 
-/* To be freed. For libconfig a comment has to end with its line. */
+/* The caller frees the copy. libconfig needs a newline after a comment on the last line. */
 static char *copy_with_line_end(const char *text)
 {
     const size_t len = strlen(text);

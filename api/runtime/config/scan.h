@@ -16,23 +16,23 @@
 enum quo_status quo_config_scan(const char *text, size_t len, unsigned *ret_line,
                                 const char **ret_why);
 
-/* Returns the line, from 1, of a text that follows another one without a comma: libconfig makes one
- * text of both. 0: there is none. */
+/* Returns the line, from 1, of a string that follows another without a comma, or 0 if there is
+ * none. libconfig would join the two. */
 unsigned quo_config_find_joined(const char *text);
 /* Explains what libconfig calls a syntax error. Writes the cause, or "" if it finds none, and sets
  * *line to where that is. `out` is cut to fit. */
 void quo_config_explain(const char *text, unsigned *line, char *out, size_t size);
 
-/* For those who read a text word by word. */
+/* The state for reading a text token by token. */
 struct quo_config_scanner {
     const char *at;
     unsigned line;
     bool at_line_start; /* nothing but blanks so far on this line */
 };
-/* Moves over the word, number, text, comment or sign that begins here. Returns what is wrong with
- * it, or NULL. */
+/* Skips the word, number, string, comment or punctuation that begins here. Returns an error
+ * message, or NULL. */
 const char *quo_config_scan_one(struct quo_config_scanner *s);
-/* Skips what separates two of them: blanks, line ends and comments. */
+/* Skips the blanks, line ends and comments between tokens. */
 void quo_config_skip_blanks(struct quo_config_scanner *s);
 
 #endif
