@@ -13,7 +13,7 @@ void quo_note_key(uint32_t namespace_id, struct quo_slice key, const struct quo_
 {
     const XXH128_hash_t hash = XXH3_128bits(key.data, key.len);
 
-    /* As quo_map_partition has it. */
+    /* This is the hash that quo_map_partition uses. */
     quo_put_u64(out, XXH3_64bits_withSeed(key.data, key.len, namespace_id));
     quo_put_u64(out + 8, hash.high64);
     quo_put_u64(out + 16, hash.low64);

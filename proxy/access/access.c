@@ -13,8 +13,8 @@ const char *quo_refusal_name(enum quo_refusal refusal)
     return names[refusal];
 }
 
-/* Who a token belongs to; NULL: nobody. What is compared is a hash, so how long it takes tells
- * nothing of a token. */
+/* Returns the token's identity, or NULL. Only hashes are compared, so the time taken reveals
+ * nothing about a token. */
 static const struct quo_identity *find_token(const struct quo_access *access, const uint8_t *sha256)
 {
     uint32_t low = 0, high = access->token_count;
@@ -73,8 +73,8 @@ static inline uint32_t four_bytes(const uint8_t *data)
     return ret;
 }
 
-/* Names and prefixes are mostly a few letters, and every request has them compared: four at a time,
- * the last four perhaps once more, takes less than to call memcmp. */
+/* Every request compares names and prefixes, which are mostly short. Comparing four bytes at a
+ * time, with the last four possibly overlapping, is faster than calling memcmp. */
 static inline bool is_same(const uint8_t *a, const uint8_t *b, size_t len)
 {
     if (len < 4 || len > 16)

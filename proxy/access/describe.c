@@ -1,4 +1,4 @@
-/* Rights in words, for those who were refused. */
+/* Describes an identity's rights in words, for clients that were refused. */
 #include <stdio.h>
 
 #include "proxy/access/access.h"
@@ -17,7 +17,7 @@ static void put(struct out *out, const char *text)
     out->len = QUO_MIN(out->len + (size_t)len, out->size - 1);
 }
 
-/* Prefixes are bytes of keys, whatever they are. */
+/* Prefixes are parts of keys, so they can contain any bytes. */
 static void put_printable(struct out *out, struct quo_slice bytes)
 {
     for (size_t i = 0; i < bytes.len; i++) {

@@ -1,6 +1,5 @@
-/* Requests of several keys at once, of kind cas (api/protocol/atomic.md): writes that all
- * take effect or none, and reads that show all keys as of one moment.
- */
+/* Atomic batches in namespaces of kind cas (api/protocol/atomic.md): writes that take effect on all
+ * keys or none, and reads that show all keys as of one moment. */
 #ifndef QUORATE_ATOMIC_ATOMIC_H
 #define QUORATE_ATOMIC_ATOMIC_H
 
@@ -9,28 +8,28 @@
 
 /* Everything is borrowed for the call. */
 struct quo_atomic_request {
-    /* Each as for quo_service_submit, in any order, with another key, and without an operation id.
-     * All are strong GETs, or all are writes. */
+    /* Each line is a request as for quo_service_submit, with a distinct key and no operation id.
+     * Their order does not matter. Either all are strong GETs, or all are writes. */
     const struct quo_request *lines;
     uint8_t count; /* 2 to QUO_ATOMIC_MAX */
     uint32_t timeout_ms;
-    /* Of writes */
-    struct quo_opid opid; /* quo_opid_is_atomic */
-    uint64_t digest;      /* of all lines, without the bits of QUO_PART_LINES */
+    /* The rest is for writes only. */
+    struct quo_opid opid; /* Must satisfy quo_opid_is_atomic. */
+    uint64_t digest;      /* Covers all lines; the bits of QUO_PART_LINES are 0. */
 };
 
 struct quo_atomic_answer {
-    /* WRITTEN also says that all was read. With any other, `line` is what it is about, from 0, and
-     * its response says more. Of reads it is UNDONE, or LATE if the keys were written all the time.
-     */
+    /* WRITTEN means success, for reads too. Otherwise `line` is the line at fault, from 0, and its
+     * response has the details. A read fails with UNDONE, or with LATE if the keys kept
+     * changing. */
     enum quo_atomic_ending ending;
     uint8_t line;
     uint8_t count;
-    const struct quo_response *const *responses; /* of each line; borrowed until the return */
+    const struct quo_response *const *responses; /* One per line; valid only during the call. */
 };
 typedef void quo_atomic_fn(void *context, const struct quo_atomic_answer *answer);
 
-/* As quo_service_submit, of a job. */
+/* These work like quo_service_submit, but start a job. */
 enum quo_status quo_service_write_atomic(struct quo_service *service,
                                          const struct quo_atomic_request *request,
                                          quo_atomic_fn *answer, void *context,

@@ -48,7 +48,7 @@ void quo_atomic_lines_free(struct quo_atomic_lines *lines)
     lines->count = 0;
 }
 
-/* Room that was there for the last response does for this one if it is large enough. */
+/* The buffer of the previous response is reused if it is large enough. */
 static bool make_room(struct quo_job *job, struct quo_atomic_line *line, size_t size)
 {
     if (size <= line->kept_size)

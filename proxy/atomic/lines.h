@@ -1,19 +1,18 @@
-/* The lines of a request of several keys, as its job keeps them.
- */
+/* A job's own copy of the lines of an atomic batch, with their responses. */
 #ifndef QUORATE_ATOMIC_LINES_H
 #define QUORATE_ATOMIC_LINES_H
 
 #include "proxy/atomic/atomic.h"
 
 struct quo_atomic_line {
-    struct quo_request request;   /* slices in the memory of the lines */
-    struct quo_response response; /* the last one; of its record, the value and its type are ours */
-    void *kept;                   /* they are here; NULL: there are none */
+    struct quo_request request;   /* Its slices point into the memory of `list`. */
+    struct quo_response response; /* The latest. Its record's value and type point to `kept`. */
+    void *kept;                   /* A copy of value and content type, or NULL. */
     size_t kept_size;
-    /* Of a read */
-    struct quo_version seen; /* when all were read the last time */
-    struct quo_version held; /* an intent that was met */
-    uint64_t held_us;        /* since when */
+    /* The rest is for reads only. */
+    struct quo_version seen; /* The version in the previous round. */
+    struct quo_version held; /* The version of the last intent that was found. */
+    uint64_t held_us;        /* When that intent was first found. */
 };
 
 struct quo_atomic_lines {
@@ -25,14 +24,14 @@ struct quo_atomic_lines {
 /* Copies the request. Returns QUO_OK or QUO_NO_MEMORY. */
 enum quo_status quo_atomic_lines_copy(const struct quo_atomic_request *request,
                                       struct quo_atomic_lines *ret);
-/* Bytes that the copy takes. */
+/* Returns the size of the copy in bytes. */
 size_t quo_atomic_lines_size(const struct quo_atomic_request *request);
 void quo_atomic_lines_free(struct quo_atomic_lines *lines);
 
-/* Keeps a response until the next one of the line; `job` holds the memory. */
+/* Copies a response, and keeps it until the line's next one. The memory is charged to `job`. */
 void quo_atomic_keep(struct quo_job *job, struct quo_atomic_line *line,
                      const struct quo_response *response);
-/* What cannot be begun, or took too long, is a response as well. */
+/* Stores a response for a line that could not be started, or that timed out. */
 void quo_atomic_keep_failure(const struct quo_job *job, struct quo_atomic_line *line,
                              enum quo_verdict verdict, enum quo_status refusal);
 

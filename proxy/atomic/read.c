@@ -1,7 +1,7 @@
-/* Several keys as of one moment: all are read, and when the last answer is there, all are read once
- * more. A version of a key never returns. So if no key shows another one, all were there together
- * between the two looks; and if none has an intent, no write of several keys was half done then.
- * Otherwise the second look is the first one of the next attempt. */
+/* Reads several keys as of one moment. All keys are read, and after the last response all are read
+ * again; each round is called a look. A key's version never repeats, so if none has changed, all
+ * values existed together between the two rounds. If no key has an intent either, no atomic batch
+ * was half done then. Otherwise the second round becomes the first of the next attempt. */
 #include <stdlib.h>
 
 #include "proxy/atomic/lines.h"
@@ -9,7 +9,7 @@
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
-/* Before the next look, if a key is held. */
+/* The pause before the next round, if a key has an intent. */
 #define PAUSE_US 1000u
 
 struct reading {
@@ -24,7 +24,7 @@ struct reading {
     } reads[QUO_ATOMIC_MAX];
     uint32_t looks;
     uint8_t waiting;
-    bool has_changed, is_held; /* in this look */
+    bool has_changed, is_held; /* In the current round. */
     int failed;                /* the first line whose read failed; -1: none */
 };
 
@@ -75,7 +75,7 @@ static void end_look(struct reading *r)
         look_at_keys(r);
 }
 
-/* An intent that stays for long is abandoned. */
+/* An intent that stays too long is considered abandoned, and is settled. */
 static void meet_intent(struct reading *r, struct quo_atomic_line *line,
                         const struct quo_response *response)
 {
@@ -99,7 +99,7 @@ static void take_response(struct reading *r, uint8_t number, const struct quo_re
     struct quo_atomic_line *line = &r->lines.list[number];
     const struct quo_version version = response->record.version;
 
-    /* A value that expires keeps its version. */
+    /* An expired value keeps its version, so the verdicts are compared too. */
     r->has_changed |= response->verdict != line->response.verdict && r->looks > 1;
     quo_atomic_keep(&r->job, line, response);
     if (line->response.verdict != QUO_VERDICT_FOUND &&
@@ -126,7 +126,7 @@ static void look_at_keys(struct reading *r)
 {
     r->looks++;
     r->has_changed = r->is_held = false;
-    /* One more than there are, so that no answer that comes at once ends the look. */
+    /* The extra count keeps an immediate response from ending the round inside this loop. */
     r->waiting = r->lines.count + 1;
     for (uint8_t i = 0; i < r->lines.count; i++) {
         struct quo_atomic_line *line = &r->lines.list[i];

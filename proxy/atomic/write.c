@@ -1,5 +1,5 @@
-/* The driver of a write of several keys: proxy/coordinator/atomic.h says which step comes next,
- * and each step is an operation of the service. */
+/* The driver of an atomic batch of writes. proxy/coordinator/atomic.h decides the next step, and
+ * each step runs as an operation of the service. */
 #include "proxy/atomic/atomic.h"
 
 #include <stdlib.h>
@@ -10,17 +10,17 @@
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
-/* For steps that nobody waits for. */
+/* The timeout of steps that run after the client has been answered. */
 #define TIDY_TIMEOUT_MS QUO_TIMEOUT_DEFAULT_MS
-/* Of one request. Each further one has met a cutoff, since the last took too long. */
+/* The most attempts per request. An attempt is repeated if it took too long and met a cutoff. */
 #define ATTEMPTS_MAX 8u
 
 struct several;
 
-/* A step on a key; the last one may have further ones, one after the other. */
+/* The step that is running on a key. Steps on the same key run one after the other. */
 struct step {
     struct several *several;
-    uint8_t key; /* its place in the order of keys */
+    uint8_t key; /* Its position in the order of keys. */
     enum quo_atomic_step type;
 };
 
@@ -32,14 +32,14 @@ struct several {
     struct quo_opid opid, attempt;
     uint64_t digest;
     uint32_t attempts;
-    uint64_t above; /* hlc of the last cutoff that was met */
+    uint64_t above; /* The hlc of the last cutoff that was met. */
     struct quo_atomic_lines lines;
-    uint8_t order[QUO_ATOMIC_MAX]; /* lines, by their keys */
+    uint8_t order[QUO_ATOMIC_MAX]; /* The line numbers, sorted by key. */
     struct step steps[QUO_ATOMIC_MAX];
     struct quo_atomic_turn turn;
-    struct quo_sleeper sleeper; /* until its turn comes, or its time is over */
-    uint32_t depth;             /* of steps that ended at once within others */
-    int64_t counter;            /* that has refused a line */
+    struct quo_sleeper sleeper; /* Fires if the deadline passes before its turn comes. */
+    uint32_t depth;             /* The nesting depth of perform_effects(). */
+    int64_t counter;            /* The counter's value, if a line was refused for its bounds. */
     bool is_answered;
 };
 
@@ -70,8 +70,8 @@ static void count_ending(struct several *s, enum quo_atomic_ending ending)
         quo_count(&stats->atomic_failed, 1);
 }
 
-/* The line that was refused. If another attempt has found that out, the answer of the deciding key
- * says what is known of it. */
+/* Returns the line that was refused. If another attempt made the refusal, the line's response is
+ * taken from what the deciding key remembers. */
 static uint8_t refused_line(struct several *s, const struct quo_atomic_effect *effect)
 {
     const uint8_t home = s->order[s->lines.count - 1];
@@ -92,19 +92,19 @@ static uint8_t refused_line(struct several *s, const struct quo_atomic_effect *e
     return line;
 }
 
-/* The operation is looked up at the key that decides. */
+/* Hides the operation id from a line whose key cannot be used to look the operation up. */
 static void hide_operation(struct quo_response *response)
 {
     response->is_consensus = false;
     response->opid = (struct quo_opid){{0}};
 }
 
-/* The decision is one for all lines, whichever step has answered for each. */
+/* The decision applies to all lines, whichever step produced each line's response. */
 static void share_decision(struct several *s)
 {
     struct quo_change_result *decided = &line_of(s, s->lines.count - 1)->response.change;
 
-    /* An operator has said that it took effect, and that made no value. */
+    /* If an operator stated that the batch took effect, that decision wrote no value. */
     if (decided->code == QUO_CHANGE_DONE && decided->replayed && !decided->has_counter)
         decided->changed = QUO_VERSION_NONE;
     for (uint8_t i = 0; i < s->lines.count; i++) {
@@ -113,7 +113,7 @@ static void share_decision(struct several *s)
     }
 }
 
-/* A check has made no value, so there is no ETag to tell or to ask for. */
+/* A check writes no value, so it has no ETag to report or to look up. */
 static void hide_checks(struct several *s)
 {
     for (uint8_t i = 0; i < s->lines.count; i++) {
@@ -206,14 +206,14 @@ static void on_step(void *context, const struct quo_response *response)
     event.key = step->key;
     if (!s->is_answered && s->course.phase != QUO_ATOMIC_REMEMBERING)
         quo_atomic_keep(&s->job, line_of(s, step->key), response);
-    /* Nothing more is done to the key that decides. */
+    /* No more steps run on the deciding key, so other batches may have it. */
     if (step->key == s->lines.count - 1)
         quo_turns_free_last_key(&s->job.service->turns, &s->turn);
     quo_atomic_step(&s->course, &event, &effects);
     perform_effects(s, &effects);
 }
 
-/* It could not be begun. */
+/* Reports a step that could not be started. */
 static void fail_step(struct step *step, enum quo_status status)
 {
     struct quo_response response = {
@@ -247,7 +247,7 @@ static struct quo_part part_of(const struct several *s, const struct quo_atomic_
     };
 }
 
-/* Every ttl counts from the first intent, so no promise from before now may set that. */
+/* Every ttl counts from the first intent, so that must not use a promise from before now. */
 static uint64_t first_above(struct several *s)
 {
     for (uint8_t i = 0; i < s->lines.count; i++)
@@ -286,7 +286,7 @@ static void submit_step(struct several *s, const struct quo_atomic_effect *effec
 
 static void retry_batch(struct several *s);
 
-/* Some steps end at once, and bring others: the job ends with the outermost. */
+/* Steps that end at once call this recursively, so only the outermost call may end the job. */
 static void perform_effects(struct several *s, const struct quo_atomic_effects *effects)
 {
     s->depth++;
@@ -306,7 +306,7 @@ static void perform_effects(struct several *s, const struct quo_atomic_effects *
         retry_batch(s);
 }
 
-/* ---- its turn ---- */
+/* ---- waiting for a turn ---- */
 
 static void begin_course(struct quo_atomic_turn *turn)
 {
@@ -346,7 +346,7 @@ static int compare_keys(const struct quo_request *a, const struct quo_request *b
     return a->key.len < b->key.len ? -1 : a->key.len > b->key.len;
 }
 
-/* All take keys in this order, so that none waits for another that waits for it. */
+/* All batches take their keys in this order, so they cannot deadlock [X1]. */
 static void put_in_order(struct several *s)
 {
     for (uint8_t i = 0; i < s->lines.count; i++) {

@@ -1,8 +1,8 @@
-/* What the files of a change share.
+/* Declarations shared by the files that apply a change.
  *
- *   change.c    whether the operation was decided before, and what the ring remembers of it
- *   value.c     its condition, and what the value becomes
- *   part.c      what is different if it is part of a write of several keys
+ *   change.c    finds out whether the operation was decided before, and records it in the ring
+ *   value.c     checks the condition, and makes the new value
+ *   part.c      handles changes that are part of an atomic batch
  */
 #ifndef QUORATE_PROXY_CHANGE_INTERNAL_H
 #define QUORATE_PROXY_CHANGE_INTERNAL_H
@@ -11,44 +11,44 @@
 #include "proxy/change/counter.h"
 
 struct quo_changer {
-    uint8_t ring[QUO_RING_BYTES_MAX]; /* of the record made last */
+    uint8_t ring[QUO_RING_BYTES_MAX]; /* The ring of the last record made. */
     char counter[QUO_COUNTER_TEXT];   /* its value, if that is a counter */
     char *document;                   /* its value, if it is a patched document */
     uint8_t *intent;                  /* its intent, if it has a new one */
 };
 
-/* One call of quo_change_apply. */
+/* The state of one call of quo_change_apply. */
 struct quo_changing {
     struct quo_changer *changer;
     const struct quo_write *change;
     const struct quo_change_context *context;
-    const struct quo_record *identity; /* what was found, under the new ballot */
-    bool is_expired;                   /* and what it holds is no longer there */
+    const struct quo_record *identity; /* The record found, unchanged but under the new ballot. */
+    bool is_expired;                   /* Its value has expired. */
     struct quo_change_result *result;
 };
 
 /* value.c */
 
-/* Makes the record that the change leads to. With any code but DONE its value is the one found. */
+/* Makes the record that results from the change. Unless it returns DONE, the value is unchanged. */
 enum quo_change_code quo_changing_value(const struct quo_changing *a, struct quo_record *made);
-/* The ttl of a value that has this version. Requires a change with a ttl. */
+/* Returns the ttl for a value written at version `changed`. Requires a change with a ttl. */
 uint64_t quo_changing_life_ms(const struct quo_changing *a, struct quo_version changed);
 
 /* change.c */
 
-/* The record found is what it is; the result says why nothing came of the change. */
+/* Leaves the record unchanged, with `code` in the result as the reason. */
 enum quo_decision quo_changing_decline(const struct quo_changing *a, enum quo_change_code code);
-/* The ring knows the operation: what was decided then is the answer. */
+/* Answers with the earlier decision, for an operation that the ring already has. */
 enum quo_decision quo_changing_replay(const struct quo_changing *a,
                                       const struct quo_ring_entry *entry);
-/* Puts the decision into the lineage of the record made. Returns false: the ring is full. */
+/* Records the decision in the ring of the new record. Returns false if the ring is full. */
 bool quo_changing_remember(const struct quo_changing *a, enum quo_change_code code,
                            struct quo_record *made);
-/* The same with an entry of its own, whose version is the ballot. */
+/* The same for an entry that the caller has made, whose version is the ballot. */
 bool quo_changing_append(const struct quo_changing *a, const struct quo_ring_entry *entry,
                          struct quo_record *made);
-/* Entries with a key must leave the ring, or it would be full one day. Returns WRITE when there is
- * nothing to do for that first. */
+/* Keyed entries must leave the ring as notes, or it would fill up. Returns the step that is needed
+ * for that first, or WRITE if there is none. */
 enum quo_decision quo_changing_make_room(const struct quo_changing *a);
 
 /* part.c */
@@ -59,20 +59,20 @@ static inline bool quo_changing_is(const struct quo_changing *a, enum quo_part_t
 }
 /* Whether the key has an intent that must be settled before anything else is done. */
 bool quo_part_waits(const struct quo_changing *a);
-/* Of DECIDE, REFUSE, and a RESOLVE without a part: whether the operation would be seen, had it been
- * decided since the first intent was set. */
+/* For DECIDE, REFUSE, and a RESOLVE without a part. Returns whether a decision made since the first
+ * intent was set would still be visible. */
 bool quo_part_sees_decision(const struct quo_changing *a);
-/* Of DECIDE: whether one of its intents may have been removed. */
+/* For DECIDE. Returns whether one of the attempt's intents may have been removed. */
 bool quo_part_is_cut_off(const struct quo_changing *a);
-/* Of DECIDE and REFUSE: sees to it that the ring has a cutoff, which the result names. */
+/* For DECIDE and REFUSE. Ensures that the ring has a cutoff, and puts its version in the result. */
 enum quo_decision quo_part_cut_off(const struct quo_changing *a, struct quo_record *made);
-/* Of HOLD: turns what the change has made of the record into an intent. */
+/* For HOLD. Turns the changed record into an intent on the unchanged one [X1]. */
 enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record *made);
-/* Of HOLD, too: whether the key has that intent, and then shares it with the attempt that has set
- * it. */
+/* For HOLD. The first returns whether the key already has this operation's intent; the second then
+ * shares it with the attempt that set it. */
 bool quo_part_is_held(const struct quo_changing *a);
 enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record *made);
-/* Of CARRY and DROP. */
+/* For CARRY and DROP. Carries out or removes the intent [X4]. */
 enum quo_decision quo_part_settle(const struct quo_changing *a, struct quo_record *made);
 
 #endif

@@ -12,7 +12,7 @@ bool quo_part_is_held(const struct quo_changing *a)
            quo_intent_find(a->identity, &a->change->opid, &intent);
 }
 
-/* What the ring says of other operations can be read and written beside an intent. */
+/* An intent blocks writes, but other operations may still be resolved in the key's ring [X2]. */
 bool quo_part_waits(const struct quo_changing *a)
 {
     struct quo_intent intent;
@@ -24,8 +24,8 @@ bool quo_part_waits(const struct quo_changing *a)
     return !quo_part_is_held(a);
 }
 
-/* Its entry would have left the ring only as a note, and that is asked for. If a client has
- * the operation resolved, its id says when it was submitted. */
+/* The decision's entry can have left the ring only as a note, and notes are looked up. When a
+ * client resolves the operation, the operation's id gives the time at which it was submitted. */
 bool quo_part_sees_decision(const struct quo_changing *a)
 {
     const struct quo_change_context *context = a->context;
@@ -43,7 +43,7 @@ static bool find_cutoff(const struct quo_changing *a, struct quo_ring_entry *ret
            ret->at.hlc > a->change->part->from;
 }
 
-/* A cutoff that is newer than the first intent stays in the ring for as long as a fence. */
+/* A cutoff stays in the ring only as long as a fence, so an older attempt counts as cut off. */
 bool quo_part_is_cut_off(const struct quo_changing *a)
 {
     const uint64_t from_ms = quo_version_ms((struct quo_version){.hlc = a->change->part->from});
@@ -87,9 +87,9 @@ static enum quo_change_code set_intent(const struct quo_changing *a,
     return quo_record_size(made) <= QUO_RECORD_MAX ? QUO_CHANGE_DONE : QUO_CHANGE_TOO_LARGE;
 }
 
-/* Another attempt, perhaps through another proxy, has come so far already. From here on both may
- * rely on the intent, and neither may remove it. If that attempt has lost its first intent, the
- * value gets the end that the other values of this attempt have. */
+/* Another attempt, perhaps through another proxy, has already set this intent. From now on both may
+ * rely on it, and neither may remove it [X5]. If that attempt has lost its first intent, the value
+ * gets the same expiry as the other values of this attempt. */
 enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record *made)
 {
     const struct quo_part *part = a->change->part;
@@ -117,7 +117,7 @@ enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record 
     const struct quo_record next = *made;
     struct quo_record trial = *a->identity;
 
-    /* It is remembered when the intent is carried out, and then there has to be room. */
+    /* Carrying out the intent adds an entry to the ring, so check now that there is room. */
     if (!quo_changing_remember(a, QUO_CHANGE_DONE, &trial))
         return quo_changing_decline(a, QUO_CHANGE_RING_FULL);
     struct quo_intent intent = {
@@ -144,7 +144,7 @@ enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record 
     return QUO_DECISION_WRITE;
 }
 
-/* The value lives until the moment that was meant when the intent was set. */
+/* The value keeps the expiry time that was fixed when the intent was set. */
 static void take_next_value(const struct quo_changing *a, const struct quo_record *next,
                             struct quo_record *made)
 {
@@ -200,15 +200,15 @@ static bool is_meant(const struct quo_write *change, const struct quo_intent *in
 
     if (!quo_version_is_none(part->set))
         return quo_version_equal(intent->next.version, part->set);
-    /* An attempt of all zeros is that of a proxy that settles. */
+    /* A proxy that settles has an attempt of all zeros, which must not match a shared intent. */
     if (quo_opid_equal(&intent->attempt, &part->attempt))
         return !quo_opid_equal(&part->attempt, &(struct quo_opid){{0}});
     return intent->next.version.hlc < part->decided.hlc && quo_intent_heeds_cutoff(intent) &&
            intent->digest == change->digest;
 }
 
-/* Somebody has carried the intent out before. What that made is in the ring, or in a note, or else
- * forgotten: the value that is there now may be anybody's. */
+/* The intent has already been carried out. Its result is in the ring or in a note, or else is
+ * forgotten; the current value proves nothing, because any later write may have made it. */
 static enum quo_decision find_carried(const struct quo_changing *a)
 {
     const struct quo_notes *notes = &a->context->notes;

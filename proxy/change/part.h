@@ -1,7 +1,6 @@
-/* What a change does differently because it is part of a write of several keys (intent.h). Its
- * operation id is quo_opid_is_atomic, and the digest that of the whole request, whose low bits
- * (QUO_PART_LINES) are 0: in the ring they name the line that was refused.
- */
+/* The extra parameters of a change that is part of an atomic batch (intent.h). Its operation id
+ * satisfies quo_opid_is_atomic, and its digest covers the whole request. The digest's low bits
+ * (QUO_PART_LINES) are 0; in the ring they name the line that was refused. */
 #ifndef QUORATE_PROXY_PART_H
 #define QUORATE_PROXY_PART_H
 
@@ -11,42 +10,40 @@
 #define QUO_PART_LINES 31u /* mask; QUO_ATOMIC_MAX fits */
 
 enum quo_part_type {
-    /* Of all keys but the last: if its conditions hold the change becomes an intent. If not,
-     * nothing is remembered of that. */
+    /* For every key but the last. If its conditions hold, the change becomes an intent; if not,
+     * nothing is recorded. */
     QUO_PART_HOLD = 1,
-    /* Of the last key: the change is made or refused like any other, and decides for all. */
+    /* For the last key. The change is made or refused as usual, and that decides the batch. */
     QUO_PART_DECIDE,
-    /* The following are changes of type RESOLVE.
-     * Of the last key: decides that the operation fails with `code`, unless it was decided. After
-     * that, of the key whose conditions do not hold: remembers it there too. With CUT_OFF nothing
-     * is decided, and the ring gets a cutoff above `from`. */
+    /* The following are changes of type RESOLVE. On the last key, REFUSE decides that the batch
+     * fails with `code`, unless it is already decided. It then records the same on the key whose
+     * conditions failed. With CUT_OFF it decides nothing, and adds a cutoff above `from`. */
     QUO_PART_REFUSE,
-    QUO_PART_CARRY, /* the operation took effect: carries its intent out */
-    QUO_PART_DROP,  /* it never will: removes it */
+    QUO_PART_CARRY, /* The batch took effect: carries out its intent. */
+    QUO_PART_DROP,  /* The batch never will: removes its intent. */
 };
 
 struct quo_part {
     enum quo_part_type type;
-    struct quo_opid attempt; /* HOLD; DROP without `set` */
-    /* DROP: the version of the intent; another one is left alone. None: that of this attempt.
-     * HOLD, DECIDE: that of the first key's intent, from which the ttl of every line counts, so
-     * that the values end together. None: this is the first key. */
+    struct quo_opid attempt; /* For HOLD, and for DROP without `set`. */
+    /* For DROP, the version of the intent to remove, or none for this attempt's intent. For HOLD
+     * and DECIDE, the version of the first key's intent, or none on the first key itself. Every
+     * line's ttl counts from that version. */
     struct quo_version set;
-    /* CARRY: when the operation took effect. DROP without `set`: a cutoff, and an intent that it
-     * has made useless goes as well. */
+    /* For CARRY, the version at which the batch took effect. For DROP without `set`, a cutoff; an
+     * intent that it has made useless is removed too. */
     struct quo_version decided;
-    /* DECIDE, REFUSE: hlc of the first intent. It was not decided before that. */
+    /* For DECIDE and REFUSE, the hlc of the first intent. No decision is older than that. */
     uint64_t from;
-    uint32_t ns; /* HOLD: of the key that decides */
+    uint32_t ns; /* For HOLD, `ns` and `key` name the deciding key. */
     struct quo_slice key;
-    enum quo_change_code code; /* REFUSE */
-    uint8_t line;    /* DECIDE, REFUSE: whose conditions do not hold if it fails, from 1; 0: none */
-    int64_t counter; /* REFUSE with BOUND: the value that refused */
+    enum quo_change_code code; /* For REFUSE. */
+    uint8_t line;    /* For DECIDE and REFUSE, the line at fault on failure, from 1; 0 if none. */
+    int64_t counter; /* For REFUSE with BOUND, the counter's value. */
 };
 
-/* Whether an intent is to be carried out that has this version, of an operation that took effect at
- * `decided`. One that was set later comes from a request that was sent again when all was over: it
- * is removed. */
+/* Returns whether an intent of version `set` must be carried out, for a batch that took effect at
+ * `decided`. A later intent comes from a request repeated after the batch ended, and is removed. */
 static inline bool quo_part_counts(struct quo_version set, struct quo_version decided)
 {
     return decided.hlc > set.hlc || QUO_MUTANT(HELD_ANEW);

@@ -1,11 +1,11 @@
-/* What the value of a key becomes: the change itself, its condition and its bounds. */
+/* Calculates a key's new value: checks the condition, applies the change, and checks bounds. */
 #include "proxy/change/change_internal.h"
 #include "proxy/change/condition.h"
 #include "proxy/change/merge_patch.h"
 #include "quorate/testpoints.h"
 
-/* A ballot may be older than the operation, and a value that its reservation had outlived would be
- * gone at once: the time counts from the operation. */
+/* The ttl counts from the operation, not from the ballot. A ballot promised in advance may be older
+ * than the ttl, and the value would then expire at once. */
 uint64_t quo_changing_life_ms(const struct quo_changing *a, struct quo_version changed)
 {
     const struct quo_part *part = a->change->part;
@@ -56,7 +56,7 @@ static enum quo_change_code patch_value(const struct quo_changing *a, struct quo
     const bool is_present = (made->flags & QUO_RECORD_TOMBSTONE) == 0;
     size_t len;
 
-    /* To quo_merge_patch no bytes are the document null, but a value of no bytes is no document. */
+    /* quo_merge_patch reads empty input as null, but an empty stored value is not JSON. */
     if (is_present && made->value.len == 0)
         return QUO_CHANGE_NOT_JSON;
     switch (quo_merge_patch(made->value, a->change->value, a->context->value_max,

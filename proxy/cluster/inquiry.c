@@ -90,7 +90,7 @@ static void on_moving(void *context, const struct quo_survey_answer *answers, ui
         ask_debts(inquiry);
 }
 
-/* Some may tell the rest a second time, which changes nothing. */
+/* Some nodes may repeat items from the previous page, which does no harm. */
 static void ask_moves(struct quo_inquiry *inquiry)
 {
     const struct quo_msg_moves message = {.from = inquiry->from};
@@ -125,7 +125,10 @@ void quo_inquiry_free(struct quo_inquiry *inquiry)
     }
 }
 
-/* The newest map whose entries the node has; one that has another map of this epoch has none. */
+/*
+ * Returns the epoch of the newest map whose entries the node has, or 0 if it has a different map
+ * with the newest epoch.
+ */
 static uint32_t epoch_of(const struct quo_inquiry_node *node, const struct quo_map *newest)
 {
     return node->epoch == newest->epoch && node->digest != newest->entries_digest ? 0 : node->epoch;
@@ -143,7 +146,7 @@ void quo_inquiry_report(const struct quo_inquiry *inquiry, const struct quo_map 
             continue;
         reports->nodes[i].answers = node->answers;
         reports->nodes[i].owes = node->owes;
-        /* A node that says what cannot be is taken at the rest of its word. */
+        /* If a reply is malformed, the part before the fault is still used. */
         (void)quo_move_hear(reports, newest, replica, epoch_of(node, newest),
                             quo_slice(node->items, node->len));
     }

@@ -6,12 +6,12 @@
 #include "proxy/cluster/rules/partition.h"
 #include "quorate/log.h"
 
-#define IDLE_US 500000u    /* between looks whether there is a plan */
-#define KEPT_US 10000000u  /* between looks whether a newer map is kept than nodes have told */
-#define STEP_US 50000u     /* after a step, until nodes are asked how far they are */
-#define WAIT_US 200000u    /* when there was no step to take */
-#define SETTLE_US 2500000u /* after which all proxies know nodes that have just come */
-/* For so long somebody is asked who has not answered since the plan began: he was away before. */
+#define IDLE_US 500000u    /* The interval between checks for a plan. */
+#define KEPT_US 10000000u  /* The interval between checks for a newer stored map. */
+#define STEP_US 50000u     /* The pause after a step, before nodes are asked again. */
+#define WAIT_US 200000u    /* The pause when there was no step to take. */
+#define SETTLE_US 2500000u /* The time until all proxies know newly added nodes. */
+/* A node that has never answered this mover counts as silent this soon: it was already down. */
 #define AWAY_US 4000000u
 #define NOBODY "nobody"
 
@@ -51,7 +51,7 @@ static bool holds_something(const struct quo_map *map, uint64_t replica)
     return false;
 }
 
-/* Nodes that came with a plan that was cancelled, and got nothing, go again. */
+/* Removes the nodes that joined with a cancelled plan and received nothing. */
 static bool send_away(const struct quo_mover *mover, const struct quo_map *map,
                       struct quo_map *next)
 {
@@ -116,7 +116,7 @@ static void ask_nodes(struct quo_mover *mover)
                       mover);
 }
 
-/* Who drives */
+/* Choosing the proxy that drives the plan */
 
 static void write_name(struct quo_mover *mover, const char *name, quo_state_fn *done)
 {
@@ -135,8 +135,8 @@ static void take_over(struct quo_mover *mover, uint64_t now_us)
     mover->drives = true;
 }
 
-/* Nobody can say who drives. The partition that keeps this may itself wait for the plan to go on,
- * while the one that keeps the map does not: so after a while every proxy drives. */
+/* The mover's key cannot be reached. Its partition may itself be waiting for the plan, while the
+ * map's partition still works. So after a while every proxy drives. */
 static void go_on_alone(struct quo_mover *mover, uint64_t now_us)
 {
     if (mover->away_us == 0)
@@ -201,8 +201,8 @@ static void on_seen(void *context, const struct quo_state_answer *answer)
         rest(mover, IDLE_US);
 }
 
-/* With a plan that accepts a loss the state may be away, and nobody can say in it who drives: then
- * every proxy does. */
+/* During a plan that accepts a loss, the cluster's state may be unavailable, so no mover can be
+ * chosen through it. Then every proxy drives. */
 static void drive(struct quo_mover *mover, uint64_t mono_us)
 {
     struct quo_cluster_state *state = mover->updates->state;

@@ -7,7 +7,7 @@
 
 #define TIMEOUT_MS 1000u
 
-/* Namespaces with the same quorums are equally safe: the first one is asked about. */
+/* Namespaces with the same quorums are equally safe, so only the first is asked about. */
 static bool is_first_alike(const struct quo_map *map, uint32_t at)
 {
     for (uint32_t i = 0; i < at; i++) {
@@ -20,7 +20,7 @@ static bool is_first_alike(const struct quo_map *map, uint32_t at)
 
 static void on_freshness(void *context, const struct quo_survey_answer *answers, uint32_t count);
 
-/* Returns false if there is nothing to ask: enough replicas answer, or none. */
+/* Returns whether a reply is awaited. No request is needed if enough replicas are up, or none. */
 static bool ask(struct quo_safety *safety)
 {
     const struct quo_map *map = safety->map;

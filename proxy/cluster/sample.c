@@ -3,7 +3,7 @@
 #include "proxy/service/scan/survey.h"
 
 #define TIMEOUT_MS 3000u
-#define LEAST_S 2u /* for all to learn of the plan, and of its end */
+#define LEAST_S 2u /* The time for all processes to learn of the plan, and of its end. */
 
 static void finish_one(struct quo_sample *sample)
 {
@@ -25,7 +25,7 @@ static void on_digested(void *context, const struct quo_survey_answer *answers, 
     finish_one(sample);
 }
 
-/* Asks the first replica that answers at all. */
+/* Asks the first replica that is reachable. */
 static void measure(struct quo_sample *sample, struct quo_service *service,
                     const struct quo_map *map, uint32_t partition)
 {
@@ -99,7 +99,7 @@ void quo_sample_estimate(const struct quo_sample *sample, uint32_t nodes,
     }
     size->is_sampled = sample->count > 0 || size->each > 0 || all == 0;
     size->bytes = each * all;
-    /* Those that come to a node at once take a step together, after a second at the latest. */
+    /* Partitions that move to a node at once take each step together, within a second. */
     size->seconds =
         QUO_MAX(each * most_copies / QUO_FILL_RATE, most / QUO_MOVES_NODE_MAX) + LEAST_S;
 }

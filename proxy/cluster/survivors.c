@@ -10,7 +10,7 @@ struct call {
     struct quo_survivors *survivors;
     quo_state_fn *done;
     void *context;
-    uint32_t judge; /* of a cas: the node that decides */
+    uint32_t judge; /* For a cas, the node that decides. */
     uint32_t epoch;
     uint8_t *text; /* the next map */
     size_t len;
@@ -30,7 +30,7 @@ static void fail(struct call *call, enum quo_state_result result)
     answer(call, &(struct quo_state_answer){.result = result});
 }
 
-/* Asks nodes for a map above the epoch, or brings them the text of that one. */
+/* Asks nodes for a map newer than `epoch`, or sends them `text`, the map of that epoch. */
 static enum quo_status ask(struct call *call, const uint32_t *nodes, uint32_t count, uint32_t epoch,
                            struct quo_slice text, quo_survey_fn *done)
 {
@@ -86,7 +86,7 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
 
 /* Changing */
 
-/* The node has a map of this epoch. Another proxy may have brought another one a moment before. */
+/* Checks that the node stored our map. Another proxy may have been first with the same epoch. */
 static void on_read_back(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct call *call = context;
@@ -113,7 +113,7 @@ static void on_brought(void *context, const struct quo_survey_answer *answers, u
         fail(call, QUO_STATE_UNKNOWN);
 }
 
-/* A plan that is cancelled takes its marks back, also of who is lost. */
+/* Cancelling a plan clears `leaving`, even for lost nodes, so the newest map is checked too. */
 static bool is_given_up(const struct quo_map *newest, const struct quo_node_info *node)
 {
     const int at = quo_map_node(newest, node->replica);
@@ -121,7 +121,7 @@ static bool is_given_up(const struct quo_map *newest, const struct quo_node_info
     return node->leaving || (newest->plan.accept_loss && at >= 0 && newest->nodes[at].leaving);
 }
 
-/* Every proxy finds the same one in a map, and finds it again in those that follow. */
+/* Finds the node that decides [G2]. All proxies find the same one, in this map and later ones. */
 static bool find_judge(struct call *call)
 {
     const struct quo_map *own = call->survivors->map;
@@ -150,7 +150,7 @@ static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct 
     struct call *call = calloc(1, sizeof *call);
     uint8_t *text = malloc(bytes.len);
 
-    (void)version; /* the epoch of the next map, which follows from it, says the same */
+    (void)version; /* The next map's epoch follows from the version, and serves the same purpose. */
     QUO_REQUIRE(key == QUO_STATE_MAP);
     if (call == NULL || text == NULL) {
         free(call);

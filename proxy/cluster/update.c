@@ -9,31 +9,31 @@
 #include "quorate/own_namespace.h"
 
 #define ATTEMPTS_MAX 8u
-#define TELL_MS 1000u    /* for which nodes are awaited that a map was sent to */
-#define LOOK_US 50000u   /* how often a map is looked for that this proxy waits for */
-#define LOOK_MAX 200u    /* looks */
-#define TIMEOUT_MS 3000u /* of an operation on the state */
+#define TELL_MS 1000u    /* How long to wait for nodes to confirm a map. */
+#define LOOK_US 50000u   /* The interval between checks for an awaited map. */
+#define LOOK_MAX 200u    /* The most such checks. */
+#define TIMEOUT_MS 3000u /* The timeout of an operation on the state. */
 #define RETENTION_S 600u
-/* Between the epochs of the newest map that is left and the one that goes on from there: more than
- * anybody can have published who is lost or cut off. */
+/* The epochs skipped after the loss of a majority: more than lost or cut-off processes can have
+ * published [G3]. */
 #define EPOCH_GAP 10000u
 
 struct quo_update {
     struct quo_update *next;
     struct quo_updates *updates;
-    struct quo_cluster_state *state; /* the one that has the last word */
+    struct quo_cluster_state *state; /* The authoritative store for this update. */
     bool is_alone;
     quo_update_decide_fn *decide; /* NULL: the map is only announced */
     quo_updated_fn *done;
     void *context;
     enum quo_update_result result;
-    struct quo_version version; /* of the value that the decision was made on */
+    struct quo_version version; /* The version of the value that the decision is based on. */
     struct quo_text text;       /* the next map */
     uint32_t epoch;
     uint32_t attempts;
     uint32_t looks;
-    bool was_prepared; /* for a first change, by this one */
-    bool is_unsure;    /* a change that was sent may still take effect, or have done so */
+    bool was_prepared; /* This update added the cluster's own namespace. */
+    bool is_unsure;    /* A change that was sent may have taken effect, or still may. */
     uint64_t look_us;
 };
 
@@ -69,7 +69,7 @@ static void on_told(void *context, const struct quo_survey_answer *answers, uint
     end(update, update->result);
 }
 
-/* Whoever is not reached asks others for the newest map when it is back. */
+/* A node that is not reached asks the others for the newest map when it returns. */
 static enum quo_status tell(struct quo_update *update, struct quo_slice text, quo_survey_fn *done)
 {
     const struct quo_msg_map message = {.epoch = update->epoch, .text = text};
@@ -89,7 +89,7 @@ static void publish(struct quo_update *update, enum quo_update_result result, st
 
 /* The first change of a cluster */
 
-/* Every proxy would make the same map of the same one: nobody needs to be first. */
+/* Every proxy derives the same map from the same predecessor, so this needs no consensus. */
 static void add_namespace(struct quo_map *map)
 {
     const uint8_t quorum = (uint8_t)(map->replicas / 2 + 1);
@@ -182,7 +182,7 @@ static void on_changed(void *context, const struct quo_state_answer *answer)
 {
     struct quo_update *update = context;
 
-    /* A later one that was refused says nothing of an earlier one that may be on its way. */
+    /* The refusal of a later attempt says nothing about an earlier one still in flight. */
     update->is_unsure = update->is_unsure || answer->result == QUO_STATE_UNKNOWN;
     if (answer->result == QUO_STATE_DONE)
         publish(update, QUO_UPDATE_DONE, quo_slice(update->text.data, update->text.size));
@@ -197,7 +197,7 @@ static struct quo_cluster_state *choose_state(const struct quo_updates *updates,
     return accepts_loss && updates->survivors != NULL ? updates->survivors : updates->state;
 }
 
-/* Returns false if another state has the last word on what follows this map; then it is asked. */
+/* Returns false if another store decides this map's successor, and then restarts with that one. */
 static bool has_last_word(struct quo_update *update, const struct quo_map *map)
 {
     struct quo_cluster_state *state =
@@ -213,8 +213,8 @@ static bool has_last_word(struct quo_update *update, const struct quo_map *map)
     return false;
 }
 
-/* The first map without the state. Partitions have not moved with it yet, so only its plan has its
- * epoch. */
+/* Skips EPOCH_GAP epochs in the first map made without the cluster's state. No partition has moved
+ * under this map yet, so only the plan's id needs the new epoch too. */
 static void leave_gap(struct quo_map *next)
 {
     if (quo_map_cluster_namespace(next) == NULL && next->namespace_count < QUO_NAMESPACES_MAX)
@@ -223,8 +223,8 @@ static void leave_gap(struct quo_map *next)
     next->plan.id = next->epoch;
 }
 
-/* The newest map is the one that is kept, unless an operator has brought a newer file since. `kept`
- * is NULL when there is none. */
+/* The stored map is the newest, unless an operator has since loaded a newer file. `kept` is NULL if
+ * no map is stored. */
 static void decide(struct quo_update *update, const struct quo_map *kept, struct quo_slice text)
 {
     struct quo_updates *updates = update->updates;
@@ -245,7 +245,7 @@ static void decide(struct quo_update *update, const struct quo_map *kept, struct
     }
     if (!update->decide(update->context, map, next)) {
         quo_map_free(next);
-        if (map->epoch > own->epoch) /* who has changed it may not have told anybody */
+        if (map->epoch > own->epoch) /* The proxy that changed it may not have told the nodes. */
             publish(update, QUO_UPDATE_NOTHING, text);
         else
             end(update, QUO_UPDATE_NOTHING);
@@ -267,15 +267,15 @@ static void decide(struct quo_update *update, const struct quo_map *kept, struct
                                 update);
 }
 
-/* After a change of which nobody knows whether it took effect, it is seen here that it did. */
+/* Recognises that an earlier attempt with an unknown outcome did take effect. */
 static bool is_ours(const struct quo_update *update, struct quo_slice bytes)
 {
     return update->attempts > 0 && bytes.len > 0 &&
            quo_slice_equal(bytes, quo_slice(update->text.data, update->text.size));
 }
 
-/* Returns the map that is kept, which the caller holds; NULL if it cannot be read. Mostly it is the
- * one that this proxy follows, and who moves partitions looks several times a second. */
+/* Returns a reference to the stored map, or NULL if it cannot be parsed. It usually equals this
+ * proxy's own, which saves parsing; the mover reads it several times a second. */
 static struct quo_map_snapshot *read_kept(const struct quo_update *update, struct quo_slice text)
 {
     struct quo_map_snapshot *newest = *update->updates->newest, *kept;

@@ -1,5 +1,6 @@
-/* A change of the cluster map: reads the newest one, has somebody decide on it, puts the next in
- * its place by compare-and-set, and tells all nodes. Processes learn it from them.
+/*
+ * Changes the cluster map: reads the newest one, lets a callback make the next, stores that by
+ * compare-and-set, and sends it to all nodes. Other processes learn it from them.
  *
  * Threads: the service's.
  */
@@ -17,27 +18,28 @@ struct quo_updates {
     struct quo_env *env;
     struct quo_service *service;
     struct quo_cluster_state *state;
-    struct quo_cluster_state *survivors; /* in its place while a plan accepts a loss (survivors.h);
-                                          * NULL: a service keeps the state */
-    const struct quo_map *map;           /* the loop's own */
-    struct quo_map_snapshot *const *newest; /* the newest that it has followed */
-    struct quo_update *waiting;             /* for a map to be taken up */
+    /* Replaces `state` while a plan accepts a loss (survivors.h). NULL if an external service keeps
+     * the state. */
+    struct quo_cluster_state *survivors;
+    const struct quo_map *map;              /* the loop's own */
+    struct quo_map_snapshot *const *newest; /* The newest map that it has adopted. */
+    struct quo_update *waiting;             /* Updates that wait for the loop to adopt a map. */
     /* By index in `map`: the newest epoch that the node has confirmed when it was sent a map. */
     uint32_t node_epochs[QUO_NODES_MAX];
 };
 
 enum quo_update_result {
     QUO_UPDATE_DONE = 1,
-    QUO_UPDATE_NOTHING, /* nothing was to be changed */
-    QUO_UPDATE_AWAY,    /* the state of the cluster cannot be reached, or memory was short */
-    QUO_UPDATE_UNKNOWN, /* likewise, but the change may take effect, or have done so */
+    QUO_UPDATE_NOTHING, /* There was nothing to change. */
+    QUO_UPDATE_AWAY,    /* The cluster's state is unreachable, or memory ran out. */
+    QUO_UPDATE_UNKNOWN, /* The same, but the change may have taken effect, or still may. */
 };
 
-/* Decides what becomes of the newest map. Returns true if `next`, zeroed before, is to take its
- * place; its epoch is higher then. May be asked more than once, when others change the map as well.
- */
+/* Makes the successor of the newest map in `next`, which starts zeroed. Returns true if `next`,
+ * with a higher epoch, is to replace the map. May be called again if other proxies change the
+ * map. */
 typedef bool quo_update_decide_fn(void *context, const struct quo_map *map, struct quo_map *next);
-/* `epoch`: of the map that is the newest now, as far as it is known. */
+/* `epoch` is that of the newest map known at the end. */
 typedef void quo_updated_fn(void *context, enum quo_update_result result, uint32_t epoch);
 
 /* Calls `done` exactly once, perhaps before it returns. */
@@ -47,17 +49,16 @@ void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide,
 /* Changes nothing, and sends the newest map to all nodes, so that `node_epochs` is up to date. */
 void quo_update_announce(struct quo_updates *updates, quo_updated_fn *done, void *context);
 
-/* Whether the newest map is kept where changes are made; without a service only from the first
- * change on. */
+/* Returns whether the state holds the newest map. Without an external service, that is so only
+ * after the first change. */
 bool quo_updates_keep_map(const struct quo_updates *updates);
 
-/* Likewise, without the state, whose quorum is lost: for a change that begins a plan with
+/* Like quo_update_begin, but bypasses the state, which has lost its quorum. This starts a plan with
  * accept_loss. Requires `survivors`. */
 void quo_update_begin_alone(struct quo_updates *updates, quo_update_decide_fn *decide,
                             quo_updated_fn *done, void *context);
 
-/* The next moment (monotonic us) at which quo_updates_expire wants to be called; UINT64_MAX: none.
- */
+/* Returns when quo_updates_expire must next be called (monotonic us), or UINT64_MAX for never. */
 uint64_t quo_updates_deadline(const struct quo_updates *updates);
 void quo_updates_expire(struct quo_updates *updates, uint64_t mono_us);
 

@@ -31,15 +31,15 @@ static struct quo_atomic_effect *answer_client(struct quo_atomic *several,
     return effect;
 }
 
-/* It is decided that the operation fails: what is held is of no use any more. */
+/* The batch has been refused for good, so all its intents are removed. */
 static void drop_held(struct quo_atomic *several, struct quo_atomic_effects *effects)
 {
     for (uint8_t key = 0; key < several->held; key++)
         add_effect(several, QUO_ATOMIC_DROP, key, effects)->set = several->set[key];
 }
 
-/* Nothing is decided, and another attempt may go on. Of the first `count` keys, what that does not
- * rely on is removed. */
+/* Nothing is decided, and another attempt may continue. So on the first `count` keys, only the
+ * intents that are not shared are removed [X5]. */
 static void undo_intents(struct quo_atomic *several, enum quo_atomic_ending ending, uint8_t key,
                          uint8_t count, struct quo_atomic_effects *effects)
 {
@@ -119,7 +119,7 @@ static void carry_out_key(struct quo_atomic *several, uint8_t key,
     add_effect(several, QUO_ATOMIC_CARRY, key, effects)->decided = several->decided;
 }
 
-/* Another attempt may have come further than this one: all keys are seen to. */
+/* Another attempt may have set more intents than this one, so all keys are carried out. */
 static void on_done(struct quo_atomic *several, struct quo_version at,
                     struct quo_atomic_effects *effects)
 {
@@ -183,7 +183,10 @@ static void on_decided(struct quo_atomic *several, const struct quo_atomic_event
         undo_intents(several, QUO_ATOMIC_UNDONE, event->key, several->held, effects);
 }
 
-/* A key that could not be reached in time is tried once more, for those who come to it. */
+/*
+ * The client is answered only after all keys have replied [X4]. A key that was not reached in time
+ * is then tried once more, so that later requests do not run into its intent.
+ */
 static void on_carried(struct quo_atomic *several, const struct quo_atomic_event *event,
                        struct quo_atomic_effects *effects)
 {

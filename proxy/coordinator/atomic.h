@@ -1,20 +1,20 @@
-/* A write of several keys, all or nothing (api/protocol/atomic.md): which step on which
- * key comes next. Each step is a consensus write of one key, and the last key decides.
+/* Chooses the next step of an atomic batch (api/protocol/atomic.md). Each step is a consensus write
+ * of one key, and the last key decides.
  *
  *   HOLD each key ─▶ DECIDE at the last one ─▶ CARRY all others ─▶ answer
  *     │                  │           took effect ▲
  *     │ refused          │ failed                │
  *     └─▶ REFUSE there ──┴───────────────────────┴─▶ answer, DROP what is held
  *
- * A refusal is answered with the id of the line that caused it. So before the answer, a second
- * REFUSE has the key of that line remember what the last key has decided.
+ * The answer to a refusal carries the operation id of the line that caused it. So before the
+ * answer, a second REFUSE records the decision at that line's key.
  *
- * If a step fails without any effect, nothing is decided: what this attempt holds is removed, and
- * the request can be sent again. If it is not known what became of DECIDE, nothing more is done
- * here: a proxy that meets an intent settles it. If DECIDE meets a cutoff, an intent may have been
- * removed: all are, and the driver begins another attempt.
+ * If a step fails without effect, nothing is decided: this attempt's intents are removed, and the
+ * request can be sent again. If the outcome of DECIDE is unknown, nothing more is done here; any
+ * proxy that finds an intent will settle it. If DECIDE meets a cutoff, an intent may have been
+ * removed, so the rest are removed too, and the driver begins another attempt.
  *
- * Pure. It goes on after its answer, until quo_atomic_is_over.
+ * Pure. Steps continue after the answer, until quo_atomic_is_over.
  */
 #ifndef QUORATE_COORDINATOR_ATOMIC_H
 #define QUORATE_COORDINATOR_ATOMIC_H
@@ -23,22 +23,26 @@
 #include "quorate/version.h"
 
 enum quo_atomic_step {
-    QUO_ATOMIC_HOLD = 1, /* with the first key's `set`, unless it is that key */
-    QUO_ATOMIC_DECIDE,   /* above `above`; with `from` and the first key's `set` */
-    QUO_ATOMIC_REFUSE,   /* with `code`, `line` and `from` */
-    QUO_ATOMIC_CARRY,    /* with `decided` */
-    QUO_ATOMIC_DROP,     /* with `set`; none: what this attempt has set, or `decided` cuts off */
-    QUO_ATOMIC_ANSWER,   /* comes exactly once, with `ending`, unless there is a `cutoff` */
+    QUO_ATOMIC_HOLD = 1, /* With the first key's `set`, except on that key. */
+    QUO_ATOMIC_DECIDE,   /* With a ballot above `above`, `from`, and the first key's `set`. */
+    QUO_ATOMIC_REFUSE,   /* With `code`, `line` and `from`. */
+    QUO_ATOMIC_CARRY,    /* With `decided`. */
+    /*
+     * With `set`. If that is none, it removes this attempt's intent, or one that `decided` cuts
+     * off.
+     */
+    QUO_ATOMIC_DROP,
+    QUO_ATOMIC_ANSWER, /* With `ending`. Comes exactly once, unless there is a `cutoff`. */
 };
 
 enum quo_atomic_ending {
     QUO_ATOMIC_WRITTEN = 1,
-    QUO_ATOMIC_LATE,    /* it took effect, but not every key shows that yet */
-    QUO_ATOMIC_REFUSED, /* with `code` and `line` */
-    QUO_ATOMIC_UNDONE,  /* the step on `key` had no effect, and the whole neither */
-    QUO_ATOMIC_UNKNOWN, /* of the step on `key` it is not known */
-    QUO_ATOMIC_LOST,    /* `key` was changed by the operation so long ago that the others may have
-                            forgotten it */
+    QUO_ATOMIC_LATE,    /* It took effect, but not every key shows that yet. */
+    QUO_ATOMIC_REFUSED, /* With `code` and `line`. */
+    QUO_ATOMIC_UNDONE,  /* The step on `key` had no effect, so neither had the batch. */
+    QUO_ATOMIC_UNKNOWN, /* The outcome of the step on `key` is unknown. */
+    /* The batch changed `key` so long ago that the other keys may have forgotten it. */
+    QUO_ATOMIC_LOST,
 };
 
 struct quo_atomic_effect {
@@ -51,18 +55,20 @@ struct quo_atomic_effect {
 };
 
 enum quo_atomic_result {
-    QUO_ATOMIC_OPEN = 0, /* it failed: nothing came of it, and nothing will */
-    QUO_ATOMIC_MAYBE,    /* it failed, but something may have come of it, or may yet */
-    QUO_ATOMIC_HELD,     /* HOLD: the key is held since `at` */
-    QUO_ATOMIC_DONE,     /* HOLD: the operation has changed the key before; DECIDE, REFUSE: it took
-                             effect at `at`; others: that is over */
-    QUO_ATOMIC_FAILED,   /* HOLD: the conditions do not hold, see `code`; DECIDE, REFUSE: that is
-                             decided, see `code` and `line` */
-    QUO_ATOMIC_CUT_OFF,  /* DECIDE, REFUSE: nothing is decided, and intents before `at` are useless
-                          */
+    QUO_ATOMIC_OPEN = 0, /* The step failed, and will never take effect. */
+    QUO_ATOMIC_MAYBE,    /* The step failed, but may have taken effect, or still may. */
+    QUO_ATOMIC_HELD,     /* HOLD: the key has had the intent since `at`. */
+    /* HOLD: the batch has already changed the key. DECIDE, REFUSE: the batch took effect at `at`.
+     * Other steps: the step is complete. */
+    QUO_ATOMIC_DONE,
+    /* HOLD: the conditions are false; see `code`. DECIDE, REFUSE: the batch is refused for good;
+     * see `code` and `line`. */
+    QUO_ATOMIC_FAILED,
+    /* DECIDE, REFUSE: nothing is decided, and intents older than `at` are useless. */
+    QUO_ATOMIC_CUT_OFF,
 };
 
-/* The answer to a step. */
+/* The result of a step. */
 struct quo_atomic_event {
     uint8_t key;
     enum quo_atomic_result result;
@@ -74,22 +80,22 @@ enum quo_atomic_phase {
     QUO_ATOMIC_HOLDING = 1,
     QUO_ATOMIC_DECIDING,
     QUO_ATOMIC_REFUSING,
-    QUO_ATOMIC_REMEMBERING, /* the refusal, at the key that caused it */
+    QUO_ATOMIC_REMEMBERING, /* Recording the refusal at the key that caused it. */
     QUO_ATOMIC_CARRYING,
-    QUO_ATOMIC_TIDYING, /* after the answer */
+    QUO_ATOMIC_TIDYING, /* Cleaning up after the answer. */
 };
 
 struct quo_atomic {
     uint8_t count;
     enum quo_atomic_phase phase;
-    uint8_t waiting; /* for answers to steps */
-    uint8_t held;    /* keys, from the first on */
+    uint8_t waiting; /* The number of steps in progress. */
+    uint8_t held;    /* How many keys, from the first, have their intent. */
     bool is_lost;
-    uint8_t code, line; /* with which the key after the held ones has refused; line 0: none has */
-    uint16_t late;      /* a bit for each key that could not be carried in time */
+    uint8_t code, line; /* The refusal by the key after the held ones; line 0 if there is none. */
+    uint16_t late;      /* A bit for each key whose intent was not carried out in time. */
     uint64_t from, above;
     struct quo_version decided;
-    struct quo_version cutoff; /* not none: when it is over, another attempt has to begin */
+    struct quo_version cutoff; /* If set, another attempt must begin when this one is over. */
     struct quo_version set[QUO_ATOMIC_MAX];
 };
 
@@ -98,10 +104,10 @@ struct quo_atomic_effects {
     struct quo_atomic_effect list[QUO_ATOMIC_MAX + 1];
 };
 
-/* Begins. `count`: keys, in their order, 2 to QUO_ATOMIC_MAX; `since`: hlc of now. */
+/* Starts an attempt on `count` ordered keys, 2 to QUO_ATOMIC_MAX. `since` is the current hlc. */
 void quo_atomic_start(struct quo_atomic *several, uint8_t count, uint64_t since,
                       struct quo_atomic_effects *effects);
-/* Requires the answer to a step that is under way. */
+/* Requires that `event` is the result of a step in progress. */
 void quo_atomic_step(struct quo_atomic *several, const struct quo_atomic_event *event,
                      struct quo_atomic_effects *effects);
 static inline bool quo_atomic_is_over(const struct quo_atomic *several)

@@ -1,4 +1,4 @@
-/* What the replies to a read prove, as far as they are in. */
+/* Works out what the replies received so far prove for a read. */
 #include "proxy/coordinator/get_internal.h"
 #include "quorate/testpoints.h"
 
@@ -51,8 +51,8 @@ bool quo_get_is_held_by(const struct quo_get *get, uint8_t need)
     return quo_tally_would_win(get->plan.sets, quo_get_durable_holders(get), need) == QUO_VOTE_WON;
 }
 
-/* Replies of one version that make it unnecessary to write it back. Rs of them would not do: with
- * Rs < Ws they say nothing about a write quorum [T3]. At level all, it is on all of them. */
+/* Returns how many replies must have the same version to make a write-back unnecessary. Rs are not
+ * enough: with Rs < Ws they prove no write quorum [T3]. Level all needs every replica. */
 static uint8_t need_agreeing(const struct quo_get *get)
 {
     uint8_t need = QUO_MAX(get->plan.rs, get->options.want.w);
@@ -69,9 +69,9 @@ bool quo_get_is_settled(const struct quo_get *get)
     return quo_get_is_held_by(get, need_agreeing(get));
 }
 
-/* What a session knows the newest value by: the version of its last change, as far as the record is
- * at hand. Where consensus is, a newer record may say that the key is what it was before a change
- * that one replica showed and that came to nothing. */
+/* Returns the version by which a session knows the newest value: that of its last change, if the
+ * record is available. Under consensus, a newer record may restore the value from before a change
+ * that one replica showed but that was never chosen. */
 static struct quo_version newest_change(const struct quo_get *get)
 {
     bool is_known =
@@ -100,8 +100,8 @@ bool quo_get_is_fresh(const struct quo_get *get)
 
 /* Falling back */
 
-/* Whether so many replicas of each set are known to show a reader what these replies show, nothing
- * or the newest version. */
+/* Returns whether `need` replicas of each set are known to show what these replies show: the newest
+ * version, or nothing. */
 static bool is_agreed_by(const struct quo_get *get, uint8_t need)
 {
     const quo_members shown = quo_version_is_none(get->query.newest) ? get->query.replies.yes
@@ -114,7 +114,7 @@ static bool proves_level(const struct quo_get *get, enum quo_level level)
 {
     const struct quo_consistency *want = &get->options.want;
 
-    /* Who takes no less than his session has seen is not shown less at any other level either. */
+    /* With fallback session, no answer at any level may show less than the session has seen. */
     if (want->fallback == QUO_LEVEL_SESSION && !quo_get_is_fresh(get))
         return false;
     switch (level) {

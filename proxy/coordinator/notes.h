@@ -1,32 +1,32 @@
-/* What a proposer knows of the notes of its key: operations with an Idempotency-Key that have left
- * the record's ring (note.h; api/protocol/consensus.md, "Notes"). Of one ballot, and void with it.
- */
+/* What a proposer knows about its key's notes: operations with an Idempotency-Key that have left
+ * the ring (note.h; api/protocol/consensus.md, "Notes"). This is valid for one ballot only. */
 #ifndef QUORATE_COORDINATOR_NOTES_H
 #define QUORATE_COORDINATOR_NOTES_H
 
 #include "quorate/ring.h"
 
-/* Whether this operation was noted. */
+/* Whether this operation has a note. */
 enum quo_recall {
     QUO_RECALL_NOT_ASKED = 0,
-    QUO_RECALL_FOUND,   /* `entry` says what was decided */
-    QUO_RECALL_NOTHING, /* it was not decided before the record found was made */
-    QUO_RECALL_NOBODY,  /* replicas of an older release do not know */
+    QUO_RECALL_FOUND,   /* `entry` holds the decision. */
+    QUO_RECALL_NOTHING, /* It was not decided before the record found was written. */
+    QUO_RECALL_NOBODY,  /* Replicas of an older release cannot tell. */
 };
 
-/* Whether those that are to leave the ring are noted. */
+/* Whether notes have been stored for the entries that are to leave the ring. */
 enum quo_noting {
     QUO_NOTING_NOT_TRIED = 0,
-    QUO_NOTING_DONE,    /* on the disks of a write quorum */
-    QUO_NOTING_REFUSED, /* by replicas of an older release: they stay in the ring */
+    QUO_NOTING_DONE,    /* They are on disk on a write quorum. */
+    QUO_NOTING_REFUSED, /* Older replicas refused them, so the entries stay in the ring. */
 };
 
 struct quo_notes {
-    bool is_chosen; /* the record found is on a write quorum: what its ring holds is so for ever */
+    bool is_chosen; /* The record found is on a write quorum, so its ring's entries are final. */
     enum quo_recall recall;
     enum quo_noting noting;
     struct quo_ring_entry entry;
-    uint32_t found; /* of a bundle, whose `recall` is never FOUND: a bit for each keyed write */
+    /* For a bundle, a bit for each keyed write that has a note; `recall` is then never FOUND. */
+    uint32_t found;
 };
 _Static_assert(QUO_BUNDLE_MAX <= 32, "each write of a bundle has a bit");
 

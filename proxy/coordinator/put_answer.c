@@ -1,4 +1,4 @@
-/* How a blind write ends: what may have come of it, and the receipt. */
+/* Ends a blind write: determines whether it may have taken effect, and fills in the receipt. */
 #include "proxy/coordinator/put_hints.h"
 #include "proxy/coordinator/put_internal.h"
 #include "quorate/testpoints.h"

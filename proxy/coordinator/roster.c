@@ -30,8 +30,8 @@ bool quo_roster_has(const struct quo_roster_row *row, quo_quorums quorums)
     return true;
 }
 
-/* Outside a move, a replica that has only missed a higher epoch would adopt it and answer with what
- * it has. */
+/* Outside a move the epoch may differ: a replica that has only missed a higher epoch would adopt it
+ * and answer with the same data. */
 static bool is_same_entry(const struct quo_entry *a, const struct quo_entry *b)
 {
     return quo_entry_equal(a, b) ||

@@ -1,4 +1,6 @@
-/* Which replicas a snapshot is read from (api/protocol/snapshots.md). Pure. */
+/*
+ * Chooses the roster: the replicas that a snapshot is read from (api/protocol/snapshots.md). Pure.
+ */
 #ifndef QUORATE_COORDINATOR_ROSTER_H
 #define QUORATE_COORDINATOR_ROSTER_H
 
@@ -15,8 +17,8 @@ static inline quo_quorums quo_quorums_of(const struct quo_namespace *ns)
 /* Whether the counted replicas are enough for a strong read with each of these quorums. */
 bool quo_roster_has(const struct quo_roster_row *row, quo_quorums quorums);
 
-/* Takes in what one more node says of itself; `row` is all zero at first. Only replicas with the
- * newest entry count, and no more are added once they have all of `quorums`. */
+/* Merges one node's report, `own`, into `row`, which starts zeroed. Only replicas with the newest
+ * entry count, and no more are added once they satisfy all `quorums` [I3]. */
 void quo_roster_add(struct quo_roster_row *row, const struct quo_roster_row *own,
                     quo_quorums quorums);
 

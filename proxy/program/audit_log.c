@@ -18,7 +18,7 @@ static const char *describe_finding(enum quo_audit_kind kind)
     QUO_UNREACHABLE();
 }
 
-/* "node-1 node-2", cut to fit. */
+/* Lists the replicas that answered, as "node-1 node-2", cut to fit. */
 static const char *list_replicas(const struct quo_receipt *receipt, const struct quo_map *map,
                                  char out[REPLICAS_MAX])
 {

@@ -1,4 +1,5 @@
-/* Writes into the log what the audit of a loop finds (proxy/service/audit/audit.h).
+/*
+ * Logs the violations that an event loop's audit finds (proxy/service/audit/audit.h).
  *
  * Threads: each loop has its own.
  */
@@ -14,7 +15,7 @@ struct quo_audit_log {
     struct quo_log_gate gate;
 };
 
-/* A quo_audit_fn; `context`: a struct quo_audit_log. */
+/* A quo_audit_fn whose `context` is a struct quo_audit_log. */
 void quo_audit_log(void *context, const struct quo_audit_finding *finding);
 
 #endif

@@ -1,4 +1,4 @@
-/* What all loops of the proxy have in common. The main thread fills it before they start. */
+/* The state that all loops of the proxy share. The main thread fills it before they start. */
 #ifndef QUORATE_PROGRAM_COMMON_H
 #define QUORATE_PROGRAM_COMMON_H
 
@@ -12,18 +12,18 @@ struct quo_proxy_common {
     struct quo_http_sources sources;
     struct quo_http_shared shared;
     struct quo_node_clocks node_clocks;
-    struct quo_map_snapshot *map; /* of the start */
-    uint32_t own;                 /* of the map's proxies the one that this is; UINT32_MAX: none */
-    struct quo_tls *tls;          /* NULL: no HTTPS */
-    struct quo_member_tls *links; /* TLS with nodes and other proxies; NULL: none */
-    struct quo_etcd *etcd;        /* keeps the cluster's state; NULL: nodes do */
-    struct quo_access *access;    /* who may do what; NULL: everybody everything */
-    struct quo_token_secret secret; /* of the session tokens */
+    struct quo_map_snapshot *map;   /* The map at startup. */
+    uint32_t own;                   /* This proxy's index in the map, or UINT32_MAX. */
+    struct quo_tls *tls;            /* NULL: no HTTPS */
+    struct quo_member_tls *links;   /* TLS with nodes and other proxies; NULL: none */
+    struct quo_etcd *etcd;          /* NULL if the nodes keep the cluster's state. */
+    struct quo_access *access;      /* NULL if all clients may do everything. */
+    struct quo_token_secret secret; /* For session tokens. */
     struct quo_origins origins;
-    struct quo_places places; /* for clients */
-    /* Each loop's own. */
+    struct quo_places places; /* The limits on client connections. */
+    /* Each loop has its own listeners. */
     struct quo_listeners listeners[QUO_LOOPS_MAX], tls_listeners[QUO_LOOPS_MAX];
-    struct quo_listeners peers_listeners[QUO_LOOPS_MAX]; /* of this proxy's name */
+    struct quo_listeners peers_listeners[QUO_LOOPS_MAX]; /* For connections from other proxies. */
 };
 
 /* Whether the map lists this proxy, so that others hand it their writes. */

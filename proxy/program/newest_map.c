@@ -10,7 +10,7 @@
 #include "quorate/program.h"
 
 static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
-static uint32_t kept_epoch; /* also of one that could not be kept, so that it is said once */
+static uint32_t kept_epoch; /* Set even if writing failed, so that the failure is logged once. */
 
 struct quo_map_snapshot *quo_proxy_read_map(const struct quo_program *program)
 {

@@ -1,5 +1,6 @@
-/* The cluster map that a proxy starts with, and keeps for its next start: nodes are replaced while
- * it runs, and one day none is left that the map file names.
+/*
+ * Chooses the cluster map that a proxy starts with, and saves it for the next start. Nodes are
+ * replaced over time, so eventually none of those in the map file may be left.
  *
  * Threads: the main one.
  */
@@ -9,19 +10,18 @@
 #include "quorate/map_snapshot.h"
 #include "quorate/program.h"
 
-/* That of the map file, or the one that was kept, if that is newer or the file is no good after it;
- * a log line says so. Ends the program if the file is not valid, and for --check also if it is no
- * good. The caller holds it. */
+/* Returns a reference to the map in the map file. Returns the saved map instead, and logs that, if
+ * it is newer or the file cannot succeed it. Ends the program if the file is invalid, and with
+ * --check also if it cannot succeed the saved map. */
 struct quo_map_snapshot *quo_proxy_read_map(const struct quo_program *program);
 
-/* Of the program's setting `name`: what is wrong with it if that is the map, in `out`; NULL:
- * nothing. So a reload refuses a map file with which the proxy would not start. For map_keeper.h.
- */
+/* Returns NULL, or a message in `out` if the map lacks the proxy in the setting `name`. So a reload
+ * refuses a map file with which the proxy would not start. A callback for map_keeper.h. */
 const char *quo_proxy_object_to_map(void *context, const struct quo_map *map, char *out,
                                     size_t size);
 
-/* Keeps the newest map that nodes have in force, unless it was kept before; returns when it is on
- * disk. A file that only this proxy has read may be wrong, and would outlive its correction. */
+/* Saves the newest map that the nodes use, unless it is saved already, and waits for the disk. A
+ * file that only this proxy has read is not saved: if wrong, it would outlive its correction. */
 void quo_proxy_keep_map(void);
 
 #endif

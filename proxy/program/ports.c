@@ -19,7 +19,7 @@ struct quo_places quo_places_share(uint64_t descriptors, uint64_t connections, u
     const uint64_t of_loop = QUO_MAX(descriptors / loops, 3);
     const uint64_t wanted = (connections + loops - 1) / loops;
     const uint64_t left = of_loop > wanted ? of_loop - wanted : 0;
-    /* Without places beside the connections nobody would learn how a busy proxy is doing. */
+    /* Some places are always reserved, or a busy proxy could not be monitored. */
     const uint32_t beside = (uint32_t)QUO_MIN(QUO_MAX(left, QUO_MAX(of_loop / 2, 2)), BESIDE_MAX);
     const uint32_t extras = QUO_MIN(beside / 2, QUO_HTTP_EXTRA_MAX);
 
@@ -31,12 +31,12 @@ struct quo_places quo_places_share(uint64_t descriptors, uint64_t connections, u
 }
 
 #define WHY_MAX 1024u
-/* Bytes of a client that wait in the kernel: an event loop reads them all at once. */
+/* The most bytes from a client that may wait in the kernel; a loop reads them all at once. */
 #define AHEAD_MAX (2 * 1024 * 1024)
 
 static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
 
-/* Returns the port; 0, and no listeners, if it is not wanted. */
+/* Returns the port. If `wanted` is false, opens no listeners and returns 0. */
 static uint16_t listen_for_clients(bool wanted, const char *host, uint64_t port_wanted,
                                    uint32_t loops, struct quo_listeners listeners[QUO_LOOPS_MAX])
 {
@@ -83,7 +83,7 @@ static void warn_of_strangers(const char *event, const char *host, uint16_t port
             quo_log_quote(quo_slice_of(host), quoted, sizeof quoted), (unsigned)port, text);
 }
 
-/* What strangers can do does not keep the proxy from starting: a firewall may keep them away. */
+/* An unprotected port causes only a warning, because a firewall may be protecting it. */
 static void look_for_strangers(struct quo_proxy_common *common, const struct quo_proxy_ports *ports)
 {
     struct quo_http_open *open = &common->sources.open;

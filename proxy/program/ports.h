@@ -8,32 +8,32 @@
 
 struct quo_proxy_common;
 
-/* How many clients a proxy can serve with the descriptors that it has. Pure. */
+/* Dividing the file descriptors among clients. Pure. */
 
 struct quo_places {
-    uint64_t connections; /* of the proxy */
-    uint32_t extras;      /* of each loop: connections beyond those, see QUO_HTTP_EXTRA_MAX */
-    uint32_t lingering;   /* of each loop: sockets, see QUO_HTTP_LINGERING_MAX */
+    uint64_t connections; /* For the whole proxy. */
+    uint32_t extras;      /* Additional connections per loop; see QUO_HTTP_EXTRA_MAX. */
+    uint32_t lingering;   /* Lingering sockets per loop; see QUO_HTTP_LINGERING_MAX. */
 };
 
-/* What the places of all loops may need, with so many connections. */
+/* Returns how many descriptors all loops may need for this number of connections. */
 uint64_t quo_places_wanted(uint64_t connections, uint32_t loops);
-/* Shares `descriptors` out. Where they are enough for `connections`, nothing is lowered. Even where
- * there is next to none each loop has a place of every kind. */
+/* Divides up `descriptors`, and lowers `connections` only if there are too few. Each loop always
+ * gets at least one place of every kind. */
 struct quo_places quo_places_share(uint64_t descriptors, uint64_t connections, uint32_t loops);
 
-/* Where the proxy awaits clients and other proxies. Threads: start-up only. */
+/* Listening for clients and other proxies. Threads: start-up only. */
 
-/* 0: nobody is awaited there. */
+/* A port is 0 if the proxy does not listen on it. */
 struct quo_proxy_ports {
     uint16_t plain, secure, peers;
 };
 
-/* Opens the listeners of every loop as the settings want them, and warns of what strangers could do
- * there. Fails the program if it cannot listen. */
+/* Opens every loop's listeners according to the settings, and warns of unprotected ports. Ends the
+ * program if it cannot listen. */
 struct quo_proxy_ports quo_proxy_listen(struct quo_proxy_common *common);
 
-/* Fails the program for a setting with a host on which it cannot listen. */
+/* Ends the program if a setting names a host on which it cannot listen. */
 void quo_proxy_check_hosts(const struct quo_program *program,
                            const struct quo_proxy_common *common);
 

@@ -56,7 +56,7 @@ void quo_proxy_parse_arguments(int argc, char **argv, struct quo_program *ret)
 
 #define WHY_MAX 1024u
 
-/* Rights to namespaces that are not there may be meant for later, or misspelt. */
+/* A right to an unknown namespace is only a warning: it may be a typo, or meant for later. */
 static void warn_of_namespaces(const struct quo_identity *identity, const struct quo_map *map)
 {
     char quoted[2 * QUO_NAME_MAX];
@@ -85,8 +85,8 @@ static bool is_blank(const char *text)
     return text[strspn(text, " \t\r\n")] == '\0';
 }
 
-/* Elsewhere a blank variable counts as unset. Here somebody meant to name a file, and everybody
- * would be let in. */
+/* Elsewhere a blank variable counts as unset. Here it is an error: the operator probably meant to
+ * name a file, and without one all clients would be let in. */
 struct quo_access *quo_proxy_read_access(const struct quo_program *program,
                                          const struct quo_map *map)
 {
@@ -183,7 +183,7 @@ static bool has_node_in(const struct quo_map *map, const char *zone, uint32_t co
     return false;
 }
 
-/* Each once, with commas between them; as many as there is room for. */
+/* Lists each zone once, separated by commas, as far as they fit. */
 static void list_zones(const struct quo_map *map, char out[NAMES_MAX])
 {
     size_t len = 0;

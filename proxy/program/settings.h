@@ -19,30 +19,30 @@ struct quo_proxy_settings {
 #undef QUO_SWITCH
 };
 
-/* The only ones of the process: filled by quo_program_read_settings at the start. */
+/* The process's settings, which quo_program_read_settings fills at startup. */
 extern struct quo_proxy_settings quo_proxy_settings;
 
-/* Also tells `ret` of the settings. Fails the program for arguments that are no good. */
+/* Also gives `ret` the table of settings. Ends the program if the arguments are invalid. */
 void quo_proxy_parse_arguments(int argc, char **argv, struct quo_program *ret);
 
 /* The setting `access`: who may do what with this proxy. */
 
-/* At the start. Returns what the file that it names says; NULL: everybody may do everything. Fails
- * the program when the file, or the setting itself, is no good. */
+/* Reads the access file at startup. Returns NULL if all clients may do everything. Ends the program
+ * if the file or the setting is invalid. */
 struct quo_access *quo_proxy_read_access(const struct quo_program *program,
                                          const struct quo_map *map);
-/* Logs that it is in force, and its rights to namespaces that the map lacks. */
+/* Logs that the table is in use, and warns of rights to namespaces that the map lacks. */
 void quo_proxy_log_access(const struct quo_access *access, const struct quo_map *map);
 
 /* The settings etcd.*. Threads: start-up only. */
 
-/* Returns the etcd that keeps the state of the cluster with this id; NULL: none does. Fails the
- * program for settings or files that are no good. */
+/* Returns the etcd that keeps this cluster's state, or NULL if none is configured. Ends the program
+ * if the settings or their files are invalid. */
 struct quo_etcd *quo_proxy_read_etcd(const struct quo_program *program, uint64_t cluster);
 
-/* The zone in which the proxy runs, by its settings. */
+/* The setting `zone`: where the proxy runs. */
 
-/* Logs that the map has no such zone, once until it has. Threads: that of the first loop. */
+/* Warns if the map lacks this zone, once each time it goes missing. Threads: the first loop's. */
 void quo_proxy_check_zone(const struct quo_map *map);
 
 #endif

@@ -11,16 +11,16 @@
 
 #define QUO_STOPPING_CHECK_MS 20u
 
-/* Microseconds of a clock that only goes forward. */
+/* Returns the time of a monotonic clock, in microseconds. */
 uint64_t quo_stopping_now_us(void);
 
-/* Whether a further signal to end comes within this time, which others do not prolong: neither
- * those to read the settings again, nor those that halt the program and let it go on. */
+/* Waits up to `ms`, and returns whether another signal to stop arrived. Neither SIGHUP nor
+ * suspending and resuming the program extends the wait. */
 bool quo_stopping_is_told_again(const sigset_t *signals, uint64_t ms);
 
-/* Waits until `is_over` says so, which is asked every QUO_STOPPING_CHECK_MS, for at most `ms`. Time
- * in which the machine stood still does not count: nobody could get on. Returns false if the time
- * has passed, or a further signal to end has come. */
+/* Polls `is_over` every QUO_STOPPING_CHECK_MS, for at most `ms`. Time during which the machine was
+ * suspended does not count, because no request could make progress. Returns false on timeout, or if
+ * another signal to stop arrives. */
 bool quo_stopping_await(const sigset_t *signals, uint32_t ms, bool (*is_over)(void));
 
 #endif

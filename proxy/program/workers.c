@@ -16,10 +16,10 @@
 
 static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
 
-/* How far all loops have come together. */
+/* The stages of startup, which all loops pass together. */
 enum stage {
-    STAGE_LOOPS, /* each makes its loop, which then has a mailbox */
-    STAGE_PARTS, /* each makes everything else */
+    STAGE_LOOPS, /* Each thread creates its loop, which then has a mailbox. */
+    STAGE_PARTS, /* Each thread creates everything else. */
     STAGE_SERVE,
 };
 
@@ -31,29 +31,29 @@ static struct {
     uint32_t arrived; /* loops that have done the stage's work */
     bool failed;      /* one of them could not */
     uint32_t drained; /* loops without connections and operations */
-    uint32_t judging; /* loops that judge by the newest access file */
-    uint32_t judged;  /* map files that the first loop has judged */
+    uint32_t judging; /* loops that use the newest access file */
+    uint32_t judged;  /* map files that the first loop has accepted or refused */
 } progress = {.mutex = PTHREAD_MUTEX_INITIALIZER};
 
 /* One loop with all that belongs to it; everything is made and used in its thread. */
 struct worker {
     pthread_t thread;
     struct quo_loop *loop;
-    struct quo_map *map;               /* as this loop follows it */
-    struct quo_map_snapshot *snapshot; /* the newest that it has followed */
-    struct quo_map_inbox maps;         /* newer ones */
+    struct quo_map *map;               /* This loop's own copy. */
+    struct quo_map_snapshot *snapshot; /* The newest map that it has adopted. */
+    struct quo_map_inbox maps;         /* Newer maps, from the first loop. */
     struct quo_peers *nodes;
-    struct quo_peers *proxies;         /* NULL: there are no others */
-    struct quo_acceptor *acceptor;     /* NULL: this is none of the map's */
-    struct quo_seats_transport *seats; /* NULL: this loop is alone */
+    struct quo_peers *proxies;         /* NULL if there are no other proxies. */
+    struct quo_acceptor *acceptor;     /* NULL if the map does not list this proxy. */
+    struct quo_seats_transport *seats; /* NULL if there is no other loop or proxy. */
     struct quo_service *service;
     struct quo_audit_log audit_log;
-    struct quo_embedded_state embedded_state; /* of the cluster: in its nodes, ... */
-    struct quo_handover handover;             /* ... from which it is taken over, ... */
-    struct quo_survivors survivors;           /* ... there without a quorum, ... */
-    struct quo_etcd_state etcd_state;         /* ... or in etcd */
-    struct quo_updates updates;               /* of its map */
-    struct quo_updates nodes_updates;         /* likewise, whatever keeps the state */
+    struct quo_embedded_state embedded_state; /* The cluster's state, kept in the nodes. */
+    struct quo_handover handover;             /* Takes that state over into etcd. */
+    struct quo_survivors survivors;           /* Replaces it after the loss of its quorum. */
+    struct quo_etcd_state etcd_state;         /* The cluster's state, kept in etcd. */
+    struct quo_updates updates;               /* Changes of the cluster map. */
+    struct quo_updates nodes_updates; /* The same, but always with the state in the nodes. */
     struct quo_timed updates_timer;
     struct quo_http *http;
     struct quo_turn_hook turn;
@@ -66,14 +66,15 @@ struct worker {
 
 static struct quo_proxy_common *common;
 static struct worker workers[QUO_LOOPS_MAX];
-static struct quo_lanes *lanes;               /* NULL: one loop */
-static struct quo_map_snapshot *newest_map;   /* changed under progress.mutex once loops run */
-static struct quo_map_snapshot *map_in_force; /* likewise: the last that nodes had; NULL: none */
-static struct quo_mover mover;                /* likewise */
-static struct quo_map_keeper keeper;          /* the first loop's, which learns for all */
-static struct quo_twice_told told;            /* of nodes and other proxies that are away */
+static struct quo_lanes *lanes;             /* NULL if there is only one loop. */
+static struct quo_map_snapshot *newest_map; /* changed under progress.mutex once loops run */
+/* The last map that the nodes also had, or NULL; under the same mutex. */
+static struct quo_map_snapshot *map_in_force;
+static struct quo_mover mover;       /* Used only by the first loop. */
+static struct quo_map_keeper keeper; /* The first loop learns of new maps for all. */
+static struct quo_twice_told told;   /* Suppresses duplicate log lines about unreachable peers. */
 
-/* Of a loop: its work of this stage is done, or failed. */
+/* A loop calls this when its work for the stage is done or has failed. */
 static void arrive(bool well)
 {
     pthread_mutex_lock(&progress.mutex);
@@ -83,7 +84,7 @@ static void arrive(bool well)
     pthread_mutex_unlock(&progress.mutex);
 }
 
-/* Of a loop. */
+/* Called by a loop. */
 static void await_stage(enum stage stage)
 {
     pthread_mutex_lock(&progress.mutex);
@@ -92,7 +93,7 @@ static void await_stage(enum stage stage)
     pthread_mutex_unlock(&progress.mutex);
 }
 
-/* Of the main thread. */
+/* Called by the main thread. */
 static void await_arrivals(void)
 {
     bool failed;
@@ -106,7 +107,7 @@ static void await_arrivals(void)
         quo_fail("out of memory or descriptors");
 }
 
-/* Of the main thread. */
+/* Called by the main thread. */
 static void enter(enum stage stage)
 {
     pthread_mutex_lock(&progress.mutex);
@@ -207,7 +208,7 @@ static bool build_http(struct worker *worker)
     return worker->http != NULL;
 }
 
-/* The ways to and from the map's other proxies. */
+/* Sets up the connections to and from the map's other proxies. */
 static bool build_peers(struct worker *worker)
 {
     const struct quo_peers_options proxies = {
@@ -358,7 +359,7 @@ static void build_updates(struct worker *worker)
     quo_loop_add_timed(worker->loop, &mover_timer);
 }
 
-/* Between any two events of this loop. Only the list of proxies stays as it was at the start. */
+/* Runs between two events of this loop. Only the list of proxies stays as it was at startup. */
 static void follow_map(struct worker *worker, struct quo_map_snapshot *newer)
 {
     const uint32_t known = worker->map->node_count;
@@ -382,7 +383,7 @@ static void take_map(struct quo_task *task)
     quo_map_snapshot_release(newer);
 }
 
-/* From the first loop, which follows at once: the next map is held against this one. */
+/* Runs on the first loop, which adopts the map at once, because the next is checked against it. */
 static void hand_out_map(void *context, struct quo_map_snapshot *newer)
 {
     (void)context;
@@ -404,7 +405,7 @@ static void on_file_judged(void *context)
     pthread_mutex_unlock(&progress.mutex);
 }
 
-/* Nodes have the map of the first loop. */
+/* Called when the nodes are known to have the first loop's map. */
 static void on_shared(void *context)
 {
     struct quo_map_snapshot *map = workers[0].snapshot;
@@ -502,7 +503,7 @@ static void make_lanes(void)
         quo_fail("out of memory");
 }
 
-/* No loop runs before all are complete: from then on they may hand each other frames. */
+/* No loop runs before all are built, because running loops may send each other frames. */
 void quo_workers_start(struct quo_proxy_common *of_all)
 {
     common = of_all;

@@ -1,27 +1,26 @@
-/* The proxy's loops: a thread each, in which everything that belongs to a loop is made and used.
+/* The proxy's event loops. Each has a thread, which creates and uses all that belongs to the loop.
  * Threads: all calls come from the main thread. */
 #ifndef QUORATE_PROGRAM_WORKERS_H
 #define QUORATE_PROGRAM_WORKERS_H
 
 #include "proxy/program/common.h"
 
-/* Returns when all loops serve. `common` has to stay. Fails the program if a loop cannot be made.
- */
+/* Returns once all loops serve. `common` must outlive them. Ends the program on failure. */
 void quo_workers_start(struct quo_proxy_common *common);
 
-/* The newest map that the loops follow; to be released. */
+/* Returns the newest map that the loops have adopted. The caller releases it. */
 struct quo_map_snapshot *quo_workers_map(void);
-/* The last of those maps that nodes are known to have as well, to be released; NULL: none yet. */
+/* Returns the last of those that the nodes are known to have, or NULL. The caller releases it. */
 struct quo_map_snapshot *quo_workers_map_in_force(void);
-/* Reads the map's file again. Returns when the map is judged: what is read after it may speak of
- * its namespaces. */
+/* Reads the map file again. Returns once the map is accepted or refused, so that files read
+ * afterwards can refer to its namespaces. */
 void quo_workers_read_map_file(void);
-/* Returns when all loops judge by `access`, so that the table before it can be freed. */
+/* Returns once all loops use `access`, so that the previous table can be freed. */
 void quo_workers_set_access(struct quo_access *access);
 
-/* Takes no further connections and lets the requests under way end. */
+/* Stops accepting connections, and lets running requests finish. */
 void quo_workers_drain(void);
-/* Whether all have. */
+/* Returns whether all requests have finished. */
 bool quo_workers_drained(void);
 
 #endif

@@ -1,7 +1,6 @@
-/* Who asks on a loop of the proxy. An answer carries the id of its question, and the highest bits
- * of the id tell whose it is: each asker makes ids of its own range only. What nodes ask each other
- * is told apart likewise, in storage-node/background/ask.h.
- */
+/* The parts of a proxy's loop that send requests. A reply carries its request's id, and the top
+ * bits of the id say which part it belongs to; each part uses only its own range. Requests between
+ * nodes are told apart in the same way, in storage-node/background/ask.h. */
 #ifndef QUORATE_SERVICE_ASKER_H
 #define QUORATE_SERVICE_ASKER_H
 
@@ -30,7 +29,7 @@ static inline enum quo_asker quo_asker_of(uint64_t id)
     return (enum quo_asker)(id >> QUO_ASKER_SHIFT);
 }
 
-/* The id without its asker. */
+/* Returns the id without the asker's bits. */
 static inline uint64_t quo_asker_number(uint64_t id)
 {
     return id & ((UINT64_C(1) << QUO_ASKER_SHIFT) - 1);

@@ -6,7 +6,10 @@
 #include "proxy/service/forward/forward.h"
 #include "quorate/testpoints.h"
 
-/* Each write keeps the record that it made, for its answer. Beyond this the rest has to wait. */
+/*
+ * Each write keeps the record that it made, for its answer. Beyond this total, the remaining writes
+ * must wait.
+ */
 #define RECORD_BYTES_MAX (1024u * 1024)
 
 static uint64_t end_us(const struct quo_op *op)
@@ -19,7 +22,10 @@ static bool is_keyed(const struct quo_op *op)
     return quo_opid_is_keyed(&op->write.opid);
 }
 
-/* Of a write that another proposer may be at as well, or none. */
+/*
+ * Another proxy may be running this write too, if it has an Idempotency-Key. Returns the earliest
+ * ballot that proxy can have used, or none.
+ */
 static struct quo_version first_elsewhere(const struct quo_op *write)
 {
     return is_keyed(write) ? write->origin.first : QUO_VERSION_NONE;
@@ -84,8 +90,8 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
     return bundle;
 }
 
-/* The bundle's ballots are above whatever those of the write must be above, and it sends nothing
- * after the write's deadline. */
+/* Raises the bundle's ballot above whatever the write's own must be above, and shortens its
+ * deadline to the write's [Z2]. */
 static void admit_write(struct quo_service *service, struct quo_op *bundle, struct quo_op *write)
 {
     if (!QUO_MUTANT(BUNDLE_BELOW_SESSION))
@@ -118,19 +124,19 @@ struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *fir
 
 /* Deciding */
 
-/* One call of quo_bundle_apply. */
+/* The state of one call of quo_bundle_apply. */
 struct deciding {
     struct quo_service *service;
     struct quo_op *bundle;
-    struct quo_change_context context; /* the bundle's own */
-    const struct quo_record *found;    /* NULL: nothing */
-    struct quo_record last;            /* that a write has made */
-    const struct quo_record *base;     /* of the next write: one of those two */
+    struct quo_change_context context; /* The bundle's own context. */
+    const struct quo_record *found;    /* The record found, or NULL. */
+    struct quo_record last;            /* The last record that a write has made. */
+    const struct quo_record *base;     /* The base of the next write: `found` or `last`. */
     bool has_changed;
     size_t bytes;
 };
 
-/* A write's own coordinator knows what to do about anything else. */
+/* Any other result is left to the write's own coordinator. */
 static bool is_final(enum quo_decision decision, const struct quo_change_result *result)
 {
     return (decision == QUO_DECISION_WRITE || decision == QUO_DECISION_KEEP ||
@@ -139,7 +145,8 @@ static bool is_final(enum quo_decision decision, const struct quo_change_result 
 }
 
 /* The base is known not to follow from an earlier ballot of the bundle, so the write counts as
- * never sent. No entry becomes a note yet: a later write of the bundle may repeat one of them. */
+ * never sent. No entry becomes a note yet, because a later write of the bundle may repeat it
+ * [Z5]. */
 static struct quo_change_context context_of(const struct deciding *d, const struct quo_op *write)
 {
     const struct quo_op *bundle = d->bundle;
@@ -187,8 +194,8 @@ static enum quo_decision decide_write(struct deciding *d, struct quo_op *write)
     return QUO_DECISION_WRITE;
 }
 
-/* In the order of their arrival, up to the first that cannot be decided here. Returns false if
- * notes have to be asked first. */
+/* Decides the writes in order of arrival [Z3], up to the first that cannot be decided here [Z6].
+ * Returns false if notes must be looked up first. */
 static bool decide_writes(struct deciding *d)
 {
     const uint32_t noted = QUO_MUTANT(BUNDLE_IGNORES_NOTE) ? 0 : d->context.notes.found;
@@ -211,8 +218,7 @@ static bool decide_writes(struct deciding *d)
     return true;
 }
 
-/* The bundle's own entry comes last. With it the entries of the record found that are noted leave.
- */
+/* The bundle's own entry comes last [Z4]. Only now do entries that have notes leave the ring. */
 static bool finish_record(struct deciding *d, struct quo_record *ret)
 {
     struct quo_change_context context = d->context;
@@ -226,8 +232,9 @@ static bool finish_record(struct deciding *d, struct quo_record *ret)
                             &bundle->result) == QUO_DECISION_WRITE;
 }
 
-/* What has become of the bundle's earlier ballots: FOUND if the results at hand have taken effect,
- * WRITE if none has, UNPROVABLE if that cannot be told, or it was one whose results are gone. */
+/* Finds out what became of the bundle's earlier ballots. Returns FOUND if the results that we still
+ * have took effect, and WRITE if no ballot did. Returns UNPROVABLE if that cannot be told, or if
+ * the results of the successful ballot are gone. */
 static enum quo_decision find_earlier_ballot(struct deciding *d)
 {
     struct quo_op *bundle = d->bundle;
@@ -246,7 +253,10 @@ static enum quo_decision find_earlier_ballot(struct deciding *d)
     return decision == QUO_DECISION_WRITE ? decision : QUO_DECISION_UNPROVABLE;
 }
 
-/* Random nodes leave room between two versions all but always. */
+/*
+ * The writes need versions just below the ballot and above the record found. A version's `node` is
+ * random, so there is almost always room.
+ */
 static bool has_versions(const struct deciding *d)
 {
     const struct quo_version ballot = d->context.ballot;
@@ -305,7 +315,10 @@ enum quo_decision quo_bundle_apply(struct quo_service *service, struct quo_op *b
 
 /* Ending */
 
-/* If it may have taken effect, it goes on like a write that was taken over from another proxy. */
+/*
+ * Returns an undecided write to the queue. If it may have taken effect, it continues like a write
+ * that was taken over from another proxy.
+ */
 static void release_write(struct quo_service *service, const struct quo_op *bundle,
                           struct quo_op *write)
 {
@@ -316,7 +329,7 @@ static void release_write(struct quo_service *service, const struct quo_op *bund
     write->bundled.sent = !quo_version_is_none(write->bundled.first);
     if (write->bundled.sent)
         QUO_PROBE(BUNDLE_BROKEN_UP);
-    /* What made the bundle fail, each write has to learn for itself. */
+    /* If the bundle failed, each write goes alone and finds the cause for itself. */
     write->bundled.is_left_alone |= rmw->outcome.verdict != QUO_VERDICT_WRITTEN;
     write->result = (struct quo_change_result){.code = QUO_CHANGE_DONE};
     quo_op_drop(&service->ops, write, QUO_OP_RECORD);
@@ -330,7 +343,10 @@ static void answer_first(struct quo_service *service, struct quo_op *bundle)
     struct quo_version own;
     uint8_t flags;
 
-    /* A refusal at a key that never had a value names this version, and precedes later writes. */
+    /*
+     * Use the write's own version. A refusal at a key that never had a value reports it, and must
+     * come before later writes.
+     */
     QUO_INVARIANT(quo_record_peek(write->part[QUO_OP_RECORD], &own, &flags) == QUO_OK);
     if (quo_version_compare(own, outcome.receipt.version) < 0)
         outcome.receipt.version = own;
@@ -343,7 +359,7 @@ static void answer_first(struct quo_service *service, struct quo_op *bundle)
     quo_drive_end(service, write);
 }
 
-/* A bundle is never handed on, so the writes after it take the hint. */
+/* A bundle is never forwarded, so the key is marked as contended for the writes behind it. */
 static void note_contention(struct quo_service *service, const struct quo_op *bundle)
 {
     const struct quo_rmw *rmw = &bundle->coordinator.rmw;
@@ -358,7 +374,7 @@ void quo_bundle_end(struct quo_service *service, struct quo_op *bundle)
 {
     const struct quo_outcome *outcome = &bundle->coordinator.rmw.outcome;
     const uint8_t decided = outcome->verdict == QUO_VERDICT_WRITTEN ? bundle->bundle.decided : 0;
-    /* Whether the key is left with a value is not told. */
+    /* The audit is not told whether the key ends up with a value. */
     const struct quo_response unseen = {.verdict = QUO_VERDICT_DECLINED};
     struct quo_op *write = bundle->turn.first;
 

@@ -1,8 +1,8 @@
-/* Writes of one key that have waited for their turn go through consensus together
- * (api/protocol/bundles.md).
+/*
+ * A bundle takes the queued writes of one key through consensus together (api/protocol/bundles.md).
  *
- * The bundle is an unkeyed operation of its own, which has the turn. Its change is that of its
- * writes, one after the other. They stay in the queue, and have neither coordinator nor deadline
+ * The bundle is an unkeyed operation of its own, at the head of the key's queue. Its change applies
+ * its writes one after the other. They stay in the queue, and have neither coordinator nor deadline
  * until the bundle ends.
  */
 #ifndef QUORATE_SERVICE_BUNDLE_H
@@ -10,19 +10,19 @@
 
 #include "proxy/service/state.h"
 
-/* Returns what is to be started now: a new bundle that begins with this operation, or the operation
- * itself if it has to go alone. */
+/* Returns the operation to start now: a new bundle that begins with `first` [Z1], or `first` itself
+ * if it has to go alone. */
 struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *first);
 
 /* As quo_apply_change, for a bundle. Each write that is decided gets its result and its record. */
 enum quo_decision quo_bundle_apply(struct quo_service *service, struct quo_op *bundle,
                                    const struct quo_effect *effect, struct quo_slice base);
 
-/* The bundle's coordinator has answered. Answers the writes that it has decided; the others wait
- * for their turn again. */
+/* Call when the bundle's coordinator has answered. Answers the writes that it has decided; the
+ * others wait for their turn again. */
 void quo_bundle_end(struct quo_service *service, struct quo_op *bundle);
 
-/* `first` of struct quo_rmw_options, for a write that may have been in a bundle. */
+/* Returns `first` of struct quo_rmw_options, for a write that may have been in a bundle. */
 struct quo_version quo_bundle_first_of(const struct quo_op *write);
 
 #endif

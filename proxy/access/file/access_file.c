@@ -15,8 +15,8 @@
 
 /* Identities */
 
-/* Who needs neither token nor certificate. By name, so that nobody becomes it whose last token was
- * taken out. */
+/* The anonymous identity is recognised by name, so that removing another identity's last token does
+ * not make that one anonymous. */
 static bool is_anyone(const struct quo_identity *identity)
 {
     return strcmp(identity->name, "anyone") == 0;
@@ -146,7 +146,7 @@ static bool take_identity(const struct quo_access_reader *r, const config_settin
 
 /* The file */
 
-/* Texts in all lists of all identities, at most. */
+/* Returns an upper bound for the number of strings in all lists of all identities. */
 static size_t count_texts(const config_setting_t *identities)
 {
     size_t count = 0;
@@ -208,7 +208,7 @@ static bool take_root(const struct quo_access_reader *r)
     return true;
 }
 
-/* libconfig ends a text at a zero byte, and a shorter prefix is a larger right. */
+/* libconfig ends a string at a zero byte, and the shorter prefix would grant more. */
 static bool has_zero(struct quo_slice line)
 {
     for (size_t i = 0; i + 4 <= line.len; i++) {
@@ -221,7 +221,7 @@ static bool has_zero(struct quo_slice line)
     return false;
 }
 
-/* What libconfig would take for something else than it looks like. */
+/* Refuses text that libconfig would read differently from how it looks. */
 static bool check_lines(const struct quo_access_reader *r, const char *text)
 {
     const char *trouble = NULL;

@@ -1,4 +1,4 @@
-/* The lists of an identity: what it shows, and what it may read and write. */
+/* Reads an identity's lists: its credentials, and what it may read and write. */
 #include <stdarg.h>
 #include <stdio.h>
 
@@ -62,7 +62,7 @@ static bool parse_sha256(const char *text, uint8_t out[QUO_SHA256_SIZE])
     return true;
 }
 
-/* What sha256sum makes of a variable that is empty. */
+/* The hash that sha256sum prints if the shell variable with the token was empty. */
 static const uint8_t of_nothing[QUO_SHA256_SIZE] = {
     0xe3, 0xb0, 0xc4, 0x42, 0x98, 0xfc, 0x1c, 0x14, 0x9a, 0xfb, 0xf4, 0xc8, 0x99, 0x6f, 0xb9, 0x24,
     0x27, 0xae, 0x41, 0xe4, 0x64, 0x9b, 0x93, 0x4c, 0xa4, 0x95, 0x99, 0x1b, 0x78, 0x52, 0xb8, 0x55,
@@ -74,7 +74,7 @@ bool quo_access_take_token(const struct quo_access_reader *r, const config_setti
     struct quo_access_file *file = r->file;
     struct quo_access_token *token = &file->tokens[file->access.token_count];
 
-    /* It may be the token itself, so it is not repeated. */
+    /* The text may be the token itself, so the message does not repeat it. */
     if (!parse_sha256(text, token->sha256))
         return quo_access_refuse(r, at,
                                  "a token stands here as its SHA-256, 64 hexadecimal digits: "

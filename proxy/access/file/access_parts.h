@@ -1,4 +1,4 @@
-/* What the reader of the access file is put together from. */
+/* Declarations shared by the files that read the access file. */
 #ifndef QUORATE_PROXY_ACCESS_PARTS_H
 #define QUORATE_PROXY_ACCESS_PARTS_H
 
@@ -9,7 +9,7 @@
 /* A table with the memory that it points into. */
 struct quo_access_file {
     struct quo_access access;
-    config_t config; /* has all texts */
+    config_t config; /* Owns all strings. */
     struct quo_identity *identities;
     struct quo_grant *grants;
     struct quo_access_token *tokens;
@@ -24,14 +24,14 @@ struct quo_access_reader {
     size_t why_size;
 };
 
-/* Says "file:line: what", with the line of `setting`; the last one for NULL. Returns false. */
+/* Writes "file:line: what", with the line of `setting`, or 1 if it is NULL. Returns false. */
 bool quo_access_refuse(const struct quo_access_reader *r, const config_setting_t *setting,
                        const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-/* Takes one text of a list. `at`: for the line. */
+/* Handles one string of a list. `at` gives the line for error messages. */
 typedef bool quo_access_take_fn(const struct quo_access_reader *r, const config_setting_t *at,
                                 const char *text, struct quo_identity *ret);
-/* Takes each text of a list, or a single one without brackets. */
+/* Calls `take` for each string of a list, or for a single string without brackets. */
 bool quo_access_take_list(const struct quo_access_reader *r, const config_setting_t *setting,
                           quo_access_take_fn *take, struct quo_identity *ret);
 

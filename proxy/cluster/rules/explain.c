@@ -42,7 +42,7 @@ static void explain_partitions(const struct quo_map *map, struct quo_move_report
         progress->left++;
         progress->moving += moving;
         progress->records += records_of(reports, entry, i);
-        /* A plan that has just begun moves its first ones in a moment. */
+        /* The first partitions of a new plan are about to move, so they do not count as waiting. */
         if (quo_move_decide(map, reports, &quorums, i, &next, &wait))
             wait.cause =
                 moving || progress->moving == 0 ? QUO_MOVE_FOR_NOTHING : QUO_MOVE_FOR_ITS_TURN;

@@ -1,11 +1,11 @@
 /* Moves partitions to the replicas that they should have (quo_map_target), while they are served:
  *
  *   NORMAL(old) ──▶ JOINT(old, next) ──▶ NORMAL(next)
- *         └──▶ GONE(old, next) ◀──┘ ────────┘           when who leaves has fallen silent
+ *         └──▶ GONE(old, next) ◀──┘ ────────┘           if a leaving replica is silent
  *
- * The mover only publishes maps, each in the place of the one before, and asks nodes how far they
- * are; nodes act by themselves on the entries that a map gives them. So a mover keeps nothing that
- * another one could miss, and two at once do no harm. The rules and their reasons are in
+ * The mover only publishes maps, each replacing the previous one, and asks nodes for their
+ * progress; nodes act on the map's entries by themselves. So a mover has no state that its
+ * successor would miss, and two at once do no harm. The rules and their reasons are in
  * api/protocol/moves.md.
  *
  * Pure: a map and reports in, the next map out.
@@ -15,82 +15,85 @@
 
 #include "quorate/cluster.h"
 
-/* What the node of a member has said last of a moving partition (moving.h). */
+/* The last report of one replica about a moving partition (moving.h). */
 struct quo_move_item {
     uint64_t replica;
-    uint64_t records; /* that it holds */
-    uint32_t epoch;   /* of its entry; 0: nothing was heard */
-    uint16_t waits; /* with whom it was not found equal yet: a bit for each of quo_entry_members */
-    uint8_t stage;  /* enum quo_move_stage */
+    uint64_t records; /* The number of records that it holds. */
+    uint32_t epoch;   /* The epoch of its entry; 0 if it has not reported. */
+    /* The replicas not yet found equal with it: a bit for each of quo_entry_members. */
+    uint16_t waits;
+    uint8_t stage; /* enum quo_move_stage */
 };
 
-/* What nodes have said, and what was found out with it. Zero-initialise; kept from step to step, it
- * spares asking and looking once more. */
+/* The nodes' reports, and conclusions drawn from them. Zero-initialise it, and keep it from step to
+ * step, to avoid asking and checking again. */
 struct quo_move_reports {
-    /* By index in the map of the next call; but for `epoch` set by the caller before it. */
+    /* Indexed like the map of the next call. The caller first sets all members but `epoch`. */
     struct quo_move_node {
-        bool answers;   /* it has answered a moment ago */
-        bool silent;    /* it has not for QUO_MOVE_SILENT_MS, or longer than anybody asks it */
-        bool owes;      /* it keeps hints for others */
-        uint32_t epoch; /* of the newest map whose entries it has on disk */
+        bool answers;   /* It has just answered. */
+        bool silent;    /* It has not answered for QUO_MOVE_SILENT_MS, or never has. */
+        bool owes;      /* It holds hints for other nodes. */
+        uint32_t epoch; /* The newest map whose entries it has on disk. */
     } nodes[QUO_NODES_MAX];
     struct quo_move_heard {
         uint32_t partition;
-        uint8_t count; /* 0: of none */
+        uint8_t count; /* 0 if this slot is unused. */
         struct quo_move_item items[QUO_ENTRY_MEMBERS_MAX];
     } heard[QUO_MOVES_MAX];
-    uint32_t plan;                           /* the one that `settled` is of */
-    uint8_t settled[QUO_PARTITIONS_MAX / 8]; /* partitions that have the replicas they should */
+    uint32_t plan;                           /* The plan to which `settled` applies. */
+    uint8_t settled[QUO_PARTITIONS_MAX / 8]; /* A bit for each partition at its target. */
 };
 
-/* Takes in `epoch` and `items` of a node's answer to MOVES, before a step from this map. Returns
- * QUO_OK, or QUO_MALFORMED; what came before the fault counts. */
+/* Records `epoch` and `items` from a node's reply to MOVES, before a step from this map. Returns
+ * QUO_OK, or QUO_MALFORMED; the items before the fault still count. */
 enum quo_status quo_move_hear(struct quo_move_reports *reports, const struct quo_map *map,
                               uint64_t replica, uint32_t epoch, struct quo_slice items);
 
 enum quo_move_step {
-    QUO_MOVE_PUBLISH = 1, /* *next takes the place of the map, if that is still the newest */
-    QUO_MOVE_WAIT,        /* nothing changes before nodes say more */
-    QUO_MOVE_DONE,        /* there is no plan, and nothing moves */
+    QUO_MOVE_PUBLISH = 1, /* *next replaces the map, if that is still the newest. */
+    QUO_MOVE_WAIT,        /* Nothing changes until nodes report more. */
+    QUO_MOVE_DONE,        /* There is no plan, and nothing moves. */
 };
 
-/* The next step for all partitions at once, from the newest map. `next` is memory of the caller's,
- * zeroed before its first use; it is written when the answer is QUO_MOVE_PUBLISH. */
+/* Computes the next step for all partitions, from the newest map. The caller owns `next` and zeroes
+ * it before its first use; it holds the new map if the result is QUO_MOVE_PUBLISH. */
 enum quo_move_step quo_move_step(const struct quo_map *map, struct quo_move_reports *reports,
                                  struct quo_map *next);
 
-/* Whether to publish a step, `rested_us` after the last one was: `next` as quo_move_step made it of
- * `map`. Each map gives all nodes and proxies some work while they serve, so a step waits until
- * every partition under way can take it, but no longer than QUO_MOVE_STEP_US. */
+/* Returns whether to publish `next`, which quo_move_step made from `map`, `rested_us` after the
+ * previous step. Each map causes work on all nodes and proxies, so a step waits until every moving
+ * partition can advance, but no longer than QUO_MOVE_STEP_US. */
 bool quo_move_is_due(const struct quo_map *map, const struct quo_map *next, uint64_t rested_us);
 
-/* Why a partition, or at last the end of the plan, waits. */
+/* Why a partition, or the end of the plan, is waiting. */
 enum quo_move_cause {
-    QUO_MOVE_FOR_NOTHING = 0, /* it is where it should be, or the next step takes it on */
-    QUO_MOVE_FOR_ITS_TURN,    /* others move first */
-    QUO_MOVE_FOR_STAYING,     /* `replica` stays, and does not answer */
-    QUO_MOVE_FOR_COMING,      /* `replica` comes, and does not answer */
-    QUO_MOVE_FOR_LEAVING,     /* `replica` leaves, and has just fallen silent */
-    QUO_MOVE_FOR_ADOPTION,    /* `replica` does not have the entry on disk */
-    QUO_MOVE_FOR_EMPTYING,    /* `replica` comes, and deletes what it had before */
-    QUO_MOVE_FOR_FILLING,     /* `replica` comes, and was not found equal with `other` */
-    QUO_MOVE_FOR_QUORUM,      /* without the silent `replica` too few would be left for strong
-                               * operations of some namespace; the plan may accept that */
-    QUO_MOVE_FOR_DESTRUCTION, /* `replica` is silent and may still serve those who know nothing of
-                               * the move; the plan may say that it never will */
-    QUO_MOVE_FOR_HINTS,       /* `replica` has left all partitions, and keeps hints for others */
+    QUO_MOVE_FOR_NOTHING = 0, /* It is at its target, or the next step advances it. */
+    QUO_MOVE_FOR_ITS_TURN,    /* Other partitions move first. */
+    QUO_MOVE_FOR_STAYING,     /* The staying `replica` does not answer. */
+    QUO_MOVE_FOR_COMING,      /* The new `replica` does not answer. */
+    QUO_MOVE_FOR_LEAVING,     /* The leaving `replica` has just stopped answering. */
+    QUO_MOVE_FOR_ADOPTION,    /* `replica` does not have the entry on disk. */
+    QUO_MOVE_FOR_EMPTYING,    /* The new `replica` is deleting its old data. */
+    QUO_MOVE_FOR_FILLING,     /* The new `replica` has not been found equal with `other`. */
+    /* Without the silent `replica`, some namespace would lack a strong quorum. The plan may accept
+     * that loss. */
+    QUO_MOVE_FOR_QUORUM,
+    /* The silent `replica` may still serve proxies that know nothing of the move. The plan may
+     * declare it destroyed. */
+    QUO_MOVE_FOR_DESTRUCTION,
+    QUO_MOVE_FOR_HINTS, /* `replica` has left all partitions, but still holds hints. */
 };
 
 struct quo_move_wait {
     enum quo_move_cause cause;
-    uint32_t partition; /* of FOR_HINTS none */
+    uint32_t partition; /* Not used with FOR_HINTS. */
     uint64_t replica, other;
 };
 
 struct quo_move_progress {
-    uint32_t left;    /* partitions that do not have the replicas they should have */
-    uint32_t moving;  /* of them, those under way */
-    uint64_t records; /* that those who come hold by now */
+    uint32_t left;    /* Partitions that have not reached their target. */
+    uint32_t moving;  /* How many of those are moving. */
+    uint64_t records; /* The records that new replicas hold so far. */
 };
 
 /* Explains where the plan stands: writes up to `max` waits, partitions that are under way first,

@@ -9,7 +9,7 @@
 /* Ids that people choose for map files are below this. */
 #define FIRST_ID 0x10000u
 
-/* Continues "it cannot change"; NULL: it can. */
+/* Returns the rest of the message "... cannot change", or NULL if the setting can change. */
 static const char *explain_lasting(const struct quo_map_member *member)
 {
     switch (member->offset) {
@@ -32,7 +32,7 @@ static const char *explain_lasting(const struct quo_map_member *member)
 
 #define REFUSE(...) (snprintf(why, why_size, __VA_ARGS__), QUO_INVALID)
 
-/* The next member that the wish names and that `ns` has otherwise; NULL: there is none. */
+/* Returns the next requested setting whose value differs in `ns`, or NULL if there is none. */
 static const struct quo_map_member *find_difference(const struct quo_namespace_wish *wish,
                                                     const struct quo_namespace *ns,
                                                     const struct quo_map_member *after)
@@ -49,7 +49,7 @@ static const struct quo_map_member *find_difference(const struct quo_namespace_w
     return NULL;
 }
 
-/* Nothing but the level itself will do: so people take back a weaker one. */
+/* A fallback equal to the level itself means none. That is how users remove a fallback. */
 static void drop_fallbacks(struct quo_namespace *ns)
 {
     if (ns->read_else == ns->read_level)
@@ -73,8 +73,8 @@ static enum quo_status check_namespace(const struct quo_map *map, const struct q
     return QUO_OK;
 }
 
-/* An id is never used twice, or the new namespace would show what is left of one that was given up.
- * No two maps have the same epoch. */
+/* An id is never reused, or the new namespace would show leftovers of a removed one. So the id is
+ * derived from the epoch, which no two maps share. */
 static uint32_t choose_id(const struct quo_map *map, uint32_t epoch)
 {
     uint32_t id = FIRST_ID + epoch % (QUO_NAMESPACE_ID_MAX / 2);

@@ -1,5 +1,5 @@
-/* What a plan may want of a namespace. Nothing moves for that: it is done with the next map. Pure.
- */
+/* Adds, changes or removes a namespace. No data moves, so the next map completes the change.
+ * Pure. */
 #ifndef QUORATE_CLUSTER_RULES_NAMESPACE_WISH_H
 #define QUORATE_CLUSTER_RULES_NAMESPACE_WISH_H
 
@@ -14,13 +14,14 @@ enum quo_namespace_verb {
 
 struct quo_namespace_wish {
     enum quo_namespace_verb verb;
-    uint32_t said;           /* those of quo_namespace_settings that it names, a bit each */
-    struct quo_namespace ns; /* its name, and these members */
+    uint32_t said;           /* A bit for each of quo_namespace_settings that was given. */
+    struct quo_namespace ns; /* The name, and the values of those settings. */
 };
 
-/* Does to the namespaces of `map` what is wished. Returns QUO_OK, with *ret_changed false if it was
- * so before; QUO_NOT_FOUND if there is no such namespace, QUO_INVALID if it cannot be done, with a
- * sentence in `why`. The map is unchanged then. `epoch`: that the map will have. */
+/* Applies the request to the namespaces of `map`, whose epoch will be `epoch`. Returns QUO_OK, with
+ * *ret_changed false if there was nothing to do. Returns QUO_NOT_FOUND if there is no such
+ * namespace, or QUO_INVALID if the change is impossible; then `why` has a message and the map is
+ * unchanged. */
 enum quo_status quo_namespace_change(struct quo_map *map, const struct quo_namespace_wish *wish,
                                      uint32_t epoch, bool *ret_changed, char *why, size_t why_size);
 

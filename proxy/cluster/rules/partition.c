@@ -72,7 +72,7 @@ static bool wait_for(struct quo_move_wait *ret, enum quo_move_cause cause, uint6
     return false;
 }
 
-/* ---- who leaves silently ---- */
+/* ---- leaving replicas that are silent ---- */
 
 static const struct quo_move_item *item_of(const struct quo_move_heard *heard, uint64_t replica)
 {
@@ -92,9 +92,9 @@ static bool has_adopted(const struct quo_move_heard *heard, const struct quo_ent
     return item != NULL && item->epoch >= entry->epoch;
 }
 
-/* Whether old replicas that the next entry is without can be done without. Enough must be left for
- * each strong quorum, since only that many are sure to have what was completed; and those who know
- * nothing of the entry must be too few to serve anybody. */
+/* Returns whether the move can do without the old replicas that `gone` drops [K3]. Enough must
+ * remain for each strong quorum, or a completed write could be lost. And the dropped replicas that
+ * do not know the entry must be too few to form a quorum. */
 static bool can_spare(const struct quo_map *map, const struct quo_move_heard *heard,
                       const struct quo_move_quorums *quorums, const struct quo_entry *gone,
                       struct quo_move_wait *wait)
@@ -117,10 +117,10 @@ static bool can_spare(const struct quo_map *map, const struct quo_move_heard *he
     return true;
 }
 
-/* ---- from rest ---- */
+/* ---- starting a move ---- */
 
-/* All who are in the next list answer. And who comes has heard how the partition rests: it would
- * take a move that begins for one that goes on, and keep what it got from that. */
+/* All replicas in the next list must answer. A new replica must also have the partition's current
+ * NORMAL entry, or it could mistake this move for an earlier one and keep that one's data. */
 static bool can_begin(const struct quo_map *map, const struct quo_move_reports *reports,
                       uint32_t partition, const struct quo_entry *next, struct quo_move_wait *wait)
 {
@@ -136,7 +136,7 @@ static bool can_begin(const struct quo_map *map, const struct quo_move_reports *
     return true;
 }
 
-/* How many pairs of the replicas are of one zone: the fewer, the better they are spread. */
+/* Counts the pairs of replicas that share a zone. Fewer pairs mean a better spread. */
 static uint32_t count_pairs(const struct quo_map *map, const uint64_t *replicas, uint8_t n)
 {
     const struct quo_node_info *nodes[QUO_REPLICAS_MAX];
@@ -152,8 +152,8 @@ static uint32_t count_pairs(const struct quo_map *map, const uint64_t *replicas,
     return pairs;
 }
 
-/* Returns the place of the replica that is replaced first: one after which no zone has more of them
- * than before, if there is one. A zone that is lost meanwhile takes no quorum along. */
+/* Returns the position of the replica to replace first. If possible, it is one whose replacement
+ * does not worsen the spread, so that losing a zone during the plan does not cost a quorum. */
 static uint8_t choose_leaver(const struct quo_map *map, const struct quo_entry *entry,
                              const struct quo_entry *target)
 {
@@ -173,9 +173,9 @@ static uint8_t choose_leaver(const struct quo_map *map, const struct quo_entry *
     return first;
 }
 
-/* Others come behind the replicas that are there, or the last ones go: so namespaces with fewer
- * replicas keep theirs, and nothing is copied for them. Nobody moves up in the same step, since who
- * was one of the last may have nothing of the namespaces whose replica he becomes. */
+/* Appends new replicas or drops the last ones, so namespaces with fewer replicas keep theirs and
+ * nothing is copied for them. No replica moves up the list in this step, because one near the end
+ * may lack the records of the smaller namespaces. */
 static void resize(const struct quo_entry *target, struct quo_entry *ret)
 {
     ret->n_next = target->n;
@@ -185,7 +185,7 @@ static void resize(const struct quo_entry *target, struct quo_entry *ret)
     }
 }
 
-/* Replaces all who have fallen silent at once. Returns whether there is any. */
+/* Replaces all silent leaving replicas at once. Returns whether there were any. */
 static bool leave_silent(const struct quo_map *map, const struct quo_move_reports *reports,
                          const struct quo_entry *target, struct quo_entry *ret)
 {
@@ -198,8 +198,8 @@ static bool leave_silent(const struct quo_map *map, const struct quo_move_report
     return ret->state == QUO_ENTRY_GONE;
 }
 
-/* Replicas that are too many go first, which waits for nobody. Then those leave who have fallen
- * silent, together. Then more replicas come, and at last others leave, one by one. */
+/* Surplus replicas are dropped first, which needs no waiting. Then silent leaving replicas are
+ * replaced together. Then replicas are added, and finally the others are replaced one by one. */
 static bool begin(const struct quo_map *map, const struct quo_move_reports *reports,
                   const struct quo_move_quorums *quorums, uint32_t partition, struct quo_entry *ret,
                   struct quo_move_wait *wait)
@@ -208,7 +208,7 @@ static bool begin(const struct quo_map *map, const struct quo_move_reports *repo
 
     quo_map_target(map, partition, &target);
     *ret = map->entries[partition];
-    ret->epoch = UINT32_MAX; /* nobody has it yet */
+    ret->epoch = UINT32_MAX; /* No node has this entry yet. */
     ret->state = QUO_ENTRY_JOINT;
     ret->n_next = ret->n;
     memcpy(ret->next, ret->replicas, sizeof ret->next);
@@ -231,7 +231,7 @@ static bool begin(const struct quo_map *map, const struct quo_move_reports *repo
     return can_begin(map, reports, partition, ret, wait);
 }
 
-/* ---- under way ---- */
+/* ---- continuing a move ---- */
 
 /* Whether every change that the entry makes is still wanted. */
 static bool is_wanted(const struct quo_map *map, uint32_t partition)
@@ -274,7 +274,7 @@ static enum quo_move_cause role_of(const struct quo_entry *entry, uint64_t repli
     return QUO_MOVE_FOR_LEAVING;
 }
 
-/* Whether the move must wait for nothing that this old replica has or lacks. */
+/* Returns whether the move can complete without this old replica. */
 static bool is_excused(const struct quo_map *map, const struct quo_move_reports *reports,
                        const struct quo_entry *entry, uint64_t replica)
 {
@@ -286,7 +286,7 @@ static bool is_excused(const struct quo_map *map, const struct quo_move_reports 
     return !quo_entry_votes(entry, replica);
 }
 
-/* Whether only those are missing that a test, with a rule switched off, does without. */
+/* For mutants only: returns whether all replicas still awaited are excused by the mutant. */
 static bool is_lax(const struct quo_map *map, const struct quo_move_reports *reports,
                    const struct quo_entry *entry, const struct quo_move_item *item)
 {
@@ -300,7 +300,10 @@ static bool is_lax(const struct quo_map *map, const struct quo_move_reports *rep
     return waits == 0;
 }
 
-/* Whether who comes was found equal with each old replica that votes, under this very entry. */
+/*
+ * Returns whether the new replica was found equal with each voting old one, under this very entry
+ * [K1].
+ */
 static bool is_ready(const struct quo_map *map, const struct quo_move_reports *reports,
                      const struct quo_entry *entry, const struct quo_move_item *item)
 {
@@ -309,8 +312,8 @@ static bool is_ready(const struct quo_map *map, const struct quo_move_reports *r
     return item->stage == QUO_MOVING_READY || is_lax(map, reports, entry, item);
 }
 
-/* Whether all who vote have this very entry on disk, and who comes is ready under it. If replicas
- * that no namespace uses only go, every key keeps its own, and nobody has to know of it. */
+/* Returns whether all voting replicas have this entry on disk [K2], and the new ones are ready
+ * under it. Dropping replicas that no namespace uses affects no key, so it waits for no node. */
 static bool is_complete(const struct quo_map *map, const struct quo_move_reports *reports,
                         uint32_t partition, struct quo_move_wait *wait)
 {
@@ -351,8 +354,8 @@ static void rest(struct quo_entry *entry, bool moved)
     entry->state = QUO_ENTRY_NORMAL;
 }
 
-/* Whoever is waited for has to answer. A partition that would wait for a silent one goes back to
- * where it was, since it would keep others from moving, and begins anew when that one answers. */
+/* A move that would have to wait for a silent replica is taken back, because it would keep other
+ * partitions from moving. It starts again when that replica answers. */
 static bool go_on(const struct quo_map *map, const struct quo_move_reports *reports,
                   const struct quo_move_quorums *quorums, uint32_t partition, struct quo_entry *ret,
                   struct quo_move_wait *wait)

@@ -1,11 +1,11 @@
-/* What becomes of one partition in the next map. */
+/* Decides one partition's entry in the next map. */
 #ifndef QUORATE_CLUSTER_RULES_PARTITION_H
 #define QUORATE_CLUSTER_RULES_PARTITION_H
 
 #include "proxy/cluster/rules/move.h"
 
-/* Strong quorums of the map's namespaces, by their number of replicas. Namespaces are many, these
- * are few. */
+/* The strong quorums of the map's namespaces, by number of replicas. This summary saves going
+ * through all namespaces for each partition. */
 struct quo_move_quorums {
     uint8_t most[QUO_REPLICAS_MAX + 1];  /* the largest; 0: there is no such namespace */
     uint8_t least[QUO_REPLICAS_MAX + 1]; /* the smallest */
@@ -13,16 +13,16 @@ struct quo_move_quorums {
 
 struct quo_move_quorums quo_move_quorums_of(const struct quo_map *map);
 
-/* Whether the partition is at rest, with the replicas that it should have. */
+/* Returns whether the partition is at its target and not moving, and caches a true result. */
 bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *reports,
                          uint32_t partition);
 
-/* Likewise, as far as it was found out before. */
+/* The same, but only from that cache. */
 bool quo_move_was_settled(const struct quo_map *map, const struct quo_move_reports *reports,
                           uint32_t partition);
 
-/* Returns true if the entry of the partition, which is not settled, changes to *ret (but for its
- * epoch); else *ret_wait says why it does not. */
+/* Requires a partition that is not settled. Returns true with its next entry in *ret, except for
+ * the epoch, or false with the reason for waiting in *ret_wait. */
 bool quo_move_decide(const struct quo_map *map, const struct quo_move_reports *reports,
                      const struct quo_move_quorums *quorums, uint32_t partition,
                      struct quo_entry *ret, struct quo_move_wait *ret_wait);
@@ -31,13 +31,13 @@ bool quo_move_decide(const struct quo_map *map, const struct quo_move_reports *r
 bool quo_move_may_leave(const struct quo_map *map, const struct quo_move_reports *reports,
                         uint32_t node);
 
-/* Whether somebody comes to this place of the next list; requires that it has so many. */
+/* Returns whether this position of the next list has a new replica. Requires place < n_next. */
 static inline bool quo_move_comes(const struct quo_entry *entry, uint8_t place)
 {
     return place >= entry->n || entry->next[place] != entry->replicas[place];
 }
 
-/* What was heard of the partition; NULL: nothing. */
+/* Returns the reports about the partition, or NULL if there are none. */
 const struct quo_move_heard *quo_move_heard_of(const struct quo_move_reports *reports,
                                                uint32_t partition);
 

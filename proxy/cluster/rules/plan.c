@@ -7,7 +7,7 @@
 #include "quorate/own_namespace.h"
 
 #define WEIGHT_DEFAULT 100u
-/* Bytes of a map's text that are not of partitions, and that it may grow by while they move. */
+/* Bytes reserved in a map's text for everything but partitions, and for growth during moves. */
 #define OTHER_TEXT_MAX (512u * 1024)
 
 struct draft {
@@ -34,7 +34,7 @@ static enum quo_plan_fault add_node(struct draft *draft, const struct quo_plan_c
     struct quo_node_info node = change->node;
     const int known = quo_map_node(map, node.replica);
 
-    if (known >= 0 && map->nodes[known].port != 0) /* the same wish was carried out before */
+    if (known >= 0 && map->nodes[known].port != 0) /* The same request was carried out before. */
         return REFUSE(
             draft, QUO_PLAN_INVALID, "The node at %s port %u is in the cluster already, as %s.%s",
             node.host, (unsigned)node.port, map->nodes[known].name,
@@ -65,7 +65,10 @@ static bool is_taken(const struct quo_map *map, uint64_t seat)
     return false;
 }
 
-/* A seat of its own, which is its id, unless it comes back and somebody has taken its place. */
+/*
+ * Returns 0 if the node's own id can be its seat. A node that returns after it was replaced finds
+ * that seat taken, and gets the next free one.
+ */
 static uint64_t find_seat(const struct quo_map *map, uint64_t replica)
 {
     uint64_t seat = replica;
@@ -88,7 +91,7 @@ static enum quo_plan_fault replace_node(struct draft *draft, const struct quo_pl
     return add_node(draft, &in_zone, old->seat != 0 ? old->seat : old->replica, old->weight);
 }
 
-/* Whether a partition is still to come to the node. */
+/* Returns whether a partition has yet to move to the node. */
 static bool gets_something(const struct quo_map *map, uint64_t replica)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
@@ -141,8 +144,8 @@ static enum quo_plan_fault refuse_name(struct draft *draft, const char *name)
     return REFUSE(draft, QUO_PLAN_NO_NODE, "The cluster has no node %s.", name);
 }
 
-/* Who says the same once more, after Ctrl-C or when the answer was lost, joins the plan that came
- * of it. By then it may be certain that the nodes that go are destroyed. */
+/* A request that is repeated, after Ctrl-C or a lost response, joins the plan that it started. It
+ * may add that the leaving nodes are now known to be destroyed. */
 static enum quo_plan_fault join_plan(struct draft *draft, const struct quo_plan_wish *wish)
 {
     struct quo_map *map = draft->map;
@@ -193,7 +196,10 @@ static enum quo_plan_fault make_change(struct draft *draft, const struct quo_pla
     QUO_UNREACHABLE();
 }
 
-/* With so many the cluster has begun: they keep its own state from the first plan on. */
+/*
+ * Returns the cluster's original number of replicas. The namespace for the cluster's own state
+ * keeps that number from the first plan on.
+ */
 static uint8_t count_first_replicas(const struct quo_map *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
@@ -201,7 +207,7 @@ static uint8_t count_first_replicas(const struct quo_map *map)
     return own != NULL ? own->n : map->replicas;
 }
 
-/* Until the plan has ended, every partition has the smaller number of replicas for certain. */
+/* Until the plan ends, the map gives the smaller number, which every partition is sure to have. */
 static enum quo_plan_fault change_replicas(struct draft *draft, uint8_t replicas)
 {
     struct quo_map *map = draft->map;
@@ -257,7 +263,7 @@ static enum quo_plan_fault check_count(struct draft *draft)
                   replicas);
 }
 
-/* A node that leaves may stay after all, if the plan is cancelled: so it needs a zone, too. */
+/* A leaving node needs a zone too, because it may stay if the plan is cancelled. */
 static enum quo_plan_fault check_zones(struct draft *draft, uint32_t known)
 {
     const struct quo_map *map = draft->map;
@@ -284,7 +290,7 @@ static enum quo_plan_fault check_zones(struct draft *draft, uint32_t known)
     return QUO_PLAN_FINE;
 }
 
-/* Who only takes another's place, as heavy as that one and in its zone, changes nobody's share. */
+/* Replacing a node by one with the same weight and zone changes no node's share. */
 static bool changes_shares(struct quo_map *map, const struct quo_plan_wish *wish)
 {
     for (uint32_t i = 0; i < wish->count; i++) {
@@ -298,7 +304,7 @@ static bool changes_shares(struct quo_map *map, const struct quo_plan_wish *wish
     return false;
 }
 
-/* Whether those who read maps will take this one: it names partitions that move twice. */
+/* Returns whether the map's text is within the size limit. It lists moving partitions twice. */
 static bool fits_map_file(const struct quo_map *map)
 {
     char text[QUO_ENTRY_TEXT_MAX];
@@ -380,7 +386,7 @@ void quo_plan_write_time(uint64_t time_s, char out[QUO_PLAN_TIME_SIZE])
     strftime(out, QUO_PLAN_TIME_SIZE, "%Y-%m-%dT%H:%M:%SZ", &utc);
 }
 
-/* One that came back and left again is there once. */
+/* Drops a node from the list of removed ones, so that one that left twice is listed once. */
 static void drop_removed(struct quo_map *map, uint32_t at)
 {
     map->removed_count--;
@@ -420,7 +426,7 @@ static bool holds_something(const struct quo_map *map, uint64_t replica)
     return false;
 }
 
-/* Partitions that have got more replicas, or have not given any up yet, keep them until the next
+/* Partitions that already have more replicas, or have not yet dropped any, keep them until the next
  * plan. */
 static uint8_t count_fewest_replicas(const struct quo_map *map)
 {
@@ -435,7 +441,7 @@ static uint8_t count_fewest_replicas(const struct quo_map *map)
     return fewest;
 }
 
-/* Whoever has partitions stays, at a seat of its own; whoever has none goes. */
+/* A node that holds partitions stays, with a seat of its own; a node without any leaves. */
 bool quo_plan_stop(const struct quo_map *map, uint32_t id, struct quo_map *next)
 {
     uint32_t staying = 0;

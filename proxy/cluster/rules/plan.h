@@ -1,6 +1,5 @@
-/* What a plan wants of the cluster: from the nodes that come, go or weigh something else, or the
- * number of replicas, to the map that says so, and what that would move. Pure.
- */
+/* Turns a requested change of the cluster (its nodes, their weights, or the number of replicas)
+ * into the map that starts the plan, and calculates what that plan would move. Pure. */
 #ifndef QUORATE_CLUSTER_RULES_PLAN_H
 #define QUORATE_CLUSTER_RULES_PLAN_H
 
@@ -9,26 +8,26 @@
 #define QUO_PLAN_CHANGES_MAX QUO_NODES_MAX
 
 enum quo_plan_change_type {
-    QUO_PLAN_REPLACE = 1, /* `node` takes the place of the node `name` */
-    QUO_PLAN_ADD,         /* `node` comes */
-    QUO_PLAN_REMOVE,      /* the node `name` gives away what it has, and goes */
-    QUO_PLAN_WEIGH,       /* the node `name` gets another weight */
-    QUO_PLAN_NAME_ZONE,   /* the node `name` is in the zone node.zone */
+    QUO_PLAN_REPLACE = 1, /* `node` replaces the node `name`. */
+    QUO_PLAN_ADD,         /* `node` joins. */
+    QUO_PLAN_REMOVE,      /* The node `name` gives away its partitions and leaves. */
+    QUO_PLAN_WEIGH,       /* The node `name` gets another weight. */
+    QUO_PLAN_NAME_ZONE,   /* The node `name` gets the zone node.zone. */
 };
 
 struct quo_plan_change {
     enum quo_plan_change_type type;
     char name[QUO_NAME_MAX + 1];
-    struct quo_node_info node; /* replica 0: to be asked from it; weight 0: not said */
+    struct quo_node_info node; /* Replica 0 means ask the node; weight 0 means not given. */
     uint32_t weight;
 };
 
 struct quo_plan_wish {
     uint32_t count;
     struct quo_plan_change changes[QUO_PLAN_CHANGES_MAX];
-    uint8_t replicas;             /* of each partition; 0: as many as there are */
-    struct quo_namespace_wish ns; /* or this one */
-    bool accept_loss, destroyed;  /* as struct quo_map_plan has them */
+    uint8_t replicas;             /* The new number of replicas; 0 leaves it unchanged. */
+    struct quo_namespace_wish ns; /* A change of a namespace, instead of the above. */
+    bool accept_loss, destroyed;  /* As in struct quo_map_plan. */
 };
 
 static inline bool quo_plan_brings_node(const struct quo_plan_change *change)
@@ -40,43 +39,42 @@ enum quo_plan_fault {
     QUO_PLAN_FINE = 0,
     QUO_PLAN_BUSY,         /* another plan is under way */
     QUO_PLAN_NO_NODE,      /* it names a node that the map does not have */
-    QUO_PLAN_NO_NAMESPACE, /* likewise a namespace */
+    QUO_PLAN_NO_NAMESPACE, /* it names a namespace that the map does not have */
     QUO_PLAN_TOO_FEW,      /* fewer nodes than replicas would stay */
-    QUO_PLAN_NO_ROOM,      /* a disk is too small for what would come to it */
-    QUO_PLAN_NO_QUORUM,    /* too few replicas answer for what was completed to be surely there */
-    QUO_PLAN_OLD_RELEASE,  /* somebody would not understand the map */
-    QUO_PLAN_SILENT_NODE,  /* a node cannot be asked whether it would */
+    QUO_PLAN_NO_ROOM,      /* a disk is too small for the partitions that it would get */
+    QUO_PLAN_NO_QUORUM,    /* too few replicas answer to be sure of every completed write */
+    QUO_PLAN_OLD_RELEASE,  /* a process of an older release would not understand the map */
+    QUO_PLAN_SILENT_NODE,  /* a node that must confirm the change does not answer */
     QUO_PLAN_INVALID,      /* the map would not be valid */
 };
 
-/* Makes the map with which the plan begins, whose epoch is its id; entries stay. What is wished of
- * a namespace is done with that map, which has no plan then, or done before. If the plan that is
- * under way does all that is wished, the id stays, and the epoch too unless the wish adds
- * something. `next` is memory that was zeroed before its first use. Returns what is wrong, with a
- * sentence in `why`. The replica ids of nodes that come may be 0: then QUO_PLAN_INVALID means
- * nothing. */
+/* Makes the map that starts the plan. Its epoch is the plan's id, and its entries are unchanged. A
+ * change of a namespace needs no plan: it is complete with this map, or was made before. If the
+ * running plan already covers the request, its id stays, and so does the epoch unless the request
+ * adds something. `next` must be zeroed before its first use. Returns the fault, with a message in
+ * `why`. The replica ids of new nodes may be 0, but then QUO_PLAN_INVALID is meaningless. */
 enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_wish *wish,
                                    struct quo_map *next, char *why, size_t why_size);
 
 /* What a plan moves. */
 struct quo_plan_size {
-    uint32_t moving;              /* partitions */
-    uint32_t lacking;             /* of them those with too few replicas for strong operations */
-    uint8_t fewest;               /* replicas that hold each key meanwhile */
-    uint32_t gets[QUO_NODES_MAX]; /* partitions, by index in the map of the plan */
-    /* Of them those with keys: the last replicas of a partition have none if no namespace has so
-     * many. */
+    uint32_t moving;              /* The number of partitions that move. */
+    uint32_t lacking;             /* How many of those lack a strong quorum. */
+    uint8_t fewest;               /* The fewest reachable replicas of any moving partition. */
+    uint32_t gets[QUO_NODES_MAX]; /* Partitions received, by node index in the plan's map. */
+    /* How many of those bring keys. A partition's last replicas are empty if no namespace uses
+     * them. */
     uint32_t copies[QUO_NODES_MAX];
     uint32_t gives[QUO_NODES_MAX];
-    uint32_t holds[QUO_NODES_MAX]; /* afterwards */
-    uint64_t each;    /* bytes of a partition on a disk, as nodes say; 0: they do not */
-    bool is_sampled;  /* the next two say something: quo_sample_estimate */
-    uint64_t bytes;   /* that are copied, as far as it can be told */
-    uint64_t seconds; /* that it takes, if nothing is in the way */
+    uint32_t holds[QUO_NODES_MAX]; /* Partitions held after the plan. */
+    uint64_t each;                 /* The average bytes of a partition on disk; 0 if unknown. */
+    bool is_sampled;               /* quo_sample_estimate could estimate the next two. */
+    uint64_t bytes;                /* The estimated number of bytes to copy. */
+    uint64_t seconds;              /* The estimated duration, if nothing is in the way. */
 };
-/* The most replicas that some namespace has, but for the cluster's own, which is small. */
+/* Returns the largest n of any namespace, except the cluster's own, which holds little data. */
 uint8_t quo_plan_used_replicas(const struct quo_map *map);
-/* `up`: by index in the map of the plan, whether the node answers. */
+/* Counts what the plan moves. `up` says which nodes answer, by index in the plan's map. */
 enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,
                                      struct quo_plan_size *ret, char *why, size_t why_size);
 
@@ -84,23 +82,24 @@ enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,
 #define QUO_PLAN_TIME_SIZE 32u
 void quo_plan_write_time(uint64_t time_s, char out[QUO_PLAN_TIME_SIZE]);
 
-/* Notes in `next` which nodes of `map` it does not have any more, and when they left. */
+/* Records in `next` which nodes of `map` it no longer has, and when they left. */
 void quo_plan_note_removed(const struct quo_map *map, struct quo_map *next, uint64_t wall_ms);
 
-/* What a node says of its disk, in bytes; UINT64_MAX: nothing. */
+/* A node's report about its disk, in bytes; UINT64_MAX means unknown. */
 struct quo_plan_disk {
-    uint64_t room; /* for more data */
-    uint64_t held; /* by the data of the node */
+    uint64_t room; /* The space left for more data. */
+    uint64_t held; /* The space that the node's data uses. */
 };
 
-/* Whether each node has room for the partitions that it gets, as large as those that nodes have
- * now. `disks`: by index in the map of the plan. Where nothing is known it has. Sets size->each. */
+/* Checks that each node has room for the partitions that it gets, at their current average size,
+ * and sets size->each. `disks` is indexed like the plan's map. An unknown disk is assumed to
+ * fit. */
 enum quo_plan_fault quo_plan_check_room(const struct quo_map *next, struct quo_plan_size *size,
                                         const struct quo_plan_disk *disks, char *why,
                                         size_t why_size);
 
-/* Makes the map without the plan that is under way: what has moved stays where it is, partitions
- * under way go back. Returns false if there is none of this id. */
+/* Makes the map that cancels the running plan. Finished moves stay, and unfinished ones are taken
+ * back. Returns false if no plan with this id is running. */
 bool quo_plan_stop(const struct quo_map *map, uint32_t id, struct quo_map *next);
 
 #endif

@@ -37,8 +37,8 @@ static bool changes_replicas(const struct quo_map *map)
     return map->plan.replicas != 0;
 }
 
-/* Whether a plan has changed their number before: the cluster's own state has as many replicas as
- * there were at first. */
+/* Returns whether a plan has ever changed the number of replicas. The namespace for the cluster's
+ * own state keeps the original number. */
 static bool has_changed_replicas(const struct quo_map *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
@@ -46,13 +46,13 @@ static bool has_changed_replicas(const struct quo_map *map)
     return changes_replicas(map) || (own != NULL && own->n < map->replicas);
 }
 
-/* What earlier releases refuse a map for. The newest comes first, so that a refusal names the
- * feature that asks most of the nodes. */
+/* The features for which older releases refuse a map. The newest comes first, so that a refusal
+ * names the feature that asks most of the nodes. */
 static const struct news {
     const char *name;
     uint32_t protocol;
     bool (*is_in)(const struct quo_map *map);
-    bool (*is_known)(const struct quo_map *map); /* to all whose map this is */
+    bool (*is_known)(const struct quo_map *map); /* Every process with this map knows it. */
 } news[] = {
     {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed, has_removed},
     {"zones", QUO_PROTOCOL_ZONES, quo_map_has_zones, quo_map_has_zones},

@@ -1,21 +1,20 @@
-/* Whether all proxies and nodes understand the map that a plan begins with: one of an older release
- * would refuse it, and not learn where partitions are. Pure.
- */
+/* Checks that all proxies and nodes understand the map that starts a plan. An older release would
+ * refuse the map, and lose track of partitions. Pure. */
 #ifndef QUORATE_CLUSTER_RULES_RELEASES_H
 #define QUORATE_CLUSTER_RULES_RELEASES_H
 
 #include "proxy/cluster/rules/plan.h"
 #include "quorate/gauge.h"
 
-/* Of a node that answers, and whose release does not say what its peers know. */
+/* Stands for a node that answers, but is too old to report the versions of its peers. */
 #define QUO_RELEASE_SAYS_NOTHING 0u
 
-/* Returns what a node says as QUO_GAUGE_OLDEST_PEER, QUO_RELEASE_SAYS_NOTHING, or QUO_GAUGE_UNKNOWN
- * if it does not answer. `takes_writes`: another gauge, which earlier releases know as well. */
+/* Returns the node's QUO_GAUGE_OLDEST_PEER, or QUO_RELEASE_SAYS_NOTHING, or QUO_GAUGE_UNKNOWN if it
+ * does not answer. `takes_writes` is a gauge that older releases report too. */
 uint64_t quo_release_known(uint64_t oldest_peer, uint64_t takes_writes);
 
-/* `map`: in force; `next`: with which the plan begins; `known`: of each node of `next`, as above.
- * Returns FINE; or OLD_RELEASE or SILENT_NODE, with a sentence in `why` that names the node. */
+/* `map` is the current map and `next` starts the plan. `known` has quo_release_known for each node
+ * of `next`. Returns FINE, or OLD_RELEASE or SILENT_NODE with a message that names the node. */
 enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct quo_map *next,
                                        const uint64_t *known, char *why, size_t why_size);
 

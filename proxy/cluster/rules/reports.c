@@ -11,7 +11,10 @@ const struct quo_move_heard *quo_move_heard_of(const struct quo_move_reports *re
     return NULL;
 }
 
-/* Where to keep what is heard of a partition: its place, or that of one that is at rest again. */
+/*
+ * Returns the slot for a partition's reports: its own, or one whose partition no longer moves.
+ * Returns NULL if all are in use.
+ */
 static struct quo_move_heard *place_for(struct quo_move_reports *reports, const struct quo_map *map,
                                         uint32_t partition)
 {
@@ -45,7 +48,7 @@ static void keep(struct quo_move_heard *heard, const struct quo_entry *entry, ui
     if (at == QUO_ENTRY_MEMBERS_MAX)
         return;
     struct quo_move_item *item = &heard->items[at];
-    /* An answer that was overtaken says less than what is known. */
+    /* A reply that arrives after a newer one is ignored. */
     if (at < heard->count && item->replica == replica && item->epoch > moving->epoch)
         return;
     *item = (struct quo_move_item){.replica = replica,

@@ -16,7 +16,7 @@ uint8_t quo_plan_used_replicas(const struct quo_map *map)
     return used;
 }
 
-/* The most replicas that a strong operation needs, of some namespace that uses the first `n`. */
+/* Returns the largest strong quorum among the namespaces that have `n` replicas. */
 static uint8_t largest_quorum(const struct quo_map *map, uint8_t n)
 {
     uint8_t quorum = 0;
@@ -32,9 +32,9 @@ static uint8_t largest_quorum(const struct quo_map *map, uint8_t n)
 struct measure {
     const struct quo_map *map;
     const bool *up;
-    uint8_t used; /* replicas with keys */
+    uint8_t used; /* The number of replicas that hold keys. */
     uint8_t quorums[QUO_REPLICAS_MAX + 1];
-    bool missing[QUO_NODES_MAX]; /* of partitions that lack a quorum */
+    bool missing[QUO_NODES_MAX]; /* Unreachable nodes of partitions that lack a quorum. */
     uint32_t lacking;
 };
 
@@ -57,7 +57,7 @@ static void measure_quorums(struct measure *m, const struct quo_entry *entry)
     }
 }
 
-/* The index of the node in this place of the list; -1: there is none. */
+/* Returns the index of the node at this position of the list, or -1 if there is none. */
 static int node_at(const struct quo_map *map, const struct quo_entry *entry, uint8_t place)
 {
     return place < entry->n ? quo_map_node(map, entry->replicas[place]) : -1;
@@ -133,7 +133,7 @@ static void write_bytes(uint64_t bytes, char out[32])
     snprintf(out, 32, "%.*f %s", unit > 2 ? 1 : 0, value, units[unit]);
 }
 
-/* Those of which a node has keys. */
+/* Counts for each node the partitions in which it holds keys. */
 static void count_partitions(const struct quo_map *map, uint32_t ret_held[QUO_NODES_MAX])
 {
     const uint8_t used = quo_plan_used_replicas(map);
@@ -163,9 +163,9 @@ enum quo_plan_fault quo_plan_check_room(const struct quo_map *next, struct quo_p
     }
     size->each = partitions > 0 ? bytes / partitions : 0;
     for (uint32_t i = 0; i < next->node_count; i++) {
-        /* Tables that are being merged are there twice for a while. */
+        /* Add 10 %, because tables exist twice while they are being compacted. */
         const uint64_t needed = size->each * size->copies[i] / 10 * 11;
-        /* Who comes deletes what it has from an earlier time. */
+        /* A joining node deletes any data that it has from an earlier membership. */
         const uint64_t old = held[i] == 0 && disks[i].held != UINT64_MAX ? disks[i].held : 0;
         char has[32], needs[32];
         if (disks[i].room == UINT64_MAX || disks[i].room + old >= needed)

@@ -1,7 +1,7 @@
 #include "proxy/cluster/rules/partition.h"
 
-/* Partitions that one step looks at: finding out whether one can move takes microseconds where
- * nodes are many, and other work of the loop waits meanwhile. */
+/* The most partitions that one step examines. With many nodes each takes microseconds, while the
+ * event loop's other work waits. */
 #define LOOKS_MAX 4096u
 
 /* One step for all partitions. */
@@ -12,7 +12,7 @@ struct round {
     struct quo_move_quorums quorums;
     bool has_changed;
     uint32_t moving, unsettled;
-    uint32_t looks;                 /* at partitions that rest and may not be where they should */
+    uint32_t looks;                 /* Partitions examined so far for a possible move. */
     uint16_t coming[QUO_NODES_MAX]; /* partitions that move to a node, by its index */
 };
 
@@ -27,7 +27,7 @@ static void change(struct round *round, uint32_t partition, const struct quo_ent
     round->next->entries[partition].epoch = round->next->epoch;
 }
 
-/* Whether those who come have room for one partition more; then it counts. */
+/* Returns whether the limits on concurrent moves, in total and per new replica, allow one more. */
 static bool has_room(struct round *round, const struct quo_entry *entry)
 {
     if (round->moving >= QUO_MOVES_MAX)
@@ -78,7 +78,7 @@ static bool has_silent(const struct round *round, const struct quo_entry *entry)
     return false;
 }
 
-/* Begins with a partition if it should have other replicas and there is room. */
+/* Starts moving the partition if it needs other replicas and the limits allow it. */
 static void consider(struct round *round, uint32_t partition)
 {
     struct quo_entry next;
@@ -95,7 +95,7 @@ static void consider(struct round *round, uint32_t partition)
     count_moving(round, &next);
 }
 
-/* Partitions with a silent replica go before the others: they are nearer to a loss. */
+/* Partitions with a silent replica go first, because they are closer to losing data. */
 static void begin(struct round *round, bool silent)
 {
     for (uint32_t i = 0; i < round->map->partition_count; i++) {
@@ -120,7 +120,7 @@ bool quo_move_may_leave(const struct quo_map *map, const struct quo_move_reports
     return map->nodes[node].leaving && (its->answers ? !its->owes : its->silent);
 }
 
-/* All partitions are where they should be: who leaves has nothing left. */
+/* All partitions are at their target, so the leaving nodes hold nothing any more. */
 static enum quo_move_step end_plan(struct round *round)
 {
     const struct quo_map *map = round->map;
@@ -138,7 +138,8 @@ static enum quo_move_step end_plan(struct round *round)
         return QUO_MOVE_WAIT;
     next->epoch = map->epoch + 1;
     next->node_count = count;
-    memset(next->wanted, 0, map->partition_count * sizeof *next->wanted); /* nodes have moved up */
+    /* The nodes' indices have changed. */
+    memset(next->wanted, 0, map->partition_count * sizeof *next->wanted);
     if (leaving == 0) {
         next->replicas = quo_map_planned_replicas(map);
         next->plan = (struct quo_map_plan){0};

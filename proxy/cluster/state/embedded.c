@@ -53,7 +53,10 @@ static bool is_mark(struct quo_slice bytes)
     return bytes.len >= begin.len && memcmp(bytes.data, begin.data, begin.len) == 0;
 }
 
-/* While other proxies keep the state elsewhere, this one has none; afterwards it begins anew. */
+/*
+ * While the mark is fresh, the state is kept elsewhere and the read returns AWAY. An expired mark
+ * reads as an empty state.
+ */
 static void heed_mark(struct quo_embedded_state *embedded, struct quo_state_answer *said)
 {
     const bool is_own = quo_slice_equal(said->bytes, quo_slice_of(embedded->mark));

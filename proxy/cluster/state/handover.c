@@ -8,22 +8,22 @@
 
 #define ROUNDS_MAX 4u
 
-/* A read of the map that comes after a look at what the nodes have. */
+/* A read of the map, which first checks what the nodes have stored. */
 struct call {
     struct quo_handover *handover;
     quo_state_fn *done;
     void *context;
-    struct quo_version version; /* of the nodes' value */
-    uint8_t *text;              /* the map that they have... */
+    struct quo_version version; /* The version of the nodes' value. */
+    uint8_t *text;              /* The map that the nodes have. */
     size_t len;
-    uint32_t epoch; /* ...and its epoch */
+    uint32_t epoch; /* That map's epoch. */
     uint32_t rounds;
 };
 
 static void look(struct call *call);
 static void learn_id(struct call *call);
 
-/* From here on the service has the last word. */
+/* From here on, the external service holds the authoritative state. */
 static void read_service(struct call *call)
 {
     const struct call last = *call;
@@ -78,7 +78,7 @@ static void on_copied(void *context, const struct quo_state_answer *answer)
         look_again(context);
 }
 
-/* Returns 0 if it is no map. */
+/* Returns 0 if the text is not a valid map. */
 static uint32_t epoch_of(struct quo_slice text)
 {
     struct quo_map_snapshot *snapshot;
@@ -127,7 +127,8 @@ static void on_nodes_read(void *context, const struct quo_state_answer *answer)
     call->version = answer->version;
     if (quo_state_is_elsewhere(&call->handover->nodes->state))
         give_up(call);
-    else if (answer->result != QUO_STATE_DONE) /* marked, or nobody can change it either */
+    /* Our mark is fresh, or the nodes' state is unavailable to other proxies too. */
+    else if (answer->result != QUO_STATE_DONE)
         read_service(call);
     else if (answer->bytes.len == 0)
         mark(call);
@@ -142,7 +143,7 @@ static void look(struct call *call)
     nodes->ops->get(nodes, QUO_STATE_MAP, on_nodes_read, call);
 }
 
-/* Which service this is */
+/* The service's id */
 
 static void on_id_drawn(void *context, const struct quo_state_answer *answer)
 {
@@ -237,7 +238,7 @@ void quo_handover_init(struct quo_handover *handover, struct quo_cluster_state *
     static const struct quo_cluster_state_ops ops = {
         .get = get, .cas = cas, .describe_trouble = describe_trouble, .is_elsewhere = is_elsewhere};
 
-    snprintf(nodes->mark, sizeof nodes->mark, QUO_STATE_ELSEWHERE); /* the id is still to be read */
+    snprintf(nodes->mark, sizeof nodes->mark, QUO_STATE_ELSEWHERE); /* The id has yet to be read. */
     *handover = (struct quo_handover){
         .state = {.ops = &ops, .service = service->service}, .service = service, .nodes = nodes};
 }

@@ -1,10 +1,12 @@
-/* The state of the cluster in a service such as etcd, taken over from the nodes where they have
- * one: from before the settings named the service, or from a proxy whose settings do not name it.
+/*
+ * Keeps the cluster's state in an external service such as etcd, and takes over any state that the
+ * nodes have. That may date from before the service was configured, or come from a proxy that is
+ * not configured for it.
  *
- * In the place of their map the nodes then get a mark, which has to be renewed. While it is fresh,
- * proxies that keep the state in the nodes change nothing (embedded.h), nor do those whose settings
- * name another service: the mark has its id. All are changed by compare-and-set, so no change gets
- * lost between them.
+ * The nodes' copy of the map is then replaced by a mark, which must be renewed. While it is fresh,
+ * proxies that keep the state in the nodes change nothing (embedded.h). Nor do proxies that use
+ * another service, because the mark contains the service's id. All changes use compare-and-set, so
+ * none is lost in the handover.
  *
  * Threads: the service's.
  */
@@ -17,10 +19,10 @@ struct quo_handover {
     struct quo_cluster_state state;
     struct quo_cluster_state *service;
     struct quo_embedded_state *nodes;
-    uint64_t checked_us; /* when the mark was fresh, or the nodes had no state; 0: never */
+    uint64_t checked_us; /* When the nodes' state was last checked; 0 if never. */
 };
 
-/* Both live as long as it. `nodes` is used by nobody else. */
+/* `service` and `nodes` must outlive the handover, which needs exclusive use of `nodes`. */
 void quo_handover_init(struct quo_handover *handover, struct quo_cluster_state *service,
                        struct quo_embedded_state *nodes);
 

@@ -47,7 +47,7 @@ static bool is_current(const struct quo_audit *audit, const struct quo_audit_sho
            now_us - shown->since_us < audit->options.life_ms * UINT64_C(1000);
 }
 
-/* Returns whether that was new. */
+/* Returns whether the version is newer than the one remembered. */
 static bool remember_version(struct quo_audit *audit, uint64_t hash,
                              const struct quo_audit_shown *shown, bool is_news)
 {
@@ -88,8 +88,8 @@ static void report_finding(struct quo_service *service, const struct quo_op *op,
         options->report(options->context, &finding);
 }
 
-/* For how long a version may have been shown already, before the operation began, that its answer
- * need not have; UINT64_MAX: it need not have any. */
+/* Returns how stale an answer at this level may be: it must include any version that was shown
+ * longer than this before the operation began [H2]. UINT64_MAX means no limit. */
 static uint64_t allowance_us(const struct quo_op *op, enum quo_level level)
 {
     if (level >= QUO_LEVEL_QUORUM)
@@ -97,7 +97,7 @@ static uint64_t allowance_us(const struct quo_op *op, enum quo_level level)
     return level == QUO_LEVEL_BOUNDED ? op->want.stale_ms * UINT64_C(1000) : UINT64_MAX;
 }
 
-/* What the answer has to show at least; NULL: that is not known. */
+/* Returns the oldest version that the answer may show, or NULL if none is known. */
 static const struct quo_audit_shown *find_least(const struct quo_audit *audit,
                                                 const struct quo_audit_key *key,
                                                 const struct quo_op *op, uint64_t allowed_us,
@@ -128,7 +128,7 @@ static void check_version(struct quo_service *service, const struct quo_op *op,
                        least, outcome);
 }
 
-/* Whether the answer shows what is on a write quorum, or will never be missed. */
+/* Returns whether the answer's version is on a write quorum, or can never be missed [H1]. */
 static bool is_lasting(const struct quo_op *op, const struct quo_outcome *outcome)
 {
     const enum quo_level level = outcome->receipt.level;
@@ -138,9 +138,8 @@ static bool is_lasting(const struct quo_op *op, const struct quo_outcome *outcom
     return level >= QUO_LEVEL_QUORUM;
 }
 
-/* Whether the version is known to be that of a value. What a write that is sent again finds may be
- * anything. A write that failed is remembered too, and so is the key that a write of several keys
- * holds, perhaps beside no value. */
+/* Returns whether the version is known to belong to a value. A repeated write may find any record.
+ * A failed write also makes a version, as does an intent, perhaps on a key without a value. */
 static bool shows_value(const struct quo_op *op, const struct quo_outcome *outcome,
                         const struct quo_response *response)
 {
@@ -165,7 +164,7 @@ static void audit_version(struct quo_service *service, const struct quo_op *op,
     if (!is_lasting(op, outcome) || quo_version_is_none(outcome->receipt.version))
         return;
     const bool may_vanish = !shows_value(op, outcome, response);
-    /* The others are told of values only. */
+    /* Other loops and proxies are told only of values. */
     const bool is_news = service->seats.transport != NULL && !may_vanish;
     const struct quo_audit_shown shown = {
         .since_us = QUO_MAX(now_us, 1),
@@ -177,7 +176,7 @@ static void audit_version(struct quo_service *service, const struct quo_op *op,
         audit->tell_us = now_us + TELL_EVERY_US;
 }
 
-/* What a session has seen it names itself. */
+/* The session's token names the version that it has seen [H4]. */
 static void audit_session(struct quo_service *service, const struct quo_op *op,
                           const struct quo_outcome *outcome, const struct quo_response *response)
 {
@@ -190,7 +189,7 @@ static void audit_session(struct quo_service *service, const struct quo_op *op,
         report_finding(service, op, QUO_AUDIT_LOST_SESSION, &seen, outcome);
 }
 
-/* Whether another proposer has run it, and has checked it. */
+/* A forwarded operation is audited by the proposer that ran it. */
 static bool was_forwarded(const struct quo_op *op)
 {
     return op->coordinator.type == QUO_COORDINATOR_RMW &&
@@ -221,7 +220,7 @@ bool quo_audit_looks_at_all(const struct quo_service *service, uint64_t seed)
     return !service->audit.is_off && (uint32_t)seed % QUO_AUDIT_LOOK_CHANCE == 0;
 }
 
-/* The moment, by our clock, at which it began. */
+/* Returns when the operation began, by our wall clock. */
 static uint64_t started_ms(const struct quo_service *service, const struct quo_op *op)
 {
     return quo_wall_ms(service->env) - (quo_mono_us(service->env) - op->started_us) / 1000;
@@ -247,7 +246,7 @@ void quo_audit_end(struct quo_service *service, const struct quo_op *op)
         quo_count(&service->stats.not_behind[level], 1);
 }
 
-/* The others */
+/* Other loops and proxies */
 
 void quo_audit_on_frame(struct quo_service *service, const struct quo_frame *frame)
 {
@@ -263,14 +262,14 @@ void quo_audit_on_frame(struct quo_service *service, const struct quo_frame *fra
             .since_us = QUO_MAX(quo_mono_us(service->env), 1),
             .version = quo_version_decode(item + 8),
         };
-        /* No clock makes it, and nothing could ever be above it. */
+        /* No clock produces this value, and no later version could exceed it. */
         if (shown.version.hlc != UINT64_MAX)
             remember_version(audit, quo_get_u64(item), &shown, false);
     }
 }
 
-/* Writes what is new, as much as fits; returns its length. The rest is forgotten: it is a sample.
- */
+/* Writes as many new versions as fit, and returns the length. The rest are dropped, because a
+ * sample is enough. */
 static size_t write_news(struct quo_audit *audit, uint8_t out[QUO_AUDIT_TOLD_MAX * ITEM_SIZE])
 {
     size_t len = 0;

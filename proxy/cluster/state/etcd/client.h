@@ -1,5 +1,6 @@
-/* Requests to etcd's JSON gateway, one after the other, each to one endpoint; the client logs in
- * where that is needed.
+/*
+ * A client for etcd's JSON gateway. It sends one request at a time, each to one endpoint, and logs
+ * in when needed.
  *
  * Threads: one at a time.
  */
@@ -13,10 +14,10 @@
 
 enum quo_etcd_reply {
     QUO_ETCD_GOOD = 1,
-    QUO_ETCD_NONE,    /* it was not asked */
-    QUO_ETCD_REFUSED, /* nothing was done */
-    QUO_ETCD_DECIDED, /* it was done or not, as can be read from then on */
-    QUO_ETCD_LOST,    /* likewise, or it is still to be done */
+    QUO_ETCD_NONE,    /* The request was not sent. */
+    QUO_ETCD_REFUSED, /* etcd refused it, and did nothing. */
+    QUO_ETCD_DECIDED, /* It may have taken effect; a later read shows whether it did. */
+    QUO_ETCD_LOST,    /* It may have taken effect, or may still do so. */
 };
 
 struct quo_etcd_client;
@@ -28,17 +29,17 @@ enum quo_status quo_etcd_client_new(const struct quo_etcd_options *options,
 void quo_etcd_client_free(struct quo_etcd_client *client);
 
 uint32_t quo_etcd_client_count(const struct quo_etcd_client *client);
-/* The endpoint that is asked: the first, until another one is chosen. */
+/* Returns the current endpoint: the first, until the next is chosen. */
 const char *quo_etcd_client_endpoint(const struct quo_etcd_client *client);
 void quo_etcd_client_choose_next(struct quo_etcd_client *client);
 
-/* `path`: behind /v3/. `answer` is empty before, and the caller frees it. */
+/* Sends a request to /v3/`path`. `answer` must be empty, and the caller frees it. */
 enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const char *path,
                                         const struct quo_text *question, struct quo_text *answer);
 
-/* Why the last request was not good, until the next one. */
+/* Returns why the last request failed. The text is valid until the next request. */
 const char *quo_etcd_client_why(const struct quo_etcd_client *client);
-/* Whether etcd itself has said so. */
+/* Returns whether that reason came from etcd itself. */
 bool quo_etcd_client_was_answered(const struct quo_etcd_client *client);
 
 #endif

@@ -10,9 +10,9 @@
 #include "quorate/limits.h"
 
 #define CONNECT_MS 1000L
-#define ATTEMPT_MS 3000L   /* with one endpoint */
-#define ENDPOINT_MAX 300u  /* bytes of one, with the NUL */
-#define PASSWORD_MAX 1024u /* bytes of its file */
+#define ATTEMPT_MS 3000L   /* The timeout of a request to one endpoint. */
+#define ENDPOINT_MAX 300u  /* The most bytes of an endpoint, including the NUL. */
+#define PASSWORD_MAX 1024u /* The most bytes of the password file. */
 #define ANSWER_MAX (2u * QUO_MAP_FILE_MAX)
 
 _Static_assert(QUO_ETCD_ERROR_MAX >= CURL_ERROR_SIZE, "the library writes its errors there");
@@ -21,15 +21,15 @@ struct quo_etcd_client {
     struct quo_etcd_options options;
     char endpoints[QUO_ETCD_ENDPOINTS_MAX][ENDPOINT_MAX];
     uint32_t endpoint_count;
-    uint32_t endpoint; /* that is asked */
+    uint32_t endpoint; /* The index of the current one. */
     CURL *curl;
     char token[QUO_ETCD_TOKEN_MAX];
-    char why[QUO_ETCD_ERROR_MAX]; /* the last request failed */
-    bool was_answered;            /* `why` is what etcd has said */
+    char why[QUO_ETCD_ERROR_MAX]; /* Why the last request failed. */
+    bool was_answered;            /* `why` came from etcd. */
 };
 
-/* The library is loaded when it is first needed: most clusters have no etcd, and their machines
- * then need neither curl nor the two dozen libraries that it brings. */
+/* libcurl is loaded on first use. Most clusters have no etcd, and their machines then need neither
+ * curl nor the two dozen libraries that it depends on. */
 
 #define LIBRARY "libcurl.so.4"
 /* clang-format off */
@@ -77,8 +77,8 @@ static size_t take_bytes(char *bytes, size_t size, size_t count, void *context)
     return answer->failed ? 0 : size * count;
 }
 
-/* Every request has a connection of its own: the library sends one again by itself that finds an
- * old connection closed, and a change could take effect and then be answered as if it had not. */
+/* Every request gets its own connection. libcurl silently resends a request if a reused connection
+ * turns out to be closed, so a change could take effect and still be reported as refused. */
 static void set_options(struct quo_etcd_client *client, const char *url,
                         const struct quo_text *question, struct curl_slist *headers,
                         struct quo_text *answer)
@@ -99,10 +99,11 @@ static void set_options(struct quo_etcd_client *client, const char *url,
     libcurl.easy_setopt(curl, CURLOPT_NOSIGNAL, 1L);
     libcurl.easy_setopt(curl, CURLOPT_FRESH_CONNECT, 1L);
     libcurl.easy_setopt(curl, CURLOPT_FORBID_REUSE, 1L);
-    libcurl.easy_setopt(curl, CURLOPT_PROXY, ""); /* whatever the environment says */
+    libcurl.easy_setopt(curl, CURLOPT_PROXY, ""); /* Ignore HTTP proxies in the environment. */
     if (client->options.authority[0] != '\0') {
         libcurl.easy_setopt(curl, CURLOPT_CAINFO, client->options.authority);
-        libcurl.easy_setopt(curl, CURLOPT_CAPATH, NULL); /* where the system has its own */
+        /* Do not trust the system's CAs as well. */
+        libcurl.easy_setopt(curl, CURLOPT_CAPATH, NULL);
     }
     if (client->options.certificate[0] != '\0') {
         libcurl.easy_setopt(curl, CURLOPT_SSLCERT, client->options.certificate);
@@ -133,7 +134,8 @@ static void explain(struct quo_etcd_client *client, long status, const struct qu
         quo_etcd_read_error(answer->data, client->why, sizeof client->why);
     if (client->why[0] != '\0')
         return;
-    if (status == 404) /* etcd 3.4 has it off when a file configures it and does not name it */
+    /* etcd 3.4 disables the gateway if its configuration file does not mention it. */
+    if (status == 404)
         snprintf(client->why, sizeof client->why,
                  "it has no JSON gateway: with --config-file, etcd 3.4 needs "
                  "\"enable-grpc-gateway: true\" there");
@@ -166,14 +168,14 @@ static enum quo_etcd_reply judge(struct quo_etcd_client *client, CURLcode code,
     case 403:
     case 404:
         return QUO_ETCD_REFUSED;
-    case 429: /* at its quota, etcd first does what it then refuses */
+    case 429: /* At its quota, etcd applies a change and then reports a refusal. */
         return QUO_ETCD_DECIDED;
     default:
         return QUO_ETCD_LOST;
     }
 }
 
-/* `answer` is empty before, and the caller frees it. */
+/* `answer` must be empty, and the caller frees it. */
 static enum quo_etcd_reply post(struct quo_etcd_client *client, const char *path,
                                 const struct quo_text *question, struct quo_text *answer)
 {
@@ -194,7 +196,7 @@ static enum quo_etcd_reply post(struct quo_etcd_client *client, const char *path
     return reply;
 }
 
-/* Who we are */
+/* Logging in */
 
 static bool write_login(struct quo_etcd_client *client, struct quo_text *question)
 {
@@ -236,8 +238,9 @@ static void forget_token(struct quo_etcd_client *client)
     client->token[0] = '\0';
 }
 
-/* A token is void when etcd was restarted, or its users have changed. With one that it gave before
- * it was restored from a snapshot, it does not answer until it has seen as many changes as then. */
+/* A token becomes invalid when etcd restarts or its users change, so a refused request is retried
+ * once after a new login. A token is also dropped if there is no response: after a restore from a
+ * snapshot, etcd does not answer older tokens until it has seen as many changes as before. */
 enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const char *path,
                                         const struct quo_text *question, struct quo_text *answer)
 {
@@ -257,7 +260,7 @@ enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const ch
     }
 }
 
-/* Beginning and end */
+/* Setup and teardown */
 
 static bool has(CURLU *url, CURLUPart part)
 {
@@ -293,7 +296,7 @@ static const char *judge_endpoint(CURLU *url, const char *text)
     return NULL;
 }
 
-/* The text of an endpoint is not repeated: there may be a password in it. */
+/* The message does not repeat the endpoint, which may contain a password. */
 static bool add_endpoint(struct quo_etcd_client *client, CURLU *url, struct quo_slice text,
                          char *why, size_t why_size)
 {

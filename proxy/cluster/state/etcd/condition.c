@@ -2,7 +2,7 @@
 
 #define TRY_US 5000000u
 
-/* Of the text without digits: the same reason may name another port or duration each time. */
+/* Digits are skipped, because the same reason may name a different port or duration each time. */
 static uint64_t hash_reason(const char *why)
 {
     uint64_t hash = UINT64_C(14695981039346656037); /* FNV-1a */
@@ -28,7 +28,7 @@ static bool is_new(struct quo_etcd_condition *condition, const char *why)
     return true;
 }
 
-/* Others wrote the text, and people read it in documents of ours. */
+/* The text comes from outside and appears in our responses, so only printable ASCII is kept. */
 static void keep_reason(struct quo_etcd_condition *condition, const char *why)
 {
     size_t len = 0;
@@ -41,7 +41,7 @@ static void keep_reason(struct quo_etcd_condition *condition, const char *why)
 static enum quo_etcd_news hear_good(struct quo_etcd_condition *condition,
                                     const struct quo_etcd_end *end)
 {
-    /* A small change may find room where a large one does not. */
+    /* A small change may fit in etcd's quota where a large one does not. */
     const bool is_well = end->change_size >= condition->change_size;
 
     if (condition->since_us == 0)
@@ -51,7 +51,7 @@ static enum quo_etcd_news hear_good(struct quo_etcd_condition *condition,
         return QUO_ETCD_IS_BACK;
     }
     if (!condition->answers)
-        condition->tried_us = 0; /* it was away, and perhaps that was all */
+        condition->tried_us = 0; /* It was unreachable, which may have been the only problem. */
     condition->answers = true;
     return QUO_ETCD_NO_NEWS;
 }

@@ -1,46 +1,46 @@
-/* Whether etcd serves this proxy, as far as its last calls show, and what the log says of that. No
- * I/O, no clock.
+/*
+ * Tracks etcd's health from this proxy's recent calls, and decides what to log. No I/O, no clock.
  *
- * It may go on telling the state and take no changes of it: at its quota, for example. Then it is
- * well again only when it has taken a change.
+ * etcd may serve reads but refuse changes, for example at its quota. It then counts as healthy
+ * again only once it has accepted a change.
  */
 #ifndef QUORATE_CLUSTER_STATE_ETCD_CONDITION_H
 #define QUORATE_CLUSTER_STATE_ETCD_CONDITION_H
 
 #include "quorate/cluster_state.h"
 
-#define QUO_ETCD_REASONS_MAX 8u /* that are logged until etcd is well again */
+#define QUO_ETCD_REASONS_MAX 8u /* The most distinct reasons logged during one outage. */
 
 /* Zero-initialise. */
 struct quo_etcd_condition {
-    uint64_t since_us;  /* 0: it is well */
-    bool answers;       /* it tells the state */
-    size_t change_size; /* of the change that it did not take; 0: none */
-    uint64_t tried_us;  /* when it was given a change last */
+    uint64_t since_us;  /* When the trouble began; 0 if etcd is healthy. */
+    bool answers;       /* It still serves reads. */
+    size_t change_size; /* The size of the largest failed change, or 0. */
+    uint64_t tried_us;  /* When a change last failed. */
     char why[QUO_STATE_WHY_MAX];
-    uint64_t reasons[QUO_ETCD_REASONS_MAX]; /* hashes of those that were logged */
+    uint64_t reasons[QUO_ETCD_REASONS_MAX]; /* Hashes of the reasons already logged. */
     uint32_t reason_count;
 };
 
-/* How a call has ended. */
+/* The outcome of one call. */
 struct quo_etcd_end {
-    size_t change_size; /* bytes; 0: it has only read */
-    bool is_good;       /* also if the value had another version */
-    bool was_answered;  /* if not: by etcd, which has said why */
+    size_t change_size; /* In bytes; 0 for a read. */
+    bool is_good;       /* Also true if the value had another version. */
+    bool was_answered;  /* On failure: the reason came from etcd itself. */
     const char *why;
 };
 
 enum quo_etcd_news {
     QUO_ETCD_NO_NEWS = 0,
-    QUO_ETCD_IS_AWAY, /* for a reason that was not logged yet */
+    QUO_ETCD_IS_AWAY, /* It is unavailable, for a reason not logged yet. */
     QUO_ETCD_TAKES_NO_CHANGES,
     QUO_ETCD_IS_BACK,
 };
 enum quo_etcd_news quo_etcd_condition_hear(struct quo_etcd_condition *condition,
                                            const struct quo_etcd_end *end, uint64_t now_us);
 
-/* Whether a change of this size should be tried, since nothing else shows that etcd takes changes
- * again; 0: no. */
+/* Returns the size of a test change to send now, or 0 for none. Nothing else would show that etcd
+ * accepts changes again. */
 size_t quo_etcd_condition_wants(const struct quo_etcd_condition *condition, uint64_t now_us);
 
 void quo_etcd_condition_describe(const struct quo_etcd_condition *condition, uint64_t now_us,

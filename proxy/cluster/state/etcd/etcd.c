@@ -12,11 +12,11 @@
 #include "quorate/limits.h"
 #include "quorate/log.h"
 
-#define CALL_US 6000000u /* after which no further endpoint is asked */
-/* No value ever has this revision, so what names it is never done. */
+#define CALL_US 6000000u /* After this time a call tries no further endpoint. */
+/* No value ever has this revision, so a compare-and-set with it always fails. */
 #define REVISION_OF_NONE ((uint64_t)INT64_MAX)
 
-/* Belongs to the loop, to the thread while it is queued and served, and to the loop again. */
+/* A call belongs to its event loop, except while it is queued for or served by the thread. */
 struct call {
     struct quo_task task;
     struct call *next;
@@ -36,8 +36,8 @@ struct call {
 struct quo_etcd {
     uint64_t cluster;
     pthread_t thread;
-    struct quo_etcd_client *client; /* the thread's own */
-    pthread_mutex_t mutex;          /* of everything below */
+    struct quo_etcd_client *client; /* Used only by the thread. */
+    pthread_mutex_t mutex;          /* Protects everything below. */
     pthread_cond_t changed;
     struct quo_etcd_condition condition;
     struct call *first, **last;
@@ -61,7 +61,7 @@ static bool is_ours(const struct call *call)
            memcmp(call->value.bytes, call->bytes, call->len) == 0;
 }
 
-/* `is_unsure`: what endpoints did that were asked before. */
+/* `is_unsure` means that the change may have taken effect through an earlier endpoint. */
 static bool take_answer(struct call *call, const char *text, bool is_unsure)
 {
     if (!call->is_cas) {
@@ -104,7 +104,7 @@ static enum quo_etcd_reply ask(struct quo_etcd *etcd, const struct call *call,
     return reply;
 }
 
-/* What an endpoint has said is worth more than that another one is silent. */
+/* An error reported by one endpoint is more useful than another endpoint's silence. */
 static void note_failure(const struct quo_etcd *etcd, bool is_garbled, struct quo_etcd_end *end,
                          char why[QUO_ETCD_ERROR_MAX])
 {
@@ -117,8 +117,7 @@ static void note_failure(const struct quo_etcd *etcd, bool is_garbled, struct qu
              is_garbled ? "its answer cannot be understood" : quo_etcd_client_why(etcd->client));
 }
 
-/* Asks one endpoint after the other until one does the call. Returns the worst that the others have
- * said. */
+/* Tries the endpoints in turn until one serves the call. Returns the worst of the failures. */
 static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct call *call,
                                    struct quo_etcd_end *end, char why[QUO_ETCD_ERROR_MAX])
 {
@@ -144,7 +143,7 @@ static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct call *call,
     return worst;
 }
 
-/* After a change that was done or not: the value says which. */
+/* Reads the value, to find out whether a change with an unknown outcome took effect. */
 static enum quo_state_result look(struct quo_etcd *etcd, struct call *call)
 {
     struct call read = {.key = call->key, .until_us = now_us() + CALL_US};
@@ -155,12 +154,12 @@ static enum quo_state_result look(struct quo_etcd *etcd, struct call *call)
     call->value = read.value;
     if (end.is_good && is_ours(call))
         return QUO_STATE_DONE;
-    /* With another revision somebody else has changed it, perhaps after this change was done. */
+    /* Another revision means that another proxy changed the value, perhaps after our change. */
     return end.is_good && call->value.revision == call->revision ? QUO_STATE_AWAY
                                                                  : QUO_STATE_UNKNOWN;
 }
 
-/* Where it fails, `why` says why, and the end points to that. */
+/* On failure, `why` holds the reason, and the result points to it. */
 static struct quo_etcd_end serve(struct quo_etcd *etcd, struct call *call,
                                  char why[QUO_ETCD_ERROR_MAX])
 {
@@ -195,8 +194,7 @@ static void note(struct quo_etcd *etcd, const struct quo_etcd_end *end)
                 quo_log_quote(quo_slice_of(end->why), quoted, sizeof quoted));
 }
 
-/* Has etcd judge a change that it will not make: whether there is room for it, and whether this
- * user may. */
+/* Sends a change that can never match, to test whether etcd has room for it and permits it. */
 static void try_change(struct quo_etcd *etcd)
 {
     struct call call = {.key = QUO_STATE_MAP, .is_cas = true, .revision = REVISION_OF_NONE};
@@ -215,7 +213,7 @@ static void try_change(struct quo_etcd *etcd)
     free(call.value.bytes);
 }
 
-/* Returns NULL at the end. */
+/* Waits for the next call. Returns NULL when the thread must end. */
 static struct call *take_call(struct quo_etcd *etcd)
 {
     pthread_mutex_lock(&etcd->mutex);
@@ -346,7 +344,7 @@ void quo_etcd_state_init(struct quo_etcd_state *state, struct quo_etcd *etcd,
         .state = {.ops = &ops, .service = "etcd"}, .etcd = etcd, .mailbox = mailbox};
 }
 
-/* Beginning and end */
+/* Setup and teardown */
 
 static void free_etcd(struct quo_etcd *etcd)
 {

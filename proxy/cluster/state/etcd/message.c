@@ -9,7 +9,7 @@
 
 #include "proxy/text/base64.h"
 
-/* Questions */
+/* Requests */
 
 static void add_base64(struct quo_slice bytes, struct quo_text *text)
 {
@@ -73,7 +73,7 @@ void quo_etcd_write_login(struct quo_slice user, struct quo_slice password, stru
     yajl_gen_free(gen);
 }
 
-/* Answers */
+/* Responses */
 
 static yajl_val find(yajl_val in, const char *name, yajl_type type)
 {
@@ -94,7 +94,7 @@ static yajl_val first_of(yajl_val in, const char *name)
     return list != NULL && list->u.array.len > 0 ? list->u.array.values[0] : NULL;
 }
 
-/* Of what etcd has changed last: never 0. */
+/* A valid revision is never 0. */
 static bool read_revision(yajl_val in, const char *name, uint64_t *ret)
 {
     const char *text = find_text(in, name);
@@ -107,7 +107,7 @@ static bool read_revision(yajl_val in, const char *name, uint64_t *ret)
     return errno == 0 && *end == '\0' && *ret != 0;
 }
 
-/* Of the answer to a range that holds one key at most. */
+/* Reads the response to a range request that matches at most one key. */
 static bool read_range(yajl_val range, struct quo_etcd_value *ret)
 {
     yajl_val found = first_of(range, "kvs");
@@ -141,7 +141,7 @@ static yajl_val parse(const char *text)
 bool quo_etcd_read_get(const char *text, struct quo_etcd_value *ret)
 {
     yajl_val document = parse(text);
-    /* Every answer has a header: something else than etcd may have answered. */
+    /* etcd's responses always have a header; without one, some other server has answered. */
     const bool is_good =
         find(document, "header", yajl_t_object) != NULL && read_range(document, ret);
 
@@ -172,7 +172,7 @@ bool quo_etcd_read_login(const char *text, char ret_token[QUO_ETCD_TOKEN_MAX])
 {
     yajl_val document = parse(text);
     const char *token = find_text(document, "token");
-    /* It becomes a line of a header. */
+    /* The token goes into an HTTP header, so it must not contain line breaks. */
     const bool is_good = token != NULL && token[0] != '\0' && strlen(token) < QUO_ETCD_TOKEN_MAX &&
                          strpbrk(token, "\r\n") == NULL;
 
@@ -187,7 +187,7 @@ void quo_etcd_read_error(const char *text, char *ret, size_t size)
     yajl_val document = parse(text);
     const char *error = find_text(document, "error");
 
-    if (error == NULL) /* from 3.6 on */
+    if (error == NULL) /* etcd 3.6 and later use "message". */
         error = find_text(document, "message");
     snprintf(ret, size, "%s", error != NULL ? error : "");
     yajl_tree_free(document);

@@ -1,6 +1,5 @@
-/* What etcd's JSON gateway (/v3) is told, and what it answers. Keys and values are base64 there,
- * numbers are texts, and what is false, zero or empty is left out. No I/O.
- */
+/* Encodes requests to etcd's JSON gateway (/v3), and decodes its responses. There, keys and values
+ * are base64, numbers are strings, and false, zero or empty members are omitted. No I/O. */
 #ifndef QUORATE_CLUSTER_STATE_ETCD_MESSAGE_H
 #define QUORATE_CLUSTER_STATE_ETCD_MESSAGE_H
 
@@ -9,27 +8,27 @@
 
 #define QUO_ETCD_TOKEN_MAX 1024u /* with the NUL */
 
-/* These append a question to `text`, which fails when out of memory. */
+/* These append a request to `text`, which is marked as failed when out of memory. */
 void quo_etcd_write_get(struct quo_slice key, struct quo_text *text);
-/* Puts the bytes in the place of the value if that has this revision; 0: if there is none.
- * Otherwise the answer has the value. */
+/* The request replaces the value if it has this revision, where 0 means that it is absent.
+ * Otherwise the response contains the current value. */
 void quo_etcd_write_cas(struct quo_slice key, uint64_t revision, struct quo_slice bytes,
                         struct quo_text *text);
 void quo_etcd_write_login(struct quo_slice user, struct quo_slice password, struct quo_text *text);
 
 struct quo_etcd_value {
-    bool is_put;       /* of a cas: it took effect */
-    uint64_t revision; /* of the value that is there; 0: there is none */
-    uint8_t *bytes;    /* but for a cas that took effect; the caller frees them */
+    bool is_put;       /* For a cas: it took effect. */
+    uint64_t revision; /* The current value's revision; 0 if it is absent. */
+    uint8_t *bytes;    /* The value, unless is_put is set. The caller frees it. */
     size_t len;
 };
 
-/* These take the text of an answer, which ends with a NUL. They return false, with nothing to free,
- * for one that cannot be understood. */
+/* These parse a NUL-terminated response. If it is malformed, they return false and there is nothing
+ * to free. */
 bool quo_etcd_read_get(const char *text, struct quo_etcd_value *ret);
 bool quo_etcd_read_cas(const char *text, struct quo_etcd_value *ret);
 bool quo_etcd_read_login(const char *text, char ret_token[QUO_ETCD_TOKEN_MAX]);
-/* What went wrong, as etcd says it; empty if it does not. */
+/* Writes etcd's error message, or an empty string if there is none. */
 void quo_etcd_read_error(const char *text, char *ret, size_t size);
 
 #endif
