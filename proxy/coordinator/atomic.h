@@ -24,13 +24,10 @@
 
 enum quo_atomic_step {
     QUO_ATOMIC_HOLD = 1, /* With the first key's `set`, except on that key. */
-    QUO_ATOMIC_DECIDE,   /* With a ballot above `above`, `from`, and the first key's `set`. */
+    QUO_ATOMIC_DECIDE,   /* With `from` and the first key's `set`; its ballot exceeds `above`. */
     QUO_ATOMIC_REFUSE,   /* With `code`, `line` and `from`. */
     QUO_ATOMIC_CARRY,    /* With `decided`. */
-    /*
-     * With `set`. If that is none, it removes this attempt's intent, or one that `decided` cuts
-     * off.
-     */
+    /* With `set`. If that is none, removes this attempt's intent, or one cut off by `decided`. */
     QUO_ATOMIC_DROP,
     QUO_ATOMIC_ANSWER, /* With `ending`. Comes exactly once, unless there is a `cutoff`. */
 };

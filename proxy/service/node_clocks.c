@@ -1,6 +1,6 @@
 #include "proxy/service/node_clocks.h"
 
-/* Answers come fast, and all loops read this: what has hardly changed is not written again. */
+/* Replies are frequent and all loops read these values, so small changes are not written. */
 #define SAME_MS 20u
 
 void quo_node_clocks_hear(struct quo_node_clocks *clocks, uint64_t node, uint64_t node_ms,

@@ -3,7 +3,7 @@
 #include "proxy/service/send.h"
 #include "quorate/note.h"
 
-/* Where the member keeps the note of one operation, and what a request says of that. */
+/* The address of one operation's note on a replica, as a request needs it. */
 struct place {
     uint16_t peer;
     uint32_t ns;
@@ -76,7 +76,7 @@ static bool send_note(struct quo_service *service, const struct quo_op *op,
            QUO_OK;
 }
 
-/* The entries that are to be noted, one after the other. */
+/* An iterator over the ring entries that are to become notes. */
 struct leaving {
     struct quo_slice ring;
     struct quo_version upto, ballot;

@@ -1,4 +1,4 @@
-/* Times and sizes as people say them. Pure. */
+/* Formats durations and sizes for people. Pure. */
 #ifndef QUORATE_TEXT_AMOUNT_H
 #define QUORATE_TEXT_AMOUNT_H
 
@@ -10,7 +10,7 @@
 const char *quo_duration_text(uint64_t seconds, char out[QUO_AMOUNT_TEXT_MAX]);
 /* "41 kB", in powers of 1000. */
 const char *quo_bytes_text(uint64_t bytes, char out[QUO_AMOUNT_TEXT_MAX]);
-/* "s" for a word that stands behind this number, or "" for 1. */
+/* Returns the ending for a noun that follows this number: "s", or "" for 1. */
 const char *quo_plural_ending(uint64_t count);
 
 #endif

@@ -37,7 +37,7 @@ static bool decode_with(const char alphabet[64], struct quo_slice text, uint8_t 
             out[len++] = (uint8_t)(held >> bits);
         }
     }
-    /* Bits that no byte takes are zero, or two texts would mean the same. */
+    /* Leftover bits must be zero, or two texts would decode to the same bytes. */
     if (bits == 6 || (held & ((1u << bits) - 1)) != 0)
         return false;
     *ret_len = len;

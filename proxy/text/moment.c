@@ -10,7 +10,7 @@ static uint32_t days_of_month(uint32_t year, uint32_t month)
     return days[month - 1] + (uint32_t)(month == 2 && is_leap);
 }
 
-/* Days from the beginning of 1970 to that of a year. */
+/* Returns the days from the beginning of 1970 to the beginning of a year. */
 static uint32_t days_before(uint32_t year)
 {
     const uint32_t last = year - 1;
@@ -18,7 +18,7 @@ static uint32_t days_before(uint32_t year)
     return 365 * last + last / 4 - last / 100 + last / 400 - 719162;
 }
 
-/* A number with leading zeros. */
+/* Writes a number with leading zeros. */
 static void put(char *out, uint32_t value, size_t digits)
 {
     while (digits > 0) {
@@ -57,7 +57,7 @@ static uint32_t take(const uint8_t *at, size_t digits)
     return value;
 }
 
-/* Whether the text begins with digits and signs where the form has them. */
+/* Returns whether the text begins with `form`, in which '0' stands for any digit. */
 static bool has_form(struct quo_slice text, const char *form)
 {
     const size_t len = strlen(form);
@@ -70,7 +70,7 @@ static bool has_form(struct quo_slice text, const char *form)
     return true;
 }
 
-/* Of a fraction of a second milliseconds count. Returns how long it is; 0: there is none. */
+/* Parses a fraction of a second, cut to milliseconds. Returns its length, or 0 if there is none. */
 static size_t take_fraction(struct quo_slice text, uint32_t *ret_ms)
 {
     uint32_t scale = 100;
@@ -86,7 +86,7 @@ static size_t take_fraction(struct quo_slice text, uint32_t *ret_ms)
     return len;
 }
 
-/* How far a zone is ahead of UTC. Returns false for what is none. */
+/* Parses a time zone's offset from UTC. Returns false if it is invalid. */
 static bool parse_zone(struct quo_slice text, int64_t *ret_ms)
 {
     static const char *const forms[] = {"+00:00", " 00:00", "-00:00"};

@@ -1,5 +1,4 @@
-/* Moments as text, of RFC 3339: 2026-12-18T19:00:09.828Z. Pure.
- */
+/* Timestamps in the format of RFC 3339: 2026-12-18T19:00:09.828Z. Pure. */
 #ifndef QUORATE_TEXT_MOMENT_H
 #define QUORATE_TEXT_MOMENT_H
 
@@ -9,13 +8,13 @@
 /* The last moment that has a text of this size: the end of the year 9999. */
 #define QUO_MOMENT_MAX_MS UINT64_C(253402300799999)
 
-/* Writes QUO_MOMENT_SIZE bytes and a NUL. `ms`: since 1970; above QUO_MOMENT_MAX_MS it is that. */
+/* Writes QUO_MOMENT_SIZE bytes and a NUL. `ms` counts from 1970, capped at QUO_MOMENT_MAX_MS. */
 void quo_moment_format(uint64_t ms, char out[QUO_MOMENT_SIZE + 1]);
 
-/* Reads such a text, with any fraction of a second or none, and in any zone, as the libraries of
- * most languages write it: 2026-12-18T20:00:09.828123+01:00. A space in the place of the plus is
- * what a query string makes of one. Returns false, *ret_ms untouched, for anything else, such as
- * the 30th of February, and for what is before 1970. */
+/* Parses a timestamp with any fraction of a second or none, and in any zone, as most languages
+ * write it: 2026-12-18T20:00:09.828123+01:00. A space counts as a plus, because a query string
+ * turns one into the other. Returns false, with *ret_ms untouched, for invalid times such as the
+ * 30th of February, and for times before 1970. */
 bool quo_moment_parse(struct quo_slice text, uint64_t *ret_ms);
 
 #endif

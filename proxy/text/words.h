@@ -9,7 +9,7 @@ static inline bool quo_slice_is(struct quo_slice text, const char *word)
     return quo_slice_equal(text, quo_slice_of(word));
 }
 
-/* Without the characters of `blanks` at both ends. */
+/* Returns the text without the characters of `blanks` at either end. */
 static inline struct quo_slice quo_slice_trim(struct quo_slice text, const char *blanks)
 {
     while (text.len > 0 && text.data[0] != 0 && strchr(blanks, text.data[0]) != NULL)
@@ -20,8 +20,8 @@ static inline struct quo_slice quo_slice_trim(struct quo_slice text, const char 
     return text;
 }
 
-/* Takes what stands before the first `separator` off *rest, and drops the separator. If there is
- * none, it takes everything, and rest->data becomes NULL. */
+/* Removes and returns the part of *rest before the first `separator`, and drops the separator. If
+ * there is none, it returns everything, and rest->data becomes NULL. */
 static inline struct quo_slice quo_slice_cut(struct quo_slice *rest, char separator)
 {
     const struct quo_slice all = *rest;

@@ -9,7 +9,10 @@
 #include "quorate/note.h"
 #include "quorate/testpoints.h"
 
-/* At a key whose intent has taken effect, while its batch may still carry it out. */
+/*
+ * How often a key is reread while waiting for its batch to carry out an applied intent. After that,
+ * the read carries it out itself.
+ */
 #define LOOKS_MAX 3u
 
 struct reading {
@@ -18,10 +21,10 @@ struct reading {
     quo_answer_fn *answer;
     void *context;
     struct quo_request request;
-    struct quo_response met; /* with the intent; its slices are in `kept` */
+    struct quo_response met; /* The response that had the intent; it points into `kept`. */
     uint8_t *kept;
     struct quo_intent intent;
-    struct quo_version decided; /* when it took effect */
+    struct quo_version decided; /* When the batch took effect. */
     uint32_t looks;
     uint8_t round_trips;
     struct quo_sleeper sleeper;
@@ -46,7 +49,7 @@ static bool is_read(const struct quo_response *response)
     return response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
 }
 
-/* A check changes nothing that a reader sees. */
+/* The intent of a check is ignored, because it changes nothing that a reader sees. */
 static bool find_intent(const struct quo_response *response, struct quo_intent *ret)
 {
     return is_read(response) && quo_intent_of(&response->record, ret) && !quo_intent_is_check(ret);
@@ -54,7 +57,7 @@ static bool find_intent(const struct quo_response *response, struct quo_intent *
 
 /* ---- the answer ---- */
 
-/* Values expire by the snapshot's moment. */
+/* Values expire by the time of the snapshot [I6]. */
 static void judge_as_of(struct quo_version snapshot, struct quo_response *response)
 {
     struct quo_record *record = &response->record;
@@ -92,7 +95,7 @@ static bool may_fall_back(const struct reading *r)
     return fallback != 0 && fallback <= QUO_LEVEL_QUORUM;
 }
 
-/* The value beside the intent is what a quorum read shows. */
+/* If the request may fall back, it gets the value beside the intent, as a quorum read would. */
 static void fail_reading(struct reading *r, const struct quo_response *failure)
 {
     if (!may_fall_back(r)) {
@@ -119,7 +122,7 @@ static void stop_reading(struct reading *r, enum quo_verdict verdict, enum quo_s
 
 /* ---- steps: after each, the job may be over ---- */
 
-/* Until the deadline, or until something weaker will do. */
+/* Returns the time left until the deadline, or until the read may fall back. */
 static uint32_t time_left_ms(const struct reading *r)
 {
     const struct quo_consistency *want = &r->request.consistency;
@@ -214,7 +217,7 @@ static void carry_intent(struct reading *r)
     submit_step(r, &request, on_carried);
 }
 
-/* Another intent was set after this read began, so the value beside it was the key's value then. */
+/* Any other intent was set after this read began, so the value beside it is a valid answer. */
 static void on_looked(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
@@ -233,7 +236,7 @@ static void on_looked(void *context, const struct quo_response *response)
 
 /* ---- the decision ---- */
 
-/* `decision`: NULL if there is none yet. */
+/* `decision` is NULL if the batch is undecided. A snapshot shows an applied intent's value [I5]. */
 static void follow_decision(struct reading *r, const struct quo_ring_entry *decision)
 {
     if (decision == NULL || !quo_intent_counts(&r->intent, decision)) {
@@ -260,7 +263,7 @@ static void on_note(void *context, const struct quo_response *response)
     follow_decision(r, is_noted ? &entry : NULL);
 }
 
-/* Of the deciding key, or of its note of the operation. */
+/* Reads the deciding key, or its note for the operation [X6]. */
 static void read_decision(struct reading *r, enum quo_collection collection, quo_answer_fn *answer)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(r->job.service->map, r->intent.ns);
@@ -284,8 +287,8 @@ static void read_decision(struct reading *r, enum quo_collection collection, quo
     submit_step(r, &request, answer);
 }
 
-/* A decision that counts is newer than the intent, so it is in the ring unless entries as new have
- * left it. */
+/* A decision that counts is newer than the intent. So it is in the ring, unless entries newer than
+ * the intent have become notes. */
 static void on_deciding_key(void *context, const struct quo_response *response)
 {
     struct reading *r = context;

@@ -8,13 +8,13 @@
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
-/* After a pause of the machine the patience can be minutes. Whatever is put off by it must be over
- * when the nodes ask again, or the key would stay held all that time. */
+/* After the machine was paused, the timeout for intents can be minutes. Delays derived from it must
+ * end before the nodes ask again, or the key would stay held all that time. */
 #define PUT_OFF_MAX_US (QUO_INTENT_ASK_MS * UINT64_C(1000) / 2)
 
 struct quo_settle {
     struct quo_sleeper sleeper;
-    struct quo_settle *next, *previous; /* of all */
+    struct quo_settle *next, *previous; /* The list of all settlements. */
     struct quo_settle *next_wanted;
     struct quo_service *service;
     uint32_t ns;
@@ -32,7 +32,7 @@ static void end_settle(struct quo_settle *settle)
     free(settle);
 }
 
-/* Returns false if nothing was begun. */
+/* Returns false if the step could not be started. */
 static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_slice key,
                         const struct quo_part *part, quo_answer_fn *answer)
 {

@@ -1,10 +1,12 @@
-/* Settling intents that others have left: of a write of several keys whose proxy has died, or takes
- * too long (api/protocol/atomic.md).
+/*
+ * Settles the intents of an atomic batch whose proxy has died or takes too long
+ * (api/protocol/atomic.md).
  *
- * The deciding key is asked what was decided, and if nothing was, it gets a cutoff: no attempt that
- * relies on the intent can succeed. Then the intent is carried out or removed. A proxy that needs a
- * key which is held does so after some patience, and nodes ask for it as well. If it does not
- * succeed, one of them asks again. */
+ * The deciding key is asked for the decision. If there is none, it gets a cutoff, so that no
+ * attempt that relies on the intent can succeed. Then the intent is carried out or removed. A proxy
+ * does this after waiting too long for a held key, or when a node asks it to. If settling fails,
+ * the proxy or a node starts it again.
+ */
 #ifndef QUORATE_SERVICE_INTENTS_SETTLE_H
 #define QUORATE_SERVICE_INTENTS_SETTLE_H
 
@@ -18,25 +20,28 @@ struct quo_settle;
 
 struct quo_settles {
     uint32_t count;
-    struct quo_settle *first;  /* all */
-    struct quo_settle *wanted; /* of them, to begin when the step under way is over */
-    /* By the hash of quo_name: keys that meet in a slot wait for each other. */
+    struct quo_settle *first;  /* All settlements. */
+    struct quo_settle *wanted; /* The ones to begin after the current step. */
+    /* By the hash of quo_name, the earliest time for the next attempt. Colliding keys share it. */
     uint64_t until_us[QUO_SETTLE_SLOTS];
 };
 
-/* The operation has found the record of its key held, and will look again. */
+/*
+ * Called when an operation finds an intent on its key and will retry. Schedules settling once the
+ * operation has waited too long for the same intent.
+ */
 void quo_settle_met(struct quo_service *service, struct quo_op *op,
                     const struct quo_record *record);
-/* A key was found with an intent that is old enough to be settled at once. No-op for a record
- * without one, and at a limit. Begins with the next call of quo_settle_begin. */
+/* Schedules the record's intent to be settled by the next call of quo_settle_begin. No-op if the
+ * record has no intent, or if a limit is reached. */
 void quo_settle_want(struct quo_service *service, const struct quo_namespace *ns,
                      struct quo_slice key, const struct quo_record *record);
-/* The same after a random pause. The nodes that have the key ask at the same time, each of them
- * another proxy, and all those would keep each other from it. */
+/* The same after a random pause. The key's replicas all ask at once, perhaps through different
+ * proxies, which would otherwise preempt each other. */
 void quo_settle_want_later(struct quo_service *service, const struct quo_namespace *ns,
                            struct quo_slice key, const struct quo_record *record);
 void quo_settle_begin(struct quo_service *service);
-/* How long an intent may be there before it is taken for abandoned, us. */
+/* Returns how long an intent may stay before it counts as abandoned, in microseconds. */
 uint64_t quo_settle_patience_us(const struct quo_service *service);
 void quo_settles_free(struct quo_settles *settles);
 

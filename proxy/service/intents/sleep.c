@@ -26,7 +26,7 @@ uint64_t quo_sleep_deadline(const struct quo_sleepers *sleepers)
     return sleepers->first != NULL ? sleepers->next_us : UINT64_MAX;
 }
 
-/* One that is due; if none is, it is known when the next one will be. */
+/* Returns a sleeper that is due. If there is none, returns NULL and updates next_us. */
 static struct quo_sleeper *find_due(struct quo_sleepers *sleepers, uint64_t mono_us)
 {
     uint64_t next_us = UINT64_MAX;

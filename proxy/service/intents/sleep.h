@@ -1,4 +1,4 @@
-/* Jobs that wait for a moment: for their turn, or before they look again. */
+/* One-shot timers for jobs, for example to limit the wait for a turn or to pause before a retry. */
 #ifndef QUORATE_SERVICE_INTENTS_SLEEP_H
 #define QUORATE_SERVICE_INTENTS_SLEEP_H
 
@@ -15,16 +15,16 @@ struct quo_sleeper {
 struct quo_sleepers {
     struct quo_sleeper *first;
     uint32_t count;
-    uint64_t next_us; /* nobody is to be woken before; only with `first` */
+    uint64_t next_us; /* No sleeper is due before this. Valid only if `first` is set. */
 };
 
-/* `wake` is called once, at that monotonic time. Requires one that does not sleep. */
+/* Calls `wake` once, at this monotonic time. Requires a sleeper that is not already waiting. */
 void quo_sleeper_add(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper, uint64_t until_us,
                      void (*wake)(struct quo_sleeper *sleeper));
-/* No-op for one that does not sleep. */
+/* Cancels the timer. No-op if the sleeper is not waiting. */
 void quo_sleep_end(struct quo_sleepers *sleepers, struct quo_sleeper *sleeper);
 
-/* UINT64_MAX: nobody sleeps. */
+/* Returns when quo_sleep_expire must next be called, or UINT64_MAX if no sleeper waits. */
 uint64_t quo_sleep_deadline(const struct quo_sleepers *sleepers);
 void quo_sleep_expire(struct quo_sleepers *sleepers, uint64_t mono_us);
 

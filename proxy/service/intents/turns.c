@@ -22,7 +22,7 @@ static bool needs_taken(const struct taken *taken, const struct quo_atomic_turn 
     return false;
 }
 
-/* The first whose keys are free; NULL: there is none. */
+/* Returns the first waiting batch whose keys are free, or NULL. */
 static struct quo_atomic_turn *next_of(const struct quo_atomic_turns *turns)
 {
     struct taken taken = {{0}};
@@ -35,7 +35,7 @@ static struct quo_atomic_turn *next_of(const struct quo_atomic_turns *turns)
             continue;
         if (!needs_taken(&taken, turn))
             return turn;
-        /* Its keys are kept for it. */
+        /* It has been overtaken too often, so its keys are reserved for it. */
         if (turn->overtaken >= QUO_OVERTAKEN_MAX)
             take_keys(&taken, turn);
     }
@@ -52,7 +52,7 @@ static void count_overtaken(const struct quo_atomic_turn *by)
             turn->overtaken++;
 }
 
-/* One that ends at once lets others go on: that is for the loop that runs already. */
+/* A batch that ends at once calls this recursively; the outer call's loop then does the work. */
 static void begin_others(struct quo_atomic_turns *turns)
 {
     struct quo_atomic_turn *turn;

@@ -1,11 +1,12 @@
-/* Whose turn it is among the writes of several keys of one loop. Two that have a key in common go
- * one after the other, so that none of them waits while it holds keys; those of other loops and
- * proxies find the keys held.
+/*
+ * Schedules the atomic batches of one event loop. Batches that share a key run one after the other,
+ * so that none waits while it holds keys. Batches of other loops and proxies are not scheduled
+ * here, and find the intents.
  *
- * One that finds its keys free need not wait for others that came before it and still wait: few
- * would run at once otherwise, where many use the same few keys. But nobody is overtaken for ever.
+ * A batch whose keys are free may overtake earlier ones that still wait; otherwise few would run at
+ * once when many use the same few keys. But no batch is overtaken for ever.
  *
- * Keys are known by a few bits of their hash: some wait for no reason, which does no harm.
+ * Keys are compared by a few bits of their hash, so some batches wait needlessly, which is safe.
  */
 #ifndef QUORATE_SERVICE_INTENTS_TURNS_H
 #define QUORATE_SERVICE_INTENTS_TURNS_H
@@ -14,10 +15,10 @@
 #include "quorate/limits.h"
 
 struct quo_atomic_turn {
-    struct quo_atomic_turn *next, *previous; /* in the order in which they came */
+    struct quo_atomic_turn *next, *previous; /* In order of arrival. */
     bool is_in, has;
-    uint8_t overtaken;             /* so often by others that need one of its keys */
-    uint8_t count;                 /* of the keys that it still needs, the first ones */
+    uint8_t overtaken;             /* How often a batch that shares a key has overtaken it. */
+    uint8_t count;                 /* It still needs the first `count` keys. */
     uint64_t keys[QUO_ATOMIC_MAX]; /* hashes */
     void (*come)(struct quo_atomic_turn *turn);
 };
@@ -27,12 +28,11 @@ struct quo_atomic_turns {
     bool is_passing;
 };
 
-/* `come` is called when it is its turn, perhaps before the return. */
+/* Queues the batch. `come` is called when its turn comes, perhaps before this returns. */
 void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
-/* It needs the last of its keys no more, and others may have that. Requires a turn that has come.
- */
+/* Releases the batch's last key to other batches. Requires that its turn has come. */
 void quo_turns_free_last_key(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
-/* It is over, or does not wait any more. No-op if that is so already. */
+/* Removes a batch that has ended or stopped waiting. No-op if it is not queued. */
 void quo_turns_leave(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
 
 #endif

@@ -6,8 +6,8 @@
 #define ASK_AGAIN_US 2000000u
 #define TIMEOUT_MS 1000u
 
-/* A node of an earlier release does not say it, and counts as one that has caught up. What one said
- * before it went away and came back says nothing. */
+/* A node of an older release does not report this, and counts as caught up. A reply from before the
+ * node reconnected is ignored. */
 static void learn_gauges(struct quo_peer *peer, const struct quo_survey_answer *answer)
 {
     uint64_t gauges[QUO_GAUGE_COUNT];

@@ -1,7 +1,6 @@
-/* Nodes that may lack what they missed while they were away. Each one counts as such from the
- * moment at which it can be reached until it says that it has caught up; it is asked every two
- * seconds. Operations ask the others first (quo_plan_order).
- */
+/* Tracks the nodes that may still lack writes that they missed while they were unreachable. A node
+ * counts as behind from when it connects until it reports that it has caught up; it is asked every
+ * two seconds. Operations ask the other nodes first (quo_plan_order). */
 #ifndef QUORATE_SERVICE_BEHIND_H
 #define QUORATE_SERVICE_BEHIND_H
 
@@ -10,17 +9,16 @@
 struct quo_service;
 
 struct quo_behind {
-    bool is_on;      /* nodes are asked; else all count alike for good */
-    bool is_waiting; /* for some node to catch up */
+    bool is_on;      /* If false, nodes are never asked, and all are treated alike. */
+    bool is_waiting; /* Some node has yet to catch up. */
     bool is_asking;
     uint64_t ask_us; /* when to ask next */
 };
 
-/* A node can be reached. */
+/* Call when a node has become reachable. */
 void quo_behind_on_up(struct quo_service *service);
 
-/* The next moment (monotonic us) at which quo_behind_expire wants to be called; UINT64_MAX: none.
- */
+/* Returns when quo_behind_expire must next be called (monotonic us), or UINT64_MAX for never. */
 uint64_t quo_behind_deadline(const struct quo_service *service);
 void quo_behind_expire(struct quo_service *service, uint64_t mono_us);
 

@@ -15,7 +15,7 @@ enum quo_status quo_gauges_ask(struct quo_service *service, const uint32_t *node
     return quo_survey_gauge(service, question, &message, done, context, ret_ticket);
 }
 
-/* Nodes of earlier releases answer something else, later ones more. */
+/* Older releases reply with another message, and newer ones may send more gauges. */
 bool quo_gauges_read(const struct quo_survey_answer *answer, uint64_t ret[QUO_GAUGE_COUNT])
 {
     struct quo_msg_gauges says = {.status = QUO_BUSY};

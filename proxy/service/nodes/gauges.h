@@ -1,5 +1,4 @@
-/* Asks storage nodes what they are measured by (GAUGE).
- */
+/* Asks storage nodes for their gauges (GAUGE). */
 #ifndef QUORATE_SERVICE_GAUGES_H
 #define QUORATE_SERVICE_GAUGES_H
 
@@ -10,8 +9,8 @@
 enum quo_status quo_gauges_ask(struct quo_service *service, const uint32_t *nodes, uint32_t count,
                                uint32_t timeout_ms, quo_survey_fn *done, void *context,
                                quo_ticket *ret_ticket);
-/* Reads what a node has answered: QUO_GAUGE_UNKNOWN for each that it does not know. Returns false,
- * with all of them unknown, if it has said nothing. */
+/* Decodes a node's reply, with QUO_GAUGE_UNKNOWN for each gauge that it lacks. Returns false, with
+ * all gauges unknown, if there was no valid reply. */
 bool quo_gauges_read(const struct quo_survey_answer *answer, uint64_t ret[QUO_GAUGE_COUNT]);
 
 #endif

@@ -2,8 +2,8 @@
 
 #include "quorate/own_namespace.h"
 
-/* What namespaces with n replicas need at most, by n; 0: there is none. Namespaces are many, these
- * are few. What changes of the cluster need is no request of a client. */
+/* By n, the largest quorum of the namespaces with n replicas; 0 if there is none. This summary
+ * saves going through all namespaces. Hidden ones are left out, because they serve no clients. */
 struct needs {
     uint8_t of_n[QUO_REPLICAS_MAX + 1];
 };
@@ -35,7 +35,7 @@ static void limit_reachable(const struct quo_liveness *liveness, const struct qu
     }
 }
 
-/* So far `below` has in how many partitions exactly that many can be reached. */
+/* On entry, `below` counts the partitions with exactly that many reachable replicas. */
 static void sum_counts(struct quo_shortage *shortage)
 {
     for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {

@@ -1,15 +1,14 @@
-/* In how many partitions too few replicas can be reached for strong requests. Each namespace has
- * quorums of its own, so that one may lack them while all others work. Pure.
- */
+/* Counts the partitions with too few reachable replicas for strong requests. Each namespace has its
+ * own quorums, so one may lack them while all others work. Pure. */
 #ifndef QUORATE_SERVICE_SHORTAGE_H
 #define QUORATE_SERVICE_SHORTAGE_H
 
 #include "quorate/cluster.h"
 
 struct quo_shortage {
-    uint32_t partitions; /* that lack a quorum of some namespace */
-    /* below[n][need]: of how many partitions fewer than `need` of the first n replicas can be
-     * reached. There are many namespaces and few such pairs. */
+    uint32_t partitions; /* Partitions that lack a quorum for some namespace. */
+    /* below[n][need] counts the partitions in which fewer than `need` of the first n replicas are
+     * reachable. There are far fewer such pairs than namespaces. */
     uint32_t below[QUO_REPLICAS_MAX + 1][QUO_REPLICAS_MAX + 1];
 };
 

@@ -1,6 +1,5 @@
-/* Surveys: one question to several nodes at once, and what each of them says by a deadline. For
- * what concerns nodes rather than keys.
- */
+/* A survey sends one request to several nodes at once, and collects their replies until a deadline.
+ * It is for requests about nodes rather than keys. */
 #ifndef QUORATE_SERVICE_SCAN_SURVEY_H
 #define QUORATE_SERVICE_SCAN_SURVEY_H
 
@@ -9,36 +8,39 @@
 #include "proxy/service/service.h"
 
 struct quo_survey_question {
-    uint8_t type;        /* of the message */
-    uint8_t answer_type; /* of what answers it */
+    uint8_t type;        /* The request's message type. */
+    uint8_t answer_type; /* The expected type of the reply. */
     struct quo_slice body;
     uint32_t node_count;   /* 1 to QUO_NODES_MAX */
-    const uint32_t *nodes; /* by index of the map, each once; NULL: all that the map has */
+    const uint32_t *nodes; /* Distinct indices in the map; NULL for all its nodes. */
     uint32_t timeout_ms;
-    /* Not NULL: whether an answer is all that is wanted, so that nobody else is waited for. */
+    /* Optional. Returns true if this reply is enough, and other nodes need not be awaited. */
     bool (*is_enough)(struct quo_slice body);
 };
 
-/* What one node said. */
+/* One node's reply. */
 struct quo_survey_answer {
-    uint32_t node;         /* by index of the map */
+    uint32_t node;         /* The index in the map. */
     bool is_there;         /* it answered */
-    uint32_t turn;         /* then: 1 if it was the first to do so, and so on */
-    uint64_t took_us;      /* until it answered, or nobody waited for it any more */
-    bool is_strange;       /* it answered, but does not understand the question */
-    struct quo_slice body; /* of its message, of the type that was wanted, not decoded yet */
+    uint32_t turn;         /* The order of the replies, from 1. */
+    uint64_t took_us;      /* The time until it answered, or the wait ended. */
+    bool is_strange;       /* It answered, but does not support the request. */
+    struct quo_slice body; /* The reply, of the expected type and not yet decoded. */
 };
 
 /* `answers` are in the order of the nodes asked; borrowed until the callback returns. */
 typedef void quo_survey_fn(void *context, const struct quo_survey_answer *answers, uint32_t count);
 
-/* Asks. Nodes that cannot be reached are not waited for. QUO_OK: `done` will be called once, unless
- * abandoned; or was, then *ret_ticket is 0. QUO_BUSY: there are QUO_SURVEYS_MAX; QUO_NO_MEMORY. */
+/* Starts a survey. Unreachable nodes are not awaited. Returns QUO_OK if `done` will be called once
+ * (unless abandoned), or already has been, in which case *ret_ticket is 0. Returns QUO_BUSY if
+ * QUO_SURVEYS_MAX are running, or QUO_NO_MEMORY. */
 enum quo_status quo_service_survey(struct quo_service *service,
                                    const struct quo_survey_question *question, quo_survey_fn *done,
                                    void *context, quo_ticket *ret_ticket);
 
-/* For each message, quo_survey_NAME() asks it in this way: `question` needs no type and no body. */
+/*
+ * quo_survey_NAME() starts a survey with that message, and fills in the question's type and body.
+ */
 #define QUO_MESSAGE(NAME, name, type_)                                                             \
     static inline enum quo_status quo_survey_##name(                                               \
         struct quo_service *service, struct quo_survey_question question,                          \
@@ -58,14 +60,14 @@ enum quo_status quo_service_survey(struct quo_service *service,
     }
 #include "quorate/messages.def"
 
-/* The newest entry of a partition that is known. Requires a partition of the map. Borrowed until
- * the next call. */
+/* Returns the newest known entry of a partition, borrowed until the next call. Requires a partition
+ * of the map. */
 const struct quo_entry *quo_service_replicas(const struct quo_service *service, uint16_t partition);
 
-/* How fast a node answers this loop, smoothed over its last replies; 0: not known. */
+/* Returns a node's latency for this loop, smoothed over its last replies, or 0 if unknown. */
 uint32_t quo_service_latency_us(const struct quo_service *service, uint32_t node);
 
-/* The asker is gone: `done` will not be called. A ticket of one that is over changes nothing. */
+/* Cancels a survey, so that `done` is not called. No-op if the survey is already over. */
 void quo_service_survey_abandon(struct quo_service *service, quo_ticket ticket);
 
 #endif

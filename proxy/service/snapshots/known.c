@@ -5,10 +5,10 @@
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
-/* A reader may have no question for some of the nodes for longer than they keep the snapshot. */
+/* A long read may not contact some nodes before they expire the snapshot, so it is renewed [I7]. */
 #define RENEW_EVERY_US (QUO_SNAPSHOT_IDLE_MS * UINT64_C(1000) / 30)
 
-/* ---- speaking to nodes ---- */
+/* ---- messages to nodes ---- */
 
 static bool has_roster(struct quo_slice body)
 {
@@ -103,7 +103,7 @@ enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_versio
     return quo_snapshot_ask(service, &step, NULL, timeout_ms, done, context, ret_ticket);
 }
 
-/* In the place of the one that was used least recently. */
+/* Caches the roster, replacing the least recently used one. */
 static enum quo_status keep_roster(struct quo_service *service, struct quo_version id,
                                    struct quo_slice roster)
 {
@@ -115,7 +115,7 @@ static enum quo_status keep_roster(struct quo_service *service, struct quo_versi
     if (rows == NULL)
         return QUO_NO_MEMORY;
     for (uint32_t i = 0; i < service->map->partition_count; i++)
-        quo_roster_row_next(roster, &at, &rows[i]); /* where it fails, nobody is counted */
+        quo_roster_row_next(roster, &at, &rows[i]); /* On failure, no replica counts. */
     for (uint32_t i = 1; i < QUO_COUNT(service->snapshots); i++) {
         if (service->snapshots[i].used_us < place->used_us)
             place = &service->snapshots[i];
@@ -125,7 +125,7 @@ static enum quo_status keep_roster(struct quo_service *service, struct quo_versi
     return QUO_OK;
 }
 
-/* If most nodes lack it, it is of no use even where a silent one still has it. */
+/* If most nodes lack the snapshot, it is useless even if an unreachable node still has it. */
 enum quo_status quo_snapshot_learn(struct quo_service *service, struct quo_version id,
                                    const struct quo_survey_answer *answers, uint32_t count)
 {

@@ -1,6 +1,6 @@
-/* The snapshots whose rosters a loop knows, and how it speaks to nodes about them
- * (api/protocol/snapshots.md). Any proxy can read any snapshot: it asks the nodes for the roster.
- */
+/* An event loop's cache of snapshot rosters, and its messages to nodes about snapshots
+ * (api/protocol/snapshots.md). Any proxy can read any snapshot, by asking the nodes for the
+ * roster. */
 #ifndef QUORATE_SERVICE_SNAPSHOTS_KNOWN_H
 #define QUORATE_SERVICE_SNAPSHOTS_KNOWN_H
 
@@ -11,19 +11,19 @@
 struct quo_known_snapshot {
     struct quo_version id;
     uint64_t used_us, renewed_us;
-    struct quo_roster_row *rows; /* by partition; NULL: the place is free */
+    struct quo_roster_row *rows; /* By partition; NULL if the slot is free. */
 };
 
 void quo_snapshots_forget(struct quo_service *service);
 
-/* Returns the rows of its roster, borrowed until the next event; NULL: it has to be opened. */
+/* Returns the roster's rows, borrowed until the next event, or NULL if it must be opened first. */
 const struct quo_roster_row *quo_snapshot_find(struct quo_service *service, struct quo_version id);
 /* Asks the nodes for the roster, as quo_service_survey does; `done` passes the answers on to
  * quo_snapshot_learn. */
 enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_version id,
                                   uint32_t timeout_ms, quo_survey_fn *done, void *context,
                                   quo_ticket *ret_ticket);
-/* QUO_OK: quo_snapshot_find has it; QUO_GONE; QUO_UNAVAILABLE; QUO_NO_MEMORY. */
+/* Returns QUO_OK once quo_snapshot_find has it, or QUO_GONE, QUO_UNAVAILABLE or QUO_NO_MEMORY. */
 enum quo_status quo_snapshot_learn(struct quo_service *service, struct quo_version id,
                                    const struct quo_survey_answer *answers, uint32_t count);
 /* The verdict of a read that has failed with a status of these functions. */
@@ -32,8 +32,8 @@ static inline enum quo_verdict quo_snapshot_verdict(enum quo_status status)
     return status == QUO_UNAVAILABLE ? QUO_VERDICT_UNAVAILABLE : QUO_VERDICT_REFUSED;
 }
 
-/* Makes a plan of the counted replicas, all of which have to answer. QUO_OK; QUO_GONE: one has left
- * the cluster; QUO_NOT_FOUND: they are no read quorum of this namespace. */
+/* Makes a plan of the counted replicas, all of which must answer [I4]. Returns QUO_OK, QUO_GONE if
+ * one has left the cluster, or QUO_NOT_FOUND if they are not a read quorum of this namespace. */
 enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_roster_row *row,
                                   const struct quo_namespace *ns, struct quo_plan *ret);
 
@@ -44,12 +44,12 @@ enum quo_status quo_snapshot_ask(struct quo_service *service, const struct quo_m
 /* Sends a step to all nodes but those in `spared`, which may be NULL, and awaits no answer. */
 void quo_snapshot_tell(struct quo_service *service, enum quo_snapshot_step step,
                        struct quo_version id, const bool *spared);
-/* The status of an answer, with *ret_bytes if it is QUO_OK. QUO_UNAVAILABLE: there was none;
- * QUO_UNSUPPORTED: the node's release knows no snapshots. */
+/* Returns a reply's status, and sets *ret_bytes for QUO_OK. Returns QUO_UNAVAILABLE if there was no
+ * reply, and QUO_UNSUPPORTED if the node's release has no snapshots. */
 enum quo_status quo_snapshot_answer(const struct quo_survey_answer *answer,
                                     struct quo_slice *ret_bytes);
 
-/* As quo_service_survey, but the question is put to a snapshot. */
+/* Like quo_service_survey, but the nodes answer from a snapshot. */
 enum quo_status quo_snapshot_survey(struct quo_service *service, struct quo_version id,
                                     const struct quo_survey_question *question, quo_survey_fn *done,
                                     void *context, quo_ticket *ret_ticket);

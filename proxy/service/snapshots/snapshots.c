@@ -4,8 +4,8 @@
 
 #include "proxy/service/state.h"
 
-/* All writes wait while a late node is waited for. So the first attempt has little patience, and
- * each further one twice as much, but less than the nodes. */
+/* All writes are paused while a slow node is awaited. So the first attempt has a short timeout, and
+ * each further one doubles it, but stays below the time after which nodes resume by themselves. */
 #define PATIENCE_MIN_MS 25u
 #define PATIENCE_MAX_MS (QUO_SNAPSHOT_PAUSE_MS * 3 / 4)
 #define ATTEMPTS_MAX 7u
@@ -14,12 +14,12 @@ struct snapshot_job {
     struct quo_job job;
     quo_snapshot_fn *answer;
     void *context;
-    struct quo_snapshot_request request; /* while one is taken, with the id of this attempt */
+    struct quo_snapshot_request request; /* When taking one, has this attempt's id. */
     struct quo_snapshot_answer found;
     struct quo_sleeper sleeper; /* between attempts */
     uint32_t attempts, patience_ms;
-    enum quo_status blame;     /* if this attempt fails */
-    bool nodes[QUO_NODES_MAX]; /* that still take part in it */
+    enum quo_status blame;     /* The error to report if this attempt fails. */
+    bool nodes[QUO_NODES_MAX]; /* The nodes that still take part in the attempt. */
 };
 
 static void release_job(struct quo_job *job)
@@ -65,7 +65,7 @@ static void ask_nodes(struct snapshot_job *s, enum quo_snapshot_step step, struc
 
 static void begin_attempt(struct quo_sleeper *sleeper);
 
-/* Writes go on for as long as they may have waited. */
+/* Before the next attempt, writes may run for as long as they may have been paused. */
 static void retry_snapshot(struct snapshot_job *s)
 {
     struct quo_service *service = s->job.service;
@@ -80,7 +80,7 @@ static void retry_snapshot(struct snapshot_job *s)
     quo_sleeper_add(&service->sleepers, &s->sleeper, at_us, begin_attempt);
 }
 
-/* Keeps the nodes that have done the step. Returns how many they are. */
+/* Keeps only the nodes that have completed the step, and returns their number. */
 static uint32_t keep_agreeing(struct snapshot_job *s, const struct quo_survey_answer *answers,
                               uint32_t count)
 {
@@ -125,8 +125,8 @@ static void add_node(const struct quo_map *map, const struct quo_survey_answer *
         quo_roster_add(&rows[i], &own, quorums);
 }
 
-/* Every counted replica has to answer every read. So they are as few as will do: the fastest, and
- * those that are about to leave the cluster only if it cannot be helped. */
+/* Every counted replica must answer every read, so as few as possible are counted. The fastest are
+ * preferred, and leaving nodes are used only if necessary. */
 static void choose_replicas(const struct quo_map *map, const struct quo_survey_answer *answers,
                             uint32_t count, struct quo_roster_row *rows)
 {
@@ -142,7 +142,10 @@ static void choose_replicas(const struct quo_map *map, const struct quo_survey_a
     }
 }
 
-/* Keeps the nodes that are counted. Returns 0 if some partition has too few. */
+/*
+ * Encodes the roster and keeps only its nodes. Returns its length, or 0 if some partition has too
+ * few replicas.
+ */
 static size_t write_roster(struct snapshot_job *s, const struct quo_roster_row *rows, uint8_t *out)
 {
     const struct quo_service *service = s->job.service;
@@ -188,7 +191,7 @@ static void on_resumed(void *context, const struct quo_survey_answer *answers, u
     free(rows);
 }
 
-/* This is the snapshot's moment: a node that answers RESUME has paused from before until after. */
+/* This is the snapshot's moment [I2]: every node that answers RESUME is paused right now. */
 static void on_paused(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct snapshot_job *s = context;
@@ -213,7 +216,7 @@ static void begin_attempt(struct quo_sleeper *sleeper)
 
 /* ---- listing and ending ---- */
 
-/* It ends with the first of its nodes. */
+/* A snapshot ends when its first node drops it, so the shortest remaining time counts. */
 static void add_item(struct quo_snapshot_answer *found, struct quo_snapshot_item item)
 {
     uint32_t at = 0;

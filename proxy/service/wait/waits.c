@@ -10,8 +10,9 @@
 #define BUCKET_BITS 12u
 #define BUCKETS (1u << BUCKET_BITS)
 #define MS UINT64_C(1000)
-#define SOON_MS 1000u      /* until the next read, after one that failed or did not show a change */
-#define LOOK_US (100 * MS) /* between two looks at whether a wait, or what is there, is over */
+#define SOON_MS 1000u /* The pause after a read that failed, or missed a reported change. */
+/* The interval between checks whether a wait or its value has expired. */
+#define LOOK_US (100 * MS)
 
 static uint32_t bucket_of(const struct quo_service *service, uint32_t ns, struct quo_slice name)
 {
@@ -41,7 +42,7 @@ static struct quo_wait *find(const struct quo_service *service, quo_ticket ticke
 
 /* Holding */
 
-/* All are looked at in turn, so that no order has to be kept among moments that differ. */
+/* Held waits are all checked at the same interval, so the queue needs no sorting by deadline. */
 static void hold_until(struct quo_wait *wait, uint64_t read_us)
 {
     struct quo_waits *waits = &wait->service->waits;
@@ -52,7 +53,7 @@ static void hold_until(struct quo_wait *wait, uint64_t read_us)
     QUO_QUEUE_APPEND(waits->first, waits->last, wait);
 }
 
-/* To read again in this turn of the loop. */
+/* Queues the wait to read again in this turn of the event loop. */
 static void hold_for_now(struct quo_wait *wait)
 {
     struct quo_waits *waits = &wait->service->waits;
@@ -80,7 +81,7 @@ static void hurry(struct quo_wait *wait)
     hold_for_now(wait);
 }
 
-/* What is busy and takes much reading is read at every look and not at every change. */
+/* A wait that reads many records reads at most once per LOOK_US, not at every change. */
 static void read_soon(struct quo_wait *wait)
 {
     if (wait->reads_many && quo_mono_us(wait->service->env) - wait->began_us < LOOK_US)
@@ -103,7 +104,7 @@ static void ask(const struct quo_wait *wait, uint64_t node)
     (void)quo_send_watch(wait->service->transport, node, quo_asker_id(QUO_ASKER_WAIT, 0), &message);
 }
 
-/* Asks all replicas of the key or collection, or all nodes, to tell of the next change. */
+/* Asks all replicas of the key or collection, or all nodes, to report the next change. */
 static void watch(const struct quo_wait *wait)
 {
     const struct quo_service *service = wait->service;
@@ -140,14 +141,14 @@ static enum quo_status start_read(struct quo_wait *wait)
     if (!wait->is_last && !QUO_MUTANT(WATCH_AFTER_READ))
         watch(wait);
     const enum quo_status status = wait->read(wait, &begun);
-    /* It may be answered by now, and gone. */
+    /* The wait may have been answered and freed by now. */
     if (status == QUO_OK && (begun.job != NULL || begun.ticket != 0) && find(service, id) != NULL)
         wait->reading = begun;
     return status;
 }
 
-/* When to read again though nobody has told of a change. If somebody had, and the read did not show
- * it, as those at level bounded or eventual need not, that is soon. */
+/* Schedules the next read, in case no node reports a change. It comes sooner if this read missed a
+ * reported change, as reads at level bounded or eventual may. */
 static void hold_wait(struct quo_wait *wait, bool has_seen, uint64_t left_ms)
 {
     const bool is_behind = wait->was_told && !QUO_MUTANT(WAIT_SLEEPS_ON);
@@ -163,7 +164,7 @@ static void hold_wait(struct quo_wait *wait, bool has_seen, uint64_t left_ms)
         read_soon(wait);
 }
 
-/* Life */
+/* Beginning and ending */
 
 static enum quo_status enter(struct quo_wait *wait, uint32_t wait_ms)
 {
@@ -199,7 +200,7 @@ static void leave_waits(struct quo_wait *wait)
 
 bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t left_ms)
 {
-    /* A read that fails says nothing: only the first failure is answered, and the last. */
+    /* A failed read is retried, unless it was the first or the last. */
     const bool is_answer = wait->is_last || (has_seen ? is_news : wait->is_first);
 
     wait->reading = (struct quo_begun){0};
@@ -215,7 +216,7 @@ void quo_wait_retry(struct quo_wait *wait)
     hold_wait(wait, false, 0);
 }
 
-/* What is over already counts as about to end: it will be gone at the next look. */
+/* A value that has already expired counts as about to expire, so it is gone at the next read. */
 uint64_t quo_wait_left_ms(const struct quo_wait *wait, uint64_t expires_ms)
 {
     const uint64_t now_ms = quo_service_now_ms(wait->service);
@@ -236,7 +237,7 @@ enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_tick
     }
     const quo_ticket id = wait->id;
     status = start_read(wait);
-    if (status == QUO_BUSY) { /* who waits anyway can wait for room: until the next look */
+    if (status == QUO_BUSY) { /* The client is waiting anyway, so retry at the next check. */
         hold_until(wait, 0);
     } else if (status != QUO_OK) {
         leave_waits(wait);
@@ -330,7 +331,7 @@ void quo_waits_expire(struct quo_service *service, uint64_t mono_us)
             release(wait);
             hold_until(wait, wait->read_us);
         } else if (start_read(wait) != QUO_OK) {
-            hold_until(wait, 0); /* there is no room for it: at the next look */
+            hold_until(wait, 0); /* There is no room now; retry at the next check. */
         }
     }
 }

@@ -1,10 +1,11 @@
-/* The reads of one loop that wait for a change.
+/*
+ * The reads of one event loop that wait for a change.
  *
- * A wait is a loop of ordinary reads, at the level that was asked for: what nodes tell only decides
- * when the next one begins. Before each read they are asked to tell of the next change, on the
- * connections that the read uses, so a change is in what is read or is told.
+ * A wait is a series of ordinary reads at the requested level; notifications from nodes only decide
+ * when the next read begins. Before each read, the nodes are asked to report the next change, on
+ * the same connections that the read uses. So every change is either read or reported.
  *
- * What is read is its owner's affair: wait.c for a key, and the wait.c of listings and collections.
+ * The wait's owner does the reading: wait.c for a key, and the wait.c of listings and collections.
  */
 #ifndef QUORATE_SERVICE_WAIT_WAITS_H
 #define QUORATE_SERVICE_WAIT_WAITS_H
@@ -12,66 +13,67 @@
 #include "proxy/service/jobs.h"
 #include "quorate/rpc.h"
 
-/* First in its owner, which was made by malloc, and is freed when the wait ends unanswered. */
+/* Must be the first member of its malloc'ed owner, which is freed if the wait ends unanswered. */
 struct quo_wait {
     /* Set by the owner */
-    /* Begins a read, and names it by a job or a ticket. Its result goes to quo_wait_ends, which may
-     * be before the return. */
+    /* Starts a read, and identifies it by a job or a ticket. Its result goes to quo_wait_ends,
+     * perhaps before this returns. */
     enum quo_status (*read)(struct quo_wait *wait, struct quo_begun *ret);
-    void (*give_up)(struct quo_wait *wait); /* a read that has no such name; may be NULL */
-    void *context;                          /* of the requester */
+    /* Cancels a read that has neither job nor ticket. May be NULL. */
+    void (*give_up)(struct quo_wait *wait);
+    void *context; /* The requester's context. */
     struct quo_service *service;
     const struct quo_namespace *ns;
-    uint32_t storage_ns;   /* of the records that it waits for */
-    struct quo_slice name; /* a key, or what keys begin with; the owner's */
-    bool is_prefix;        /* of keys in any partition, and not of one collection */
-    bool reads_many;       /* many records: then not more often than it looks up */
+    uint32_t storage_ns;   /* The namespace id under which the awaited records are stored. */
+    struct quo_slice name; /* A key or a prefix, in the owner's memory. */
+    bool is_prefix;        /* The name is a prefix of keys in any partition, not one collection. */
+    bool reads_many;       /* Each read covers many records, so reads are rate-limited. */
 
-    /* Its own */
+    /* Private to waits.c */
     quo_ticket id;
     struct quo_begun reading;
     struct quo_wait *in_bucket;
     struct quo_wait *previous, *next; /* while it is held */
-    uint64_t until_us;                /* then it is answered whatever there is */
-    uint64_t began_us;                /* the last read */
-    uint64_t read_us;                 /* while it is held: when to read again */
-    uint64_t look_us;                 /* and when to see whether that is now */
-    bool is_first;                    /* it has not read yet */
-    bool is_last;                     /* what the read under way finds is the answer */
-    bool is_told;                     /* of a change, since that read began */
-    bool was_told;                    /* when it began */
-    bool is_held;                     /* it has read, and nothing was new */
+    uint64_t until_us; /* The deadline, at which it is answered even without a change. */
+    uint64_t began_us; /* When the last read began. */
+    uint64_t read_us;  /* While it is held, when to read again. */
+    uint64_t look_us;  /* When to check next whether a read is due. */
+    bool is_first;     /* No read has ended yet. */
+    bool is_last;      /* The result of the current read is the answer. */
+    bool is_told;      /* A change was reported since that read began. */
+    bool was_told;     /* A change had been reported before it began. */
+    bool is_held;      /* It is waiting between two reads. */
 };
 
 struct quo_waits {
-    struct quo_wait **buckets;     /* by name; NULL: nobody has waited yet */
-    struct quo_wait *first, *last; /* of those that are held, by the next look at them */
+    struct quo_wait **buckets;     /* A hash table by name; NULL until the first wait. */
+    struct quo_wait *first, *last; /* The held waits, in the order of their next check. */
     uint32_t count;
     uint64_t last_id;
 };
 
 /* For owners */
 
-/* Enters the wait and begins its first read. QUO_OK: `*ret_ticket` is for quo_waits_abandon, or 0
- * when it is answered already. Otherwise the wait is released: QUO_BUSY says that there are
- * QUO_WAITS_MAX. */
+/* Registers the wait and starts its first read. On QUO_OK, *ret_ticket is for quo_waits_abandon, or
+ * 0 if the wait is already answered. On failure the wait is freed; QUO_BUSY means that there are
+ * already QUO_WAITS_MAX. */
 enum quo_status quo_wait_begin(struct quo_wait *wait, uint32_t wait_ms, quo_ticket *ret_ticket);
 
-/* A read has ended. Returns whether its result is the answer: then the wait is over, and the owner
- * answers and frees itself. `has_seen`: the read did not fail; then `is_news` says whether the
- * result is new to the client, and `left_ms` for how long it holds by itself; 0: for ever. */
+/* Call when a read has ended. Returns whether its result is the answer; if so, the wait is over,
+ * and the owner answers and frees itself. `has_seen` means that the read succeeded. Then `is_news`
+ * says whether the result is new to the client, and `left_ms` when it expires (0 for never). */
 bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t left_ms);
-/* There was no room for the read: the next one begins soon. */
+/* Call when there was no room for the read. The next one begins soon. */
 void quo_wait_retry(struct quo_wait *wait);
-/* `left_ms` of a result of which the first part is over at `expires_ms`; UINT64_MAX: never. */
+/* Returns `left_ms` for a result whose earliest expiry is `expires_ms` (UINT64_MAX for never). */
 uint64_t quo_wait_left_ms(const struct quo_wait *wait, uint64_t expires_ms);
 
 /* For the service */
 
 void quo_waits_free(struct quo_service *service);
-/* A node tells of a change. */
+/* Handles a node's notification of a change. */
 void quo_waits_on_frame(struct quo_service *service, const struct quo_frame *frame);
-/* Whether the ticket is of a read that waits. */
+/* Returns whether the ticket belongs to a waiting read. */
 bool quo_waits_own(quo_ticket ticket);
 void quo_waits_abandon(struct quo_service *service, quo_ticket ticket);
 /* The next deadline, monotonic us; UINT64_MAX: none. */

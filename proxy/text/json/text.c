@@ -12,7 +12,7 @@ static const char no_end[] = "a string that does not end";
 struct scanner {
     struct quo_slice text;
     size_t at;
-    struct quo_slice name; /* of the last member */
+    struct quo_slice name; /* The name of the last member. */
     const char *what;      /* the first fault; NULL: none yet */
     size_t fault_at;
 };
@@ -26,7 +26,7 @@ struct quo_slice quo_json_text(struct quo_slice bytes)
                : bytes;
 }
 
-/* Whatever JSON begins with is ASCII, which takes two bytes there, one of them zero. */
+/* JSON begins with an ASCII character, which in UTF-16 is two bytes, one of them zero. */
 bool quo_json_is_utf16(struct quo_slice text)
 {
     if (text.len < 2)
@@ -69,7 +69,7 @@ static void pass_escape(struct scanner *s)
     unsigned unit, low;
 
     if (!read_unit(s->text, s->at, &unit)) {
-        s->at += 2; /* of one that does not exist the library tells */
+        s->at += 2; /* The library reports invalid escapes. */
         return;
     }
     if (unit < 0xd800 || unit > 0xdfff) {
@@ -84,7 +84,7 @@ static void pass_escape(struct scanner *s)
     s->at += 6;
 }
 
-/* Begins behind the opening quote. Returns false if there is no other. */
+/* Starts after the opening quote. Returns false if there is no closing one. */
 static bool pass_string(struct scanner *s)
 {
     while (s->at < s->text.len) {
@@ -109,7 +109,7 @@ static bool pass_string(struct scanner *s)
     return false;
 }
 
-/* Whether a ':' comes next, before which a name stands. */
+/* Returns whether a ':' comes next, which makes the preceding string a member's name. */
 static bool is_name(const struct scanner *s)
 {
     size_t at = s->at;
@@ -132,7 +132,7 @@ static void scan(struct scanner *s)
             s->at = start - 1;
             note(s, no_end);
         } else if (is_name(s)) {
-            /* Of a fault in a name there is no other name to tell. */
+            /* If the fault is in the name itself, no member is named. */
             s->name = s->what != NULL ? quo_slice(NULL, 0)
                                       : quo_slice(s->text.data + start, s->at - 1 - start);
         }

@@ -1,6 +1,7 @@
-/* JSON text (RFC 8259) as clients send it: what every reader of it asks before the library sees it.
- * That makes a question mark of half a surrogate pair and swallows what follows, so that one name
- * becomes another; and it lets bytes pass that are no UTF-8.
+/*
+ * Checks JSON text (RFC 8259) from clients before the library parses it. The library turns half a
+ * surrogate pair into a question mark and swallows what follows, so that one name becomes another.
+ * It also accepts invalid UTF-8.
  *
  * Pure.
  */
@@ -11,20 +12,20 @@
 
 /* What is wrong with a text. */
 struct quo_json_fault {
-    const char *what;      /* "half a surrogate pair, ...": what is there; static */
-    size_t at;             /* the byte, counted from the start of the text as it came */
-    struct quo_slice name; /* the member in whose value it is, as it stands there; empty: none */
+    const char *what;      /* A static description: "half a surrogate pair, ...". */
+    size_t at;             /* The byte offset in the text as it was received. */
+    struct quo_slice name; /* The raw name of the member that contains it, or empty. */
 };
 
-/* Without the byte order mark that Windows programs put in front, which a reader may ignore (RFC
+/* Strips the byte order mark that Windows programs put in front, which a parser may ignore (RFC
  * 8259 section 8.1). */
 struct quo_slice quo_json_text(struct quo_slice bytes);
 
 /* Whether a text is UTF-16 (or UTF-32), as some programs of Windows write it. */
 bool quo_json_is_utf16(struct quo_slice text);
 
-/* Whether all strings of a text hold what can be kept as it was meant. The grammar is not judged:
- * that is for the library. Returns false with *ret. */
+/* Returns whether all strings in the text can be decoded without loss; if not, sets *ret. The
+ * grammar is left to the library. */
 bool quo_json_text_check(struct quo_slice text, struct quo_json_fault *ret);
 
 #endif
