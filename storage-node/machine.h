@@ -1,4 +1,4 @@
-/* What a node takes of its machine where its settings say "auto".
+/* Chooses a node's share of the machine's memory and cores for settings that say "auto".
  *
  * Threads: start-up only.
  */

@@ -111,7 +111,7 @@ const struct quo_transport_events quo_mesh_events = {
 
 /* Time */
 
-/* What hears that there is no answer may end other questions and ask new ones. */
+/* A callback may end other questions and ask new ones, so the walk restarts after each. */
 static void end_expired(struct quo_server *server)
 {
     const uint64_t now_us = quo_mono_us(server->env);
@@ -135,7 +135,8 @@ static uint64_t first_expiry(const struct quo_server *server)
     return deadline;
 }
 
-/* Before any task is freed: ending a question writes to its neighbours, which are other tasks'. */
+/* This must run before any task is freed: ending a question writes to its neighbours in the list,
+ * which belong to other tasks. */
 static void end_questions(struct quo_server *server)
 {
     while (server->background->questions != NULL)

@@ -1,15 +1,14 @@
-/* Questions to other nodes, and writes of this node to itself. Each has an id, by which its answer
- * comes back to the function that waits for it, or the news that there is none in time.
- */
+/* Tracks questions: requests to other nodes, and writes that this node sends to itself. Each has an
+ * id, by which its answer, or its timeout, reaches the function that waits for it. */
 #ifndef QUORATE_NODE_BACKGROUND_ASK_H
 #define QUORATE_NODE_BACKGROUND_ASK_H
 
 #include "quorate/transport.h"
 #include "storage-node/server/tasks.h"
 
-#define QUO_MESH_PART_SHIFT 56 /* of ids */
+#define QUO_MESH_PART_SHIFT 56 /* the position of the part within an id */
 
-/* What a frame is for, in the highest byte of its id: for those who look at frames. */
+/* The highest byte of a frame's id says which task sent the frame. */
 enum quo_mesh_part {
     QUO_MESH_EXCHANGES = 1, /* compare/ */
     QUO_MESH_HINTS,         /* hints/ */
@@ -27,39 +26,39 @@ enum quo_mesh_part {
 };
 
 struct quo_answer {
-    uint8_t type;                      /* of the message; 0: none has come in time */
-    struct quo_slice body;             /* of its frame; empty: this node has answered itself */
+    uint8_t type;                      /* The message type; 0 after a timeout. */
+    struct quo_slice body;             /* Empty if this node answered itself. */
     const struct quo_msg_reply *reply; /* if it is a REPLY, else NULL */
 };
 
 struct quo_question;
-/* The question is over, unless more answers belong to it, and may be asked anew. */
+/* When this is called the question has ended, unless it awaits more answers, and may be reused. */
 typedef void quo_answered_fn(struct quo_server *server, struct quo_question *question,
                              const struct quo_answer *answer);
 
-/* It is part of what waits for the answer, which finds itself with QUO_CONTAINER_OF. All zeros at
- * first; while it is under way only these functions change it. */
+/* A question is embedded in the struct that waits for the answer, which the callback finds with
+ * QUO_CONTAINER_OF. It starts zeroed. While it is pending, only these functions change it. */
 struct quo_question {
     uint64_t id;
-    uint32_t waits; /* answers that are to come; 0: it is not under way */
+    uint32_t waits; /* The number of answers awaited; 0 if it is not pending. */
     uint64_t expires_us;
     quo_answered_fn *answered;
-    struct quo_question *next, **link; /* those under way, the oldest first */
+    struct quo_question *next, **link; /* The list of pending questions, oldest first. */
 };
 
-/* Returns the id under which the question is to be sent now, and waits for an answer for so long
- * (UINT64_MAX: for ever). Ends what was under way before. */
+/* Returns the id with which the caller must now send the question, and waits up to `wait_us` for an
+ * answer (UINT64_MAX: forever). If the question was still pending, it is ended first. */
 uint64_t quo_ask_begin(struct quo_server *server, struct quo_question *question,
                        enum quo_mesh_part part, quo_answered_fn *answered, uint64_t wait_us);
-/* One answer fewer is to come. For writes that share a question: the one who makes them adds one to
- * `waits` for each, and ends with this, since some are answered before the next is made. */
+/* Awaits one answer fewer. If several writes share a question, the caller adds one to `waits` for
+ * each and calls this after the last, because a write may be answered before the next is made. */
 void quo_ask_count_down(struct quo_server *server, struct quo_question *question);
-/* No answer counts any more. No-op if the question is not under way. */
+/* Ends the question, so that later answers are ignored. Does nothing if it is not pending. */
 void quo_ask_end(struct quo_server *server, struct quo_question *question);
-/* Returns the question under way that has this id; NULL: it is over. */
+/* Returns the pending question with this id, or NULL if it has ended. */
 struct quo_question *quo_ask_find(const struct quo_server *server, uint64_t id);
 
-/* Returns the id of a frame that nobody answers. */
+/* Returns an id for a frame that expects no answer. */
 uint64_t quo_ask_nobody(struct quo_server *server, enum quo_mesh_part part);
 
 /* Adopts the entry that another node has named, if it is newer. */
@@ -68,10 +67,10 @@ void quo_ask_learn(struct quo_server *server, uint32_t partition, struct quo_sli
 extern const struct quo_transport_events quo_mesh_events;
 /* Passes an answer to the question with this id, if that is still under way. */
 void quo_ask_on_answer(struct quo_server *server, uint64_t id, const struct quo_answer *answer);
-/* The answer to a write of this node to itself. */
+/* Delivers the reply to a write that this node sent to itself. */
 void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_msg_reply *reply);
 
-/* Ends questions whose time is over. */
+/* This task ends the questions that have timed out. */
 extern const struct quo_node_task quo_ask_task;
 
 #endif

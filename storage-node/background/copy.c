@@ -62,8 +62,8 @@ bool quo_copy_holds(const struct quo_copy_side *side, struct quo_slice key, stru
            quo_slice_equal(ret->key, key);
 }
 
-/* The next key that anybody holds, this node included. Returns false if there is none: what is left
- * then is the end of the page. */
+/* Finds the next key that any replica holds, including this node. Returns false at the page's
+ * end. */
 static bool find_next(const struct quo_copy *copy, const struct quo_range_entry *ours,
                       struct quo_slice *ret)
 {
@@ -123,7 +123,7 @@ bool quo_copy_note(struct quo_copy *copy, struct quo_slice key, int what, uint32
 
 /* A page */
 
-/* The page ends with this key, behind which somebody has not told or read anything. */
+/* Ends the page after this key, because a replica's list or our own read stops there. */
 static void end_page_with(struct quo_copy *copy, struct quo_slice last)
 {
     memcpy(copy->hi, last.data, last.len);
@@ -152,7 +152,7 @@ static void was_read(struct quo_load *load)
         copy->rules->give_up(copy);
 }
 
-/* Goes on when no replica is being waited for. */
+/* Reads our own keys once no replica's answer is outstanding. */
 static void end_waiting(struct quo_copy *copy)
 {
     struct quo_store *store = copy->server->store;
@@ -176,7 +176,7 @@ static void end_waiting(struct quo_copy *copy)
     store->ops->range(store, &copy->range);
 }
 
-/* Everything is of this partition, and the page gets on. */
+/* Checks that all keys belong to this partition, and that the page makes progress. */
 static bool is_proper(const struct quo_copy *copy, const struct quo_msg_leaf_keys *page)
 {
     struct quo_listed listed;
@@ -214,7 +214,7 @@ static void on_list(struct quo_server *server, struct quo_question *question,
     end_waiting(side->copy);
 }
 
-/* Writes the highest key below `lo` that there can be; nothing, for the first of the partition. */
+/* Writes the highest possible key below `lo`, or an empty key at the start of the partition. */
 static struct quo_slice key_below(struct quo_slice lo, uint8_t out[QUO_STORAGE_KEY_MAX])
 {
     size_t len = QUO_MIN(lo.len, (size_t)QUO_STORAGE_KEY_MAX);

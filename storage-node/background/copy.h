@@ -1,11 +1,9 @@
-/* Makes keys of a partition here what other replicas hold, and there what this one holds: for
- * comparisons that have found a difference (compare/exchange_keys.c), and for keys that were lost
- * with a damaged block (catch_up/heal.c).
+/* Copies a partition's keys between this node and other replicas. It serves comparisons that have
+ * found a difference (compare/exchange_keys.c), and the repair of keys that were lost with a
+ * damaged block (catch_up/heal.c).
  *
- * It goes page by page in key order. The other replicas say which keys they hold, ours are read
- * beside them, and the rules of the one that copies judge key by key. Then some keys at a time are
- * sent or asked for.
- */
+ * It works page by page, in key order. The other replicas list their keys, this node reads its own,
+ * and the caller's rules judge each key. Then records are sent or fetched, a few at a time. */
 #ifndef QUORATE_NODE_BACKGROUND_COPY_H
 #define QUORATE_NODE_BACKGROUND_COPY_H
 
@@ -15,47 +13,46 @@
 struct quo_copy;
 struct quo_listed;
 
-/* What another replica holds of the page. */
+/* Another replica's list of keys for the current page. */
 struct quo_copy_side {
     struct quo_copy *copy;
     struct quo_question question; /* LEAF */
     uint64_t replica;
     int peer;      /* -1: it is not in the map */
-    uint8_t *keys; /* as in LEAF_KEYS; NULL: it has not told them */
+    uint8_t *keys; /* Encoded as in LEAF_KEYS; NULL if it has not sent them. */
     size_t len, at;
 };
 
 /* A key that differs. */
 struct quo_copy_key {
     struct quo_copy_key *next;
-    int what;                   /* is to be done: enum quo_mend or enum quo_heal */
-    uint32_t peer;              /* that holds the record */
-    struct quo_version version; /* of the record to be taken or dropped */
+    int what;                   /* The action: enum quo_mend or enum quo_heal. */
+    uint32_t peer;              /* The peer that holds the record. */
+    struct quo_version version; /* The version of the record to fetch or drop. */
     bool is_settled;            /* a proxy says that it has settled the key */
     size_t len;
     uint8_t bytes[]; /* the storage key */
 };
 
-/* One key on its way. */
+/* A key that is being copied. */
 struct quo_copying {
     struct quo_copy *copy;
     struct quo_copy_key *key;     /* NULL: the slot is free */
     struct quo_question question; /* to a peer, or a write of this node to itself */
-    struct quo_version version;   /* of the record that was sent */
+    struct quo_version version;   /* The version of the record that was sent. */
     bool dropped;                 /* a replica that refuses the record has collected it */
 };
 
 struct quo_copy_rules {
     enum quo_mesh_part part;
-    /* All replicas have told their keys, or will not. Returns whether keys can be judged by that.
-     */
+    /* Called when each replica has listed its keys or failed. Returns whether that is enough. */
     bool (*may_judge)(struct quo_copy *copy);
-    /* Notes with quo_copy_note what is to be done about the key, if anything. `ours`: what is held
-     * here; NULL: nothing. */
+    /* Calls quo_copy_note if the key needs work. `ours` is this node's record, or NULL if it has
+     * none. */
     void (*judge)(struct quo_copy *copy, struct quo_slice key, const struct quo_range_entry *ours);
-    /* Begins with a key that was noted; quo_copy_end_key ends it, perhaps before the return. */
+    /* Starts work on a noted key. quo_copy_end_key ends it, perhaps before this returns. */
     void (*start_key)(struct quo_copying *copying);
-    /* The page is done: quo_copy_begin with the next one, or quo_copy_stop. */
+    /* Called when the page is done. It must call quo_copy_begin or quo_copy_stop. */
     void (*end_page)(struct quo_copy *copy);
     void (*give_up)(struct quo_copy *copy);
 };
@@ -63,9 +60,9 @@ struct quo_copy_rules {
 enum quo_copy_step {
     QUO_COPY_REST,
     QUO_COPY_ASK,  /* the replicas are to be asked for a page */
-    QUO_COPY_WAIT, /* they were */
+    QUO_COPY_WAIT, /* their answers are awaited */
     QUO_COPY_READ, /* our keys are being read */
-    QUO_COPY_KEYS, /* those that were noted are on their way */
+    QUO_COPY_KEYS, /* the noted keys are being copied */
 };
 
 struct quo_copy {
@@ -73,19 +70,19 @@ struct quo_copy {
     struct quo_server *server;
     enum quo_copy_step step;
     uint32_t partition;
-    struct quo_entry entry;              /* under which the replicas hold it */
-    uint8_t replicas;                    /* of namespaces of at least so many */
-    const uint64_t *leaves;              /* of these, a bit for each; NULL: of all */
-    uint8_t lo[QUO_STORAGE_KEY_MAX + 1]; /* the page is of keys in [lo, hi) */
+    struct quo_entry entry;              /* The entry under which the replicas hold it. */
+    uint8_t replicas;                    /* Only namespaces with N at least this count. */
+    const uint64_t *leaves;              /* A bit for each leaf to copy; NULL for all. */
+    uint8_t lo[QUO_STORAGE_KEY_MAX + 1]; /* The page covers the keys in [lo, hi). */
     uint8_t hi[QUO_STORAGE_KEY_MAX + 1];
     size_t lo_len, hi_len;
     struct quo_copy_side sides[QUO_REPLICAS_MAX];
     uint32_t side_count;
     bool ranging; /* `range` is under way, perhaps for a page that was given up */
     struct quo_range range;
-    struct quo_copy_key *keys, **keys_end; /* to be begun with */
+    struct quo_copy_key *keys, **keys_end; /* The noted keys that have not been started. */
     struct quo_copying copying[QUO_EXCHANGE_WINDOW];
-    uint32_t copying_count, window; /* under way; that may be */
+    uint32_t copying_count, window; /* The number of keys in flight, and its limit. */
 };
 
 static inline struct quo_slice quo_copy_lo(const struct quo_copy *copy)
@@ -99,31 +96,32 @@ static inline struct quo_slice quo_copy_hi(const struct quo_copy *copy)
 
 /* Adds a replica to ask. */
 void quo_copy_add_side(struct quo_copy *copy, uint64_t replica);
-/* Begins a page from `lo` on. It ends with the partition or before `limit` (empty: none), or
- * earlier if there are too many keys. Requires that no range is under way. */
+/* Begins a page at `lo`. It ends with the partition or before `limit` (empty: no limit), or earlier
+ * if there are too many keys. Requires that no range read is in progress. */
 void quo_copy_begin(struct quo_copy *copy, struct quo_slice lo, struct quo_slice limit);
-/* A range under way goes on; its end finds that nobody waits. */
+/* Stops copying. A range read in progress runs to its end, and its result is ignored. */
 void quo_copy_stop(struct quo_copy *copy);
 void quo_copy_go_on(struct quo_copy *copy);
-/* When it wants to go on; UINT64_MAX: it waits for answers, or rests. */
+/* Returns when quo_copy_go_on is next due, or UINT64_MAX if the copy awaits answers or is idle. */
 uint64_t quo_copy_deadline(const struct quo_copy *copy);
 
 /* Sends QUERY for the record of a storage key. Returns false if that cannot be sent. */
 bool quo_copy_query(struct quo_server *server, uint32_t peer, uint64_t id,
                     const struct quo_entry *entry, struct quo_slice key);
 
-/* For rules: */
+/* Functions for the rules to call */
 
-/* What the replica holds of the key that is being judged. Returns false if that is nothing. */
+/* Returns whether the replica holds the key that is being judged, and if so sets *ret. */
 bool quo_copy_holds(const struct quo_copy_side *side, struct quo_slice key, struct quo_listed *ret);
-/* Returns false when out of memory. */
+/* Queues the key for the rules' `start_key`. Returns false when out of memory. */
 bool quo_copy_note(struct quo_copy *copy, struct quo_slice key, int what, uint32_t peer,
                    struct quo_version version);
 /* Asks the peer that holds the record for it. Returns false if that cannot be sent. */
 bool quo_copy_fetch(struct quo_copying *copying, quo_answered_fn *answered);
-/* Returns the id of a new request for the key: answers to the one before count no more. */
+/* Returns the id for a new request about the key. Answers to the previous one are ignored. */
 uint64_t quo_copy_ask(struct quo_copying *copying, quo_answered_fn *answered);
-/* A record of this size is being copied: more keys go at once after small ones. */
+/* Adapts the window to a record's size: it grows after a small one and shrinks after a large
+ * one. */
 void quo_copy_fit_window(struct quo_copy *copy, size_t record_len);
 void quo_copy_end_key(struct quo_copying *copying);
 

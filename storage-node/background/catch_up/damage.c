@@ -1,6 +1,4 @@
-/* Where holes begin and end: the store finds damage, and is told when all that was lost is there
- * again.
- */
+/* Opens a hole when the store finds damage, and tells the store when all lost keys are restored. */
 #include <stdlib.h>
 
 #include "api/list.h"
@@ -25,7 +23,7 @@ bool quo_holes_concern(uint32_t partition, struct quo_slice lo, struct quo_slice
     return false;
 }
 
-/* Of what no other replica has, nothing comes back, however long a plan waits. */
+/* Data that no other replica has cannot be restored, so a move must not wait for it. */
 static bool may_heal(const struct quo_server *server, const struct quo_lost *lost,
                      uint32_t partition)
 {
@@ -54,7 +52,8 @@ bool quo_holes_hold_up_moves(const struct quo_server *server)
     return false;
 }
 
-/* The trees speak of what was there; they are made anew when no hole is left in the partition. */
+/* The trees still include the lost records. They are rebuilt when the partition has no hole
+ * left. */
 static void lose_trees(struct quo_server *server, const struct quo_lost *lost)
 {
     uint32_t last = lost->hi_len >= 2 ? quo_get_u16(lost->hi) : UINT16_MAX;
@@ -64,7 +63,7 @@ static void lose_trees(struct quo_server *server, const struct quo_lost *lost)
         quo_trees_lose(server, i);
 }
 
-/* Longer ones than any storage key can be are cut so that the hole gets larger. */
+/* Bounds that are longer than any storage key are shortened in a way that widens the hole. */
 static void copy_bounds(struct quo_lost *lost, const struct quo_hole *hole)
 {
     lost->lo_len = QUO_MIN(hole->lo.len, sizeof lost->lo);
@@ -87,7 +86,7 @@ static void on_hole(struct quo_hole_watcher *watcher, uint64_t id, const struct 
 {
     struct quo_server *server = QUO_CONTAINER_OF(watcher, struct quo_healing, watcher)->server;
     struct quo_lost *lost = calloc(1, sizeof *lost);
-    /* To go on without knowing would be to vote with what is missing. */
+    /* If the node continued without recording the hole, it would vote on keys that it has lost. */
     QUO_INVARIANT(lost != NULL);
     lost->id = id;
     lost->below = above_all(server);
@@ -122,11 +121,11 @@ void quo_holes_close(struct quo_server *server, struct quo_lost *lost)
     free(lost);
 }
 
-/* What lies behind the partition becomes a part of its own. */
+/* Makes the part of the hole after the partition a separate hole with the same id. */
 static void split_hole(struct quo_server *server, struct quo_lost *lost, struct quo_slice behind)
 {
     struct quo_lost *rest = malloc(sizeof *rest);
-    /* To go on without knowing would be to vote with what is missing. */
+    /* If the node continued without recording the hole, it would vote on keys that it has lost. */
     QUO_INVARIANT(rest != NULL);
     *rest = *lost;
     memcpy(rest->lo, behind.data, behind.len);

@@ -1,5 +1,5 @@
-/* Takes what was lost from the other replicas: all of them say which keys they hold in the hole,
- * each key is judged by that and by what is left here, and what is missing is written. */
+/* Restores lost keys from the other replicas. Each lists the keys that it holds in the hole. Each
+ * key is judged by these lists and by what is left here, and missing records are written. */
 #include "storage-node/background/catch_up/heal.h"
 
 #include <stdlib.h>
@@ -12,7 +12,7 @@ static struct quo_healing *healing_of(struct quo_copy *copy)
     return QUO_CONTAINER_OF(copy, struct quo_healing, copy);
 }
 
-/* The hole has to wait. */
+/* Stops healing the hole, and tries again after a pause. */
 static void put_hole_off(struct quo_copy *copy)
 {
     struct quo_healing *h = healing_of(copy);
@@ -45,7 +45,7 @@ static bool is_heard(const struct quo_copy *copy, const struct quo_namespace *ns
     return heard >= quo_heal_quorum(ns);
 }
 
-/* Under another entry other replicas may hold the keys, and during a move both old and new ones. */
+/* The entry must be unchanged and not moving, or replicas that were not asked may hold the keys. */
 static bool may_judge(struct quo_copy *copy)
 {
     const struct quo_server *server = copy->server;
@@ -112,8 +112,8 @@ static void on_written(struct quo_server *server, struct quo_question *question,
     end_key(copying, is_done);
 }
 
-/* In place of what is left here. Only a promise can be too far ahead of a clock that was wrong when
- * the hole was found. */
+/* Replaces what is left of the key here. Only the promise can be too far ahead, if the clock was
+ * wrong when the hole was found. */
 static void write_key(struct quo_copying *copying, struct quo_slice record,
                       struct quo_version version)
 {
@@ -163,9 +163,9 @@ static void start_key(struct quo_copying *copying)
     }
 }
 
-/* Course */
+/* Pages */
 
-/* The keys of the page are done: the hole begins behind them. */
+/* Once all keys of the page are healed, the hole shrinks to begin after them. */
 static void end_page(struct quo_copy *copy)
 {
     struct quo_healing *h = healing_of(copy);
@@ -191,7 +191,7 @@ static const struct quo_copy_rules rules = {
     .give_up = put_hole_off,
 };
 
-/* A page is of one partition. Of one that is not held here nobody asks. */
+/* A page covers one partition. If this node does not hold it, nobody reads it, so it is skipped. */
 static void begin(struct quo_server *server, struct quo_lost *lost)
 {
     struct quo_healing *h = &server->background->healing;
@@ -213,7 +213,8 @@ static void begin(struct quo_server *server, struct quo_lost *lost)
             quo_copy_add_side(&h->copy, entry->replicas[i]);
 }
 
-/* A hole is what tells a start that the saved trees no longer hold, until these are deleted. */
+/* Healing waits until the stale saved trees are deleted, because until then only the hole tells a
+ * restart that they are invalid. */
 static bool may_work(const struct quo_server *server)
 {
     return server->holes != NULL && server->background->exchanges != NULL &&
@@ -252,7 +253,7 @@ static bool is_idle(const struct quo_server *server)
     return !server->background->healing.copy.ranging;
 }
 
-/* Life */
+/* Starting and stopping */
 
 static enum quo_status open_healing(struct quo_server *server,
                                     const struct quo_server_options *options, char *why,

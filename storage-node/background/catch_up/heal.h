@@ -1,11 +1,9 @@
-/* How the keys of a hole (server/holes.h) are taken from the other replicas. A partition with a
- * hole has no hash trees and is not compared.
+/* Restores the keys of a hole (a corrupt range, server/holes.h) from the other replicas. A
+ * partition with a hole has no hash trees and is not compared.
  *
- * One hole is healed at a time, key by key in order. A replica may have answered just before the
- * damage was found, and such an answer counts for as long as its operation lasts; so the others are
- * asked only after the longest deadline of any operation: what was completed by the help of what
- * was lost is then on one of them.
- */
+ * One hole is healed at a time, in key order. This replica may have answered just before the damage
+ * was found, and that answer counts until its operation ends. So the others are asked only after
+ * the longest possible deadline, when any write that relied on the lost data is on one of them. */
 #ifndef QUORATE_NODE_BACKGROUND_HEAL_H
 #define QUORATE_NODE_BACKGROUND_HEAL_H
 
@@ -18,7 +16,7 @@
 #include "storage-node/server/tasks.h"
 
 #define QUO_HEAL_AFTER_MS 65000u   /* from finding damage to asking others what was lost */
-#define QUO_HEAL_PAUSE_US 2000000u /* after something that has to wait */
+#define QUO_HEAL_PAUSE_US 2000000u /* before a postponed hole is tried again */
 
 _Static_assert(QUO_HEAL_AFTER_MS >= QUO_TIMEOUT_MAX_MS + QUO_SKEW_MAX_MS,
                "no operation outlives the wait");
@@ -34,12 +32,13 @@ struct quo_healing {
 
 /* damage.c */
 
-/* Whether lo <= key < hi of some key that the namespace can have in the partition. */
+/* Whether the range [lo, hi) can contain a key of this namespace and partition. */
 bool quo_holes_concern(uint32_t partition, struct quo_slice lo, struct quo_slice hi,
                        const struct quo_namespace *ns);
-/* Whether something that was lost here can be got back, which takes a partition that rests. */
+/* Whether this node has a hole that can be healed. Healing requires that the partition does not
+ * move. */
 bool quo_holes_hold_up_moves(const struct quo_server *server);
-/* The partition was emptied: nothing that was lost of it matters. */
+/* Removes an emptied partition from all holes, because its lost keys no longer matter. */
 void quo_holes_forget(struct quo_server *server, uint32_t partition);
 /* Frees the hole, and has the store forget it when none of its parts is left. */
 void quo_holes_close(struct quo_server *server, struct quo_lost *lost);
@@ -48,7 +47,7 @@ void quo_holes_watch(struct quo_server *server);
 /* heal.c */
 
 extern const struct quo_node_task quo_heal_task;
-/* Begins anew with the hole, later. No-op if another one is being healed. */
+/* If this hole is being healed, stops and tries it again later. Otherwise does nothing. */
 void quo_heal_put_off(struct quo_server *server, const struct quo_lost *lost);
 
 #endif

@@ -1,5 +1,5 @@
-/* LIFE: tells the other nodes which life this one is in, and remembers theirs. Who remembers a life
- * of ours that our store does not know has seen a later state of it. */
+/* LIFE tells the other nodes which life this node is in, and this node remembers theirs. A peer
+ * that remembers a life which our store does not know has seen a later state of the store. */
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
@@ -31,7 +31,7 @@ static void note_doubts(struct quo_server *server)
 
 /* Asking */
 
-/* What the peer remembers of us is noted before it may forget it. */
+/* Records the life that the peer remembers of us. It is stored before the peer may forget it. */
 static void learn(struct quo_server *server, struct quo_acquaintance *peer, struct quo_life life)
 {
     struct quo_voting *v = server->background->voting;
@@ -68,7 +68,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
             reply->status == QUO_MALFORMED)
             peer->ask_us = UINT64_MAX;
     }
-    /* Of a release that numbers no lives. */
+    /* The peer runs an older release, which does not number its lives. */
     if (reply->status == QUO_MALFORMED && quo_life_is_none(peer->life))
         quo_voting_remember(server, peer, QUO_LIFE_UNNUMBERED);
     note_doubts(server);
@@ -101,7 +101,7 @@ void quo_lives_on_up(struct quo_server *server, uint32_t index)
     note_doubts(server);
 }
 
-/* What it has said stays true. */
+/* The peer's earlier answer stays valid, so `heard` is kept. */
 void quo_lives_on_down(struct quo_server *server, uint32_t index)
 {
     if (server->background->voting == NULL)
@@ -111,7 +111,7 @@ void quo_lives_on_down(struct quo_server *server, uint32_t index)
     note_doubts(server);
 }
 
-/* Nobody hears of a life that a crash could make the store forget. */
+/* A life is announced only once it is on disk, so that a crash cannot make the store forget it. */
 void quo_lives_end_turn(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
@@ -201,7 +201,7 @@ void quo_handle_life(struct quo_server *server, uint64_t conn, uint64_t id, stru
         turn_away(server, from, conn, id);
         return;
     }
-    /* It is not forgotten here before it is known there. */
+    /* The sender's previous life is kept until the sender shows that it knows of it. */
     if (is_other && !quo_life_is_none(from->life) && !quo_life_equal(from->life, known)) {
         answer(server, conn, id, QUO_NACK, from->life, NULL);
         return;

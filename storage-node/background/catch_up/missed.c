@@ -1,5 +1,5 @@
-/* Fetches what this node has missed: for each partition it asks one other replica after the other,
- * and gives itself their records as copies, under the rules for all. */
+/* Fetches the writes that this node has missed. For each partition it asks the other replicas in
+ * turn, and applies their records as copies, under the ordinary rules. */
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"
@@ -9,7 +9,7 @@
 
 /* Partitions */
 
-/* A new replica gets pages of its own (moves/filling.c). */
+/* Moving partitions are left out, because moves/filling.c copies the data for a new replica. */
 static bool is_held_steadily(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
@@ -248,7 +248,7 @@ static void end_lane(struct quo_server *server, struct quo_missed_lane *lane)
 {
     drop_page(server, lane);
     lane->active = false;
-    /* It was wanted again meanwhile, and passed over. */
+    /* The partition was requested again while this lane ran, and was skipped then. */
     if (server->background->missed.wanted[lane->partition])
         quo_missed_wake(server);
     for (uint8_t i = 0; i < lane->entry.n; i++)
@@ -256,8 +256,8 @@ static void end_lane(struct quo_server *server, struct quo_missed_lane *lane)
             quo_exchanges_hurry(server, lane->partition, lane->entry.replicas[i]);
 }
 
-/* Partitions begin with different replicas, so that all of these share the work. The later ones
- * mostly have the same root by then. */
+/* Each partition starts with a different replica, to spread the work. By the time the later
+ * replicas are asked, their roots usually equal ours. */
 static void turn_to_next(struct quo_server *server, struct quo_missed_lane *lane)
 {
     const uint8_t n = lane->entry.n;
@@ -310,7 +310,7 @@ static void advance_lane(struct quo_server *server, struct quo_missed_lane *lane
     }
 }
 
-/* Each lane that ends asks for comparisons, which must find room. */
+/* Each lane queues comparisons when it ends, so the queue must have room for them. */
 static bool may_start_lane(const struct quo_server *server)
 {
     return server->background->missed.next < server->partition_count && !quo_tasks_rest(server) &&

@@ -1,12 +1,11 @@
-/* A node that was away, or whose store was emptied, fetches what it has missed before it is
- * compared with anybody (api/protocol/repair.md, "Fetching what was missed").
+/* A node that was unreachable, or whose store was emptied, fetches the writes that it has missed
+ * before it is compared with other replicas (api/protocol/repair.md, "Fetching what was missed").
  *
  *   missed.c          asks the other replicas, partition by partition, and takes their records
  *   missed_answers.c  answers such a question
  *   recent.c          the keys that were written last, so that most answers need not read anything
  *
- * It proves nothing: comparisons follow, and find whatever it has left out.
- */
+ * Fetching need not be complete: comparisons follow, and find whatever it has left out. */
 #ifndef QUORATE_NODE_BACKGROUND_MISSED_H
 #define QUORATE_NODE_BACKGROUND_MISSED_H
 
@@ -15,10 +14,10 @@
 #include "storage-node/server/tasks.h"
 
 #define QUO_MISSED_LANES 4u              /* partitions that a node fetches at once */
-#define QUO_MISSED_WINDOW 64u            /* records of each that are on their way */
-#define QUO_MISSED_WINDOW_BYTES 262144u  /* of those; the first whatever its size */
-#define QUO_MISSED_ANSWERS_MAX 16u       /* in the making on one node */
-#define QUO_RECENT_BYTES (8u << 20)      /* of the keys written last, in all partitions... */
+#define QUO_MISSED_WINDOW 64u            /* records in flight for each partition */
+#define QUO_MISSED_WINDOW_BYTES 262144u  /* their bytes; the first may be larger */
+#define QUO_MISSED_ANSWERS_MAX 16u       /* answers that a node prepares at once */
+#define QUO_RECENT_BYTES (8u << 20)      /* for recent keys, in all partitions... */
 #define QUO_RECENT_PARTITION_BYTES 8192u /* ...and in one */
 
 /* A key in the answer to MISSED, or among the recent ones:
@@ -35,7 +34,7 @@ struct quo_missed_slot {
     struct quo_question question; /* QUERY, MEND, or a write of this node to itself */
     struct quo_missed_lane *lane;
     struct quo_missed_item item; /* in the lane's page */
-    struct quo_version version;  /* of the record that is being written */
+    struct quo_version version;  /* The version that is being written. */
 };
 
 /* A partition that is being fetched, from one replica after the other. */
@@ -43,11 +42,11 @@ struct quo_missed_lane {
     bool active;
     uint32_t partition;
     struct quo_entry entry;
-    uint8_t asked;                /* replicas so far, with the one that is asked now */
-    uint32_t peer;                /* that one */
-    bool differs;                 /* its root does */
+    uint8_t asked;                /* Replicas asked, including the current one. */
+    uint32_t peer;                /* The replica that is being asked. */
+    bool differs;                 /* Its tree's root differs from ours. */
     bool more;                    /* it has to be asked again */
-    uint64_t wake_us;             /* not before */
+    uint64_t wake_us;             /* The earliest time for the next request. */
     struct quo_question question; /* MISSED */
     uint8_t after[QUO_STORAGE_KEY_MAX];
     size_t after_len;
@@ -62,7 +61,7 @@ struct quo_missed_answer;
 
 struct quo_missed {
     bool *wanted;  /* by partition; NULL: there is no mesh */
-    uint32_t next; /* those before it cannot be fetched now, or need not */
+    uint32_t next; /* Earlier partitions need no fetching, or cannot be fetched now. */
     struct quo_missed_lane lanes[QUO_MISSED_LANES];
 
     struct quo_missed_answer *answers; /* under way */
@@ -78,7 +77,8 @@ struct quo_missed {
 extern const struct quo_node_task quo_missed_task;
 /* This node may have missed writes of the partition. */
 void quo_missed_want(struct quo_server *server, uint32_t partition);
-/* A replica or hash trees have come that partitions may have waited for. */
+/* Called when a replica has come up or hash trees are ready, which partitions may have waited
+ * for. */
 void quo_missed_wake(struct quo_server *server);
 /* Whether the partition is being fetched, or soon will be. It is not compared meanwhile: each other
  * replica would send all that is missing, key by key. */
@@ -87,20 +87,20 @@ bool quo_missed_is_due(const struct quo_server *server, uint32_t partition);
 /* missed_answers.c */
 
 quo_message_fn quo_handle_missed;
-/* Requires that no range is under way, or never calls back. */
+/* Requires that no range read is in progress, or that it will never call back. */
 void quo_missed_answers_free(struct quo_server *server);
 
 /* recent.c */
 
-/* Reads the item at *at and moves on. Returns false at the end, or where the bytes are none. */
+/* Reads the item at *at and advances. Returns false at the end, or if the bytes are malformed. */
 bool quo_missed_next(struct quo_slice items, size_t *at, struct quo_missed_item *ret);
 /* Returns how many bytes it has written. */
 size_t quo_missed_put(const struct quo_missed_item *item, uint8_t *out);
 /* Returns false when out of memory. */
 bool quo_recent_open(struct quo_server *server);
-/* The group is on disk. */
+/* Remembers the keys that a group has written. Called once the group is on disk. */
 void quo_recent_note(struct quo_group *group);
-/* Items without records; a key may be there more than once. Valid until the next group. */
+/* Returns items without records, in which a key may repeat. They are valid until the next group. */
 struct quo_slice quo_recent_keys(const struct quo_server *server, uint32_t partition);
 
 #endif

@@ -1,5 +1,5 @@
-/* MISSED: which records another replica probably lacks. They are in the leaves of the hash tree
- * that differ. If each of these has a key that was written lately, the answer names those keys.
+/* Answers MISSED with the records that another replica probably lacks: those in the leaves of the
+ * hash tree that differ. If each such leaf has a recently written key, the answer names those keys.
  * Otherwise the partition is read, page by page. */
 #include <stdlib.h>
 
@@ -7,8 +7,8 @@
 #include "storage-node/background/internal.h"
 
 #define READ_BYTES (QUO_MISSED_BYTES_MAX / 2)
-#define RECORD_BYTES (64u * 1024) /* of a longer record an answer has only the key */
-#define READ_SHARE 8u             /* so many bytes that are read count as one that is sent */
+#define RECORD_BYTES (64u * 1024) /* longer records are sent as keys only */
+#define READ_SHARE 8u             /* this many bytes read count as one byte sent */
 #define CROWDED_MS 10u
 
 _Static_assert(QUO_MISSED_LEAVES_SIZE == 4 * QUO_TREE_BRANCHES * QUO_TREE_LEAVES, "be32 for each");
@@ -27,8 +27,8 @@ struct quo_missed_answer {
     struct quo_range range;
 };
 
-/* An older copy of a store may hold what all others have dropped, and one that was emptied has no
- * seal that would refuse it. */
+/* A partition that has forgotten data does not answer. As an older copy it may hold records that
+ * all others have dropped, and an emptied store that asks has no seal to refuse them. */
 static enum quo_status admit_question(struct quo_server *server, uint32_t partition,
                                       const struct quo_entry *carried)
 {
@@ -40,7 +40,7 @@ static enum quo_status admit_question(struct quo_server *server, uint32_t partit
 
 /* Leaves */
 
-/* Those in which we hold something, and not the same. */
+/* Finds the leaves that are not empty here and differ from the asker's. */
 static void find_differing(const struct quo_server *server, const struct quo_msg_missed *asked,
                            uint64_t out[QUO_TREE_BRANCHES])
 {
@@ -90,8 +90,8 @@ static bool list_recent(const struct quo_server *server, const struct quo_msg_mi
 
 /* Pages */
 
-/* What was here when the two were last found equal, the asker has. A version may be somewhat older
- * than the moment at which its record came. */
+/* The asker has everything that was here when the two were last found equal. The margin allows for
+ * a version that is somewhat older than its record's arrival. */
 static uint64_t equal_since_ms(const struct quo_server *server, const struct quo_msg_missed *asked)
 {
     const uint64_t equal_us = quo_exchanges_equal_us(server, asked->partition, asked->replica);

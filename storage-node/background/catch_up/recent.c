@@ -1,5 +1,5 @@
-/* The keys of each partition that were written last. They are noted all the time, because a replica
- * misses writes before anybody knows that it is away. */
+/* Remembers the most recently written keys of each partition. This runs all the time, because a
+ * replica misses writes before anybody knows that it is unreachable. */
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"

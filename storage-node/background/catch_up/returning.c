@@ -1,5 +1,5 @@
-/* The way back of partitions that do not vote: each is compared with all its other replicas, and
- * votes when it has all that they have. */
+/* Lets partitions vote again. Each is compared with all its other replicas, and votes once it has
+ * everything that they have [L2]. */
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
@@ -22,10 +22,10 @@ bool quo_returning_was_dropped(struct quo_server *server, uint32_t partition, ui
 
 /* Voting again */
 
-/* We have all that the others have. So what one of them has sealed is sealed here, too, and what
- * all have sealed is cleared. The first replica leaves that open: the others clear when it tells
- * them to, and that it has not done so shows only in what itself has not cleared. Returns false if
- * that cannot be written now. */
+/* This node has all that the others have. So what any of them has sealed is sealed here too, and
+ * what all have sealed is cleared. The first replica does not clear: the others clear only when it
+ * tells them to, and only its own floor shows that it has yet to do so. Returns false if the floors
+ * cannot be written now. */
 static bool take_floors(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;

@@ -1,5 +1,5 @@
-/* Gates and seals of the other replicas of a partition. One that has forgotten what it knew of
- * them, or was no replica, takes them over before it counts as any. */
+/* Learns the gates and seals of a partition's other replicas. A replica that has forgotten its own,
+ * or is new to the partition, adopts them before it votes. */
 #include "storage-node/background/internal.h"
 
 #define ANSWER_US 5000000u
@@ -44,9 +44,9 @@ static bool is_asked(const struct quo_server *server, uint32_t partition, uint64
     return false;
 }
 
-/* Any page of the partition says what is sealed in it, and any reply shows its gate. Of a replica
- * whose first keys are damaged a partition that has forgotten something learns no gate, and does
- * without; a new replica waits, since no partition moves before those keys are healed. */
+/* Any scanned page shows the partition's seal, and any reply shows its gate. A replica whose first
+ * keys are damaged reports no gate. A partition that has forgotten data does without it; a new
+ * replica waits, because no partition moves before those keys are healed. */
 static void on_answer(struct quo_server *server, struct quo_question *question,
                       const struct quo_answer *answer)
 {

@@ -1,4 +1,4 @@
-/* Which lives a node has had, what it may have forgotten, and what of that is on disk. */
+/* Tracks a node's lives and the partitions that may have forgotten data, and keeps both on disk. */
 #include "storage-node/background/catch_up/voting.h"
 
 #include <stdio.h>
@@ -7,14 +7,14 @@
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
-#define LIVES "lives"     /* then nothing: quo_lives_encode */
-#define RETURNS "returns" /* then nothing: u8 loss | a bit for each partition */
-#define PEER "peer"       /* then be64 replica: its last life */
+#define LIVES "lives"     /* the whole key; its value is from quo_lives_encode */
+#define RETURNS "returns" /* the whole key; its value is u8 loss | a bit for each partition */
+#define PEER "peer"       /* followed by be64 replica; its value is that node's last life */
 #define PEER_KEY_LEN (sizeof PEER - 1 + 8)
 #define RETURNS_MAX (1 + QUO_PARTITIONS_MAX / 8)
-#define STORE_PAUSE_US (1000u * MS) /* between two notes of how far partitions have come */
+#define STORE_PAUSE_US (1000u * MS) /* between two writes of the partitions' progress */
 
-/* Alone, a replica has nobody to get anything back from. */
+/* A partition's only replica has nobody to recover data from. */
 static bool may_return(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
@@ -262,15 +262,15 @@ static void free_voting(struct quo_server *server)
 
 /* Time */
 
-/* What has changed goes along with other writes; without any it makes a group of its own. */
+/* Changes are written along with other writes. If there are none, they get a group of their own. */
 static bool wants_group(const struct quo_server *server)
 {
     return server->background->voting->unstored && server->groups == NULL && !server->draining &&
            !server->failed;
 }
 
-/* Once a minute all others hear how far this life has come, so that a store which is rolled back
- * within it is missed, too. */
+/* Once a minute the life's number rises and is announced, so that a rollback of the store within
+ * one life is detected too. */
 static void renew(struct quo_server *server, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
@@ -282,8 +282,9 @@ static void renew(struct quo_server *server, uint64_t now_us)
         v->peers[i].ask_us = QUO_MIN(v->peers[i].ask_us, now_us);
 }
 
-/* All others have said which life they remember, and nothing that was forgotten before this one is
- * missing any more. Who names an earlier life from here on has gone back in time itself. */
+/* Earlier lives are settled once all other nodes have said which life they remember, and all
+ * partitions have caught up. A node that names an earlier life after that has itself been rolled
+ * back. */
 static void settle_past(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
@@ -296,10 +297,10 @@ static void settle_past(struct quo_server *server)
     v->began = 0;
 }
 
-/* The clock was ahead when a crash came, and with it the horizon; one that is behind at the start
- * is soon corrected. Nothing would be accepted here until that time has come. But what was promised
- * before the crash counts nowhere any more: as a store that has forgotten it, this one catches up
- * and votes again. */
+/* If the clock was ahead at a crash, so is the horizon, and this node would accept nothing until
+ * that time. (A clock that is merely behind at the start is soon corrected.) By now, promises from
+ * before the crash no longer count anywhere. So the node acts as if it had forgotten them: it
+ * catches up, and votes again. */
 static void judge_clock(struct quo_server *server, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
@@ -379,7 +380,7 @@ const struct quo_node_task quo_voting_task = {
     .on_down = quo_lives_on_down,
 };
 
-/* What is told */
+/* Reporting */
 
 bool quo_server_votes(const struct quo_server *server, uint16_t partition)
 {

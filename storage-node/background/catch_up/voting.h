@@ -1,10 +1,9 @@
-/* Whether a server votes: answers proxies so that they count it (api/protocol/catching-up.md,
- * "Lives").
+/* Decides whether a node votes, that is, gives answers that proxies count towards a quorum
+ * (api/protocol/catching-up.md, "Lives").
  *
- * Its lives are numbered, and told to the other nodes, which remember the last one (voting.c,
- * lives.c). A partition whose store may have forgotten something takes part in exchanges only,
- * until it has caught up with all its other replicas (returning.c).
- */
+ * A node numbers its lives and announces them to the other nodes, which remember the last one
+ * (voting.c, lives.c). A partition whose store may have forgotten data takes part only in
+ * anti-entropy, until it has caught up with all its other replicas (returning.c). */
 #ifndef QUORATE_NODE_BACKGROUND_VOTING_H
 #define QUORATE_NODE_BACKGROUND_VOTING_H
 
@@ -17,7 +16,7 @@
 
 struct quo_group;
 
-#define QUO_LIFE_ASK_MS 300u /* to hear from all other nodes, before a node votes without that */
+#define QUO_LIFE_ASK_MS 300u     /* the longest wait for other nodes' answers before voting */
 #define QUO_LIFE_RENEW_MS 60000u /* a store that went back by less than this may not be noticed */
 #define QUO_FLOOR_QUESTIONS_MAX 32u
 
@@ -25,12 +24,12 @@ struct quo_group;
  * seconds, and so it is refused like a twin. Only a refusal that lasts this long is reported. */
 #define QUO_TWIN_PROVEN_US 4000000u
 
-/* What is known of another node, and what it knows of us. */
+/* What this node knows about another node, and what that node knows about this one. */
 struct quo_acquaintance {
     uint64_t replica;
-    struct quo_life life;  /* the last that it told; on disk, or on its way there */
-    bool unsure;           /* a write has failed that may have been that one */
-    uint64_t conn;         /* over which it told that; 0: that is closed */
+    struct quo_life life;  /* Its last announced life; on disk, or being written. */
+    bool unsure;           /* A write has failed, which may have been that of `life`. */
+    uint64_t conn;         /* The connection that announced it; 0 once closed. */
     bool up;               /* we can reach it */
     bool heard;            /* it knows nothing of us that we do not, and remembers this life */
     bool met_twin;         /* somebody else is connected to it under our identity */
@@ -39,7 +38,7 @@ struct quo_acquaintance {
     uint64_t refused_us;   /* since when that one has been refused */
     struct quo_life knows; /* the last life of ours that it named */
     struct quo_question question; /* LIFE */
-    uint64_t ask_us;              /* the next one, or when that under way is given up */
+    uint64_t ask_us;              /* When to ask next, or to give up the pending question. */
 };
 
 /* A partition that does not vote. */
@@ -55,66 +54,65 @@ struct quo_floor_question {
     uint32_t partition, epoch;
 };
 
-/* Of a server that numbers its lives. One that does not has none, and always votes. */
+/* The state of a node that numbers its lives. Any other node has none, and always votes. */
 struct quo_voting {
-    struct quo_life life; /* this one */
-    uint64_t began;       /* its number at first; 0: those before it are settled */
+    struct quo_life life; /* The current life. */
+    uint64_t began;       /* Its first number; 0 once the earlier lives are settled. */
     struct quo_lives lives;
-    bool accepts_loss; /* the operator has said so: nothing has to be got back */
-    bool unstored;     /* lives, and what does not vote, are not on disk as they are here */
-    bool is_stored;    /* the lives are */
-    uint64_t store_us; /* not before, unless other writes go there anyway */
-    uint64_t renew_us; /* the life goes on */
-    uint64_t sure_us;  /* votes from then on, whoever has not been heard; 0: that is settled */
-    uint64_t clock_us; /* the clock should have come to the horizon of a crash; 0: it has */
+    bool accepts_loss; /* The operator accepts the loss, so nothing is recovered. */
+    bool unstored;     /* The lives or the non-voting partitions have yet to be written. */
+    bool is_stored;    /* The lives are on disk. */
+    uint64_t store_us; /* When they may next be written without other writes. */
+    uint64_t renew_us; /* When the life's number is next raised. */
+    uint64_t sure_us;  /* When it votes even without all answers; 0 once it does. */
+    uint64_t clock_us; /* When to check the clock against a crash's horizon; 0 for never. */
 
     uint32_t peer_count;
     struct quo_acquaintance *peers; /* by index of the map */
     bool all_heard;                 /* all others have said what they remember */
-    uint64_t twins;                 /* of others, turned away here */
+    uint64_t twins;                 /* How often twins of other nodes were refused here. */
     uint64_t last_twin;             /* replica id of the last of them */
 
     enum quo_loss loss;
     uint32_t count;                  /* partitions that do not vote */
     struct quo_returning *returning; /* by partition */
     uint64_t wait_us;                /* how long what was forgotten may still count somewhere */
-    uint64_t since_us;               /* comparisons that began before do not count */
+    uint64_t since_us;               /* Earlier comparisons do not count [L1]. */
     uint64_t look_us;                /* the next look for something to compare */
-    uint32_t next;                   /* partition with which that begins */
+    uint32_t next;                   /* The partition at which that look begins. */
 };
 
 /* voting.c */
 
 extern const struct quo_node_task quo_voting_task;
-/* The store may have forgotten something: from here on no partition votes until it has caught up.
- */
+/* Called when the store may have forgotten data. No partition votes until it has caught up. */
 void quo_voting_stop(struct quo_server *server, enum quo_loss loss);
-/* Writes which life a peer has told. Returns the group that brings it to disk; NULL: it cannot be
- * written now. */
+/* Stores the life that a peer has announced. Returns the group that writes it to disk, or NULL if
+ * it cannot be written now. */
 struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acquaintance *peer,
                                       struct quo_life life);
 
-/* lives.c. Those that are called for events do nothing without lives. */
+/* lives.c. The event handlers do nothing if the node does not number its lives. */
 
 quo_message_fn quo_handle_life;
 void quo_lives_on_up(struct quo_server *server, uint32_t peer);
 void quo_lives_on_down(struct quo_server *server, uint32_t peer);
-/* A connection that was accepted is closed. */
+/* Called when an incoming connection has closed. */
 void quo_lives_on_closed(struct quo_server *server, uint64_t conn);
 void quo_lives_end_turn(struct quo_server *server);
 uint64_t quo_lives_deadline(const struct quo_server *server);
 
 /* returning.c */
 
-/* Whether a partition has all that it needs to vote but a moment without moves. */
+/* Whether a partition has caught up, and would vote if it were not moving. */
 bool quo_returning_is_due(const struct quo_server *server, uint32_t partition);
-/* A comparison that began at that moment has brought us all that the replica had then. */
+/* Notes that a comparison has fetched everything that the replica had at `began_us`. */
 void quo_returning_caught_up(struct quo_server *server, uint32_t partition,
                              const struct quo_entry *entry, uint64_t replica, uint64_t began_us);
-/* Whether the replica, which holds nothing of a key, has dropped what was there in this version. */
+/* Whether the replica lacks a record of this version because it has collected the key's delete. */
 bool quo_returning_was_dropped(struct quo_server *server, uint32_t partition, uint64_t replica,
                                struct quo_version version);
-/* The partition was emptied: nothing that was forgotten of it matters. */
+/* Lets a partition vote again, because it has caught up or was emptied. */
 void quo_returning_forget(struct quo_server *server, uint32_t partition);
 void quo_returning_end_turn(struct quo_server *server);
 uint64_t quo_returning_deadline(const struct quo_server *server);
@@ -122,7 +120,7 @@ void quo_returning_show(const struct quo_server *server, struct quo_server_votin
 
 /* told_floors.c */
 
-/* What the replica has told under the entry in force; all zeros if it has told nothing. */
+/* Returns the floors that the replica has reported under the current entry, or all zeros. */
 struct quo_told_floors quo_told_floors(const struct quo_server *server, uint32_t partition,
                                        uint64_t replica);
 /* Asks the replica for its gate, or for what it has sealed, unless it is being asked. */
@@ -130,7 +128,7 @@ void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t
                          bool is_of_gate);
 /* Whether one more question can be asked now. */
 bool quo_told_floors_may_ask(const struct quo_server *server);
-/* They are to be asked anew. */
+/* Discards all reported floors, so that they are requested again. */
 void quo_told_floors_forget(struct quo_server *server);
 
 #endif

@@ -13,7 +13,7 @@ uint64_t *quo_absence_new(const struct quo_server *server)
     return behind_us;
 }
 
-/* Of the replicas from before a move: who only comes has nothing to show yet. */
+/* Only the replicas from before a move count, because a joining one has no data to offer yet. */
 static bool is_cut_off(const struct quo_server *server, const struct quo_entry *entry)
 {
     uint32_t reached = 0;
@@ -37,7 +37,7 @@ void quo_absence_on_down(struct quo_server *server, uint64_t replica)
     }
 }
 
-/* Who comes back is compared with us after that, so what was missed meanwhile is in it. */
+/* Only comparisons that began after `since_us` count, because they cover all that was missed. */
 static bool has_caught_up(const struct quo_server *server, uint32_t partition, uint64_t since_us)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;

@@ -1,4 +1,4 @@
-/* The keys of the leaves that differ, on the peer and here: who has the newer record of each. */
+/* Goes through the keys of the leaves that differ, and decides which side has the newer record. */
 #include "storage-node/background/internal.h"
 
 static bool may_judge(struct quo_copy *copy)
@@ -7,8 +7,8 @@ static bool may_judge(struct quo_copy *copy)
            quo_exchanges_still_fit(copy->server, copy->server->background->exchanges->keys_of);
 }
 
-/* What the peer does not have: it has not got it yet, or has dropped it with all others. A delete
- * that others may have dropped stays for them to collect. */
+/* Judges a record that the peer lacks: either the peer has not received it yet, or all other
+ * replicas have dropped it. In the second case a tombstone stays until it is collected. */
 static enum quo_mend mend_alone(const struct quo_copy *copy, const struct quo_listed *ours)
 {
     if (!quo_returning_was_dropped(copy->server, copy->partition, copy->sides[0].replica,

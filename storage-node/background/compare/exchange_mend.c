@@ -1,7 +1,7 @@
-/* Mends keys that differ, by the ordinary messages and under the ordinary rules: what is newer here
- * is sent as STORE or ACC, what is newer there is asked for and then given to ourselves likewise.
- * An ACC so relayed is its proposer's own, sent once more; a blind record is a write-back. What a
- * promise keeps from being relayed needs a read-modify-write: a proxy is asked for one. */
+/* Repairs keys that differ, with the ordinary messages and rules. A record that is newer here is
+ * sent as STORE or ACC; one that is newer on the peer is fetched and applied here in the same way.
+ * A relayed ACC merely repeats its proposer's message, and a blind record is a write-back. If a
+ * promise blocks the record, a proxy is asked for a read-modify-write. */
 #include "storage-node/background/internal.h"
 
 static struct quo_comparison *comparison_of(const struct quo_copying *copying)
@@ -94,14 +94,15 @@ static void ask_proxy(struct quo_copying *copying)
         fail_key(copying);
 }
 
-/* An ACC below what a read-modify-write made since is refused like one below a promise. */
+/* An ACC below a newer record gets the same refusal as one below a promise; this tells them
+ * apart. */
 static bool is_outdone(const struct quo_copying *copying, const struct quo_msg_reply *reply)
 {
     return quo_version_compare(reply->version, copying->version) > 0;
 }
 
-/* Of a record that is about to be sent. A delete below what is sealed: a replica that refuses it
- * has dropped it, a little before this one or after. */
+/* Notes the record that is about to be sent. If it is a delete below the seal, a replica that
+ * refuses it has already dropped it, as this one will. */
 static void note_record(struct quo_copying *copying, struct quo_version version,
                         struct quo_slice record)
 {
@@ -123,7 +124,7 @@ static bool is_outdated(const struct quo_copying *copying, const struct quo_answ
     return true;
 }
 
-/* Of the peer to a record that was sent, or of this node to a write. */
+/* Handles the peer's reply to a record that was sent, or this node's reply to its own write. */
 static void on_status(struct quo_server *server, struct quo_question *question,
                       const struct quo_answer *answer)
 {
@@ -205,7 +206,7 @@ static void push_found(struct quo_copying *copying, const struct quo_found *foun
         fail_key(copying);
 }
 
-/* From this node, of what came back with an older copy of the store and is gone everywhere else. */
+/* Drops a record that came back with an older copy of the store and is gone everywhere else. */
 static void drop_found(struct quo_copying *copying, const struct quo_found *found)
 {
     const struct quo_copy *copy = copying->copy;
@@ -264,7 +265,7 @@ static void push_record(struct quo_copying *copying)
 
 /* Fetching */
 
-/* The record of the peer is given to this node, under the rules for all. */
+/* Applies the peer's record to this node, under the ordinary rules. */
 static void on_record(struct quo_server *server, struct quo_question *question,
                       const struct quo_answer *answer)
 {

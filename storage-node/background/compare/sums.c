@@ -1,13 +1,13 @@
-/* Whether anything has changed: before partitions are compared one by one, a node asks each peer
- * once for sums over the trees of all partitions that both hold, and compares those. What is equal
- * needs no look of its own until the next time but one. */
+/* Avoids comparing partitions one by one when nothing differs. A node asks each peer for checksums
+ * over the trees of all partitions that both hold. Partitions whose sums are equal are skipped for
+ * half a round. */
 #include "storage-node/background/internal.h"
 
-/* A round of single comparisons takes every_us. The sums are asked for so many times in it... */
+/* A round of single comparisons takes every_us. The sums are requested this many times in it. */
 #define SUMS_IN_A_ROUND 4u
-/* ...and what was found equal is left alone for this part of it. */
+/* A partition that was found equal is skipped for a round divided by this. */
 #define ROUND_PART 2u
-/* With fewer partitions to compare it costs more than it spares, and is tried again much later. */
+/* With fewer shared partitions, sums cost more than they save, and are tried again much later. */
 #define SHARED_MIN 4u
 #define MUCH_LATER 60u
 
