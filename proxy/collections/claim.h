@@ -7,7 +7,7 @@
 #include "proxy/service/jobs.h"
 
 struct quo_claim {
-    struct quo_version version; /* of its record; none: there is no claim */
+    struct quo_version version; /* Its record's version; none if there is no claim. */
     struct quo_version entry;   /* the version in the id that the append was answered with */
     uint64_t digest;
     bool is_closed; /* the entry was deleted, and the claim expires */
@@ -17,22 +17,24 @@ struct quo_claim {
  * value is no digest; everything else in *ret is set even then. */
 bool quo_claim_read(const struct quo_response *response, struct quo_claim *ret);
 
-/* The version of the entry that readers may show; none: they show no entry of the operation. */
+/* Returns the version of the entry that readers may show, or none if they must show no entry. */
 static inline struct quo_version quo_claim_shown(const struct quo_claim *claim)
 {
     return claim->is_closed ? QUO_VERSION_NONE : claim->entry;
 }
 
-/* The steps of a job that deletes a claimed entry. The job owns this, and all that it points to. */
+/* The state of closing a claim, within a job that deletes a claimed entry. The job owns this struct
+ * and everything that it points to. */
 struct quo_claim_closing {
     struct quo_job *job;
     const struct quo_namespace *ns;
     struct quo_slice name;
-    const struct quo_consistency *want; /* of the writes */
+    const struct quo_consistency *want; /* the consistency of the writes */
     struct quo_opid opid;
     struct quo_claim claim; /* as it was read; it exists */
-    /* The claim also overrules attempts that are newer than its entry. That leaves a tombstone at
-     * the newest end of the timeline, where many would be in the way of readers. */
+    /* If set, the new id comes from the clock, so the claim also overrules attempts newer than its
+     * entry. That leaves a tombstone at the newest end of the timeline, where many would slow
+     * readers. */
     bool is_by_clock;
     quo_answer_fn *answer;
     void *context;

@@ -1,5 +1,5 @@
-/* The slots of a counter are scanned, page after page, and added up, less what their marks say is
- * deleted. Those come first. */
+/* Scans a counter's slots page by page and adds them up, subtracting the amounts that their marks
+ * record as deleted. The marks sort before the slots. */
 #include "proxy/collections/sum.h"
 
 #include <stdlib.h>
@@ -70,7 +70,7 @@ static void take_slot(struct summing *s, uint64_t replica, const struct quo_slot
             continue;
         if (quo_slot_is_deleted(slot, &s->marks[i].deleted))
             return;
-        /* In two steps: the smallest number has no opposite. */
+        /* The mark is subtracted in two steps, because INT64_MIN cannot be negated. */
         quo_slot_sum_add(&s->found.sum, -1 - quo_slot_value(&s->marks[i].deleted));
         quo_slot_sum_add(&s->found.sum, 1);
     }
@@ -78,7 +78,7 @@ static void take_slot(struct summing *s, uint64_t replica, const struct quo_slot
     s->has_any = true;
 }
 
-/* QUO_CORRUPT if there is something that is neither slot nor mark. */
+/* Returns QUO_CORRUPT if a record is neither a slot nor a mark. */
 static enum quo_status take_slots(struct summing *s, const struct quo_scan_answer *page)
 {
     enum quo_status status = page->more && page->upto.len > KEY_MAX ? QUO_CORRUPT : QUO_OK;

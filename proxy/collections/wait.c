@@ -6,8 +6,8 @@
 #include "proxy/collections/timeline.h"
 #include "proxy/service/wait/waits.h"
 
-/* Watches all that begins with the collection's prefix, which is written to `out`. The name moves
- * there. */
+/* Watches all keys with the collection's prefix. The prefix is written to `out`, and *name is
+ * changed to point to the copy of the name within it. */
 static void watch_collection(struct quo_wait *wait, const struct quo_namespace *ns,
                              enum quo_collection collection, struct quo_slice *name, uint8_t *out)
 {

@@ -25,11 +25,11 @@ struct deletion;
 struct target {
     struct deletion *deletion;
     struct quo_slice key;
-    struct quo_version version; /* of its tombstone or mark; none: by the clock */
+    struct quo_version version; /* The version of its tombstone or mark; none to use the clock. */
     bool counts;
     bool has_mark;
-    struct quo_slot mark; /* of a slot: the one that is there, then the one to be written */
-    struct quo_claim_closing closing; /* of a keyed entry */
+    struct quo_slot mark;             /* A slot's existing mark, and later the one to write. */
+    struct quo_claim_closing closing; /* Used only for a keyed entry. */
 };
 
 struct deletion {
@@ -94,7 +94,7 @@ static void finish_deletion(struct deletion *d)
     quo_job_end(&d->job);
 }
 
-/* The other half is left for what is under way. */
+/* No new work starts after half the timeout, so that the work in progress has time to finish. */
 static bool is_half_time(const struct deletion *d)
 {
     return quo_job_elapsed_us(&d->job) >= d->request.consistency.timeout_ms * UINT64_C(500);
@@ -142,7 +142,7 @@ static void on_written(void *context, const struct quo_response *response)
         quo_job_beside(&d->writes, &response->receipt);
         d->deleted += target->counts;
     } else if (response->refusal == QUO_NACK && !quo_version_is_none(target->version)) {
-        /* Replicas take nothing that old. */
+        /* The replicas refuse a version this old, so retry with one from the clock. */
         target->version = QUO_VERSION_NONE;
         write_target(target);
         return;
@@ -176,7 +176,7 @@ static void write_target(struct target *target)
     submit_step(target, &request, on_written);
 }
 
-/* The slot is on a write quorum now. */
+/* The strong read has put the slot on a write quorum, so a mark may now subtract it. */
 static void on_slot(void *context, const struct quo_response *response)
 {
     struct target *target = context;
@@ -184,7 +184,7 @@ static void on_slot(void *context, const struct quo_response *response)
     struct quo_slot slot;
 
     if (response->verdict != QUO_VERDICT_FOUND) {
-        /* If it is absent, only a replica has it that was not asked this time. */
+        /* ABSENT means that the slot is only on a replica that this read did not ask. */
         if (response->verdict != QUO_VERDICT_ABSENT)
             fail_deletion(d, response->verdict, response->refusal, &response->receipt);
     } else if (quo_slot_decode(response->record.value, &slot) != QUO_OK) {
@@ -325,7 +325,7 @@ static struct target *add_target(struct deletion *d, struct quo_slice key)
     return target;
 }
 
-/* A page may end among records that are deleted already. */
+/* Deletes the page's targets. A page with only deleted records has none, so the search goes on. */
 static void end_page(struct deletion *d, bool more, struct quo_slice upto)
 {
     d->more = more;
@@ -508,7 +508,8 @@ static enum quo_status begin_search(struct deletion *d, const struct quo_consist
     return scan_records(d, want);
 }
 
-/* It asks as many as have to acknowledge a delete, to tell whether they have. */
+/* The search reads at least as many replicas as must acknowledge a delete, to see whether they
+ * have. */
 static void find_targets(struct deletion *d)
 {
     const struct quo_consistency *writes = &d->request.consistency;

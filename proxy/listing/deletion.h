@@ -5,29 +5,29 @@
 
 #include "proxy/service/jobs.h"
 
-#define QUO_KEEP_MAX 10000u /* entries that a timeline can be trimmed to: each call reads them */
+#define QUO_KEEP_MAX 10000u /* the highest `keep`; each call reads all the kept entries */
 
 struct quo_deletion_request {
-    const struct quo_namespace *ns;     /* of the service's map */
-    enum quo_collection collection;     /* of a kind that has it; NONE: keys */
-    struct quo_slice name;              /* of keys their prefix; not empty; copied */
-    bool is_one_key;                    /* of keys: only the one with that very name */
-    struct quo_version before;          /* of a timeline: older entries only; none: any */
-    uint32_t keep;                      /* or all but so many of the newest, to QUO_KEEP_MAX */
-    struct quo_consistency consistency; /* of a write; a weak one is raised to quorum */
-    uint64_t above;                     /* hlc: as of struct quo_request */
+    const struct quo_namespace *ns;     /* from the service's map */
+    enum quo_collection collection;     /* one that the namespace's kind has; NONE for keys */
+    struct quo_slice name;              /* the name, or the keys' prefix; not empty; copied */
+    bool is_one_key;                    /* delete only the key that equals `name` */
+    struct quo_version before;          /* delete only timeline entries older than this, if set */
+    uint32_t keep;                      /* or keep this many newest entries, up to QUO_KEEP_MAX */
+    struct quo_consistency consistency; /* as for a write; a weak level is raised to quorum */
+    uint64_t above;                     /* an hlc, as in struct quo_request */
 };
 
 struct quo_deletion_answer {
-    /* As of one blind write: WRITTEN if all were. A counter is REFUSED with QUO_BAD_KIND while an
-     * older release is connected. */
+    /* Like the response to one blind write: WRITTEN if all deletes were. A counter's deletion is
+     * REFUSED with QUO_BAD_KIND while an older release is connected. */
     const struct quo_response *response;
     uint32_t count; /* entries, elements, counters or keys that were there */
     bool more;      /* the same request may find more */
 };
 typedef void quo_deletion_fn(void *context, const struct quo_deletion_answer *answer);
 
-/* As quo_service_submit, of a job. */
+/* Starts a job, under the same contract as quo_service_submit. */
 enum quo_status quo_service_delete(struct quo_service *service,
                                    const struct quo_deletion_request *request,
                                    quo_deletion_fn *answer, void *context,

@@ -85,7 +85,7 @@ static void on_read(void *context, const struct quo_response *response)
         read_keys(h);
 }
 
-/* The keys that are still held have no value. */
+/* A key that is still marked as held was read as absent, so it is left out. */
 static void finish_held(struct held *h)
 {
     struct quo_list_ending *ending = &h->ending;

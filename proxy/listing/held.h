@@ -1,17 +1,16 @@
-/* The end of a listing. In a snapshot, keys that an intent holds are first read one by one, which
- * shows whether their batch had taken effect.
- */
+/* Finishes a listing. In a snapshot, keys that have an intent are first read one by one, which
+ * shows whether their batch had taken effect [I5]. */
 #ifndef QUORATE_LISTING_HELD_H
 #define QUORATE_LISTING_HELD_H
 
 #include "proxy/listing/list.h"
 
 struct quo_list_ending {
-    struct quo_job *job; /* of the listing; it has all that the members point to */
+    struct quo_job *job; /* The listing's job, which owns all that the members point to. */
     const struct quo_namespace *ns;
     const struct quo_consistency *want;
     uint32_t value_max;
-    struct quo_listed_key *keys; /* those of `list`, to be changed */
+    struct quo_listed_key *keys; /* A writable pointer to the keys of `list`. */
     struct quo_list_answer list;
     quo_list_fn *answer;
     void *context;

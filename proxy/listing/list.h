@@ -6,9 +6,9 @@
 #include "proxy/service/jobs.h"
 
 struct quo_list_request {
-    const struct quo_namespace *ns; /* of the service's map */
-    /* Of a sorted listing: not of keys but of the names of these, which need another look where
-     * `is_open`. */
+    const struct quo_namespace *ns; /* from the service's map */
+    /* If set, a sorted listing shows the names of these collections instead of keys. The caller
+     * must check each name that has `is_open`. */
     enum quo_collection collection;
     struct quo_slice prefix; /* of the keys; at most QUO_KEY_MAX bytes; copied */
     uint16_t partition;      /* the first one */
@@ -16,10 +16,10 @@ struct quo_list_request {
     struct quo_slice after;  /* in it, keys after this one; empty: from the first; copied;
                                 else it begins with the prefix */
     uint32_t limit;          /* 1 to QUO_SCAN_COUNT_MAX */
-    /* Of a sorted listing of keys: a deleted key is shown if fewer replicas show its delete; beyond
-     * the first round only if another replica still has the key. 0: none is. */
+    /* A sorted listing of keys also shows a deleted key if fewer than this many replicas show its
+     * delete; after the first round, only if another replica still has the key. 0 shows none. */
     uint8_t acks;
-    struct quo_consistency consistency; /* of quo_scan_resolve */
+    struct quo_consistency consistency; /* as quo_scan_resolve returns it */
 };
 
 struct quo_listed_key {
@@ -28,9 +28,9 @@ struct quo_listed_key {
     uint32_t value_len;
     uint64_t expires_ms;     /* UINT64_MAX: never */
     struct quo_slice record; /* if it was asked for and is not too long; else empty */
-    /* Of a name: the nodes do not agree on a record that shows it, or have not found one. */
+    /* Set for a name if the nodes disagree on a record that proves it exists, or found none. */
     bool is_open;
-    bool is_held;    /* in a snapshot, by an intent; never in an answer */
+    bool is_held;    /* it has an intent in a snapshot; never set in an answer */
     bool is_deleted; /* it is shown because of the request's `acks` */
 };
 
@@ -44,32 +44,33 @@ struct quo_list_answer {
      * work. Borrowed until the callback returns, as is `after`. */
     const struct quo_listed_key *keys;
     uint32_t count;
-    struct quo_version newest; /* of the keys' versions */
-    bool more;                 /* go on with `partition`, unless `is_sorted`, and `after` */
+    struct quo_version newest; /* the highest of the keys' versions */
+    bool more;                 /* continue with `after` and, unless sorted, `partition` */
     bool is_sorted;            /* the keys come in the order of their bytes, whatever partition */
     uint16_t partition;
     struct quo_slice after;
 };
 typedef void quo_list_fn(void *context, const struct quo_list_answer *answer);
 
-/* As quo_service_submit, of a job. Records of up to `value_max` bytes are shown. */
+/* Starts a job, under the same contract as quo_service_submit. Records of up to `value_max` bytes
+ * are included in the answer. */
 enum quo_status quo_service_list(struct quo_service *service,
                                  const struct quo_list_request *request, uint32_t value_max,
                                  quo_list_fn *answer, void *context, struct quo_job **ret_job);
 
-/* Lists in the order of the keys' bytes; `partition` and `end` mean nothing.
- * Each node is asked once for all that it holds. Nodes of earlier releases do not
- * understand that: then it is UNAVAILABLE.
- */
+/* Lists in the order of the keys' bytes, and ignores `partition` and `end`. Each node gets one
+ * request for all its partitions. Nodes of earlier releases do not understand that request, and the
+ * answer is then UNAVAILABLE. */
 enum quo_status quo_service_list_sorted(struct quo_service *service,
                                         const struct quo_list_request *request, uint32_t value_max,
                                         quo_list_fn *answer, void *context,
                                         struct quo_job **ret_job);
 
-/* Whether a listing, FOUND, is another one than the requester knows. */
+/* Returns whether a listing, which is FOUND, differs from the one that the client knows. */
 typedef bool quo_list_news_fn(void *context, const struct quo_list_answer *list);
 
-/* Likewise, but answers as quo_service_wait does: when that is news, or when the time is over. */
+/* Like quo_service_list_sorted, but waits as quo_service_wait does: it answers when `is_news`
+ * returns true, or after `wait_ms`. */
 enum quo_status quo_service_list_wait(struct quo_service *service,
                                       const struct quo_list_request *request, uint32_t value_max,
                                       uint32_t wait_ms, quo_list_news_fn *is_news,

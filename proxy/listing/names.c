@@ -1,9 +1,10 @@
-/* The names of timelines, sets and counters: a listing, and another look at each name of which that
- * does not say whether it is there.
+/* Lists the names of timelines, sets and counters. It runs a sorted listing, and then checks each
+ * name whose existence the listing leaves open.
  *
- * Nodes show a record for each name. If all who were asked show the same one, neither deleted nor
- * expired, then a read of the collection finds it as well. Otherwise, and where it is an entry that
- * counts only if it was claimed, or the mark of a slot, the collection is read. */
+ * Nodes return one record for each name. If all that were asked return the same one, neither
+ * deleted nor expired, a read of the collection would find it too. Otherwise the collection is
+ * read. It is also read if the record is a slot's mark, or an entry that counts only with a
+ * claim. */
 #include "proxy/listing/names.h"
 
 #include <stdlib.h>
@@ -16,8 +17,8 @@
 #include "quorate/slot.h"
 #include "quorate/testpoints.h"
 
-/* Bytes of a counter's record that come with the listing. Few had so many writes of late that
- * theirs is longer; those are read by themselves. */
+/* The longest counter record that comes with the listing. Only a counter with many recent writes
+ * has a longer one, and it is read separately. */
 #define COUNTER_RECORD_MAX 512u
 
 struct names;
@@ -42,13 +43,13 @@ struct names {
     struct quo_list_request request; /* of the next listing */
     uint32_t limit, count, rounds;
     struct quo_listed_key *keys; /* [limit] */
-    struct block *blocks;        /* that they are in */
+    struct block *blocks;        /* the memory that holds the keys' bytes */
 
     struct candidate *candidates; /* of the listing under way */
     uint32_t candidate_count, next, pending;
     bool is_asking;
 
-    struct quo_receipt receipt, looks; /* of all steps so far; of the looks under way */
+    struct quo_receipt receipt, looks; /* for all steps so far; for the pending checks */
     struct quo_version newest;
     bool more;         /* there may be names after `after` */
     bool is_last_page; /* nothing follows the listing under way */
@@ -67,7 +68,7 @@ static void release(struct quo_job *job)
     free(n);
 }
 
-/* What came before a step that went wrong is an answer. */
+/* If a step fails after earlier ones have made progress, their results are returned as a page. */
 static void finish(struct names *n, enum quo_verdict verdict, enum quo_status refusal)
 {
     const bool has_begun = n->rounds > 0 || n->count > 0;
@@ -218,7 +219,8 @@ static void look(struct names *n)
 
 static enum quo_status list(struct names *n);
 
-/* Whoever waits may go on by himself; half the time is left for the next round to end in. */
+/* The client can request the next page itself. No round starts after half the timeout, so that the
+ * last one has time to finish. */
 static bool has_done_enough(const struct names *n)
 {
     return !n->more || n->count == n->limit || !n->job.is_wanted ||
@@ -226,7 +228,7 @@ static bool has_done_enough(const struct names *n)
            quo_job_elapsed_us(&n->job) >= n->request.consistency.timeout_ms * UINT64_C(500);
 }
 
-/* All that is to be known of the listing is. */
+/* Adds the names that exist to the answer, once all checks of this listing have ended. */
 static void judge(struct names *n)
 {
     if (n->looks.n != 0)
@@ -250,7 +252,7 @@ static void judge(struct names *n)
     n->more = !n->is_last_page;
     stand_after(n, quo_slice(n->upto, n->upto_len));
     n->rounds++;
-    /* Once the next listing has begun it may be over, and all this with it. */
+    /* The next listing may finish, and free `n`, before list() returns. */
     if (has_done_enough(n) || list(n) != QUO_OK)
         finish(n, QUO_VERDICT_FOUND, QUO_OK);
 }
@@ -277,7 +279,7 @@ static enum quo_status list(struct names *n)
     struct quo_list_request request = n->request;
     struct quo_job *job;
 
-    /* Of keys most may be no counters. */
+    /* Most plain keys may not be counters, so a full page is requested. */
     request.limit = is_plain(n) ? QUO_SCAN_COUNT_MAX : n->limit - n->count;
     request.consistency.timeout_ms = quo_job_left_ms(&n->job);
     return quo_service_list_sorted(n->job.service, &request, is_plain(n) ? COUNTER_RECORD_MAX : 0,

@@ -5,8 +5,8 @@
 
 #include "proxy/listing/list.h"
 
-/* Lists as quo_service_list_sorted does. `collection` is one that the kind of the namespace has; or
- * NONE: the keys whose values are counters. Of the answer's keys nothing but `key` is said. */
+/* Lists as quo_service_list_sorted does. `collection` must fit the namespace's kind, or be NONE to
+ * list the keys whose values are counters. In the answer's keys, only `key` is set. */
 enum quo_status quo_service_names(struct quo_service *service,
                                   const struct quo_list_request *request, quo_list_fn *answer,
                                   void *context, struct quo_job **ret_job);

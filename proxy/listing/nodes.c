@@ -3,7 +3,7 @@
 #include "proxy/service/drive.h"
 #include "quorate/testpoints.h"
 
-/* Of more, all are asked: to find out which could be left out costs more. */
+/* With more nodes than this, all are asked, because finding those to leave out would cost more. */
 #define CHOOSE_NODES_MAX 8u
 
 /* The replicas of a partition that are among the nodes. */
@@ -57,7 +57,7 @@ void quo_list_note_shortage(struct quo_service *service, const struct quo_namesp
     quo_liveness_note_missing(&service->liveness, &plan, receipt);
 }
 
-/* Whether a listing does without `node` rather than without `other`. */
+/* Whether a listing should leave out `node` rather than `other`. */
 static bool is_worse(const struct quo_liveness *liveness, uint32_t node, uint32_t other)
 {
     const struct quo_peer *peers = liveness->peers;
@@ -69,8 +69,8 @@ static bool is_worse(const struct quo_liveness *liveness, uint32_t node, uint32_
     return peers[node].latency_us > peers[other].latency_us;
 }
 
-/* Leaves out whom it can: those that have not caught up, then those of other zones, and of each the
- * slowest first. */
+/* Leaves out as many nodes as it can: first those that have not caught up, then those in other
+ * zones, and within each group the slowest first. */
 static void leave_out(const struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
                       bool *nodes)
 {
@@ -91,9 +91,8 @@ static void leave_out(const struct quo_service *service, const struct quo_namesp
     }
 }
 
-/* Where each zone has a replica of every key, the own one is enough for a weak listing, however
- * many nodes there are: leaves out all others then. Returns how many nodes there are to choose
- * from. */
+/* If the nodes of the proxy's own zone are enough, as for a weak listing where each zone has a
+ * replica of every key, leaves out all others. Returns how many nodes there are to choose from. */
 static uint32_t keep_near(const struct quo_service *service, const struct quo_namespace *ns,
                           uint8_t r, bool *nodes)
 {

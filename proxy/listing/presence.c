@@ -1,4 +1,4 @@
-/* Reads a collection until anything of it is found. */
+/* Reads a collection until it finds a live record or reaches the end. */
 #include "proxy/listing/presence.h"
 
 #include <stdlib.h>
@@ -14,8 +14,8 @@ struct presence {
     void *context;
     struct quo_presence_request request;
     struct quo_presence found;
-    struct quo_version before; /* of a timeline: how far it was read */
-    size_t after_len;          /* of a set, likewise */
+    struct quo_version before; /* how far a timeline has been read */
+    size_t after_len;          /* how far a set has been read */
     uint8_t after[QUO_KEY_MAX];
     uint8_t name[QUO_KEY_MAX];
 };
@@ -36,7 +36,7 @@ static void finish(struct presence *p, enum quo_verdict verdict, enum quo_status
 
 static enum quo_status read_on(struct presence *p);
 
-/* After a part of the collection. */
+/* After a page, answers if the result is known, and otherwise reads the next page. */
 static void go_on(struct presence *p, bool has_any, bool more)
 {
     const enum quo_status status = !has_any && more ? read_on(p) : QUO_OK;

@@ -1,5 +1,4 @@
-/* Whether a timeline, set or counter is there: whether a read of it would show anything.
- */
+/* Checks whether a timeline, set or counter exists, that is, whether a read would show anything. */
 #ifndef QUORATE_LISTING_PRESENCE_H
 #define QUORATE_LISTING_PRESENCE_H
 
@@ -9,7 +8,7 @@ struct quo_presence_request {
     const struct quo_namespace *ns;
     enum quo_collection collection;     /* NONE: a key, whose value is a counter */
     struct quo_slice name;              /* copied */
-    struct quo_consistency consistency; /* of quo_scan_resolve */
+    struct quo_consistency consistency; /* as quo_scan_resolve returns it */
 };
 
 struct quo_presence {
@@ -19,7 +18,7 @@ struct quo_presence {
 };
 typedef void quo_presence_fn(void *context, const struct quo_presence *answer);
 
-/* As quo_service_submit, of a job. */
+/* Starts a job, under the same contract as quo_service_submit. */
 enum quo_status quo_service_presence(struct quo_service *service,
                                      const struct quo_presence_request *request,
                                      quo_presence_fn *answer, void *context,

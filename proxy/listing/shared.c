@@ -1,5 +1,5 @@
-/* Whoever comes while a listing is under way gets the next one, which begins when that has ended:
- * it may have passed by what he must see. So however many want the same, one is under way. */
+/* A listener that arrives during a listing waits for the next one, because the running one may
+ * already have passed a write that it must see. So only one listing runs for identical requests. */
 #include "proxy/listing/shared.h"
 
 #include <stdlib.h>
@@ -8,11 +8,11 @@
 
 struct quo_shared_list {
     struct quo_job job;
-    struct quo_shared_list *next, **link; /* among those of the service */
+    struct quo_shared_list *next, **link; /* in the service's list of shared listings */
     struct quo_list_request request;
     uint32_t value_max;
     bool is_reading, is_beginning;
-    struct quo_listener *now, *then; /* who gets the listing under way, and the next one */
+    struct quo_listener *now, *then; /* the listeners of the running and the next listing */
     uint8_t bytes[];                 /* prefix and `after` */
 };
 
@@ -37,7 +37,7 @@ void quo_listener_leave(struct quo_listener *listener)
     listener->link = NULL;
 }
 
-/* Each may have others leave, or come again for the next listing. */
+/* A callback may make other listeners leave, or may join the next listing. */
 static void tell(struct quo_shared_list *s, const struct quo_list_answer *list)
 {
     struct quo_listener *listener;
@@ -90,7 +90,7 @@ static void go_on(struct quo_shared_list *s)
     }
 }
 
-/* Life */
+/* Creating and freeing */
 
 static void release(struct quo_job *job)
 {

@@ -1,27 +1,26 @@
-/* One listing for all who want the same at the same time: many clients may follow one
- * configuration.
- */
+/* Shares one listing among concurrent identical requests, because many clients may be watching the
+ * same configuration. */
 #ifndef QUORATE_LISTING_SHARED_H
 #define QUORATE_LISTING_SHARED_H
 
 #include "proxy/listing/list.h"
 
-/* Who wants a listing. `answer` and `context` are set by the owner; the rest begins as zero. */
+/* A caller that waits for a listing. It sets `answer` and `context`, and zeroes the rest. */
 struct quo_listener {
     /* Gets the listing as from quo_service_list_sorted, or NULL: there was no room for one. */
     quo_list_fn *answer;
     void *context;
-    struct quo_listener *next, **link; /* among those who get the same one; NULL: it wants none */
+    struct quo_listener *next, **link; /* Its group's list; `link` is NULL unless it waits. */
 };
 
-/* As quo_service_list_sorted, but what the listener gets may be others' as well. It has begun after
- * this call did. The listener stays where it is until it is answered or leaves. Without success it
- * is not answered. */
+/* Like quo_service_list_sorted, but the listing may be shared with other listeners. It always
+ * begins after this call does. The listener must stay at its address until it is answered or
+ * leaves. If this call fails, it is not answered. */
 enum quo_status quo_service_list_shared(struct quo_service *service,
                                         const struct quo_list_request *request, uint32_t value_max,
                                         struct quo_listener *listener);
 
-/* The listener will not be answered; nothing happens if it was. */
+/* Cancels the listener's answer. Does nothing if it has already been answered. */
 void quo_listener_leave(struct quo_listener *listener);
 
 #endif

@@ -1,14 +1,13 @@
 /* Lists the keys of a namespace in the order of their bytes.
  *
- * Each node that is asked shows the first keys of all partitions that it holds (LIST), or the first
- * names of timelines, counters or sets (NAMES). As few nodes are asked as hold every partition in a
- * quorum (list_nodes.h); if one of them does not answer, all are. What they show is merged as in a
- * scan: the newest version of each key, and nothing past the end of a page that stops before the
- * others.
+ * Each node that is asked returns the first keys of all its partitions (LIST), or the first names
+ * of timelines, counters or sets (NAMES). Only enough nodes for a quorum of every partition are
+ * asked (nodes.h); if one of them does not answer, all are. Their pages are merged as in a scan:
+ * the newest version of each key wins, and the result ends where the shortest page does.
  *
- * Nodes leave out deleted keys, so a page costs what it shows. A key that some replicas show and
- * others do not may be deleted there: it is read by itself. Where those are many, or a read does
- * not say what was shown, the nodes are asked again and show what is deleted.
+ * Nodes leave out deleted keys, so that these add nothing to a page. A key that only some replicas
+ * return may be deleted on the others, so it is read separately. If there are many such keys, or a
+ * read disagrees with the page, the nodes are asked again and include deleted keys.
  *
  * A deletion also needs the keys whose delete is on too few replicas. Its first round shows what is
  * deleted. If it finds many such keys it asks all nodes, because one node may simply be behind.
@@ -24,7 +23,7 @@
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
-/* How long a page goes on while nodes find more deleted keys than they skip for one answer. */
+/* The time limit for a page while nodes keep finding more deleted keys than one answer may skip. */
 #define SKIPPING_MAX_US 50000u
 
 struct block {
@@ -32,10 +31,10 @@ struct block {
     uint8_t bytes[];
 };
 
-/* What a node shows. */
+/* One node's answer in the current round. */
 struct page {
     struct quo_slice items;
-    struct quo_slice last; /* key; of a page with `more` */
+    struct quo_slice last; /* its last key, if `more` is set */
     size_t at;             /* of the next item */
     bool is_there, more, has_item;
     struct quo_scan_item item;
@@ -69,16 +68,16 @@ struct sorted_list {
     uint32_t limit, value_max, rounds;
     uint8_t acks;             /* see struct quo_list_request */
     bool is_first_try;        /* with `acks`: only this round shows deleted keys */
-    struct stand now, before; /* the round under way */
+    struct stand now, before; /* the progress now, and before the current round */
     bool is_wide;             /* it asks all nodes */
     bool shows_deleted;       /* they show deleted keys, too */
     bool more;
     bool is_skipping; /* the round has ended at a deleted key, where a node stopped skipping */
-    enum quo_status refusal;             /* by a node in this round; OK: nobody's */
+    enum quo_status refusal;             /* a node's refusal in this round, or QUO_OK */
     struct page *pages;                  /* by node of the map */
-    const struct quo_roster_row *roster; /* of a snapshot, while a round is merged */
+    const struct quo_roster_row *roster; /* the snapshot's roster, while a round is merged */
     struct quo_listed_key *keys;         /* [limit] */
-    struct block *blocks;                /* that they are in */
+    struct block *blocks;                /* the memory that holds the keys' bytes */
     struct look looks[QUO_LIST_READS_MAX];
     uint32_t look_count, looks_pending;
     bool is_looking, looks_failed;
@@ -122,7 +121,7 @@ static void finish(struct sorted_list *l, enum quo_verdict verdict, enum quo_sta
                                            l->answer, l->context});
 }
 
-/* The nodes are too few. What was found before is an answer all the same. */
+/* Ends the listing because too few nodes are available. Keys found earlier are still returned. */
 static void fail(struct sorted_list *l, const bool *nodes, bool have_answered)
 {
     const bool is_late = quo_job_elapsed_us(&l->job) >= l->want.timeout_ms * UINT64_C(1000);
@@ -145,8 +144,8 @@ static void fail(struct sorted_list *l, const bool *nodes, bool have_answered)
         finish(l, is_late ? QUO_VERDICT_TIMEOUT : QUO_VERDICT_UNAVAILABLE, QUO_OK);
 }
 
-/* Has it be content with one reply for each partition, if the requester is. Returns whether that is
- * new. */
+/* Falls back to one reply per partition, if the request allows it. Returns whether the level
+ * changed. */
 static bool fall_back(struct sorted_list *l)
 {
     if (l->want.fallback == 0)
@@ -159,15 +158,15 @@ static bool fall_back(struct sorted_list *l)
 
 /* Asking */
 
-/* Deleted keys may come as well: the longer they are the only ones, the more are asked for. */
+/* Pages may be filled by deleted keys, so each further round asks for twice as many. */
 static uint16_t count_wanted(const struct sorted_list *l)
 {
     return (uint16_t)QUO_MIN((l->limit - l->now.count) << QUO_MIN(l->rounds, 10u),
                              QUO_SCAN_COUNT_MAX);
 }
 
-/* Writes what LIST says of the entries, and whether deleted keys may be left out. Returns its
- * length. */
+/* Writes the `entries` field of LIST: whether deleted keys may be left out, and a digest of each
+ * node's entries. Returns its length. */
 static size_t put_digests(const struct sorted_list *l, const uint32_t *nodes, uint32_t count,
                           uint8_t *out)
 {
@@ -185,7 +184,7 @@ static size_t put_digests(const struct sorted_list *l, const uint32_t *nodes, ui
 
 static void on_survey(void *context, const struct quo_survey_answer *answers, uint32_t count);
 
-/* Makes the question for keys, to be freed; NULL when out of memory. */
+/* Encodes a LIST request, which the caller must free. Returns NULL when out of memory. */
 static uint8_t *ask_for_keys(const struct sorted_list *l, struct quo_slice entries, size_t *ret_len)
 {
     const struct quo_msg_list message = {
@@ -205,7 +204,7 @@ static uint8_t *ask_for_keys(const struct sorted_list *l, struct quo_slice entri
     return body;
 }
 
-/* Likewise, for names. */
+/* Encodes a NAMES request in the same way. */
 static uint8_t *ask_for_names(const struct sorted_list *l, struct quo_slice entries,
                               size_t *ret_len)
 {
@@ -226,7 +225,7 @@ static uint8_t *ask_for_names(const struct sorted_list *l, struct quo_slice entr
     return body;
 }
 
-/* How long it tries for the level asked for, of a listing that may fall back. */
+/* Returns how much longer a listing with a fallback may try for the requested level. */
 static uint32_t within_left_ms(const struct sorted_list *l)
 {
     const uint64_t gone_ms = quo_job_elapsed_us(&l->job) / 1000;
@@ -251,7 +250,7 @@ static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint
     uint8_t digests[QUO_NODES_MAX * 16];
     struct quo_slice entries = quo_slice(digests, put_digests(l, nodes, count, digests));
     const uint32_t timeout_ms = patience_ms(l);
-    /* So that nodes stop when nobody waits any more. */
+    /* The timeout is sent too, so that nodes stop when the proxy no longer waits. */
     if (entries.len < sizeof digests) {
         quo_put_u32(digests + entries.len, timeout_ms);
         entries.len += sizeof timeout_ms;
@@ -292,7 +291,7 @@ static void on_opened(void *context, const struct quo_survey_answer *answers, ui
         finish(l, quo_snapshot_verdict(status), status == QUO_UNAVAILABLE ? QUO_OK : status);
 }
 
-/* Returns as quo_snapshot_plan does. */
+/* Marks the nodes that the snapshot's roster counts. Fails as quo_snapshot_plan does. */
 static enum quo_status choose_counted(struct sorted_list *l, bool *nodes)
 {
     struct quo_plan plan;
@@ -392,7 +391,7 @@ static void take_page(struct sorted_list *l, const struct quo_survey_answer *ans
 
 /* Merging */
 
-/* Up to where all pages are known; empty: to the end. */
+/* Returns the last key that all pages cover, or an empty slice if they all reach the end. */
 static struct quo_slice find_end(const struct sorted_list *l)
 {
     struct quo_slice end = {NULL, 0};
@@ -470,7 +469,7 @@ static void pass(struct sorted_list *l, const struct quo_scan_item *item, struct
     }
 }
 
-/* The receipt claims of the whole page what holds of each key. */
+/* The page's receipt may claim only what is true of every key in it. */
 static void note_holders(struct sorted_list *l, const struct shown *shown)
 {
     struct quo_receipt *receipt = &l->now.receipt;
@@ -516,7 +515,8 @@ static bool is_half_deleted(const struct sorted_list *l, const struct shown *sho
            quo_tally_would_win(shown->plan.sets, shown->holders, l->acks) != QUO_VOTE_WON;
 }
 
-/* Its replicas differ, and not in that one of them has dropped a delete. */
+/* Requests repair of a key whose replicas differ. The caller leaves out keys that differ only
+ * because a replica has dropped a delete. */
 static void repair(struct sorted_list *l, const struct shown *shown, struct quo_slice key)
 {
     struct quo_service *service = l->job.service;
@@ -527,7 +527,7 @@ static void repair(struct sorted_list *l, const struct shown *shown, struct quo_
     quo_scan_repair_key(service, l->ns, QUO_COLLECTION_NONE, shown->partition, key);
 }
 
-/* Takes the keys that all pages speak of, as many as are wanted. `block` has room for them. */
+/* Takes the keys in the range that all pages cover, up to the limit. `block` has room for them. */
 static void merge(struct sorted_list *l, struct block *block)
 {
     struct quo_service *service = l->job.service;
@@ -587,7 +587,7 @@ static struct block *make_block(struct sorted_list *l)
 
 /* Rounds */
 
-/* Whose answer that was taken came last before `turn`; NULL: nobody's. */
+/* Returns the last usable answer that arrived before `turn`, or NULL if there is none. */
 static const struct quo_survey_answer *find_last(const struct sorted_list *l,
                                                  const struct quo_survey_answer *answers,
                                                  uint32_t count, uint32_t turn)
@@ -602,7 +602,8 @@ static const struct quo_survey_answer *find_last(const struct sorted_list *l,
     return last;
 }
 
-/* Names as many nodes as there are replies, and those that did not answer. */
+/* Names in the receipt as many answering nodes as it counts replies, and those that did not
+ * answer. */
 static void name_nodes(struct sorted_list *l, const struct quo_survey_answer *answers,
                        uint32_t count)
 {
@@ -625,8 +626,8 @@ static void name_nodes(struct sorted_list *l, const struct quo_survey_answer *an
     }
 }
 
-/* Marks in `nodes` who has answered. Returns whether each partition was shown by a quorum of its
- * own. */
+/* Marks in `nodes` those that have answered. Returns whether they form a quorum of every
+ * partition. */
 static bool note_round(struct sorted_list *l, const struct quo_survey_answer *answers,
                        uint32_t count, bool *nodes)
 {
@@ -647,7 +648,8 @@ static bool note_round(struct sorted_list *l, const struct quo_survey_answer *an
     return least > 0;
 }
 
-/* Whoever waits may go on by himself; half the time is left for the next round to end in. */
+/* The client can request the next page itself. No round starts after half the timeout, so that the
+ * last one has time to finish. */
 static bool has_done_enough(const struct sorted_list *l)
 {
     return !l->more || l->now.count == l->limit || !l->job.is_wanted ||
@@ -692,7 +694,7 @@ static bool must_ask_all(const struct sorted_list *l)
     return !l->is_wide && count > QUO_LIST_READS_MAX;
 }
 
-/* All of them were looked at. */
+/* Repeats or completes the round, once all separate reads of its keys have ended. */
 static void judge(struct sorted_list *l)
 {
     if (l->looks_failed || must_ask_all(l)) {
@@ -727,7 +729,7 @@ static void on_look(void *context, const struct quo_response *response)
         look->key->is_deleted = true;
     }
     l->look_trips = QUO_MAX(l->look_trips, response->receipt.round_trips);
-    /* What was written since is shown by who is asked again. */
+    /* If the read failed or found another version, the nodes are asked again. */
     l->looks_failed |= !is_there && response->verdict != QUO_VERDICT_ABSENT;
     l->looks_pending--;
     if (l->looks_pending == 0 && !l->is_looking)
@@ -754,7 +756,7 @@ static void look_at(struct sorted_list *l, struct look *look)
     }
 }
 
-/* Looks at the keys of the round that are open, if there are any. */
+/* Reads each key of this round whose existence is still open. */
 static void look(struct sorted_list *l)
 {
     l->look_count = 0;

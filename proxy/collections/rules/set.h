@@ -1,11 +1,11 @@
-/* The records of a set: a dot for each clock by which an element was added.
+/* The records of a set: an element has one record, a dot, for each clock that has added it.
  *
  *   be16 length | name | be16 length | element | dot: be64 0 | be64 node of the clock
  *
- * An observed-remove set (Shapiro et al., 2011; with one dot a writer as by Bieniusa et al., 2012):
- * an element is there as long as one of its dots is. To add it again is to write the same dot anew.
- * To remove an element is to delete the dots that were seen of it, in the versions that were seen:
- * what was added at the same time has another dot or a newer version, and stays.
+ * This is an observed-remove set (Shapiro et al., 2011), with one dot per writer (Bieniusa et al.,
+ * 2012). An element exists as long as one of its dots does. Adding it again rewrites the same dot.
+ * Removing it deletes the dots that were seen, in the versions that were seen, so a concurrent
+ * addition survives: it has another dot or a newer version.
  *
  * Older releases made a new dot for each addition: the version of its record.
  *
@@ -24,32 +24,32 @@
 /* All of these require a name of 1 to QUO_COLLECTION_NAME_MAX bytes and an element of 1 to
  * QUO_ELEMENT_MAX, and return a length. */
 
-/* What the keys of all dots of an element begin with; the dot follows. */
+/* Writes the prefix that the keys of all dots of an element share; the dot follows it. */
 size_t quo_element_prefix(struct quo_slice name, struct quo_slice element,
                           uint8_t out[QUO_ELEMENT_KEY_MAX]);
-/* What follows the keys of all its dots, and nothing else's. */
+/* Writes a bound that sorts after all dots of the element, and before any later element. */
 size_t quo_element_bound(struct quo_slice name, struct quo_slice element,
                          uint8_t out[QUO_ELEMENT_KEY_MAX]);
 size_t quo_dot_key(struct quo_slice name, struct quo_slice element, struct quo_version dot,
                    uint8_t out[QUO_ELEMENT_KEY_MAX]);
 
-/* Puts the dot where quo_dot_key writes it. Requires a key of that function and its length. */
+/* Replaces the dot in a key. Requires a key from quo_dot_key, and its length. */
 void quo_dot_key_set(uint8_t *key, size_t len, struct quo_version dot);
 
-/* The version of a delete that removes what was seen of a dot, and nothing that its clock made
- * later. Replicas refuse what is very old, so it is less than QUO_REMOVAL_AGE_MS before `now_ms`.
- */
+/* Returns the version for a delete that removes the seen version of a dot, but nothing that its
+ * clock made later. Replicas refuse very old versions, so the result is less than
+ * QUO_REMOVAL_AGE_MS before `now_ms`. */
 struct quo_version quo_dot_removal(struct quo_version seen, uint64_t now_ms);
 
 /* Whether the bytes are the key of a dot; then *ret_element borrows from it. */
 bool quo_dot_key_parse(struct quo_slice key, struct quo_slice *ret_element,
                        struct quo_version *ret_dot);
 
-/* What follows the name in any key above. */
+/* The maximum length of a key's tail, which is the part after the name. */
 #define QUO_ELEMENT_TAIL_MAX (2u + QUO_ELEMENT_MAX + QUO_VERSION_SIZE + 1u)
 
-/* Where a listing goes on: behind the key with this tail. As text, hexadecimal digits; made for one
- * set, and refused for any other. */
+/* A cursor continues a listing after the key with a given tail. Its text is hexadecimal digits. It
+ * is made for one set, and refused for any other. */
 #define QUO_SET_CURSOR_MAX (8u + 2u * QUO_ELEMENT_TAIL_MAX)
 /* Requires 1 to QUO_ELEMENT_TAIL_MAX bytes. Writes the text and a NUL. Returns its length. */
 size_t quo_set_cursor_format(uint32_t ns, struct quo_slice name, struct quo_slice tail,

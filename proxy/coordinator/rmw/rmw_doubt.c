@@ -1,7 +1,7 @@
 #include "proxy/coordinator/rmw/rmw_internal.h"
 
-/* Its ballots count from the first on, those of its earlier proposer included: that one may have
- * sent something, or with an Idempotency-Key be at it as well. */
+/* The ballots of an earlier proposer of this operation still count if it may have sent an ACC or,
+ * with an Idempotency-Key, may be running the operation too. */
 void quo_rmw_forget_accepts(struct quo_rmw *rmw)
 {
     const bool counts = rmw->options.sent || rmw->options.dated;

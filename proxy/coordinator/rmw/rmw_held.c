@@ -1,4 +1,4 @@
-/* Waiting for a key that a write of several keys holds.
+/* Waits for a key that is held by the intent of an atomic batch [X2].
  *
  * Releasing the key takes consensus too, and each new ballot of ours would preempt that. So the
  * record is only read until it has changed, which disturbs nobody. */
@@ -6,8 +6,8 @@
 #include "proxy/coordinator/rmw/rmw_internal.h"
 
 /* The key is released after a few round trips, or by a write that has waited too long. So it is
- * looked at often at first, and then so rarely that QUO_HELD_TIMES_MAX looks last for the longest
- * deadline. Returns false if it has answered. */
+ * polled often at first, and then so rarely that QUO_HELD_TIMES_MAX polls outlast the longest
+ * deadline. Returns false if the polls are used up and the operation has timed out. */
 static bool plan_next_look(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     const uint64_t unit_us = QUO_MAX(rmw->options.round_trip_us, QUO_HELD_UNIT_US);
@@ -27,13 +27,14 @@ void quo_rmw_on_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *e
         return;
     rmw->phase = QUO_RMW_HELD;
     rmw->held_since_us = now_us;
-    /* All looks share a round: the answer to one counts even if the next one has left. */
+    /* All polls share one round, so a reply counts even if the next poll has been sent. */
     rmw->round++;
 }
 
 void quo_rmw_look_at_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
-    /* The driver has the intent settled when the change meets it again after so long. */
+    /* After this long the write starts again. If it still meets the intent, the driver has the
+     * intent settled. */
     if (now_us - rmw->held_since_us >= rmw->options.patience_us) {
         quo_rmw_begin(rmw, effects);
         return;
@@ -41,7 +42,7 @@ void quo_rmw_look_at_held(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     if (!plan_next_look(rmw, now_us, effects))
         return;
     quo_receipt_count(&quo_rmw_receipt(rmw)->round_trips, 1);
-    /* The replicas that promised are a read quorum: one of them will have what comes next. */
+    /* The replicas that promised are a read quorum, so one of them will see the next record. */
     for (uint8_t i = 0; i < rmw->plan.count; i++) {
         if (quo_members_has(rmw->promises.replies.yes, i))
             quo_effects_add(effects, QUO_EFFECT_QUERY)->member = i;

@@ -1,7 +1,8 @@
 #include "proxy/coordinator/rmw/rmw_internal.h"
 #include "quorate/note.h"
 
-/* Promises that are still on their way belong to a round that is over. */
+/* Begins a phase that reads or writes notes. Outstanding promises belong to a round that is over,
+ * so they are no longer awaited. */
 static void begin(struct quo_rmw *rmw, enum quo_rmw_phase phase, uint8_t need, uint16_t count,
                   struct quo_effects *effects)
 {
@@ -52,15 +53,16 @@ void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
         return;
     QUO_PROBE(RMW_NOTED);
     begin(rmw, QUO_RMW_NOTE, QUO_MUTANT(NOTED_BY_ONE) ? 1 : rmw->plan.ws, count, effects);
-    /* All that could be noted is too old for it: it leaves the ring by itself. */
+    /* Every candidate is too old to need a note, and leaves the ring without one. */
     if (count == 0) {
         rmw->noted.yes = quo_plan_all(&rmw->plan);
         quo_rmw_judge_noted(rmw, effects);
     }
 }
 
-/* Whoever knows no notes refuses them by their namespace id, and what a floor refuses is older than
- * any key is kept for. Other refusals concern the ACC as well. */
+/* Two refusals are harmless. A node that does not support notes refuses their namespace id, and a
+ * note below a floor is older than any Idempotency-Key is kept. Any other refusal would also apply
+ * to the ACC. */
 static bool may_go_on(const struct quo_tally *noted)
 {
     return quo_tally_blame(noted) == QUO_VERDICT_REFUSED &&
@@ -85,7 +87,7 @@ void quo_rmw_judge_noted(struct quo_rmw *rmw, struct quo_effects *effects)
     quo_rmw_apply(rmw, effects);
 }
 
-/* Notes are true for ever, so that one is enough. The driver knows whose it is. */
+/* A note never changes, so one reply that has it is enough. The driver knows its operation. */
 static enum quo_status take_note(struct quo_rmw *rmw, uint16_t question,
                                  const struct quo_msg_reply *reply)
 {
@@ -106,7 +108,8 @@ static enum quo_status take_note(struct quo_rmw *rmw, uint16_t question,
     return QUO_OK;
 }
 
-/* Each entry counts once, however often it is answered for. Returns whether it was the last. */
+/* Counts a replica's reply for a note once, even if it is repeated. Returns whether this was the
+ * last reply that the replica owed. */
 static bool is_last_noted(struct quo_rmw *rmw, uint8_t member, uint16_t note)
 {
     uint8_t *noted = &rmw->noted_by[member][note / 8];

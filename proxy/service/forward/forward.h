@@ -1,5 +1,5 @@
-/* Operations of ours that another proposer runs: FORWARD goes out, FORWARDED comes back.
- */
+/* Forwarding our operations to another proposer: FORWARD goes out, and FORWARDED comes back. A seat
+ * is the number of a proposer, which is an event loop of this proxy or another proxy. */
 #ifndef QUORATE_SERVICE_FORWARD_FORWARD_H
 #define QUORATE_SERVICE_FORWARD_FORWARD_H
 
@@ -9,81 +9,78 @@
 #include "quorate/rpc.h"
 
 enum quo_forwarding {
-    QUO_FORWARDING_GOES_ON = 0, /* sooner or later it is driven on */
-    QUO_FORWARDING_STUCK,       /* it must go on here, now */
+    QUO_FORWARDING_GOES_ON = 0, /* a later event continues the operation */
+    QUO_FORWARDING_STUCK,       /* the caller must continue it here, now */
     QUO_FORWARDING_REFUSED,     /* the loop that it belongs to has no room */
 };
 /* Carries out a FORWARD effect. */
 enum quo_forwarding quo_forward(struct quo_service *service, struct quo_op *op,
                                 const struct quo_effect *effect);
 
-/* What it came to when the loop it belongs to has no room: nothing was done. */
+/* Returns the outcome, "not applied", of an operation whose owning loop has no room for it. */
 struct quo_outcome quo_forward_refused(const struct quo_op *op);
 
-/* Requires an operation that came back, and has its turn now or need not wait for it. */
+/* Continues an operation that was handed back. Requires that it has its turn, or needs none. */
 void quo_forward_go_on(struct quo_service *service, struct quo_op *op);
 
-/* A FORWARDED frame came from this seat. */
+/* Handles a FORWARDED frame from this seat. */
 void quo_forward_on_frame(struct quo_service *service, uint64_t seat,
                           const struct quo_frame *frame);
 void quo_forward_on_down(struct quo_service *service, uint64_t seat);
 
-/* Which proxy a key's writes go to when proposers get in each other's way.
- */
+/* Choosing the proxy for a key's writes when proposers contend for it. */
 
-/* The proxy of the map with the highest rendezvous score for this key (Thaler & Ravishankar 1998),
- * of those that are up: all proxies that see the same ones choose the same one. UINT32_MAX: none is
- * up. `is_up` is by number, [map->proxy_count]. */
+/* Returns the reachable proxy with the highest rendezvous score for this key (Thaler & Ravishankar
+ * 1998), or UINT32_MAX if none is up. Proxies that see the same ones up choose the same one.
+ * `is_up` has an element for each proxy of the map. */
 uint32_t quo_affinity(const struct quo_map *map, const bool *is_up, uint32_t ns,
                       struct quo_slice key);
 
-/* How a FORWARD message carries what a write is to do. Pure.
- */
+/* Converting a write to and from a FORWARD message. These functions are pure. */
 
 #define QUO_FORWARD_TAGS_SIZE (QUO_CONDITIONS_MAX * QUO_VERSION_SIZE)
 
-/* Puts a write into a message whose other members are set. `tags` has to live as long as that;
- * other slices are borrowed from the write. */
+/* Puts a write into a message whose other members are already set. `tags` must live as long as the
+ * message; the other slices borrow from the write. */
 void quo_forward_put_write(const struct quo_write *write, uint8_t tags[QUO_FORWARD_TAGS_SIZE],
                            struct quo_msg_forward *ret);
 
-/* Reads it again; slices borrow from the message. `type` is left to whoever submits it. Requires
- * that the message was found sound. */
+/* Reads the write from a message that has been validated. Its slices borrow from the message, and
+ * the caller must set `type`. */
 struct quo_write quo_forward_read_write(const struct quo_msg_forward *message);
 
-/* Likewise what is special about a part of a write of several keys. `forward` is left to whoever
- * sends it. */
+/* These convert the extra fields of a write that is part of an atomic batch. The sender must set
+ * `forward`. */
 struct quo_msg_forward_part quo_forward_part_message(const struct quo_part *part);
 struct quo_part quo_forward_read_part(const struct quo_msg_forward_part *message);
 
-/* Operations of others that this proposer runs: FORWARD comes in, FORWARDED goes back.
- */
+/* Running operations for other proposers: FORWARD comes in, and FORWARDED goes back. */
 
-/* A FORWARD or FORWARD_PART frame came from this peer: runs the operation, or answers at once that
- * it was not taken. */
+/* Handles a FORWARD or FORWARD_PART frame from this peer: runs the operation, or answers at once
+ * that it was not accepted. */
 void quo_handed_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame);
 
-/* Answers whoever handed the operation on; `record` are the bytes of the response's record. */
+/* Answers the proposer that forwarded the operation. `record` is the response's encoded record. */
 void quo_handed_answer(struct quo_service *service, const struct quo_op *op,
                        const struct quo_response *response, struct quo_slice record);
 
-/* Which proposer a consensus write belongs to: within a proxy the loop that owns the partition, and
- * of a key that proxies fight over the one with the highest score.
- */
+/* Choosing the proposer of a consensus write. Within a proxy it is the loop that owns the
+ * partition. For a key that proxies contend for, it is the proxy with the highest score. */
 
-/* The seat of the loop. Requires that there are seats. */
+/* Returns the seat of the loop that owns the key's partition. Requires that there are seats. */
 uint32_t quo_proposer_owner(const struct quo_service *service, const struct quo_op *op);
-/* The seat of the key's own proxy, of those that can be reached and are not stalled; UINT32_MAX:
- * that is this one, or nobody is there. Requires that there are seats. */
+/* Returns the seat of the key's preferred proxy among those that are reachable and not stalled, or
+ * UINT32_MAX if that is this proxy or there is none. Requires that there are seats. */
 uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op);
-/* A write was forwarded to this seat, or was decided there. A proxy that has decided none for
- * QUO_STALLED_MS after getting one is stalled, for QUO_STALLED_AVOIDED_MS or until it does. */
+/* These note that a write was forwarded to this seat, or decided there. A proxy that decides none
+ * within QUO_STALLED_MS of getting one counts as stalled, for QUO_STALLED_AVOIDED_MS or until it
+ * does. */
 void quo_proposer_note_sent(struct quo_service *service, uint32_t seat);
 void quo_proposer_note_decided(struct quo_service *service, uint32_t seat);
 
-/* Where a consensus write should start, as far as those seats can be reached. */
+/* Returns where a consensus write should start, considering only reachable seats. */
 enum quo_proposer quo_proposer_choose(const struct quo_service *service, const struct quo_op *op);
-/* Whether there may be anybody to hand it to after it was preempted. */
+/* Whether the write might be forwarded to another proxy after it was preempted. */
 bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op);
 
 #endif

@@ -25,14 +25,14 @@ void quo_forward_put_write(const struct quo_write *write, uint8_t tags[QUO_FORWA
 struct quo_write quo_forward_read_write(const struct quo_msg_forward *message)
 {
     const bool ends = (message->flags & QUO_FORWARD_ENDS) != 0;
-    /* Without the members' names, so that a new member of struct quo_write does not compile until
+    /* The members are not named, so that a new member of struct quo_write fails to compile until
      * this message carries it. */
     struct quo_write ret = {
         (enum quo_change_type)0,
         (enum quo_condition_type)message->condition,
         (uint8_t)(message->tags.len / QUO_VERSION_SIZE),
         {QUO_VERSION_NONE},
-        true, /* whoever hands an operation on has named it */
+        true, /* a forwarded operation always has an id */
         {{0}},
         message->since,
         message->digest,
@@ -45,7 +45,7 @@ struct quo_write quo_forward_read_write(const struct quo_msg_forward *message)
         (int64_t)message->max,
         (message->flags & QUO_FORWARD_HAS_MIN) != 0,
         (message->flags & QUO_FORWARD_HAS_MAX) != 0,
-        NULL, /* that comes with FORWARD_PART */
+        NULL, /* the part comes with FORWARD_PART */
     };
 
     for (uint8_t i = 0; i < ret.tag_count; i++)
@@ -74,7 +74,7 @@ struct quo_msg_forward_part quo_forward_part_message(const struct quo_part *part
 
 struct quo_part quo_forward_read_part(const struct quo_msg_forward_part *message)
 {
-    /* Without names for the same reason. */
+    /* The members are not named, for the same reason as in quo_forward_read_write. */
     struct quo_part ret = {
         (enum quo_part_type)message->type,
         {{0}},

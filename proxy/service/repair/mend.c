@@ -12,7 +12,7 @@
 struct quo_mend {
     struct quo_mend *next, *previous;
     struct quo_service *service;
-    uint64_t peer, id; /* of the MEND */
+    uint64_t peer, id; /* The sender and frame id of the MEND. */
     uint32_t ns;
     size_t key_len;
     uint8_t key[];
@@ -30,7 +30,7 @@ static void answer_node(struct quo_service *service, uint64_t peer, uint64_t id,
 {
     const struct quo_msg_mended message = {.status = (uint8_t)status};
 
-    /* A node that cannot be told stops waiting by itself. */
+    /* If the reply cannot be sent, the node's own timeout ends its wait. */
     if (id != 0)
         (void)quo_send_mended(service->transport, peer, id, &message);
 }
@@ -142,7 +142,7 @@ static void start_waiting(struct quo_service *service)
     mends->is_starting = false;
 }
 
-/* Whether the key may be mended now; the next time is not soon. */
+/* Returns whether the key may be repaired now, and if so refuses it for QUO_MEND_EVERY_MS. */
 static bool admit(struct quo_service *service, uint32_t ns, struct quo_slice key)
 {
     struct quo_mends *mends = &service->mends;

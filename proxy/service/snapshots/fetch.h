@@ -1,18 +1,17 @@
-/* The record of one key in a snapshot: the newest that its counted replicas have, as it is, with
- * its intent and whether it has expired or not. Nothing is written back.
- */
+/* Fetches one key's record from a snapshot: the newest one among its counted replicas [I4]. It is
+ * returned as stored, including any intent, even if it has expired. Nothing is written back. */
 #ifndef QUORATE_SERVICE_SNAPSHOTS_FETCH_H
 #define QUORATE_SERVICE_SNAPSHOTS_FETCH_H
 
 #include "proxy/service/snapshots/known.h"
 
-/* Embedded in its owner, which stays until the answer. */
+/* This is embedded in its owner, which must stay alive until the answer. */
 struct quo_snapshot_fetch {
     struct quo_service *service;
     struct quo_request request; /* a GET; its key is borrowed until the answer */
     quo_answer_fn *answer;
     void *context;
-    /* Its own */
+    /* The remaining members are private. */
     uint64_t deadline_us;
     struct quo_plan plan;
 };
