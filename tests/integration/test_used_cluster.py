@@ -87,8 +87,8 @@ class Commands(UsedTest):
         self.use_keys()
         self.export_and_import()
         self.back_up_and_restore()
-        self.change_nodes()
         self.cancel_a_plan()
+        self.change_nodes()
         self.lose_a_disk()
         self.lose_a_majority()
 
@@ -293,7 +293,7 @@ class Commands(UsedTest):
         self.assert_whole(self.cluster.client())
 
     def change_nodes(self) -> None:
-        self.quorate("weights", "--yes", "node-4=200", says="Done")
+        self.quorate("weights", "--yes", "node-4=50", says="Done")
         self.quorate("replicas", "--yes", "4", says="up to 4 replicas")
         self.quorate("replicas", "--yes", "3", says="Done")
         self.quorate("replace", "--yes", "node-1", self.new_node(), says="Done")
@@ -301,17 +301,16 @@ class Commands(UsedTest):
         self.quorate("zones", "--yes", "a=node-2,node-5", "b=node-3", "c=node-4", says="Done")
         self.quorate("remove", "--yes", "node-2", says="Done")
         self.switch_off(self.cluster.nodes[0])
-        self.assertEqual(self.download_map()["replicas"], 3)
+        self.await_health()
         self.assert_whole(self.cluster.client())
 
     def cancel_a_plan(self) -> None:
-        """The new node hangs before it has its partitions, or the plan might end too early."""
-        said = self.quorate("add", "--yes", "--no-wait", self.new_node() + ",zone=a")
+        """The node hangs before it has its new partitions, or the plan might end too early."""
+        said = self.quorate("weights", "--yes", "--no-wait", "node-4=200")
         with self.cluster.paused(self.cluster.nodes[-1:]):
             number = said.split("quorate cancel ")[1].split()[0]
             self.quorate("cancel", number, says="was stopped")
-        self.quorate("remove", "--yes", self.cluster.nodes[-1].name)
-        self.switch_off(self.cluster.nodes[-1])
+        wait_until(lambda: "plan" not in self.download_map(), 60, "the plan is taken back")
         self.await_health()
 
     def lose_a_majority(self) -> None:
