@@ -7,8 +7,8 @@
 
 struct quo_list_request {
     const struct quo_namespace *ns; /* from the service's map */
-    /* If set, a sorted listing shows the names of these collections instead of keys. The caller
-     * must check each name that has `is_open`. */
+    /* If set, a sorted listing shows the names of these collections instead of keys. A name with
+     * `is_open` may be that of an empty collection, so the caller must read it to find out. */
     enum quo_collection collection;
     struct quo_slice prefix; /* of the keys; at most QUO_KEY_MAX bytes; copied */
     uint16_t partition;      /* the first one */

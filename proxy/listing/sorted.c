@@ -602,7 +602,7 @@ static const struct quo_survey_answer *find_last(const struct sorted_list *l,
     return last;
 }
 
-/* Names in the receipt as many answering nodes as it counts replies, and those that did not
+/* Adds to the receipt the nodes that answered, up to its number of replies, and those that did not
  * answer. */
 static void name_nodes(struct sorted_list *l, const struct quo_survey_answer *answers,
                        uint32_t count)

@@ -51,8 +51,9 @@ bool quo_horizon_promise_next(struct quo_group *group, const struct quo_data_req
 
 /* Adds overdue promises, and a new horizon if needed, to a group that is about to be committed. */
 void quo_horizon_commit(struct quo_group *group);
-/* `settle` is called when the group is on disk, and `revert` when all groups are lost. */
+/* Call this when the group is on disk. */
 void quo_horizon_settle(const struct quo_group *group);
+/* Call this when a commit has failed, and all groups that were not yet on disk are discarded. */
 void quo_horizon_revert(struct quo_server *server);
 
 /* Drops the horizon and the promises of a partition that has been emptied. */

@@ -38,7 +38,8 @@ static enum quo_status read_status(struct rocks_store *s, enum quo_family family
     return status;
 }
 
-/* The caller must hold the gate, or be the loop. */
+/* A thread other than the event loop must hold the lock `s->gate`, so that the database is not
+ * reopened meanwhile. */
 static enum quo_status read_pinned(struct rocks_store *s, const rocksdb_readoptions_t *options,
                                    enum quo_family family, struct quo_slice key,
                                    struct quo_pinned *ret)
@@ -182,7 +183,8 @@ static enum quo_status scan_status(struct rocks_store *s, enum quo_family family
     return QUO_BUSY;
 }
 
-/* The caller must hold the gate, or be the loop. */
+/* A thread other than the event loop must hold the lock `s->gate`, so that the database is not
+ * reopened meanwhile. */
 static enum quo_status run_scan(struct rocks_store *s, enum quo_family family,
                                 struct quo_rocksdb_scan *scan)
 {

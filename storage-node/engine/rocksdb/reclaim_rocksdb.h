@@ -22,8 +22,8 @@ struct quo_reclaim {
     uint64_t span_bytes; /* the bytes of tables compacted in one step */
     uint64_t least;      /* the fewest deleted bytes that are worth a compaction */
 
-    /* The deleted entries of each other family, then the deleted bytes of each partition of
-     * DATA. */
+    /* How much has been deleted. The first accounts count entries, one for each column family. The
+     * records in QUO_FAMILY_DATA are counted in bytes instead, in one account per partition. */
     _Atomic uint64_t *accounts;
     _Atomic uint32_t account_count; /* all later accounts are 0 */
     _Atomic uint64_t total;         /* the sum of the partitions' accounts */
