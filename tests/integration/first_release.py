@@ -8,7 +8,7 @@ import subprocess
 from cluster import BIN, ROOT
 
 # Commits.
-FIRST, SECOND, THIRD = "ad14f02", "626bc63", "d9a1bc9"
+FIRST, SECOND, THIRD, FOURTH = "ad14f02", "626bc63", "d9a1bc9", "91574d1"
 PROGRAMS = ("quorate-node", "quorate-proxy")
 
 

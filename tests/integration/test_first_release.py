@@ -194,6 +194,10 @@ class ThirdRelease(FirstRelease):
     archive = GOLDEN / "third_release.tar.xz"
 
 
+class FourthRelease(FirstRelease):
+    archive = GOLDEN / "fourth_release.tar.xz"
+
+
 if __name__ == "__main__":
     if sys.argv[1:2] == ["--make"]:
         make(GOLDEN / sys.argv[2])
