@@ -1,5 +1,7 @@
 #include "quorate/map_sharing.h"
 
+#include <stdlib.h>
+
 #include "api/map/io/program_map.h"
 #include "quorate/log.h"
 #include "quorate/map_file.h"
@@ -238,24 +240,37 @@ static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, uint64_t a
         ask(sharing, node, true, question_id(sharing));
 }
 
-/* Reports our map as current if half of the nodes confirm it in replies to requests sent since
- * `asked_us` [C10]. A node that does not support MAP cannot have a newer map. */
-static void tell_current(const struct quo_map_sharing *sharing, uint64_t asked_us)
+static int compare_latest_first(const void *a, const void *b)
+{
+    const uint64_t first = *(const uint64_t *)a, second = *(const uint64_t *)b;
+
+    return (first < second) - (first > second);
+}
+
+/* Reports the latest time since which half of the nodes have been asked, and have confirmed our map
+ * [C10]. A node that does not support MAP cannot have a newer map. */
+static void tell_current(const struct quo_map_sharing *sharing)
 {
     const struct quo_map *map = sharing->options.map;
     const uint32_t epoch = QUO_MAX(epoch_of(sharing), sharing->refused);
+    uint64_t asked_us[QUO_NODES_MAX];
     uint32_t count = 0, agreeing = 0;
 
+    if (sharing->options.on_current == NULL)
+        return;
     for (uint32_t i = 0; i < map->node_count; i++) {
         const uint32_t has = sharing->nodes[i].has;
 
         count += map->nodes[i].port != 0;
-        agreeing += sharing->nodes[i].deaf
-                        ? sharing->nodes[i].up
-                        : has != 0 && has <= epoch && sharing->nodes[i].asked_us >= asked_us;
+        if (sharing->nodes[i].deaf && sharing->nodes[i].up)
+            asked_us[agreeing++] = quo_mono_us(sharing->options.env);
+        else if (has != 0 && has <= epoch)
+            asked_us[agreeing++] = sharing->nodes[i].asked_us;
     }
-    if (2 * agreeing >= count && sharing->options.on_current != NULL)
-        sharing->options.on_current(sharing->options.context, asked_us);
+    if (count == 0 || 2 * agreeing < count)
+        return;
+    qsort(asked_us, agreeing, sizeof *asked_us, compare_latest_first);
+    sharing->options.on_current(sharing->options.context, asked_us[(count - 1) / 2]);
 }
 
 static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
@@ -271,7 +286,7 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
         on_mapped(sharing, (uint32_t)peer, asked_us, frame->body);
     else
         sharing->nodes[peer].deaf = true;
-    tell_current(sharing, asked_us);
+    tell_current(sharing);
 }
 
 static void on_up(void *receiver, uint64_t peer)
@@ -365,7 +380,7 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
     if (confirms) {
         sharing->confirm_us = mono_us + QUO_MAP_SHARING_US;
         ask_all(sharing);
-        tell_current(sharing, mono_us);
+        tell_current(sharing);
     }
     if (sharing->told != epoch_of(sharing)) {
         sharing->told = epoch_of(sharing);

@@ -279,6 +279,17 @@ TEST_WITH(a_proxy_has_its_map_confirmed_every_second, set_up_proxy, tear_down)
     assert_int_equal(bed.current_us, 2 * QUO_MAP_SHARING_US);
 }
 
+/* A proxy that starts reaches its nodes one by one, and must not need a second round. */
+TEST_WITH(answers_to_different_questions_confirm_a_map, set_up_proxy, tear_down)
+{
+    for (uint64_t node = 0; node < 3; node++) {
+        bed.mono_us = 10 + node;
+        up(node);
+        receive(&bed.nodes, node, QUO_MESSAGE_MAPPED, 5, false);
+        assert_int_equal(bed.current_us, node == 0 ? 0 : bed.mono_us - 1);
+    }
+}
+
 TEST(the_steps_of_a_plan_are_not_waited_for)
 {
     up(0);
