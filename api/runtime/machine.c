@@ -14,7 +14,7 @@ static bool read_numbers(const char *folder, const char *name, uint64_t ret[2])
 {
     char path[PATH_MAX];
 
-    if (snprintf(path, sizeof path, "%s/%s", folder, name) >= (int)sizeof path)
+    if (snprintf(path, sizeof path, "%s%s", folder, name) >= (int)sizeof path)
         return false;
     FILE *file = fopen(path, "re");
     if (file == NULL)
@@ -26,7 +26,7 @@ static bool read_numbers(const char *folder, const char *name, uint64_t ret[2])
 
 static uint64_t read_memory_limit(const char *folder)
 {
-    static const char *const names[] = {"memory.max", "memory.high", "memory.limit_in_bytes"};
+    static const char *const names[] = {"/memory.max", "/memory.high", "/memory.limit_in_bytes"};
     uint64_t least = NO_LIMIT, numbers[2];
 
     for (size_t i = 0; i < QUO_COUNT(names); i++)
@@ -40,10 +40,10 @@ static uint64_t read_core_limit(const char *folder)
 {
     uint64_t quota[2] = {0}, period[2] = {0};
 
-    if (read_numbers(folder, "cpu.max", quota))
+    if (read_numbers(folder, "/cpu.max", quota))
         period[0] = quota[1];
-    else if (read_numbers(folder, "cpu.cfs_quota_us", quota))
-        (void)read_numbers(folder, "cpu.cfs_period_us", period);
+    else if (read_numbers(folder, "/cpu.cfs_quota_us", quota))
+        (void)read_numbers(folder, "/cpu.cfs_period_us", period);
     return period[0] == 0 ? NO_LIMIT : (quota[0] + period[0] - 1) / period[0];
 }
 
