@@ -67,6 +67,7 @@ const MEANINGS = {
   replicas: () => 'The nodes that replied.',
   zones: of => of.includes(' ') ? 'The nodes that replied are in these zones.' :
     'All nodes that replied are in this zone.',
+  snapshot: () => 'The id of the snapshot that was read.',
 };
 
 // The key in the form. `ttl`: of what is written there; none if it is empty.
