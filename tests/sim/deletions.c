@@ -356,6 +356,16 @@ static bool read_remains(struct sim *sim, struct remains *ret)
     return true;
 }
 
+static bool are_same_remains(const struct remains *a, const struct remains *b)
+{
+    bool is_same = memcmp(a->keys, b->keys, sizeof a->keys) == 0;
+    for (size_t c = 0; c < QUO_COUNT(a->collections); c++)
+        is_same &= a->collections[c].sum == b->collections[c].sum &&
+                   memcmp(a->collections[c].items, b->collections[c].items,
+                          sizeof a->collections[c].items) == 0;
+    return is_same;
+}
+
 /* A hint may still bring a write that no replica has. */
 static bool has_hints(const struct sim *sim)
 {
@@ -429,7 +439,7 @@ static void let_a_day_pass(struct sim *sim)
         sim_advance(sim, sim->now + 10 * client.trip_us);
     }
     (void)check_keys(sim, "once deletes are collected");
-    if (is_known && read_remains(sim, &after) && memcmp(&before, &after, sizeof before) != 0)
+    if (is_known && read_remains(sim, &after) && !are_same_remains(&before, &after))
         sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
                     "a key or a collection has changed although only time has passed");
 }

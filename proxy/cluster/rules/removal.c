@@ -20,7 +20,7 @@ static bool is_uninformed_quorum(const struct quo_map *map, const struct quo_nam
 {
     uint32_t uninformed = 0;
 
-    for (uint8_t i = 0; i < QUO_MIN(count, ns->n); i++) {
+    for (int i = 0; i < QUO_MIN(count, ns->n); i++) {
         const int node = quo_map_node(map, replicas[i]);
         uninformed += node < 0 || !informed[node];
     }

@@ -134,6 +134,7 @@ static void start_waiting(struct quo_service *service)
     while (mends->oldest != NULL && mends->under_way < QUO_MENDS_MAX) {
         struct quo_mend *mend = mends->oldest;
         QUO_QUEUE_REMOVE(mends->oldest, mends->newest, mend);
+        QUO_INVARIANT(mends->oldest != mend);
         mends->waiting--;
         QUO_LIST_PUSH(mends->first, mend);
         mends->under_way++;

@@ -70,8 +70,8 @@ static void take_snapshot(struct harness *h, uint64_t name)
     uint8_t body[PARTITIONS * QUO_ROSTER_ROW_MAX + 64];
 
     h->other_type = QUO_MESSAGE_SNAPSHOTS;
-    for (uint8_t step = QUO_SNAPSHOT_PAUSE; step <= QUO_SNAPSHOT_KEEP; step++) {
-        struct quo_msg_snapshot message = {.step = step, .snapshot = {1, name}};
+    for (int step = QUO_SNAPSHOT_PAUSE; step <= QUO_SNAPSHOT_KEEP; step++) {
+        struct quo_msg_snapshot message = {.step = (uint8_t)step, .snapshot = {1, name}};
         if (step == QUO_SNAPSHOT_KEEP)
             message.roster = last_other(h)->snapshots.bytes;
         quo_msg_snapshot_encode(&message, body);
