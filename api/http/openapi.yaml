@@ -3904,6 +3904,9 @@ components:
                 description: For how many seconds an Idempotency-Key is remembered.
                 type: integer
               require_idempotency_key: {type: boolean, description: 'Whether writes without one are refused.'}
+              weight: {type: integer, description: 'Its share of the cluster under overload; 1 if it is missing.'}
+              bytes_max: {type: integer, description: 'Its quota, in bytes of one copy of the data.'}
+              ttl: {type: integer, description: 'After how many seconds a value expires whose write names no expiry.'}
     ClusterMap:
       description: A map file; deploy/docs/cluster-map.md describes its members.
       type: object
@@ -4005,6 +4008,9 @@ components:
             value_max: {type: integer, minimum: 1, maximum: 16777216}
             idempotency_retention: {type: integer, minimum: 1, maximum: 604800}
             require_idempotency_key: {type: boolean}
+            weight: {type: integer, minimum: 1, maximum: 1000}
+            bytes_max: {type: integer, minimum: 0, maximum: 9007199254740992, description: '0: no quota.'}
+            ttl: {type: integer, minimum: 0, maximum: 315619200, description: 'Seconds; 0: values do not expire by default.'}
         remove_namespace:
           description: Removes a namespace for good. The nodes delete its data in the background.
           type: object
@@ -4031,6 +4037,9 @@ components:
             max_stale_ms: {type: integer, minimum: 1, maximum: 86400000}
             value_max: {type: integer, minimum: 1, maximum: 16777216}
             require_idempotency_key: {type: boolean}
+            weight: {type: integer, minimum: 1, maximum: 1000}
+            bytes_max: {type: integer, minimum: 0, maximum: 9007199254740992, description: '0: no quota.'}
+            ttl: {type: integer, minimum: 0, maximum: 315619200, description: 'Seconds; 0: values do not expire by default.'}
       example: {replace: {node-3: {name: node-4, host: 10.0.0.14, port: 7001}}}
     Plan:
       description: A plan that has not begun, is under way, or has ended.

@@ -70,6 +70,9 @@ static const struct quo_map_member namespace_fields[] = {
      QUO_RETENTION_MIN_S, QUO_RETENTION_MAX_S},
     {"require_idempotency_key", QUO_TAKES_SWITCH, true, AT(quo_namespace, require_idempotency_key),
      0, 0},
+    {"weight", QUO_TAKES_NUMBER, true, AT(quo_namespace, weight), 1, QUO_NAMESPACE_WEIGHT_MAX},
+    {"bytes_max", QUO_TAKES_NUMBER, true, AT(quo_namespace, bytes_max), 0, QUO_NAMESPACE_BYTES_MAX},
+    {"ttl", QUO_TAKES_NUMBER, true, AT(quo_namespace, ttl_s), 0, QUO_TTL_MAX_MS / 1000},
 };
 
 static const struct quo_map_member removed_fields[] = {
@@ -178,18 +181,19 @@ bool quo_namespace_setting_text(const struct quo_namespace *ns, const struct quo
                                 char out[QUO_SETTING_TEXT_MAX])
 {
     const char *field = (const char *)ns + member->offset;
-    uint32_t value = 0;
+    uint64_t value = 0;
 
     QUO_REQUIRE(member->size <= sizeof value);
     memcpy(&value, field, member->size); /* little-endian (base.h) */
     if (member->type == QUO_TAKES_SWITCH)
         snprintf(out, QUO_SETTING_TEXT_MAX, "%s", value != 0 ? "true" : "false");
-    else if (value == 0)
+    else if (value == 0 || (value == 1 && member->offset == offsetof(struct quo_namespace, weight)))
         return false;
     else if (member->type == QUO_TAKES_NUMBER)
-        snprintf(out, QUO_SETTING_TEXT_MAX, "%" PRIu32, value);
+        snprintf(out, QUO_SETTING_TEXT_MAX, "%" PRIu64, value);
     else
         snprintf(out, QUO_SETTING_TEXT_MAX, "\"%s\"",
-                 member->type == QUO_TAKES_KIND ? quo_kind_name(value) : quo_level_name(value));
+                 member->type == QUO_TAKES_KIND ? quo_kind_name((enum quo_kind)value)
+                                                : quo_level_name((enum quo_level)value));
     return true;
 }

@@ -53,7 +53,7 @@ struct quo_map_members quo_map_members(enum quo_map_place place);
 struct quo_map_members quo_namespace_settings(void);
 /* Writes a setting's value as JSON. Returns false if it is unset: it must then be omitted, because
  * older releases refuse a map with a member that they do not know. */
-#define QUO_SETTING_TEXT_MAX 16u
+#define QUO_SETTING_TEXT_MAX 24u
 bool quo_namespace_setting_text(const struct quo_namespace *ns, const struct quo_map_member *member,
                                 char out[QUO_SETTING_TEXT_MAX]);
 

@@ -114,6 +114,7 @@ void quo_namespace_complete(struct quo_namespace *ns, uint8_t replicas)
     ns->timeout_ms = ns->timeout_ms != 0 ? ns->timeout_ms : QUO_TIMEOUT_DEFAULT_MS;
     ns->value_max = ns->value_max != 0 ? ns->value_max : QUO_VALUE_MAX_DEFAULT;
     ns->retention_s = ns->retention_s != 0 ? ns->retention_s : QUO_RETENTION_DEFAULT_S;
+    ns->weight = ns->weight != 0 ? ns->weight : 1;
 }
 
 enum quo_status quo_namespace_check(const struct quo_namespace *ns, const char **ret_why)

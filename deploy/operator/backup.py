@@ -23,7 +23,7 @@ ATTEMPTS = 5  # at a backup whose snapshot is lost
 SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1000,
                             "max_stale_ms": None, "read_else": None, "read_within_ms": None,
                             "write_else": None, "write_within_ms": None,
-                            "value_max": 1 << 20,
+                            "value_max": 1 << 20, "weight": 1, "bytes_max": None, "ttl": None,
                             "idempotency_retention": 600, "require_idempotency_key": False}
 
 

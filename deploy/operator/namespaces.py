@@ -1,13 +1,14 @@
 """quorate namespace: the namespaces of the cluster are listed, added, changed and removed."""
 import argparse
+import re
 import shlex
 import sys
 import time
 import urllib.parse
-from typing import Any, Dict
+from typing import Any, Callable, Dict
 
 from client import Client, Failure, Misuse, Refused, add_options, printable
-from status import table
+from status import duration, size, table
 
 PLANS = "/v1/cluster/plans"
 LEVELS = ("eventual", "session", "bounded", "quorum", "strong", "all")
@@ -27,7 +28,11 @@ NUMBERS = {
     "max_stale_ms": "the default max-stale of reads at level bounded",
     "value_max": "the maximum size of a value, in bytes",
     "idempotency_retention": "seconds for which an Idempotency-Key is remembered",
+    "weight": "its share of the cluster under overload, from 1 (the default) to 1000",
 }
+BYTES = {"B": 1, **{prefix + ending: base ** power for power, prefix in enumerate("KMGT", 1)
+                    for ending, base in (("B", 1000), ("iB", 1024))}, "kB": 1000}
+SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 
 
 def register(subparsers) -> None:
@@ -73,6 +78,10 @@ def register(subparsers) -> None:
 def _add_members(parser: argparse.ArgumentParser) -> None:
     for member, text in NUMBERS.items():
         parser.add_argument(_option(member), type=int, metavar="NUMBER", help=text)
+    parser.add_argument("--bytes-max", type=_with_unit(BYTES, "500MB or 20GiB"), metavar="SIZE",
+                        help="its quota, such as 20GB, or none")
+    parser.add_argument("--ttl", type=_with_unit(SECONDS, "90s or 12h"), metavar="DURATION",
+                        help="the default lifetime of values, such as 12h, or none")
     for member, what in (("read", "reads"), ("write", "writes")):
         parser.add_argument(_option(member), metavar="LEVEL", choices=LEVELS,
                             help=f"the default level of {what}: {', '.join(LEVELS)}")
@@ -84,6 +93,18 @@ def _add_members(parser: argparse.ArgumentParser) -> None:
                         help="refuse writes without an Idempotency-Key")
     parser.add_argument("--yes", "-y", action="store_true",
                         help="has no effect, because this command never asks")
+
+
+def _with_unit(units: Dict[str, int], examples: str) -> Callable[[str], int]:
+    """Returns a parser for an option. A bare number is taken as the map file would take it."""
+    def parse(text: str) -> int:
+        found = re.fullmatch(f"([0-9]{{1,20}})({'|'.join(units)})?",
+                             "0" if text == "none" else text)
+        if found is None:
+            raise argparse.ArgumentTypeError(
+                f"must be none, or a whole number with a unit, such as {examples}")
+        return int(found[1]) * units.get(found[2], 1)
+    return parse
 
 
 def _option(member: str) -> str:
@@ -100,9 +121,13 @@ def adding_command(name: str, kind: str, settings: Dict[str, Any]) -> str:
 
 
 def run_list(client: Client, _: argparse.Namespace) -> int:
-    rows = [["namespace", "kind", "replicas", "rs", "ws", "read", "write"]]
-    rows += [[printable(str(one[member])) for member in
-              ("name", "kind", "n", "rs", "ws", "read", "write")] for one in _namespaces(client)]
+    rows = [["namespace", "kind", "replicas", "rs", "ws", "read", "write", "weight", "ttl",
+             "quota"]]
+    for one in _namespaces(client):
+        rows.append([printable(str(one[member]))
+                     for member in ("name", "kind", "n", "rs", "ws", "read", "write", "weight")])
+        rows[-1] += [duration(one["ttl"]) if one.get("ttl") else "none",
+                     size(one["bytes_max"]) if one.get("bytes_max") else "none"]
     print("\n".join(table(rows)))
     return 0
 
@@ -115,7 +140,7 @@ def _namespaces(client: Client) -> Any:
     def filled_in(one: Dict[str, Any]) -> Dict[str, Any]:
         n = one.get("n", cluster["replicas"])
         return {"n": n, "rs": n // 2 + 1, "ws": n // 2 + 1, "read": "strong", "write": "strong",
-                **one}
+                "weight": 1, **one}
     return [filled_in(one) for one in cluster["namespaces"] if not one["name"].startswith("_")]
 
 
@@ -167,7 +192,8 @@ def _describe_unreached(done: Dict[str, Any]) -> str:
 
 
 def _wish(args: argparse.Namespace) -> Dict[str, Any]:
-    members = ("name", "kind", "read", "write", "read_else", "write_else", *NUMBERS)
+    members = ("name", "kind", "read", "write", "read_else", "write_else", "bytes_max", "ttl",
+               *NUMBERS)
     wish = {member: getattr(args, member) for member in members
             if getattr(args, member) is not None}
     if args.require_idempotency_key:

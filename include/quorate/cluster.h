@@ -55,7 +55,13 @@ struct quo_namespace {
     uint32_t value_max;           /* bytes */
     uint32_t retention_s;         /* how long an Idempotency-Key is remembered; not in kind lww */
     bool require_idempotency_key; /* kinds cas and mixed: writes without one are refused */
+    uint16_t weight;              /* its share under overload; 1 unless the map says more */
+    uint32_t ttl_s;               /* the lifetime of values whose write names none; 0: for ever */
+    uint64_t bytes_max;           /* the quota, for one copy of its data; 0: none */
 };
+#define QUO_NAMESPACE_WEIGHT_MAX 1000u
+#define QUO_NAMESPACE_BYTES_MAX (UINT64_C(1) << 53) /* JavaScript reads no larger number exactly.  \
+                                                     */
 
 /* Fills in what is 0, which nobody has chosen, in a map with so many replicas of each partition. */
 void quo_namespace_complete(struct quo_namespace *ns, uint8_t replicas);

@@ -26,7 +26,8 @@
  * n), read and write ("strong"), max_stale_ms (none; of reads at level bounded that do not say it),
  * read_else and write_else (none), read_within_ms and write_within_ms (half of timeout_ms),
  * timeout_ms (1000), value_max (1048576), idempotency_retention (seconds; 600),
- * require_idempotency_key (false). Anything unknown is an error.
+ * require_idempotency_key (false), a namespace's weight (1), bytes_max and ttl (seconds; both 0,
+ * which is none). Anything unknown is an error.
  *
  * Threads: any.
  */

@@ -30,6 +30,8 @@
 /* And of QUO_KIND_SETTLES_REMOVED and QUO_REMOVED (own_namespace.h). */
 #define QUO_PROTOCOL_REMOVALS 6u
 #define QUO_PROTOCOL_MENDED 6u /* From here on, proxies answer a MEND that has an id. */
+/* From here on, a map may give namespaces a weight, a bytes_max and a ttl. */
+#define QUO_PROTOCOL_QUOTAS 6u
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
 
 enum quo_store_flag {

@@ -104,6 +104,7 @@ static void add_namespace(struct quo_map *map)
         .write_level = QUO_LEVEL_STRONG,
         .timeout_ms = TIMEOUT_MS,
         .value_max = QUO_VALUE_MAX,
+        .weight = 1,
         .retention_s = RETENTION_S,
     };
 

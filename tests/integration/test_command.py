@@ -114,7 +114,7 @@ class Command(unittest.TestCase):
             rows = [[str(one[name]) for name in ("name", "kind", "n", "rs", "ws", "read", "write")]
                     for one in json.load(answer)["namespaces"]]
         shown = self.run_it("namespace", "list", QUORATE_URL=url).stdout.splitlines()
-        self.assertEqual([line.split() for line in shown[1:]], rows)
+        self.assertEqual([line.split()[:7] for line in shown[1:]], rows)
         for words in commands:
             if words[0] not in ("add", "replace"):  # which need another node
                 run = self.run_it(*words, stdin=subprocess.DEVNULL, QUORATE_URL=url)

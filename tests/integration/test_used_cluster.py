@@ -264,7 +264,8 @@ class Commands(UsedTest):
     # The command
 
     def use_keys(self) -> None:
-        self.quorate("namespace", "set", "bank", "--value-max", "100000")
+        self.quorate("namespace", "set", "bank", "--value-max", "100000", "--weight", "5",
+                     "--bytes-max", "1GB", "--ttl", "none")
         listed = self.quorate("namespace", "list", says="bank")
         self.assertNotIn("gone", listed)
         self.quorate("namespace", "add", "gone", "--kind", "mixed")

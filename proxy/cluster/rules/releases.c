@@ -22,6 +22,16 @@ static bool has_fallbacks(const struct quo_map *map)
     return false;
 }
 
+static bool has_quotas(const struct quo_map *map)
+{
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        const struct quo_namespace *ns = &map->namespaces[i];
+        if (ns->weight > 1 || ns->bytes_max != 0 || ns->ttl_s != 0)
+            return true;
+    }
+    return false;
+}
+
 static bool has_removed(const struct quo_map *map)
 {
     return quo_removal_count(map) > 0;
@@ -54,6 +64,7 @@ static const struct news {
     bool (*is_in)(const struct quo_map *map);
     bool (*is_known)(const struct quo_map *map); /* Every process with this map knows it. */
 } news[] = {
+    {"weight, bytes_max and ttl of namespaces", QUO_PROTOCOL_QUOTAS, has_quotas, has_quotas},
     {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed, has_removed},
     {"zones", QUO_PROTOCOL_ZONES, quo_map_has_zones, quo_map_has_zones},
     {"read_else and write_else", QUO_PROTOCOL_ZONES, has_fallbacks, has_fallbacks},

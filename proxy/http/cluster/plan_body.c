@@ -1,3 +1,4 @@
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <yajl/yajl_tree.h>
@@ -217,6 +218,19 @@ static bool take_namespace_name(yajl_val value, struct quo_namespace_wish *ret, 
     return true;
 }
 
+static bool take_setting(struct reader *r, const struct quo_map_member *member, yajl_val value,
+                         void *out)
+{
+    const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : -1;
+
+    if (number < (long long)member->min || number > (long long)member->max)
+        return REFUSE(
+            r, "The %s of a namespace must be a whole number from %" PRIu64 " to %" PRIu64 ".",
+            member->name, member->min, member->max);
+    memcpy(out, &number, member->size); /* This relies on little-endian order (base.h). */
+    return true;
+}
+
 static bool take_namespace_value(const struct quo_map_member *member, yajl_val value, void *out,
                                  struct reader *r)
 {
@@ -224,8 +238,7 @@ static bool take_namespace_value(const struct quo_map_member *member, yajl_val v
 
     switch (member->type) {
     case QUO_TAKES_NUMBER:
-        return take_number(r, member->name, "namespace", value, (uint32_t)member->max, out,
-                           member->size);
+        return take_setting(r, member, value, out);
     case QUO_TAKES_KIND:
         return quo_kind_parse(text, out) ||
                REFUSE(r, "The kind of a namespace must be lww, cas, mixed or crdt.");

@@ -86,6 +86,35 @@ TEST(a_weaker_level_will_do_until_it_is_taken_back)
     assert_int_equal(next.namespaces[0].read_within_ms, 0);
 }
 
+/* Older releases refuse a map that names these members, so it must not name their defaults. */
+TEST(weight_quota_and_ttl_are_in_the_map_only_while_they_are_set)
+{
+    const struct quo_map_members all = quo_namespace_settings();
+    const char *const set[] = {"7", "5000000000000", "60"};
+    char text[QUO_SETTING_TEXT_MAX];
+
+    assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"feed\",\"kind\":\"lww\","
+                                "\"weight\":7,\"bytes_max\":5000000000000,\"ttl\":60}}"),
+                     QUO_PLAN_FINE);
+    map = next;
+    assert_int_equal(start_plan("{\"set_namespace\":{\"name\":\"feed\","
+                                "\"weight\":1,\"bytes_max\":0,\"ttl\":0}}"),
+                     QUO_PLAN_FINE);
+    for (size_t i = 0; i < QUO_COUNT(set); i++) {
+        const struct quo_map_member *member = &all.members[all.count - QUO_COUNT(set) + i];
+        assert_true(quo_namespace_setting_text(&map.namespaces[1], member, text));
+        assert_string_equal(text, set[i]);
+        assert_false(quo_namespace_setting_text(&next.namespaces[1], member, text));
+    }
+    assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"shop\",\"kind\":\"cas\"}}"),
+                     QUO_PLAN_FINE);
+    assert_int_equal(next.namespaces[2].weight, 1);
+    assert_not_understood("{\"set_namespace\":{\"name\":\"feed\",\"weight\":0}}",
+                          "from 1 to 1000.");
+    assert_not_understood("{\"set_namespace\":{\"name\":\"feed\",\"ttl\":\"1h\"}}",
+                          "The ttl of a namespace must be a whole number from 0 to 315619200.");
+}
+
 TEST(the_same_once_more_changes_nothing)
 {
     assert_int_equal(start_plan("{\"add_namespace\":{\"name\":\"default\",\"kind\":\"mixed\"}}"),

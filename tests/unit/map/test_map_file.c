@@ -461,6 +461,9 @@ static void fill_moving(void)
                                                .read_within_ms = 50,
                                                .value_max = 99,
                                                .retention_s = 60,
+                                               .weight = 1,
+                                               .ttl_s = 3600,
+                                               .bytes_max = UINT64_C(5000000000000),
                                                .require_idempotency_key = true};
     memcpy(&map->namespaces[0], &first, sizeof first);
     memcpy(&map->namespaces[1], &first, sizeof first);

@@ -70,6 +70,20 @@ TEST(fallbacks_are_for_those_who_know_them)
     assert_string_equal(why, "node-2 is of a release without read_else and write_else.");
 }
 
+TEST(weight_quota_and_ttl_wait_for_the_upgrade)
+{
+    struct quo_namespace *ns = small_map_add_namespace(&next, 1, "default", 3);
+
+    known[1] = QUO_PROTOCOL_QUOTAS - 1;
+    for (unsigned member = 0; member < 4; member++) {
+        ns->weight = member == 0 ? 2 : 1;
+        ns->bytes_max = member == 1;
+        ns->ttl_s = member == 2;
+        assert_int_equal(is_understood(), member == 3);
+        assert_true(member == 3 || strstr(why, "without weight, bytes_max and ttl") != NULL);
+    }
+}
+
 /* Earlier releases take all partitions to have as many replicas as the map says. */
 TEST(a_changing_number_of_replicas_is_for_those_who_know_it)
 {
