@@ -13,7 +13,7 @@ import os
 import pathlib
 import zlib
 from itertools import chain
-from typing import Any, Dict, Iterable, Iterator, List
+from typing import Any, Dict, Iterable, Iterator, List, Tuple
 
 from client import Failure, Misuse
 
@@ -173,6 +173,11 @@ class Archive:
                 raise self._damaged(path, "is missing") from None
             if sha.hexdigest() != entry["sha256"]:
                 raise self._damaged(path, "is damaged: its SHA-256 is not that of the manifest")
+
+    def chains(self, entries: List[Dict[str, Any]]) -> List[List[Tuple["Archive", Dict[str, Any]]]]:
+        """Returns the files of each of these namespaces, after checking them all."""
+        self.check(entries)
+        return [[(self, entry)] for entry in entries]
 
     def lines(self, entry: Dict[str, Any]) -> Iterator[bytes]:
         with gzip.open(self.folder / entry["file"], "rb") as file:

@@ -3,21 +3,16 @@
 A restore that was interrupted leaves no notes: the next one reads what has arrived. The cluster and
 the backup may have their keys in any order, so those of the backup are looked up in an index.
 """
-import contextlib
+import hashlib
 import json
-import sqlite3
 from itertools import chain, groupby
 from typing import Callable, Iterable, Iterator, Optional, Tuple
 
-from client import Failure
-from lines import Item, is_over, key_of
+from index import KEY, KINDS, SET, temporary_database
+from lines import Item, body_of, is_over, key_of
 from ranges import Piece
 from records import moment, now, short_hash
 
-# The order in which records.py reads them.
-PLACES = {"put": 0, "append": 1, "add-elements": 2, "add": 3}
-KINDS = ("the key", "the timeline", "the set", "the counter")
-CACHE_KIB = 64 << 10
 Place = Tuple[int, bytes]
 
 
@@ -39,8 +34,8 @@ class Present:
 
 def content(item: Item) -> str:
     """Tells keys and values from each other."""
-    return short_hash(key_of(item).hex(), item.get("content-type"), item.get("value"),
-                      item.get("base64"), item.get("by"))
+    return short_hash(key_of(item).hex(), item.get("content-type"),
+                      hashlib.sha256(body_of(item)).hexdigest(), item.get("by"))
 
 
 def find_other_keys(there: Iterator[Piece], kept: Callable[[], Iterable[Item]], present: Present) \
@@ -51,37 +46,31 @@ def find_other_keys(there: Iterator[Piece], kept: Callable[[], Iterable[Item]], 
     if first is None:
         return
     at = moment(now())
-    try:
-        # Without a name it is a temporary file, once it has outgrown its cache.
-        with contextlib.closing(sqlite3.connect("")) as index:
-            index.executescript(f"PRAGMA cache_size = -{CACHE_KIB}; PRAGMA journal_mode = OFF;"
-                                "CREATE TABLE kept (content, line, expires)")
-            index.executemany("INSERT INTO kept VALUES (?, ?, ?)",
-                              ((content(item), item.line, item.get("expires")) for item in kept()
-                               if item["op"] == "put" and not is_over(item, at)))
-            index.execute("CREATE INDEX by_content ON kept (content, line, expires)")
-            for piece in chain([first], there):
-                for item in map(json.loads, piece.data.splitlines()):
-                    found = index.execute("SELECT line, expires FROM kept WHERE content = ?",
-                                          (content(item),)).fetchone()
-                    if not found and not is_over(item, at):
-                        yield PLACES["put"], key_of(item)
-                    elif found and piece.is_stable and found[1] == item.get("expires"):
-                        present.add(found[0])
-    except sqlite3.OperationalError as error:
-        raise Failure(f"the backup cannot be compared with the cluster: {error}\n  What to do: set "
-                      "TMPDIR to a directory with room for 150 bytes a key.") from None
+    with temporary_database() as index:
+        index.execute("CREATE TABLE kept (content, line, expires)")
+        index.executemany("INSERT INTO kept VALUES (?, ?, ?)",
+                          ((content(item), item.line, item.get("expires")) for item in kept()
+                           if item["op"] == "put" and not is_over(item, at)))
+        index.execute("CREATE INDEX by_content ON kept (content, line, expires)")
+        for piece in chain([first], there):
+            for item in map(json.loads, piece.data.splitlines()):
+                found = index.execute("SELECT line, expires FROM kept WHERE content = ?",
+                                      (content(item),)).fetchone()
+                if not found and not is_over(item, at):
+                    yield KEY, key_of(item)
+                elif found and piece.is_stable and found[1] == item.get("expires"):
+                    present.add(found[0])
 
 
 def by_place(items: Iterable[Item]) -> Iterator[Tuple[Place, Iterator[Item]]]:
     at = moment(now())
     return groupby((item for item in items if item["op"] != "put" and not is_over(item, at)),
-                   lambda item: (PLACES[item["op"]], key_of(item)))
+                   lambda item: (KINDS[item["op"]], key_of(item)))
 
 
 def is_part(place: Place, there: Iterator[Item], kept: Iterator[Item]) -> bool:
     """Whether what the cluster has at a place came from the backup, maybe not all of it yet."""
-    if PLACES["add-elements"] == place[0]:
+    if place[0] == SET:
         return {element for item in there for element in item["elements"]} <= \
             {element for item in kept for element in item["elements"]}
     found, whole = ([(content(item), item.get("idempotency-key")) for item in items]

@@ -67,10 +67,12 @@ def in_pieces(lines: Iterable[bytes], pack: Callable[[bytes], bytes] = bytes) ->
 
 class Reader:
     """Reads one namespace, from a snapshot if one is given. `counts` says of what there was how
-    much, `largest` how many bytes the longest value had."""
+    much, `largest` how many bytes the longest value had. `prefix` limits it to the keys and
+    collections whose names begin with that."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any],
-                 snapshot: Optional[str] = None) -> None:
+                 snapshot: Optional[str] = None, prefix: bytes = b"") -> None:
+        self._prefix = f"&prefix={urllib.parse.quote(prefix, safe='')}" if prefix else ""
         self._ask = (f"snapshot={snapshot}" if snapshot else "level=quorum") + "&timeout=20s"
         self.connections, self.name = connections, str(namespace["name"])
         self.is_crdt = namespace["kind"] == "crdt"
@@ -86,7 +88,7 @@ class Reader:
             -> Iterator[Piece]:
         """In the cheapest order that the proxy has. `reach` is told what share is done, if that is
         known."""
-        source = Source(f"/v1/kv/{self.name}?{self._ask}", self._long_key, pack)
+        source = Source(f"/v1/kv/{self.name}?{self._ask}{self._prefix}", self._long_key, pack)
         for piece in read_ranges(self.connections, source, self.partitions, reach) \
                 if self.partitions else in_pieces(self.sorted_keys(), pack):
             self.counts["keys"] += piece.lines
@@ -139,7 +141,7 @@ class Reader:
     def _names(self, kind: str) -> Iterator[str]:
         """As they stand in paths."""
         try:
-            for page in self._pages(f"/v1/{kind}/{self.name}", "limit=1000", kind):
+            for page in self._pages(f"/v1/{kind}/{self.name}", "limit=1000" + self._prefix, kind):
                 for item in page[kind]:
                     yield item["name"]
         except Refused as refused:
@@ -216,7 +218,8 @@ class Reader:
         return {**members, **text_or_base64(raw, "value", "base64")}
 
     def _keys(self) -> Iterator[Tuple[int, Coming]]:
-        for page in self._pages(f"/v1/kv/{self.name}", "limit={limit}&{values}", "keys"):
+        query = "limit={limit}&{values}" + self._prefix
+        for page in self._pages(f"/v1/kv/{self.name}", query, "keys"):
             for item in page["keys"]:
                 self.largest = max(self.largest, item["size"])
                 if "value" in item:

@@ -1,22 +1,29 @@
 """quorate restore: what a backup has kept, back into a cluster."""
 import argparse
 import json
+import os
+import sqlite3
 import sys
 from itertools import takewhile
-from typing import Any, Dict, Iterator, List
+from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
 
 from archive import Archive
 from backup import add_choice, choose, connect, tell
-from client import Client, Failure
+from client import Client, Failure, Misuse
 from connections import Connections
+from contents import Contents
+from index import temporary_database
 from lines import Item, read_lines
 from namespaces import adding_command
-from present import KINDS, Present, find_other_collection, find_other_keys
+from present import Present, find_other_collection, find_other_keys
 from progress import Progress, amount
 from records import Reader
-from sending import LINE_MAX, Sender
+from sending import CONDITIONAL, LINE_MAX, Sender
 
 AGAIN = "Restore again%s: it goes on where it has stopped."
+MERGE = ("restore into an empty namespace, or add --merge: then what the backup has wins, and "
+         "everything else stays. With --only-missing, what the cluster has wins.")
+NOUNS = ("the key", "the timeline", "the set", "the counter")
 # With --merge, reading more keys than this for each line of the backup costs more than it can save.
 READ_MAX = 2
 
@@ -28,10 +35,16 @@ def register(subparsers) -> None:
                     "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
                     "is restored, 1 if not.")
     parser.add_argument("directory", metavar="DIRECTORY", help="a directory made by quorate backup")
-    parser.add_argument("--merge", action="store_true",
+    choice = parser.add_mutually_exclusive_group()
+    choice.add_argument("--merge", action="store_true",
                         help="restore over other data: the backup's keys are overwritten, all "
                              "others stay")
+    choice.add_argument("--only-missing", action="store_true",
+                        help="restore only what the cluster lacks, and overwrite nothing")
     add_choice(parser)
+    parser.add_argument("--prefix", metavar="TEXT",
+                        help="only keys, timelines, sets and counters that begin with this")
+    parser.add_argument("--into", metavar="NAMESPACE", help="restore into another namespace")
     parser.set_defaults(run=run_restore)
 
 
@@ -66,43 +79,55 @@ def find_namespaces(connections: Connections, entries: List[Dict[str, Any]]) \
 
 # What is there already
 
-def find_present(connections: Connections, archive: Archive, entry: Dict[str, Any],
-                 namespace: Dict[str, Any], may_merge: bool) -> Present:
-    """Raises Failure if the namespace has something else, unless `may_merge`."""
+def find_present(connections: Connections, contents: Contents, namespace: Dict[str, Any],
+                 remedy: Optional[str]) -> Present:
+    """Raises Failure with the remedy if the namespace has something else; without one it may."""
+    name, entry = namespace["name"], contents.entry
+
     def kept() -> Iterator[Item]:
         with Progress() as progress:
-            progress.begin(f"{entry['name']} is not empty; reading the backup", entry["lines"])
-            for item in read_lines(archive.lines(entry), entry["file"]):
+            progress.begin(f"{name} is not empty; reading the backup", entry["lines"])
+            for item in read_lines(contents.lines(), entry["file"]):
                 progress.add(item.size)
                 yield item
 
-    reader, present = Reader(connections, namespace), Present()
+    reader, present = Reader(connections, namespace, prefix=contents.prefix), Present()
     with Progress() as progress:
         def reach(share: float) -> None:
             if reader.counts["keys"] > 0:
                 progress.reach(share)
-        progress.begin(f"{entry['name']}, comparing")
-        there = takewhile(
-            lambda _: not may_merge or reader.counts["keys"] <= READ_MAX * entry["lines"],
-            reader.keys(reach))
-        other = next((key for key in find_other_keys(there, kept, present) if not may_merge), None)
-    if not may_merge and not other:
+        progress.begin(f"{name}, comparing")
+        there = takewhile(lambda _: remedy or reader.counts["keys"] <= READ_MAX * entry["lines"],
+                          reader.keys(reach))
+        other = next((key for key in find_other_keys(there, kept, present) if remedy), None)
+    if remedy and not other:
         other = find_other_collection(map(json.loads, reader.collections()), kept())
     if other:
-        raise Failure(f"the namespace {entry['name']} is not empty: {KINDS[other[0]]} "
+        raise Failure(f"the namespace {name} is not empty: {NOUNS[other[0]]} "
                       f"{other[1].decode(errors='backslashreplace')!r} is not as in the backup\n"
-                      "  What to do: restore into an empty namespace, or add --merge: then what "
-                      "the backup has wins, and everything else stays.")
+                      f"  What to do: {remedy}")
     return present
+
+
+def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: bytes,
+                  may_be_unstable: bool) -> Iterator[bytes]:
+    """Yields what the namespace has. A key that is not stable may be on too few replicas."""
+    reader = Reader(connections, namespace, prefix=prefix)
+    with Progress() as progress:
+        progress.begin(f"{namespace['name']}, comparing")
+        for piece in reader.keys(progress.reach):
+            if piece.is_stable or may_be_unstable:
+                yield from piece.data.splitlines()
+        yield from reader.collections()
 
 
 # Sending
 
-def read_missing(archive: Archive, entry: Dict[str, Any], present: Present, progress: Progress) \
-        -> Iterator[Item]:
+def read_missing(lines: Iterable[bytes], entry: Dict[str, Any], present: Present,
+                 progress: Progress) -> Iterator[Item]:
     """The file is as it was written, so most lines need not be parsed."""
     head = b'{"op":"put","ns":"%s",' % entry["name"].encode()
-    for number, line in enumerate(archive.lines(entry), 1):
+    for number, line in enumerate(lines, 1):
         if present.count and number in present:
             progress.skip(len(line))
         elif line.startswith(head) and len(line) <= LINE_MAX // 2 and b'"expires":' not in line:
@@ -113,29 +138,66 @@ def read_missing(archive: Archive, entry: Dict[str, Any], present: Present, prog
             yield from read_lines([line], entry["file"], number)
 
 
+def choose_entries(archive: Archive, args: argparse.Namespace) -> List[Dict[str, Any]]:
+    entries = choose(archive.namespaces, args.namespace, args.directory)
+    if args.prefix == "":
+        raise Misuse("--prefix is empty; to restore everything, leave it out")
+    if args.into == "":
+        raise Misuse("--into is empty; it should be the name of a namespace")
+    if args.into and len(entries) != 1:
+        raise Misuse("--into restores one namespace of the backup; name it with --namespace")
+    return entries
+
+
+def plan_restore(connections: Connections, archive: Archive, args: argparse.Namespace,
+                 database: sqlite3.Connection) -> List[Tuple[Dict[str, Any], Contents, Present]]:
+    """Checks all that can be checked without writing. Returns what goes into which namespace."""
+    entries = choose_entries(archive, args)
+    chains = archive.chains(entries)
+    parts = [Contents(chain, os.fsencode(args.prefix or ""), database) for chain in chains]
+    there = find_namespaces(connections, [{**part.entry, "name": args.into or part.entry["name"]}
+                                          for part in parts])
+    for contents in parts:
+        contents.count()
+    if args.prefix and not any(contents.entry["lines"] for contents in parts):
+        raise Failure(f"nothing in {args.directory} begins with {args.prefix!r}\n  What to do: "
+                      "give the prefix without its namespace, or restore an older backup.")
+    plan = []
+    for contents in parts:
+        namespace, present = there[args.into or contents.entry["name"]], Present()
+        if args.only_missing:
+            # Where a write can have a condition, that decides the doubtful cases.
+            contents.leave_out(read_existing(connections, namespace, contents.prefix,
+                                             namespace["kind"] not in CONDITIONAL))
+            contents.count()
+        else:
+            present = find_present(connections, contents, namespace, None if args.merge else MERGE)
+        plan.append((namespace, contents, present))
+    return plan
+
+
 def run_restore(client: Client, args: argparse.Namespace) -> int:
     archive = Archive(args.directory)
-    entries = choose(archive.namespaces, args.namespace, args.directory)
-    with Progress() as progress, connect(client, args) as connections:
-        there = find_namespaces(connections, entries)
-        archive.check(entries)
-        found = [find_present(connections, archive, entry, there[entry["name"]], args.merge)
-                 for entry in entries]
+    with Progress() as progress, connect(client, args) as connections, \
+            temporary_database() as database:
+        plan = plan_restore(connections, archive, args, database)
         try:
-            for entry, present in zip(entries, found):
-                progress.begin(entry["name"], entry["lines"] - present.count)
-                sender = Sender(connections, there[entry["name"]], progress, entry["file"],
-                                restores=True)
-                sender.send(read_missing(archive, entry, present, progress))
+            for namespace, contents, present in plan:
+                entry = contents.entry
+                progress.begin(namespace["name"], entry["lines"] - present.count)
+                sender = Sender(connections, namespace, progress, entry["file"], restores=True,
+                                only_missing=args.only_missing)
+                sender.send(read_missing(contents.lines(), entry, present, progress))
+                entry["keys"] -= sender.existing
         except Failure as failure:
             raise Failure(f"{failure}\n  {AGAIN % ' when that is mended'}") from None
         except KeyboardInterrupt:
             print(f"\nquorate: {AGAIN % ''}", file=sys.stderr)
             raise
-    print(f"restored {tell(entries)}: {amount(progress.size)} as lines of JSON, in "
-          f"{progress.seconds():.1f} s")
+    print(f"restored {tell([contents.entry for _, contents, _ in plan])}: {amount(progress.size)} "
+          f"as lines of JSON, in {progress.seconds():.1f} s")
     print("They are as they were at or after "
           f"{archive.manifest['contains_writes_before']}.")
-    if any(present.count for present in found):
-        print(f"{sum(present.count for present in found):,} keys were there already.")
+    if count := sum(present.count for _, _, present in plan):
+        print(f"{count:,} keys were there already.")
     return 0

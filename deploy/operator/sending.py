@@ -10,6 +10,7 @@ import json
 import re
 import secrets
 import sys
+import threading
 import urllib.parse
 from collections import deque
 from concurrent.futures import Future
@@ -25,6 +26,7 @@ from rules import KEY_MAX
 PARCEL_BYTES, PARCEL_LINES = 1 << 20, 1000
 LINE_MAX = (2 << 20) - 1024  # of a batch, with what is added here; a longer one goes by itself
 TIMELINES_MAX = 100_000  # whose last entry is remembered
+CONDITIONAL = ("cas", "mixed")  # the kinds of namespace that take conditions
 ASK = "level=quorum&timeout=20s"
 HEADERS = ("content-type", "if-match", "if-none-match", "prefer", "idempotency-key")
 # All others are parameters of the query.
@@ -74,16 +76,20 @@ def change_of(item: Item) -> str:
 class Sender:
     """`where`: what the lines are read from. `restores`: what a line adds to a counter of kind crdt
     is the sum that it is to have, and the Idempotency-Key of an entry is its id. `counts_twice`:
-    whether there was a line that would do more if another sender sent it again."""
+    whether there was a line that would do more if another sender sent it again. `only_missing`:
+    keys and counters that exist stay as they are, and `existing` counts the keys."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
-                 where: str, restores: bool = False) -> None:
+                 where: str, restores: bool = False, only_missing: bool = False) -> None:
         self.connections, self.progress, self.where = connections, progress, where
         self.name = str(namespace["name"])
         self.sets_counters = restores and namespace["kind"] == "crdt"
         self._keeps_ids = None if restores else False  # None: not known yet
         self.needs_key = bool(namespace["require_idempotency_key"])
         self.counts_twice = False
+        self.only_missing, self.existing = only_missing, 0
+        self._is_conditional = only_missing and namespace["kind"] in CONDITIONAL
+        self._lock = threading.Lock()
         self._run = secrets.token_hex(8)
         self._numbers = itertools.count()
         self._under_way: "Deque[Tuple[Parcel, Future[None]]]" = deque()
@@ -192,9 +198,10 @@ class Sender:
         parcel.add(item, key)
         if item["op"] == "add":
             self._submit(parcel, lambda client: self._set_counter(client, item))
-        elif item["op"] in ("put", "append"):
-            kind = "kv" if item["op"] == "put" else "timelines"
-            self._submit(parcel, lambda client: self._send_body(client, kind, item))
+        elif item["op"] == "put":
+            self._submit(parcel, lambda client: self._put(client, item))
+        elif item["op"] == "append":
+            self._submit(parcel, lambda client: self._send_body(client, "timelines", item))
         else:
             self._submit(parcel, lambda client: self._send_batch(client, parcel))
 
@@ -204,7 +211,9 @@ class Sender:
         item.setdefault("timeout", "20s")
         # Without a key some writes would not mean the same when they are sent again.
         means_more = item["op"] in ("add", "append") or "if-match" in item or \
-            "if-none-match" in item
+            ("if-none-match" in item and not self._is_conditional)
+        if self._is_conditional:
+            item["if-none-match"] = "*"
         if "idempotency-key" not in item and \
                 (means_more or (self.needs_key and item["op"] in ("put", "delete", "patch"))):
             self.counts_twice |= means_more
@@ -230,15 +239,23 @@ class Sender:
             if is_done and not any(item["op"] in DELETIONS for item in parcel.items):
                 return
             left = [(item, answer) for item, answer in zip(parcel.items, map(json.loads, answers))
-                    if answer["status"] >= 400
-                    or (item["op"] in DELETIONS and answer["document"]["more"])]
+                    if (not self._finds_existing(answer["status"]) if answer["status"] >= 400
+                        else item["op"] in DELETIONS and answer["document"]["more"])]
             # One that fails for good ends the whole.
             left.sort(key=lambda pair: (pair[1]["status"] < 400, pair[1]["status"] in PASSING))
             parcel.items = [item for item, _ in left]
-            if not is_done:
+            if left and left[0][1]["status"] >= 400:
                 item, problem = left[0]
                 raise Refused(f"{item['op']} {item.get('key', item.get('key-base64'))}",
                               problem["status"], problem["problem"])
+
+    def _finds_existing(self, status: int) -> bool:
+        """Whether a refusal only says that the key is not missing. Such keys are counted."""
+        if not (self._is_conditional and status == 412):
+            return False
+        with self._lock:
+            self.existing += 1
+        return True
 
     def _send_together(self, client: Client, parcel: Parcel) -> None:
         """What is added to the same key is one line. The name of the group is its
@@ -308,6 +325,13 @@ class Sender:
         answer.read()
         return answer
 
+    def _put(self, client: Client, item: Item) -> None:
+        try:
+            self._send_body(client, "kv", item)
+        except Refused as refused:
+            if not self._finds_existing(refused.status):
+                raise
+
     def _set_counter(self, client: Client, item: Item) -> None:
         """Adds what is missing. The key is made of both sums, so that an addition whose answer was
         lost is not made twice, not even by the next run. If it was made and is missing all the
@@ -321,7 +345,7 @@ class Sender:
             except Refused as refused:
                 if refused.kind != "key-not-found":
                     raise
-            if there == item["by"]:
+            if there == item["by"] or (self.only_missing and there is not None):
                 return
             name = short_hash(name, there, item["by"])
             answer = client.open("POST", self._path("counters", key_of(item), ":add"),

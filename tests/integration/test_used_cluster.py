@@ -290,7 +290,10 @@ class Commands(UsedTest):
         folder = self.cluster.folder / "backup"
         self.quorate("backup", folder)
         self.quorate("del", "--prefix", "default/key-", says=f"{KEYS} keys deleted")
+        self.quorate("restore", "--prefix", "key-1", "--only-missing", folder, says="11 keys")
         self.quorate("restore", "--namespace", "default", folder)
+        self.quorate("restore", "--namespace", "default", "--into", "cache", folder)
+        self.assert_whole(self.cluster.client(namespace="cache"))
         self.assert_whole(self.cluster.client())
 
     def change_nodes(self) -> None:

@@ -1,0 +1,82 @@
+"""What the lines of a backup are about, and a table on disk that looks them up by that."""
+import contextlib
+import json
+import sqlite3
+from typing import Any, Callable, Dict, Iterable, Iterator, List, NamedTuple, Optional, Tuple
+
+from client import Failure
+from lines import key_of
+from records import dump
+
+# Backups have their lines in this order.
+KEY, TIMELINE, SET, COUNTER = range(4)
+KINDS = {"put": KEY, "append": TIMELINE, "add-elements": SET, "add": COUNTER}
+DELETES = {"delete": KEY, "delete-entry": TIMELINE, "remove-elements": SET,
+           "delete-counter": COUNTER}
+CACHE_KIB = 64 << 10
+
+
+class Subject(NamedTuple):
+    """A key, a counter, or a `member` of a collection: the id of an entry, or an element."""
+
+    kind: int
+    name: bytes
+    member: str = ""
+
+
+def subjects_of(item: Dict[str, Any]) -> List[Subject]:
+    kind = KINDS[item["op"]] if item["op"] in KINDS else DELETES[item["op"]]
+    members = [item.get("id") or item["idempotency-key"]] if kind == TIMELINE else \
+        item.get("elements", [""])
+    return [Subject(kind, key_of(item), member) for member in members]
+
+
+def select(lines: Iterable[bytes], is_wanted: Callable[[Subject], bool]) \
+        -> Iterator[Tuple[Subject, bytes]]:
+    """Yields the wanted lines, each with its first subject. A set's line may lose elements."""
+    for line in lines:
+        item = json.loads(line)
+        subjects = subjects_of(item)
+        wanted = list(filter(is_wanted, subjects))
+        if 0 < len(wanted) < len(subjects):
+            line = dump({**item, "elements": [one.member for one in wanted]}).encode() + b"\n"
+        if wanted:
+            yield wanted[0], line
+
+
+@contextlib.contextmanager
+def temporary_database() -> Iterator[sqlite3.Connection]:
+    try:
+        # Without a name it is a temporary file, once it has outgrown its cache.
+        with contextlib.closing(sqlite3.connect("")) as database:
+            database.executescript(f"PRAGMA cache_size = -{CACHE_KIB}; PRAGMA journal_mode = OFF")
+            yield database
+    except sqlite3.OperationalError as error:
+        raise Failure(f"a temporary file cannot be written: {error}\n  What to do: set TMPDIR to a "
+                      "directory with room for 150 bytes a key, and for all increments.") from None
+
+
+class Index:
+    """A sorted set of subjects, each of which may have a line. Several can share a database."""
+
+    def __init__(self, database: sqlite3.Connection) -> None:
+        self._database = database
+        self._table = "t%d" % database.execute("SELECT count(*) FROM sqlite_master").fetchone()
+        database.execute(f"CREATE TABLE {self._table} "
+                         "(kind, name, member, line, PRIMARY KEY (kind, name, member))")
+
+    def add(self, subjects: Iterable[Subject], line: Optional[bytes] = None) -> None:
+        """Replaces the lines of those that are there."""
+        self._database.executemany(f"REPLACE INTO {self._table} VALUES (?, ?, ?, ?)",
+                                   ((*subject, line) for subject in subjects))
+
+    def add_subjects_of(self, lines: Iterable[bytes]) -> None:
+        self.add(subject for line in lines for subject in subjects_of(json.loads(line)))
+
+    def __contains__(self, subject: Subject) -> bool:
+        return bool(self._database.execute(f"SELECT 1 FROM {self._table} WHERE kind = ? AND "
+                                           "name = ? AND member = ?", subject).fetchone())
+
+    def __iter__(self) -> Iterator[Tuple[Subject, Optional[bytes]]]:
+        rows = self._database.execute(f"SELECT * FROM {self._table} ORDER BY kind, name, member")
+        return ((Subject(*row[:3]), row[3]) for row in rows)
