@@ -56,6 +56,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of its disk left"
           description: "With a full disk it accepts no writes. Give it a larger disk, or delete keys."
+      - alert: QuorateDiskSlow
+        expr: quorate_node_disk_slow == 1
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The disk of {{ $labels.instance }} is slow"
+          description: "Check the disk and what else uses it. Stop no other node meanwhile: writes would time out."
       - alert: QuorateDiskDamaged
         expr: quorate_node_damaged_tables == 1
         labels: {severity: critical}
@@ -113,6 +120,24 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} answers {{ $value | humanizePercentage }} of requests with 5xx"
           description: "`quorate status` says what is missing; the answers themselves name the cause."
+      - alert: QuorateNamespaceOverloaded
+        expr: >-
+          sum by (namespace) (rate(quo_namespace_requests_total{result=~"overloaded|delayed"}[2m]))
+          / sum by (namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
+        for: 3m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} are turned away or wait long"
+          description: "`quorate top` shows the busiest namespaces and keys. Send less, or add proxies and nodes."
+      - alert: QuorateNamespaceFails
+        expr: >-
+          sum by (namespace) (rate(quo_namespace_requests_total{result="failed"}[2m]))
+          / sum by (namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} fail"
+          description: "Lines of batches count too. `quorate status` says what is missing."
       - alert: QuorateOpenToStrangers
         expr: quo_open == 1 or quorate_node_open == 1
         for: 1h

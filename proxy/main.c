@@ -237,6 +237,17 @@ static int await_end(const struct quo_program *program, const sigset_t *signals)
     return received;
 }
 
+/* Operators know a proxy by its machine and port, because most proxies have no name in the map. */
+static void prepare_traffic(unsigned port)
+{
+    struct quo_traffic *traffic = &common.shared.traffic;
+    char host[100] = "";
+
+    (void)gethostname(host, sizeof host - 1);
+    snprintf(traffic->name, sizeof traffic->name, "%s:%u", host, port);
+    pthread_mutex_init(&traffic->lock, NULL);
+}
+
 int main(int argc, char **argv)
 {
     struct quo_program program = {.build = QUO_BUILD};
@@ -267,6 +278,7 @@ int main(int argc, char **argv)
     common.shared.bodies_max = settings->bodies_max << 20;
     raise_descriptors();
     ports = quo_proxy_listen(&common);
+    prepare_traffic(ports.plain != 0 ? ports.plain : ports.secure);
     look_for_readers(&program);
     if (common.access != NULL || settings->etcd_user[0] != '\0')
         quo_program_keep_memory_private();

@@ -58,6 +58,7 @@ static struct node {
     struct quo_mark mark;    /* as it was at the start */
     bool marked;             /* it names this life */
     struct quo_voting_log voting_log;
+    uint64_t disk_look_us; /* When to check next whether the disk is slow. */
     struct quo_turn_hook turn;
     struct quo_timed server_timer;
     struct quo_timed drain_timer;
@@ -493,11 +494,26 @@ static void tell_changes(void)
                         quo_mono_us(quo_loop_env(node.loop)));
 }
 
+/* Checks once a second, and repeats the warning once a minute. */
+static void tell_of_slow_disk(uint64_t now_us)
+{
+    if (now_us < node.disk_look_us)
+        return;
+    const uint64_t slow_ms = quo_server_slow_commit_ms(node.server);
+    node.disk_look_us = now_us + (slow_ms > 0 ? 60 : 1) * UINT64_C(1000000);
+    if (slow_ms > 0)
+        quo_log(QUO_LOG_WARN, "storage.slow",
+                "name=%s commit_ms=%" PRIu64
+                " do=\"check the disk and what else uses it; stop no other node meanwhile\"",
+                node.info.name, slow_ms);
+}
+
 static void end_turn(struct quo_turn_hook *hook)
 {
     (void)hook;
     quo_server_end_turn(node.server);
     tell_changes();
+    tell_of_slow_disk(quo_mono_us(quo_loop_env(node.loop)));
     if (is_draining() && quo_server_idle(node.server) && !quo_acceptor_busy(node.acceptor)) {
         node.drained = true;
         quo_loop_stop(node.loop);

@@ -2677,6 +2677,57 @@ paths:
         '204': {$ref: '#/components/responses/Options'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
 
+  /v1/cluster/top:
+    parameters:
+      - $ref: '#/components/parameters/ClusterTimeout'
+      - $ref: '#/components/parameters/RequestId'
+    get:
+      tags: [operation]
+      operationId: getTop
+      summary: The busiest namespaces and keys
+      description: |
+        The traffic at all proxies over the last five to ten seconds. Other proxies' numbers are up to two seconds
+        old. Each line of a batch counts as a request.
+      responses:
+        '200':
+          description: Namespaces and keys, the busiest first.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Top'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    head:
+      tags: [operation]
+      operationId: headTop
+      summary: Headers of GET
+      description: Answers with the status and the headers that GET would, and without a body.
+      responses:
+        '200': {$ref: '#/components/responses/HeadersOfGet'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '429': {$ref: '#/components/responses/RateExceeded'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+    options:
+      tags: [operation]
+      operationId: optionsTop
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
   /v1/cluster/snapshots:
     parameters:
       - $ref: '#/components/parameters/RequestId'
@@ -4377,6 +4428,43 @@ components:
           type: array
           description: What else is worth knowing, for people; usually nothing.
           items: {type: string, example: 12 writes behind}
+    Top:
+      type: object
+      required: [proxies, only_this_proxy, namespaces, keys, keys_hidden]
+      properties:
+        proxies: {type: integer, description: 'How many proxies were added up: this one, and others that have had requests.'}
+        only_this_proxy: {type: boolean, description: 'No node of this release answered, so other proxies are missing.'}
+        namespaces:
+          type: array
+          items:
+            description: All numbers but `mean_us` are per second. `requests` is the sum of the six that follow it.
+            type: object
+            required: [name, requests, served, delayed, overloaded, failed, refused, cancelled, received_bytes,
+                       sent_bytes, mean_us]
+            properties:
+              name: {type: string}
+              requests: {type: number}
+              served: {type: number, description: This includes answers such as 404 and 412.}
+              delayed: {type: number, description: Served after a long wait for their turn.}
+              overloaded: {type: number, description: Answered with the problem `overloaded`.}
+              failed: {type: number, description: 'Answered with another status from 500 on, except 507.'}
+              refused: {type: number, description: 'Answered with 401, 403, 429 or 507.'}
+              cancelled: {type: number, description: The client left before the answer.}
+              received_bytes: {type: number}
+              sent_bytes: {type: number}
+              mean_us: {type: [integer, 'null'], description: 'The mean time of requests that do not wait for a change.'}
+        keys:
+          description: At most 100 keys, names of collections, and prefixes of listings that the sender may read.
+          type: array
+          items:
+            type: object
+            required: [namespace, key, cut, requests]
+            properties:
+              namespace: {type: string}
+              key: {type: string, description: 'Percent-encoded, as in a path.'}
+              cut: {type: boolean, description: It stands for all keys that begin with these 128 bytes.}
+              requests: {type: number, description: 'Per second, estimated from samples.'}
+        keys_hidden: {type: integer, description: Keys that are left out because the sender may not read them.}
     Debt:
       description: |
         If all numbers are zero, every record that the nodes know of is on all its replicas. Two replicas

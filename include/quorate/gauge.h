@@ -15,7 +15,8 @@ enum quo_gauge {
     /* The newest QUO_PROTOCOL_... that this node and all connected proxies and nodes support. Newer
      * features must wait until the oldest of them is upgraded. */
     QUO_GAUGE_OLDEST_PEER,
-    QUO_GAUGE_BEHIND, /* partitions that may still lack writes it missed while away */
+    QUO_GAUGE_BEHIND,         /* partitions that may still lack writes it missed while away */
+    QUO_GAUGE_SLOW_COMMIT_MS, /* how long commits take while its disk is slow; otherwise 0 */
     QUO_GAUGE_COUNT,
 };
 #define QUO_GAUGE_UNKNOWN UINT64_MAX

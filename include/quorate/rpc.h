@@ -34,6 +34,9 @@
 #define QUO_PROTOCOL_QUOTAS 6u
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
 
+#define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */
+#define QUO_TRAFFIC_REPORT_MAX (64u * 1024) /* The bytes of one such report. */
+
 enum quo_store_flag {
     QUO_STORE_SYNC = 1u << 0,      /* answer only when the record is on disk */
     QUO_STORE_WRITEBACK = 1u << 1, /* a reader's repair, not a new write */

@@ -2,6 +2,7 @@
 
 #include "proxy/http/common/cors.h"
 #include "proxy/http/server/exchange.h"
+#include "proxy/http/server/traffic.h"
 
 /* Several routes may name the same handler. */
 #pragma GCC diagnostic ignored "-Wredundant-decls"
@@ -142,8 +143,11 @@ static bool accept_request(struct quo_http_exchange *exchange,
         (!is_understood || !quo_route_reads_query(ret->route)))
         quo_http_exchange_forget_query(exchange);
     if (http->access != NULL && (is_understood || problem->type != QUO_PROBLEM_HEADERS_TOO_LARGE) &&
-        !quo_access_admits(exchange, request, is_understood ? ret : NULL, problem))
+        !quo_access_admits(exchange, request, is_understood ? ret : NULL, problem)) {
+        quo_http_traffic_note(exchange, ret, false);
         return false;
+    }
+    quo_http_traffic_note(exchange, ret, is_understood);
     if (!is_understood)
         quo_http_doubt_namespace(http, problem);
     return is_understood;

@@ -9,6 +9,7 @@ bool quo_admin_ready(const struct quo_admin_options *options, bool draining, str
 {
     const char *failure = options->engine_failure(options->context);
     const int own = quo_map_node(options->map, options->replica);
+    const uint64_t slow_ms = quo_server_slow_commit_ms(options->server);
     struct quo_server_voting voting;
     struct quo_text clause = {0};
 
@@ -30,6 +31,8 @@ bool quo_admin_ready(const struct quo_admin_options *options, bool draining, str
     } else if (quo_voting_text(&voting, options->map, &clause)) {
         quo_text_add(text, "not ready: %s\n", clause.failed ? "does not vote" : clause.data);
         quo_text_free(&clause);
+    } else if (slow_ms > 0) {
+        quo_text_add(text, "not ready: its disk is slow; a commit takes %" PRIu64 " ms\n", slow_ms);
     } else {
         quo_text_add(text, "ready\n");
         options->engine_advice(options->context, text);
@@ -159,6 +162,9 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
     quo_metric_value(text, tombstones, "", quo_server_tombstones(options->server));
     add_gauge(text, "quorate_node_snapshots", "Snapshots that this node keeps.",
               quo_counted(&server->snapshots));
+    add_gauge(text, "quorate_node_disk_slow",
+              "Whether commits have taken over 250 ms each for five seconds.",
+              quo_server_slow_commit_ms(options->server) > 0);
     quo_voting_metrics(options->server, text);
     add_gauge(
         text, "quorate_node_links_plain",

@@ -22,6 +22,9 @@ uint32_t quo_server_differing(const struct quo_server *server);
 /* In how many partitions this node may lack what it missed while it was away (compare/behind.h). */
 uint32_t quo_server_behind(const struct quo_server *server);
 
+/* Returns how many milliseconds commits take if the disk has been slow lately, and otherwise 0. */
+uint64_t quo_server_slow_commit_ms(const struct quo_server *server);
+
 /* The hints stored for one other node, and totals since this node started. */
 struct quo_server_hints {
     uint64_t target;       /* replica id */

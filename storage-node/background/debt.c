@@ -1,5 +1,5 @@
 /* Answers DEBT with what this node still has to deliver, compare and collect, and GAUGE with its
- * measurements. */
+ * measurements. Its task also serves board.c and slow_disk.c. */
 #include "quorate/gauge.h"
 #include "storage-node/background/internal.h"
 
@@ -119,6 +119,7 @@ static void measure(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUN
     ret[QUO_GAUGE_NOT_VOTING] = voting.partitions;
     ret[QUO_GAUGE_OLDEST_PEER] = quo_server_oldest_peer(server);
     ret[QUO_GAUGE_BEHIND] = quo_server_behind(server);
+    ret[QUO_GAUGE_SLOW_COMMIT_MS] = quo_server_slow_commit_ms(server);
 }
 
 static void handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id,
@@ -143,7 +144,13 @@ static void handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id,
 static const struct quo_message_handler messages[] = {
     {QUO_MESSAGE_DEBT, handle_debt},
     {QUO_MESSAGE_GAUGE, handle_gauge},
+    {QUO_MESSAGE_TRAFFIC, quo_board_handle_traffic},
     {0, NULL},
 };
 
-const struct quo_node_task quo_debt_task = {.messages = messages, .turn = note_progress};
+const struct quo_node_task quo_debt_task = {
+    .messages = messages,
+    .free = quo_board_free,
+    .on_disk = quo_slow_disk_note_commit,
+    .turn = note_progress,
+};

@@ -5,6 +5,7 @@
 #include "storage-node/antientropy/progress.h"
 #include "storage-node/background/ask.h"
 #include "storage-node/background/background.h"
+#include "storage-node/background/board.h"
 #include "storage-node/background/catch_up/heal.h"
 #include "storage-node/background/catch_up/missed.h"
 #include "storage-node/background/catch_up/voting.h"
@@ -13,6 +14,7 @@
 #include "storage-node/background/hints/hints.h"
 #include "storage-node/background/intents/intents.h"
 #include "storage-node/background/moves/moves.h"
+#include "storage-node/background/slow_disk.h"
 #include "storage-node/background/trees/trees.h"
 #include "storage-node/server/internal.h"
 
@@ -29,6 +31,8 @@ struct quo_background {
     uint64_t progress_us;                       /* when to take the next samples */
     struct quo_voting *voting;                  /* NULL: lives are not numbered */
     struct quo_floor_question floor_questions[QUO_FLOOR_QUESTIONS_MAX];
+    struct quo_board board;
+    struct quo_slow_disk slow_disk;
     struct quo_moves moves;
     struct quo_intents intents;
     struct quo_noting *notings;    /* slots whose older keys are being moved to notes */

@@ -20,6 +20,7 @@ set(fuzz_libs_merge_patch quo_change)
 set(fuzz_libs_scan quo_coordinator)
 set(fuzz_libs_slot quo_replica)
 set(fuzz_libs_token quo_session)
+set(fuzz_libs_traffic quo_http_health)
 
 if(QUO_FUZZ)
     if(NOT CMAKE_C_COMPILER_ID MATCHES "Clang")

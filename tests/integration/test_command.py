@@ -98,7 +98,7 @@ class Command(unittest.TestCase):
     def test_every_command_on_a_new_cluster_and_at_other_servers(self):
         (self.folder / "lines").write_text('{"op":"put","key":"a","value":"b"}\n')
         commands = [line.format(self.folder, port=self.server.server_port).split() for line in (
-            "status", "namespace list", "namespace add more --kind cas", "compare 0",
+            "status", "top", "namespace list", "namespace add more --kind cas", "compare 0",
             "namespace set cache --timeout-ms 900", "import default {}/lines", "key default/a",
             "release bank/a", "export default", "backup {}/backup", "restore {}/backup",
             "add node-9=127.0.0.1:{port}", "remove node-9", "replace node-9 new=127.0.0.1:{port}",

@@ -19,6 +19,7 @@ KEPT = re.compile(r"^(# \w+ )?quo_counter_additions_total\b.*\n", re.M)
 # Metrics begin so, and names of functions and structs too.
 METRIC = re.compile(r"\b(?:quo|quorate_node)_[a-z0-9_]+")
 ALERTS = ROOT / "deploy" / "alerts.yaml"
+DASHBOARD = ROOT / "deploy" / "dashboard.json"
 MANUAL = ROOT / "deploy" / "docs" / "metrics.md"
 SECTIONS = {"Proxies": "quo_", "Storage nodes": "quorate_node_", "Both programs": "process_"}
 
@@ -93,6 +94,35 @@ class Metrics(ClusterTest):
             MANUAL.write_text(opening + mark + listed, encoding="utf-8")
         self.assertEqual(MANUAL.read_text(encoding="utf-8"), opening + mark + listed,
                          "set QUO_REWRITE=1 to update the page")
+
+    def test_the_dashboard_asks_for_metrics_and_labels_that_exist(self):
+        self.cluster.nodes[2].kill()  # Some metrics have samples only while a node is down.
+        self.addCleanup(self.cluster.nodes[2].start)
+
+        def read_samples():
+            self.client.put(self.prefix, b"x", "level=eventual", namespace="cache")
+            pages = "".join(process.get("/metrics")[2].decode()
+                            for process in (*self.cluster.nodes[:2], self.cluster.proxies[0]))
+            return "\nquorate_node_hints{" in pages and pages
+        pages = wait_until(read_samples, 10, "hints are kept")
+        targets = [target for panel in json.loads(DASHBOARD.read_text(encoding="utf-8"))["panels"]
+                   for target in panel.get("targets", [])]
+        self.assertGreater(len(targets), 15)
+        for target in targets:
+            query = target["expr"]
+            grouped = re.findall(r"\w+", " ".join(re.findall(r"by \((.*?)\)", query)))
+            legend = re.findall(r"{{(\w+)}}", target["legendFormat"])
+            self.assertLessEqual(set(legend), set(grouped or legend), query)
+            selectors = re.findall(r"(\w+){(.*?)}", query)
+            self.assertEqual(len(selectors), len(re.findall(r"\b(?:quo|process_)", query)), query)
+            for name, matchers in selectors:
+                samples = " ".join(re.findall(rf"(?m)^{name}[{{ ].*", pages))
+                self.assertTrue(samples, name)
+                self.assertEqual(name.endswith(("_total", "_bucket")), f"rate({name}" in query)
+                for label in {*grouped, *legend} - {"instance"}:
+                    self.assertIn(f'{label}="', samples, query)
+                for label, value in re.findall(r'(\w+)!?=(".*?")', matchers):
+                    self.assertIn(f"{label}={value}", samples, query)
 
     def test_nodes_are_called_by_their_names(self):
         proxy, (first, _, third) = self.cluster.proxies[0], self.cluster.nodes

@@ -1,13 +1,15 @@
 #!/usr/bin/env python3
 # labels: integration
 """How the cluster is, for programs and for operators, with a node that goes away and comes back."""
+import contextlib
 import os
 import shutil
 import subprocess
+import time
 import unittest
 
 from client import ROOT
-from cluster import ClusterTest, wait_until
+from cluster import ClusterTest, Threads, wait_until
 
 
 class Overview(ClusterTest):
@@ -60,6 +62,23 @@ class Overview(ClusterTest):
         self.assertIn(f'"name": "{node.name}"', self.status("--json")[1])
         node.start()
         wait_until(lambda: self.look()["well"], 60, "all is well again")
+
+    def test_a_slow_proxy_blames_no_node(self):
+        """The proxy stands still while all nodes answer its request."""
+        proxy = self.cluster.proxies[0]
+
+        def find_line():
+            with contextlib.ExitStack() as stack:
+                with self.cluster.paused():
+                    stack.enter_context(
+                        Threads(lambda _: self.client.get(self.prefix, "level=all"), 1))
+                    wait_until(lambda: b"requests_waiting 2\n" in proxy.get("/metrics")[2], 5,
+                               "the request is under way")
+                    stack.enter_context(self.cluster.paused([proxy]))
+                until = time.monotonic() + 0.3
+                wait_until(lambda: time.monotonic() > until, 5, "it has become slow")
+            return [line for line in proxy.log().split("\n") if self.prefix in line]
+        self.assertIn('waited_for=""', wait_until(find_line, 20, "it is logged")[0])
 
     def test_a_slow_request_names_who_was_waited_for(self):
         """A request that asked to wait is not slow."""

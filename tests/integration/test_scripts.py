@@ -19,7 +19,7 @@ FAULTS = {"short": ('ulimit -f 1024; export PYTHONUNBUFFERED=1; exec "$@"', "Fil
           "closed": ('exec "$@" <&- >&-', "standard output is closed")}
 # Each prints something here. {folder} is for their files.
 # A plan is printed before it begins, so none does.
-LINES = ["--version", "--help", "status", "compare 0", "key default/a", "release bank/a",
+LINES = ["--version", "--help", "status", "top", "compare 0", "key default/a", "release bank/a",
          "get default/a", "put --json default/b c", "del --prefix default/none", "ls default/",
          "watch default/a --limit 1", "export default", "import default {folder}/lines",
          "backup {folder}/new --namespace social", "restore {folder}/backup",

@@ -161,8 +161,10 @@ class Commands(UsedTest):
                 process.start()
             self.await_health()
             self.quorate("compare", says="16 equal, 0 different, 0 not known")
+        wait_until(lambda: json.loads(self.proxy.get("/v1/cluster")[2])["well"], 30, "all is well")
         self.quorate("status", says="All is well")
         self.assert_whole(self.cluster.client())
+        self.quorate("top", says="default")
 
     # The programs
 

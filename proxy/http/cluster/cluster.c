@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/http/server/exchange.h"
+#include "proxy/http/server/traffic.h"
 #include "proxy/service/scan/survey.h"
 
 /* A write in progress makes replicas differ for a moment, so they are compared up to this often. */
@@ -79,8 +79,9 @@ static void view_cluster(const struct quo_http *http, struct quo_overview *ret)
     count_partitions(http, ret);
 }
 
-static void render_overview(struct quo_http *http, const struct quo_node_debt *debts,
-                            uint32_t count, struct quo_text *text)
+static void render_overview(struct quo_http *http, const struct quo_traffic_sum *traffic,
+                            const struct quo_node_debt *debts, uint32_t count,
+                            struct quo_text *text)
 {
     struct quo_cluster_state *state = http->options.updates->state;
     struct quo_overview overview;
@@ -91,6 +92,7 @@ static void render_overview(struct quo_http *http, const struct quo_node_debt *d
     overview.is_elsewhere = quo_state_is_elsewhere(state);
     if (state->service != NULL)
         state->ops->describe_trouble(state, &overview.state_trouble);
+    overview.traffic = traffic;
     overview.debts = debts;
     overview.debt_count = count;
     quo_overview_render(&overview, text);
@@ -106,7 +108,7 @@ static void on_debts(void *context, const struct quo_survey_answer *answers, uin
     for (uint32_t i = 0; i < count; i++)
         debts[i] = quo_debt_read(answers[i].node, answers[i].body);
     if (exchange->operation.route == QUO_ROUTE_CLUSTER)
-        render_overview(exchange->http, debts, count, &exchange->http->text);
+        render_overview(exchange->http, exchange->work, debts, count, &exchange->http->text);
     else
         quo_debt_render(debts, count, exchange->http->options.map, &exchange->http->text);
     quo_http_reply_text(exchange, 200, "application/json");
@@ -133,7 +135,21 @@ static void on_gauges(void *context, const struct quo_survey_answer *answers, ui
     struct quo_http_exchange *exchange = context;
 
     quo_node_gauges_hear(&exchange->http->options.shared->gauges, answers, count);
-    ask_debts(exchange, exchange->operation.ask.timeout_ms / 2);
+    ask_debts(exchange, exchange->operation.ask.timeout_ms / 3);
+}
+
+static void on_reports(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_begun begun = {0};
+    enum quo_status status = QUO_NO_MEMORY;
+
+    exchange->work = quo_http_traffic_sum(exchange->http, answers, count);
+    if (exchange->work != NULL)
+        status = quo_gauges_ask(exchange->http->options.service, NULL, 0,
+                                exchange->operation.ask.timeout_ms / 3, on_gauges, exchange,
+                                &begun.ticket);
+    quo_http_exchange_begun(exchange, status, &begun);
 }
 
 /* Equality */
@@ -214,17 +230,13 @@ static void begin_cluster(struct quo_http_exchange *exchange)
 {
     const struct quo_http *http = exchange->http;
     const uint32_t timeout_ms = http->wish.ask.timeout_ms;
-    struct quo_begun begun = {0};
 
     exchange->operation = quo_operation_of(&http->wish);
     quo_http_exchange_wait(exchange);
     if (http->wish.route == QUO_ROUTE_DEBT)
         ask_debts(exchange, timeout_ms);
     else
-        quo_http_exchange_begun(exchange,
-                                quo_gauges_ask(http->options.service, NULL, 0, timeout_ms / 2,
-                                               on_gauges, exchange, &begun.ticket),
-                                &begun);
+        quo_http_traffic_ask(exchange, timeout_ms / 3, on_reports);
 }
 
 static void show_map(struct quo_http_exchange *exchange)

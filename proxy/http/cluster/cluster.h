@@ -121,6 +121,14 @@ struct quo_node_view {
     uint64_t gauges[QUO_GAUGE_COUNT];
 };
 
+/* Returns how many milliseconds the node's commits take if its disk is slow, and otherwise 0. */
+static inline uint64_t quo_node_slow_commit_ms(const struct quo_node_view *node)
+{
+    const uint64_t ms = node->gauges[QUO_GAUGE_SLOW_COMMIT_MS];
+
+    return ms != QUO_GAUGE_UNKNOWN ? ms : 0;
+}
+
 struct quo_overview {
     const char *build; /* The proxy's release and commit. */
     const struct quo_map *map;
@@ -135,6 +143,7 @@ struct quo_overview {
     bool is_elsewhere; /* Other proxies keep that state in a service that this one does not use. */
     struct quo_state_trouble state_trouble;
     struct quo_promises promises;
+    const struct quo_traffic_sum *traffic; /* The recent requests at all proxies. */
 };
 
 /* Returns whether the map has a node at this index; removed nodes leave their places empty. */

@@ -53,6 +53,8 @@ static void put_remarks(struct quo_json_writer *w, const struct quo_node_view *n
     const long long ahead_ms = node->knows_clock ? llabs(node->ahead_ms) : 0;
 
     quo_json_list(w, "remarks");
+    if (quo_node_slow_commit_ms(node) > 0)
+        quo_json_string(w, NULL, "slow disk");
     if (hints > 0)
         quo_json_format(w, NULL, "%" PRIu64 " write%s behind", hints, quo_plural_ending(hints));
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
@@ -121,17 +123,18 @@ static void put_summary(struct quo_json_writer *w, const struct quo_overview *ov
     char line[QUO_TROUBLE_MAX + 96];
     const char *slow = NULL;
     uint32_t nodes = 0;
-    bool has_silent = false;
+    bool has_silent = false, has_slow_disk = false;
 
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         if (!quo_overview_has(overview, i))
             continue;
         nodes++;
         has_silent |= overview->nodes[i].state == QUO_NODE_SILENT;
+        has_slow_disk |= quo_node_slow_commit_ms(&overview->nodes[i]) > 0;
         if (overview->nodes[i].state == QUO_NODE_SLOW)
             slow = overview->map->nodes[i].name;
     }
-    const bool is_served = has_silent && overview->shortage.partitions == 0 &&
+    const bool is_served = has_silent && !has_slow_disk && overview->shortage.partitions == 0 &&
                            overview->refusing == 0 && !overview->is_alone;
     const char *comfort = is_served ? " Every key still has its quorum." : "";
     if (count > 1)

@@ -31,6 +31,24 @@ __attribute__((format(printf, 2, 3))) static void add(struct troubles *troubles,
     troubles->count++;
 }
 
+#define GROUPED_MAX 32u
+
+/* Formats a number like "2,104,331". */
+static const char *group_digits(uint64_t number, char out[GROUPED_MAX])
+{
+    char digits[GROUPED_MAX];
+    const int len = snprintf(digits, sizeof digits, "%" PRIu64, number);
+    size_t at = 0;
+
+    for (int i = 0; i < len; i++) {
+        if (i > 0 && (len - i) % 3 == 0)
+            out[at++] = ',';
+        out[at++] = digits[i];
+    }
+    out[at] = 0;
+    return out;
+}
+
 static bool is_nearly_full(const struct quo_node_view *node)
 {
     const uint64_t size = node->gauges[QUO_GAUGE_DISK_SIZE],
@@ -43,6 +61,11 @@ static void add_disk(struct troubles *troubles, const struct quo_node_view *node
 {
     if (node->gauges[QUO_GAUGE_TAKES_WRITES] == 0)
         add(troubles, "%s refuses writes: its disk is full or broken. Its log says which.", name);
+    else if (quo_node_slow_commit_ms(node) > 0)
+        add(troubles,
+            "The disk of %s is slow: a commit takes %" PRIu64
+            " ms. Stop no other node until it is fixed.",
+            name, quo_node_slow_commit_ms(node));
     else if (is_nearly_full(node))
         add(troubles, "The disk of %s is nearly full: less than %u %% is free.", name,
             FREE_PERCENT_MIN);
@@ -166,6 +189,27 @@ static void add_shortage(struct troubles *troubles, const struct quo_overview *o
         whose[0] == '\0' ? "fail there" : "for these keys fail");
 }
 
+static void add_traffic(struct troubles *troubles, const struct quo_traffic_sum *sum)
+{
+    for (uint32_t i = 0; i < sum->namespace_count; i++) {
+        const struct quo_namespace_traffic *one = &sum->namespaces[i];
+        const unsigned overloaded = quo_traffic_overloaded_percent(one);
+        const unsigned failed = quo_traffic_failed_percent(one);
+        char requests[GROUPED_MAX];
+
+        group_digits(one->requests / QUO_TRAFFIC_SECONDS, requests);
+        if (overloaded > 0)
+            add(troubles,
+                "Namespace %s is overloaded: %u %% of its %s requests a second are turned away or "
+                "wait long, most of them at proxy %s. quorate top shows what is busiest.",
+                one->ns->name, overloaded, requests, one->worst_proxy);
+        if (failed > 0)
+            add(troubles,
+                "Requests for namespace %s fail: %u %% of %s a second, most of them at proxy %s.",
+                one->ns->name, failed, requests, one->worst_proxy);
+    }
+}
+
 /* Replicas can share a zone after a map file has changed the zones. A plan for zones spreads them.
  */
 static void add_crowded(struct troubles *troubles, const struct quo_map *map)
@@ -202,6 +246,7 @@ size_t quo_overview_troubles(const struct quo_overview *overview, char (*ret)[QU
         add_shortage(&troubles, overview);
     add_crowded(&troubles, map);
     add_nodes(&troubles, overview);
+    add_traffic(&troubles, overview->traffic);
     if (trouble->us > 0)
         add(&troubles, "%s %s for %s: %s. %s", overview->state_service,
             trouble->answers ? "has refused changes to the cluster" : "has been unavailable",
@@ -246,24 +291,6 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
             "Silent nodes may be missing writes; how many will be known when they are back. ");
     else if (text->size > 0 && seconds != NULL && *seconds > 0)
         quo_text_add(text, "All will be equal in about %s. ", quo_duration_text(*seconds, amount));
-}
-
-#define GROUPED_MAX 32u
-
-/* Formats a number like "2,104,331". */
-static const char *group_digits(uint64_t number, char out[GROUPED_MAX])
-{
-    char digits[GROUPED_MAX];
-    const int len = snprintf(digits, sizeof digits, "%" PRIu64, number);
-    size_t at = 0;
-
-    for (int i = 0; i < len; i++) {
-        if (i > 0 && (len - i) % 3 == 0)
-            out[at++] = ',';
-        out[at++] = digits[i];
-    }
-    out[at] = 0;
-    return out;
 }
 
 static size_t tell_checks(const struct quo_promises *promises, char out[QUO_PROMISES_TEXT_MAX])

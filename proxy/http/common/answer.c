@@ -196,6 +196,7 @@ void quo_answer_add_document(struct quo_answer *answer, const struct quo_problem
 
     answer->status = info->status;
     answer->outcome = problem->outcome;
+    answer->problem = problem->type;
     const uint32_t retry_after_s =
         problem->retry_after_s != 0 ? problem->retry_after_s : info->retry_after_s;
     if (retry_after_s > 0)

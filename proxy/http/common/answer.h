@@ -18,6 +18,7 @@
 struct quo_answer {
     int status;
     enum quo_effectuality outcome; /* Whether a write took effect. */
+    enum quo_problem_type problem; /* Set only if the body is a problem document. */
     bool has_length;               /* Content-Length is sent. */
     bool has_document;             /* The body is JSON that the proxy made, not a stored value. */
     bool lacks_memory;     /* It is incomplete, so quo_http_reply sends a problem instead. */

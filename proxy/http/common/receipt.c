@@ -139,10 +139,13 @@ size_t quo_receipt_format(const struct quo_response *response, const struct quo_
     return w.len;
 }
 
-/* Does nothing if the name does not fit. */
-static size_t append_name(const struct quo_map *map, int node, size_t at, char out[QUO_WAITED_MAX])
+/* Does nothing if the node is no suspect, or its name does not fit. */
+static size_t append_name(const struct quo_map *map, const bool *suspects, int node, size_t at,
+                          char out[QUO_WAITED_MAX])
 {
-    const char *name = node >= 0 && (uint32_t)node < map->node_count ? map->nodes[node].name : "?";
+    if (node < 0 || (uint32_t)node >= map->node_count || !suspects[node])
+        return at;
+    const char *name = map->nodes[node].name;
     const size_t len = strlen(name), gap = at > 0;
 
     if (at + gap + len > QUO_WAITED_MAX)
@@ -154,14 +157,14 @@ static size_t append_name(const struct quo_map *map, int node, size_t at, char o
 }
 
 size_t quo_waited_for(const struct quo_receipt *receipt, const struct quo_map *map,
-                      char out[QUO_WAITED_MAX])
+                      const bool *suspects, char out[QUO_WAITED_MAX])
 {
     const size_t replies = QUO_MIN(receipt->replies, QUO_COUNT(receipt->answered));
     size_t len = 0;
 
     for (uint8_t i = 0; i < receipt->missing_count; i++)
-        len = append_name(map, receipt->missing[i], len, out);
-    if (len == 0 && replies > 0)
-        len = append_name(map, node_of(receipt, replies - 1, map), len, out);
+        len = append_name(map, suspects, receipt->missing[i], len, out);
+    if (receipt->missing_count == 0 && replies > 0)
+        len = append_name(map, suspects, node_of(receipt, replies - 1, map), len, out);
     return len;
 }

@@ -3,6 +3,7 @@
 #define QUORATE_HTTP_HEALTH_HEALTH_H
 
 #include "proxy/access/access.h"
+#include "proxy/http/health/traffic.h"
 #include "proxy/http/syntax/guard.h"
 #include "proxy/service/nodes/gauges.h"
 #include "proxy/service/nodes/shortage.h"
@@ -31,6 +32,7 @@ struct quo_http_stats {
     _Atomic uint64_t responses[600];          /* By HTTP status. */
     _Atomic uint64_t floods[QUO_FLOOD_COUNT]; /* The connections closed for each kind of flood. */
     _Atomic uint64_t refusals[QUO_REFUSAL_COUNT]; /* Refused requests and batch lines, by reason. */
+    struct quo_traffic_counters namespaces[QUO_NAMESPACES_MAX]; /* By index in the map. */
 };
 
 /* What anybody on another machine can do. Each member is named after its warning in the log. */

@@ -401,7 +401,7 @@ bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http
         explain_refusal(exchange, input, wish, refusal, problem);
         return false;
     }
-    if (want.access == QUO_ROUTE_IS_KNOWN && !is_line(exchange))
+    if (want.access != QUO_ROUTE_IS_DATA && !is_line(exchange))
         exchange->caller = exchange->connection->credential->caller;
     return true;
 }
@@ -411,6 +411,16 @@ bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns)
     return !quo_namespace_is_hidden(ns) &&
            (http->who == NULL || quo_identity_may(http->who, QUO_RIGHT_READ, quo_slice_of(ns->name),
                                                   false, quo_slice(NULL, 0)));
+}
+
+bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
+                         struct quo_slice key)
+{
+    const struct quo_identity *who;
+
+    return exchange->http->access == NULL ||
+           (identify_line(exchange, &who) == QUO_REFUSAL_NONE &&
+            quo_identity_may(who, QUO_RIGHT_READ, quo_slice_of(ns->name), true, key));
 }
 
 void quo_access_look_again(struct quo_http *http)

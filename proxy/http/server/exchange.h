@@ -45,6 +45,7 @@ struct quo_http {
     uint64_t began_us;
     bool draining;
     struct quo_pace pace; /* Which nodes this loop finds slow. */
+    struct quo_key_sampler sampler;
     struct quo_http_stats stats;
     const struct quo_access *access; /* NULL if everybody may do everything. */
 
@@ -98,10 +99,13 @@ struct quo_http_exchange {
     struct quo_pieces *pieces;
     uint64_t answered_us;
     struct quo_slice method, target, identity, waited_for; /* In the pool, for the log. */
+    const char *traceparent; /* In the pool, for the log; NULL if there is no valid one. */
+    uint8_t namespace_count; /* The entries of `namespaces`. */
     struct quo_slice origin; /* The origin that may read the response; empty if none. */
     char request_id[QUO_REQUEST_ID_MAX + 1]; /* The members from here on are not zeroed. */
+    uint8_t namespaces[QUO_ATOMIC_MAX];      /* The indices of those that the answer counts for. */
     struct quo_token token;
-    struct quo_caller caller; /* For a batch and its lines, if there is an access file. */
+    struct quo_caller caller; /* Set if there is an access file, except for data routes. */
 };
 TAILQ_HEAD(quo_http_exchanges, quo_http_exchange);
 
@@ -121,6 +125,10 @@ bool quo_http_exchange_admit(struct quo_http_exchange *exchange);
 
 /* Returns whether the namespace is not hidden and the sender may read something in it. */
 bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns);
+
+/* Returns whether the sender may read the key now. Requires a route of the access CLUSTER. */
+bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
+                         struct quo_slice key);
 
 /* Waiting */
 

@@ -4,6 +4,7 @@
 #include "proxy/http/common/cors.h"
 #include "proxy/http/common/session.h"
 #include "proxy/http/server/server_h2o.h"
+#include "proxy/http/server/traffic.h"
 
 h2o_generator_t quo_http_exchange_generator = {NULL, NULL};
 
@@ -22,6 +23,7 @@ struct quo_pieces {
 
 static void free_exchange(struct quo_http_exchange *exchange)
 {
+    quo_http_traffic_cancelled(exchange);
     free(exchange->work);
     h2o_mem_free_recycle(&exchange->http->server->exchanges, exchange);
 }
@@ -122,6 +124,9 @@ static struct quo_http_exchange *open_exchange(struct quo_http *http, h2o_req_t 
     if (quo_http_logs_requests(http)) {
         exchange->method = quo_http_exchange_keep(exchange, input->method);
         exchange->target = quo_http_exchange_keep(exchange, input->target);
+        const struct quo_slice trace = quo_request_traceparent(input);
+        if (trace.len > 0)
+            exchange->traceparent = (const char *)quo_http_exchange_keep(exchange, trace).data;
     }
     if (id != NULL && quo_is_token(id->value, QUO_REQUEST_ID_MAX)) {
         memcpy(exchange->request_id, id->value.data, id->value.len);
@@ -272,7 +277,9 @@ bool quo_http_exchange_resume(struct quo_http_exchange *exchange, const struct q
     }
     if (receipt != NULL && http->options.slow_us != 0 && is_slow(exchange, quo_mono_us(http->env)))
         exchange->waited_for = quo_http_exchange_keep(
-            exchange, quo_slice(names, quo_waited_for(receipt, http->options.map, names)));
+            exchange, quo_slice(names, quo_blame_nodes(
+                                           http, receipt,
+                                           quo_mono_us(http->env) - exchange->started_us, names)));
     return true;
 }
 
@@ -305,26 +312,28 @@ static void log_answer(const struct quo_http_exchange *exchange, int status, uin
     struct quo_http *http = exchange->http;
     const bool slow = is_slow(exchange, exchange->answered_us) &&
                       quo_log_gate_opens(&http->server->slow_log, exchange->answered_us);
-    char target[256], method[32], from[QUO_FROM_MAX], request[QUO_FROM_MAX + 640],
+    char target[256], method[32], from[QUO_FROM_MAX], request[QUO_FROM_MAX + 720],
         names[QUO_WAITED_MAX + 2];
 
     if (!http->options.access_log && !slow)
         return;
     snprintf(request, sizeof request,
              "request_id=%s method=%s target=%s status=%d bytes=%" PRIu64 " us=%" PRIu64
-             " from=%s identity=%.*s",
+             " from=%s identity=%.*s%s%s",
              exchange->request_id, quo_log_quote(exchange->method, method, sizeof method),
              quo_log_quote(exchange->target, target, sizeof target), status, bytes,
              exchange->answered_us - exchange->started_us,
              quo_connection_from(exchange->connection, from),
              exchange->identity.len > 0 ? (int)exchange->identity.len : 1,
-             exchange->identity.len > 0 ? (const char *)exchange->identity.data : "-");
+             exchange->identity.len > 0 ? (const char *)exchange->identity.data : "-",
+             exchange->traceparent != NULL ? " traceparent=" : "",
+             exchange->traceparent != NULL ? exchange->traceparent : "");
     if (http->options.access_log)
         quo_log(QUO_LOG_INFO, "http.access", "%s", request);
     if (slow)
         quo_log(QUO_LOG_WARN, "http.slow",
                 "%s waited_for=%s others=%" PRIu64
-                " do=\"look at the nodes that it waited for: disk, network, load\"",
+                " do=\"check the nodes that it waited for; if none is named, run quorate top\"",
                 request, quo_log_quote(exchange->waited_for, names, sizeof names),
                 http->server->slow_log.left_out);
 }
@@ -357,6 +366,7 @@ static void deliver_answer(struct quo_http_exchange *exchange)
     h2o_iovec_t body = {NULL, 0};
 
     http->text = (struct quo_text){0};
+    quo_http_traffic_answered(exchange);
     if (exchange->line != NULL) {
         exchange->pieces_ops->answered(exchange);
         free_exchange(exchange);

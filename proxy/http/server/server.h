@@ -17,7 +17,8 @@
 
 struct quo_http;
 
-/* The state that the servers of all loops share. It starts as zero, except for `bodies_max`. */
+/* The state that the servers of all loops share. It starts as zero, except for `bodies_max` and
+ * `traffic`. */
 struct quo_http_shared {
     /* The limit and the current total, in bytes, of request bodies being received or served. Small
      * bodies are not counted, because the number of connections bounds them. */
@@ -33,6 +34,9 @@ struct quo_http_shared {
     _Atomic uint64_t current_us;
     struct quo_sights sights;
     struct quo_node_gauges gauges;
+    struct quo_traffic traffic;
+    /* The monotonic time from which a namespace's troubles may be logged again. */
+    _Atomic uint64_t traffic_log_us[QUO_NAMESPACES_MAX];
     /* The monotonic times at which /readyz last answered "ready", and last did so to a client that
      * polls regularly. */
     _Atomic uint64_t ready_us, watched_us;
@@ -47,7 +51,7 @@ struct quo_http_shared {
 struct quo_http_options {
     struct quo_loop *loop;
     struct quo_service *service;
-    const struct quo_peers *nodes; /* The nodes that the service uses. */
+    struct quo_peers *nodes; /* The nodes that the service uses. */
     const struct quo_map *map;
     /* Points to the place that holds the newest map that this loop has followed. */
     struct quo_map_snapshot *const *snapshot;

@@ -3,6 +3,7 @@
 #include <pthread.h>
 #include <stdlib.h>
 
+#include "proxy/http/server/traffic.h"
 #include "proxy/text/digits.h"
 #include "quorate/log.h"
 #include "quorate/map_sharing.h"
@@ -163,6 +164,7 @@ static void on_look(struct quo_timed *timed, uint64_t now_us)
                        &http->pace);
     quo_node_gauges_look(&http->options.shared->gauges, http->options.service, http->options.map,
                          now_us);
+    quo_http_traffic_look(http, http->server->id_base, now_us);
     http->server->next_look_us =
         now_us + (quo_counted(&http->stats.lacking) > 0 ? LOOK_US : SWEEP_US);
 }

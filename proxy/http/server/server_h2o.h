@@ -253,6 +253,12 @@ void quo_http_exchange_disown(struct quo_connection *connection);
 /* The generator that marks a response as ours. */
 extern h2o_generator_t quo_http_exchange_generator;
 
+/* blame_h2o.c */
+
+/* Works like quo_waited_for, for a request that took so long, and picks the suspects itself. */
+size_t quo_blame_nodes(const struct quo_http *http, const struct quo_receipt *receipt,
+                       uint64_t took_us, char out[QUO_WAITED_MAX]);
+
 /* own_errors_h2o.c */
 
 /* Turns the error responses that the library makes by itself into problem documents. */

@@ -38,6 +38,32 @@ size_t quo_request_join(const struct quo_http_request *request, const char *name
     return len;
 }
 
+struct quo_slice quo_request_traceparent(const struct quo_http_request *request)
+{
+    static const char zeros[] = "00-00000000000000000000000000000000-0000000000000000-00";
+    const struct quo_http_header *header = quo_request_header(request, "traceparent");
+    const struct quo_slice none = {NULL, 0};
+    const size_t len = sizeof zeros - 1;
+
+    if (header == NULL || header->value.len < len ||
+        quo_request_header_count(request, "traceparent") > 1)
+        return none;
+    const uint8_t *text = header->value.data;
+    for (size_t i = 0; i < len; i++) {
+        const bool is_digit =
+            (text[i] >= '0' && text[i] <= '9') || (text[i] >= 'a' && text[i] <= 'f');
+
+        if (zeros[i] == '-' ? text[i] != '-' : !is_digit)
+            return none;
+    }
+    /* Only later versions may have more fields. Version ff and ids of all zeros are forbidden. */
+    if ((header->value.len > len && (text[len] != '-' || memcmp(text, "00", 2) == 0)) ||
+        memcmp(text, "ff", 2) == 0 || memcmp(text + 3, zeros + 3, 32) == 0 ||
+        memcmp(text + 36, zeros + 36, 16) == 0)
+        return none;
+    return quo_slice(text, len);
+}
+
 bool quo_is_token(struct quo_slice text, size_t max)
 {
     if (text.len == 0 || text.len > max)

@@ -44,6 +44,10 @@ size_t quo_request_header_count(const struct quo_http_request *request, const ch
 size_t quo_request_join(const struct quo_http_request *request, const char *name, char *out,
                         size_t size);
 
+/* Returns the first four fields of the traceparent header (W3C Trace Context), borrowed from the
+ * request. The result is empty if the header is missing, repeated or invalid. */
+struct quo_slice quo_request_traceparent(const struct quo_http_request *request);
+
 /* Whether `text` is a token of 1 to `max` characters (RFC 9110 section 5.6.2). */
 bool quo_is_token(struct quo_slice text, size_t max);
 

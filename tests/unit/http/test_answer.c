@@ -479,18 +479,21 @@ TEST(the_longest_receipt_fits)
 TEST(who_was_waited_for_is_named)
 {
     struct quo_response res = response(QUO_VERDICT_FOUND);
+    bool suspects[3] = {true, true, true};
     char names[QUO_WAITED_MAX];
 
     res.receipt.answered[1] = 13;
-    assert_int_equal(quo_waited_for(&res.receipt, map, names), 6);
+    assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 6);
     assert_memory_equal(names, "node-3", 6);
     res.receipt.missing_count = 2;
     res.receipt.missing[0] = 1;
-    assert_int_equal(quo_waited_for(&res.receipt, map, names), 13);
+    assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 13);
     assert_memory_equal(names, "node-2 node-1", 13);
+    suspects[0] = suspects[1] = false;
+    assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 0);
     res.receipt.missing_count = 0;
     res.receipt.replies = 0;
-    assert_int_equal(quo_waited_for(&res.receipt, map, names), 0);
+    assert_int_equal(quo_waited_for(&res.receipt, map, suspects, names), 0);
 }
 
 TEST(problems_and_options_list_methods)

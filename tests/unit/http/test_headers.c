@@ -15,6 +15,36 @@ TEST(lines_are_found)
     assert_int_equal(quo_request_header_count(&request, "c"), 0);
 }
 
+#define TRACE "-4bf92f3577b34da6a3ce929d0e0e4736"
+#define PARENT "-00f067aa0ba902b7"
+
+TEST(only_a_valid_traceparent_counts)
+{
+    static const struct {
+        const char *lines;
+        size_t len;
+    } cases[] = {
+        {"traceparent: 00" TRACE PARENT "-01", 55},
+        {"traceparent: 01" TRACE PARENT "-01-more", 55},
+        {"traceparent: 01" TRACE PARENT "-01more", 0},
+        {"traceparent: 00" TRACE PARENT "-01-more", 0},
+        {"traceparent: ff" TRACE PARENT "-01", 0},
+        {"traceparent: 00" TRACE PARENT "-0", 0},
+        {"traceparent: 00" TRACE PARENT "-0A", 0},
+        {"traceparent: 00" TRACE PARENT "001", 0},
+        {"traceparent: 00" TRACE "-0000000000000000-01", 0},
+        {"traceparent: 00-00000000000000000000000000000000" PARENT "-01", 0},
+        {"traceparent: 00" TRACE PARENT "-01\ntraceparent: 00" TRACE PARENT "-00", 0},
+    };
+    struct quo_http_header list[HEADERS_MAX];
+    struct quo_http_request request = {.headers = list};
+
+    for (size_t i = 0; i < QUO_COUNT(cases); i++) {
+        request.header_count = split_headers(cases[i].lines, list);
+        assert_int_equal(quo_request_traceparent(&request).len, cases[i].len);
+    }
+}
+
 TEST(list_headers_are_joined)
 {
     struct quo_http_header list[HEADERS_MAX];

@@ -8,6 +8,7 @@
 
 static struct quo_map map;
 static struct quo_overview overview;
+static struct quo_traffic_sum traffic;
 
 /* Three nodes that are up and know everything, and one that has left. */
 static int setup(void **state)
@@ -17,7 +18,8 @@ static int setup(void **state)
     small_map_begin(&map, 7, 8, 101);
     snprintf(map.nodes[1].host, sizeof map.nodes[1].host, "::1");
     map.node_count = NODES + 1;
-    overview = (struct quo_overview){.build = "7.0+gabc", .map = &map};
+    overview = (struct quo_overview){.build = "7.0+gabc", .map = &map, .traffic = &traffic};
+    traffic.namespace_count = 0;
     for (uint32_t i = 0; i < NODES; i++) {
         overview.nodes[i] = (struct quo_node_view){
             .state = QUO_NODE_UP,
@@ -83,6 +85,42 @@ TEST(a_slow_node_is_named)
     };
 
     overview.nodes[1].state = QUO_NODE_SLOW;
+    expect(parts, QUO_COUNT(parts));
+}
+
+/* Nothing may suggest that the cluster can do without another node. */
+TEST(a_slow_disk_is_a_trouble)
+{
+    static const char *const alone[] = {("{\"well\":false,\"summary\":\"The disk of node-3 is "
+                                         "slow: a commit takes 2000 ms. Stop no "
+                                         "other node until it is fixed.\""),
+                                        "\"remarks\":[\"slow disk\"]"};
+    static const char *const with_silent[] = {"There is 1 more problem.\""};
+
+    overview.nodes[2].gauges[QUO_GAUGE_SLOW_COMMIT_MS] = 2000;
+    expect(alone, QUO_COUNT(alone));
+    overview.nodes[0].state = QUO_NODE_SILENT;
+    expect(with_silent, QUO_COUNT(with_silent));
+}
+
+TEST(overload_and_failures_are_troubles)
+{
+    static const struct quo_namespace social = {.name = "social"}, bank = {.name = "bank"};
+    static const char *const parts[] = {
+        "{\"well\":false,",
+        ("[\"Namespace social is overloaded: 75 % of its 12,000 requests a second are turned away "
+         "or "
+         "wait long, most of them at proxy a:7000. quorate top shows what is busiest.\",\"Requests "
+         "for namespace bank fail: 5 % of 200 a second, most of them at proxy b:7000.\"]")};
+
+    traffic.namespace_count = 2;
+    traffic.namespaces[0] = (struct quo_namespace_traffic){
+        .ns = &social,
+        .requests = 120000,
+        .worst_proxy = "a:7000",
+        .counts = {[QUO_TRAFFIC_DELAYED] = 60000, [QUO_TRAFFIC_OVERLOADED] = 30000}};
+    traffic.namespaces[1] = (struct quo_namespace_traffic){
+        .ns = &bank, .requests = 2000, .worst_proxy = "b:7000", .counts[QUO_TRAFFIC_FAILED] = 100};
     expect(parts, QUO_COUNT(parts));
 }
 

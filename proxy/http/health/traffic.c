@@ -1,0 +1,196 @@
+/* This file turns the counters of all loops into metrics and reports, and finds the hot keys. */
+#include <stdio.h>
+
+#include "proxy/http/health/health.h"
+
+#define PERIOD_US UINT64_C(5000000)
+/* The loops call once a second, so reports are posted every two seconds at the latest. */
+#define POST_EVERY_US UINT64_C(1500000)
+#define LABELS_MAX (QUO_NAME_MAX + 48u)
+
+const char *quo_traffic_result_name(enum quo_traffic_count result)
+{
+    static const char *const names[QUO_TRAFFIC_RESULTS] = {"served", "delayed", "overloaded",
+                                                           "failed", "refused", "cancelled"};
+
+    return names[result];
+}
+
+static void sum_loops(const struct quo_http_sources *sources, uint32_t index,
+                      uint64_t ret[QUO_TRAFFIC_COUNTS])
+{
+    memset(ret, 0, QUO_TRAFFIC_COUNTS * sizeof *ret);
+    for (uint32_t loop = 0; loop < sources->loops; loop++) {
+        const struct quo_traffic_counters *counters = &sources->at[loop].http->namespaces[index];
+
+        for (size_t i = 0; i < QUO_COUNT(counters->counts); i++)
+            ret[i] += quo_counted(&counters->counts[i]);
+        for (size_t i = 0; i < QUO_HISTOGRAM_BUCKETS; i++)
+            ret[QUO_TRAFFIC_TIMED] += quo_counted(&counters->latency.buckets[i]);
+        ret[QUO_TRAFFIC_TIME_US] += quo_counted(&counters->latency.sum_us);
+    }
+}
+
+/* Keys */
+
+static void count_key(struct quo_hot_keys *hot, uint32_t ns, struct quo_slice key, uint32_t weight)
+{
+    uint64_t hash = UINT64_C(0xcbf29ce484222325) + ((uint64_t)ns << 32); /* FNV-1a */
+    size_t at = 0;
+
+    for (size_t i = 0; i < key.len; i++)
+        hash = (hash ^ key.data[i]) * UINT64_C(0x100000001b3);
+    for (size_t i = 1; i < QUO_TRAFFIC_KEYS_MAX && hot->hashes[at] != hash; i++) {
+        if (hot->hashes[i] == hash || hot->ranks[i] < hot->ranks[at])
+            at = i;
+    }
+    hot->is_repeated[at] = hot->hashes[at] == hash;
+    if (!hot->is_repeated[at]) {
+        hot->hashes[at] = hash;
+        hot->keys[at] = (struct quo_traffic_key){.ns = ns, .len = (uint8_t)key.len};
+        quo_slice_copy(hot->keys[at].bytes, key);
+    }
+    hot->ranks[at] += weight;
+    hot->keys[at].requests += weight;
+}
+
+void quo_traffic_sample(struct quo_traffic *traffic, struct quo_key_sampler *sampler, uint32_t ns,
+                        struct quo_slice key)
+{
+    const uint32_t weight = sampler->taken > 0 ? sampler->skipped + 1 : 1;
+
+    /* Gaps are random, because a client that goes round its keys could match regular ones. */
+    sampler->chance = sampler->chance * 1664525u + 1013904223u;
+    sampler->skip = sampler->skipped = (sampler->chance >> 8) % ++sampler->taken;
+    key.len = QUO_MIN(key.len, QUO_TRAFFIC_TEXT_MAX);
+    pthread_mutex_lock(&traffic->lock);
+    count_key(&traffic->current.hot, ns, key, weight);
+    pthread_mutex_unlock(&traffic->lock);
+}
+
+/* Reports */
+
+bool quo_traffic_advance(struct quo_traffic *traffic, const struct quo_http_sources *sources,
+                         const struct quo_map *map, uint64_t seed, uint64_t now_us)
+{
+    pthread_mutex_lock(&traffic->lock);
+    if (traffic->id == 0) {
+        traffic->id = seed | 1;
+        traffic->previous.began_us = traffic->current.began_us = traffic->posted_us = now_us;
+    }
+    if (now_us >= traffic->current.began_us + PERIOD_US) {
+        traffic->previous = traffic->current;
+        traffic->current.began_us = now_us;
+        memset(&traffic->current.hot, 0, sizeof traffic->current.hot);
+        for (uint32_t i = 0; i < map->namespace_count; i++)
+            sum_loops(sources, i, traffic->current.counts[i]);
+    }
+    const bool is_due = now_us >= traffic->posted_us + POST_EVERY_US;
+    if (is_due)
+        traffic->posted_us = now_us;
+    pthread_mutex_unlock(&traffic->lock);
+    return is_due;
+}
+
+static void put_row(struct quo_text *out, uint32_t ns, const uint64_t *counts, uint8_t count,
+                    struct quo_slice text)
+{
+    uint8_t head[6 + 8 * QUO_TRAFFIC_COUNTS] = {[4] = count, [5] = (uint8_t)text.len};
+
+    quo_put_u32(head, ns);
+    for (size_t i = 0; i < count; i++)
+        quo_put_u64(head + 6 + 8 * i, counts[i]);
+    quo_text_append(out, head, 6 + 8 * (size_t)count);
+    quo_text_append(out, text.data, text.len);
+}
+
+/* A key that was sampled only once says nothing, because some key has to be. */
+static void put_keys(struct quo_text *out, const struct quo_hot_keys *hot, uint64_t span_ms)
+{
+    for (size_t i = 0; i < QUO_TRAFFIC_KEYS_MAX; i++) {
+        const struct quo_traffic_key *key = &hot->keys[i];
+        const uint64_t requests = key->requests * QUO_TRAFFIC_SECONDS * 1000 / span_ms;
+
+        if (hot->is_repeated[i] && key->len > 0)
+            put_row(out, key->ns, &requests, 1, quo_slice(key->bytes, key->len));
+    }
+}
+
+bool quo_traffic_report(struct quo_traffic *traffic, const struct quo_http_sources *sources,
+                        const struct quo_map *map, uint64_t now_us, struct quo_text *out)
+{
+    bool has_requests = false;
+
+    pthread_mutex_lock(&traffic->lock);
+    const uint64_t began_us = traffic->previous.began_us;
+    const uint64_t span_ms = (QUO_MAX(now_us, began_us + PERIOD_US) - began_us) / 1000;
+    put_row(out, 0, &traffic->id, 1, quo_slice_of(traffic->name));
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        uint64_t counts[QUO_TRAFFIC_COUNTS], any = 0;
+
+        sum_loops(sources, i, counts);
+        for (size_t at = 0; at < QUO_TRAFFIC_COUNTS; at++) {
+            counts[at] -= traffic->previous.counts[i][at];
+            counts[at] = counts[at] * QUO_TRAFFIC_SECONDS * 1000 / span_ms;
+            any |= counts[at];
+        }
+        if (any != 0)
+            put_row(out, map->namespaces[i].id, counts, QUO_TRAFFIC_COUNTS, quo_slice(NULL, 0));
+        has_requests |= any != 0;
+    }
+    put_keys(out, &traffic->previous.hot, span_ms);
+    put_keys(out, &traffic->current.hot, span_ms);
+    pthread_mutex_unlock(&traffic->lock);
+    return has_requests;
+}
+
+/* Metrics */
+
+/* Writes one counter for each namespace, or one for each namespace and result. */
+static void add_counts(const struct quo_http_sources *sources, const struct quo_map *map,
+                       enum quo_traffic_count first, const char *name, const char *help,
+                       struct quo_text *text)
+{
+    uint64_t counts[QUO_TRAFFIC_COUNTS];
+    char labels[LABELS_MAX];
+
+    quo_metric_head(text, name, "counter", help);
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        if (quo_namespace_is_hidden(&map->namespaces[i]))
+            continue;
+        sum_loops(sources, i, counts);
+        for (int at = first; at < QUO_MAX((int)first + 1, QUO_TRAFFIC_RESULTS); at++) {
+            const bool is_result = at < QUO_TRAFFIC_RESULTS;
+
+            snprintf(labels, sizeof labels, "namespace=\"%s%s%s\"", map->namespaces[i].name,
+                     is_result ? "\",result=\"" : "",
+                     is_result ? quo_traffic_result_name((enum quo_traffic_count)at) : "");
+            quo_metric_value(text, name, labels, counts[at]);
+        }
+    }
+}
+
+void quo_traffic_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
+                            struct quo_text *text)
+{
+    static const char duration[] = "quo_namespace_request_duration_seconds";
+    const struct quo_histogram *histograms[QUO_LOOPS_MAX];
+    char labels[LABELS_MAX];
+
+    add_counts(sources, map, QUO_TRAFFIC_SERVED, "quo_namespace_requests_total",
+               "Requests and lines of batches, by result.", text);
+    add_counts(sources, map, QUO_TRAFFIC_RECEIVED, "quo_namespace_received_bytes_total",
+               "Bytes in the bodies of requests.", text);
+    add_counts(sources, map, QUO_TRAFFIC_SENT, "quo_namespace_sent_bytes_total",
+               "Bytes in the bodies of responses.", text);
+    quo_metric_head(text, duration, "histogram",
+                    "Time until the response, for requests that do not wait for a change.");
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        if (quo_namespace_is_hidden(&map->namespaces[i]))
+            continue;
+        for (uint32_t loop = 0; loop < sources->loops; loop++)
+            histograms[loop] = &sources->at[loop].http->namespaces[i].latency;
+        snprintf(labels, sizeof labels, "namespace=\"%s\"", map->namespaces[i].name);
+        quo_metric_histogram(text, duration, labels, histograms, sources->loops);
+    }
+}

@@ -1,0 +1,183 @@
+#include "proxy/http/server/traffic.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#include "quorate/log.h"
+
+/* Proxies use the first nodes that they reach, so they meet at one even if their views differ. */
+#define BOARDS 3u
+#define POST_TIMEOUT_MS 1000u
+#define LOG_EVERY_US UINT64_C(30000000)
+
+_Static_assert(QUO_NAMESPACES_MAX <= UINT8_MAX + 1, "an exchange notes a namespace in one byte");
+
+/* Counting */
+
+void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+                           bool is_allowed)
+{
+    struct quo_http *http = exchange->http;
+
+    if (wish->ns == NULL || exchange->namespace_count == QUO_ATOMIC_MAX)
+        return;
+    const size_t index = (size_t)(wish->ns - http->options.map->namespaces);
+    exchange->namespaces[exchange->namespace_count++] = (uint8_t)index;
+    quo_count(&http->stats.namespaces[index].counts[QUO_TRAFFIC_RECEIVED], wish->request->body.len);
+    if (is_allowed && http->sampler.skip-- == 0)
+        quo_traffic_sample(&http->options.shared->traffic, &http->sampler, wish->ns->id,
+                           quo_slice(wish->key, wish->key_len));
+}
+
+static enum quo_traffic_count result_of(const struct quo_answer *answer)
+{
+    const int status = answer->status;
+
+    if (status < 401)
+        return QUO_TRAFFIC_SERVED;
+    if (status == 401 || status == 403 || status == 429 || status == 507)
+        return QUO_TRAFFIC_REFUSED;
+    if (status < 500)
+        return QUO_TRAFFIC_SERVED;
+    return answer->problem == QUO_PROBLEM_OVERLOADED ? QUO_TRAFFIC_OVERLOADED : QUO_TRAFFIC_FAILED;
+}
+
+void quo_http_traffic_answered(struct quo_http_exchange *exchange)
+{
+    struct quo_http *http = exchange->http;
+    const enum quo_traffic_count result = result_of(&http->answer);
+    const size_t count = exchange->namespace_count;
+    const size_t sent = exchange->operation.method != QUO_METHOD_HEAD ? http->answer.body.len : 0;
+
+    for (size_t i = 0; i < count; i++) {
+        struct quo_traffic_counters *counters = &http->stats.namespaces[exchange->namespaces[i]];
+
+        quo_count(&counters->counts[result], 1);
+        quo_count(&counters->counts[QUO_TRAFFIC_SENT], sent / count);
+        if (!exchange->takes_its_time)
+            quo_histogram_record(&counters->latency, exchange->facts.total_us);
+    }
+    exchange->namespace_count = 0;
+}
+
+void quo_http_traffic_cancelled(struct quo_http_exchange *exchange)
+{
+    struct quo_traffic_counters *counters = exchange->http->stats.namespaces;
+
+    for (size_t i = 0; i < exchange->namespace_count; i++)
+        quo_count(&counters[exchange->namespaces[i]].counts[QUO_TRAFFIC_CANCELLED], 1);
+}
+
+/* Reports */
+
+/* Works like quo_service_survey. */
+static enum quo_status send_to_boards(const struct quo_http *http,
+                                      const struct quo_msg_traffic *message, uint32_t timeout_ms,
+                                      quo_survey_fn *done, void *context, quo_ticket *ret_ticket)
+{
+    struct quo_peers *peers = http->options.nodes;
+    uint32_t nodes[BOARDS];
+    struct quo_survey_question question = {
+        .answer_type = QUO_MESSAGE_REPORTS, .nodes = nodes, .timeout_ms = timeout_ms};
+
+    for (uint32_t i = 0; i < http->options.map->node_count && question.node_count < BOARDS; i++) {
+        if (http->options.map->nodes[i].port != 0 && quo_peers_up(peers, i) &&
+            quo_peers_knows(quo_peers_transport(peers), i, QUO_PROTOCOL_TRAFFIC))
+            nodes[question.node_count++] = i;
+    }
+    if (question.node_count > 0)
+        return quo_survey_traffic(http->options.service, question, message, done, context,
+                                  ret_ticket);
+    *ret_ticket = 0;
+    done(context, NULL, 0);
+    return QUO_OK;
+}
+
+static void ignore_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    (void)context, (void)answers, (void)count;
+}
+
+static void log_troubles(const struct quo_http *http, struct quo_slice report, uint64_t now_us)
+{
+    struct quo_traffic_sum *sum = calloc(1, sizeof *sum);
+
+    if (sum == NULL)
+        return;
+    quo_traffic_add(sum, http->options.map, report);
+    for (uint32_t i = 0; i < sum->namespace_count; i++) {
+        const struct quo_namespace_traffic *one = &sum->namespaces[i];
+        const unsigned overloaded = quo_traffic_overloaded_percent(one);
+        const unsigned failed = quo_traffic_failed_percent(one);
+        _Atomic uint64_t *next_us =
+            &http->options.shared->traffic_log_us[one->ns - http->options.map->namespaces];
+
+        if (overloaded + failed == 0 || now_us < atomic_load(next_us))
+            continue;
+        atomic_store(next_us, now_us + LOG_EVERY_US);
+        if (overloaded > 0)
+            quo_log(QUO_LOG_WARN, "namespace.overloaded",
+                    "namespace=%s percent=%u per_second=%" PRIu64 " busiest=%s"
+                    " do=\"find the cause with quorate top; send less, or add proxies and nodes\"",
+                    one->ns->name, overloaded, one->requests / QUO_TRAFFIC_SECONDS,
+                    sum->namespaces[0].ns->name);
+        if (failed > 0)
+            quo_log(QUO_LOG_WARN, "namespace.failing",
+                    "namespace=%s percent=%u per_second=%" PRIu64
+                    " do=\"find the cause with quorate status\"",
+                    one->ns->name, failed, one->requests / QUO_TRAFFIC_SECONDS);
+    }
+    free(sum);
+}
+
+void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us)
+{
+    const struct quo_http_options *options = &http->options;
+    struct quo_traffic *traffic = &options->shared->traffic;
+    struct quo_text report = {0};
+    quo_ticket ticket;
+
+    http->sampler.skip = http->sampler.taken = 0;
+    if (quo_traffic_advance(traffic, options->sources, options->map, seed, now_us) &&
+        quo_traffic_report(traffic, options->sources, options->map, now_us, &report) &&
+        !report.failed) {
+        const struct quo_msg_traffic message = {traffic->id, quo_slice(report.data, report.size)};
+
+        (void)send_to_boards(http, &message, POST_TIMEOUT_MS, ignore_answers, NULL, &ticket);
+        log_troubles(http, message.report, now_us);
+    }
+    quo_text_free(&report);
+}
+
+void quo_http_traffic_ask(struct quo_http_exchange *exchange, uint32_t timeout_ms,
+                          quo_survey_fn *done)
+{
+    const struct quo_msg_traffic message = {0};
+    struct quo_begun begun = {0};
+
+    quo_http_exchange_begun(
+        exchange,
+        send_to_boards(exchange->http, &message, timeout_ms, done, exchange, &begun.ticket),
+        &begun);
+}
+
+struct quo_traffic_sum *quo_http_traffic_sum(const struct quo_http *http,
+                                             const struct quo_survey_answer *answers,
+                                             uint32_t count)
+{
+    const struct quo_http_options *options = &http->options;
+    struct quo_text own = {0};
+    struct quo_msg_reports others;
+
+    quo_traffic_report(&options->shared->traffic, options->sources, options->map,
+                       quo_mono_us(http->env), &own);
+    struct quo_traffic_sum *sum = own.failed ? NULL : calloc(1, sizeof *sum);
+    if (sum != NULL)
+        quo_traffic_add(sum, options->map, quo_slice(own.data, own.size));
+    quo_text_free(&own);
+    for (uint32_t i = 0; i < count && sum != NULL; i++) {
+        if (answers[i].is_there && quo_msg_reports_decode(answers[i].body, &others) == QUO_OK)
+            quo_traffic_add(sum, options->map, others.reports);
+    }
+    return sum;
+}

@@ -1,0 +1,74 @@
+#include "storage-node/background/board.h"
+
+#include <stdlib.h>
+
+#include "storage-node/background/internal.h"
+
+#define KEEP_US UINT64_C(5000000)
+
+/* A report replaces the proxy's earlier one, or else the oldest. */
+static void keep_report(struct quo_board *board, const struct quo_msg_traffic *message,
+                        uint64_t now_us)
+{
+    struct quo_posted_report *place = board->reports;
+    uint8_t *bytes = malloc(message->report.len);
+
+    if (bytes == NULL)
+        return;
+    for (size_t i = 1; i < QUO_COUNT(board->reports) && place->proxy != message->proxy; i++) {
+        struct quo_posted_report *other = &board->reports[i];
+
+        if (other->proxy == message->proxy || other->expires_us < place->expires_us)
+            place = other;
+    }
+    free(place->bytes);
+    quo_slice_copy(bytes, message->report);
+    *place =
+        (struct quo_posted_report){message->proxy, now_us + KEEP_US, bytes, message->report.len};
+}
+
+/* Returns the size of the current reports, and copies them if `out` is not NULL. */
+static size_t copy_reports(const struct quo_board *board, uint64_t now_us, uint8_t *out)
+{
+    size_t len = 0;
+
+    for (size_t i = 0; i < QUO_COUNT(board->reports); i++) {
+        const struct quo_posted_report *report = &board->reports[i];
+
+        if (report->expires_us <= now_us)
+            continue;
+        if (out != NULL)
+            memcpy(out + len, report->bytes, report->len);
+        len += report->len;
+    }
+    return len;
+}
+
+void quo_board_handle_traffic(struct quo_server *server, uint64_t peer, uint64_t id,
+                              struct quo_slice body)
+{
+    struct quo_board *board = &server->background->board;
+    const uint64_t now_us = quo_mono_us(server->env);
+    struct quo_msg_traffic message;
+    struct quo_msg_reports answer = {{NULL, 0}};
+    uint8_t *all = NULL;
+
+    if (quo_msg_traffic_decode(body, &message) != QUO_OK) {
+        quo_reply_status(server, peer, id, QUO_MALFORMED);
+        return;
+    }
+    if (message.report.len > 0)
+        keep_report(board, &message, now_us);
+    else
+        all = malloc(copy_reports(board, now_us, NULL) + 1);
+    if (all != NULL)
+        answer.reports = quo_slice(all, copy_reports(board, now_us, all));
+    quo_send_reports(server->transport, peer, id, &answer);
+    free(all);
+}
+
+void quo_board_free(struct quo_server *server)
+{
+    for (size_t i = 0; i < QUO_PROXIES_MAX; i++)
+        free(server->background->board.reports[i].bytes);
+}

@@ -1,0 +1,111 @@
+#!/usr/bin/env python3
+# labels: integration
+"""An operator sees who sends what, and whose requests fail, at any proxy."""
+import json
+import socket
+import subprocess
+import unittest
+from typing import Any
+
+import beat
+from client import new_key
+from cluster import ROOT, ClusterTest, wait_until
+from test_access import IDENTITIES, TOKENS, AccessTest, bearer, identity
+from test_http import parse_metrics
+
+TRACE = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01"
+
+
+def run_command(proxy: Any, *words: str) -> "subprocess.CompletedProcess[str]":
+    return subprocess.run([ROOT / "deploy" / "quorate", "--url",
+                           f"http://127.0.0.1:{proxy.http_port}", *words],
+                          capture_output=True, text=True, check=False)
+
+
+class TwoProxies(ClusterTest):
+    options = {"proxies": 2, "proxy_settings": "loops = 2; stop_delay = 0; access_log = true;"}
+
+    def send_batch(self, query: str, *lines: dict[str, Any]) -> None:
+        headers = {"Content-Type": "application/x-ndjson", **(new_key() if query else {})}
+        answer = self.client.request("POST", "/v1/batch" + query,
+                                     "\n".join(map(json.dumps, lines)).encode(), headers)
+        self.assertEqual(answer.status, 200, answer)
+
+    def test_metrics_count_requests_and_lines_by_namespace(self) -> None:
+        def read() -> Any:
+            return parse_metrics(self.cluster.proxies[0].get("/metrics")[2].decode())
+
+        def grown(metric: str, namespace: str, more: str = "") -> Any:
+            labels = f'namespace="{namespace}"{more}'
+            return after[f"quo_namespace_{metric}"][labels] - \
+                before[f"quo_namespace_{metric}"][labels]
+        before = read()
+        self.client.put("a", b"12345", namespace="cache")
+        self.client.get("a", "level=all", namespace="cache")
+        self.send_batch("", *[{"op": "put", "ns": "cache", "key": "b", "value": "123"}] * 3)
+        self.send_batch("?atomic=1", *({"op": "add", "ns": "bank", "key": key, "by": 1}
+                                       for key in "ab"))
+        self.client.get("absent", "wait=1ms", namespace="bank")
+        self.client.get("a", namespace="invented")
+        after = read()
+        self.assertEqual([grown("requests_total", name, ',result="served"')
+                          for name in ("cache", "bank", "social")], [5, 3, 0])
+        self.assertEqual([grown("request_duration_seconds_count", name)
+                          for name in ("cache", "bank")], [5, 2])
+        self.assertEqual(grown("received_bytes_total", "cache"), 5 + 3 * 3)
+        self.assertEqual(grown("sent_bytes_total", "cache"), 5)
+        self.assertNotIn("invented", str(after))
+
+    def test_the_other_proxy_shows_a_hot_key_as_text(self) -> None:
+        def look() -> str:
+            for _ in range(100):
+                self.client.get(b"star \x1b[2J\xff")
+            run = run_command(self.cluster.proxies[1], "top")
+            self.assertEqual((run.returncode, run.stderr), (0, ""))
+            return run.stdout if "star" in run.stdout else ""
+        shown = wait_until(look, 20, "the key is shown")
+        self.assertRegex(shown, r"(?m)^default +[\d.,]+ +0 +0 +0 +0 .* ms$")
+        self.assertIn("  default/star \\x1b[2J\\xff\n", shown)
+
+    def test_the_other_proxy_tells_of_failing_requests(self) -> None:
+        failing, other = self.cluster.proxies
+        self.cluster.nodes[0].kill()
+        self.addCleanup(self.cluster.nodes[0].start)
+
+        def look() -> str:
+            for _ in range(30):
+                self.client.get("a", "level=all")
+            run = run_command(other, "status")
+            return run.stdout if "Requests for namespace default fail" in run.stdout else ""
+        self.assertIn(f"most of them at proxy {socket.gethostname()}:{failing.http_port}.",
+                      wait_until(look, 20, "the failures are told"))
+        wait_until(lambda: "event=namespace.failing namespace=default" in failing.log(), 10,
+                   "they are logged")
+        self.assertNotIn("namespace.failing", other.log())
+
+    def test_the_log_has_a_valid_traceparent(self) -> None:
+        for number, value in enumerate((TRACE, TRACE.upper(), TRACE + ' x="y"')):
+            self.client.get(f"traced-{number}", headers={"traceparent": value})
+        lines = [line for line in self.cluster.proxies[0].log().split("\n") if "traced-" in line]
+        self.assertEqual([line.partition(" traceparent=")[2] for line in lines], [TRACE, "", ""])
+
+
+class Rights(AccessTest):
+    def test_keys_are_shown_to_those_who_may_read_them(self) -> None:
+        def look(name: str) -> Any:
+            top = self.client.request("GET", "/v1/cluster/top", headers=bearer(TOKENS[name])).json
+            return [one["key"] for one in top["keys"]], top["keys_hidden"]
+        self.guard(*IDENTITIES, identity("gone", 'read = "default/shop/"; watch = true;'))
+        with beat.standing():
+            for _ in range(200):
+                for key, name in (("shop/a", "writer"), ("secret", "writer"), ("shop/b", "prefix")):
+                    self.client.get(key, headers=bearer(TOKENS[name]))
+            self.assertEqual(look("watcher"), ([], 2))
+            self.assertEqual(look("gone"), (["shop%2Fa"], 1))
+        self.assertIn('quo_namespace_requests_total{namespace="default",result="refused"} 200\n',
+                      self.client.request("GET", "/metrics", headers=bearer(TOKENS["watcher"]))
+                      .body.decode())
+
+
+if __name__ == "__main__":
+    unittest.main()
