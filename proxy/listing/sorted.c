@@ -7,7 +7,8 @@
  *
  * Nodes leave out deleted keys, so that these add nothing to a page. A key that only some replicas
  * return may be deleted on the others, so it is read separately. If there are many such keys, or a
- * read disagrees with the page, the nodes are asked again and include deleted keys.
+ * read disagrees with the page, the nodes are asked again and include deleted keys, for as long as
+ * that settles more keys in a round than separate reads would.
  *
  * A deletion also needs the keys whose delete is on too few replicas. Its first round shows what is
  * deleted. If it finds many such keys it asks all nodes, because one node may simply be behind.
@@ -71,6 +72,7 @@ struct sorted_list {
     struct stand now, before; /* the progress now, and before the current round */
     bool is_wide;             /* it asks all nodes */
     bool shows_deleted;       /* they show deleted keys, too */
+    bool is_sparse;           /* among the deleted keys, few have replicas that differ */
     bool more;
     bool is_skipping; /* the round has ended at a deleted key, where a node stopped skipping */
     enum quo_status refusal;             /* a node's refusal in this round, or QUO_OK */
@@ -536,11 +538,12 @@ static void merge(struct sorted_list *l, struct block *block)
     struct quo_scan_item item = {.flags = 0};
     struct shown shown;
     size_t at = 0;
+    uint32_t open = 0, differing = 0, deleted = 0;
 
     l->more = end.len > 0;
     l->is_skipping = false;
     while (find_next(l, &item) && (end.len == 0 || quo_scan_key_compare(item.key, end) <= 0)) {
-        if (l->now.count == l->limit) {
+        if (l->now.count == l->limit || (l->is_sparse && open == QUO_LIST_READS_MAX)) {
             l->more = true;
             return;
         }
@@ -552,6 +555,9 @@ static void merge(struct sorted_list *l, struct block *block)
         const bool is_live = quo_scan_item_may_be_live(&item, now_ms);
         const bool is_open = !is_held && !is_certain(l, &shown, is_live);
         l->is_skipping = !is_live && !l->shows_deleted;
+        open += is_open;
+        differing += shown.holders != shown.there;
+        deleted += !is_live;
         if (!is_live && !is_open && !is_half_deleted(l, &shown, &item))
             continue;
         if (!is_open)
@@ -569,6 +575,8 @@ static void merge(struct sorted_list *l, struct block *block)
         key->key = copy(block, &at, item.key);
         key->record = copy(block, &at, item.record);
     }
+    if (l->shows_deleted && l->collection == QUO_COLLECTION_NONE && l->acks == 0)
+        l->is_sparse = differing < QUO_LIST_READS_MAX && deleted > differing;
 }
 
 static struct block *make_block(struct sorted_list *l)
@@ -661,7 +669,7 @@ static bool has_done_enough(const struct sorted_list *l)
 static void go_on(struct sorted_list *l)
 {
     l->rounds++;
-    l->shows_deleted &= !l->is_first_try;
+    l->shows_deleted &= !l->is_first_try && !l->is_sparse;
     l->is_first_try = false;
     if (has_done_enough(l))
         finish(l, QUO_VERDICT_FOUND, QUO_OK);
@@ -788,7 +796,12 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
         return;
     }
     l->refusal = QUO_OK;
-    memset(l->pages, 0, l->job.service->map->node_count * sizeof *l->pages);
+    /* The map may have gained nodes since the last round. */
+    free(l->pages);
+    if ((l->pages = calloc(l->job.service->map->node_count, sizeof *l->pages)) == NULL) {
+        finish(l, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
+        return;
+    }
     for (uint32_t i = 0; i < count; i++)
         take_page(l, &answers[i]);
     bool is_enough = note_round(l, answers, count, nodes);
@@ -857,10 +870,9 @@ enum quo_status quo_service_list_sorted(struct quo_service *service,
     };
     l->prefix_len = quo_slice_copy(l->prefix, request->prefix).len;
     l->now.after_len = quo_slice_copy(l->now.after, request->after).len;
-    l->pages = calloc(service->map->node_count, sizeof *l->pages);
     l->keys = calloc(l->limit, sizeof *l->keys);
     quo_job_begin(job, ret_job);
-    if (l->pages == NULL || l->keys == NULL)
+    if (l->keys == NULL)
         return quo_job_begun(ret_job, QUO_NO_MEMORY);
     return quo_job_begun(ret_job, ask(l));
 }

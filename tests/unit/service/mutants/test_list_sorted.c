@@ -20,7 +20,10 @@ static bool is_silent[NODES];
 static bool is_old[NODES];     /* of a release that leaves no deleted keys out */
 static uint32_t epochs[NODES]; /* in force there, of partition 0 */
 static uint64_t random_state;
-static uint8_t acks; /* of the request */
+/* If not 0, pages that include deleted keys end after this many. */
+static uint16_t full_page_max;
+static int full_pages; /* how many of those were asked for */
+static uint8_t acks;   /* of the request */
 
 static struct {
     int calls;
@@ -64,6 +67,7 @@ static int setup(void **state)
             .replicas = {101 + p % NODES, 101 + (p + 1) % NODES, 101 + (p + 2) % NODES}};
     fake_start(&f, 0, 0);
     acks = 0;
+    full_page_max = 0;
     memset(held, 0, sizeof held);
     memset(refuses, 0, sizeof refuses);
     memset(is_silent, 0, sizeof is_silent);
@@ -168,6 +172,10 @@ static void answer_list(const struct fake_frame *frame)
     uint32_t count = 0, passed = 0;
 
     assert_int_equal(quo_msg_list_decode(quo_slice(frame->body, frame->body_len), &asked), QUO_OK);
+    if (full_page_max > 0 && !passes_deleted(node, &asked)) {
+        asked.count_max = full_page_max;
+        full_pages++;
+    }
     if (refuses[node])
         page.status = QUO_BUSY;
     else if (!has_the_same_entries(node, &asked))
@@ -465,6 +473,22 @@ TEST(few_keys_are_read_and_many_asked_for_again)
     assert_int_equal(list_page("", MANY, QUO_LEVEL_ALL), 8);
     assert_int_equal(got.count, MANY);
     assert_false(got.more);
+}
+
+/* The deleted keys sort first, and each of the others is on one replica. */
+TEST(nodes_leave_deleted_keys_out_again_if_replicas_agree_on_them)
+{
+    for (int i = 0; i < MANY; i++) {
+        if (i % 3 == 0 && i < 30)
+            hold(i, 11);
+        else
+            held[f.map.entries[partition_of(i)].replicas[0] - 101][i] = 10;
+    }
+    full_page_max = 2;
+    full_pages = 0;
+    list_all("", MANY, QUO_LEVEL_ALL);
+    assert_int_equal(got.count, MANY - 10);
+    assert_int_equal(full_pages, NODES);
 }
 
 /* The key was written everywhere, and its first `count` replicas have its delete. */
