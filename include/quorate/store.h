@@ -51,11 +51,6 @@ struct quo_range_names {
     uint64_t now_ms; /* for is_there */
 };
 
-/* Keys, without heads, with lo <= key < hi. */
-struct quo_range_gap {
-    struct quo_slice lo, hi;
-};
-
 /* For a range with heads: which entries it is after. */
 struct quo_range_filter {
     /* Called in any thread. */
@@ -65,10 +60,12 @@ struct quo_range_filter {
     /* Not empty: where the engine has too much of what it has deleted itself, the range may end
      * with this value under a made-up key, up to which it is complete. */
     struct quo_slice stand_in;
-    /* Where nothing is wanted, as is known: the range goes on behind them. In order, apart from
-     * each other. */
-    uint32_t gap_count;
-    const struct quo_range_gap *gaps;
+    /* The runs are not read in the gap, gap_lo <= key < gap_hi (without heads; empty for none),
+     * because nothing is wanted there except perhaps `keys`. Those have their heads and are in the
+     * range's order. They are looked up even if they are outside of lo and hi. */
+    struct quo_slice gap_lo, gap_hi;
+    const struct quo_slice *keys;
+    uint32_t key_count;
 };
 
 /* What DATA held at one moment. */

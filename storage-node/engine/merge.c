@@ -30,7 +30,6 @@ size_t quo_merge_first(struct quo_merge *merge, uint32_t run, uint8_t *out)
 
     QUO_REQUIRE(head.len + lo.len <= QUO_STORAGE_KEY_MAX + 1u);
     merge->passed = merge->taken = 0;
-    merge->gap = 0;
     memcpy(out, head.data, head.len);
     quo_slice_copy(out + head.len, lo);
     return head.len + lo.len;
@@ -61,15 +60,10 @@ size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *ou
     const struct quo_range_filter *filter = merge->range->filter;
     const uint32_t head_len = merge->range->head_len;
 
-    if (filter == NULL)
+    if (filter == NULL || compare(tail(merge, key), filter->gap_hi) >= 0 ||
+        compare(tail(merge, key), filter->gap_lo) < 0)
         return 0;
-    while (merge->gap < filter->gap_count &&
-           compare(filter->gaps[merge->gap].hi, tail(merge, key)) <= 0)
-        merge->gap++;
-    if (merge->gap == filter->gap_count ||
-        compare(filter->gaps[merge->gap].lo, tail(merge, key)) > 0)
-        return 0;
-    const struct quo_slice hi = filter->gaps[merge->gap].hi;
+    const struct quo_slice hi = filter->gap_hi;
     QUO_REQUIRE(head_len + hi.len <= QUO_STORAGE_KEY_MAX + 1u);
     memcpy(out, key.data, head_len);
     memcpy(out + head_len, hi.data, hi.len);
@@ -213,6 +207,22 @@ bool quo_merge_add(struct quo_merge *merge, struct quo_slice key, struct quo_sli
         cut(merge, key);
     shrink(merge);
     return is_wanted;
+}
+
+bool quo_merge_look_up(struct quo_merge *merge,
+                       bool (*find)(void *context, struct quo_slice key, struct quo_slice *ret),
+                       void *context)
+{
+    const struct quo_range *range = merge->range;
+    const struct quo_range_filter *filter = range->filter;
+    struct quo_slice value;
+
+    for (uint32_t i = 0; filter != NULL && i < filter->key_count; i++) {
+        if (find(context, filter->keys[i], &value) && !quo_merge_add(merge, filter->keys[i], value))
+            return range->load.status == QUO_OK &&
+                   compare(range->lo, tail(merge, filter->keys[i])) <= 0;
+    }
+    return range->hi.len == 0 || compare(range->lo, range->hi) < 0;
 }
 
 struct quo_slice quo_merge_cut_at(const struct quo_merge *merge)

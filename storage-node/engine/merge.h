@@ -16,13 +16,17 @@ struct quo_merge {
     size_t bytes;   /* the size of those entries in the range */
     uint32_t taken; /* entries taken from the current run */
     size_t passed;  /* bytes of unwanted entries in the current run */
-    uint32_t gap;   /* the first of the filter's gaps that the run has not passed */
     bool more;      /* some entries were left out */
     bool is_cut;    /* keys above the greatest in the heap are unknown */
 };
 
 /* Returns false when out of memory, with the range's status set. */
 bool quo_merge_begin(struct quo_merge *merge, struct quo_range *range);
+/* Looks up the filter's keys with `find`, which returns false if one is absent. This must come
+ * before the runs. Returns whether they still have to be read. */
+bool quo_merge_look_up(struct quo_merge *merge,
+                       bool (*find)(void *context, struct quo_slice key, struct quo_slice *ret),
+                       void *context);
 /* Returns the head of a run, which has head_len bytes. */
 struct quo_slice quo_merge_head(const struct quo_merge *merge, uint32_t run);
 /* Begins a run. Writes the key to seek to, at most QUO_STORAGE_KEY_MAX + 1 bytes, and returns its
@@ -31,7 +35,7 @@ size_t quo_merge_first(struct quo_merge *merge, uint32_t run, uint8_t *out);
 /* Returns whether the key is in the run with this head, and below the range's end. */
 bool quo_merge_is_within(const struct quo_merge *merge, struct quo_slice head,
                          struct quo_slice key);
-/* If this key of the run is in one of the filter's gaps, writes the key at which the run continues,
+/* If this key of the run is in the filter's gap, writes the key at which the run continues,
  * as quo_merge_first does, and returns its length. Otherwise returns 0. */
 size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *out);
 /* Returns whether the range has no room for this key or any greater one, and if so sets `more`. */

@@ -125,6 +125,14 @@ static bool place_read(void *context, struct quo_slice *ret_key, struct quo_slic
     return true;
 }
 
+static bool place_find(void *context, struct quo_slice key, struct quo_slice *ret)
+{
+    struct quo_slice found;
+
+    place_seek(context, key);
+    return place_read(context, &found, ret) && quo_slice_equal(found, key);
+}
+
 static void read_run(struct quo_ordered *family, struct quo_merge *merge, uint32_t run)
 {
     uint8_t from[QUO_STORAGE_KEY_MAX + 1];
@@ -152,7 +160,8 @@ static void read_merged(struct quo_ordered *family, struct quo_range *range)
 
     if (!quo_merge_begin(&merge, range))
         return;
-    for (uint32_t run = 0; run < range->head_count; run++) {
+    const bool needs_runs = quo_merge_look_up(&merge, place_find, &place);
+    for (uint32_t run = 0; needs_runs && run < range->head_count; run++) {
         if (range->names != NULL)
             quo_names_read(&merge, run, &cursor);
         else

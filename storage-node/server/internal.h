@@ -194,7 +194,6 @@ struct quo_followed {
 };
 
 struct quo_key_list;
-struct quo_gap;
 struct quo_watch;
 struct quo_prefix_watch;
 
@@ -251,7 +250,7 @@ struct quo_server {
     uint32_t list_count;
     uint64_t adoptions;           /* grows when newer entries of partitions have come to the disk */
     struct quo_passing *passings; /* reads under way that leave out what is deleted */
-    struct quo_gap *gaps;         /* that they have found, newest first */
+    struct quo_live_index *live_index; /* NULL before the first such read */
     struct quo_overlay overlay;
     struct quo_horizon horizon;
     struct quo_watches watches;

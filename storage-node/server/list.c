@@ -396,5 +396,6 @@ void quo_lists_free(struct quo_server *server)
         next = list->next;
         free_list(list);
     }
-    quo_gaps_clear(server);
+    quo_live_index_free(server->live_index);
+    server->live_index = NULL;
 }

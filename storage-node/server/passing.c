@@ -6,8 +6,6 @@
 #include "quorate/scan.h"
 #include "storage-node/server/internal.h"
 
-#define GAP_MIN 64u /* the shortest run of deleted records that is remembered as a gap */
-
 bool quo_passing_shows(struct quo_slice record, uint64_t now_ms)
 {
     struct quo_version version;
@@ -30,18 +28,12 @@ static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice va
 
     if (quo_passing_shows(value, filter->now_ms) ||
         quo_record_peek(value, &version, &flags) != QUO_OK ||
-        (passing->range->snapshot != NULL && (flags & QUO_RECORD_INTENT) != 0)) {
-        /* With several runs, only a gap before the first wanted key can be learned. */
-        if (passing->range->head_count == 1) {
-            passing->passed = 0;
-            passing->wanted++;
-        }
+        (passing->range->snapshot != NULL && (flags & QUO_RECORD_INTENT) != 0))
         return true;
-    }
-    if (++passing->passed > passing->longest) {
-        passing->longest = passing->passed;
-        passing->longest_at = passing->wanted;
-    }
+    passing->skipped++;
+    if ((flags & QUO_RECORD_TOMBSTONE) == 0)
+        passing->since_ms =
+            QUO_MAX(passing->since_ms, QUO_MIN(quo_floors_gone_ms(value), filter->now_ms));
     return false;
 }
 
@@ -56,117 +48,66 @@ static struct quo_slice oldest_tombstone(struct quo_passing *passing)
     return quo_slice(passing->stand_in, quo_record_size(&record));
 }
 
+/* The index describes current data, so it does not apply to snapshots. After a failed commit, the
+ * store may show records that the index has not heard of. */
+static bool may_use_index(const struct quo_server *server, const struct quo_range *range)
+{
+    return server->live_index != NULL && range->snapshot == NULL && !server->failed;
+}
+
 void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
                        struct quo_passing_place place, struct quo_range *range, uint64_t now_ms)
 {
-    uint32_t count = 0;
+    struct quo_range_filter *filter = &passing->filter;
 
-    passing->place = place;
-    passing->range = range;
-    passing->passed = passing->wanted = passing->longest = passing->longest_at = 0;
-    passing->written_len = 0;
-    /* Gaps describe current data, so they do not apply to snapshots. */
-    passing->gaps =
-        range->snapshot == NULL ? quo_gaps_copy(server, place, now_ms, range, &count) : NULL;
-    if (count > 0 && quo_scan_key_compare(passing->gaps[0].lo, range->lo) <= 0)
-        range->lo = passing->gaps[0].hi;
-    passing->filter = (struct quo_range_filter){
-        .is_wanted = is_wanted,
-        .now_ms = now_ms,
-        .passed_max = QUO_LIST_PASSED_MAX / QUO_MAX(range->head_count, 1u),
-        .gap_count = count,
-        .gaps = passing->gaps,
+    *passing = (struct quo_passing){
+        .next = server->passings,
+        .place = place,
+        .range = range,
+        .lo = range->lo,
+        .hi = range->hi.len > 0 ? range->hi : quo_slice(passing->top, sizeof passing->top),
+        .filter = {.is_wanted = is_wanted,
+                   .now_ms = now_ms,
+                   .passed_max = QUO_LIST_PASSED_MAX / QUO_MAX(range->head_count, 1u)},
+        .heads = quo_overlay_digest(
+            quo_slice(range->heads, (size_t)range->head_count * range->head_len)),
     };
+    memset(passing->top, UINT8_MAX, sizeof passing->top);
     if (range->head_count > 1)
-        passing->filter.stand_in = oldest_tombstone(passing);
-    range->filter = &passing->filter;
-    passing->next = server->passings;
+        filter->stand_in = oldest_tombstone(passing);
+    range->filter = filter;
+    /* A read under way has missed the writes before the index was made, and must not add to it. */
+    if (server->live_index == NULL && server->passings == NULL)
+        server->live_index = quo_live_index_new();
     server->passings = passing;
+    if (may_use_index(server, range))
+        quo_live_index_plan(server->live_index, passing);
+    if (filter->keys == NULL || quo_scan_key_compare(filter->gap_lo, range->lo) > 0)
+        return;
+    QUO_PROBE(LIVE_INDEX_USED);
+    if (quo_scan_key_compare(filter->gap_hi, range->lo) > 0)
+        range->lo = filter->gap_hi;
+    if (quo_scan_key_compare(filter->gap_hi, passing->hi) >= 0)
+        range->hi = range->lo; /* no run needs to be read */
+}
+
+void quo_passing_learn(struct quo_server *server, const struct quo_passing *passing)
+{
+    if (may_use_index(server, passing->range))
+        quo_live_index_learn(server->live_index, passing, quo_wall_ms(server->env));
 }
 
 void quo_passing_end(struct quo_server *server, struct quo_passing *passing)
 {
     QUO_CHAIN_REMOVE(server->passings, passing);
-    free(passing->gaps);
+    quo_count(&server->stats.skipped, passing->skipped);
+    free(passing->keys);
 }
 
-/* Learning */
-
-static struct quo_slice key_of(const struct quo_range_entry *entry)
-{
-    return quo_slice(entry->key.data + QUO_STORAGE_KEY_PREFIX,
-                     entry->key.len - QUO_STORAGE_KEY_PREFIX);
-}
-
-static struct quo_slice next_key(struct quo_slice key, uint8_t out[QUO_KEY_MAX + 1])
-{
-    memcpy(out, key.data, key.len);
-    out[key.len] = 0;
-    return quo_slice(out, key.len + 1);
-}
-
-/* Finds the end of the longest skipped run. Returns false if the range does not show it. */
-static bool find_end(const struct quo_passing *passing, size_t at, uint8_t out[QUO_KEY_MAX + 1],
-                     struct quo_slice *ret)
-{
-    const struct quo_range *range = passing->range;
-    struct quo_range_entry next;
-
-    if (quo_range_next(range, &at, &next)) {
-        /* If the range ended among deleted keys, this key is one of them and belongs to the gap. */
-        const bool is_shown = quo_passing_shows(next.value, passing->filter.now_ms);
-        *ret = is_shown ? key_of(&next) : next_key(key_of(&next), out);
-        return true;
-    }
-    if (range->more)
-        return false;
-    memset(out, UINT8_MAX, QUO_KEY_MAX + 1); /* above all keys */
-    *ret = range->hi.len > 0 ? range->hi : quo_slice(out, QUO_KEY_MAX + 1);
-    return true;
-}
-
-void quo_passing_learn(struct quo_server *server, const struct quo_passing *passing)
-{
-    const struct quo_slice written = quo_slice(passing->written, passing->written_len);
-    struct quo_slice lo = passing->range->lo, hi;
-    struct quo_range_entry last;
-    uint8_t first[QUO_KEY_MAX + 1], end[QUO_KEY_MAX + 1];
-    size_t at = 0;
-
-    if (passing->longest < GAP_MIN || passing->range->snapshot != NULL)
-        return;
-    for (uint32_t i = 0; i < passing->longest_at; i++) {
-        if (!quo_range_next(passing->range, &at, &last))
-            return;
-    }
-    if (passing->longest_at > 0)
-        lo = next_key(key_of(&last), first);
-    if (!find_end(passing, at, end, &hi))
-        return;
-    if (written.len > 0 && quo_scan_key_compare(written, hi) < 0)
-        hi = written; /* greater keys may have been written too */
-    quo_gaps_learn(server, passing->place, passing->filter.now_ms, lo, hi);
-}
-
-/* Writing */
-
-static void note_written(struct quo_passing *passing, struct quo_slice key)
-{
-    const struct quo_slice written = quo_slice(passing->written, passing->written_len);
-    const struct quo_range *range = passing->range;
-
-    if (quo_scan_key_compare(key, range->lo) < 0 ||
-        (range->hi.len > 0 && quo_scan_key_compare(key, range->hi) >= 0) ||
-        (written.len > 0 && quo_scan_key_compare(key, written) >= 0))
-        return;
-    memcpy(passing->written, key.data, key.len);
-    passing->written_len = key.len;
-}
-
-/* Returns whether the write makes the key visible. Deletes and drops do not end a gap. */
+/* Returns whether the write makes the key visible, unlike a delete or a drop. */
 static bool shows_key(const struct quo_unsynced *unsynced)
 {
-    return unsynced->brings_record && !quo_version_is_none(unsynced->view.version) &&
+    return !quo_version_is_none(unsynced->view.version) &&
            unsynced->after.gone_ms > quo_version_ms(unsynced->view.version);
 }
 
@@ -174,27 +115,15 @@ void quo_passing_committed(struct quo_group *group)
 {
     struct quo_server *server = group->server;
 
-    if (group->adoptions != NULL) {
-        server->adoptions++;
-        quo_gaps_clear(server);
-    }
-    if (server->gaps == NULL && server->passings == NULL)
+    server->adoptions += group->adoptions != NULL;
+    if (server->live_index == NULL)
         return;
+    const uint64_t wall_ms = quo_wall_ms(server->env);
+    /* The group's writes come newest first, so only a key's newest one may remove it. */
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
-        const struct quo_slice stored = at->entry.key;
-        const struct quo_passing_place place = {quo_get_u32(stored.data + 2),
-                                                quo_get_u16(stored.data)};
-        const struct quo_slice key =
-            quo_slice(stored.data + QUO_STORAGE_KEY_PREFIX, stored.len - QUO_STORAGE_KEY_PREFIX);
-        if (!shows_key(at))
-            continue;
-        quo_gaps_end(server, place, key);
-        for (struct quo_passing *passing = server->passings; passing != NULL;
-             passing = passing->next) {
-            if (passing->place.ns == place.ns &&
-                (passing->place.partition == place.partition ||
-                 passing->place.partition == QUO_PASSING_EVERYWHERE))
-                note_written(passing, key);
-        }
+        const struct quo_live_write write = {at->entry.key, shows_key(at) ? at->after.gone_ms : 0,
+                                             at->newest || QUO_MUTANT(INDEX_TAKES_OLDER_DELETE)};
+        if (at->brings_record)
+            quo_live_index_note(server->live_index, server->passings, &write, wall_ms);
     }
 }

@@ -1,6 +1,6 @@
 /* Reads ranges for SCAN_LIVE and LIST, skipping keys that are deleted or have expired by the
- * reader's clock. A long run of such keys is remembered as a gap, which later reads jump over until
- * a key is written there. */
+ * reader's clock. What a read has found is kept in the live index, so that later reads of the range
+ * look up the live keys and do not meet the others. */
 #ifndef QUORATE_NODE_SERVER_PASSING_H
 #define QUORATE_NODE_SERVER_PASSING_H
 
@@ -10,7 +10,7 @@
 struct quo_group;
 struct quo_server;
 
-/* The namespace and partition of a read or a gap. */
+/* The namespace and partition of a read. */
 struct quo_passing_place {
     uint32_t ns;
     uint32_t partition; /* or QUO_PASSING_EVERYWHERE: all that the node holds */
@@ -22,43 +22,53 @@ struct quo_passing {
     struct quo_passing *next;
     struct quo_passing_place place;
     struct quo_range *range;
+    struct quo_slice lo, hi; /* the range's bounds as they were requested; `hi` is never empty */
     struct quo_range_filter filter;
-    uint8_t stand_in[32];       /* storage for filter.stand_in */
-    struct quo_range_gap *gaps; /* storage for filter.gaps */
-    /* The records skipped since the last wanted one, and the number of wanted ones so far. */
-    uint32_t passed, wanted;
-    uint32_t longest, longest_at; /* `passed` and `wanted` at the longest skipped run */
-    /* The smallest of the range's keys that was written since it began; empty: none. */
-    size_t written_len;
-    uint8_t written[QUO_KEY_MAX];
+    uint8_t stand_in[32];   /* storage for filter.stand_in */
+    struct quo_slice *keys; /* storage for filter.keys and the bounds of its gap */
+    uint64_t heads;         /* a digest of the partitions that it reads */
+    uint64_t log_start;     /* the position of the index's log when it began */
+    uint64_t skipped;       /* deleted and expired records that it has read */
+    uint64_t since_ms;      /* a reader whose clock is behind this may see keys that it left out */
+    uint8_t top[QUO_KEY_MAX + 1]; /* storage for `hi`, if the range has no upper bound */
 };
 
 /* Returns whether the record is neither deleted nor expired at `now_ms`. */
 bool quo_passing_shows(struct quo_slice record, uint64_t now_ms);
 
-/* Installs the filter in a range with heads that is about to be read, and may advance its `lo`.
+/* Installs the filter in a range with heads that is about to be read, and may narrow its bounds.
  * `passing` and `range` must stay at their addresses until quo_passing_end. */
 void quo_passing_begin(struct quo_server *server, struct quo_passing *passing,
                        struct quo_passing_place place, struct quo_range *range, uint64_t now_ms);
-/* Remembers the longest skipped run as a gap. The range must have been read, and still be valid. */
+/* Adds what was found to the live index. The range must have been read, and still be valid. */
 void quo_passing_learn(struct quo_server *server, const struct quo_passing *passing);
 void quo_passing_end(struct quo_server *server, struct quo_passing *passing);
 
-/* Removes the keys of a committed group from the gaps, including those that reads may yet learn. */
+/* Tells the live index about the records of a group that is now on disk. */
 void quo_passing_committed(struct quo_group *group);
 
-/* gaps.c */
+/* live_index.c. Running out of memory only makes the index cover less. `wall_ms` is the node's
+ * clock. */
 
-/* Returns a copy of the gaps in the range, for its filter, or NULL if none. The caller frees it. */
-struct quo_range_gap *quo_gaps_copy(const struct quo_server *server, struct quo_passing_place place,
-                                    uint64_t now_ms, const struct quo_range *range,
-                                    uint32_t *ret_count);
-/* Records that a reader at `now_ms` or later sees no key with lo <= key < hi. Both bounds have at
- * most QUO_KEY_MAX + 1 bytes. */
-void quo_gaps_learn(struct quo_server *server, struct quo_passing_place place, uint64_t now_ms,
-                    struct quo_slice lo, struct quo_slice hi);
-/* Removes a key that was written in this partition from all gaps. */
-void quo_gaps_end(struct quo_server *server, struct quo_passing_place place, struct quo_slice key);
-void quo_gaps_clear(struct quo_server *server);
+struct quo_live_index;
+
+/* A record that has reached the disk. */
+struct quo_live_write {
+    struct quo_slice key; /* its storage key */
+    uint64_t gone_ms;     /* when it expires; 0 for a delete, UINT64_MAX for never */
+    bool is_newest;       /* false if a later write of the key may have been reported already */
+};
+
+/* Returns NULL when out of memory. */
+struct quo_live_index *quo_live_index_new(void);
+void quo_live_index_free(struct quo_live_index *index);
+/* Gives the read's filter a gap and its keys, if the index covers some of the range. */
+void quo_live_index_plan(struct quo_live_index *index, struct quo_passing *passing);
+/* Takes the result of a planned read, unless that would not make later reads cheaper. */
+void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing *passing,
+                          uint64_t wall_ms);
+/* Must be called for every record that is written. `reads` is the chain of reads under way. */
+void quo_live_index_note(struct quo_live_index *index, const struct quo_passing *reads,
+                         const struct quo_live_write *write, uint64_t wall_ms);
 
 #endif

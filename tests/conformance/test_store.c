@@ -685,30 +685,44 @@ static bool is_looked_at(const struct quo_range_filter *filter, struct quo_slice
     return true;
 }
 
-/* In each run it goes on behind them. */
-TEST_ON_EACH_ENGINE(does_not_look_into_gaps)
+TEST_ON_EACH_ENGINE(looks_up_only_the_keys_of_a_gap)
 {
     struct world *w = *state;
-    const struct quo_range_gap gaps[] = {{quo_slice_of("b"), quo_slice_of("d")},
-                                         {quo_slice_of("f"), quo_slice_of("fa")},
-                                         {quo_slice_of("y"), quo_slice_of("z")}};
-    struct quo_range_filter filter = {
-        .is_wanted = is_looked_at, .passed_max = 1000, .gap_count = 3, .gaps = gaps};
-    struct quo_range range = {.filter = &filter,
-                              .heads = (const uint8_t *)"1-3-",
-                              .head_count = 2,
-                              .head_len = 2,
-                              .count_max = 10,
-                              .bytes_max = 1000,
-                              .value_max = 1};
+    const struct quo_slice known[] = {quo_slice_of("3-c"), quo_slice_of("1-ca"),
+                                      quo_slice_of("1-d")};
+    struct quo_range_filter filter = {.is_wanted = is_looked_at,
+                                      .passed_max = 1000,
+                                      .gap_lo = quo_slice_of("b"),
+                                      .gap_hi = quo_slice_of("fa"),
+                                      .keys = known,
+                                      .key_count = 3};
+    const struct quo_range first = {.filter = &filter,
+                                    .heads = (const uint8_t *)"1-3-",
+                                    .head_count = 2,
+                                    .head_len = 2,
+                                    .count_max = 10,
+                                    .bytes_max = 1000,
+                                    .value_max = 1};
     const char *keys[] = {"1-a", "1-b", "1-c",  "1-cc", "1-d", "1-f",
-                          "1-g", "3-c", "3-cc", "3-fa", "3-y", "4-a"};
+                          "1-g", "3-c", "3-cc", "3-fa", "4-a"};
+    struct quo_range range = first;
 
     for (size_t i = 0; i < sizeof keys / sizeof *keys; i++)
         put(w, keys[i], "v");
     looked_at = 0;
-    expect_range(w, &range, "1-a=v/1 1-d=v/1 3-fa=v/1 1-g=v/1 ");
-    assert_int_equal(looked_at, 4);
+    expect_range(w, &range, "1-a=v/1 3-c=v/1 1-d=v/1 3-fa=v/1 1-g=v/1 ");
+    assert_int_equal(looked_at, 5);
+    /* The gap's keys fill the range, but a run has a smaller one. */
+    range = first;
+    range.count_max = 1;
+    expect_range(w, &range, "1-a=v/1 ...");
+    range = first;
+    range.lo = range.hi = filter.gap_hi;
+    expect_range(w, &range, "3-c=v/1 1-d=v/1 ");
+    range = first;
+    range.lo = filter.gap_hi;
+    range.count_max = 1;
+    expect_range(w, &range, "3-c=v/1 ...");
 }
 
 /* Keys of many lengths, whole or cut, from any run: the smallest come, in order. */

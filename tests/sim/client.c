@@ -282,6 +282,7 @@ void sim_op_submit(struct sim_process *p, struct sim_op *op)
         op->limit = sim->now + op->wait_ms * (uint64_t)SIM_MS + sim_wait_last_us(op);
     *last = QUO_MAX(*last, op->limit);
     op->submitted = true;
+    sim_listing_perhaps(p, op);
     p->queried = 0;
     p->is_held_up = false;
     enum quo_status status =

@@ -9,6 +9,7 @@
  * Only wrong answers count here. If a request keeps failing, the phase ends. */
 #include "proxy/collections/timeline.h"
 #include "proxy/listing/deletion.h"
+#include "proxy/listing/list.h"
 #include "sim.h"
 
 #define NAMESPACE 1u
@@ -29,6 +30,7 @@ enum step_type {
     STEP_TRIM,          /* below an entry; with the index ENTRIES, the whole timeline */
     STEP_PAGE,
     STEP_PUT,
+    STEP_LIST,
     STEP_DELETE_PREFIX,
     STEP_GET,
     STEP_GET_OTHER, /* a key of the seed's other clients */
@@ -44,7 +46,7 @@ static struct {
     bool has_deleted_keys;
     /* The latest answer. */
     bool is_answered, is_done;
-    uint32_t shown;             /* by a page: a bit for each entry */
+    uint32_t shown;             /* by a page or a listing: a bit for each entry or key */
     struct quo_version version; /* of a value; none: the key is absent */
     struct quo_entry_id id;
 } client;
@@ -99,20 +101,31 @@ static void on_page(void *context, const struct quo_page_answer *page)
                 &page->receipt, page->elapsed_us);
 }
 
+static void on_listed(void *context, const struct quo_list_answer *list)
+{
+    (void)context;
+    client.shown = 0;
+    for (uint32_t i = 0; list->verdict == QUO_VERDICT_FOUND && i < list->count; i++)
+        client.shown |= 1u << (list->keys[i].key.data[strlen(PREFIX)] - 'a');
+    take_answer(list->verdict == QUO_VERDICT_FOUND && !list->more, &list->receipt,
+                list->elapsed_us);
+}
+
 /* ---- requests ---- */
 
 static struct quo_consistency consistency_of(const struct quo_namespace *ns, enum step_type type)
 {
+    const bool is_scan = type == STEP_PAGE || type == STEP_LIST;
     const enum quo_level level = type == STEP_PUT || type == STEP_GET_OTHER ? QUO_LEVEL_ALL
-                                 : type == STEP_PAGE                        ? QUO_LEVEL_QUORUM
+                                 : is_scan                                  ? QUO_LEVEL_QUORUM
                                                                             : QUO_LEVEL_STRONG;
     const struct quo_ask ask = {
         .has_level = true, .level = level, .r = -1, .w = -1, .dw = -1, .timeout_ms = TIMEOUT_MS};
     const bool is_write = type != STEP_GET && type != STEP_GET_OTHER;
     struct quo_consistency want;
     const enum quo_status status =
-        type == STEP_PAGE ? quo_scan_resolve(ns, &ask, &want, NULL, 0)
-                          : quo_consistency_resolve(ns, &ask, is_write, &want, NULL, 0);
+        is_scan ? quo_scan_resolve(ns, &ask, &want, NULL, 0)
+                : quo_consistency_resolve(ns, &ask, is_write, &want, NULL, 0);
     QUO_REQUIRE(status == QUO_OK);
     return want;
 }
@@ -174,6 +187,11 @@ static enum quo_status submit_step(struct sim_process *proxy, enum step_type typ
         const struct quo_page_request request = {
             .ns = ns, .name = name, .limit = QUO_SCAN_COUNT_MAX, .consistency = want};
         return quo_service_page(proxy->service, &request, on_page, NULL, &job);
+    }
+    if (type == STEP_LIST) {
+        const struct quo_list_request request = {
+            .ns = ns, .prefix = quo_slice_of(PREFIX), .limit = 2 * KEYS, .consistency = want};
+        return quo_service_list_sorted(proxy->service, &request, 0, on_listed, NULL, &job);
     }
     return submit_to_key(proxy->service, ns, type, index);
 }
@@ -263,6 +281,17 @@ static bool check_timeline(struct sim *sim, const char *when)
     return !sim_failed(sim);
 }
 
+/* `keys` has a bit for each key that must be listed. */
+static bool check_listing(struct sim *sim, uint32_t keys)
+{
+    if (!repeat_until_done(sim, STEP_LIST, 0))
+        return false;
+    if (client.shown != keys)
+        sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "a listing has the keys %#x instead of %#x",
+                    client.shown, keys);
+    return !sim_failed(sim);
+}
+
 static bool check_keys(struct sim *sim, const char *when)
 {
     for (uint32_t i = 0; i < KEYS && client.has_deleted_keys; i++) {
@@ -272,7 +301,7 @@ static bool check_keys(struct sim *sim, const char *when)
             sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
                         "%s, key %u outlives its deletion by prefix", when, i);
     }
-    return !sim_failed(sim);
+    return !sim_failed(sim) && (!client.has_deleted_keys || check_listing(sim, 0));
 }
 
 static bool delete_some_entries(struct sim *sim, uint32_t count)
@@ -315,7 +344,7 @@ static bool use_timeline(struct sim *sim)
 static bool delete_by_prefix(struct sim *sim)
 {
     for (uint32_t i = 0; i < KEYS; i++)
-        if (!repeat_until_done(sim, STEP_PUT, i))
+        if (!check_listing(sim, (1u << i) - 1) || !repeat_until_done(sim, STEP_PUT, i))
             return false;
     if (!write_despite_failure(sim, STEP_DELETE_PREFIX, ENTRIES))
         return false;

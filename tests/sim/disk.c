@@ -219,8 +219,24 @@ static size_t collect(struct sim_cell *cells, uint32_t cell_count, enum quo_fami
     return count;
 }
 
-/* Reads the runs of a sorted listing. Gaps are not jumped over: the filter leaves their keys out.
- */
+struct cells {
+    const struct sim_cell *first, *end;
+};
+
+static bool find_visible(void *context, struct quo_slice key, struct quo_slice *ret)
+{
+    const struct cells *cells = context;
+    for (const struct sim_cell *cell = cells->first; cell < cells->end; cell++) {
+        if (cell->family == QUO_FAMILY_DATA && cell->visible != NULL &&
+            quo_slice_equal(blob_slice(cell->key), key)) {
+            *ret = blob_slice(cell->visible);
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reads the runs of a sorted listing. */
 static void fill_merged(struct sim_cell *cells, uint32_t cell_count, struct quo_range *range)
 {
     struct sim_cell *hits[SIM_CELLS_MAX];
@@ -229,14 +245,17 @@ static void fill_merged(struct sim_cell *cells, uint32_t cell_count, struct quo_
     QUO_REQUIRE(range->names == NULL);
     if (!quo_merge_begin(&merge, range))
         return;
-    for (uint32_t run = 0; run < range->head_count; run++) {
+    const bool needs_runs =
+        quo_merge_look_up(&merge, find_visible, &(struct cells){cells, cells + cell_count});
+    for (uint32_t run = 0; needs_runs && run < range->head_count; run++) {
         const struct quo_slice lo = quo_slice(from, quo_merge_first(&merge, run, from));
         const size_t count =
             collect(cells, cell_count, QUO_FAMILY_DATA, lo, quo_slice_of("\xff"), hits);
         for (size_t i = 0; i < count; i++)
             if (!quo_merge_is_within(&merge, quo_merge_head(&merge, run),
                                      blob_slice(hits[i]->key)) ||
-                !quo_merge_add(&merge, blob_slice(hits[i]->key), blob_slice(hits[i]->visible)))
+                (quo_merge_jump(&merge, blob_slice(hits[i]->key), from) == 0 &&
+                 !quo_merge_add(&merge, blob_slice(hits[i]->key), blob_slice(hits[i]->visible))))
                 break;
     }
     quo_merge_end(&merge);
@@ -331,6 +350,8 @@ static void store_range(struct quo_store *s, struct quo_range *range)
     range->load.range = range;
     range->bytes = NULL;
     range->len = range->room = 0;
+    if (range->filter != NULL && range->filter->gap_hi.len > 0)
+        sim_listing_judge_gap(disk_of(s), range);
     start_load(disk_of(s), &range->load);
 }
 

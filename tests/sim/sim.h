@@ -17,6 +17,7 @@
  *   collections.c  likewise, of timelines, sets and counters that merge
  *   collections_verdict.c  what their reads may show
  *   deletions.c  deletes after attempts that failed halfway, and the day after
+ *   listings.c sorted listings, and the live index of nodes
  *   sessions.c what clients have seen, and their guarantees
  *   swarm.c    what a seed is like
  *   nemesis.c  what goes wrong in it, heal.c ends it
@@ -952,6 +953,12 @@ uint32_t sim_collection_partition(const struct sim *sim, enum quo_collection col
 void sim_collection_demand(struct sim *sim, enum quo_collection collection);
 /* Reads the collection at level all into sim->shown. Returns whether that has succeeded. */
 bool sim_collection_read_all(struct sim *sim, enum quo_collection collection);
+
+/* listings.c */
+/* May start a sorted listing next to the operation. */
+void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op);
+/* Checks the gap of a filtered range, which is about to be read, against the disk. */
+void sim_listing_judge_gap(const struct sim_disk *disk, const struct quo_range *range);
 
 /* deletions.c */
 void sim_deletions(struct sim *sim);

@@ -142,6 +142,20 @@ static void set_end(struct walk *walk, uint32_t run)
     }
 }
 
+/* The upper bound keeps the seek from skipping the deletion marks behind a key that is absent. */
+static bool find_key(void *context, struct quo_slice key, struct quo_slice *ret)
+{
+    struct walk *walk = context;
+    const size_t head_len = walk->reading->merge.range->head_len;
+    struct quo_slice found;
+
+    walk->head = quo_slice(key.data, head_len);
+    memcpy(walk->end, key.data, head_len);
+    end_at(walk, quo_slice(key.data + head_len, key.len - head_len), true);
+    seek_key(walk, key);
+    return read_pair(walk, &found, ret);
+}
+
 /* Too many deletion marks. RocksDB does not say where it gave up, so that is found by halving. */
 
 struct tail {
@@ -319,7 +333,8 @@ char *quo_merge_rocksdb(struct quo_rocksdb_merge *reading)
     rocksdb_perfcontext_reset(walk.counters);
     /* All runs share one iterator, because creating one costs more than a seek. */
     walk.iterator = rocksdb_create_iterator_cf(reading->db, walk.options, reading->family);
-    read_runs(&walk);
+    if (quo_merge_look_up(&reading->merge, find_key, &walk))
+        read_runs(&walk);
     count_steps(&walk);
     rocksdb_iter_destroy(walk.iterator);
     rocksdb_perfcontext_destroy(walk.counters);

@@ -137,8 +137,6 @@ TEST(they_are_passed_over_once)
     store("l", 1, 0, 0);
     assert_string_equal(scan("", "", 10, START_MS), "j k1000 l ");
     assert_int_equal(looked_at, DELETED + 2);
-    scan("", "", 10, START_MS);
-    assert_in_range(looked_at, 3, DELETED / 2 + 3);
     assert_string_equal(scan("k", "", 10, START_MS), "k1000 ");
     assert_string_equal(scan("", "", 10, START_MS), "j k1000 l ");
     assert_int_equal(looked_at, 3);
@@ -149,7 +147,7 @@ TEST(they_are_passed_over_once)
     store("k0300", DELETED + 2, 0, 0);
     store("k1500", DELETED + 3, 0, 0);
     assert_string_equal(scan("", "", 10, START_MS), "k0300 k1000 k1500 l ");
-    assert_int_equal(looked_at, 5);
+    assert_int_equal(looked_at, 4);
     /* In other partitions nothing is known. */
     h.partition = 4;
     store("k0100", 1, 0, 0);
@@ -222,6 +220,33 @@ TEST(what_was_passed_over_hides_nothing)
         }
         assert_string_equal(scan("", after, 3, now_ms), expected);
     }
+}
+
+TEST(many_cheap_reads_do_not_displace_a_costly_one)
+{
+    char prefix[8];
+
+    delete_many();
+    scan("k", "", 10, START_MS);
+    for (unsigned i = 0; i < 600; i++) {
+        snprintf(prefix, sizeof prefix, "x%03u-", i);
+        scan(prefix, "", 10, START_MS);
+    }
+    scan("k", "", 10, START_MS);
+    assert_int_equal(looked_at, 0);
+}
+
+/* A timeline gets its new entries in front of the old ones. */
+TEST(a_read_that_begins_earlier_uses_what_is_known)
+{
+    delete_many();
+    scan("", "k", 10, START_MS);
+    store("b", 1, QUO_RECORD_TOMBSTONE, 0);
+    store("k0500", DELETED + 1, 0, 0);
+    assert_string_equal(scan("", "a", 10, START_MS), "k0500 ");
+    assert_int_equal(looked_at, 2);
+    assert_string_equal(scan("", "a", 10, START_MS), "k0500 ");
+    assert_int_equal(looked_at, 1);
 }
 
 TEST(bad_questions_are_refused)

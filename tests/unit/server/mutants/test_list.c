@@ -86,7 +86,7 @@ static const char *shown(void)
     return text;
 }
 
-static void store(struct quo_slice key, uint64_t n, uint8_t flags, uint64_t ttl_ms)
+static void send_write(struct quo_slice key, uint64_t n, uint8_t flags, uint64_t ttl_ms)
 {
     uint8_t bytes[64];
     const struct quo_record record = {
@@ -100,6 +100,11 @@ static void store(struct quo_slice key, uint64_t n, uint8_t flags, uint64_t ttl_
     quo_record_encode(&record, bytes);
     h.partition = (uint16_t)(n % PARTITIONS);
     send_store(&h, &message);
+}
+
+static void store(struct quo_slice key, uint64_t n, uint8_t flags, uint64_t ttl_ms)
+{
+    send_write(key, n, flags, ttl_ms);
     settle(&h);
 }
 
@@ -158,7 +163,7 @@ TEST(a_page_ends_among_many_deleted_keys)
 }
 
 /* The list has read what was there before, and says so afterwards. */
-TEST(what_is_written_meanwhile_is_shown_next)
+static const char *list_after_a_racing_write(void)
 {
     char name[8];
 
@@ -176,7 +181,114 @@ TEST(what_is_written_meanwhile_is_shown_next)
     assert_string_equal(shown(), "");
     late.lazy = false;
     list(quo_slice_of(""), 10, START_MS, 1);
-    assert_string_equal(shown(), "1");
+    return shown();
+}
+
+TEST(what_is_written_meanwhile_is_shown_next)
+{
+    assert_string_equal(list_after_a_racing_write(), "1");
+}
+
+TEST(it_is_hidden_unless_the_index_takes_racing_writes)
+{
+    quo_mutant_planted = QUO_MUTANT_INDEX_MISSES_RACING_WRITE;
+    assert_string_equal(list_after_a_racing_write(), "");
+}
+
+static const char *list_after_delete_and_put_in_one_group(void)
+{
+    list(quo_slice_of(""), 10, START_MS, 1);
+    send_write(quo_slice_of("a"), PARTITIONS, QUO_RECORD_TOMBSTONE, 0);
+    send_write(quo_slice_of("a"), 2 * PARTITIONS, 0, 0);
+    settle(&h);
+    list(quo_slice_of(""), 10, START_MS, 1);
+    return shown();
+}
+
+TEST(a_key_that_is_written_again_is_shown)
+{
+    assert_string_equal(list_after_delete_and_put_in_one_group(), "a");
+}
+
+TEST(it_is_hidden_if_an_older_delete_counts)
+{
+    quo_mutant_planted = QUO_MUTANT_INDEX_TAKES_OLDER_DELETE;
+    assert_string_equal(list_after_delete_and_put_in_one_group(), "");
+}
+
+/* Writes messages with scattered names. `round` makes the version newer. */
+static void store_messages(uint32_t from, uint32_t to, uint64_t round, uint8_t flags,
+                           uint64_t ttl_ms)
+{
+    char name[16];
+
+    for (uint32_t i = from; i < to; i++) {
+        snprintf(name, sizeof name, "m%08x", i * 2654435761u);
+        store(quo_slice_of(name), round * PARTITIONS + i % PARTITIONS, flags, ttl_ms);
+    }
+}
+
+/* Returns how many records a listing skips, which must show `count` messages. */
+static uint64_t skipped_by_listing(size_t count, uint64_t now_ms)
+{
+    const uint64_t before = h.server->stats.skipped;
+
+    list(quo_slice_of(""), 90, now_ms, 1);
+    assert_int_equal(strlen(shown()), count);
+    assert_int_equal(last_other(&h)->listed.more, 0);
+    return h.server->stats.skipped - before;
+}
+
+TEST(an_outbox_does_not_age)
+{
+    store_messages(0, 200, 1, QUO_RECORD_TOMBSTONE, 0);
+    assert_int_equal(skipped_by_listing(0, START_MS), 200);
+    for (uint32_t i = 200; i < 2200; i += 10) {
+        store_messages(i, i + 10, 1, 0, 0);
+        if (i % 500 == 0)
+            assert_int_equal(skipped_by_listing(10, START_MS), 0);
+        store_messages(i, i + 10, 2, QUO_RECORD_TOMBSTONE, 0);
+    }
+    /* Tombstones do not depend on the reader's clock. */
+    assert_int_equal(skipped_by_listing(0, START_MS - 1000), 0);
+}
+
+TEST(expired_keys_do_not_age_it_for_readers_with_different_clocks)
+{
+    store_messages(0, 400, 1, QUO_RECORD_TOMBSTONE, 0);
+    assert_int_equal(skipped_by_listing(0, START_MS), 400);
+    for (uint32_t i = 0; i < 100; i++) {
+        const uint64_t ttl_ms = (i + UINT64_C(1)) * 1000;
+        store_messages(400 + 10 * i, 410 + 10 * i, 1, QUO_RECORD_EXPIRES, ttl_ms);
+        h.wall_ms = START_MS + ttl_ms;
+        assert_int_equal(skipped_by_listing(0, h.wall_ms), 0);
+        assert_int_equal(skipped_by_listing(10, h.wall_ms - 1), 0);
+    }
+    /* A reader who is far behind does without the index. */
+    assert_true(skipped_by_listing(80, h.wall_ms - 8000) >= 400);
+}
+
+/* More live keys than the index keeps for this few tombstones come and go. */
+TEST(a_backlog_is_listed_completely)
+{
+    assert_int_equal(skipped_by_listing(0, START_MS), 0);
+    store_messages(0, 80, 1, 0, 0);
+    assert_int_equal(skipped_by_listing(80, START_MS), 0);
+    store_messages(0, 77, 2, QUO_RECORD_TOMBSTONE, 0);
+    assert_true(skipped_by_listing(3, START_MS) > 0);
+    assert_int_equal(skipped_by_listing(3, START_MS), 0);
+}
+
+TEST(a_read_that_too_many_writes_overtake_teaches_nothing)
+{
+    late.lazy = true;
+    ask(quo_slice_of(""), 10, START_MS, 1);
+    run_tasks(&h);
+    late.lazy = false;
+    store_messages(0, 1, 1, 0, 0);
+    store_messages(1, 4200, 1, QUO_RECORD_TOMBSTONE, 0);
+    late_store_finish(&late, false);
+    assert_int_equal(skipped_by_listing(1, START_MS), 4199);
 }
 
 /* Of many keys few are there, and others come, go and expire while lists are under way. */

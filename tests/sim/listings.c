@@ -1,0 +1,70 @@
+/* In one seed out of six, proxies list keys while clients write them, so that nodes build and use
+ * their live index under all faults. Nobody looks at the answers: each read of a disk is checked
+ * instead, because a quorum would hide most mistakes of a single node. */
+#include "proxy/listing/list.h"
+#include "quorate/scan.h"
+#include "sim.h"
+#include "storage-node/server/passing.h"
+
+#define NAMESPACE 1u
+
+static void ignore_answer(void *context, const struct quo_list_answer *answer)
+{
+    (void)context;
+    (void)answer;
+}
+
+void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
+{
+    const struct quo_namespace *ns = quo_map_namespace_by_id(proxy->map, NAMESPACE);
+    const struct quo_ask ask = {
+        .r = -1, .w = -1, .dw = -1, .timeout_ms = QUO_MIN(op->consistency.timeout_ms, 100u)};
+    struct quo_list_request request = {.ns = ns};
+    struct sim_rng rng;
+    struct quo_job *job;
+
+    sim_rng_seed(&rng, sim_world->seed ^ 0x6c697374);
+    if (sim_below(&rng, 6) != 0 || sim_world->healing || ns == NULL)
+        return;
+    sim_rng_seed(&rng, sim_world->seed ^ op->seen.id << 32);
+    if (!sim_chance(&rng, 300) ||
+        quo_scan_resolve(ns, &ask, &request.consistency, NULL, 0) != QUO_OK)
+        return;
+    request.limit = 1u << sim_below(&rng, 4);
+    if (sim_chance(&rng, 300))
+        request.after = sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER));
+    else if (sim_chance(&rng, 300))
+        request.prefix = quo_slice(sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER)).data, 1);
+    (void)quo_service_list_sorted(proxy->service, &request, 0, ignore_answer, NULL, &job);
+}
+
+static bool is_between(struct quo_slice name, struct quo_slice lo, struct quo_slice hi)
+{
+    return quo_scan_key_compare(lo, name) <= 0 && quo_scan_key_compare(name, hi) < 0;
+}
+
+void sim_listing_judge_gap(const struct sim_disk *disk, const struct quo_range *range)
+{
+    const struct quo_range_filter *filter = range->filter;
+    const struct quo_passing *passing = QUO_CONTAINER_OF(filter, struct quo_passing, filter);
+
+    for (const struct sim_cell *cell = disk->cells; cell < disk->cells + disk->cell_count; cell++) {
+        if (cell->family != QUO_FAMILY_DATA || cell->visible == NULL || disk->hole_count > 0)
+            continue;
+        const struct quo_slice key = quo_slice(cell->key->bytes, cell->key->len);
+        const struct quo_slice name =
+            quo_slice(key.data + range->head_len, key.len - range->head_len);
+        bool is_read = false, is_looked_up = false;
+        for (size_t i = 0; i < range->head_count; i++)
+            is_read |= memcmp(key.data, range->heads + i * range->head_len, range->head_len) == 0;
+        for (uint32_t i = 0; i < filter->key_count; i++)
+            is_looked_up |= quo_slice_equal(filter->keys[i], key);
+        const bool is_in_gap = is_read && is_between(name, passing->lo, passing->hi) &&
+                               is_between(name, filter->gap_lo, filter->gap_hi);
+        const bool is_live =
+            quo_passing_shows(quo_slice(cell->visible->bytes, cell->visible->len), filter->now_ms);
+        if (is_looked_up ? !is_in_gap : is_in_gap && is_live)
+            sim_accuse(sim_world, SIM_KEYS_MAX, "the live index of node%u %s", disk->node,
+                       is_looked_up ? "adds a key that was not asked for" : "hides a live key");
+    }
+}
