@@ -6,6 +6,7 @@
 #define PERIOD_US UINT64_C(5000000)
 /* The loops call once a second, so reports are posted every two seconds at the latest. */
 #define POST_EVERY_US UINT64_C(1500000)
+#define WAYS 16u /* A key's hash picks this many places in the table, which keeps the search short. */
 #define LABELS_MAX (QUO_NAME_MAX + 48u)
 
 const char *quo_traffic_result_name(enum quo_traffic_count result)
@@ -36,11 +37,12 @@ static void sum_loops(const struct quo_http_sources *sources, uint32_t index,
 static void count_key(struct quo_hot_keys *hot, uint32_t ns, struct quo_slice key, uint32_t weight)
 {
     uint64_t hash = UINT64_C(0xcbf29ce484222325) + ((uint64_t)ns << 32); /* FNV-1a */
-    size_t at = 0;
 
     for (size_t i = 0; i < key.len; i++)
         hash = (hash ^ key.data[i]) * UINT64_C(0x100000001b3);
-    for (size_t i = 1; i < QUO_TRAFFIC_KEYS_MAX && hot->hashes[at] != hash; i++) {
+    const size_t first = (hash ^ hash >> 32) % (QUO_TRAFFIC_KEYS_MAX / WAYS) * WAYS;
+    size_t at = first;
+    for (size_t i = first + 1; i < first + WAYS && hot->hashes[at] != hash; i++) {
         if (hot->hashes[i] == hash || hot->ranks[i] < hot->ranks[at])
             at = i;
     }

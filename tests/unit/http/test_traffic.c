@@ -128,8 +128,8 @@ TEST(the_largest_report_fits_its_message)
         small_map_add_namespace(&map, 10 + map.namespace_count, "more", 3);
     for (int ns = 0; ns < (int)QUO_NAMESPACES_MAX; ns++)
         count_in_each_loop(ns, QUO_TRAFFIC_SERVED, 100);
-    for (unsigned i = 0; i < 4 * QUO_TRAFFIC_KEYS_MAX; i++) {
-        pass_seconds(i == 2 * QUO_TRAFFIC_KEYS_MAX ? 5 : 0);
+    for (unsigned i = 0; i < 16 * QUO_TRAFFIC_KEYS_MAX; i++) {
+        pass_seconds(i == 8 * QUO_TRAFFIC_KEYS_MAX ? 5 : 0);
         snprintf(key, sizeof key, "%-200u", i / 2);
         quo_traffic_sample(&traffic, &(struct quo_key_sampler){0}, 9, quo_slice_of(key));
     }
