@@ -47,6 +47,10 @@ const char *quo_status_name(enum quo_status status)
         return "gone";
     case QUO_REMOVED:
         return "removed";
+    case QUO_TOO_OLD:
+        return "too-old";
+    case QUO_CHANGES_OFF:
+        return "changes-off";
     case QUO_NOT_FOUND:
         return "not-found";
     case QUO_WOULD_BLOCK:

@@ -138,6 +138,13 @@ groups:
         annotations:
           summary: "{{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} fail"
           description: "Lines of batches count too. `quorate status` says what is missing."
+      - alert: QuorateChangesReachShort
+        expr: quorate_node_changes_reach_seconds < 26 * 3600 and quorate_node_changes_trimmed_total > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The list of changes on {{ $labels.instance }} reaches back only {{ $value | humanizeDuration }}"
+          description: "Followers and incremental backups that are further behind must start again. Raise changes_bytes."
       - alert: QuorateOpenToStrangers
         expr: quo_open == 1 or quorate_node_open == 1
         for: 1h

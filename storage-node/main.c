@@ -362,6 +362,7 @@ static void make_server(bool new_replicas)
         .knows = quo_acceptor_knows,
         .mark = quo_node_uses_rocksdb() ? &node.mark : NULL,
         .accepts_loss = quo_mark_accepts_loss(settings->data),
+        .keeps_changes = settings->changes_bytes > 0,
         .forgotten_ms = (uint32_t)settings->vote_wait_ms,
         .delete_grace_ms = settings->delete_grace_ms,
         .collect_every_ms = settings->collect_every_ms,

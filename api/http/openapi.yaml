@@ -2107,6 +2107,97 @@ paths:
         '204': {$ref: '#/components/responses/Options'}
         '431': {$ref: '#/components/responses/HeadersTooLarge'}
 
+  /v1/changes/{ns}:
+    parameters:
+      - $ref: '#/components/parameters/Namespace'
+      - $ref: '#/components/parameters/RequestId'
+    get:
+      tags: [data]
+      operationId: listChanges
+      summary: List what has changed in a namespace since a position
+      description: |
+        Ask for `since=now`, list what exists, and then go on with the `position` of each answer, through
+        any proxy. After a page that is `complete`, you have been told of every write that was on a write
+        quorum before the request, or of a newer state of its key. Values are read at level `strong`. Keys
+        come in no order, and may be repeated. Where this promise cannot be kept, the answer is 410: start
+        again. With `wait`, the answer comes as soon as there is a change, or else has a newer position.
+
+        With `snapshot`, the items only name what was written between the position and that snapshot, and
+        the answer's position is only for reading further pages with the same snapshot.
+      parameters:
+        - $ref: '#/components/parameters/Since'
+        - $ref: '#/components/parameters/Prefix'
+        - $ref: '#/components/parameters/ChangeValues'
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/ChangeLevel'
+        - $ref: '#/components/parameters/Snapshot'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/SessionToken'
+      responses:
+        '200':
+          description: A page of changes.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Session-Token: {$ref: '#/components/headers/Session-Token'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/ChangePage'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooManyInFlight'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
+    head:
+      tags: [data]
+      operationId: headChanges
+      summary: What GET would answer, without the body
+      description: Answers with the status and the headers that GET would, and without a body.
+      parameters:
+        - $ref: '#/components/parameters/Since'
+        - $ref: '#/components/parameters/Prefix'
+        - $ref: '#/components/parameters/ChangeValues'
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Wait'
+        - $ref: '#/components/parameters/ChangeLevel'
+        - $ref: '#/components/parameters/Snapshot'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/SessionToken'
+      responses:
+        '200':
+          description: The headers that GET would answer.
+          headers:
+            Request-Id: {$ref: '#/components/headers/Request-Id'}
+            Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Session-Token: {$ref: '#/components/headers/Session-Token'}
+            Cache-Control: {$ref: '#/components/headers/Cache-Control'}
+            Vary: {$ref: '#/components/headers/Vary'}
+        '400': {$ref: '#/components/responses/BadRequest'}
+        '401': {$ref: '#/components/responses/Unauthenticated'}
+        '403': {$ref: '#/components/responses/Forbidden'}
+        '404': {$ref: '#/components/responses/NotFound'}
+        '409': {$ref: '#/components/responses/Conflict'}
+        '410': {$ref: '#/components/responses/SnapshotGone'}
+        '413': {$ref: '#/components/responses/TooLarge'}
+        '417': {$ref: '#/components/responses/ExpectationFailed'}
+        '429': {$ref: '#/components/responses/TooManyInFlight'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+        '500': {$ref: '#/components/responses/Failed'}
+        '503': {$ref: '#/components/responses/Unavailable'}
+        '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
   /v1/batch:
     parameters:
       - $ref: '#/components/parameters/RequestId'
@@ -3279,6 +3370,31 @@ components:
       description: |
         `bytes`: JSON entries are text, which keeps each of their bytes.
       schema: {type: string, enum: ['1', bytes], default: '1'}
+    Since:
+      name: since
+      in: query
+      required: true
+      description: |
+        `now`, or the `position` of an earlier answer for this namespace and prefix. Any other position is
+        refused as `bad-position`.
+      schema: {type: string, pattern: '^[A-Za-z0-9_-]+$'}
+      example: now
+    ChangeValues:
+      name: values
+      in: query
+      required: false
+      description: |
+        1: with the values, except those over 64 KiB. `bytes`: the same, but JSON values are text.
+      schema: {type: string, enum: ['0', '1', bytes]}
+    ChangeLevel:
+      name: level
+      in: query
+      required: false
+      description: |
+        For beginning a chain of backups; it needs all nodes. The page has no items and the position stays
+        where it is. It is `complete` once every write before the position is on all its replicas and no
+        atomic batch holds its key. Repeat the request with the answer's position until then.
+      schema: {type: string, enum: [all]}
     Prefix:
       name: prefix
       in: query
@@ -4177,6 +4293,49 @@ components:
           description: Partitions in which completed strong writes may be in no other zone.
           type: integer
           minimum: 0
+    ChangePage:
+      description: Some changes, and the position after them.
+      type: object
+      required: [changes, position, complete]
+      additionalProperties: false
+      properties:
+        changes:
+          type: array
+          maxItems: 1000
+          items:
+            description: |
+              A key as in a listing, or with `deleted`. In kind `crdt`, an item can also name an entry of a
+              timeline, an element of a set, or a counter; read it to see what has become of it. Keys and
+              names are percent-encoded, as in a path.
+            type: object
+            additionalProperties: false
+            oneOf:
+              - required: [key, key-base64]
+              - required: [timeline, entry]
+              - required: [set, element]
+              - required: [counter]
+            properties:
+              key: {type: string}
+              key-base64: {type: string, contentEncoding: base64}
+              deleted: {const: true}
+              etag: {type: string, pattern: '^"[0-9a-f]{32}"$'}
+              size: {type: integer, minimum: 0}
+              expires: {$ref: '#/components/schemas/Expires'}
+              content-type: {type: string}
+              encoding: {type: string, enum: [json, text, base64]}
+              value: {}
+              timeline: {type: string}
+              entry: {type: string, pattern: '^([0-9a-f]{32}){1,2}$'}
+              set: {type: string}
+              element: {type: string}
+              counter: {type: string}
+        position:
+          description: Save it after handling the changes, and send it as `since`.
+          type: string
+          pattern: '^[A-Za-z0-9_-]+$'
+        complete:
+          description: If false, more changes are waiting; ask again at once.
+          type: boolean
     KeyPage:
       description: Some keys, and where the next page begins.
       type: object
@@ -4590,6 +4749,7 @@ components:
             - /problems/bad-query
             - /problems/bad-key
             - /problems/bad-cursor
+            - /problems/bad-position
             - /problems/bad-consistency
             - /problems/bad-header
             - /problems/bad-body
@@ -4610,12 +4770,14 @@ components:
             - /problems/node-unreachable
             - /problems/release-too-old
             - /problems/state-elsewhere
+            - /problems/changes-off
             - /problems/kind-mismatch
             - /problems/contention
             - /problems/not-a-counter
             - /problems/operation-fenced
             - /problems/history-lost
             - /problems/snapshot-gone
+            - /problems/position-too-old
             - /problems/precondition-failed
             - /problems/counter-bound
             - /problems/value-too-large
@@ -4819,7 +4981,8 @@ components:
     BadRequest:
       description: |
         The request is not valid, and the detail says which part of it: `bad-query`, `bad-key`,
-        `bad-cursor`, `bad-consistency`, `bad-header`, `bad-body`, `bad-session-token`, `bad-request`.
+        `bad-cursor`, `bad-position`, `bad-consistency`, `bad-header`, `bad-body`, `bad-session-token`,
+        `bad-request`.
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}
@@ -4908,7 +5071,8 @@ components:
     Conflict:
       description: |
         The namespace's kind does not allow the operation (`kind-mismatch`), or another operation on the
-        key was in the way (`contention`).
+        key was in the way (`contention`). Changes cannot be followed if a node keeps no list of them
+        (`changes-off`, `release-too-old`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}
@@ -5004,7 +5168,7 @@ components:
     SnapshotGone:
       description: |
         The snapshot has ended, or lacks this namespace (`snapshot-gone`). Take another one, and read
-        everything again.
+        everything again. Or the changes since a position are no longer known (`position-too-old`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}

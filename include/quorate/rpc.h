@@ -32,6 +32,7 @@
 #define QUO_PROTOCOL_MENDED 6u /* From here on, proxies answer a MEND that has an id. */
 /* From here on, a map may give namespaces a weight, a bytes_max and a ttl. */
 #define QUO_PROTOCOL_QUOTAS 6u
+#define QUO_PROTOCOL_CHANGES 6u /* From here on, nodes answer CHANGES. */
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */

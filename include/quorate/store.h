@@ -18,7 +18,10 @@ enum quo_family {
     QUO_FAMILY_PROMISE = 1, /* promises above the record; same keys */
     QUO_FAMILY_HINTS = 2,
     QUO_FAMILY_META = 3, /* identity, epochs */
-    QUO_FAMILY_COUNT = 4,
+    /* The list of changes. Its keys have 8 bytes, and each is above all earlier ones. The engine
+     * drops the oldest entries when they take too much space, and damaged ones without a hole. */
+    QUO_FAMILY_CHANGES = 4,
+    QUO_FAMILY_COUNT = 5,
 };
 
 /* Bytes that stay valid until released, whatever is written meanwhile. */

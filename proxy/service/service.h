@@ -253,8 +253,9 @@ struct quo_service_stats {
     _Atomic uint64_t atomic_written, atomic_refused, atomic_failed, atomic_read;
     _Atomic uint64_t atomic_looks; /* of the latter, times that all their keys were read */
     _Atomic uint64_t intents_read; /* reads that had to look up what became of an intent */
-    _Atomic uint64_t snapshots_taken, snapshots_failed; /* requests for one */
-    _Atomic uint64_t snapshot_pauses;                   /* their attempts */
+    _Atomic uint64_t snapshots_taken, snapshots_failed;           /* requests for one */
+    _Atomic uint64_t change_pages, change_items, changes_too_old; /* answers to followers */
+    _Atomic uint64_t snapshot_pauses;                             /* their attempts */
     _Atomic uint64_t waits, waits_told; /* reads that wait; times that they were told of a change */
     _Atomic uint64_t bounded_alone;     /* bounded reads that needed no quorum for their proof */
     _Atomic uint64_t fresh_asked;       /* FRESH requests */

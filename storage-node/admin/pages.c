@@ -165,6 +165,9 @@ void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text 
     add_gauge(text, "quorate_node_disk_slow",
               "Whether commits have taken over 250 ms each for five seconds.",
               quo_server_slow_commit_ms(options->server) > 0);
+    add_gauge(text, "quorate_node_changes_reach_seconds",
+              "How far the list of changes reaches back: the age of its oldest line.",
+              quo_server_changes_reach_ms(options->server) / 1000);
     quo_voting_metrics(options->server, text);
     add_gauge(
         text, "quorate_node_links_plain",

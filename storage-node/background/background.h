@@ -64,6 +64,9 @@ bool quo_server_votes(const struct quo_server *server, uint16_t partition);
 void quo_server_moving(const struct quo_server *server, uint32_t from, uint8_t *items,
                        struct quo_msg_moving *ret);
 
+/* Returns the age of the oldest line in the list of changes, or 0 if there is none. */
+uint64_t quo_server_changes_reach_ms(const struct quo_server *server);
+
 /* Returns how many tombstones and expiring values this node holds, in partitions whose hash trees
  * are ready. Returns 0 if it has no connections to other nodes (no mesh). */
 uint64_t quo_server_tombstones(const struct quo_server *server);

@@ -9,6 +9,7 @@
 #include "storage-node/background/catch_up/heal.h"
 #include "storage-node/background/catch_up/missed.h"
 #include "storage-node/background/catch_up/voting.h"
+#include "storage-node/background/changes/changes.h"
 #include "storage-node/background/compare/exchanges.h"
 #include "storage-node/background/deletes/floors.h"
 #include "storage-node/background/hints/hints.h"
@@ -34,6 +35,7 @@ struct quo_background {
     struct quo_board board;
     struct quo_slow_disk slow_disk;
     struct quo_moves moves;
+    struct quo_changes changes;
     struct quo_intents intents;
     struct quo_noting *notings;    /* slots whose older keys are being moved to notes */
     struct quo_dropping *dropping; /* NULL: no namespace was removed */

@@ -1,5 +1,6 @@
 /* The table of tasks. They take their turns in this order, and are opened in reverse order. The
- * store reports its holes at once, so the hash trees that these invalidate must be open already. */
+ * store reports its holes at once, so the hash trees that these invalidate must be open already.
+ * The list of changes needs the lives when it is opened. */
 #include "storage-node/background/internal.h"
 
 enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
@@ -17,13 +18,11 @@ enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
 }
 
 static const struct quo_node_task *const all[] = {
-    &quo_ask_task,     &quo_exchanges_task,
-    &quo_heal_task,    &quo_missed_task,
-    &quo_hints_task,   &quo_collector_task,
-    &quo_trees_task,   &quo_voting_task,
-    &quo_moves_task,   &quo_intents_task,
-    &quo_debt_task,    &quo_slot_notes_task,
-    &quo_removed_task, NULL,
+    &quo_ask_task,        &quo_exchanges_task, &quo_heal_task,
+    &quo_missed_task,     &quo_hints_task,     &quo_collector_task,
+    &quo_trees_task,      &quo_changes_task,   &quo_voting_task,
+    &quo_moves_task,      &quo_intents_task,   &quo_debt_task,
+    &quo_slot_notes_task, &quo_removed_task,   NULL,
 };
 
 const struct quo_node_tasks quo_background_tasks = {

@@ -8,6 +8,7 @@
 #include "storage-node/engine/range.h"
 
 #define KEPT_ALL ((1u << QUO_FAMILY_COUNT) - 1)
+#define CHANGES_BYTES_MAX (64u * 1024 * 1024)
 
 struct operation {
     enum quo_family family;
@@ -32,6 +33,7 @@ struct memory_store {
     struct quo_task loads_task;
     bool failed;
     uint64_t commits;
+    uint64_t changes_bytes; /* of the values in QUO_FAMILY_CHANGES */
     size_t pinned;
     struct quo_hole_list holes;
     struct quo_hole_watcher *watcher; /* or NULL */
@@ -344,11 +346,29 @@ static void memory_batch_delete(struct quo_store *store, struct quo_batch *batch
         batch_add(batch, family, key, NULL);
 }
 
+static void trim_changes(struct memory_store *s)
+{
+    struct quo_ordered *family = s->families[QUO_FAMILY_CHANGES];
+
+    while (s->changes_bytes > CHANGES_BYTES_MAX) {
+        const struct quo_ordered_pair *oldest = quo_ordered_seek(family, quo_slice("", 0));
+        struct quo_ordered_pair *deletion =
+            oldest != NULL ? quo_pair_new(quo_pair_key(oldest), NULL) : NULL;
+        if (deletion == NULL)
+            return;
+        s->changes_bytes -= quo_pair_value(oldest)->len;
+        quo_ordered_apply(family, deletion);
+    }
+}
+
 static void apply(struct memory_store *s, struct quo_batch *batch)
 {
-    for (size_t i = 0; i < batch->count; i++)
-        quo_ordered_apply(s->families[batch->operations[i].family], batch->operations[i].pair);
-    batch->count = 0;
+    for (const struct operation *at = batch->operations; batch->count > 0; at++, batch->count--) {
+        if (at->family == QUO_FAMILY_CHANGES && quo_pair_value(at->pair) != NULL)
+            s->changes_bytes += quo_pair_value(at->pair)->len;
+        quo_ordered_apply(s->families[at->family], at->pair);
+    }
+    trim_changes(s);
 }
 
 static void finish_commit(struct quo_task *task)

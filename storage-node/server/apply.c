@@ -1,5 +1,6 @@
 /* What a write changes: it is judged by the newest that was accepted for its key, on disk or not,
  * and joins the group that gathers. */
+#include "quorate/collection.h"
 #include "quorate/own_namespace.h"
 #include "storage-node/server/internal.h"
 
@@ -87,6 +88,19 @@ static bool has_flag(struct quo_slice record, enum quo_record_flag flag)
     return quo_record_peek(record, &version, &flags) == QUO_OK && (flags & flag) != 0;
 }
 
+/* [Y1] Followers have already heard of a tombstone that is dropped. */
+static bool is_change(const struct quo_data_request *request,
+                      const struct quo_replica_verdict *verdict, const struct quo_held *held)
+{
+    if (quo_collection_of(request->ns_id) == QUO_COLLECTION_NOTES ||
+        quo_namespace_is_hidden(request->ns))
+        return false;
+    if (!verdict->drop)
+        return verdict->write && !(QUO_MUTANT(COPY_UNLISTED) && request->copy);
+    return !QUO_MUTANT(DROP_UNLISTED) &&
+           (held->older != NULL || !has_flag(held->found->record.bytes, QUO_RECORD_TOMBSTONE));
+}
+
 /* What the key adds to its hash tree, before and after the request. */
 static void note_hashes(const struct quo_server *server, const struct quo_data_request *request,
                         const struct quo_held *held, struct quo_unsynced *unsynced)
@@ -127,6 +141,8 @@ struct quo_unsynced *quo_apply_append(struct quo_server *server,
         .newest = true,
         .brings_record = verdict->write || verdict->drop,
         .has_intent = verdict->write && has_flag(request->record, QUO_RECORD_INTENT),
+        .is_change = is_change(request, verdict, held),
+        .replaced = held->view->version,
         .view = verdict->reply,
         .digest = verdict->write ? quo_overlay_digest(request->record) : digest_of(held),
         .before = QUO_SHARE_NONE,

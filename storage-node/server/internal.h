@@ -91,6 +91,8 @@ struct quo_unsynced {
     bool newest;                    /* in the overlay: no later group has anything of the key */
     bool brings_record;             /* or drops it; else only the promise is not on disk */
     bool has_intent;                /* the record that it brings */
+    bool is_change;                 /* The list of changes gets a line for it [Y1]. */
+    struct quo_version replaced;    /* The version that was held before. */
     struct quo_replica_view view;   /* with both */
     uint64_t digest;                /* of the record */
     struct quo_share before, after; /* of the key in its partition; nothing without trees */
@@ -254,6 +256,7 @@ struct quo_server {
     struct quo_overlay overlay;
     struct quo_horizon horizon;
     struct quo_watches watches;
+    uint64_t last_line; /* The end of the list of changes, which a task keeps. */
     struct quo_snapshots snapshots;
     struct quo_group *groups, *last_group; /* oldest first */
     struct quo_group *spare_groups;
@@ -497,6 +500,11 @@ quo_message_fn quo_handle_list, quo_handle_names;
 /* Handles one of these as of a snapshot; of none: as of now. */
 void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
                    const struct quo_msg_as_of *question);
+/* Admits CHANGES by the rules for LIST; `entries` is the proxy's digest, and `snapshot` may be
+ * NULL. Returns false if it was refused and answered. */
+bool quo_list_admit(struct quo_server *server, uint64_t peer, uint64_t id,
+                    const struct quo_msg_changes *asked, uint64_t entries,
+                    struct quo_snapshot *snapshot);
 /* Nobody waits any more for those of this peer, or for those whose time is over. */
 void quo_lists_abandon(struct quo_server *server, uint64_t peer);
 void quo_lists_end_turn(struct quo_server *server);

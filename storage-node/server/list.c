@@ -114,6 +114,21 @@ static bool admit(struct quo_server *server, struct quo_key_list *list)
     return status == QUO_OK;
 }
 
+bool quo_list_admit(struct quo_server *server, uint64_t peer, uint64_t id,
+                    const struct quo_msg_changes *asked, uint64_t entries,
+                    struct quo_snapshot *snapshot)
+{
+    struct quo_key_list list = {.peer = peer,
+                                .id = id,
+                                .entries = entries,
+                                .judged_at = UINT64_MAX,
+                                .ns = asked->ns,
+                                .kind = asked->kind,
+                                .snapshot = snapshot};
+
+    return admit(server, &list);
+}
+
 /* Answering */
 
 static void answer(struct quo_key_list *list)

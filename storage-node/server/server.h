@@ -51,7 +51,8 @@ struct quo_server_options {
     /* What stands beside the store; borrowed for the call. NULL, or no mesh: lives are not
      * numbered, and the store is taken to hold all that was ever acknowledged. */
     const struct quo_mark *mark;
-    bool accepts_loss; /* what was forgotten need not be got back: the operator's word */
+    bool accepts_loss;  /* what was forgotten need not be got back: the operator's word */
+    bool keeps_changes; /* It keeps a list of changes. */
     /* Whether a connection of the transport was made by a node. NULL: none was. */
     bool (*is_node)(struct quo_transport *transport, uint64_t peer);
     /* The newest QUO_PROTOCOL_... that all connected proxies and nodes know (net.h). NULL: they
@@ -142,8 +143,9 @@ struct quo_server_stats {
     /* Runs of keys of which something was lost with a damaged block, and those that are whole
      * again; records that were taken from other replicas for that. */
     _Atomic uint64_t holes, holes_healed, healed;
-    _Atomic uint64_t snapshots;         /* that are kept now */
-    _Atomic uint64_t snapshots_dropped; /* that ended although no client ended them */
+    _Atomic uint64_t snapshots;                /* that are kept now */
+    _Atomic uint64_t changes, changes_trimmed; /* CHANGES requests; lines that are gone */
+    _Atomic uint64_t snapshots_dropped;        /* that ended although no client ended them */
     struct quo_histogram commit_time;
 };
 const struct quo_server_stats *quo_server_stats(const struct quo_server *server);

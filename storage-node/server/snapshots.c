@@ -156,6 +156,7 @@ static void take_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
     } else {
         snapshot->state = QUO_SNAPSHOT_TAKEN;
         snapshot->namespace_count = server->namespace_count;
+        snapshot->last_line = server->last_line;
         snapshot->taken_us = quo_mono_us(server->env);
         snapshot->ends_us = snapshot->taken_us + UNKEPT_MS * MS;
         review_pause(server);

@@ -24,6 +24,7 @@ struct quo_snapshot {
     uint64_t room;                 /* the disk space free for writes when it was taken */
     struct quo_store_snapshot *of; /* the engine's snapshot, from TAKEN on */
     uint32_t namespace_count;      /* how many namespaces the node knew when it was taken */
+    uint64_t last_line;            /* where the list of changes ended then */
     uint32_t readers;              /* ranges under way */
     /* From KEPT on */
     uint8_t *least_n; /* by partition: the smallest N for which this node is read */

@@ -7,7 +7,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
-#include "quorate/collection.h"
+#include "api/rpc/lines.h"
 #include "quorate/testpoints.h"
 #include "storage-node/server/internal.h"
 
@@ -84,6 +84,7 @@ struct quo_prefix_watch {
     struct quo_prefix_watch *next;
     uint64_t peer, expires_us;
     uint32_t ns;
+    bool has_collections;    /* The prefix also applies to the names of collections. */
     struct quo_slice prefix; /* stored after this struct */
 };
 
@@ -104,8 +105,9 @@ static void make_room_for_prefix(struct quo_server *server, uint64_t peer,
     struct quo_prefix_watch **link = &watches->prefixes;
     for (uint32_t place = 1; *link != NULL; place++) {
         const struct quo_prefix_watch *at = *link;
-        const bool is_same =
-            at->peer == peer && at->ns == message->ns && quo_slice_equal(at->prefix, message->key);
+        const bool is_same = at->peer == peer && at->ns == message->ns &&
+                             quo_slice_equal(at->prefix, message->key) &&
+                             at->has_collections == (message->is_prefix > 1);
         if (is_same || at->expires_us <= now_us || place >= QUO_PREFIX_WATCHES_MAX)
             forget_prefix(watches, link);
         else
@@ -127,6 +129,7 @@ static void add_prefix(struct quo_server *server, uint64_t peer,
         .peer = peer,
         .expires_us = quo_mono_us(server->env) + QUO_WATCH_MS * UINT64_C(1000),
         .ns = message->ns,
+        .has_collections = message->is_prefix > 1,
         .prefix = quo_slice(watch + 1, message->key.len),
     };
     watches->prefixes = watch;
@@ -177,12 +180,12 @@ static void wake_prefixes(struct quo_server *server, struct quo_slice changed)
     const struct quo_slice key = user_key_of(changed);
     for (struct quo_prefix_watch **link = &watches->prefixes; *link != NULL;) {
         const struct quo_prefix_watch *at = *link;
-        if (at->ns != ns || key.len < at->prefix.len ||
-            !quo_slice_equal(quo_slice(key.data, at->prefix.len), at->prefix)) {
+        if ((at->ns != ns && !at->has_collections) ||
+            !quo_changes_cover(at->ns, at->prefix, ns, key)) {
             link = &(*link)->next;
             continue;
         }
-        wake(server, at->peer, ns, at->prefix);
+        wake(server, at->peer, at->ns, at->prefix);
         forget_prefix(watches, link);
     }
 }

@@ -36,6 +36,7 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_NAMESPACES] = "namespaces",
     [QUO_PARAMETER_KEEP] = "keep",
     [QUO_PARAMETER_ID] = "id",
+    [QUO_PARAMETER_SINCE] = "since",
 };
 
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret)

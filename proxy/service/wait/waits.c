@@ -97,7 +97,7 @@ static void ask(const struct quo_wait *wait, uint64_t node)
     const struct quo_msg_watch message = {
         .partition = quo_map_partition(wait->service->map, wait->storage_ns, wait->name),
         .ns = wait->storage_ns,
-        .is_prefix = wait->is_prefix,
+        .is_prefix = (uint8_t)(wait->is_prefix + wait->has_collections),
         .key = wait->name,
     };
 

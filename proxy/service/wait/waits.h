@@ -27,6 +27,7 @@ struct quo_wait {
     uint32_t storage_ns;   /* The namespace id under which the awaited records are stored. */
     struct quo_slice name; /* A key or a prefix, in the owner's memory. */
     bool is_prefix;        /* The name is a prefix of keys in any partition, not one collection. */
+    bool has_collections;  /* That prefix also applies to the names of collections. */
     bool reads_many;       /* Each read covers many records, so reads are rate-limited. */
 
     /* Private to waits.c */

@@ -140,6 +140,7 @@ void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
 {
     struct quo_voting *v = server->background->voting;
     uint32_t stopped = 0;
+    quo_changes_mark(server, QUO_LINE_FORGOT);
     for (uint32_t i = 0; i < server->partition_count; i++) {
         if (server->partitions[i].has_forgotten || !may_return(server, i))
             continue;

@@ -14,7 +14,8 @@
 struct quo_intent_note {
     struct quo_overlay_entry entry; /* its key is the storage key, in `bytes` */
     struct quo_intent_note *older, *newer;
-    uint64_t ask_us; /* when to ask a proxy to settle it, by the monotonic clock */
+    uint64_t ask_us;    /* when to ask a proxy to settle it, by the monotonic clock */
+    uint64_t stored_us; /* when its newest record reached the disk; 0 if that is unknown */
     uint8_t bytes[];
 };
 
@@ -67,6 +68,7 @@ static void remember_key(struct quo_server *server, struct quo_slice key)
     if (note == NULL)
         return;
     memcpy(note->bytes, key.data, key.len);
+    note->stored_us = 0;
     note->entry = (struct quo_overlay_entry){.key = quo_slice(note->bytes, key.len)};
     quo_overlay_insert(&intents->table, &note->entry);
     add_newest(intents, note, ask_us);
@@ -113,9 +115,20 @@ static void forget_released(struct quo_group *group)
     const struct quo_intents *intents = &group->server->background->intents;
     for (struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
         struct quo_intent_note *note = find_note(intents, at->entry.key);
-        if (note != NULL && at->brings_record && at->newest && !at->has_intent)
+        if (note != NULL && at->has_intent)
+            note->stored_us = quo_mono_us(group->server->env);
+        else if (note != NULL && at->brings_record && at->newest)
             forget_note(group->server, note);
     }
+}
+
+bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us)
+{
+    const struct quo_intents *intents = &server->background->intents;
+    const struct quo_intent_note *note = intents->oldest;
+    while (note != NULL && note->stored_us > mono_us)
+        note = note->newer;
+    return note != NULL || intents->table.count >= QUO_NODE_INTENTS_MAX;
 }
 
 struct opening {

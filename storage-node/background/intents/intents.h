@@ -19,4 +19,7 @@ struct quo_intents {
 
 extern const struct quo_node_task quo_intents_task;
 
+/* Returns whether a record that was on disk at this monotonic time may still have its intent. */
+bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us);
+
 #endif

@@ -280,6 +280,13 @@ static bool add(struct quo_damage *damage, const struct quo_hole *hole,
         return give_up(damage, block->file, "what is missing cannot be written down");
     }
     atomic_fetch_add(&damage->blocks, 1);
+    if (hole->family == QUO_FAMILY_CHANGES) {
+        tell(damage, "storage.damaged",
+             "a block of the table %s/%s at byte %" PRIu64 " cannot be read: it is a part of the "
+             "list of changes, and followers who have not passed it must start again",
+             damage->path, block->file, block->offset);
+        return true;
+    }
     tell(damage, "storage.damaged",
          "a block of the table %s/%s at byte %" PRIu64
          " cannot be read: its records, in partitions "
@@ -405,7 +412,7 @@ bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *dat
     char *found = NULL;
     size_t first_len, last_len, len = 0;
     int table = quo_damage_parse(message, &block) ? find_table(files, block.file) : -1;
-    int family = QUO_DATABASE_FAMILIES;
+    int family = QUO_FAMILY_COUNT;
     bool news = false;
 
     if (table >= 0)
@@ -427,14 +434,20 @@ bool quo_damage_survey(struct quo_damage *damage, const struct quo_database *dat
 
 /* Repair */
 
-/* Hints are best effort, so holes among them are neither healed nor announced. */
-static void forget_hints(struct quo_hole_list *holes)
+/* Hints are best effort, and readers of the list of changes notice its gaps. So holes in these
+ * families are neither healed nor announced. */
+static bool is_expendable(const struct quo_hole *hole)
+{
+    return hole->family == QUO_FAMILY_HINTS || hole->family == QUO_FAMILY_CHANGES;
+}
+
+static void forget_expendable(struct quo_hole_list *holes)
 {
     struct quo_hole_entry *next;
 
     for (struct quo_hole_entry *at = holes->first; at != NULL; at = next) {
         next = at->next;
-        if (at->emptied && at->hole.family == QUO_FAMILY_HINTS)
+        if (at->emptied && is_expendable(&at->hole))
             quo_holes_remove(holes, at->id);
     }
 }
@@ -456,7 +469,7 @@ void quo_damage_mend(struct quo_damage *damage, bool all)
             give_up(damage, at->block.file, why);
         at->emptied = changed = true;
     }
-    forget_hints(&damage->holes);
+    forget_expendable(&damage->holes);
     if (changed)
         quo_holes_write(&damage->holes, damage->directory);
     pthread_mutex_unlock(&damage->mutex);
@@ -482,7 +495,7 @@ void quo_damage_announce(struct quo_damage *damage, struct quo_hole_watcher *wat
     const struct quo_hole_entry *entry;
 
     while ((entry = take_news(damage)) != NULL) {
-        if (entry->hole.family != QUO_FAMILY_HINTS)
+        if (!is_expendable(&entry->hole))
             watcher->on_hole(watcher, entry->id, &entry->hole);
     }
 }

@@ -14,14 +14,15 @@
 #define INFO_LOG_FATAL 4       /* InfoLogLevel: the C header has no names for them */
 #define INFO_LOGS 4
 
-const char *const quo_database_family_names[QUO_DATABASE_FAMILIES] = {
+/* The list of changes is in the default family, which stores of all releases have. */
+const char *const quo_database_family_names[QUO_FAMILY_COUNT] = {
     [QUO_FAMILY_DATA] = "data", [QUO_FAMILY_PROMISE] = "promise", [QUO_FAMILY_HINTS] = "hints",
-    [QUO_FAMILY_META] = "meta", [QUO_FAMILY_COUNT] = "default",
+    [QUO_FAMILY_META] = "meta", [QUO_FAMILY_CHANGES] = "default",
 };
 /* What share of the write buffer one family's table may fill, as a divisor. */
-static const unsigned family_share[QUO_DATABASE_FAMILIES] = {
-    [QUO_FAMILY_DATA] = 2, [QUO_FAMILY_PROMISE] = 8, [QUO_FAMILY_HINTS] = 8,
-    [QUO_FAMILY_META] = 8, [QUO_FAMILY_COUNT] = 64,
+static const unsigned family_share[QUO_FAMILY_COUNT] = {
+    [QUO_FAMILY_DATA] = 2, [QUO_FAMILY_PROMISE] = 8,  [QUO_FAMILY_HINTS] = 8,
+    [QUO_FAMILY_META] = 8, [QUO_FAMILY_CHANGES] = 16,
 };
 
 /* Copies RocksDB's message to `why`, frees it, and returns the matching status. */
@@ -171,13 +172,16 @@ enum quo_status quo_database_tune(struct quo_database *database,
     table = table_options(database->cache);
     rocksdb_options_set_block_based_table_factory(database->options, table);
     rocksdb_block_based_options_destroy(table);
-    for (int i = 0; i < QUO_DATABASE_FAMILIES; i++) {
+    for (int i = 0; i < QUO_FAMILY_COUNT; i++) {
         database->family_options[i] = rocksdb_options_create_copy(database->options);
         rocksdb_options_set_write_buffer_size(database->family_options[i],
                                               wanted->write_buffer_bytes / family_share[i]);
     }
     if (wanted->saves_space)
         compress_last_level(database->family_options[QUO_FAMILY_DATA]);
+    /* Only tables below level 0 can be trimmed (trim_rocksdb.h). */
+    rocksdb_options_set_level0_file_num_compaction_trigger(
+        database->family_options[QUO_FAMILY_CHANGES], 1);
     hash_promises(database, wanted->write_buffer_bytes / family_share[QUO_FAMILY_PROMISE]);
     return QUO_OK;
 }
@@ -189,10 +193,10 @@ enum quo_status quo_database_open(struct quo_database *database, const char *pat
 {
     char *message = NULL;
 
-    for (int i = 0; i < QUO_DATABASE_FAMILIES; i++)
+    for (int i = 0; i < QUO_FAMILY_COUNT; i++)
         rocksdb_options_set_disable_auto_compactions(database->family_options[i], !compacts);
     database->db = rocksdb_open_column_families(
-        database->options, path, QUO_DATABASE_FAMILIES, quo_database_family_names,
+        database->options, path, QUO_FAMILY_COUNT, quo_database_family_names,
         (const rocksdb_options_t *const *)database->family_options, database->families, &message);
     if (message == NULL)
         return QUO_OK;
@@ -211,7 +215,7 @@ enum quo_status quo_database_open_read_only(struct quo_database *database, const
     /* A normal start cuts off a batch torn by a power cut. Here, reading simply stops at it. */
     rocksdb_options_set_wal_recovery_mode(database->options, rocksdb_point_in_time_recovery);
     database->db = rocksdb_open_for_read_only_column_families(
-        database->options, path, QUO_DATABASE_FAMILIES, quo_database_family_names,
+        database->options, path, QUO_FAMILY_COUNT, quo_database_family_names,
         (const rocksdb_options_t *const *)database->family_options, database->families, 0,
         &message);
     if (message == NULL)
@@ -224,7 +228,7 @@ void quo_database_close(struct quo_database *database)
 {
     if (database->db == NULL)
         return;
-    for (int i = 0; i < QUO_DATABASE_FAMILIES; i++) {
+    for (int i = 0; i < QUO_FAMILY_COUNT; i++) {
         if (database->families[i] != NULL)
             rocksdb_column_family_handle_destroy(database->families[i]);
         database->families[i] = NULL;
@@ -244,7 +248,7 @@ void quo_database_free(struct quo_database *database)
     quo_database_close(database);
     if (database->options != NULL)
         rocksdb_options_destroy(database->options);
-    for (int i = 0; i < QUO_DATABASE_FAMILIES; i++) {
+    for (int i = 0; i < QUO_FAMILY_COUNT; i++) {
         if (database->family_options[i] != NULL)
             rocksdb_options_destroy(database->family_options[i]);
     }
@@ -256,7 +260,7 @@ int quo_database_family_of(const char *name)
 {
     int family = 0;
 
-    while (family < QUO_DATABASE_FAMILIES && strcmp(quo_database_family_names[family], name) != 0)
+    while (family < QUO_FAMILY_COUNT && strcmp(quo_database_family_names[family], name) != 0)
         family++;
     return family;
 }
@@ -267,7 +271,7 @@ uint64_t quo_database_sum(const struct quo_database *database, const char *prope
 {
     uint64_t sum = 0, value;
 
-    for (int i = 0; database->db != NULL && i < QUO_DATABASE_FAMILIES; i++) {
+    for (int i = 0; database->db != NULL && i < QUO_FAMILY_COUNT; i++) {
         if (rocksdb_property_int_cf(database->db, database->families[i], property, &value) == 0)
             sum += value;
     }

@@ -10,9 +10,6 @@
 
 #include "storage-node/engine/engine.h"
 
-/* RocksDB wants its default family opened too; nothing is in it. */
-#define QUO_DATABASE_FAMILIES (QUO_FAMILY_COUNT + 1)
-
 /* All keys are shorter. The longest, those of hints, slightly exceed QUO_STORAGE_KEY_MAX. */
 #define QUO_DATABASE_KEY_MAX 4200u
 
@@ -32,17 +29,17 @@ static inline uint32_t quo_database_partition(struct quo_slice key)
 /* Zero-initialise. */
 struct quo_database {
     rocksdb_t *db; /* NULL while it is closed */
-    rocksdb_column_family_handle_t *families[QUO_DATABASE_FAMILIES];
+    rocksdb_column_family_handle_t *families[QUO_FAMILY_COUNT];
     rocksdb_cache_t *cache;
     uint64_t cache_bytes;
     rocksdb_options_t *options;
-    rocksdb_options_t *family_options[QUO_DATABASE_FAMILIES];
+    rocksdb_options_t *family_options[QUO_FAMILY_COUNT];
 };
 
 /* The names of the families, indexed by their numbers. */
-extern const char *const quo_database_family_names[QUO_DATABASE_FAMILIES];
+extern const char *const quo_database_family_names[QUO_FAMILY_COUNT];
 
-/* Returns the family's number, or QUO_DATABASE_FAMILIES if no family has this name. */
+/* Returns the family's number, or QUO_FAMILY_COUNT if no family has this name. */
 int quo_database_family_of(const char *name);
 
 /* Builds the options for all later opens; call it once. Returns QUO_OK, or QUO_IO_ERROR with a

@@ -13,6 +13,7 @@
 #include "storage-node/engine/rocksdb/promised_rocksdb.h"
 #include "storage-node/engine/rocksdb/readers.h"
 #include "storage-node/engine/rocksdb/reclaim_rocksdb.h"
+#include "storage-node/engine/rocksdb/trim_rocksdb.h"
 
 #define MESSAGE_MAX 512
 
@@ -72,6 +73,7 @@ struct rocks_store {
     pthread_t keeper;
     bool keeper_runs;
     int keeper_bell; /* an eventfd */
+    struct quo_trim trim;
     struct quo_reclaim reclaim;
     _Atomic bool takes_writes; /* no write has failed since the database was opened */
     _Atomic bool stopping;

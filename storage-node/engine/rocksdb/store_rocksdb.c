@@ -257,6 +257,7 @@ static struct rocks_store *make_store(const struct quo_engine_options *options)
     s->store.ops = &rocks_ops;
     s->mailbox = options->mailbox;
     s->reserve = options->disk_reserve_bytes;
+    s->trim = (struct quo_trim){options->changes_bytes, options->write_buffer_bytes / 2, 0};
     s->tell = options->tell;
     s->range_steps_max =
         options->range_steps_max > 0 ? options->range_steps_max : RANGE_STEPS_DEFAULT;

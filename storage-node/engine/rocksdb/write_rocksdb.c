@@ -82,6 +82,7 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
                  s->reserve + bytes);
         return QUO_ATTEMPT_NO_ROOM;
     }
+    quo_trim_changes(&s->trim, &s->database, s->directory, bytes);
     rocksdb_write(s->database.db, commit->sync ? s->write_synced : s->write_unsynced,
                   commit->batch->native, &message);
     if (message == NULL)

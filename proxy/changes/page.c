@@ -1,0 +1,436 @@
+/* Makes one page of changes, in rounds. Each round asks the nodes for their lines, has reads.c read
+ * what these name, and moves the cursors. Rounds go on until there is something to tell. */
+#include "proxy/changes/page.h"
+
+#include <stdlib.h>
+
+#include "proxy/listing/nodes.h"
+#include "quorate/testpoints.h"
+
+#define LINES_PER_ITEM 16u /* A node is asked for more lines than items, since keys repeat. */
+#define LINES_MAX 12288u   /* from all nodes together */
+#define PAUSE_US 2000u     /* before the round after one without progress; it doubles */
+#define PAUSE_DOUBLINGS 6u
+
+static void release_page(struct quo_job *job)
+{
+    struct quo_changes_page *page = QUO_CONTAINER_OF(job, struct quo_changes_page, job);
+
+    quo_sleep_end(&job->service->sleepers, &page->sleeper);
+    quo_changes_forget_records(page);
+    free(page->lines);
+    free(page->records);
+    free(page->slots);
+    free(page->items);
+    free(page);
+}
+
+/* ---- answering ---- */
+
+static void finish_page(struct quo_changes_page *page, struct quo_changes_answer *answer)
+{
+    struct quo_service_stats *stats = &page->job.service->stats;
+
+    answer->receipt.level = quo_changes_is_tail(page) ? QUO_LEVEL_QUORUM : QUO_LEVEL_STRONG;
+    answer->receipt.n = page->request.ns->n;
+    answer->receipt.need = QUO_MAX(answer->receipt.need, page->request.ns->rs);
+    answer->receipt.round_trips = page->rounds;
+    answer->receipt.took_us = answer->elapsed_us = quo_job_elapsed_us(&page->job);
+    quo_count(&stats->change_pages, answer->verdict == QUO_VERDICT_FOUND);
+    quo_count(&stats->change_items, answer->count);
+    quo_count(&stats->changes_too_old, answer->refusal == QUO_TOO_OLD);
+    if (quo_job_answers(&page->job))
+        page->answer(page->context, answer);
+    quo_job_end(&page->job);
+}
+
+static void answer_items(struct quo_changes_page *page, uint32_t count, bool is_complete)
+{
+    finish_page(page, &(struct quo_changes_answer){.verdict = QUO_VERDICT_FOUND,
+                                                   .items = page->items,
+                                                   .count = count,
+                                                   .position = &page->position,
+                                                   .is_complete = is_complete});
+}
+
+static void refuse_page(struct quo_changes_page *page, enum quo_status refusal, uint32_t node)
+{
+    finish_page(page, &(struct quo_changes_answer){
+                          .verdict = QUO_VERDICT_REFUSED, .refusal = refusal, .node = node});
+}
+
+static void give_up_page(struct quo_changes_page *page)
+{
+    if (page->has_moved && page->request.mode == QUO_CHANGES_FOLLOW)
+        answer_items(page, 0, false);
+    else
+        finish_page(page, &page->failure);
+}
+
+/* ---- which nodes are enough ---- */
+
+/* Returns the index of the first node whose status is this one, or node_count. */
+static uint32_t find_status(const struct quo_changes_page *page, enum quo_status status)
+{
+    uint32_t node = 0;
+
+    while (node < page->node_count && page->sources[node].status != status)
+        node++;
+    return node;
+}
+
+static bool needs_all(const struct quo_changes_page *page)
+{
+    return quo_changes_is_tail(page) ? !QUO_MUTANT(TAIL_OF_ANY_QUORUM)
+                                     : page->request.mode >= QUO_CHANGES_NOW_OF_ALL;
+}
+
+/* Returns the first node that is needed and is not one of these, or node_count. */
+static uint32_t find_missing(const struct quo_changes_page *page, const bool *nodes)
+{
+    uint32_t node = 0;
+
+    while (node < page->node_count && (nodes[node] || page->sources[node].status == QUO_NOT_FOUND))
+        node++;
+    return node;
+}
+
+/* The sum grows whenever this loop learns of a newer entry. */
+static uint64_t sum_epochs(const struct quo_service *service)
+{
+    uint64_t sum = 0;
+
+    for (uint32_t p = 0; p < service->map->partition_count; p++)
+        sum += quo_service_replicas(service, (uint16_t)p)->epoch;
+    return sum;
+}
+
+/* [Y5] Quorums count only under the entries that the nodes have confirmed. */
+static bool is_enough(const struct quo_changes_page *page, const bool *nodes)
+{
+    const struct quo_namespace *ns = page->request.ns;
+
+    if (needs_all(page) && find_missing(page, nodes) < page->node_count)
+        return false;
+    if (needs_all(page) && quo_changes_is_tail(page))
+        return true;
+    return page->epochs == sum_epochs(page->job.service) &&
+           quo_list_count_least(page->job.service, ns, QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs,
+                                nodes) > 0;
+}
+
+/* Notes why these nodes are not enough: those that have answered, or else those that are up. */
+static void note_shortage(struct quo_changes_page *page, const bool *nodes, bool have_answered)
+{
+    const struct quo_namespace *ns = page->request.ns;
+    struct quo_changes_answer *failure = &page->failure;
+
+    *failure = (struct quo_changes_answer){.verdict = have_answered ? QUO_VERDICT_TIMEOUT
+                                                                    : QUO_VERDICT_UNAVAILABLE};
+    for (uint32_t i = 0; i < page->node_count; i++) {
+        const enum quo_status status = page->sources[i].status;
+        if (status == QUO_OK || status == QUO_UNAVAILABLE || status == QUO_NOT_FOUND)
+            continue;
+        *failure = (struct quo_changes_answer){
+            .verdict = QUO_VERDICT_REFUSED, .refusal = status, .node = i};
+    }
+    const uint32_t missing = find_missing(page, nodes);
+    if (failure->refusal == QUO_OK && needs_all(page) && missing < page->node_count)
+        *failure = (struct quo_changes_answer){
+            .verdict = QUO_VERDICT_REFUSED, .refusal = QUO_UNAVAILABLE, .node = missing};
+    else if (quo_list_count_least(page->job.service, ns, ns->rs, nodes) == 0)
+        quo_list_note_shortage(page->job.service, ns, ns->rs, nodes, have_answered,
+                               &failure->receipt);
+}
+
+/* ---- between rounds ---- */
+
+static void start_round(struct quo_changes_page *page);
+
+static void wake_page(struct quo_sleeper *sleeper)
+{
+    start_round(QUO_CONTAINER_OF(sleeper, struct quo_changes_page, sleeper));
+}
+
+/* No round starts in the last third of the time, so that it can finish. */
+static void repeat_round(struct quo_changes_page *page, bool pauses)
+{
+    struct quo_service *service = page->job.service;
+    const uint64_t pause_us = pauses ? (uint64_t)PAUSE_US << page->pauses : 0;
+
+    page->pauses += pauses && page->pauses < PAUSE_DOUBLINGS;
+    if (!page->job.is_wanted ||
+        quo_job_elapsed_us(&page->job) + pause_us > page->request.timeout_ms * UINT64_C(667))
+        give_up_page(page);
+    else if (pauses)
+        quo_sleeper_add(&service->sleepers, &page->sleeper, quo_mono_us(service->env) + pause_us,
+                        wake_page);
+    else
+        start_round(page);
+}
+
+void quo_changes_on_read(struct quo_changes_page *page)
+{
+    const enum quo_changes_mode mode = page->request.mode;
+    bool is_at_end[QUO_NODES_MAX] = {false}, has_more = false;
+
+    for (uint32_t i = 0; i < page->node_count; i++) {
+        const bool is_passed = page->sources[i].status == QUO_OK && quo_changes_pass(page, i);
+        is_at_end[i] = is_passed && !page->sources[i].more;
+        has_more |= is_passed && page->sources[i].more;
+    }
+    const bool is_complete = is_enough(page, is_at_end);
+    const uint32_t count = quo_changes_collect(page);
+    if (mode == QUO_CHANGES_FOLLOW ? is_complete && !quo_changes_is_tail(page)
+                                   : mode != QUO_CHANGES_SETTLE)
+        page->position.complete_ms = page->now_ms;
+    if (is_complete && quo_changes_is_tail(page))
+        QUO_PROBE(TAIL_COMPLETE);
+    /* Until then, a node that is not in the map may be one that this proxy has yet to hear of. */
+    if (is_complete)
+        quo_position_prune(&page->position, page->job.service->map);
+    if (is_complete || count > 0 || mode != QUO_CHANGES_FOLLOW)
+        answer_items(page, count, is_complete);
+    else
+        repeat_round(page, !has_more);
+}
+
+/* ---- what the nodes say ---- */
+
+/* Returns whether the lines are well-formed, were asked for, and end with one that has no key. */
+static bool are_proper(const struct quo_changes_request *request, struct quo_slice lines)
+{
+    struct quo_line_cursor cursor;
+    struct quo_line line;
+
+    for (size_t at = 0; quo_sent_line_next(lines, &at, &line, &cursor);) {
+        if (line.key.len == 0)
+            return at == lines.len && line.ns == 0;
+        if (!quo_changes_cover(request->ns->id, request->prefix, line.ns, line.key) ||
+            !quo_collection_fits(line.ns, request->ns->kind))
+            break;
+    }
+    return false;
+}
+
+/* Copies the answer's lines to `out`. Returns their length. */
+static size_t take_answer(struct quo_changes_page *page, const struct quo_survey_answer *answer,
+                          uint8_t *out)
+{
+    struct quo_changes_source *source = &page->sources[answer->node];
+    struct quo_msg_listed message;
+
+    if (answer->is_strange)
+        source->status = QUO_UNSUPPORTED;
+    if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK ||
+        !quo_status_on_wire(message.status) ||
+        (message.status == QUO_OK && !are_proper(&page->request, message.items)))
+        return 0;
+    source->status = (enum quo_status)message.status;
+    if (message.status == QUO_WRONG_EPOCH)
+        quo_list_learn_entries(page->job.service, message.entries);
+    if (message.status != QUO_OK)
+        return 0;
+    source->more = message.more != 0;
+    source->lines = quo_slice_copy(out, message.items);
+    page->now_ms = QUO_MIN(page->now_ms, message.now_ms);
+    return message.items.len;
+}
+
+static bool take_answers(struct quo_changes_page *page, const struct quo_survey_answer *answers,
+                         uint32_t count)
+{
+    size_t size = 1, at = 0;
+
+    for (uint32_t i = 0; i < count; i++)
+        size += answers[i].body.len;
+    if (size > page->held_bytes && !quo_job_hold(&page->job, size - page->held_bytes))
+        return false;
+    page->held_bytes = QUO_MAX(page->held_bytes, size);
+    quo_changes_forget_records(page);
+    free(page->lines);
+    page->lines = malloc(size);
+    page->now_ms = UINT64_MAX;
+    for (uint32_t i = 0; page->lines != NULL && i < count; i++)
+        at += take_answer(page, &answers[i], page->lines + at);
+    return page->lines != NULL;
+}
+
+/* Returns a node that makes the request pointless, or node_count. A new position would soon be too
+ * old if some node keeps no list. */
+static uint32_t find_obstacle(const struct quo_changes_page *page)
+{
+    const uint32_t node = QUO_MIN(find_status(page, QUO_TOO_OLD), find_status(page, QUO_GONE));
+
+    if (node < page->node_count || (page->request.mode == QUO_CHANGES_FOLLOW && !needs_all(page)))
+        return node;
+    return QUO_MIN(find_status(page, QUO_UNSUPPORTED), find_status(page, QUO_CHANGES_OFF));
+}
+
+static void on_lines(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_changes_page *page = context;
+    bool has_answered[QUO_NODES_MAX] = {false};
+
+    if (!take_answers(page, answers, count)) {
+        refuse_page(page, QUO_NO_MEMORY, 0);
+        return;
+    }
+    for (uint32_t i = 0; i < page->node_count; i++)
+        has_answered[i] = page->sources[i].status == QUO_OK;
+    const uint32_t obstacle = find_obstacle(page);
+    if (obstacle < page->node_count) {
+        refuse_page(page, page->sources[obstacle].status, obstacle);
+    } else if (is_enough(page, has_answered)) {
+        page->failure =
+            (struct quo_changes_answer){.verdict = QUO_VERDICT_TIMEOUT, .refusal = QUO_NACK};
+        quo_changes_read(page);
+    } else {
+        note_shortage(page, has_answered, true);
+        repeat_round(page, true);
+    }
+}
+
+/* ---- asking ---- */
+
+static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_asked)
+{
+    struct quo_service *service = page->job.service;
+    const struct quo_changes_request *request = &page->request;
+    uint8_t bytes[QUO_NODES_MAX * QUO_CHANGES_NODE_SIZE], *out = bytes;
+    uint32_t nodes[QUO_NODES_MAX];
+    struct quo_survey_question question = {.answer_type = QUO_MESSAGE_LISTED,
+                                           .nodes = nodes,
+                                           .timeout_ms = (quo_job_left_ms(&page->job) + 1) / 2};
+    quo_ticket ticket;
+
+    for (uint32_t i = 0; i < page->node_count; i++) {
+        const uint64_t replica = service->map->nodes[i].replica;
+        if (!is_asked[i])
+            continue;
+        nodes[question.node_count++] = i;
+        quo_put_u64(out, replica);
+        quo_put_u64(out + 8, quo_list_digest_entries(service, request->ns, i));
+        quo_line_cursor_put(out + 16, quo_position_find(&page->position, replica));
+        out += QUO_CHANGES_NODE_SIZE;
+    }
+    const struct quo_msg_changes message = {
+        .ns = request->ns->id,
+        .kind = (uint8_t)request->ns->kind,
+        .mode = (uint8_t)request->mode,
+        .count_max = (uint16_t)QUO_MIN(request->limit * LINES_PER_ITEM,
+                                       LINES_MAX / QUO_MAX(question.node_count, 1u)),
+        .complete_ms = page->position.complete_ms,
+        .snapshot = request->snapshot,
+        .nodes = quo_slice(bytes, (size_t)(out - bytes)),
+        .prefix = request->prefix,
+    };
+    quo_receipt_count(&page->rounds, 1);
+    return quo_survey_changes(service, question, &message, on_lines, page, &ticket);
+}
+
+static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    struct quo_changes_page *page = context;
+    const enum quo_status status =
+        quo_snapshot_learn(page->job.service, page->request.snapshot, answers, count);
+
+    if (status == QUO_OK)
+        start_round(page);
+    else
+        finish_page(page, &(struct quo_changes_answer){
+                              .verdict = quo_snapshot_verdict(status),
+                              .refusal = status == QUO_UNAVAILABLE ? QUO_OK : status});
+}
+
+/* Marks the nodes whose lists are read: all, or those of the roster. Fails as quo_snapshot_plan. */
+static enum quo_status choose_nodes(struct quo_changes_page *page,
+                                    const struct quo_roster_row *roster)
+{
+    const struct quo_map *map = page->job.service->map;
+    struct quo_plan plan;
+
+    page->node_count = map->node_count;
+    page->first_node = page->job.service->rotation++ % map->node_count;
+    for (uint32_t i = 0; i < map->node_count; i++)
+        page->sources[i] = (struct quo_changes_source){
+            .status = roster == NULL && map->nodes[i].port != 0 ? QUO_UNAVAILABLE : QUO_NOT_FOUND};
+    for (uint32_t p = 0; roster != NULL && p < map->partition_count; p++) {
+        const enum quo_status status =
+            quo_snapshot_plan(page->job.service, &roster[p], page->request.ns, &plan);
+        if (status != QUO_OK)
+            return status;
+        for (uint8_t i = 0; i < plan.count; i++)
+            page->sources[plan.peer[i]].status = QUO_UNAVAILABLE;
+    }
+    return QUO_OK;
+}
+
+static enum quo_status ask_chosen(struct quo_changes_page *page)
+{
+    const struct quo_service *service = page->job.service;
+    bool is_asked[QUO_NODES_MAX] = {false};
+
+    for (uint32_t i = 0; i < page->node_count; i++) {
+        if (page->sources[i].status == QUO_NOT_FOUND || !service->liveness.peers[i].up)
+            continue;
+        is_asked[i] = service->node_knows == NULL ||
+                      service->node_knows(service->transport, i, QUO_PROTOCOL_CHANGES);
+        if (!is_asked[i])
+            page->sources[i].status = QUO_UNSUPPORTED;
+    }
+    page->epochs = sum_epochs(service);
+    if (is_enough(page, is_asked))
+        return ask_nodes(page, is_asked);
+    note_shortage(page, is_asked, false);
+    give_up_page(page);
+    return QUO_OK;
+}
+
+static void start_round(struct quo_changes_page *page)
+{
+    struct quo_service *service = page->job.service;
+    const bool is_tail = quo_changes_is_tail(page) && !QUO_MUTANT(TAIL_OF_ANY_QUORUM);
+    const struct quo_roster_row *roster =
+        is_tail ? quo_snapshot_find(service, page->request.snapshot) : NULL;
+    enum quo_status status;
+    quo_ticket ticket;
+
+    if (is_tail && roster == NULL)
+        status = quo_snapshot_open(service, page->request.snapshot, quo_job_left_ms(&page->job),
+                                   on_opened, page, &ticket);
+    else if ((status = choose_nodes(page, roster)) == QUO_OK)
+        status = ask_chosen(page);
+    if (status != QUO_OK)
+        refuse_page(page, status, 0);
+}
+
+enum quo_status quo_service_changes(struct quo_service *service,
+                                    const struct quo_changes_request *request,
+                                    quo_changes_fn *answer, void *context, struct quo_job **ret_job)
+{
+    const size_t size = sizeof(struct quo_changes_page) + request->prefix.len;
+    const size_t each = sizeof(struct quo_changes_record) + sizeof(struct quo_changed);
+    struct quo_job *job = NULL;
+    const enum quo_status status =
+        quo_job_new(service, size, size + request->limit * each, request->timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct quo_changes_page *page = QUO_CONTAINER_OF(job, struct quo_changes_page, job);
+    job->release = release_page;
+    page->answer = answer;
+    page->context = context;
+    page->request = *request;
+    page->request.prefix = quo_slice_copy(page->prefix, request->prefix);
+    if (request->mode == QUO_CHANGES_FOLLOW || request->mode == QUO_CHANGES_SETTLE)
+        page->position = *request->since;
+    page->records = malloc(request->limit * sizeof *page->records);
+    page->slots = malloc(2 * sizeof *page->slots * request->limit);
+    page->items = malloc(request->limit * sizeof *page->items);
+    quo_job_begin(job, ret_job);
+    if (page->records == NULL || page->slots == NULL || page->items == NULL)
+        return quo_job_begun(ret_job, QUO_NO_MEMORY);
+    start_round(page);
+    return quo_job_begun(ret_job, QUO_OK);
+}

@@ -1,0 +1,115 @@
+#include "proxy/changes/position.h"
+
+/* Inlined so that this object needs no symbol of a library. */
+#define XXH_INLINE_ALL
+#include <xxhash.h>
+
+#include "proxy/text/base64.h"
+
+#define HASH_SIZE 8u
+#define HEAD 15u
+#define NODE_SIZE 18u
+
+enum format { FORMAT_ORDINARY = 1, FORMAT_TAIL = 2 };
+
+static void put_u48(uint8_t *out, uint64_t number)
+{
+    quo_put_u16(out, (uint16_t)(number >> 32));
+    quo_put_u32(out + 2, (uint32_t)number);
+}
+
+static uint64_t get_u48(const uint8_t *bytes)
+{
+    return (uint64_t)quo_get_u16(bytes) << 32 | quo_get_u32(bytes + 2);
+}
+
+static uint64_t hash_position(const struct quo_position_scope *scope, const uint8_t *bytes,
+                              size_t len)
+{
+    uint8_t about[4 + QUO_VERSION_SIZE + QUO_KEY_MAX];
+
+    quo_put_u32(about, scope->ns);
+    quo_version_encode(bytes[HASH_SIZE] == FORMAT_TAIL ? scope->snapshot : QUO_VERSION_NONE,
+                       about + 4);
+    quo_slice_copy(about + 4 + QUO_VERSION_SIZE, scope->prefix);
+    const uint64_t seed =
+        XXH3_64bits_withSeed(about, 4 + QUO_VERSION_SIZE + scope->prefix.len, scope->cluster);
+    return XXH3_64bits_withSeed(bytes + HASH_SIZE, len - HASH_SIZE, seed);
+}
+
+size_t quo_position_format(const struct quo_position *position,
+                           const struct quo_position_scope *scope, char out[QUO_POSITION_TEXT_MAX])
+{
+    uint8_t bytes[QUO_POSITION_BYTES_MAX];
+    size_t len = HEAD;
+
+    bytes[HASH_SIZE] = quo_version_is_none(scope->snapshot) ? FORMAT_ORDINARY : FORMAT_TAIL;
+    put_u48(bytes + HASH_SIZE + 1, position->complete_ms);
+    for (uint32_t i = 0; i < position->count; i++, len += NODE_SIZE) {
+        quo_put_u64(bytes + len, position->nodes[i].replica);
+        put_u48(bytes + len + 8, position->nodes[i].cursor.number);
+        quo_put_u32(bytes + len + 14, position->nodes[i].cursor.life);
+    }
+    quo_put_u64(bytes, hash_position(scope, bytes, len));
+    return quo_base64url_encode(quo_slice(bytes, len), out);
+}
+
+bool quo_position_parse(struct quo_slice text, const struct quo_position_scope *scope,
+                        struct quo_position *ret)
+{
+    uint8_t bytes[QUO_POSITION_TEXT_MAX / 4 * 3];
+    size_t len = 0;
+
+    if (text.len > QUO_POSITION_TEXT_MAX || !quo_base64url_decode(text, bytes, &len) ||
+        len < HEAD || (len - HEAD) % NODE_SIZE != 0 || bytes[HASH_SIZE] < FORMAT_ORDINARY ||
+        bytes[HASH_SIZE] > FORMAT_TAIL || quo_get_u64(bytes) != hash_position(scope, bytes, len))
+        return false;
+    ret->complete_ms = get_u48(bytes + HASH_SIZE + 1);
+    ret->count = 0;
+    for (const uint8_t *at = bytes + HEAD; at < bytes + len; at += NODE_SIZE)
+        quo_position_move(ret, quo_get_u64(at),
+                          (struct quo_line_cursor){get_u48(at + 8), quo_get_u32(at + 14)});
+    return true;
+}
+
+static uint32_t find_node(const struct quo_position *position, uint64_t replica)
+{
+    uint32_t i = 0;
+
+    while (i < position->count && position->nodes[i].replica != replica)
+        i++;
+    return i;
+}
+
+struct quo_line_cursor quo_position_find(const struct quo_position *position, uint64_t replica)
+{
+    const uint32_t i = find_node(position, replica);
+
+    return i < position->count ? position->nodes[i].cursor : (struct quo_line_cursor){0};
+}
+
+bool quo_position_move(struct quo_position *position, uint64_t replica,
+                       struct quo_line_cursor cursor)
+{
+    const struct quo_line_cursor old = quo_position_find(position, replica);
+    const uint32_t i = find_node(position, replica);
+
+    if (i == QUO_NODES_MAX || (old.number == cursor.number && old.life == cursor.life))
+        return false;
+    position->count += i == position->count;
+    position->nodes[i].replica = replica;
+    position->nodes[i].cursor = cursor;
+    return true;
+}
+
+void quo_position_prune(struct quo_position *position, const struct quo_map *map)
+{
+    uint32_t kept = 0;
+
+    for (uint32_t i = 0; i < position->count; i++) {
+        const int node = quo_map_node(map, position->nodes[i].replica);
+        if (node >= 0 && map->nodes[node].port != 0)
+            position->nodes[kept++] = position->nodes[i];
+    }
+    position->count = kept;
+}

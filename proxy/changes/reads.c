@@ -1,0 +1,319 @@
+/* Reads the records that the nodes' lines name, and moves the cursors past those lines. */
+#include <stdlib.h>
+
+#include "proxy/changes/page.h"
+#include "proxy/service/intents/decided.h"
+#include "proxy/service/name.h"
+#include "quorate/testpoints.h"
+
+#define READS_AT_ONCE 32u
+
+/* ---- the table of records ---- */
+
+/* Returns the record's slot, which is 0 if the table lacks it. Lines of one claim name different
+ * entries, so they count as different records. */
+static uint16_t *find_slot(const struct quo_changes_page *page, const struct quo_line *line,
+                           const struct quo_changed *item)
+{
+    const uint32_t count = 2 * page->request.limit;
+    uint64_t at = quo_name_of(page->job.service->name_seed, line->ns, line->key).hash % count;
+
+    for (; page->slots[at] != 0; at = (at + 1) % count) {
+        const struct quo_changes_record *record = &page->records[page->slots[at] - 1];
+        if (quo_slice_equal(record->line.key, line->key) &&
+            quo_changed_is_same(&record->item, item))
+            break;
+    }
+    return &page->slots[at];
+}
+
+/* Returns NULL if the line names nothing. Requires a line that was taken. */
+static struct quo_changes_record *find_record(const struct quo_changes_page *page,
+                                              const struct quo_line *line)
+{
+    struct quo_changed item;
+
+    return quo_line_name(line, &item) ? &page->records[*find_slot(page, line, &item) - 1] : NULL;
+}
+
+/* Takes the source's next line. Returns false if there is none, or no room for its record. */
+static bool take_line(struct quo_changes_page *page, struct quo_changes_source *source)
+{
+    struct quo_line_cursor cursor;
+    struct quo_changed item;
+    struct quo_line line;
+    size_t at = source->taken;
+
+    if (!quo_sent_line_next(source->lines, &at, &line, &cursor))
+        return false;
+    uint16_t *slot = quo_line_name(&line, &item) ? find_slot(page, &line, &item) : NULL;
+    if (slot != NULL && *slot == 0) {
+        if (page->record_count == page->request.limit)
+            return false;
+        page->records[page->record_count++] = (struct quo_changes_record){
+            .page = page, .line = line, .item = item, .is_due = !quo_changes_is_tail(page)};
+        *slot = (uint16_t)page->record_count;
+    }
+    source->taken = at;
+    return true;
+}
+
+static void forget_value(struct quo_changes_record *record)
+{
+    free((void *)(uintptr_t)record->item.record.data);
+    record->item.record = quo_slice(NULL, 0);
+}
+
+void quo_changes_forget_records(struct quo_changes_page *page)
+{
+    for (uint32_t i = 0; i < page->record_count; i++)
+        forget_value(&page->records[i]);
+    page->record_count = 0;
+    page->value_bytes = 0;
+}
+
+/* ---- passing lines ---- */
+
+static const struct quo_entry *find_entry(const struct quo_changes_record *record)
+{
+    const struct quo_service *service = record->page->job.service;
+
+    return quo_service_replicas(service,
+                                quo_map_partition(service->map, record->line.ns, record->line.key));
+}
+
+/* Requires that the record was read. */
+static enum quo_line_verdict judge_line(const struct quo_changes_record *record,
+                                        const struct quo_line *line, uint32_t node)
+{
+    const uint64_t replica = record->page->job.service->map->nodes[node].replica;
+    const struct quo_entry *entry = find_entry(record);
+    bool is_covered = !quo_entry_holds(entry, replica, record->page->request.ns->n) ||
+                      !quo_entry_votes(entry, replica);
+
+    for (uint8_t i = 0; i < record->answered_count; i++)
+        is_covered |= record->answered[i] == replica;
+    return quo_line_judge(line, record->item.version, is_covered);
+}
+
+bool quo_changes_pass(struct quo_changes_page *page, uint32_t node)
+{
+    const struct quo_changes_source *source = &page->sources[node];
+    struct quo_line_cursor cursor, passed = {0};
+    struct quo_line line;
+    size_t end = 0;
+
+    for (size_t at = 0;
+         at < source->taken && quo_sent_line_next(source->lines, &at, &line, &cursor); end = at) {
+        struct quo_changes_record *record = find_record(page, &line);
+        if (record != NULL && !quo_changes_is_tail(page) &&
+            (!record->is_read || judge_line(record, &line, node) != QUO_LINE_PASSES))
+            break;
+        if (record != NULL)
+            record->is_passed = true;
+        passed = cursor;
+    }
+    if (end > 0)
+        page->has_moved |=
+            quo_position_move(&page->position, page->job.service->map->nodes[node].replica, passed);
+    return end == source->lines.len;
+}
+
+uint32_t quo_changes_collect(struct quo_changes_page *page)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < page->record_count; i++) {
+        const struct quo_changed *item = &page->records[i].item;
+        bool is_new = page->records[i].is_passed;
+        /* Several records of a collection can stand for one item. */
+        for (uint32_t k = 0; is_new && item->collection != QUO_COLLECTION_NONE && k < count; k++)
+            is_new = !quo_changed_is_same(&page->items[k], item);
+        if (is_new)
+            page->items[count++] = *item;
+    }
+    return count;
+}
+
+/* ---- reading ---- */
+
+static void note_failure(struct quo_changes_page *page, const struct quo_response *response)
+{
+    page->failure.verdict = response->verdict;
+    page->failure.refusal = response->refusal;
+    page->failure.receipt = response->receipt;
+}
+
+/* Returns false when there is no memory for it. */
+static bool keep_value(struct quo_changes_record *record, const struct quo_record *found)
+{
+    struct quo_changes_page *page = record->page;
+    const struct quo_record value = {.flags = QUO_RECORD_BLIND,
+                                     .version = found->version,
+                                     .content_type = found->content_type,
+                                     .value = found->value};
+    const size_t size = quo_record_size(&value);
+    uint8_t *bytes = quo_job_hold(&page->job, size) ? malloc(size) : NULL;
+
+    if (bytes == NULL)
+        return false;
+    quo_record_encode(&value, bytes);
+    record->item.record = quo_slice(bytes, size);
+    page->value_bytes += size;
+    return true;
+}
+
+static void take_result(struct quo_changes_record *record, const struct quo_response *response)
+{
+    const struct quo_record *found = &response->record;
+    struct quo_changed *item = &record->item;
+
+    forget_value(record);
+    item->is_deleted = response->verdict == QUO_VERDICT_ABSENT;
+    item->version = found->version;
+    item->changed = found->changed;
+    item->value_len = (uint32_t)found->value.len;
+    item->expires_ms = quo_record_expires_ms(found);
+    record->answered_count = response->receipt.replies;
+    memcpy(record->answered, response->receipt.answered, sizeof record->answered);
+    record->is_read = !record->page->request.wants_values || item->is_deleted ||
+                      item->collection != QUO_COLLECTION_NONE ||
+                      found->value.len > QUO_PAGE_VALUE_MAX || keep_value(record, found);
+    if (!record->is_read)
+        note_failure(record->page, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED,
+                                                          .refusal = QUO_NO_MEMORY});
+}
+
+static void start_reads(struct quo_changes_page *page);
+
+static void on_read(void *context, const struct quo_response *response)
+{
+    struct quo_changes_record *record = context;
+
+    if (response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT)
+        take_result(record, response);
+    else
+        note_failure(record->page, response);
+    record->page->reads_pending--;
+    start_reads(record->page);
+}
+
+/* Returns how many of the record's replicas have answered this round, and so can be expected to
+ * answer a read. During a move, it is the smaller number of the two lists. */
+static uint8_t count_reachable(const struct quo_changes_record *record)
+{
+    const struct quo_changes_page *page = record->page;
+    const struct quo_liveness *liveness = &page->job.service->liveness;
+    quo_members members = 0;
+    struct quo_plan plan;
+    uint8_t count = page->request.ns->n;
+
+    quo_plan_init(&plan, find_entry(record), page->request.ns);
+    for (uint8_t i = 0; i < plan.count; i++) {
+        const int node = quo_liveness_find(liveness, plan.replica[i]);
+        if (node >= 0 && (uint32_t)node < page->node_count && page->sources[node].status == QUO_OK)
+            members |= QUO_MEMBER(i);
+    }
+    while (count > plan.rs && quo_tally_would_win(plan.sets, members, count) != QUO_VOTE_WON)
+        count--;
+    return count;
+}
+
+static void start_read(struct quo_changes_record *record)
+{
+    struct quo_changes_page *page = record->page;
+    struct quo_request request = {
+        .type = QUO_REQUEST_GET,
+        .ns = page->request.ns,
+        .collection = record->item.collection,
+        .key = record->line.key,
+        .consistency = quo_atomic_consistency(page->request.ns, quo_job_left_ms(&page->job)),
+    };
+    quo_ticket ticket;
+
+    if (page->reads_all) {
+        QUO_PROBE(LINE_UNSEEN);
+        request.consistency.r = count_reachable(record);
+    }
+    if (QUO_MUTANT(CHANGE_READ_WEAKLY)) {
+        request.consistency.level = QUO_LEVEL_QUORUM;
+        request.consistency.strong = false;
+    }
+    record->is_due = false;
+    page->reads_pending++;
+    const enum quo_status status =
+        quo_service_submit(page->job.service, &request, on_read, record, &ticket);
+    if (status != QUO_OK)
+        on_read(record, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
+}
+
+/* Makes those records due whose reads have missed what some node has listed. */
+static void find_unseen(struct quo_changes_page *page)
+{
+    struct quo_line_cursor cursor;
+    struct quo_line line;
+
+    for (uint32_t node = 0; node < page->node_count; node++) {
+        const struct quo_changes_source *source = &page->sources[node];
+        for (size_t at = 0;
+             at < source->taken && quo_sent_line_next(source->lines, &at, &line, &cursor);) {
+            struct quo_changes_record *record = find_record(page, &line);
+            if (record != NULL)
+                record->is_due =
+                    record->is_read &&
+                    (record->is_due || judge_line(record, &line, node) == QUO_LINE_IS_UNSEEN);
+        }
+    }
+}
+
+/* The first phase ends early when the page is large or late, so that time is left for the second.
+ */
+static bool may_start(const struct quo_changes_page *page)
+{
+    return page->next_read < page->record_count && page->job.is_wanted &&
+           (page->reads_all ? quo_job_left_ms(&page->job) > QUO_TIMEOUT_MIN_MS
+                            : page->next_read == 0 ||
+                                  (page->value_bytes < QUO_SCAN_PAGE_MAX &&
+                                   quo_job_left_ms(&page->job) > page->request.timeout_ms / 4));
+}
+
+static void start_phase(struct quo_changes_page *page)
+{
+    while (page->reads_pending < READS_AT_ONCE && may_start(page)) {
+        struct quo_changes_record *record = &page->records[page->next_read++];
+        if (record->is_due)
+            start_read(record);
+    }
+}
+
+static void start_reads(struct quo_changes_page *page)
+{
+    /* A read that ends at once calls this again, and leaves the next one to the running loop. */
+    if (page->is_starting)
+        return;
+    page->is_starting = true;
+    start_phase(page);
+    if (page->reads_pending == 0 && !page->reads_all) {
+        page->reads_all = true;
+        page->next_read = 0;
+        find_unseen(page);
+        start_phase(page);
+    }
+    page->is_starting = false;
+    if (page->reads_pending == 0)
+        quo_changes_on_read(page);
+}
+
+void quo_changes_read(struct quo_changes_page *page)
+{
+    memset(page->slots, 0, 2 * page->request.limit * sizeof *page->slots);
+    for (bool has_taken = true; has_taken;) {
+        has_taken = false;
+        /* Each round begins at another node, or a small limit would leave the last ones out. */
+        for (uint32_t i = 0; i < page->node_count; i++)
+            has_taken |= take_line(page, &page->sources[(page->first_node + i) % page->node_count]);
+    }
+    page->next_read = 0;
+    page->reads_all = false;
+    start_reads(page);
+}

@@ -1,0 +1,69 @@
+/* Requests for changes that wait. Each read is a page that begins where the one before it ended. */
+#include <stdlib.h>
+
+#include "proxy/changes/changes.h"
+#include "proxy/service/wait/waits.h"
+
+struct changes_wait {
+    struct quo_wait wait;
+    struct quo_changes_request request;
+    struct quo_position position;
+    quo_changes_fn *answer;
+    uint8_t prefix[];
+};
+
+static void on_page(void *context, const struct quo_changes_answer *page)
+{
+    struct changes_wait *w = context;
+    const bool is_found = page->verdict == QUO_VERDICT_FOUND;
+    const bool settles = w->request.mode != QUO_CHANGES_FOLLOW;
+    const bool is_final = page->refusal == QUO_TOO_OLD || page->refusal == QUO_REMOVED;
+    const bool is_news =
+        is_final || (settles ? page->is_complete : page->count > 0 || !page->is_complete);
+
+    if (is_found) {
+        w->position = *page->position;
+        w->request.mode = settles ? QUO_CHANGES_SETTLE : QUO_CHANGES_FOLLOW;
+    }
+    /* Nodes do not report that they have settled, so they are asked again as soon as possible. */
+    if (!quo_wait_ends(&w->wait, is_found || is_final, is_news, settles ? 1 : 0))
+        return;
+    w->answer(w->wait.context, page);
+    free(w);
+}
+
+static enum quo_status read_page(struct quo_wait *wait, struct quo_begun *ret)
+{
+    struct changes_wait *w = QUO_CONTAINER_OF(wait, struct changes_wait, wait);
+
+    return quo_service_changes(wait->service, &w->request, on_page, w, &ret->job);
+}
+
+enum quo_status quo_service_changes_wait(struct quo_service *service,
+                                         const struct quo_changes_request *request,
+                                         uint32_t wait_ms, quo_changes_fn *answer, void *context,
+                                         quo_ticket *ret_ticket)
+{
+    QUO_REQUIRE(request->mode != QUO_CHANGES_NOW && quo_version_is_none(request->snapshot));
+    struct changes_wait *w = malloc(sizeof *w + request->prefix.len);
+
+    if (w == NULL)
+        return QUO_NO_MEMORY;
+    *w = (struct changes_wait){
+        .wait = {.read = read_page,
+                 .context = context,
+                 .service = service,
+                 .ns = request->ns,
+                 .storage_ns = request->ns->id,
+                 .is_prefix = true,
+                 .has_collections = request->ns->kind == QUO_KIND_CRDT,
+                 .reads_many = request->mode != QUO_CHANGES_FOLLOW},
+        .request = *request,
+        .answer = answer,
+    };
+    if (request->mode != QUO_CHANGES_NOW_OF_ALL)
+        w->position = *request->since;
+    w->request.since = &w->position;
+    w->wait.name = w->request.prefix = quo_slice_copy(w->prefix, request->prefix);
+    return quo_wait_begin(&w->wait, wait_ms, ret_ticket);
+}

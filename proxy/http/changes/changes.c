@@ -1,0 +1,234 @@
+/* Serves GET /v1/changes/{ns}. The work is done in proxy/changes/. */
+#include "proxy/changes/changes.h"
+
+#include "proxy/http/common/page.h"
+#include "proxy/http/server/exchange.h"
+#include "proxy/service/intents/decided.h"
+
+#define PARAMETERS                                                                                 \
+    (QUO_PARAMETER_BIT(SINCE) | QUO_PARAMETER_BIT(PREFIX) | QUO_PARAMETER_BIT(VALUES) |            \
+     QUO_PARAMETER_BIT(LIMIT) | QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT) |            \
+     QUO_PARAMETER_BIT(LEVEL) | QUO_PARAMETER_BIT(TIMEOUT))
+
+static struct quo_position_scope find_scope(const struct quo_http_exchange *exchange)
+{
+    const struct quo_operation *operation = &exchange->operation;
+
+    return (struct quo_position_scope){exchange->http->options.map->cluster, operation->ns->id,
+                                       operation->key, operation->ask.snapshot};
+}
+
+/* ---- the answer ---- */
+
+static void put_key(struct quo_json_writer *w, const struct quo_changed *item,
+                    const struct quo_operation *operation)
+{
+    quo_json_percent(w, "key", item->name);
+    quo_json_base64(w, "key-base64", item->name);
+    if (!quo_version_is_none(operation->ask.snapshot))
+        return;
+    if (item->is_deleted) {
+        quo_json_bool(w, "deleted", true);
+        return;
+    }
+    quo_json_etag(w, "etag", item->changed);
+    quo_value_put(w, item->value_len, item->expires_ms, item->record, operation->wants_bytes);
+}
+
+static void put_item(struct quo_json_writer *w, const struct quo_changed *item,
+                     const struct quo_operation *operation)
+{
+    char id[QUO_ENTRY_ID_MAX + 1];
+
+    quo_json_object(w, NULL);
+    if (item->collection == QUO_COLLECTION_TIMELINE) {
+        quo_entry_id_format(&item->entry, id);
+        quo_json_percent(w, "timeline", item->name);
+        quo_json_string(w, "entry", id);
+    } else if (item->collection == QUO_COLLECTION_SET) {
+        quo_json_percent(w, "set", item->name);
+        quo_json_any(w, "element", item->element);
+    } else if (item->collection == QUO_COLLECTION_COUNTER) {
+        quo_json_percent(w, "counter", item->name);
+    } else {
+        put_key(w, item, operation);
+    }
+    quo_json_end(w);
+}
+
+static void answer_page(struct quo_http_exchange *exchange, const struct quo_changes_answer *page)
+{
+    const struct quo_position_scope scope = find_scope(exchange);
+    char position[QUO_POSITION_TEXT_MAX];
+    struct quo_json_writer w;
+
+    quo_json_begin(&w, &exchange->http->text);
+    quo_json_list(&w, "changes");
+    for (uint32_t i = 0; i < page->count; i++)
+        put_item(&w, &page->items[i], &exchange->operation);
+    quo_json_end(&w);
+    quo_json_bytes(&w, "position",
+                   quo_slice(position, quo_position_format(page->position, &scope, position)));
+    quo_json_bool(&w, "complete", page->is_complete);
+    quo_json_finish(&w, "\n");
+    quo_http_reply_text(exchange, 200, "application/json");
+}
+
+/* Sets the problem if the failure is specific to changes. Otherwise returns false. */
+static bool set_own_problem(const struct quo_changes_answer *page, const char *node,
+                            struct quo_problem *problem)
+{
+    switch (page->refusal) {
+    case QUO_TOO_OLD:
+        quo_problem_set(problem, QUO_PROBLEM_POSITION_TOO_OLD,
+                        "The list of changes on %s may lack something since this position.", node);
+        return true;
+    case QUO_CHANGES_OFF:
+        quo_problem_set(problem, QUO_PROBLEM_CHANGES_OFF, "%s has changes_bytes = 0.", node);
+        return true;
+    case QUO_UNSUPPORTED:
+        quo_problem_set(problem, QUO_PROBLEM_RELEASE_TOO_OLD,
+                        "%s is of a release that keeps no list of changes.", node);
+        problem->title = "The release of a node does not support this request";
+        return true;
+    case QUO_UNAVAILABLE:
+        quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
+                        "This request needs the list of changes on %s, which does not answer.",
+                        node);
+        problem->advice = "Retry. Operators: quorate status shows which nodes are missing.";
+        return true;
+    case QUO_NACK:
+        quo_problem_set(problem, QUO_PROBLEM_TIMEOUT,
+                        "The next change is of a key whose write has not finished, such as an "
+                        "atomic batch whose proxy has stopped. That is settled within seconds.");
+        problem->advice = "Send the request again, with the same position.";
+        return true;
+    default:
+        return false;
+    }
+}
+
+static void on_answer(void *context, const struct quo_changes_answer *page)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_http *http = exchange->http;
+    struct quo_problem problem;
+
+    if (!quo_http_exchange_resume(exchange, NULL))
+        return;
+    if (page->verdict == QUO_VERDICT_FOUND) {
+        answer_page(exchange, page);
+    } else if (set_own_problem(page, http->options.map->nodes[page->node].name, &problem)) {
+        quo_http_refuse(exchange, &problem);
+    } else {
+        quo_answer_failure(&(struct quo_answer_case){&exchange->operation,
+                                                     &QUO_RESPONSE_OF_PAGE(page), http->options.map,
+                                                     quo_http_exchange_facts(exchange)},
+                           &http->answer);
+        quo_http_reply(exchange, 0);
+    }
+}
+
+/* ---- the request ---- */
+
+static bool check_query(const struct quo_query_string *query, const struct quo_wish *wish,
+                        struct quo_problem *problem)
+{
+    struct quo_ask meant = QUO_ASK_NOTHING;
+
+    if (!quo_query_has(query, QUO_PARAMETER_SINCE))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "since is missing: begin with since=now, and go on with the position of "
+                        "each answer.");
+    if (quo_query_has(query, QUO_PARAMETER_SNAPSHOT))
+        return (!wish->wants_values && !quo_slice_is(query->values[QUO_PARAMETER_SINCE], "now")) ||
+               QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "With snapshot, the answer only names what was written between an earlier "
+                        "position and that snapshot: give such a position, and leave out values.");
+    meant.timeout_ms = wish->ask.timeout_ms;
+    meant.has_level = wish->ask.has_level;
+    meant.level = wish->ask.has_level ? QUO_LEVEL_ALL : wish->ask.level;
+    return quo_ask_equal(&wish->ask, &meant) ||
+           QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
+                    "Changes are always read at level strong: leave out the level. Only level=all "
+                    "has a meaning here, for beginning a chain of backups.");
+}
+
+static bool parse_changes(struct quo_wish *ret, struct quo_problem *problem)
+{
+    struct quo_query_string query;
+    struct quo_paging paging;
+
+    if (!quo_request_find_namespace(ret, problem) ||
+        !quo_query_parse(ret->target.query, PARAMETERS, &query, problem) ||
+        !quo_paging_of_query(&query, &paging, problem) ||
+        !quo_paging_values(&query, &ret->wants_values, &ret->wants_bytes, problem) ||
+        !quo_request_parse_ask(&query, ret, problem) || !check_query(&query, ret, problem) ||
+        (quo_query_has(&query, QUO_PARAMETER_WAIT) &&
+         !quo_ask_wait_of_query(&query, &ret->wait_ms, problem)))
+        return false;
+    ret->limit = paging.limit;
+    ret->key_len = paging.prefix_len;
+    memcpy(ret->key, paging.prefix, paging.prefix_len);
+    ret->consistency = quo_atomic_consistency(
+        ret->ns, ret->ask.timeout_ms != 0 ? ret->ask.timeout_ms : ret->ns->timeout_ms);
+    ret->consistency.snapshot = ret->ask.snapshot;
+    return true;
+}
+
+/* Sets the request's mode and, unless it begins now, the position. */
+static bool parse_since(const struct quo_http_exchange *exchange,
+                        struct quo_changes_request *request, struct quo_position *ret,
+                        struct quo_problem *problem)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_position_scope scope = find_scope(exchange);
+    const bool is_of_all = wish->ask.has_level && wish->ask.level == QUO_LEVEL_ALL;
+    struct quo_query_string query;
+
+    if (!quo_query_parse_one(wish->target.query, QUO_PARAMETER_SINCE, &query, problem))
+        return false;
+    if (quo_slice_is(query.values[QUO_PARAMETER_SINCE], "now")) {
+        request->mode = is_of_all ? QUO_CHANGES_NOW_OF_ALL : QUO_CHANGES_NOW;
+        return true;
+    }
+    request->mode = is_of_all ? QUO_CHANGES_SETTLE : QUO_CHANGES_FOLLOW;
+    return quo_position_parse(query.values[QUO_PARAMETER_SINCE], &scope, ret) ||
+           QUO_FAIL(problem, QUO_PROBLEM_BAD_POSITION,
+                    "since is neither now nor a position of this cluster, namespace and prefix.");
+}
+
+static void begin_changes(struct quo_http_exchange *exchange)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    struct quo_service *service = exchange->http->options.service;
+    struct quo_position since;
+    struct quo_changes_request request = {
+        .ns = wish->ns,
+        .prefix = quo_slice(wish->key, wish->key_len),
+        .since = &since,
+        .snapshot = wish->ask.snapshot,
+        .limit = wish->limit,
+        .timeout_ms = wish->consistency.timeout_ms,
+        .wants_values = wish->wants_values,
+    };
+    struct quo_begun begun = {0};
+    struct quo_problem problem;
+
+    if (!quo_http_exchange_admit(exchange))
+        return;
+    exchange->operation.key = quo_http_exchange_keep(exchange, request.prefix);
+    if (!parse_since(exchange, &request, &since, &problem)) {
+        quo_http_refuse(exchange, &problem);
+        return;
+    }
+    quo_http_exchange_wait(exchange);
+    const enum quo_status status =
+        wish->wait_ms > 0 && request.mode != QUO_CHANGES_NOW
+            ? quo_service_changes_wait(service, &request, wish->wait_ms, on_answer, exchange,
+                                       &begun.ticket)
+            : quo_service_changes(service, &request, on_answer, exchange, &begun.job);
+    quo_http_exchange_begun(exchange, status, &begun);
+}
+
+const struct quo_handler quo_changes_handler = {parse_changes, begin_changes};

@@ -1,0 +1,369 @@
+/* Answers CHANGES from the list [Y2], and finds out when the list is settled [Y7]. */
+#include <stdlib.h>
+
+#include "api/list.h"
+#include "storage-node/background/internal.h"
+
+#define READS_MAX 256u           /* reads of the list that are under way */
+#define READ_ENTRIES_MAX 16384u  /* entries that one of them looks at */
+#define ANSWER_MAX (256u * 1024) /* bytes of lines in one answer */
+#define SENT_HEAD (QUO_CURSOR_SIZE + QUO_LINE_HEAD)
+#define LOOK_EVERY_US 10000000u /* between two reads of the oldest entry */
+
+struct quo_changes_read {
+    struct quo_changes_read *next;
+    struct quo_server *server;
+    uint64_t peer, id;
+    struct quo_msg_changes asked; /* Its prefix is in `prefix`, and its cursors are gone. */
+    uint8_t refused;              /* The flags of the lines that this position may not pass. */
+    struct quo_line_cursor at;    /* The last line that was looked at. */
+    uint64_t end, asked_ms;       /* The last line when the question came, and the time. */
+    uint8_t *out;                 /* The lines of the answer. */
+    size_t len;
+    struct quo_range range;
+    uint8_t lo[8], hi[8];
+    uint8_t prefix[];
+};
+
+static void refuse_read(struct quo_server *server, uint64_t peer, uint64_t id,
+                        enum quo_status status)
+{
+    quo_send_listed(server->transport, peer, id,
+                    &(struct quo_msg_listed){.status = (uint8_t)status});
+}
+
+static size_t put_line(uint8_t *out, struct quo_line_cursor cursor, const struct quo_line *line)
+{
+    quo_line_cursor_put(out, cursor);
+    return QUO_CURSOR_SIZE + quo_line_encode(line, out + QUO_CURSOR_SIZE);
+}
+
+static void send_lines(struct quo_server *server, uint64_t peer, uint64_t id,
+                       struct quo_slice lines, bool more, uint64_t now_ms)
+{
+    const struct quo_msg_listed message = {
+        .status = QUO_OK, .more = more, .now_ms = now_ms, .items = lines};
+    if (quo_send_listed(server->transport, peer, id, &message) == QUO_BUSY)
+        quo_count(&server->stats.dropped, 1);
+}
+
+static void send_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
+                        struct quo_line_cursor cursor, bool more)
+{
+    uint8_t out[SENT_HEAD];
+    send_lines(server, peer, id, quo_slice(out, put_line(out, cursor, &(struct quo_line){0})), more,
+               quo_wall_ms(server->env));
+}
+
+/* ---- reading entries ---- */
+
+static void free_read(struct quo_changes_read *read)
+{
+    struct quo_server *server = read->server;
+    QUO_CHAIN_REMOVE(server->background->changes.reads, read);
+    server->background->changes.read_count--;
+    server->store->ops->range_release(server->store, &read->range);
+    free(read->out);
+    free(read);
+}
+
+void quo_changes_free_reads(struct quo_server *server)
+{
+    for (struct quo_changes_read *at = server->background->changes.reads, *next; at != NULL;
+         at = next) {
+        next = at->next;
+        free_read(at);
+    }
+}
+
+/* Returns NULL at the limit, or when out of memory. */
+static struct quo_changes_read *make_read(struct quo_server *server, size_t prefix_len)
+{
+    struct quo_changes *changes = &server->background->changes;
+    struct quo_changes_read *read =
+        changes->read_count < READS_MAX ? calloc(1, sizeof *read + prefix_len) : NULL;
+    if (read == NULL)
+        return NULL;
+    read->server = server;
+    read->next = changes->reads;
+    changes->reads = read;
+    changes->read_count++;
+    return read;
+}
+
+/* Reads the entries from the one that holds the line `read->at` on. */
+static void start_read(struct quo_changes_read *read, uint32_t count_max,
+                       void (*done)(struct quo_load *load))
+{
+    struct quo_server *server = read->server;
+    quo_put_u64(read->lo, read->at.number);
+    quo_put_u64(read->hi, server->background->changes.stored.number + 1);
+    read->range = (struct quo_range){
+        .load = {.family = QUO_FAMILY_CHANGES, .done = done, .context = read},
+        .lo = quo_slice(read->lo, sizeof read->lo),
+        .hi = quo_slice(read->hi, sizeof read->hi),
+        .count_max = count_max,
+        .bytes_max = QUO_SCAN_BYTES_MAX,
+        .value_max = UINT32_MAX,
+    };
+    server->store->ops->range(server->store, &read->range);
+}
+
+/* Returns the next entry's lines, and in *ret_before the number of the line before its first one,
+ * with the entry's life. Returns false at the end. */
+static bool next_entry(const struct quo_range *range, size_t *at, struct quo_slice *ret,
+                       struct quo_line_cursor *ret_before)
+{
+    struct quo_range_entry entry;
+    if (!quo_range_next(range, at, &entry) || entry.key.len != 8 ||
+        entry.value.len < QUO_CHANGES_ENTRY_HEAD)
+        return false;
+    *ret = entry.value;
+    *ret_before =
+        (struct quo_line_cursor){quo_get_u64(entry.key.data) - quo_get_u16(entry.value.data + 8),
+                                 quo_get_u32(entry.value.data)};
+    return true;
+}
+
+/* ---- how far the list reaches back ---- */
+
+static void on_oldest(struct quo_load *load)
+{
+    struct quo_changes_read *read = load->context;
+    struct quo_line_cursor before;
+    struct quo_slice entry;
+    size_t at = 0;
+    if (load->status == QUO_OK && next_entry(&read->range, &at, &entry, &before)) {
+        read->server->background->changes.oldest_ms = quo_get_u32(entry.data + 4) * UINT64_C(1000);
+        atomic_store_explicit(&read->server->stats.changes_trimmed, before.number,
+                              memory_order_relaxed);
+    }
+    free_read(read);
+}
+
+void quo_changes_look_back(struct quo_server *server)
+{
+    struct quo_changes_read *read = quo_tasks_rest(server) ? NULL : make_read(server, 0);
+    if (read == NULL)
+        return;
+    server->background->changes.look_us = quo_mono_us(server->env) + LOOK_EVERY_US;
+    start_read(read, 1, on_oldest);
+}
+
+uint64_t quo_server_changes_reach_ms(const struct quo_server *server)
+{
+    const uint64_t oldest_ms = server->background->changes.oldest_ms;
+    return oldest_ms != 0 ? QUO_MAX(quo_wall_ms(server->env), oldest_ms) - oldest_ms : 0;
+}
+
+/* ---- the lines after a cursor ---- */
+
+/* Takes the entry's lines after `read->at`. Returns QUO_MORE if the next entry is wanted too. */
+static enum quo_status take_entry(struct quo_changes_read *read, struct quo_slice entry,
+                                  struct quo_line_cursor cursor)
+{
+    struct quo_msg_changes *asked = &read->asked;
+    struct quo_line line;
+    if (cursor.number > read->at.number && !QUO_MUTANT(TRIM_UNNOTICED))
+        return QUO_TOO_OLD;
+    for (size_t at = QUO_CHANGES_ENTRY_HEAD; quo_line_next(entry, &at, &line);) {
+        if (++cursor.number <= read->at.number)
+            continue;
+        if (cursor.number > read->end || asked->count_max == 0 ||
+            read->len + 2 * SENT_HEAD + line.key.len > ANSWER_MAX)
+            return QUO_OK;
+        if ((line.flags & read->refused) != 0)
+            return QUO_TOO_OLD;
+        read->at = cursor;
+        if (!quo_changes_cover(asked->ns, asked->prefix, line.ns, line.key) ||
+            (QUO_MUTANT(POSITION_IS_TIME) &&
+             quo_version_ms(line.version) + 100 < asked->complete_ms))
+            continue;
+        read->len += put_line(read->out + read->len, cursor, &line);
+        asked->count_max--;
+    }
+    return QUO_MORE;
+}
+
+/* Returns whether the cursor names a line of this list, and not one that was trimmed, or lost with
+ * an earlier state of the store. */
+static bool has_cursor(const struct quo_changes_read *read)
+{
+    struct quo_line_cursor before;
+    struct quo_slice entry;
+    size_t at = 0;
+    return read->at.number == 0 ||
+           (next_entry(&read->range, &at, &entry, &before) && before.number < read->at.number &&
+            (before.life == read->at.life || QUO_MUTANT(CURSOR_WITHOUT_LIFE)));
+}
+
+static void answer_lines(struct quo_changes_read *read)
+{
+    enum quo_status status = QUO_MORE;
+    struct quo_line_cursor before;
+    struct quo_slice entry;
+    for (size_t at = 0; status == QUO_MORE && next_entry(&read->range, &at, &entry, &before);)
+        status = take_entry(read, entry, before);
+    const bool more = read->at.number < read->end;
+    if (status == QUO_TOO_OLD || (status == QUO_MORE && more && !read->range.more)) {
+        QUO_PROBE(POSITION_TOO_OLD);
+        refuse_read(read->server, read->peer, read->id, QUO_TOO_OLD);
+        return;
+    }
+    read->len += put_line(read->out + read->len, read->at, &(struct quo_line){0});
+    send_lines(read->server, read->peer, read->id, quo_slice(read->out, read->len), more,
+               read->asked_ms);
+}
+
+static void on_entries(struct quo_load *load)
+{
+    struct quo_changes_read *read = load->context;
+    /* If the end of the list is damaged, the next start has to notice that lines are missing. */
+    read->server->background->changes.must_note |= load->status == QUO_CORRUPT;
+    if (load->status == QUO_OK)
+        read->out = malloc(ANSWER_MAX);
+    if (read->out == NULL) {
+        refuse_read(read->server, read->peer, read->id, QUO_BUSY);
+    } else if (has_cursor(read)) {
+        answer_lines(read);
+    } else {
+        QUO_PROBE(CURSOR_VOID);
+        send_cursor(read->server, read->peer, read->id, (struct quo_line_cursor){0}, true);
+    }
+    free_read(read);
+}
+
+/* [Y6] Deletes that were collected before a mark are missing from the list. If the namespace has
+ * only one replica, what that one forgot is lost. */
+static uint8_t find_refused(const struct quo_server *server, const struct quo_msg_changes *asked)
+{
+    const struct quo_collector *collector = server->background->collector;
+    const uint64_t grace_ms = collector != NULL ? collector->grace_ms : QUO_DELETE_GRACE_MS;
+    if (quo_wall_ms(server->env) > asked->complete_ms + grace_ms / 4 * 3 &&
+        !QUO_MUTANT(MARK_ALWAYS_PASSED))
+        return QUO_LINE_BREAK | QUO_LINE_FORGOT | QUO_LINE_JOINED;
+    return QUO_LINE_BREAK |
+           (quo_request_namespace(server, asked->ns)->n == 1 ? QUO_LINE_FORGOT : 0);
+}
+
+static void follow_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
+                          const struct quo_msg_changes *asked, struct quo_line_cursor cursor,
+                          uint64_t end)
+{
+    const struct quo_line_cursor last = server->background->changes.stored;
+    if ((cursor.number == end && end == last.number && cursor.life == last.life) ||
+        (QUO_MUTANT(UNKNOWN_LIST_SKIPPED) && cursor.number == 0)) {
+        send_cursor(server, peer, id, last, false);
+        return;
+    }
+    struct quo_changes_read *read = make_read(server, asked->prefix.len);
+    if (read == NULL) {
+        refuse_read(server, peer, id, QUO_BUSY);
+        return;
+    }
+    read->peer = peer;
+    read->id = id;
+    read->asked = *asked;
+    read->asked.prefix = quo_slice_copy(read->prefix, asked->prefix);
+    read->refused = find_refused(server, asked);
+    read->at = cursor.number <= end ? cursor : (struct quo_line_cursor){0};
+    read->end = end;
+    read->asked_ms = quo_wall_ms(server->env);
+    start_read(read, READ_ENTRIES_MAX, on_entries);
+}
+
+/* ---- settling ---- */
+
+/* Returns whether all other replicas were found equal since then. Those that were not are compared
+ * soon. */
+static bool is_equal_since(struct quo_server *server, uint32_t partition, uint64_t since_us)
+{
+    const struct quo_entry *entry = &server->partitions[partition].entry;
+    uint64_t members[QUO_ENTRY_MEMBERS_MAX];
+    const uint8_t count =
+        quo_entry_votes(entry, server->replica) ? quo_entry_members(entry, members) : 0;
+    bool is_equal = true;
+    for (uint8_t i = 0; i < count; i++) {
+        if (members[i] == server->replica || !quo_entry_votes(entry, members[i]))
+            continue;
+        if (server->background->exchanges == NULL)
+            return false;
+        if (quo_exchanges_equal_us(server, partition, members[i]) > since_us)
+            continue;
+        quo_exchanges_hurry(server, partition, members[i]);
+        is_equal = false;
+    }
+    return is_equal;
+}
+
+/* Returns whether each record up to this line, or a newer one, is on all its replicas and has no
+ * intent. All who ask share one check, which each question takes a little further. */
+static bool is_settled(struct quo_server *server, uint64_t line)
+{
+    struct quo_changes *changes = &server->background->changes;
+    uint32_t open = 0;
+    if (QUO_MIN(line, changes->stored.number) <= changes->settled || QUO_MUTANT(CHAIN_UNSETTLED))
+        return true;
+    if (changes->checked == changes->settled) {
+        changes->checked = changes->stored.number;
+        changes->check_us = quo_mono_us(server->env);
+        changes->check_partition = 0;
+    }
+    for (uint32_t i = changes->check_partition;
+         i < server->partition_count && open < QUO_RECHECKS_MAX; i++) {
+        open += !is_equal_since(server, i, changes->check_us);
+        changes->check_partition += open == 0;
+    }
+    if (open == 0 && !quo_intents_any_before(server, changes->check_us))
+        changes->settled = changes->checked;
+    return line <= changes->settled;
+}
+
+/* ---- CHANGES ---- */
+
+/* Returns this node's digest and cursor, or NULL if the proxy sent none. */
+static const uint8_t *find_own(const struct quo_server *server, struct quo_slice nodes)
+{
+    for (size_t at = 0; at + QUO_CHANGES_NODE_SIZE <= nodes.len; at += QUO_CHANGES_NODE_SIZE)
+        if (quo_get_u64(nodes.data + at) == server->replica)
+            return nodes.data + at + 8;
+    return NULL;
+}
+
+static void answer_mode(struct quo_server *server, uint64_t peer, uint64_t id,
+                        const struct quo_msg_changes *asked, struct quo_line_cursor cursor,
+                        uint64_t end)
+{
+    const struct quo_changes *changes = &server->background->changes;
+    const struct quo_line_cursor at = asked->mode == QUO_CHANGES_SETTLE ? cursor : changes->stored;
+    if (changes->entry == NULL)
+        refuse_read(server, peer, id, QUO_CHANGES_OFF);
+    else if ((changes->due | changes->committing) != 0)
+        refuse_read(server, peer, id, QUO_BUSY);
+    else if (asked->mode == QUO_CHANGES_FOLLOW)
+        follow_cursor(server, peer, id, asked, cursor, end);
+    else
+        send_cursor(server, peer, id, at,
+                    asked->mode != QUO_CHANGES_NOW && !is_settled(server, at.number));
+}
+
+void quo_handle_changes(struct quo_server *server, uint64_t peer, uint64_t id,
+                        struct quo_slice body)
+{
+    struct quo_msg_changes asked;
+    const uint8_t *own =
+        quo_msg_changes_decode(body, &asked) == QUO_OK ? find_own(server, asked.nodes) : NULL;
+    quo_count(&server->stats.changes, 1);
+    if (own == NULL || asked.count_max == 0 || asked.mode < QUO_CHANGES_FOLLOW ||
+        asked.mode > QUO_CHANGES_SETTLE) {
+        refuse_read(server, peer, id, QUO_MALFORMED);
+        return;
+    }
+    struct quo_snapshot *snapshot = quo_snapshot_acquire(server, asked.snapshot);
+    if (snapshot == NULL && !quo_version_is_none(asked.snapshot))
+        refuse_read(server, peer, id, QUO_GONE);
+    else if (quo_list_admit(server, peer, id, &asked, quo_get_u64(own), snapshot))
+        answer_mode(server, peer, id, &asked, quo_line_cursor_get(own + 8),
+                    snapshot != NULL ? snapshot->last_line : server->last_line);
+    quo_snapshot_release(server, snapshot);
+}

@@ -1,0 +1,281 @@
+/* Adds the lines of each group of writes to that same group [Y1], and writes marks and breaks. */
+#include "storage-node/background/changes/changes.h"
+
+#include <stdlib.h>
+
+#include "storage-node/background/internal.h"
+
+#define NOTE "changes"
+#define ENTRY_MAX (64u * 1024)
+#define NOTE_EVERY 65536u            /* lines; a start reads the list from the noted one on */
+#define LOST_MAX (UINT64_C(1) << 20) /* more lines than can follow the noted one */
+#define CLAIM_TAIL (1u + sizeof(struct quo_opid)) /* bytes of a claim's key after the name */
+#define CLAIM_MARK 2u
+
+/* The due mark will be the next line, and a snapshot's tail has to include it. */
+static void publish_end(struct quo_server *server)
+{
+    const struct quo_changes *changes = &server->background->changes;
+    server->last_line = changes->stored.number + (changes->due != 0);
+}
+
+void quo_changes_mark(struct quo_server *server, enum quo_line_flag flag)
+{
+    server->background->changes.due |= (uint8_t)flag;
+    server->background->changes.must_note = true;
+    publish_end(server);
+}
+
+/* ---- writing ---- */
+
+struct writer {
+    struct quo_group *group;
+    struct quo_changes *changes;
+    size_t len;
+    uint16_t count;
+};
+
+static void put_entry(struct writer *w)
+{
+    uint8_t key[8], *entry = w->changes->entry;
+    if (w->count == 0)
+        return;
+    w->changes->committed += w->count;
+    quo_put_u64(key, w->changes->committed);
+    quo_put_u32(entry, w->changes->life);
+    quo_put_u32(entry + 4, (uint32_t)(quo_wall_ms(w->group->server->env) / 1000));
+    quo_put_u16(entry + 8, w->count);
+    quo_group_put(w->group, QUO_FAMILY_CHANGES, quo_slice(key, sizeof key),
+                  quo_slice(entry, w->len));
+    w->len = QUO_CHANGES_ENTRY_HEAD;
+    w->count = 0;
+}
+
+static void add_line(struct writer *w, const struct quo_line *line)
+{
+    if (w->len + QUO_LINE_HEAD + line->key.len > ENTRY_MAX)
+        put_entry(w);
+    w->len += quo_line_encode(line, w->changes->entry + w->len);
+    w->count++;
+}
+
+static bool is_claim(const struct quo_line *line)
+{
+    return quo_collection_of(line->ns) == QUO_COLLECTION_TIMELINE &&
+           line->key.len == 2 + quo_collection_name(line->key).len + CLAIM_TAIL &&
+           line->key.data[line->key.len - CLAIM_TAIL] == CLAIM_MARK;
+}
+
+/* When a claim replaces another, the entry that the old one named vanishes without a write. So the
+ * old claim gets a line too. */
+static void add_record(struct writer *w, const struct quo_unsynced *record)
+{
+    const struct quo_slice key = record->entry.key;
+    const bool is_dropped = quo_version_is_none(record->view.version);
+    struct quo_line line = {
+        .flags = record->has_intent ? QUO_LINE_INTENT : 0,
+        .ns = quo_get_u32(key.data + 2),
+        .version = is_dropped ? record->replaced : record->view.version,
+        .key = quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX),
+    };
+    add_line(w, &line);
+    if (is_dropped || !is_claim(&line) || quo_version_is_none(record->replaced) ||
+        QUO_MUTANT(REPLACED_CLAIM_UNLISTED))
+        return;
+    line.version = record->replaced;
+    add_line(w, &line);
+}
+
+static void put_note(struct quo_group *group)
+{
+    struct quo_background *background = group->server->background;
+    uint8_t value[16];
+    quo_put_u64(value, background->voting != NULL ? background->voting->life.random : 0);
+    quo_put_u64(value + 8, background->changes.committed);
+    quo_group_put(group, QUO_FAMILY_META, quo_slice_of(NOTE), quo_slice(value, sizeof value));
+    background->changes.noted = background->changes.committed;
+}
+
+static void commit_lines(struct quo_group *group)
+{
+    struct quo_changes *changes = &group->server->background->changes;
+    struct writer w = {group, changes, QUO_CHANGES_ENTRY_HEAD, 0};
+    if (changes->entry == NULL)
+        return;
+    if (changes->due != 0)
+        add_line(&w, &(struct quo_line){.flags = changes->due});
+    changes->committing = changes->due;
+    changes->due = 0;
+    for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
+        if (at->is_change)
+            add_record(&w, at);
+    put_entry(&w);
+    if (changes->must_note || changes->committed >= changes->noted + NOTE_EVERY)
+        put_note(group);
+    changes->must_note = false;
+}
+
+static void note_stored(struct quo_group *group)
+{
+    struct quo_changes *changes = &group->server->background->changes;
+    if (changes->entry == NULL)
+        return;
+    if (changes->committed != changes->stored.number)
+        changes->stored = (struct quo_line_cursor){changes->committed, changes->life};
+    changes->committing = 0;
+    publish_end(group->server);
+    if (group->started_us >= changes->look_us)
+        quo_changes_look_back(group->server);
+}
+
+static void revert_lost(struct quo_group *group)
+{
+    struct quo_changes *changes = &group->server->background->changes;
+    changes->committed = changes->stored.number;
+    changes->due |= changes->committing;
+    changes->committing = 0;
+    changes->must_note = true;
+    publish_end(group->server);
+}
+
+/* Proxies get no answer until a mark is on disk, so it does not wait for other writes. */
+static void start_group(struct quo_server *server)
+{
+    const struct quo_changes *changes = &server->background->changes;
+    if (changes->due == 0 || changes->entry == NULL || server->groups != NULL ||
+        quo_tasks_rest(server) || quo_request_may_write(server, 0) != QUO_OK)
+        return;
+    struct quo_group *group = quo_group_gather(server, 0);
+    if (group != NULL)
+        put_note(group);
+}
+
+/* ---- marks and breaks ---- */
+
+static void follow_entry(struct quo_group *group, uint32_t partition,
+                         const struct quo_entry *previous, const struct quo_entry *next)
+{
+    (void)partition;
+    if (quo_replica_arrives(previous, next, group->server->replica))
+        quo_changes_mark(group->server, QUO_LINE_JOINED);
+}
+
+static void start_entry(struct quo_group *group, uint32_t partition)
+{
+    if (group->server->fresh || group->server->partitions[partition].has_leftovers)
+        quo_changes_mark(group->server, QUO_LINE_JOINED);
+}
+
+static void follow_plan(struct quo_server *server, const struct quo_map_plan *plan)
+{
+    if (!plan->accept_loss || plan->id == server->background->changes.lossy_plan)
+        return;
+    server->background->changes.lossy_plan = plan->id;
+    quo_changes_mark(server, QUO_LINE_BREAK);
+}
+
+static void follow_map(struct quo_server *server, const struct quo_map_change *change)
+{
+    follow_plan(server, &change->map->plan);
+}
+
+/* ---- opening ---- */
+
+struct note {
+    uint64_t life, line;
+};
+
+static bool visit_note(void *context, struct quo_slice key, struct quo_slice value)
+{
+    (void)key;
+    if (value.len == 16)
+        *(struct note *)context =
+            (struct note){quo_get_u64(value.data), quo_get_u64(value.data + 8)};
+    return false;
+}
+
+static bool visit_entry(void *context, struct quo_slice key, struct quo_slice value)
+{
+    if (key.len == 8 && value.len >= QUO_CHANGES_ENTRY_HEAD)
+        *(struct quo_line_cursor *)context =
+            (struct quo_line_cursor){quo_get_u64(key.data), quo_get_u32(value.data)};
+    return true;
+}
+
+/* Finds the last line. Returns false if it is lost; then the numbers go on after a gap. */
+static bool find_end(struct quo_server *server, uint64_t noted)
+{
+    struct quo_line_cursor *end = &server->background->changes.stored;
+    uint8_t lo[8];
+    quo_put_u64(lo, noted);
+    if (server->store->ops->scan(server->store, QUO_FAMILY_CHANGES, quo_slice(lo, sizeof lo),
+                                 quo_slice_of("\xff"), visit_entry, end) == QUO_OK &&
+        end->number >= noted)
+        return true;
+    *end = (struct quo_line_cursor){.number = noted + LOST_MAX};
+    return false;
+}
+
+/* Returns whether the store's previous life kept the list. One of an older release did not, nor
+ * did one with the list switched off. */
+static bool was_kept(const struct quo_server *server, const struct note *note)
+{
+    const struct quo_voting *voting = server->background->voting;
+    if (voting == NULL || voting->lives.count < 2)
+        return server->fresh || note->line != 0;
+    return voting->lives.at[voting->lives.count - 2].random == note->life;
+}
+
+static enum quo_status open_changes(struct quo_server *server,
+                                    const struct quo_server_options *options, char *why,
+                                    size_t why_size)
+{
+    struct quo_changes *changes = &server->background->changes;
+    struct note note = {0};
+    (void)why;
+    (void)why_size;
+    if (!options->keeps_changes)
+        return QUO_OK;
+    changes->entry = malloc(ENTRY_MAX);
+    if (changes->entry == NULL)
+        return QUO_NO_MEMORY;
+    changes->life = (uint32_t)quo_random(server->env);
+    changes->must_note = true;
+    (void)quo_tasks_read(server, NOTE, visit_note, &note); /* Without the note there is a break. */
+    if (!find_end(server, note.line) || !was_kept(server, &note) || options->accepts_loss)
+        quo_changes_mark(server, QUO_LINE_BREAK);
+    changes->committed = changes->stored.number;
+    follow_plan(server, &options->map->plan);
+    publish_end(server);
+    return QUO_OK;
+}
+
+static void free_changes(struct quo_server *server)
+{
+    quo_changes_free_reads(server);
+    free(server->background->changes.entry);
+}
+
+static bool is_idle(const struct quo_server *server)
+{
+    return server->background->changes.reads == NULL;
+}
+
+static const struct quo_message_handler messages[] = {
+    {QUO_MESSAGE_CHANGES, quo_handle_changes},
+    {0, NULL},
+};
+
+const struct quo_node_task quo_changes_task = {
+    .messages = messages,
+    .open = open_changes,
+    .free = free_changes,
+    .follow_map = follow_map,
+    .follow_entry = follow_entry,
+    .start_entry = start_entry,
+    .commit = commit_lines,
+    .on_disk = note_stored,
+    .lost = revert_lost,
+    .turn = start_group,
+    .idle = is_idle,
+};

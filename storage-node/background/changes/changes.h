@@ -1,0 +1,53 @@
+/* A node's list of the records that it has stored, in order of arrival (api/protocol/changes.md).
+ * changes.c writes it, and answers.c reads it for proxies.
+ *
+ *   CHANGES: be64 number of its last line -> be32 life | be32 seconds since 1970 | be16 count |
+ * lines META:    "changes" -> be64 random part of the last life that kept the list | be64 a recent
+ * line
+ */
+#ifndef QUORATE_NODE_BACKGROUND_CHANGES_H
+#define QUORATE_NODE_BACKGROUND_CHANGES_H
+
+#include "api/rpc/lines.h"
+#include "storage-node/server/tasks.h"
+
+#define QUO_CHANGES_ENTRY_HEAD 10u
+
+struct quo_changes_read;
+
+struct quo_changes {
+    uint8_t *entry; /* The buffer in which entries are built; NULL if no list is kept. */
+    uint32_t life;
+    struct quo_line_cursor stored; /* The last line on disk. */
+    uint64_t committed;            /* The last line of the commit under way, or else as `stored`. */
+    uint8_t due, committing;       /* The flags of a mark or break that is not on disk yet. */
+    uint64_t noted;                /* The line that META names. */
+    bool must_note;                /* META has to be written with the next group. */
+    uint32_t lossy_plan;           /* The last plan that accepted a loss. */
+
+    struct quo_changes_read *reads;
+    uint32_t read_count;
+    uint64_t look_us;   /* When to read the oldest entry again, for the metrics. */
+    uint64_t oldest_ms; /* When that entry was written; 0 if it has not been read. */
+
+    /* [Y7] The list is settled up to `settled`. A check for the line `checked` has been running
+     * since `check_us`, and has come to `check_partition`. */
+    uint64_t settled, checked, check_us;
+    uint32_t check_partition;
+};
+
+/* changes.c */
+
+extern const struct quo_node_task quo_changes_task;
+/* Has the next group write a mark or a break [Y6]. It may be called before the task is opened. */
+void quo_changes_mark(struct quo_server *server, enum quo_line_flag flag);
+
+/* answers.c */
+
+quo_message_fn quo_handle_changes;
+/* Starts a read of the oldest entry, if the last one was long enough ago. */
+void quo_changes_look_back(struct quo_server *server);
+/* Requires that no read will call back. */
+void quo_changes_free_reads(struct quo_server *server);
+
+#endif

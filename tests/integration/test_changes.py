@@ -1,0 +1,261 @@
+#!/usr/bin/env python3
+# labels: integration
+"""A follower hears of every change since its position, through any proxy, or else gets 410."""
+import json
+import random
+import shutil
+import unittest
+
+from cluster import Cluster, ClusterTest, Threads, wait_until
+from test_batch import LINES
+from test_damage import flip_a_byte
+
+JSON = {"Content-Type": "application/json"}
+
+
+def metric(process, name):
+    lines = process.get("/metrics")[2].decode().split("\n")
+    return next(float(line.split()[1]) for line in lines if line.startswith(name + " "))
+
+
+class Follower:
+    """Keeps a copy of the keys with a prefix."""
+
+    def __init__(self, client, namespace, prefix=""):
+        self.client, self.path = client, f"/v1/changes/{namespace}?prefix={prefix}"
+        self.position, self.copy = "now", {}
+
+    def ask(self, query=""):
+        return self.client.request("GET", f"{self.path}&since={self.position}{query}")
+
+    def page(self, query=""):
+        answer = self.ask(query)
+        assert answer.status == 200, answer
+        self.position = answer.json["position"]
+        for item in answer.json["changes"]:
+            if item.get("deleted"):
+                self.copy.pop(item["key"], None)
+            elif "key" in item:
+                self.copy[item["key"]] = item.get("value")
+        return answer.json
+
+    def follow(self, query="&values=1"):
+        """Returns the items up to the first complete page."""
+        items = []
+        for _ in range(1000):
+            page = self.page(query)
+            items += page["changes"]
+            if page["complete"]:
+                return items
+        raise AssertionError("no page is complete")
+
+
+class ChangesTest(ClusterTest):
+    def follower(self, namespace=None, prefix=None):
+        follower = Follower(self.client, namespace or self.namespace,
+                            self.prefix if prefix is None else prefix)
+        self.assertEqual(follower.follow(), [])
+        return follower
+
+    def put_all(self, values, namespace="default", level="quorum"):
+        line = {"op": "put", "ns": namespace, "level": level}
+        body = "".join(json.dumps({**line, "key": key, "value": value}) + "\n"
+                       for key, value in values.items()).encode()
+        answer = self.client.request("POST", "/v1/batch", body=body, headers=LINES)
+        statuses = {json.loads(line)["status"] for line in answer.body.splitlines()[:-1]}
+        self.assertEqual(statuses, {204}, answer)
+
+    def assert_problem(self, answer, status, slug, words=""):
+        self.assertEqual((answer.status, answer.slug), (status, slug), answer)
+        self.assertIn(words, json.loads(answer.body)["detail"])
+
+
+class Following(ChangesTest):
+    options = {"proxies": 2}
+
+    def test_values_and_deletes_come_in_every_kind_and_through_any_proxy(self):
+        k = self.prefix
+        for ns in ("default", "bank", "cache", "social"):
+            self.client.put(k + "old", b"before", "level=all", ns)
+            self.client.put(k + "gone", b"before", "level=all", ns)
+            follower = self.follower(ns)
+            follower.client = self.cluster.client(1)
+            self.client.put("other-" + k, b"x", "level=all", ns)
+            self.client.put(k + "a", b"1", "level=all", ns)
+            etag = self.client.put(k + "a", b'{"n":2}', "level=all&ttl=1h", ns,
+                                   headers=JSON).headers["ETag"]
+            self.client.put(k + "long", bytes(70000), "level=all", ns)
+            self.client.delete(k + "gone", "level=all", ns)
+            items = follower.follow()
+            listed = self.client.request("GET", f"/v1/kv/{ns}?prefix={k}&values=1").json["keys"]
+            self.assertEqual(sorted(items, key=lambda item: item["key"])[::2], listed[:2])
+            self.assertEqual([item["key"] for item in items if item.get("deleted")], [k + "gone"])
+            self.assertEqual((listed[0]["etag"], follower.copy),
+                             (etag, {k + "a": {"n": 2}, k + "long": None}))
+            self.assertEqual(follower.follow(), [])
+
+    def test_a_page_has_at_most_limit_items(self):
+        follower = self.follower()
+        values = {f"{self.prefix}{number}": str(number) for number in range(50)}
+        self.put_all(values)
+        page = follower.page("&limit=7&values=1")
+        self.assertEqual((len(page["changes"]), page["complete"]), (7, False))
+        follower.follow("&limit=7&values=1")
+        self.assertEqual(follower.copy, values)
+
+    def test_collections_are_named(self):
+        k, follower = self.prefix, self.follower("social")
+        ids = [self.client.request("POST", f"/v1/timelines/social/{k}t?level=all", body=b"x",
+                                   headers=headers).json["id"]
+               for headers in ({}, {"Idempotency-Key": '"once"'})]
+        for name in (k + "s", "other-" + k):
+            self.client.request("POST", f"/v1/sets/social/{name}:add?level=all",
+                                body=b'{"elements":["e"]}', headers=JSON)
+        self.client.add(k + "c", 5, "level=all", "social")
+        self.assertCountEqual(follower.follow(), [
+            *({"timeline": k + "t", "entry": entry} for entry in ids),
+            {"set": k + "s", "element": "e"}, {"counter": k + "c"}])
+
+    def test_a_waiting_request_is_woken_by_a_key_or_a_collection(self):
+        proxy = self.cluster.proxies[0]
+        for write, named in ((lambda: self.client.put(self.prefix, b"", "", "social"), "key"),
+                             (lambda: self.client.add(self.prefix, 1, "", "social"), "counter")):
+            wait_until(self.cluster.owes_nothing, 30, "nothing is on its way")
+            follower, pages = self.follower("social"), []
+            follower.client = self.cluster.client()
+            made, told = (metric(proxy, f"quo_{name}_total")
+                          for name in ("change_pages", "waits_told"))
+            with Threads(lambda _: pages.append(follower.page("&wait=9s")), 1):
+                wait_until(lambda: metric(proxy, "quo_change_pages_total") > made, 10, "it waits")
+                write()
+            self.assertEqual(pages[0]["changes"][0][named], self.prefix)
+            self.assertGreater(metric(proxy, "quo_waits_told_total"), told)
+
+    def test_a_wait_that_runs_out_moves_the_position(self):
+        follower = self.follower()
+        before = follower.position
+        self.client.put("other-" + self.prefix, b"x", "level=all")
+        page = follower.page("&wait=1ms")
+        self.assertEqual((page["changes"], page["complete"]), ([], True))
+        self.assertNotEqual(page["position"], before)
+
+    def test_a_tail_names_what_was_written_before_its_snapshot(self):
+        k, follower = self.prefix, Follower(self.client, "bank", self.prefix)
+        self.client.put(k + "early", b"x", "level=all", "bank")
+        self.assertEqual(follower.follow("&level=all&wait=20s"), [])
+        self.put_all({k + "a": "1", k + "b": "2"}, "bank", "all")
+        snapshot = self.client.request("POST", "/v1/snapshots")
+        self.client.put(k + "late", b"x", "level=all", "bank")
+        query = f"&limit=1&snapshot={snapshot.json['id']}"
+        self.assertEqual({(item["key"], len(item)) for item in follower.follow(query)},
+                         {(k + "a", 2), (k + "b", 2)})
+        self.assert_problem(follower.ask(), 400, "bad-position")
+        self.client.request("DELETE", snapshot.headers["Location"])
+        self.assert_problem(follower.ask(query), 410, "snapshot-gone")
+
+    def test_mistakes_are_refused(self):
+        position, snapshot = self.follower(prefix="p").position, "1" * 32
+        for target, slug in (
+                ("default", "bad-query"), ("default?since=", "bad-position"),
+                (f"default?prefix=p&since={position[:-4]}", "bad-position"),
+                (f"default?prefix=q&since={position}", "bad-position"),
+                (f"bank?prefix=p&since={position}", "bad-position"),
+                ("default?since=now&level=eventual", "bad-consistency"),
+                ("default?since=now&values=lines", "bad-query"),
+                ("default?since=now&limit=1001", "bad-query"),
+                (f"default?since=now&snapshot={snapshot}", "bad-query"),
+                (f"default?prefix=p&since={position}&snapshot={snapshot}&values=1", "bad-query"),
+                (f"default?prefix=p&since={position}&snapshot={snapshot}&wait=1s", "bad-query")):
+            with self.subTest(target):
+                self.assert_problem(self.client.request("GET", f"/v1/changes/{target}"), 400, slug)
+
+
+class Faults(ChangesTest):
+    """Each test has a cluster of its own."""
+
+    @classmethod
+    def setUpClass(cls):
+        pass
+
+    @classmethod
+    def tearDownClass(cls):
+        pass
+
+    def setUp(self):
+        self.cluster = Cluster(node_settings="vote_wait_ms = 1000; write_buffer_bytes = 1048576;")
+        self.addCleanup(self.cluster.__exit__, None, None, None)
+        self.cluster.start()
+        self.node = self.cluster.nodes[0]
+        super().setUp()
+
+    def restart(self, **environment):
+        self.node.terminate()
+        self.node.environment.update(environment)
+        self.node.start()
+        self.cluster.wait_for_links()
+
+    def test_a_follower_outlives_restarts_and_an_emptied_node(self):
+        follower, (first, second, third) = self.follower(prefix=""), self.cluster.nodes
+        self.put_all({"a": "1", "b": "1"}, level="all")
+        third.kill()
+        self.client.delete("a", "level=quorum")
+        follower.follow()
+        self.assert_problem(follower.ask("&level=all"), 503, "quorum-unavailable", "node-3")
+        self.put_all({"c": "1"})
+        second.kill()
+        wait_until(lambda: follower.ask().slug == "quorum-unavailable", 10, "there is no quorum")
+        first.terminate()
+        shutil.rmtree(first.data / "store")
+        for node in (third, second, first):
+            node.start(wait=False)
+        self.cluster.wait_for_links()
+        second.kill()
+        follower.follow()
+        self.assertEqual(follower.copy, {"b": "1", "c": "1"})
+
+    def test_a_list_that_was_switched_off_has_a_break(self):
+        follower = self.follower()
+        self.restart(QUORATE_NODE_CHANGES_BYTES="0")
+        self.assert_problem(Follower(self.client, "bank").ask(), 409, "changes-off", "node-1")
+        self.assertEqual(follower.follow(), [])
+        self.restart(QUORATE_NODE_CHANGES_BYTES="1000000")
+        self.assert_problem(follower.ask("&wait=9s"), 410, "position-too-old", "node-1")
+        self.assertEqual(self.follower().follow(), [])
+
+    def write_long_keys(self, count):
+        chance = random.Random(count)
+        self.put_all({chance.randbytes(1500).hex(): "" for _ in range(count)}, level="all")
+
+    def test_a_trimmed_list_makes_old_positions_too_old(self):
+        self.restart(QUORATE_NODE_CHANGES_BYTES="100000")
+        late, current = self.follower(), self.follower()
+        for count in range(20, 40):
+            self.write_long_keys(count)
+            current.follow()
+        self.restart()
+        self.assert_problem(late.ask(), 410, "position-too-old", "node-1")
+        self.assertEqual(current.follow(), [])
+        wait_until(lambda: metric(self.node, "quorate_node_changes_trimmed_total") > 0, 10,
+                   "the metric shows the trimmed lines")
+        self.assertEqual(metric(self.cluster.nodes[1], "quorate_node_changes_trimmed_total"), 0)
+
+    def test_a_damaged_block_of_the_list_is_a_gap(self):
+        follower = self.follower()
+        for count in range(1, 6):
+            self.write_long_keys(count)
+        self.restart()
+        self.node.terminate()
+        tables = [path for path in (self.node.data / "store").glob("*.sst")
+                  if b"default" in path.read_bytes()[-2000:]]
+        flip_a_byte(max(tables, key=lambda path: path.stat().st_size), 0.4)
+        self.restart()
+        wait_until(lambda: follower.ask().status == 410, 10, "the position is too old")
+        self.assertIn("a part of the list of changes", self.node.log())
+        follower = self.follower(prefix="")
+        self.put_all({"a": "1"}, level="all")
+        follower.follow()
+        self.assertEqual(follower.copy, {"a": "1"})
+
+
+if __name__ == "__main__":
+    unittest.main()
