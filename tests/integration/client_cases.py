@@ -248,6 +248,28 @@ class Play:
         follower, count = given
         return [change for _, change in zip(range(count), follower)]
 
+    def do_catch_up(self, follower: Any) -> dict[str, Any]:
+        state = {}
+        for page in follower:
+            page = page if isinstance(page, dict) else vars(page)
+            for change in page["changes"]:
+                kind, name, member, value = (change if isinstance(change, dict) else
+                                             vars(change)).values()
+                # Deleting an entry also names an id that never had one.
+                if kind != "timeline" or member in self.names.values():
+                    state[kind, name, member or ""] = value
+            if page["complete"]:
+                self.names["position"] = page["position"]
+                break
+        return {"count": len(state), "last": [[*key, state[key]] for key in sorted(state)][-7:]}
+
+    def do_lose_positions(self, _: None) -> None:
+        for setting in {"QUORATE_NODE_CHANGES_BYTES": "0"}, {}:
+            self.do_stop([node.name for node in self.cluster.nodes])
+            for node in self.cluster.nodes:
+                node.environment = setting
+            self.do_start([node.name for node in self.cluster.nodes])
+
     def do_relay(self, faults: list[str | None]) -> None:
         assert self.relay
         self.relay.plan(faults[:-1], faults[-1])

@@ -14,6 +14,8 @@
 #   threads, processes, repeat         so many times its "steps"; $n counts those at once, $turn the others
 #   until    a proxy has counted this metric since the last "begin"; gives its name
 #   take     so many changes from a follower; close ends it
+#   catch_up   takes pages of changes up to a complete one, and sets $position; gives their `count`, and the `last` seven
+#   lose_positions   the nodes forget their lists of changes
 #   relay    the faults of the next requests (faulty_relay.py), the last of them for all that follow; ~ is none
 #   sent     waits for so many requests since then, and gives all
 # Tags make values: !hex, !bytes, !iterator, !times [N, TEXT], !each [N, VALUE with $i], !joined, !function, !undefined.
@@ -92,6 +94,9 @@ arguments:
   snapshot:
     right: [~, !times [32, a]]
     wrong: ["", 5, yesterday]
+  since:
+    right: [~, now, AQx3_-]
+    wrong: ["", 5, "a&b"]
   snapshot_id:
     right: [!times [32, a]]
     wrong: [~, "", 5, ../x]
@@ -712,6 +717,45 @@ cases:
     - {take: [$value, 1], gives: [~]}
     - {delete: [cache, "${k}01004"]}
     - {take: [$prefix, 1], gives: [["${k}01004", ~]]}
+
+  changes are followed from a saved position:
+    steps:
+    - {batch: [!each [1005, {op: put, ns: social, key: $k$i, value: "0", level: all}]]}
+    - {append: [social, $k/t, one], level: all, as: one}
+    - {add_elements: [social, $k/s, [a/b, ..]], level: all}
+    - {add: [social, $k/c, 9007199254740993], level: all}
+    - {follow_changes: [social, $k], as: follower}
+    - {catch_up: $follower, gives: {count: 1009, last: [
+        [key, "${k}01001", "", "0"], [key, "${k}01002", "", "0"], [key, "${k}01003", "", "0"], [key, "${k}01004", "", "0"],
+        [set, $k/s, .., ..], [set, $k/s, a/b, a/b], [timeline, $k/t, $one, {id: $one, value: one}]]}}
+    - {close: $follower}
+    - {put: [social, "${k}00001", *large], level: all}
+    - {delete: [social, "${k}00002"], level: all}
+    - {put: [social, "other$k", x]}
+    - {delete_entry: [social, $k/t, $one], level: all}
+    - {append: [social, $k/u, *large], level: all, as: two}
+    - {remove_elements: [social, $k/s, [a/b]], level: all}
+    - {add_elements: [social, $k/s, [..]], level: all}
+    - {add: [social, $k/c, 2], level: all}
+    - {kill: [proxy-1, node-1]}
+    - {follow_changes: [social, $k], since: $position, as: follower}
+    - {catch_up: $follower, gives: {last: [
+        [counter, $k/c, "", 9007199254740995], [key, "${k}00001", "", *large], [key, "${k}00002", "", ~],
+        [set, $k/s, .., ..], [set, $k/s, a/b, ~], [timeline, $k/t, $one, ~], [timeline, $k/u, $two, *large]]}}
+
+  a position that is too old is an error of its own:
+    steps:
+    - {follow_changes: [bank, $k], since: now, as: follower}
+    - {catch_up: $follower, gives: {count: 0}}
+    - {take: [$follower, 1], gives: [{changes: [{kind: key, name: $k, value: one}]}], begin: waiting}
+    - {until: quo_http_requests_waiting}
+    - {put: [bank, $k, one]}
+    - {end: $waiting}
+    - {lose_positions: ~}
+    - {follow_changes: [bank, $k], since: $position, as: follower}
+    - {catch_up: $follower, raises: PositionTooOld, error: {status: 410}}
+    - {follow_changes: [bank, $k], as: follower}
+    - {catch_up: $follower, gives: {last: [[key, $k, "", one]]}}
 
   an entry that arrives late is followed too:
     # Only node-3 has the older entry, and is away until the newer one was yielded.

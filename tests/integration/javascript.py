@@ -32,7 +32,8 @@ sys.path.insert(0, str(ROOT / "api" / "clients" / "python"))
 quorate: Any = importlib.import_module("quorate")
 
 NODE = shutil.which("node")
-GENERATORS = {"keys", "items", "entries", "elements", "follow", "follow_prefix", "follow_timeline"}
+GENERATORS = {"keys", "items", "entries", "elements", "follow", "follow_prefix", "follow_timeline",
+              "follow_changes"}
 IN_SECONDS = {"timeout", "ttl"}
 FACTS = ("slug", "status", "outcome", "title", "detail", "remedy")
 UNDEFINED = {"$undefined": True}
@@ -246,7 +247,7 @@ def _from_json(members: dict[str, Any]) -> Any:
         return int(members["$bigint"])
     if of := members.get("$value"):
         value = quorate.Value(of["bytes"], of["etag"], of["contentType"], _seconds(of["ttl"]),
-                              of["receipt"])
+                              of.get("receipt"))
         if "id" not in of:
             return value
         entry = quorate.Entry(**vars(value), id=of["id"])

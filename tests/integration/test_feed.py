@@ -97,6 +97,24 @@ class Feed(ClusterTest):
         self.assertLessEqual(len(requests), 10, requests)
         self.assertEqual(names(), before)
 
+    def test_the_search_index_follows_the_posts(self):
+        def await_found(word, *authors):
+            def found():
+                print(word, file=search.stdin, flush=True)
+                return [one["author"] for one in json.loads(search.stdout.readline())]
+            wait_until(lambda: found() == list(authors), 30, f"{word} is found in {authors}")
+
+        self.q.append("social", "posts/early", "Engines, engines!")
+        search = self.enterContext(subprocess.Popen(
+            ["node", ROOT / "api/examples/feed/search.mjs"], stdin=subprocess.PIPE, text=True,
+            stdout=subprocess.PIPE, env={"PATH": os.environ["PATH"], "QUORATE_URL": self.url}))
+        await_found("engines", "early")
+        self.q.append("social", "posts/late", "More engines")
+        await_found("Engines", "late", "early")
+        for author in "early", "late":
+            self.q.delete_timeline("social", f"posts/{author}")
+        await_found("engines")
+
     @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
     def test_its_page(self):
         def submit(route, **fields):

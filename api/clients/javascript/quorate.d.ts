@@ -133,6 +133,22 @@ export class Entry extends Value {
     readonly time: Date;
 }
 
+/** The new state of a key, an entry of a timeline, an element of a set, or a counter of kind crdt.
+ * `value` is null if it is gone. No change follows when a value expires, so heed its `ttl`. */
+export type Change = { name: Key } & (
+    { kind: 'key'; member: null; value: Value | null } |
+    { kind: 'timeline'; member: string; value: Entry | null } |
+    { kind: 'set'; member: string; value: string | null } |
+    { kind: 'counter'; member: null; value: number | null });
+
+export interface Changes {
+    changes: Change[];
+    /** Save it after handling the changes. It is null during the first listing. */
+    position: string | null;
+    /** You have now seen every write that was on a quorum before the page was asked for. */
+    complete: boolean;
+}
+
 /** A line of a batch, as in the HTTP reference. `value` and `key` may also be bytes. */
 export interface Line {
     op: 'get' | 'put' | 'delete' | 'check' | 'patch' | 'add' | 'append' | 'add-elements' |
@@ -190,6 +206,11 @@ export class Quorate {
      * appear. The default level is "quorum". */
     followPrefix(namespace: string, prefix?: Key, options?: FollowOptions & { level?: Level }):
         AsyncGenerator<[Key, Value | null], void>;
+    /** Yields pages with all that begins with the prefix, and then with its changes, for any number
+     * of keys. `since`: only the changes after a saved position, or after "now". A change may be
+     * repeated, and a page may be empty. Throws PositionTooOld rather than miss a change. */
+    followChanges(namespace: string, prefix?: Key,
+        options?: FollowOptions & { since?: string | null }): AsyncGenerator<Changes, void>;
 
     /** Adds to a counter once, and returns the sum; null in namespaces of kind crdt, which do not
      * know it at once. Beyond 2^53 the sum is a bigint, so that it is exact. */
@@ -285,6 +306,9 @@ export class NotApplied extends QuorateError {}
 export class NotFound extends NotApplied {}
 /** The key does not meet the condition, or a counter would leave its bounds. */
 export class ConditionFailed extends NotApplied {}
+/** The changes since this position are no longer known. Discard your copy, and call
+ * followChanges() without a position. */
+export class PositionTooOld extends NotApplied {}
 /** The write may have taken effect, or may yet. To find out, repeat the call with the
  * `idempotencyKey` of this error. */
 export class OutcomeUnknown extends QuorateError {}

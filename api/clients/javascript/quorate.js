@@ -83,6 +83,7 @@ export class QuorateError extends Error {
 export class NotApplied extends QuorateError {}
 export class NotFound extends NotApplied {}
 export class ConditionFailed extends NotApplied {}
+export class PositionTooOld extends NotApplied {}
 export class OutcomeUnknown extends QuorateError {}
 export class LevelNotReached extends QuorateError {}
 
@@ -458,6 +459,96 @@ export class Quorate {
                     break;
             }
         }
+    }
+
+    /** @returns {AsyncGenerator<any, void>} */
+    async *followChanges(namespace, prefix = '', options = {}) {
+        const call = Object.assign(this.#begin(options, ['since']), { isPatient: true });
+        const { query } = listing(namespace, prefix, {}, { values: 'bytes' });
+        const path = pathOf('changes', namespace);
+        let mustList = !('since' in call.options);
+        let since = matching('since', call.options.since ?? 'now', /^[\w-]+$/,
+            'the position of a page, or "now"');
+        for (let wait = 0; ;) {
+            const answer = await this.#read(
+                { method: 'GET', path, query: { ...query, since }, isTimed: true, wait }, call);
+            const { changes, position, complete } = jsonOf(answer);
+            since = position;
+            if (mustList) {
+                mustList = false;
+                for await (const rows of this.#existing(namespace, prefix, call))
+                    yield { changes: await this.#changes(namespace, rows, undefined, call),
+                        position: null, complete: false };
+                continue;
+            }
+            yield { changes: await this.#changes(namespace, changes, answer.receipt, call),
+                position, complete };
+            wait = complete ? WAIT_SECONDS : 0;
+        }
+    }
+
+    /* Yields what exists as pages of changes would name it. `found` saves a further read. */
+    async *#existing(namespace, prefix, call) {
+        const ask = { level: 'quorum' }, values = 'bytes';
+        for await (const { page } of this.#pages(listing(namespace, prefix, ask, { values }), call))
+            yield page.keys;
+        const isCrdt = (await this.#namespace(namespace, call)).kind === 'crdt';
+        for (const kind of isCrdt ? ['timeline', 'set', 'counter'] : []) {
+            const path = pathOf(`${kind}s`, namespace), isSet = kind === 'set';
+            const names = { ...listing(namespace, prefix, ask), path };
+            const [list, next] = isSet ? ['elements', 'cursor'] : ['entries', 'before'];
+            for await (const { page } of this.#pages(names, call)) {
+                if (kind === 'counter') {
+                    yield page.counters.map(({ name }) => ({ counter: name }));
+                    continue;
+                }
+                for (const { name } of page[`${kind}s`]) {
+                    const members = { ...names, path: `${path}/${name}`,
+                        query: { limit: PAGE, ...(!isSet && { values }) } };
+                    for await (const part of this.#pages(members, call, next))
+                        yield part.page[list].map((found) => isSet ?
+                            { set: name, element: found, found } :
+                            { timeline: name, entry: found.id, found });
+                }
+            }
+        }
+    }
+
+    async #changes(namespace, rows, receipt, call) {
+        const changes = [];
+        for (const row of rows) {
+            const kind = ['key', 'timeline', 'set', 'counter'].find((one) => one in row);
+            const member = row.entry ?? row.element ?? null;
+            const value = kind !== 'key' ? await this.#stateOf(namespace, kind, row, call) :
+                row.deleted ? null : await this.#valueOfKey(namespace, row, receipt, call);
+            changes.push({ kind, name: keyOf(row[kind]), member, value });
+        }
+        return changes;
+    }
+
+    /* Reads the entry, element or counter that a page of changes names. */
+    async #stateOf(namespace, kind, { entry, element, found, [kind]: name }, call) {
+        const request = about('GET', `${kind}s`, namespace, keyOf(name), { level: 'quorum' });
+        if (kind === 'counter')
+            return this.#read({ ...request, query: { numbers: 'text' } }, call)
+                .then((answer) => numberOf(jsonOf(answer).value), unlessNotFound(null));
+        if (kind === 'set' && !found && /^\.\.?$/.test(element)) { // fetch() would drop the dots
+            for await (const { page } of this.#pages({ ...request, query: { limit: PAGE } }, call))
+                if (page.elements.includes(element))
+                    return element;
+            return null;
+        }
+        if (kind === 'set')
+            return found ?? this.#read(
+                { ...request, path: `${request.path}/elements/${encode(element)}` }, call)
+                .then(() => element, unlessNotFound(null));
+        // A read by id may answer with the entry of another attempt at the same append.
+        const version = BigInt(`0x${entry.slice(0, 32)}`);
+        const beside = (by) => (version + by).toString(16).padStart(32, '0');
+        const query = { after: beside(-1n), before: beside(1n), values: 'bytes' };
+        const row = found ?? jsonOf(await this.#read({ ...request, query }, call)).entries
+            .find(({ id }) => id === entry);
+        return row ? this.#entry(request, row, undefined, call) : null;
     }
 
     #beginFollowing(options, ...names) {
@@ -1499,7 +1590,7 @@ function classOf(outcome, slug) {
     if (outcome !== 'not-applied')
         return outcome === 'applied' ? LevelNotReached : OutcomeUnknown;
     return { 'key-not-found': NotFound, 'precondition-failed': ConditionFailed,
-        'counter-bound': ConditionFailed }[slug] ?? NotApplied;
+        'counter-bound': ConditionFailed, 'position-too-old': PositionTooOld }[slug] ?? NotApplied;
 }
 
 function errorOf(problem, status, outcome, facts = {}) {

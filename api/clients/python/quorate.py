@@ -39,8 +39,9 @@ from email.message import Message
 from typing import (Any, AsyncIterator, Callable, Deque, Dict, Generator, Iterable, Iterator, List,
                     Mapping, Optional, Tuple, Type, TypeVar, Union)
 
-__all__ = ["ConditionFailed", "Entry", "Follower", "LevelNotReached", "NotApplied", "NotFound",
-           "OutcomeUnknown", "Quorate", "QuorateError", "Receipt", "Value"]
+__all__ = ["Change", "Changes", "ConditionFailed", "Entry", "Follower", "LevelNotReached",
+           "NotApplied", "NotFound", "OutcomeUnknown", "PositionTooOld", "Quorate", "QuorateError",
+           "Receipt", "Value"]
 
 TIMEOUT = 10.0  # seconds for one call, with all attempts
 CONNECT_SECONDS = 2.0  # after which another proxy is tried
@@ -141,6 +142,11 @@ class ConditionFailed(NotApplied):
     """The key does not meet the condition, or a counter would leave its bounds."""
 
 
+class PositionTooOld(NotApplied):
+    """The changes since this position are no longer known. Discard your copy, and call
+    follow_changes() without a position."""
+
+
 class OutcomeUnknown(QuorateError):
     """The write may have taken effect, or may yet. To find out, repeat the call with the
     `idempotency_key` of this error."""
@@ -228,6 +234,32 @@ class Entry(Value):
     def time(self) -> datetime.datetime:
         """When it was appended, by the clock of the proxy."""
         return datetime.datetime.fromtimestamp(_seconds_of_id(self.id), datetime.timezone.utc)
+
+
+@dataclasses.dataclass(frozen=True)
+class Change:
+    """The new state of something. `value` is None if it is gone; otherwise it depends on `kind`:
+
+    "key"       the Value. No change follows when it expires, so heed its `ttl`
+    "timeline"  the Entry whose id is `member`
+    "set"       the element, which is also `member`
+    "counter"   the sum, in a namespace of kind crdt
+    """
+
+    kind: str
+    name: str
+    member: Optional[str]
+    value: Union[Value, str, int, None]
+
+
+@dataclasses.dataclass(frozen=True)
+class Changes:
+    """A page of changes. Save `position` after handling them; it is None during the first listing.
+    `complete`: you have now seen every write that was on a quorum before the page was asked for."""
+
+    changes: List[Change]
+    position: Optional[str]
+    complete: bool
 
 
 class Follower(Generator[_T, None, None]):
@@ -826,6 +858,81 @@ class Quorate:
                     if self._has_changed(request, tag, WAIT_SECONDS if len(tags) == 1 else 1, call):
                         break
         return self._follower(changes, on_receipt)
+
+    def follow_changes(self, namespace: str, prefix: Key = "", *, since: Optional[str] = None,
+                       on_receipt: OnReceipt = None) -> Follower[Changes]:
+        """Yields pages with all that begins with the prefix, and then with its changes, for any
+        number of keys. `since`: only the changes after a saved position, or after "now". A change
+        may be repeated, and a page may be empty. Raises PositionTooOld rather than miss a change.
+        Otherwise like follow()."""
+        feed = _Request("GET", _path("changes", namespace), is_timed=True,
+                        query=_listing(namespace, prefix, None, values="bytes").query)
+        first = "now" if since is None else \
+            _matching("since", since, "[A-Za-z0-9_-]+", 'the position of a page, or "now"')
+
+        def pages(call: _Call) -> Generator[Changes, None, None]:
+            position, wait, must_list = first, 0, since is None
+            while True:
+                answer = self._read(dataclasses.replace(
+                    feed, query={**feed.query, "since": position}, wait=wait), call)
+                page = answer.json()
+                position = page["position"]
+                if must_list:
+                    must_list = False
+                    for rows in self._existing(namespace, prefix, call):
+                        yield Changes([self._change(namespace, row, None, call) for row in rows],
+                                      None, False)
+                    continue
+                yield Changes([self._change(namespace, row, answer.receipt, call)
+                               for row in page["changes"]], position, page["complete"])
+                wait = WAIT_SECONDS if page["complete"] else 0
+        return self._follower(pages, on_receipt)
+
+    def _existing(self, namespace: str, prefix: Key, call: _Call) -> Iterator[List[Dict[str, Any]]]:
+        """Yields what exists as pages of changes would name it. `found` saves a further read."""
+        listing = _listing(namespace, prefix, "quorum")
+        for _, _, page in self._pages(_listing(namespace, prefix, "quorum", values="bytes"), call):
+            yield page["keys"]
+        is_crdt = self._namespace(namespace, call).get("kind") == "crdt"
+        for kind in ("timeline", "set", "counter") if is_crdt else ():
+            names = dataclasses.replace(listing, path=_path(f"{kind}s", namespace))
+            for _, _, page in self._pages(names, call):
+                if kind == "counter":
+                    yield [{kind: row["name"]} for row in page["counters"]]
+                    continue
+                for name in (row["name"] for row in page[f"{kind}s"]):
+                    is_set = kind == "set"
+                    query = {"limit": str(PAGE), **({} if is_set else {"values": "bytes"})}
+                    members = dataclasses.replace(names, path=f"{names.path}/{name}", query=query)
+                    for _, _, part in self._pages(members, call, "cursor" if is_set else "before"):
+                        yield [{kind: name, "element": one, "found": one} if is_set else
+                               {kind: name, "entry": one["id"], "found": one}
+                               for one in part["elements" if is_set else "entries"]]
+
+    def _change(self, namespace: str, row: Dict[str, Any], receipt: Optional[Receipt],
+                call: _Call) -> Change:
+        kind = next(one for one in ("key", "timeline", "set", "counter") if one in row)
+        name = urllib.parse.unquote(row[kind], errors="surrogateescape")
+        member, found = row.get("entry", row.get("element")), row.get("found")
+        if kind == "key":
+            return Change(kind, name, None, None if row.get("deleted") else (
+                _value_of_row(row, row["etag"], receipt)
+                or self._find(_about("GET", "kv", namespace, name, "strong"), call)))
+        request = _about("GET", f"{kind}s", namespace, name, "quorum")
+        if kind == "timeline":
+            if not found:  # a read by id may answer with the entry of another attempt
+                version = int(member[:32], 16)
+                answer = self._read(dataclasses.replace(request, query={
+                    "after": f"{version - 1:032x}", "before": f"{version + 1:032x}",
+                    "values": "bytes"}), call)
+                found = next((one for one in answer.json()["entries"] if one["id"] == member), None)
+            return Change(kind, name, member, found and self._entry(request, found, receipt, call))
+        path = request.path + (f"/elements/{_quoted(member)}" if kind == "set" else "")
+        try:
+            document = found or self._read(dataclasses.replace(request, path=path), call).json()
+        except NotFound:
+            return Change(kind, name, member, None)
+        return Change(kind, name, member, member or int(document["value"]))
 
     def _follower(self, changes: Callable[[_Call], Generator[_T, None, None]],
                   on_receipt: OnReceipt) -> Follower[_T]:
@@ -1686,7 +1793,8 @@ def _kind(outcome: str, slug: str) -> Type[QuorateError]:
     if outcome != "not-applied":
         return LevelNotReached if outcome == "applied" else OutcomeUnknown
     return {"key-not-found": NotFound, "precondition-failed": ConditionFailed,
-            "counter-bound": ConditionFailed}.get(slug, NotApplied)
+            "counter-bound": ConditionFailed,
+            "position-too-old": PositionTooOld}.get(slug, NotApplied)
 
 
 def _error(problem: Mapping[str, Any], status: int, outcome: str) -> QuorateError:

@@ -35,6 +35,9 @@ export async function feed(q: Quorate, signal: AbortSignal): Promise<void> {
         await q.deleteEntry('social', 'ada', entry.id);
     for await (const entry of q.followTimeline('social', 'ada', { after: id, signal }))
         console.log(entry.time.toISOString(), entry.text());
+    for await (const { changes, position } of q.followChanges('social', '', { since: null }))
+        for (const change of changes)
+            console.log(position, change.kind === 'timeline' && change.value?.time);
     await q.addElements('social', 'admins', new Set(['ada']));
     for await (const element of q.elements('social', 'admins'))
         await q.removeElements('social', 'admins', [element]);
