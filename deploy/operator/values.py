@@ -11,7 +11,7 @@ import sys
 import time
 import urllib.parse
 from itertools import islice
-from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Tuple
+from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Set, Tuple, TypeVar
 
 import streams
 from backup import connect
@@ -19,12 +19,13 @@ from client import Client, Failure, Misuse, NoProxy, Refused, printable
 from connections import PASSING, Connections
 from key import path_of
 from namespaces import LEVELS
-from records import dump, moment, now, text_or_base64
+from records import dump, moment, now, parse_moment, text_or_base64
 from rules import VALUE_MAX
 
 PAGE_KEYS = 1000
 WAIT_SECONDS = 50  # less than load balancers allow
 POLL_SECONDS = 1  # between two looks at keys that no single request can wait for
+T = TypeVar("T")
 
 
 def read_status(text: str) -> int:
@@ -93,8 +94,8 @@ def register(subparsers) -> None:
     add("ls", run_ls, "list keys, sorted", "Without an argument it lists the namespaces.",
         "--limit --json", metavar="NAMESPACE/PREFIX", nargs="?")
     add("watch", run_watch, "print a key, and again whenever it changes",
-        "It shows the newest state, not every step, and outlasts outages. With --prefix it follows "
-        f"up to {PAGE_KEYS} keys.", "--prefix --max-stale --limit --json")
+        "It shows the newest state, not every step, and outlasts outages.",
+        "--prefix --max-stale --limit --json")
 
 
 # Requests
@@ -327,8 +328,68 @@ def run_ls(client: Client, args: argparse.Namespace) -> int:
     return 0
 
 
+def wait_of(client: Client, seconds: float = WAIT_SECONDS) -> str:
+    return f"{max(1, math.ceil(1000 * min(client.timeout / 2, seconds, WAIT_SECONDS)))}ms"
+
+
+class PrefixFeed:
+    """Lists the keys with a prefix, and then follows their changes. `call` runs each request."""
+
+    def __init__(self, args: argparse.Namespace, call: Callable[[Callable[[Client], Any]], Any]) \
+            -> None:
+        self._call = call
+        # A weaker read could miss a write, and the feed would not report that one again.
+        self.args, self._listing = (
+            argparse.Namespace(**{**vars(args), "level": level, "max_stale": None})
+            for level in ("strong", "quorum"))
+        self._position, self._cursor = "now", ""
+        self._ends: Dict[bytes, str] = {}  # the feed does not report that a value has expired
+
+    def follow(self, known: Set[bytes]) -> Iterator[Key]:
+        """`known`: the keys that were shown before, some of which may be gone."""
+        self._call(self._read_changes)
+        while True:
+            is_listing = self._cursor is not None
+            for key in self._call(self._read_listing if is_listing else self._read_changes):
+                known.discard(key.name)
+                self._ends.pop(key.name, None)
+                if "expires" in key.facts:
+                    self._ends[key.name] = key.facts["expires"]
+                yield key
+            while known and self._cursor is None:
+                yield Key(known.pop(), {})
+
+    def _read_listing(self, client: Client) -> List[Key]:
+        page = read_page(client, self._listing, cursor=self._cursor, values="bytes")[0] or {}
+        keys = [key_of_item(client, self.args, item, True) for item in page["keys"]]
+        self._cursor = page["cursor"]
+        return keys
+
+    def _read_changes(self, client: Client) -> List[Key]:
+        namespace, prefix = split_prefix(self.args.name)
+        at, end = moment(now()), min(self._ends.values(), default=None)
+        left = (parse_moment(end) - now()).total_seconds() if end else WAIT_SECONDS
+        query = urllib.parse.urlencode({"since": self._position, "prefix": prefix,
+                                        "values": "bytes", "limit": PAGE_KEYS,
+                                        "wait": wait_of(client, left)})
+        page = client.get(f"/v1/changes/{urllib.parse.quote(namespace, safe='')}?{query}")
+        keys = [Key(base64.b64decode(item["key-base64"]), {}) if item.get("deleted") else
+                key_of_item(client, self.args, item, True)
+                for item in page["changes"] if "key" in item]
+        due = (name for name, expires in self._ends.items() if expires <= at)
+        keys += [read_key(client, self.args, name) or Key(name, {})
+                 for name in islice(due, PAGE_KEYS)]
+        self._position = page["position"]
+        return keys
+
+
+class TooManyKeys(Misuse):
+    """A listing cannot follow so many."""
+
+
 class Watcher:
-    """Knows the ETags of what was shown, so any proxy can answer the next request."""
+    """Knows the ETags of what was shown, so any proxy can answer the next request. It waits on a
+    listing, which a proxy reads once for all who watch it. With more keys it follows the feed."""
 
     def __init__(self, args: argparse.Namespace) -> None:
         self.args = args
@@ -338,18 +399,33 @@ class Watcher:
         self._is_failing = self._is_polling = False
 
     def changes(self, connections: Connections) -> Iterator[Key]:
-        while True:
-            for key in connections.call(self._look):
-                if key.facts.get("etag") != self._tags.pop(key.name, None):
-                    yield key
-                if key.facts:
-                    self._tags[key.name] = key.facts["etag"]
+        for key in self._states(connections):
+            if key.facts.get("etag") != self._tags.pop(key.name, None):
+                yield key
+            if key.facts:
+                self._tags[key.name] = key.facts["etag"]
 
-    def _look(self, client: Client) -> List[Key]:
-        wait = f"{math.ceil(1000 * min(client.timeout / 2, WAIT_SECONDS))}ms"
+    def _states(self, connections: Connections) -> Iterator[Key]:
+        def call(step: Callable[[Client], T]) -> T:
+            return connections.call(functools.partial(self._try, step))
+        while True:
+            try:
+                yield from call(self._look_at_page if self.args.prefix else self._look_at_key)
+            except TooManyKeys as too_many:
+                if self.args.level == "all":  # the feed reads at level strong
+                    raise
+                try:
+                    yield from PrefixFeed(self.args, call).follow(set(self._tags))
+                except Refused as refused:
+                    if refused.kind in ("not-found", "release-too-old", "changes-off"):
+                        raise too_many from None
+                    if refused.kind not in ("position-too-old", "bad-position"):
+                        raise
+                self._page_tag = None
+
+    def _try(self, step: Callable[[Client], T], client: Client) -> T:
         try:
-            keys = self._look_at_page(client, wait) if self.args.prefix else \
-                self._look_at_key(client, wait)
+            result = step(client)
         except Failure as failure:
             if not self._is_failing and not isinstance(failure, (Misuse, NoProxy)) and \
                     getattr(failure, "status", 503) in PASSING:
@@ -357,17 +433,18 @@ class Watcher:
             self._is_failing = True
             raise
         self._is_failing = False
-        return keys
+        return result
 
-    def _look_at_key(self, client: Client, wait: str) -> List[Key]:
+    def _look_at_key(self, client: Client) -> List[Key]:
         name = split_prefix(self.args.name)[1]
-        key = read_key(client, self.args, name, self._tags.get(name), wait)
+        key = read_key(client, self.args, name, self._tags.get(name), wait_of(client))
         return [key] if key else []
 
-    def _look_at_page(self, client: Client, wait: str) -> List[Key]:
+    def _look_at_page(self, client: Client) -> List[Key]:
         if self._is_polling:
             time.sleep(POLL_SECONDS)
-        page, tag = read_page(client, self.args, self._page_tag, values=self._values, wait=wait)
+        page, tag = read_page(client, self.args, self._page_tag, values=self._values,
+                              wait=wait_of(client))
         if page is None:
             return []
         items = self._read_rest(client, page)
@@ -387,8 +464,10 @@ class Watcher:
         while True:
             items.update((base64.b64decode(item["key-base64"]), item) for item in page["keys"])
             if len(items) > PAGE_KEYS:
-                raise Misuse(f"more than {PAGE_KEYS} keys begin with {printable(self.args.name)}\n"
-                             "  What to do: watch a longer prefix.")
+                raise TooManyKeys(
+                    f"more than {PAGE_KEYS} keys begin with {printable(self.args.name)}, and the "
+                    "feed of changes is switched off, of no use at level all, or missing in an "
+                    "older release\n  What to do: watch a longer prefix.")
             if page["cursor"] is None:
                 return items
             page = read_page(client, self.args, cursor=page["cursor"], values=self._values)[0] or {}

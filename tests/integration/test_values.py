@@ -102,11 +102,26 @@ class Values(unittest.TestCase):
                             headers={"Content-Type": "application/x-ndjson"})
         self.assertEqual(self.run_it("ls", "default/many/").stdout.decode().split(),
                          [f"default/{key}" for key in keys])
-        self.assertIn(b"watch a longer prefix",
-                      self.run_it("watch", "--prefix", "default/many/", status=2).stderr)
+        self.assertIn(b"watch a longer prefix", self.run_it(
+            "watch", "--prefix", "default/many/", "--level", "all", status=2).stderr)
+        self.watch_many(keys)
         self.assertEqual(self.run_it("del", "--prefix", "default/many/").stdout,
                          b"1,001 keys deleted\n")
         self.assertEqual(self.run_it("ls", "default/many").stdout, b"default/many\n")
+
+    def watch_many(self, keys):
+        def expect(*lines):
+            self.assertEqual([watcher.stdout.readline().decode() for _ in lines], list(lines))
+        watcher = self.watch("--prefix", "default/many/")
+        expect(*(f"put\tdefault/{key}\t\n" for key in keys))
+        self.client.put("many", b"has not the prefix")
+        self.client.put("many/brief", b"1", "ttl=1s")
+        expect("put\tdefault/many/brief\t1\n", "delete\tdefault/many/brief\n")
+        self.client.delete(keys[0])
+        expect(f"delete\tdefault/{keys[0]}\n")
+        self.client.put(keys[0], b"\0" * 70000)
+        expect(f"put\tdefault/{keys[0]}\t" + "\\x00" * 70000 + "\n")
+        watcher.kill()
 
     def test_deleting_collections(self):
         for _ in range(3):
