@@ -4046,6 +4046,7 @@ components:
       required: [namespaces]
       additionalProperties: false
       properties:
+        cluster: {type: string, pattern: '^[0-9a-f]{16}$', description: The id of the cluster.}
         namespaces:
           type: array
           items:

@@ -2,6 +2,10 @@
 
     manifest.json        what there is, with lengths and SHA-256
     NAME.ndjson.gz       the namespace NAME, a JSON object a line
+    NAME.tail.gz         in a chain, what the next backup must read again (increments.py)
+
+An increment names the backup before it in `since`. If a namespace's entry has `changes`, its file
+holds only those; otherwise it holds the whole namespace.
 
 Until a file is whole its name ends in .part. So a directory without a manifest is no backup.
 """
@@ -19,6 +23,7 @@ from client import Failure, Misuse
 
 MANIFEST = "manifest.json"
 FORMAT = "quorate-backup-1"
+INCREMENT = "quorate-increment-1"  # older releases must not take it for a full backup
 BLOCK, SAMPLE = 1 << 20, 1 << 14
 
 
@@ -26,7 +31,7 @@ class Damaged(Failure):
     """The backup cannot be used."""
 
 
-def _sync_folder(folder: pathlib.Path) -> None:
+def sync_folder(folder: pathlib.Path) -> None:
     handle = os.open(folder, os.O_RDONLY)
     try:
         os.fsync(handle)
@@ -91,28 +96,25 @@ class NewArchive:
             left.unlink()
         return self
 
-    def part(self, namespace: str) -> Part:
-        part = Part(self.folder / f"{namespace}.ndjson.gz.part")
-        self.parts[namespace] = part
-        return part
+    def write(self, name: str, members: Iterable[bytes]) -> Dict[str, Any]:
+        """Writes a file of what pack() has made. Returns what the manifest says of it."""
+        part = self.parts[name] = Part(self.folder / f"{name}.part")
+        part.write(members)
+        return {"file": name, "bytes": part.size, "sha256": part.sha.hexdigest()}
 
     def finish(self, manifest: Dict[str, Any]) -> None:
-        """Requires that all parts are closed. The manifest gets `file`, `bytes` and `sha256` for
-        each of its namespaces."""
-        for entry in manifest["namespaces"]:
-            part = self.parts[entry["name"]]
-            final = part.path.with_suffix("")
-            part.path.rename(final)
-            entry.update(file=final.name, bytes=part.size, sha256=part.sha.hexdigest())
-        _sync_folder(self.folder)
-        text = json.dumps({"format": FORMAT, **manifest}, indent=2) + "\n"
+        for part in self.parts.values():
+            part.path.rename(part.path.with_suffix(""))
+        sync_folder(self.folder)
+        text = json.dumps({"format": INCREMENT if "since" in manifest else FORMAT, **manifest},
+                          indent=2) + "\n"
         path = self.folder / (MANIFEST + ".part")
         with open(path, "w", encoding="utf-8") as file:
             file.write(text)
             file.flush()
             os.fsync(file.fileno())
         path.rename(path.with_suffix(""))
-        _sync_folder(self.folder)
+        sync_folder(self.folder)
         self.is_finished = True
 
     def __exit__(self, *_: object) -> None:
@@ -147,8 +149,8 @@ class Archive:
                           ) from None
         except (ValueError, TypeError, KeyError):
             raise self._damaged(path, "is no manifest of a backup") from None
-        if name != FORMAT:
-            raise Damaged(f"{path} is of the format {name}, and this program reads {FORMAT}\n"
+        if name not in (FORMAT, INCREMENT):
+            raise Damaged(f"{path} is of the format {name}, which this program does not know\n"
                           f"  What to do: restore with the release that made the backup.")
         return manifest
 
@@ -175,9 +177,32 @@ class Archive:
                 raise self._damaged(path, "is damaged: its SHA-256 is not that of the manifest")
 
     def chains(self, entries: List[Dict[str, Any]]) -> List[List[Tuple["Archive", Dict[str, Any]]]]:
-        """Returns the files of each of these namespaces, after checking them all."""
-        self.check(entries)
-        return [[(self, entry)] for entry in entries]
+        """Returns the files of each of these namespaces, from its last full copy up to this
+        backup, after checking them all."""
+        chains = [[(self, entry)] for entry in entries]
+        archive, seen = self, set()
+        while partial := [files for files in chains if "changes" in files[-1][1]]:
+            seen.add(archive.manifest["id"])
+            archive = archive.earlier()
+            known = {entry["name"]: entry for entry in archive.namespaces}
+            for files in partial:
+                if files[0][1]["name"] not in known or archive.manifest["id"] in seen:
+                    raise self._damaged(archive.folder / MANIFEST, "does not fit into its chain")
+                files.append((archive, known[files[0][1]["name"]]))
+        for archive, entry in chain(*chains):
+            archive.check([entry])
+        return [files[::-1] for files in chains]
+
+    def earlier(self) -> "Archive":
+        since = self.manifest["since"]
+        folder = (self.folder / since["directory"]).resolve()
+        if (folder / MANIFEST).exists():
+            archive = Archive(str(folder))
+            if archive.manifest["id"] == since["id"]:
+                return archive
+        raise Damaged(f"{self.folder} has only the changes since the backup {since['id']}, which "
+                      f"is not in {folder}\n  What to do: put that backup there, or restore an "
+                      "older one.")
 
     def lines(self, entry: Dict[str, Any]) -> Iterator[bytes]:
         with gzip.open(self.folder / entry["file"], "rb") as file:

@@ -9,11 +9,13 @@ import stat
 import sys
 import time
 from itertools import chain
-from typing import Any, Dict, Iterable, Iterator, List, Optional
+from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
 
-from archive import NewArchive, pack
+from archive import Archive, NewArchive, pack
 from client import Client, Failure, Misuse, Refused, urls_of
 from connections import Connections, SnapshotLost
+from increments import ChangeReader, Tracker, track
+from index import Index, temporary_database
 from progress import Progress, amount
 from ranges import Piece
 from records import Reader, in_pieces, moment, now
@@ -34,6 +36,10 @@ def register(subparsers) -> None:
                     "right to read them all. Exit status: 0 if the backup is complete, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY", help="a new or empty directory")
     add_choice(parser)
+    parser.add_argument("--chain", action="store_true",
+                        help="make a full backup that increments can follow; needs all nodes")
+    parser.add_argument("--since", metavar="EARLIER",
+                        help="copy only what has changed since this backup of a chain")
     add_no_snapshot(parser)
     parser.set_defaults(run=run_backup)
     parser = subparsers.add_parser(
@@ -73,6 +79,10 @@ def connect(client: Client, args: argparse.Namespace) -> Connections:
     else:
         raise failures[0]
     return Connections(clients)
+
+
+def list_namespaces(connections: Connections) -> Any:
+    return connections.call(lambda client: client.get("/v1/namespaces"))
 
 
 def choose(all_of_them: List[Dict[str, Any]], names: Optional[List[str]], where: str) \
@@ -127,16 +137,16 @@ def counted(pieces: Iterable[Piece], progress: Progress) -> Iterator[bytes]:
 
 @contextlib.contextmanager
 def one_moment(connections: Connections, args: argparse.Namespace, names: Optional[List[str]]) \
-        -> Iterator[Optional[str]]:
-    """Gives the id of a snapshot, and ends it afterwards; None if there is to be none."""
+        -> Iterator[Dict[str, Any]]:
+    """Gives a snapshot's `id` and `time`, and ends it afterwards; {} if there is to be none."""
     path = "/v1/snapshots" + (f"?namespaces={','.join(names)}" if names else "")
     try:
-        snapshot = None if args.no_snapshot else \
-            connections.call(lambda one: one.send("POST", path))["id"]
+        snapshot = {} if args.no_snapshot else \
+            connections.call(lambda one: one.send("POST", path)).require("id")
     except Refused as refused:
         if refused.kind not in ("not-found", "release-too-old"):
             raise
-        snapshot = None
+        snapshot = {}
         print(f"quorate: warning: {'the proxy' if refused.status == 404 else 'some nodes'} of an "
               "earlier release cannot take a snapshot, so this copy is not of one moment",
               file=sys.stderr)
@@ -147,14 +157,47 @@ def one_moment(connections: Connections, args: argparse.Namespace, names: Option
         # Otherwise it ends by itself, some minutes later.
         for client in connections.clients if snapshot else []:
             with contextlib.suppress(Failure):
-                client.open("DELETE", f"/v1/snapshots/{snapshot}?timeout=1s").read()
+                client.open("DELETE", f"/v1/snapshots/{snapshot['id']}?timeout=1s").read()
                 break
 
 
 def run_backup(client: Client, args: argparse.Namespace) -> int:
+    if args.no_snapshot and (args.chain or args.since is not None):
+        raise Misuse("a chain needs snapshots; leave out --no-snapshot")
+    manifest, progress = back_up(client, args)
+    print(f"{args.directory}: {tell(manifest['namespaces'])}: {amount(progress.size)} as lines of "
+          f"JSON, in {progress.seconds():.1f} s")
+    print("It has every strong write that was completed before "
+          f"{manifest['contains_writes_before']}, by the clock of this machine.")
+    print("All of it is of one moment." if manifest["one_moment"] else
+          "It is not of one moment: it may have only a part of an atomic batch.")
+    if args.since is not None:
+        print(f"To restore it, keep {args.since} and the backups that it needs."
+              if "since" in manifest else "It is a full backup, and needs no earlier one.")
+    return 0
+
+
+def back_up(client: Client, args: argparse.Namespace, may_start_over: bool = True) \
+        -> Tuple[Dict[str, Any], Progress]:
+    """Returns the manifest. `may_start_over`: a namespace whose changes are not known is copied in
+    full, instead of raising ChainBroken."""
+    earlier = None if args.since is None else Archive(args.since)
+    if earlier and "cluster" not in earlier.manifest:
+        raise Misuse(f"{args.since} is not part of a chain\n  What to do: begin one with --chain.")
     for attempt in range(1, ATTEMPTS + 1):
         try:
-            return make_backup(client, args)
+            with connect(client, args) as connections, NewArchive(args.directory) as archive, \
+                    Progress() as progress, temporary_database() as database:
+                namespaces, origin = prepare(connections, args, earlier)
+                trackers = track(connections, [one["name"] for one in namespaces], earlier,
+                                 may_start_over, database) if origin else {}
+                manifest = {**copy_all(connections, args, namespaces, trackers, archive, progress),
+                            **origin}
+                if earlier and any(tracker.changed for tracker in trackers.values()):
+                    path = os.path.relpath(earlier.folder.resolve(), archive.folder.resolve())
+                    manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
+                archive.finish(manifest)
+                return manifest, progress
         except SnapshotLost as lost:
             print(f"quorate: attempt {attempt} of {ATTEMPTS} has lost its snapshot: {lost}",
                   file=sys.stderr)
@@ -162,49 +205,71 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
                   "the nodes are stable, or do without one moment with --no-snapshot.")
 
 
-def copy_namespace(reader: Reader, namespace: Dict[str, Any], archive: NewArchive,
-                   progress: Progress) -> Dict[str, Any]:
-    """Returns its entry in the manifest."""
+def prepare(connections: Connections, args: argparse.Namespace, earlier: Optional[Archive]) \
+        -> Tuple[List[Dict[str, Any]], Dict[str, str]]:
+    """Returns the namespaces to copy and, for a chain, the manifest's member `cluster`."""
+    if not args.namespace:
+        check_rights(connections)
+    warn_of_clocks(connections)
+    listed = list_namespaces(connections)
+    if earlier and earlier.manifest["cluster"] != listed["cluster"]:
+        raise Misuse(f"{args.since} is a backup of the cluster {earlier.manifest['cluster']}, and "
+                     f"this is {listed['cluster']}\n  What to do: correct --url, or begin anew.")
+    return (choose(listed["namespaces"], args.namespace, "the cluster"),
+            {"cluster": listed["cluster"]} if args.chain or earlier else {})
+
+
+def copy_all(connections: Connections, args: argparse.Namespace, namespaces: List[Dict[str, Any]],
+             trackers: Dict[str, Tracker], archive: NewArchive, progress: Progress) \
+        -> Dict[str, Any]:
+    start = now()
+    with one_moment(connections, args, args.namespace) as snapshot:
+        if trackers and not snapshot:
+            raise Failure("a chain needs snapshots\n  What to do: upgrade all proxies and nodes.")
+        # The tails come first, because the nodes' lists may turn over during a long copy.
+        links = {name: tracker.save(snapshot["id"], archive) for name, tracker in trackers.items()}
+        entries = []
+        for namespace in namespaces:
+            name = namespace["name"]
+            changed = trackers[name].changed if trackers else None
+            entries.append({**copy_namespace(connections, namespace, snapshot, changed, archive,
+                                             progress), **links.get(name, {})})
+    return {"id": secrets.token_hex(8), "contains_writes_before": moment(start),
+            "one_moment": bool(snapshot), "ended": moment(now()), "namespaces": entries}
+
+
+def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot: Dict[str, Any],
+                   changed: Optional[Index], archive: NewArchive, progress: Progress) \
+        -> Dict[str, Any]:
+    """Copies what has changed, or else everything. Returns the entry for the manifest."""
     progress.begin(namespace["name"])
     before = progress.lines
-    pieces = chain(reader.keys(progress.reach, pack), in_pieces(reader.collections(), pack))
-    archive.part(namespace["name"]).write(counted(pieces, progress))
+    reader: Reader
+    if changed:
+        reader = ChangeReader(connections, namespace, snapshot)
+        pieces = in_pieces(reader.changes(subject for subject, _ in changed), pack)
+    else:
+        reader = Reader(connections, namespace, snapshot.get("id"))
+        pieces = chain(reader.keys(progress.reach, pack), in_pieces(reader.collections(), pack))
+    file = archive.write(f"{namespace['name']}.ndjson.gz", counted(pieces, progress))
+    lines = progress.lines - before
+    return {**describe(namespace), "largest_value": reader.largest, "lines": lines,
+            **({"changes": lines} if changed else reader.counts), **file}
+
+
+def describe(namespace: Dict[str, Any]) -> Dict[str, Any]:
     return {"name": namespace["name"], "kind": namespace["kind"],
             "settings": {name: namespace[name] for name, usual in SETTINGS.items()
-                         if namespace.get(name, usual) != usual},
-            "largest_value": reader.largest, "lines": progress.lines - before, **reader.counts}
-
-
-def make_backup(client: Client, args: argparse.Namespace) -> int:
-    with connect(client, args) as connections, NewArchive(args.directory) as archive, \
-            Progress() as progress:
-        if not args.namespace:
-            check_rights(connections)
-        warn_of_clocks(connections)
-        namespaces = choose(connections.call(lambda one: one.get("/v1/namespaces"))["namespaces"],
-                            args.namespace, "the cluster")
-        start = now()
-        with one_moment(connections, args, args.namespace) as snapshot:
-            entries = [copy_namespace(Reader(connections, one, snapshot), one, archive, progress)
-                       for one in namespaces]
-        archive.finish({"id": secrets.token_hex(8), "contains_writes_before": moment(start),
-                        "one_moment": bool(snapshot), "ended": moment(now()),
-                        "namespaces": entries})
-    print(f"{args.directory}: {tell(entries)}: {amount(progress.size)} as lines of JSON, in "
-          f"{progress.seconds():.1f} s")
-    print(f"It has every strong write that was completed before {moment(start)}, by the clock of "
-          "this machine.")
-    print("All of it is of one moment." if snapshot else
-          "It is not of one moment: it may have only a part of an atomic batch.")
-    return 0
+                         if namespace.get(name, usual) != usual}}
 
 
 def tell(entries: List[Dict[str, Any]]) -> str:
     """How much there is of everything."""
     texts = [f"{len(entries)} namespaces"]
-    for kind in ("keys", "timelines", "sets", "counters"):
+    always = "changes" if any("changes" in entry for entry in entries) else "keys"
+    for kind in ("changes", "keys", "timelines", "sets", "counters"):
         count = sum(entry.get(kind, 0) for entry in entries)
-        if count or kind == "keys":
+        if count or kind == always:
             texts.append(f"{count:,} {kind}")
     return ", ".join(texts)
 
@@ -213,13 +278,13 @@ def run_export(client: Client, args: argparse.Namespace) -> int:
     # What reads a pipe may write to the terminal as well.
     is_shown = sys.stderr.isatty() and stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode)
     with connect(client, args) as connections, Progress(is_shown) as progress:
-        namespaces = connections.call(lambda one: one.get("/v1/namespaces"))["namespaces"]
-        namespace, = choose(namespaces, [args.namespace], "the cluster")
+        namespace, = choose(list_namespaces(connections)["namespaces"], [args.namespace],
+                            "the cluster")
         progress.begin(args.namespace)
         with one_moment(connections, args, [args.namespace]) as snapshot:
             if snapshot:  # what is printed cannot be taken back, so waiting is always better
                 connections.snapshot_since = -math.inf
-            print_lines(Reader(connections, namespace, snapshot), args.unsorted, progress)
+            print_lines(Reader(connections, namespace, snapshot.get("id")), args.unsorted, progress)
     return 0
 
 

@@ -9,7 +9,7 @@ import re
 import socket
 import ssl
 import urllib.parse
-from typing import Any, Dict, Iterable, List, NoReturn, Optional, Union
+from typing import Any, Dict, Iterable, List, Mapping, NoReturn, Optional, Union
 
 URL = "http://127.0.0.1:8080"
 TIMEOUT = 30.0
@@ -174,12 +174,12 @@ class Client:
         return Client(url or self.url, self.headers, self._tls, self.timeout)
 
     @classmethod
-    def of(cls, args: argparse.Namespace) -> "Client":
+    def of(cls, args: argparse.Namespace, environment: Mapping[str, str] = os.environ) -> "Client":
         """As the options say, and the environment where they are silent; of several proxies one
-        that can be reached."""
+        that can be reached, unless the command `outlasts_proxies`."""
         def value(name: str) -> Optional[str]:
-            return getattr(args, name) or os.environ.get(f"QUORATE_{name.upper()}") or None
-        lines = args.header or [line for line in [os.environ.get("QUORATE_HEADER")] if line]
+            return getattr(args, name) or environment.get(f"QUORATE_{name.upper()}") or None
+        lines = args.header or [line for line in [environment.get("QUORATE_HEADER")] if line]
         tls = None
         urls = urls_of(args)
         if any(url.lower().startswith("https:") for url in urls):
@@ -192,7 +192,7 @@ class Client:
                 files = [name for name in map(value, ("cacert", "cert", "key")) if name]
                 raise Misuse(f"{' or '.join(files)} cannot be used: {error}") from None
         first = cls(urls[0], _read_headers(lines), tls, _read_timeout(args.timeout))
-        if len(urls) == 1:
+        if len(urls) == 1 or "outlasts_proxies" in args:
             return first
         failures = []
         for client in [first.again(url) for url in urls]:

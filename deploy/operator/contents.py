@@ -6,7 +6,7 @@ only the last state of each key, and treats a chain like any other backup.
 import heapq
 import json
 import sqlite3
-from typing import Any, Dict, Iterator, List, Tuple
+from typing import Any, Dict, Iterable, Iterator, List, Tuple
 
 from archive import Archive
 from index import COUNTER, KEY, KINDS, SET, TIMELINE, Index, Subject, select, subjects_of
@@ -21,7 +21,7 @@ class Contents:
     def __init__(self, chain: List[Tuple[Archive, Dict[str, Any]]], prefix: bytes,
                  database: sqlite3.Connection) -> None:
         (self._archive, self._full), self.prefix = chain[0], prefix
-        self.entry = {**chain[-1][1], "changes": 0,
+        self.entry = {**self._full, "settings": chain[-1][1]["settings"],
                       "largest_value": max(entry["largest_value"] for _, entry in chain)}
         self._is_plain = len(chain) == 1 and not prefix
         # This overrules the full copy. A subject without a line is left out.
@@ -53,7 +53,7 @@ class Contents:
             return self._archive.lines(self._full)
         return (line for _, line in self._merged())
 
-    def _merged(self) -> Iterator[Tuple[Subject, bytes]]:
+    def _merged(self) -> Iterable[Tuple[Subject, bytes]]:
         older = select(self._archive.lines(self._full),
                        lambda one: one.name.startswith(self.prefix) and one not in self._newer)
         newer = ((subject, line) for subject, line in self._newer if line)

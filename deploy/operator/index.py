@@ -6,7 +6,7 @@ from typing import Any, Callable, Dict, Iterable, Iterator, List, NamedTuple, Op
 
 from client import Failure
 from lines import key_of
-from records import dump
+from records import dump, text_or_base64
 
 # Backups have their lines in this order.
 KEY, TIMELINE, SET, COUNTER = range(4)
@@ -29,6 +29,14 @@ def subjects_of(item: Dict[str, Any]) -> List[Subject]:
     members = [item.get("id") or item["idempotency-key"]] if kind == TIMELINE else \
         item.get("elements", [""])
     return [Subject(kind, key_of(item), member) for member in members]
+
+
+def deletion(namespace: str, subject: Subject) -> bytes:
+    """Returns the line of an increment that deletes the subject."""
+    members: Any = {TIMELINE: {"id": subject.member}, SET: {"elements": [subject.member]}}
+    return dump({"op": list(DELETES)[subject.kind], "ns": namespace,
+                 **text_or_base64(subject.name, "key", "key-base64"),
+                 **members.get(subject.kind, {})}).encode() + b"\n"
 
 
 def select(lines: Iterable[bytes], is_wanted: Callable[[Subject], bool]) \

@@ -8,7 +8,7 @@ from itertools import takewhile
 from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
 
 from archive import Archive
-from backup import add_choice, choose, connect, tell
+from backup import add_choice, choose, connect, list_namespaces, tell
 from client import Client, Failure, Misuse
 from connections import Connections
 from contents import Contents
@@ -28,13 +28,18 @@ NOUNS = ("the key", "the timeline", "the set", "the counter")
 READ_MAX = 2
 
 
+class NotEmpty(Failure):
+    """A namespace has data that the backup does not have."""
+
+
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "restore", help="restore a backup",
         description="Restores a backup into a cluster of any size that has the backup's "
                     "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
                     "is restored, 1 if not.")
-    parser.add_argument("directory", metavar="DIRECTORY", help="a directory made by quorate backup")
+    parser.add_argument("directory", metavar="DIRECTORY",
+                        help="made by quorate backup; an increment brings the earlier ones along")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--merge", action="store_true",
                         help="restore over other data: the backup's keys are overwritten, all "
@@ -53,14 +58,13 @@ def register(subparsers) -> None:
 def find_namespaces(connections: Connections, entries: List[Dict[str, Any]]) \
         -> Dict[str, Dict[str, Any]]:
     """Those of the cluster, by name. Raises Failure unless all that is to come has its place."""
-    there = {one["name"]: one for one in
-             connections.call(lambda client: client.get("/v1/namespaces"))["namespaces"]}
+    there = {one["name"]: one for one in list_namespaces(connections)["namespaces"]}
     missing = [entry for entry in entries if entry["name"] not in there]
     if missing:
         commands = [f"    {adding_command(entry['name'], entry['kind'], entry['settings'])}"
                     for entry in missing]
         raise Failure("the cluster lacks namespaces that the backup has (or the token has no right "
-                      "to them)\n  What to do: add them, and restore again:\n"
+                      "to them)\n  What to do: add them, and try again:\n"
                       + "\n".join(commands))
     for entry in entries:
         namespace = there[entry["name"]]
@@ -103,9 +107,9 @@ def find_present(connections: Connections, contents: Contents, namespace: Dict[s
     if remedy and not other:
         other = find_other_collection(map(json.loads, reader.collections()), kept())
     if other:
-        raise Failure(f"the namespace {name} is not empty: {NOUNS[other[0]]} "
-                      f"{other[1].decode(errors='backslashreplace')!r} is not as in the backup\n"
-                      f"  What to do: {remedy}")
+        raise NotEmpty(f"the namespace {name} is not empty: {NOUNS[other[0]]} "
+                       f"{other[1].decode(errors='backslashreplace')!r} is not as in the backup\n"
+                       f"  What to do: {remedy}")
     return present
 
 
@@ -133,6 +137,10 @@ def read_missing(lines: Iterable[bytes], entry: Dict[str, Any], present: Present
         elif line.startswith(head) and len(line) <= LINE_MAX // 2 and b'"expires":' not in line:
             item = Item(op="put")
             item.line, item.size, item.rest = number, len(line), line[len(head):].rstrip()
+            yield item
+        elif line.startswith(b'{"op":"delete-entry"'):  # batches and imports have no such line
+            item = Item(json.loads(line))
+            item.line, item.size = number, len(line)
             yield item
         else:
             yield from read_lines([line], entry["file"], number)

@@ -77,7 +77,8 @@ class Sender:
     """`where`: what the lines are read from. `restores`: what a line adds to a counter of kind crdt
     is the sum that it is to have, and the Idempotency-Key of an entry is its id. `counts_twice`:
     whether there was a line that would do more if another sender sent it again. `only_missing`:
-    keys and counters that exist stay as they are, and `existing` counts the keys."""
+    keys and counters that exist stay as they are, and `existing` counts the keys. `sends_expired`:
+    a value that has expired is sent all the same, so that it replaces an older one."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
                  where: str, restores: bool = False, only_missing: bool = False) -> None:
@@ -86,7 +87,7 @@ class Sender:
         self.sets_counters = restores and namespace["kind"] == "crdt"
         self._keeps_ids = None if restores else False  # None: not known yet
         self.needs_key = bool(namespace["require_idempotency_key"])
-        self.counts_twice = False
+        self.counts_twice = self.sends_expired = False
         self.only_missing, self.existing = only_missing, 0
         self._is_conditional = only_missing and namespace["kind"] in CONDITIONAL
         self._lock = threading.Lock()
@@ -106,14 +107,15 @@ class Sender:
                 parcel.items.append(item)
                 parcel.size += item.size
                 continue
-            if "expires" in item and is_over(item, moment(now())):
+            if "expires" in item and not self.sends_expired and is_over(item, moment(now())):
                 continue
             key = key_of(item)
             if item["op"] == "append" and self._may_keep_id(item):
                 item["id"] = item["idempotency-key"]
             timeline = self._timeline_of(item, key)
             is_alone = timeline is None and not item.group and \
-                (item.size > LINE_MAX // 2 or (self.sets_counters and item["op"] == "add"))
+                (item.size > LINE_MAX // 2 or item["op"] == "delete-entry"
+                 or (self.sets_counters and item["op"] == "add"))
             if parcel.is_full() or parcel.timeline is not timeline or parcel.group != item.group \
                     or (timeline is None and parcel.must_precede(item, key)):
                 self._send_parcel(parcel)
@@ -198,6 +200,9 @@ class Sender:
         parcel.add(item, key)
         if item["op"] == "add":
             self._submit(parcel, lambda client: self._set_counter(client, item))
+        elif item["op"] == "delete-entry":
+            path = self._path("timelines", key, f"/entries/{item['id']}")
+            self._submit(parcel, lambda client: client.open("DELETE", path, is_safe=True).read())
         elif item["op"] == "put":
             self._submit(parcel, lambda client: self._put(client, item))
         elif item["op"] == "append":

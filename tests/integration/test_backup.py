@@ -106,7 +106,7 @@ class BackupTest(unittest.TestCase):
         self.addCleanup(server.shutdown)
         return server
 
-    def lines(self, backup):
+    def lines(self, backup, is_exact=False):
         """What the namespaces of a backup hold, but for what is new after a restore."""
         found = {}
         for file in (self.folder / backup).glob("*.ndjson.gz"):
@@ -115,7 +115,7 @@ class BackupTest(unittest.TestCase):
             for item in found[file.name]:
                 if item["op"] != "append":  # whose key is the id of the entry
                     item.pop("idempotency-key", None)
-                if "expires" in item:  # in hours, as exact as writes are quick
+                if "expires" in item and not is_exact:  # in hours, as exact as writes are quick
                     end = datetime.datetime.fromisoformat(item["expires"].replace("Z", "+00:00"))
                     item["expires"] = round((end.timestamp() - self.begin_s) / 3600)
         return found

@@ -89,6 +89,7 @@ class Commands(UsedTest):
         self.back_up_and_restore()
         self.cancel_a_plan()
         self.change_nodes()
+        self.continue_the_chain()
         self.lose_a_disk()
         self.lose_a_majority()
 
@@ -290,13 +291,27 @@ class Commands(UsedTest):
 
     def back_up_and_restore(self) -> None:
         folder = self.cluster.folder / "backup"
-        self.quorate("backup", folder)
+        self.quorate("backup", "--chain", folder)
         self.quorate("del", "--prefix", "default/key-", says=f"{KEYS} keys deleted")
         self.quorate("restore", "--prefix", "key-1", "--only-missing", folder, says="11 keys")
         self.quorate("restore", "--namespace", "default", folder)
         self.quorate("restore", "--namespace", "default", "--into", "cache", folder)
         self.assert_whole(self.cluster.client(namespace="cache"))
         self.assert_whole(self.cluster.client())
+
+    def continue_the_chain(self) -> None:
+        """Two of the three nodes that began it have left since."""
+        folder = self.cluster.folder
+        self.quorate("put", "bank/later", "1")
+        self.quorate("backup", folder / "later", "--since", folder / "backup", says="changes")
+        self.quorate("restore", folder / "later", "--merge", "--namespace", "bank", "--into=cache")
+        self.assertEqual(self.quorate("get", "cache/later"), "1")
+        with Cluster(nodes=1) as other:
+            words = ["mirror", folder / "mirror", "--namespace", "default", "--to",
+                     f"http://127.0.0.1:{other.proxies[0].http_port}"]
+            self.quorate(*words, "--once", "--overwrite", says="s behind")
+            self.quorate(*words, "--finish", says="of one moment")
+            self.assert_whole(other.client())
 
     def change_nodes(self) -> None:
         self.quorate("weights", "--yes", "node-4=50", says="Done")

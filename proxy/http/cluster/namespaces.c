@@ -1,5 +1,7 @@
 /* GET /v1/namespaces lists the namespaces in which the sender may read something, with their
  * settings and defaults. Members have the same names as in the map file. */
+#include <inttypes.h>
+
 #include "api/map/members.h"
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"
@@ -31,6 +33,7 @@ static void show_namespaces(struct quo_http_exchange *exchange)
     struct quo_json_writer writer, *w = &writer;
 
     quo_json_begin(w, &http->text);
+    quo_json_format(w, "cluster", "%016" PRIx64, map->cluster);
     quo_json_list(w, "namespaces");
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         if (quo_http_shows(http, &map->namespaces[i]))

@@ -1,0 +1,324 @@
+#!/usr/bin/env python3
+# labels: integration long
+"""Increments and the mirror: a chain equals a full backup, and a mirror equals its source."""
+import gzip
+import hashlib
+import json
+import os
+import re
+import shutil
+import subprocess
+import threading
+import unittest
+from typing import Any
+
+import first_release
+from client import ROOT
+from cluster import Threads, wait_until
+from javascript import quorate
+from test_backup import COMMAND, NAMESPACES, BackupTest
+
+LONG = b"\x01" * 600000  # too long for a page, and sent without a batch
+ODD = ["..", "a/b c%+", "ü\n"]
+ACCOUNTS = 40
+
+
+def url_of(cluster: Any) -> str:
+    return f"http://127.0.0.1:{cluster.proxies[0].http_port}"
+
+
+class ChainTest(BackupTest):
+    namespaces = NAMESPACES
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.source, self.target = (self.cluster(nodes=1, replicas=1, namespaces=self.namespaces)
+                                    for _ in range(2))
+        self.q, self.copy = (self.enterContext(quorate.Quorate(url_of(cluster), timeout=60))
+                             for cluster in (self.source, self.target))
+
+    def fill(self) -> None:
+        self.q.batch({"op": "put", "ns": "default", "key": f"still/{i}"} for i in range(300))
+        for namespace in "default", "bank", "cache", "social":
+            for key in "changed", "deleted", "expired", "back":
+                self.q.put(namespace, key, "old")
+        self.ids = [self.q.append("social", "posts", f"post {i}") for i in range(4)]
+        self.q.add_elements("social", "friends", ["ada", "grace", *ODD])
+        for name in "likes", "unliked":
+            self.q.add("social", name, 2 ** 60)
+
+    def change(self) -> None:
+        for namespace in "default", "bank", "cache", "social":
+            self.q.put(namespace, "changed", "new", content_type="a/b", ttl="1h")
+            self.q.put(namespace, "expired", "new", ttl="1ms")
+            self.q.delete(namespace, "deleted")
+            self.q.delete(namespace, "back")
+        self.q.put("cache", b"\xff", LONG, ttl="1h")
+        self.q.put("cache", "empty", b"")
+        self.q.delete_entry("social", "posts", self.ids[1])
+        self.q.append("social", "posts", "edited", entry_id=self.ids[2])
+        self.q.append("social", "posts", LONG, ttl="1h")
+        self.q.append("social", "a/b", "first", level="quorum;else=eventual")
+        self.q.remove_elements("social", "friends", ["ada", *ODD[1:]])
+        self.q.add_elements("social", "new", ODD)
+        self.q.add("social", "likes", 1)
+        self.q.delete_counter("social", "unliked")
+
+    def change_again(self) -> None:
+        self.q.put("bank", "back", "again")
+        self.q.delete("cache", "empty")
+        self.q.add_elements("social", "friends", ["ada"])
+        self.q.remove_elements("social", "new", ODD[:1])
+        self.q.delete_timeline("social", "a/b")
+
+    def contents(self, cluster: Any) -> dict[str, list[str]]:
+        """All that a full backup has, with exact moments of expiry."""
+        shutil.rmtree(self.folder / "all", ignore_errors=True)
+        self.run_it(cluster, "backup", "all")
+        return {name: sorted(json.dumps(item)[:300] for item in items)
+                for name, items in self.lines("all", is_exact=True).items()}
+
+    def manifest(self, name: str) -> Any:
+        return json.loads((self.folder / name / "manifest.json").read_text())
+
+    def lose_positions(self) -> None:
+        node = self.source.nodes[0]
+        for setting in {"QUORATE_NODE_CHANGES_BYTES": "0"}, {}:
+            node.terminate()
+            node.environment = setting
+            node.start()
+        self.source.wait_for_links()
+
+
+class Chains(ChainTest):
+    def test_a_chain_equals_a_full_backup(self) -> None:
+        self.fill()
+        self.run_it(self.source, "backup", "monday", "--chain")
+        self.change()
+        self.run_it(self.source, "backup", "tuesday", "--since", "monday")
+        on_tuesday = self.contents(self.source)
+        self.assertEqual([(one["op"], one["key"]) for one in
+                          self.lines("tuesday")["default.ndjson.gz"]],
+                         [("delete", "back"), ("put", "changed"), ("delete", "deleted"),
+                          ("delete", "expired")])
+        self.change_again()
+        self.run_it(self.source, "backup", "wednesday", "--since", "tuesday")
+
+        with self.subTest("the whole chain is checked before anything is written"):
+            empty = self.contents(self.target)
+            file = self.folder / "monday" / "social.ndjson.gz"
+            whole = file.read_bytes()
+            file.write_bytes(whole[:-1] + b"?")
+            self.assertIn("monday/social.ndjson.gz is damaged",
+                          self.run_it(self.target, "restore", "wednesday", status=1))
+            file.write_bytes(whole)
+            (self.folder / "monday").rename(self.folder / "away")
+            for _ in range(2):  # first there is nothing in its place, and then another backup
+                self.assertIn("put that backup there",
+                              self.run_it(self.target, "restore", "wednesday", status=1))
+                shutil.copytree(self.folder / "all", self.folder / "monday", dirs_exist_ok=True)
+            shutil.rmtree(self.folder / "monday")
+            (self.folder / "away").rename(self.folder / "monday")
+            self.assertEqual(self.contents(self.target), empty)
+
+        with self.subTest("the last backup, from another place, and twice"):
+            (self.folder / "moved").mkdir()
+            for name in "monday", "tuesday", "wednesday":
+                shutil.move(self.folder / name, self.folder / "moved" / name)
+            for _ in range(2):
+                self.run_it(self.target, "restore", "moved/wednesday")
+            self.assertEqual(self.contents(self.target), self.contents(self.source))
+
+        with self.subTest("an earlier one"):
+            other = self.cluster(nodes=1, replicas=1)
+            self.run_it(other, "restore", "moved/tuesday")
+            self.assertEqual(self.contents(other), on_tuesday)
+
+        with self.subTest("a part"):
+            self.copy.put("bank", "back", "newer")
+            self.copy.delete("bank", "changed")
+            self.run_it(self.target, "restore", "moved/wednesday", "--only-missing")
+            self.run_it(self.target, "restore", "moved/wednesday", "--namespace", "bank", "--into",
+                        "default", "--prefix", "b")
+            self.assertEqual([(key, value.text) for key, value in self.copy.items("bank")],
+                             [("back", "newer"), ("changed", "new")])
+            self.assertEqual(self.copy.get("default", "back").text, "again")
+
+        if not first_release.why_impossible(first_release.THIRD):
+            with self.subTest("an older release takes the full backup, and no increment"):
+                files = subprocess.check_output(["git", "archive", first_release.THIRD, "deploy"],
+                                                cwd=ROOT)
+                subprocess.run(["tar", "-xC", self.folder], input=files, check=True)
+                for name, status in ("tuesday", 1), ("monday", 0):
+                    old = self.begin(other, "deploy/quorate", "restore", "--merge", f"moved/{name}")
+                    self.assertEqual("quorate-increment-1" in old.communicate()[1], bool(status))
+                    self.assertEqual(old.returncode, status)
+
+    def test_the_tail_is_read_twice(self) -> None:
+        """A key of the tail is in the next increment even if the feed no longer names it."""
+        def write_before_the_snapshot(path: str) -> str:
+            if path == "/v1/snapshots":
+                self.q.put("bank", "late", "1")
+            return path
+
+        self.run_it(self.source, "backup", "monday", "--chain")
+        relay = self.relay(self.source)
+        relay.rewrite = write_before_the_snapshot
+        self.run_it(self.source, "backup", "tuesday", "--since", "monday", relay.option)
+        manifest = self.manifest("tuesday")
+        manifest["namespaces"][1]["position"] = next(self.q.follow_changes(
+            "bank", since="now")).position
+        (self.folder / "tuesday" / "manifest.json").write_text(json.dumps(manifest))
+        self.run_it(self.source, "backup", "wednesday", "--since", "tuesday")
+        self.assertIn("0 changes", self.run_it(self.source, "backup", "next", "--since=wednesday"))
+        for name in "tuesday", "wednesday":
+            self.assertEqual([one["key"] for one in self.lines(name)["bank.ndjson.gz"]], ["late"])
+
+    def test_namespaces_come_and_go_and_positions_get_lost(self) -> None:
+        for namespace in "default", "bank", "cache":
+            self.q.put(namespace, "old", "1")
+        self.run_it(self.source, "backup", "plain")
+        self.run_it(self.source, "backup", "monday", "--chain")
+        for said, cluster, words in (("begin one with --chain", self.source, ["--since", "plain"]),
+                                     ("no directory", self.source, ["--since", "sunday"]),
+                                     ("needs snapshots", self.source, ["--chain", "--no-snapshot"]),
+                                     ("backup of the cluster", self.target, ["--since", "monday"])):
+            self.assertIn(said, self.run_it(cluster, "backup", "wrong", *words, status=2))
+        self.assertFalse((self.folder / "wrong").exists())
+
+        for words in ("remove cache", "remove bank", "add bank --kind crdt",
+                      "set default --timeout-ms 9000"):
+            self.run_it(self.source, "namespace", *words.split(), "--yes")
+        self.q.add("bank", "new", 1)
+        backup = self.begin(self.source, COMMAND, "backup", "tuesday", "--since", "monday")
+        self.assertRegex(backup.communicate()[1], "changes of bank .* copied in full")
+        other = self.cluster(nodes=1, replicas=1, namespaces=[
+            NAMESPACES[2], {"id": 9, "name": "bank", "kind": "crdt"}])
+        command = self.run_it(other, "restore", "tuesday", status=1).splitlines()[-1].split()[1:]
+        self.assertEqual(command, "namespace add default --kind mixed --timeout-ms 9000".split())
+        self.run_it(other, *command)
+        self.run_it(other, "restore", "tuesday")
+        self.assertEqual(self.contents(other), self.contents(self.source))
+
+        self.lose_positions()
+        self.assertIn("needs no earlier one",
+                      self.run_it(self.source, "backup", "wednesday", "--since", "tuesday"))
+        self.assertEqual(self.lines("wednesday"), self.lines("all"))
+        self.assertIn("0 changes", self.run_it(self.source, "backup", "next", "--since=wednesday"))
+
+
+class Mirror(ChainTest):
+    namespaces = [*NAMESPACES, {"id": 5, "name": "shops", "kind": "cas"}]
+
+    def mirror(self, *words: str, status: int = 0) -> Any:
+        return self.run_it(self.source, "mirror", "state", "--to", url_of(self.target), *words,
+                           status=status)
+
+    def start(self, url: str) -> Any:
+        process = self.enterContext(self.begin(self.source, COMMAND, "mirror", "state", "--to", url,
+                                               "--every", "0.05"))
+        self.addCleanup(process.kill)
+        return process
+
+    def backdate(self, name: str) -> None:
+        """Makes the values of the bank in this backup expire in the past."""
+        file, manifest = self.folder / name / "bank.ndjson.gz", self.manifest(name)
+        packed = gzip.compress(re.sub(rb'"expires":"\d{4}', b'"expires":"2001',
+                                      gzip.decompress(file.read_bytes())))
+        file.write_bytes(packed)
+        manifest["namespaces"][1].update(bytes=len(packed),
+                                         sha256=hashlib.sha256(packed).hexdigest())
+        (self.folder / name / "manifest.json").write_text(json.dumps(manifest))
+
+    def test_the_copy_follows_every_kind_of_change(self) -> None:
+        self.fill()
+        self.copy.put("bank", "theirs", "1")
+        self.assertIn("'theirs' is not as in the backup", self.mirror("--once", status=1))
+        self.assertEqual(list(self.copy.keys("default")), [])
+        self.copy.delete("bank", "theirs")
+        self.assertRegex(self.mirror("--once"), r"is [0-9.]+ s behind\n$")
+        for step in self.change, self.change_again:
+            step()
+            self.mirror("--once")
+            self.assertEqual(self.contents(self.target), self.contents(self.source))
+        self.assertEqual([name[:3] for name in sorted(os.listdir(self.folder / "state"))],
+                         ["app", "to-"])
+
+        with self.subTest("a value that expires on its way replaces the old one"):
+            self.q.put("bank", "back", "brief", ttl="1h")
+            self.assertIn("1 changes", self.run_it(self.source, "backup", "state/next", "--since",
+                                                   "state/applied"))
+            self.backdate("state/next")
+            self.q.delete("bank", "back")
+            relay = self.relay(self.source)
+            relay.rewrite = lambda path: "/nothing"
+            self.mirror("--once", relay.option, status=1)
+            self.assertRaises(quorate.NotFound, self.copy.get, "bank", "back")
+
+        with self.subTest("it stops where the source may have lost data"):
+            self.q.delete_prefix("default", "still/1")
+            self.q.delete_timeline("social", "posts", keep=1)
+            self.q.remove_elements("social", "friends", ["grace"])
+            self.q.delete_counter("social", "likes")
+            self.lose_positions()
+            before = self.contents(self.target)
+            self.assertIn("add --overwrite", self.mirror(status=1))
+            self.assertEqual(self.contents(self.target), before)
+            self.mirror("--once", "--overwrite")
+            self.assertEqual(self.contents(self.target), self.contents(self.source))
+
+        for said, words in (("--to names", ["state", "--to", url_of(self.source)]),
+                            ("both name", ["other", "--to", url_of(self.source)]),
+                            ("--to is empty", ["other", "--to", ""]),
+                            ("neither empty", ["all", "--to", url_of(self.target)]),
+                            ("number of seconds", ["other", "--to", "x", "--every", "0"])):
+            self.assertIn(said, self.run_it(self.source, "mirror", *words, status=2))
+
+    def test_after_a_disaster_every_transfer_is_whole(self) -> None:
+        def transfer(number: int) -> None:
+            for turn in range(1 << 30):
+                if transfers.stop.is_set():
+                    return
+                self.q.transfer({"op": "add", "ns": name, "key": f"{number}/{turn % ACCOUNTS}",
+                                 "by": by} for name, by in (("bank", -turn), ("shops", turn)))
+
+        def cut_a_round(path: str) -> str:
+            """The mirror hangs after it has written the first half of some transfers."""
+            if path == "/v1/batch" and is_armed.is_set() and balance() < 0:
+                is_cut.set()
+                wait_until(lambda: mirror.poll() is not None, 60, "it is killed")
+                return "/nothing"
+            return path
+
+        def balance() -> int:
+            return sum(int(value.text) for name in ("bank", "shops")
+                       for _, value in self.copy.items(name))
+
+        is_armed, is_cut, relay = threading.Event(), threading.Event(), self.relay(self.target)
+        relay.rewrite, url = cut_a_round, relay.option.removeprefix("--url=")
+        relay.handle_error = lambda *_: None  # a mirror that is killed does not take its answers
+        transfers = Threads(transfer, 2)
+        with transfers:
+            for _ in range(2):
+                mirror = self.start(url)
+                for _ in range(3):
+                    self.assertIn("s behind", mirror.stdout.readline())
+                self.assertIn("another mirror is running", self.mirror("--once", status=1))
+                mirror.kill()
+                mirror.wait()
+            mirror = self.start(url)
+            is_armed.set()
+            wait_until(is_cut.is_set, 60, "the mirror is in the middle of a round")
+            mirror.kill()
+            mirror.wait()
+        for process in self.source.processes():
+            process.kill()
+        self.assertLess(balance(), 0)
+        dead = url_of(self.source)
+        self.assertIn("of one moment", self.mirror("--finish", f"--url={dead},{dead}"))
+        self.assertEqual(balance(), 0)
+        self.assertIn("is finished", self.mirror("--once", status=2))
+
+
+if __name__ == "__main__":
+    unittest.main()
