@@ -267,6 +267,7 @@ class Load:
         self.disks_lost_us = []  # when: Membership
         self.timelines, self.merged = Timelines(self), MergedCounters(self)
         self.transfers, self.repeats = Transfers(self), Repeats(self)
+        self.on_keep = lambda wish, record: None  # for Followers
         self.next_id = 1
         self.refused = 0
         self.outcomes = {}  # (op, outcome) -> count
@@ -323,6 +324,7 @@ class Load:
     def keep(self, wish, record):
         """The operation is over: into the history with it."""
         self.histories[wish.key.workload][wish.key.name].append(record)
+        self.on_keep(wish, record)
         self.tallies[wish.key.workload]["operations"] += 1
         outcome = record["outcome"]
         counted = ("write" if wish.is_write() else "read", outcome)
