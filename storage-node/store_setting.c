@@ -27,7 +27,13 @@ const char *quo_node_store_path(char out[QUO_NODE_STORE_PATH_MAX])
 const char *quo_node_engine_failure(void *context)
 {
     (void)context;
-    return quo_node_uses_rocksdb() ? quo_store_rocksdb_failure(engine) : "";
+    if (!quo_node_uses_rocksdb())
+        return "";
+    /* If no commit has failed, the server refuses writes by itself. */
+    const char *failure = quo_store_rocksdb_failure(engine);
+    return failure[0] != '\0'
+               ? failure
+               : "No space left on device: disk_reserve_bytes and room to compact are kept";
 }
 
 void quo_node_engine_advice(void *context, struct quo_text *text)

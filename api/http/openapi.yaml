@@ -142,7 +142,7 @@ info:
 
     A value that is written with `?ttl=30s` expires after that time, at every level and through every
     proxy. Then the key is absent, for reads and for conditions. A `PUT` without `ttl` writes a value that
-    does not expire. A `PATCH` without `ttl`, and an addition to a counter, keep the existing moment.
+    does not expire, unless its namespace has a default `ttl`. A `PATCH` without `ttl`, and an addition to a counter, keep the existing moment.
     Reads say in `Quorate-Ttl` how many seconds are left. The clocks of proxies and replicas determine the
     moment, so two proxies may disagree shortly before or after it.
 
@@ -3490,8 +3490,9 @@ components:
       required: false
       description: |
         After what time the value expires, from 1 ms to ten years (3653 days): a whole number with a unit,
-        one of `ms`, `s`, `m`, `h`, `d`.
-      schema: {type: string, pattern: '^[0-9]+(ms|s|m|h|d)$'}
+        one of `ms`, `s`, `m`, `h`, `d`. Without it the namespace's default `ttl` applies, if it has one. In a
+        `PUT` or an append, `none` asks for a value that does not expire.
+      schema: {type: string, pattern: '^([0-9]+(ms|s|m|h|d)|none)$'}
       example: 30s
     Expires:
       name: expires
@@ -4808,6 +4809,7 @@ components:
             - /problems/timeout
             - /problems/outcome-unknown
             - /problems/storage-full
+            - /problems/quota-exceeded
         title:
           description: The problem in words, the same every time.
           type: string
@@ -5449,7 +5451,9 @@ components:
         application/problem+json:
           schema: {$ref: '#/components/schemas/Problem'}
     StorageFull:
-      description: Too many replicas have no room left (`storage-full`).
+      description: |
+        Too many replicas have no room left (`storage-full`), or the namespace has used up its quota
+        (`quota-exceeded`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}

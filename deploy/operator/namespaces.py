@@ -122,11 +122,14 @@ def adding_command(name: str, kind: str, settings: Dict[str, Any]) -> str:
 
 def run_list(client: Client, _: argparse.Namespace) -> int:
     rows = [["namespace", "kind", "replicas", "rs", "ws", "read", "write", "weight", "ttl",
-             "quota"]]
+             "space", "quota"]]
+    metrics = client.open("GET", "/metrics").read().decode(errors="replace")
+    used = dict(re.findall(r'(?m)^quo_namespace_bytes{namespace="(.+)"} ([0-9]+)$', metrics))
     for one in _namespaces(client):
         rows.append([printable(str(one[member]))
                      for member in ("name", "kind", "n", "rs", "ws", "read", "write", "weight")])
         rows[-1] += [duration(one["ttl"]) if one.get("ttl") else "none",
+                     size(int(used[one["name"]])) if one["name"] in used else "unknown",
                      size(one["bytes_max"]) if one.get("bytes_max") else "none"]
     print("\n".join(table(rows)))
     return 0

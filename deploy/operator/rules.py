@@ -68,7 +68,7 @@ MEMBERS: Dict[str, Optional[Tuple[Test, str]]] = {
     **dict.fromkeys(("op", "ns", "key", "key-base64", "value", "base64")),
     "by": AMOUNT, "min": AMOUNT, "max": AMOUNT, "numbers": (_text("text"), '"text"'),
     "elements": (_are_elements, f"a list of 1 to {ELEMENTS_MAX} texts of 1 to {ELEMENT_MAX} bytes"),
-    "ttl": (_duration("ms|s|m|h|d", TTL_MAX_DAYS * UNITS["d"]),
+    "ttl": (lambda ttl: ttl == "none" or _duration("ms|s|m|h|d", TTL_MAX_DAYS * UNITS["d"])(ttl),
             f"a duration of up to {TTL_MAX_DAYS}d, such as 30s or 12h"),
     "expires": (_is_moment, "a moment within ten years, such as 2026-12-18T19:00:09Z"),
     "level": (_text("eventual|session|quorum|strong|all"),

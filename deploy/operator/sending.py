@@ -86,6 +86,7 @@ class Sender:
         self.name = str(namespace["name"])
         self.sets_counters = restores and namespace["kind"] == "crdt"
         self._keeps_ids = None if restores else False  # None: not known yet
+        self._overrides_ttl = restores and "ttl" in namespace
         self.needs_key = bool(namespace["require_idempotency_key"])
         self.counts_twice = self.sends_expired = False
         self.only_missing, self.existing = only_missing, 0
@@ -214,6 +215,9 @@ class Sender:
         item["ns"] = self.name
         item.setdefault("level", "quorum")
         item.setdefault("timeout", "20s")
+        # A restored value that did not expire must not get the namespace's default ttl.
+        if self._overrides_ttl and item["op"] in ("put", "append") and "expires" not in item:
+            item.setdefault("ttl", "none")
         # Without a key some writes would not mean the same when they are sent again.
         means_more = item["op"] in ("add", "append") or "if-match" in item or \
             ("if-none-match" in item and not self._is_conditional)

@@ -81,7 +81,8 @@ def register(subparsers) -> None:
     put.add_argument("value", metavar="VALUE", nargs="?")
     put.add_argument("--file", help="read the value from this file")
     put.add_argument("--if-absent", action="store_true", help="only if the key has no value")
-    put.add_argument("--ttl", metavar="DURATION", help="let the value expire, such as after 30s")
+    put.add_argument("--ttl", metavar="DURATION",
+                     help="let the value expire, such as after 30s; none: never")
     put.add_argument("--content-type", metavar="TYPE", help="such as application/json")
     delete = add("del", run_del, "delete a key, or many, or a timeline, set or counter",
                  "Many are deleted in pieces, not atomically.", "--if-match --unmet-status")

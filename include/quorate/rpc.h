@@ -30,13 +30,19 @@
 /* And of QUO_KIND_SETTLES_REMOVED and QUO_REMOVED (own_namespace.h). */
 #define QUO_PROTOCOL_REMOVALS 6u
 #define QUO_PROTOCOL_MENDED 6u /* From here on, proxies answer a MEND that has an id. */
-/* From here on, a map may give namespaces a weight, a bytes_max and a ttl. */
+/* From here on, a map may give namespaces a weight, a bytes_max and a ttl, and nodes know USAGE and
+ * QUO_KIND_USES_RESERVE. */
 #define QUO_PROTOCOL_QUOTAS 6u
 #define QUO_PROTOCOL_CHANGES 6u /* From here on, nodes answer CHANGES. */
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */
 #define QUO_TRAFFIC_REPORT_MAX (64u * 1024) /* The bytes of one such report. */
+
+/* A proxy adds this bit to the kind of a STORE or ACC that brings no new data, but serves a read, a
+ * delete or the settling of a batch. A node whose disk is full still accepts those. */
+#define QUO_KIND_USES_RESERVE 0x40u
+#define QUO_USED_ITEM_SIZE 16u
 
 enum quo_store_flag {
     QUO_STORE_SYNC = 1u << 0,      /* answer only when the record is on disk */

@@ -1,7 +1,7 @@
 /* The definitions for snapshots that proxies and nodes share (api/protocol/snapshots.md).
  *
- * A snapshot's id has the form of a version: the time by which expiry is judged in it, and 64
- * random bits. Its roster says which replicas are read, for each partition in turn:
+ * A snapshot's id has the form of a version: the time by which expiry is judged in it, a hash of
+ * its owner, and random bits. Its roster says which replicas are read, for each partition in turn:
  *
  *   be16 counted | u8 size of the entry, 0 if no replica is counted | the entry
  *
@@ -17,10 +17,14 @@
 #define QUO_SNAPSHOT_IDLE_MS 300000u   /* a snapshot ends this long after its last use */
 #define QUO_SNAPSHOT_LIFE_MS 86400000u /* the longest that a snapshot can last */
 
+/* The first 16 bits of an id's `node` stand for the identity that took the snapshot, or are 0. */
+#define QUO_SNAPSHOT_OWNER_SHIFT 48u
+#define QUO_SNAPSHOTS_OF_OWNER_MAX (QUO_SNAPSHOTS_MAX / 2)
+
 /* A node answers QUO_GONE if it has no such snapshot. */
 enum quo_snapshot_step {
     /* Stop committing. The node answers when no commit is in progress, or with QUO_TOO_LARGE if it
-     * already has QUO_SNAPSHOTS_MAX snapshots. */
+     * already has QUO_SNAPSHOTS_MAX snapshots, or QUO_SNAPSHOTS_OF_OWNER_MAX of this owner. */
     QUO_SNAPSHOT_PAUSE = 1,
     /* Take a snapshot of the store and resume commits. The reply is a roster of this node alone. */
     QUO_SNAPSHOT_RESUME = 2,

@@ -171,7 +171,10 @@ struct quo_store;
 /* Bytes of the disk. */
 struct quo_store_space {
     uint64_t free, size;
-    uint64_t room; /* of the free ones those that writes may take */
+    uint64_t room; /* The free bytes that new data may take. */
+    /* The free bytes that reads and the settling of batches may take. Deletes may take still more,
+     * until the engine refuses commits. */
+    uint64_t spare;
     uint64_t held; /* by the store, without what is outdated */
 };
 

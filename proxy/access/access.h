@@ -31,15 +31,16 @@ struct quo_grant {
 /* An identity's counters. They outlive the table if the next table has the same identity. */
 struct quo_identity_meter {
     _Atomic uint64_t requests;
-    _Atomic uint64_t due_ns; /* see quo_rate_take */
+    _Atomic uint64_t due_ns, bytes_due_ns; /* see quo_rate_take */
 };
 
 struct quo_identity {
     const char *name; /* letters, digits and . _ - @ */
     const struct quo_grant *grants;
     uint32_t grant_count;
-    uint32_t rights; /* WATCH and OPERATE, as bits */
-    uint32_t rate;   /* Requests per second; 0 means no limit. */
+    uint32_t rights;     /* WATCH and OPERATE, as bits */
+    uint32_t rate;       /* Requests per second; 0 means no limit. */
+    uint32_t rate_bytes; /* Bytes of data that it sends per second; 0 means no limit. */
     struct quo_identity_meter *meter;
     bool is_succeeded; /* A newer table has taken over the meter. */
 };
@@ -108,8 +109,9 @@ static inline bool quo_identity_has(const struct quo_identity *who, enum quo_rig
  * watch". Returns `out`. */
 const char *quo_identity_describe(const struct quo_identity *who, char *out, size_t size);
 
-/* Returns whether one more request fits within `rate` per second, and if so counts it. Bursts of
- * `rate` requests are allowed. *due_ns starts at 0. Requires a rate of 1 to QUO_ACCESS_RATE_MAX. */
-bool quo_rate_take(_Atomic uint64_t *due_ns, uint32_t rate, uint64_t now_us);
+/* Returns whether `count` more requests or bytes fit within `rate` per second, and if so counts
+ * them. Bursts of `rate` are allowed. A larger count passes after a quiet second, and is paid off
+ * afterwards. *due_ns starts at 0. Requires a rate above 0. */
+bool quo_rate_take(_Atomic uint64_t *due_ns, uint32_t rate, uint32_t count, uint64_t now_us);
 
 #endif

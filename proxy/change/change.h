@@ -100,6 +100,7 @@ struct quo_change_context {
     struct quo_version noted; /* up to which such entries are noted, and leave the ring; or none */
     uint32_t retention_s;
     uint32_t value_max;
+    uint32_t ttl_s; /* for a value that a patch or an addition creates without a ttl; 0: none */
 };
 
 struct quo_change_result {

@@ -23,12 +23,15 @@ static void limit_life(const struct quo_changing *a, struct quo_record *made)
 {
     const struct quo_write *change = a->change;
     const uint64_t ballot_ms = quo_version_ms(a->context->ballot);
+    const bool is_new = a->is_expired || (a->identity->flags & QUO_RECORD_TOMBSTONE) != 0;
     uint64_t until_ms = UINT64_MAX;
 
     if (change->ttl_ms != 0)
         until_ms = ballot_ms + quo_changing_life_ms(a, a->context->ballot);
-    else if (change->type != QUO_CHANGE_PUT && !a->is_expired)
+    else if (change->type != QUO_CHANGE_PUT && !is_new)
         until_ms = quo_record_expires_ms(a->identity);
+    else if (change->type != QUO_CHANGE_PUT && a->context->ttl_s != 0)
+        until_ms = QUO_MAX(a->context->now_ms, ballot_ms) + a->context->ttl_s * UINT64_C(1000);
     made->flags &= (uint8_t)~QUO_RECORD_EXPIRES;
     made->ttl_ms = 0;
     if (until_ms == UINT64_MAX || (made->flags & QUO_RECORD_TOMBSTONE) != 0)

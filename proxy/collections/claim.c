@@ -35,6 +35,7 @@ static void submit_write(struct quo_claim_closing *c, struct quo_request *reques
     quo_ticket ticket;
 
     request->ns = c->ns;
+    request->is_for_delete = true;
     request->collection = QUO_COLLECTION_TIMELINE;
     request->consistency = *c->want;
     request->consistency.timeout_ms = quo_job_left_ms(c->job);

@@ -17,6 +17,7 @@ struct quo_ask {
     uint64_t ttl_ms;     /* no consistency, but said beside it: of a value to write; 0: not said */
     uint64_t expires_ms; /* likewise, since 1970: when the value ends */
     uint32_t stale_ms;   /* max-stale; 0: not said */
+    bool never_expires;  /* ttl=none: the namespace's default ttl does not apply */
     bool sloppy;
     enum quo_level fallback;     /* else; 0: not said */
     uint32_t within_ms;          /* 0: not said */

@@ -150,7 +150,10 @@ static bool accept_request(struct quo_http_exchange *exchange,
     quo_http_traffic_note(exchange, ret, is_understood);
     if (!is_understood)
         quo_http_doubt_namespace(http, problem);
-    return is_understood;
+    return is_understood &&
+           (ret->ns == NULL || ret->ns->bytes_max == 0 ||
+            quo_request_check_quota(
+                ret, quo_usages_bytes(&http->options.shared->usages, ret->map, ret->ns), problem));
 }
 
 static void serve_request(struct quo_http_exchange *exchange,

@@ -170,6 +170,7 @@ static void write_target(struct target *target)
         memcpy(key + len + 8, target->key.data + len, QUO_SLOT_KEY_SUFFIX);
         quo_slot_encode(&target->mark, value);
         request.type = QUO_REQUEST_PUT;
+        request.is_for_delete = true;
         request.key = quo_slice(key, len + QUO_MARK_KEY_SUFFIX);
         request.write.value = quo_slice(value, sizeof value);
     }

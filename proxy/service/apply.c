@@ -20,6 +20,7 @@ struct quo_change_context quo_apply_context(const struct quo_service *service,
         .keyed_max = service->keyed_max,
         .retention_s = ns->retention_s,
         .value_max = ns->value_max,
+        .ttl_s = ns->ttl_s,
     };
 }
 

@@ -95,6 +95,8 @@ static void on_reply(struct quo_service *service, struct quo_op *op, uint64_t pe
         quo_count(&service->stats.late_replies, 1);
     if (reply->status == QUO_SKEW)
         quo_count(&service->stats.skews, 1);
+    if (reply->status == QUO_DISK_FULL || reply->status == QUO_READ_ONLY)
+        quo_behind_on_refusal(service, peer);
     if (reply->status == QUO_WRONG_EPOCH)
         event->newer = learn_epoch(service, op, reply, &plan);
     if (quo_coordinator_is_noting(&op->coordinator))

@@ -18,6 +18,16 @@ uint8_t quo_send_mark_removed(struct quo_service *service, uint32_t node, enum q
     return (uint8_t)(kind | (knows_mark ? QUO_KIND_SETTLES_REMOVED : 0));
 }
 
+/* A repair that nobody waits for must not use up a full disk's reserve. */
+static uint8_t mark_reserve(struct quo_service *service, const struct quo_op *op, uint32_t node)
+{
+    const bool is_marked = op->uses_reserve && !op->is_repair &&
+                           (service->node_knows == NULL ||
+                            service->node_knows(service->transport, node, QUO_PROTOCOL_QUOTAS));
+
+    return is_marked ? QUO_KIND_USES_RESERVE : 0;
+}
+
 static bool send_query(struct quo_service *service, struct quo_op *op,
                        const struct quo_effect *effect)
 {
@@ -54,6 +64,7 @@ static bool send_store(struct quo_service *service, struct quo_op *op,
         .record = record,
     };
 
+    store.kind |= mark_reserve(service, op, peer);
     return quo_send_store(service->transport, peer, quo_op_id(op, effect->round), &store) == QUO_OK;
 }
 
@@ -86,6 +97,7 @@ static bool send_acc(struct quo_service *service, struct quo_op *op,
         .record = record,
     };
 
+    acc.kind |= mark_reserve(service, op, peer);
     return quo_send_acc(service->transport, peer, quo_op_id(op, effect->round), &acc) == QUO_OK;
 }
 

@@ -130,6 +130,7 @@ struct quo_request {
     /* It finishes or looks up an atomic batch whose keys may be in other namespaces, so nodes serve
      * it even if this namespace has been removed. */
     bool settles_batch;
+    bool is_for_delete; /* This PUT is a step of a delete, so full disks accept it. */
 };
 
 /* [C8] Whether it is for a removed namespace, and nodes are to serve it all the same. */

@@ -192,6 +192,9 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->above = request->above;
     op->shows_intent = request->shows_intent;
     op->settles_removed = quo_request_settles_removed(request);
+    op->uses_reserve = request->is_for_delete ||
+                       (request->type != QUO_REQUEST_PUT && request->type != QUO_REQUEST_PATCH &&
+                        request->type != QUO_REQUEST_ADD);
     op->naming = request->naming;
     op->version = request->version;
     op->is_part = op->is_consensus && request->write.part != NULL;

@@ -39,6 +39,7 @@ struct quo_background {
     struct quo_intents intents;
     struct quo_noting *notings;    /* slots whose older keys are being moved to notes */
     struct quo_dropping *dropping; /* NULL: no namespace was removed */
+    struct quo_usage *usage;       /* NULL: there is no mesh */
     struct quo_listing *listings;  /* listings in progress */
     uint32_t listing_count;
     struct quo_digesting *digesting; /* NULL: none is under way */
@@ -65,6 +66,12 @@ enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,
                                bool (*visit)(void *context, struct quo_slice key,
                                              struct quo_slice value),
                                void *context);
+
+/* usage.c */
+extern const struct quo_node_task quo_usage_task;
+/* Adds a record of DATA to its namespace's bytes, or with a `sign` of -1 subtracts it. That is done
+ * for all writes of requests anyway. The entry needs QUO_RECORD_EXPIRY_HEAD bytes of its value. */
+void quo_usage_add(struct quo_server *server, const struct quo_range_entry *entry, int64_t sign);
 
 /* debt.c, slot_notes.c, deletes/removed.c */
 extern const struct quo_node_task quo_debt_task, quo_slot_notes_task, quo_removed_task;

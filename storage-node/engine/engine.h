@@ -12,8 +12,8 @@ struct quo_engine_options {
     struct quo_mailbox *mailbox; /* where completions are posted */
     uint64_t block_cache_bytes;
     uint64_t write_buffer_bytes;
-    uint64_t disk_reserve_bytes; /* that writes leave free for flushes and recovery; 0: none */
     uint64_t changes_bytes;      /* that the tables of QUO_FAMILY_CHANGES may take */
+    uint64_t disk_reserve_bytes; /* New data leaves these free, and commits a third of them. */
     uint32_t reader_threads;     /* 1 to 64: for single keys, and as many again for ranges */
     uint32_t compaction_threads; /* 0: one */
     uint32_t open_tables_max;    /* 0: QUO_ENGINE_OPEN_TABLES */

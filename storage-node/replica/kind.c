@@ -1,6 +1,7 @@
 #include "storage-node/replica/replica.h"
 
 #include "quorate/own_namespace.h"
+#include "quorate/rpc.h"
 #include "quorate/testpoints.h"
 
 /* A blind write replaces the record, and with it what consensus keeps there: the ring of recent
@@ -29,7 +30,7 @@ enum quo_status quo_replica_kind(const struct quo_namespace *ns, uint8_t carried
         return QUO_BAD_KIND;
     if (QUO_MUTANT(NO_KIND_MASK))
         return QUO_OK;
-    return (carried & ~QUO_KIND_SETTLES_REMOVED) == (unsigned)ns->kind &&
+    return (carried & ~(QUO_KIND_SETTLES_REMOVED | QUO_KIND_USES_RESERVE)) == (unsigned)ns->kind &&
                    ((allowed(ns->kind) | QUO_OP_DROP | QUO_OP_HEAL) & op) != 0
                ? QUO_OK
                : QUO_BAD_KIND;

@@ -276,6 +276,8 @@ struct quo_server {
      * is mended. QUO_OK: it did. */
     enum quo_status pause;
     uint64_t probe_at_us; /* in a pause: writing may be tried again */
+    uint64_t room, spare; /* As in struct quo_store_space, less what was admitted since. */
+    uint64_t measure_us;  /* When to measure those again; 0: they never were. */
     struct quo_server_stats stats;
 };
 
@@ -314,6 +316,15 @@ bool quo_request_admit(struct quo_server *server, struct quo_data_request *reque
 /* Whether `need` more bytes may be taken for writing: QUO_OK, QUO_READ_ONLY, QUO_DISK_FULL or
  * QUO_BUSY. After a pause QUO_OK once its time is over and until a commit tries the disk again. */
 enum quo_status quo_request_may_write(struct quo_server *server, size_t need);
+/* Measures the room on the disk, unless that was done a moment ago. */
+void quo_request_measure_room(struct quo_server *server);
+/* Takes `bytes` from the room on the disk, and returns QUO_OK; or QUO_DISK_FULL if none is left.
+ * With `uses_reserve`, the spare bytes count as room. */
+enum quo_status quo_request_take_room(struct quo_server *server, size_t bytes, bool uses_reserve);
+static inline bool quo_server_is_full(const struct quo_server *server)
+{
+    return server->room == 0 && server->measure_us != 0;
+}
 /* Returns a copy that can wait; NULL when out of memory. */
 struct quo_parked *quo_request_park(const struct quo_data_request *request);
 /* A request whose wait is over starts again. */

@@ -4,6 +4,8 @@
 #include "quorate/own_namespace.h"
 #include "storage-node/server/internal.h"
 
+#define MEASURE_EVERY_US 250000u
+
 static int compare_id(const void *key, const void *element)
 {
     uint32_t a = *(const uint32_t *)key;
@@ -97,6 +99,34 @@ enum quo_status quo_request_may_write(struct quo_server *server, size_t need)
         return QUO_BUSY;
     if (server->pause != QUO_OK && quo_mono_us(server->env) < server->probe_at_us)
         return server->pause;
+    return QUO_OK;
+}
+
+void quo_request_measure_room(struct quo_server *server)
+{
+    struct quo_store_space space = {.room = UINT64_MAX, .spare = UINT64_MAX};
+    const uint64_t now_us = quo_mono_us(server->env);
+
+    if (now_us < server->measure_us)
+        return;
+    if (server->store->ops->space != NULL)
+        (void)server->store->ops->space(server->store, &space);
+    server->room = space.room - QUO_MIN(space.room, server->memory);
+    server->spare = space.spare - QUO_MIN(space.spare, server->memory);
+    server->measure_us = now_us + MEASURE_EVERY_US;
+}
+
+/* Writes are refused here, one by one, because a commit that the engine refuses takes the deletes
+ * and promises of its group along. */
+enum quo_status quo_request_take_room(struct quo_server *server, size_t bytes, bool uses_reserve)
+{
+    quo_request_measure_room(server);
+    if ((uses_reserve ? server->spare : server->room) == 0) {
+        quo_count(&server->stats.disk_full, 1);
+        return QUO_DISK_FULL;
+    }
+    server->room -= QUO_MIN(server->room, bytes);
+    server->spare -= QUO_MIN(server->spare, bytes);
     return QUO_OK;
 }
 

@@ -172,6 +172,8 @@ static void retry_start(struct quo_server *server)
 
 void quo_server_end_turn(struct quo_server *server)
 {
+    if (quo_server_is_full(server))
+        quo_request_measure_room(server);
     retry_start(server);
     quo_follow_end_turn(server);
     quo_horizon_end_turn(server);
@@ -186,6 +188,7 @@ uint64_t quo_server_deadline(const struct quo_server *server)
 {
     uint64_t deadline = QUO_MIN(start_deadline(server), quo_follow_deadline(server));
     deadline = QUO_MIN(deadline, quo_snapshots_deadline(server));
+    deadline = QUO_MIN(deadline, quo_server_is_full(server) ? server->measure_us : UINT64_MAX);
     for (const struct quo_node_task *const *task = server->tasks->all; *task != NULL; task++)
         if ((*task)->deadline != NULL)
             deadline = QUO_MIN(deadline, (*task)->deadline(server));
@@ -209,7 +212,8 @@ bool quo_server_idle(const struct quo_server *server)
 
 bool quo_server_writable(const struct quo_server *server)
 {
-    return !server->draining && !server->failed && server->pause == QUO_OK;
+    return !server->draining && !server->failed && server->pause == QUO_OK &&
+           !quo_server_is_full(server);
 }
 
 void quo_server_free(struct quo_server *server)

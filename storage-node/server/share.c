@@ -13,5 +13,6 @@ struct quo_share quo_share_of(struct quo_slice key, struct quo_slice record)
     return (struct quo_share){
         .hash = quo_tree_hash(key, version, flags),
         .gone_ms = quo_floors_gone_ms(record),
+        .bytes = (flags & QUO_RECORD_TOMBSTONE) != 0 ? 0 : (uint32_t)(key.len + record.len),
     };
 }

@@ -100,13 +100,15 @@ static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, u
                                      struct quo_version name)
 {
     uint64_t ends_us = quo_mono_us(server->env) + QUO_SNAPSHOT_PAUSE_MS * MS;
-    uint32_t count = 0;
+    const uint64_t owner = name.node >> QUO_SNAPSHOT_OWNER_SHIFT;
+    uint32_t count = 0, owned = 0;
 
     for (const struct quo_snapshot *at = server->snapshots.first; at != NULL; at = at->next) {
         ends_us = is_pausing(at) ? QUO_MIN(ends_us, at->ends_us) : ends_us;
         count++;
+        owned += owner != 0 && at->id.node >> QUO_SNAPSHOT_OWNER_SHIFT == owner;
     }
-    if (count >= QUO_SNAPSHOTS_MAX)
+    if (count >= QUO_SNAPSHOTS_MAX || owned >= QUO_SNAPSHOTS_OF_OWNER_MAX)
         return QUO_TOO_LARGE;
     const bool may_pause =
         server->serving && !server->draining && find_snapshot(server, name) == NULL;

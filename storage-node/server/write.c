@@ -145,6 +145,25 @@ static bool brings_back(const struct quo_server *server, const struct quo_data_r
            quo_request_is_from_node(server, request->peer);
 }
 
+/* A full disk always takes promises, deletes and the cluster's own state, so that it can be emptied
+ * and nodes can be added. Notes make room in a ring, which a delete may need. */
+static enum quo_status take_room(struct quo_server *server, const struct quo_data_request *request)
+{
+    struct quo_version version;
+    uint8_t flags = 0;
+    if ((request->op & (QUO_OP_STORE | QUO_OP_ACC | QUO_OP_SLOT)) == 0 ||
+        quo_namespace_is_hidden(request->ns))
+        return QUO_OK;
+    if (request->op != QUO_OP_SLOT)
+        (void)quo_record_peek(request->record, &version, &flags);
+    if ((flags & (QUO_RECORD_TOMBSTONE | QUO_RECORD_INTENT)) == QUO_RECORD_TOMBSTONE)
+        return QUO_MUTANT(FULL_REFUSES_DELETES) ? quo_request_take_room(server, 0, false) : QUO_OK;
+    const bool uses_reserve = (request->kind & QUO_KIND_USES_RESERVE) != 0 ||
+                              quo_collection_of(request->ns_id) == QUO_COLLECTION_NOTES;
+    return quo_request_take_room(server, request->key.len + request->record.len,
+                                 uses_reserve && !QUO_MUTANT(FULL_REFUSES_READS));
+}
+
 void quo_write_start(struct quo_server *server, struct quo_data_request *request, size_t value_len)
 {
     if (!quo_request_admit(server, request))
@@ -159,6 +178,8 @@ void quo_write_start(struct quo_server *server, struct quo_data_request *request
         status = QUO_BAD_KIND;
     if (status == QUO_OK)
         status = quo_request_may_write(server, memory_of(request));
+    if (status == QUO_OK)
+        status = take_room(server, request);
     if (status == QUO_OK)
         run(server, request);
     else

@@ -283,7 +283,7 @@ static void open_with_reserve(struct world *w)
         .mailbox = &w->pump.mailbox,
         .block_cache_bytes = 1u << 20,
         .write_buffer_bytes = WRITE_BUFFER,
-        .disk_reserve_bytes = RESERVE,
+        .disk_reserve_bytes = 3 * (uint64_t)RESERVE, /* Commits leave a third of it free. */
         .reader_threads = 1,
     };
     char why[512];

@@ -204,6 +204,8 @@ cases:
     steps:
     - {put: [default, $k, one], ttl: ~}
     - {get: [default, $k], gives: {ttl: ~}}
+    - {put: [default, $k, two], ttl: none}
+    - {get: [default, $k], gives: {value: two, ttl: ~}}
     - {patch: [default, "${k}j", {a: 1}], ttl: 1h, only_new: true}
     - {get: [default, "${k}j"], gives: {ttl: !between [3000, 3600]}}
 

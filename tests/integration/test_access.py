@@ -50,7 +50,8 @@ IDENTITIES = (
     identity("writer", 'write = [ "default", "social/shop/" ];'),
     identity("watcher", "watch = true;"), identity("operator", "operate = true;"),
     identity("prefix", 'write = [ "default/other/", "social/other/" ];'),
-    identity("namespace", 'write = "bank";'), identity("slow", 'write = "default"; rate = 1;'))
+    identity("namespace", 'write = "bank"; rate_bytes = 1000;'),
+    identity("slow", 'write = "default"; rate = 1;'))
 
 
 def bearer(token):
@@ -260,6 +261,26 @@ class Rights(AccessTest):
         answer = wait_until(refused, 30, "429")
         self.assertEqual((answer.slug, answer.headers["Retry-After"]), ("rate-exceeded", "1"))
         wait_until(lambda: not refused(), 30, "the next second")
+
+    def test_a_rate_in_bytes(self):
+        def put(size):
+            return self.client.put("k", bytes(size), namespace="bank",
+                                   headers=bearer(TOKENS["namespace"]))
+        wait_until(lambda: put(MIB).status == 204, 30, "a quiet second")
+        self.assertIn("may send 1000 bytes a second", put(1).problem["detail"])
+        self.assertEqual(self.client.get("k", namespace="bank",
+                                         headers=bearer(TOKENS["namespace"])).status, 200)
+
+    def test_no_identity_takes_all_snapshots(self):
+        def take(name):
+            headers = bearer(TOKENS[name])
+            answer = self.client.request("POST", "/v1/snapshots", headers=headers)
+            if answer.status == 201:
+                self.addCleanup(self.client.request, "DELETE", answer.headers["Location"],
+                                headers=headers)
+            return answer.status
+        self.assertEqual([take("reader") for _ in range(9)][-1], 429)
+        self.assertEqual(take("writer"), 201)
 
     def test_no_secret_is_written(self):
         secret = TOKENS["reader"]

@@ -40,7 +40,7 @@ class Namespaces(unittest.TestCase):
         self.assertEqual(client.put("tea", b"1", namespace="shop").status, 204)
         self.assertEqual(client.get("tea", "level=all", namespace="shop").body, b"1")
         self.assertRegex(self.run_it("list"),
-                         r"(?m)^shop +cas +3 +2 +3 +strong +strong +1 +none +none")
+                         r"(?m)^shop +cas +3 +2 +3 +strong +strong +1 +none .* none$")
         self.assertIn("done before", self.run_it("add", "shop", "--kind", "cas"))
         self.refuse("There is a namespace shop already, with another kind.",
                     "add_namespace", "shop", kind="lww")

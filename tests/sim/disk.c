@@ -464,7 +464,7 @@ static enum quo_status commit_outcome(struct sim_disk *disk, const struct quo_co
     struct sim *sim = sim_world;
     if (disk->broken)
         return QUO_IO_ERROR;
-    if (disk->full)
+    if (disk->full && !disk->has_reserve)
         return QUO_DISK_FULL;
     if (disk->error_permille > 0 && sim_chance(&sim->rng, disk->error_permille)) {
         /* Unknown: sometimes it is found after the next start. */
@@ -565,6 +565,14 @@ static void store_close(struct quo_store *s)
     (void)s; /* the world owns its disks */
 }
 
+static bool store_space(struct quo_store *s, struct quo_store_space *ret)
+{
+    const struct sim_disk *disk = disk_of(s);
+    if (disk->full && disk->has_reserve)
+        *ret = (struct quo_store_space){.room = 0, .spare = UINT32_MAX};
+    return disk->full && disk->has_reserve;
+}
+
 static const struct quo_store_ops store_ops = {
     .get = store_get,
     .release = store_release,
@@ -582,6 +590,7 @@ static const struct quo_store_ops store_ops = {
     .scan = store_scan,
     .watch_holes = store_watch_holes,
     .close_hole = store_close_hole,
+    .space = store_space,
     .close = store_close,
 };
 

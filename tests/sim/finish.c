@@ -10,6 +10,8 @@
 #define DEMAND_TIMEOUT_MS 1000u
 #define DEMAND_TRIES 5u
 #define QUIET_US (4 * SIM_S)
+#define FULL_EVERY 5u             /* One seed in so many ends with full disks. */
+#define MEASURE_US (300 * SIM_MS) /* By then a node has measured its disk again. */
 #define FINISHER_CLIENT (SIM_CLIENTS_MAX + 1)
 
 /* Whether enough replicas of the partition are not lost for good. */
@@ -337,6 +339,36 @@ static void demand_without_zone(struct sim *sim)
     sim_converge(sim);
 }
 
+/* Fills all disks down to their reserve, except that of node `spared`. */
+static void fill_disks(struct sim *sim, int spared)
+{
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
+        sim->disks[n].full = sim->disks[n].has_reserve = (int)n != spared;
+    sim_advance(sim, sim->now + MEASURE_US);
+}
+
+/* Full disks refuse new data, but can be read and emptied. The last write reaches one replica only,
+ * so a strong read has to pass it on. */
+static void demand_on_full_disks(struct sim *sim)
+{
+    const uint32_t key = 0, proxy = sim->swarm.proxies - 1;
+    if (sim_failed(sim) || sim->seed % FULL_EVERY != 0 || !can_serve(sim, key, sim->swarm.n))
+        return;
+    sim_note(sim, "the disks fill up");
+    fill_disks(sim, sim_node_of(sim, sim_map_entry(sim, sim_key_partition(sim, key))->replicas[0]));
+    ask_once(sim, FINISHER_CLIENT, proxy, QUO_HISTORY_PUT, key, QUO_LEVEL_STRONG);
+    fill_disks(sim, -1);
+    const struct sim_op *put =
+        ask_once(sim, FINISHER_CLIENT, proxy, QUO_HISTORY_PUT, key, QUO_LEVEL_STRONG);
+    if (put != NULL && put->answered && put->verdict == QUO_VERDICT_WRITTEN)
+        sim_violate(sim, SIM_LIVENESS, key, "full disks accept new data");
+    demand(sim, proxy, QUO_HISTORY_GET, key, QUO_LEVEL_STRONG);
+    demand(sim, proxy, QUO_HISTORY_DELETE, key, QUO_LEVEL_STRONG);
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
+        sim->disks[n].full = false;
+    sim_advance(sim, sim->now + MEASURE_US);
+}
+
 void sim_finish(struct sim *sim)
 {
     sim_nemesis_heal_all(sim);
@@ -364,6 +396,7 @@ void sim_finish(struct sim *sim)
     if (sim->swarm.transfer_ops > 0)
         demand_books(sim);
     sim_progress_demand(sim);
+    demand_on_full_disks(sim);
     demand_convergence(sim);
     await_quiet(sim);
     judge_answers(sim);

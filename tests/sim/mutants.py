@@ -108,6 +108,8 @@ SPECIAL = {
     "INDEX_MISSES_RACING_WRITE": (LWW, 3000, 0),
     "INDEX_TAKES_OLDER_DELETE": (LWW, 3000, 0),
     "SCAN_DROPS_TOMBSTONES": (CRDT, 3000, 3000),
+    "FULL_REFUSES_DELETES": (LWW, 300, 0),
+    "FULL_REFUSES_READS": (LWW, 1000, 0),
     "REMOVED_IS_SERVED": (CAS, 3000, 3000),
     "NAME_REUSED_EARLY": (CAS, 1000, 1000),
     "ZONES_NOT_SPREAD": (LWW, 5000, 0),
@@ -157,6 +159,8 @@ HIDDEN_FROM_CLIENTS = {
     "GATE_STOPS_COPIES",
     "SETTLE_IGNORES_FLOOR",
     "ZONES_NOT_SPREAD",
+    "FULL_REFUSES_DELETES",
+    "FULL_REFUSES_READS",
 }
 
 # What proxies find by themselves when they check their own answers, and nobody else judges.

@@ -202,6 +202,7 @@ struct sim_disk {
     uint32_t touched, replaced; /* keys whose promise or record, or record, this commit changes */
     bool broken;                /* a commit failed: takes no more writes */
     bool full, slow, lying;
+    bool has_reserve; /* While it is full, commits still succeed, but the node sees no room. */
     uint32_t error_permille; /* of commits, gets and loads that fail */
     bool wiped;              /* lost for good */
     struct quo_mark mark;    /* beside the store */

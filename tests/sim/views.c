@@ -127,7 +127,7 @@ static enum quo_status submit_step(struct sim_process *proxy, struct sim_view *v
     };
     const struct quo_snapshot_request step = {
         view->step == 0 ? QUO_SNAPSHOT_PAUSE : QUO_SNAPSHOT_END, view->snapshot, quo_quorums_of(ns),
-        view->timeout_ms + view->id % 2 * DEMAND_TIMEOUT_MS};
+        view->timeout_ms + view->id % 2 * DEMAND_TIMEOUT_MS, 0};
     const struct quo_list_request list = {.ns = ns, .limit = 100, .consistency = want};
     const struct quo_request get = {.type = QUO_REQUEST_GET,
                                     .ns = ns,

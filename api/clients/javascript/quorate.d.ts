@@ -46,7 +46,7 @@ export interface WriteOptions extends ReadOptions {
 
 export interface PatchOptions extends WriteOptions {
     /** After how many milliseconds the value expires, or a text such as "30s". Null is like
-     * leaving it out. */
+     * leaving it out. In a put or an append, "none" overrides the namespace's default. */
     ttl?: number | string | null;
     /** Writes only if there is no value, else throws ConditionFailed. */
     onlyNew?: boolean;

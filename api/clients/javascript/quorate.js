@@ -1264,9 +1264,11 @@ function durationOf(name, text) {
 function ttlOf(ttl) {
     if (ttl === undefined)
         return {};
+    if (ttl === 'none')
+        return { ttl };
     const time = typeof ttl === 'string' ? durationOf('ttl', ttl) : ttl;
     need('ttl', ttl, typeof time === 'number' && time > 0 && time <= DURATIONS.ttl,
-        'a number of milliseconds above 0 and up to ten years, or null for a value that stays');
+        'a number of milliseconds above 0 and up to ten years, or "none" for a value that stays');
     return { ttl: `${milliseconds(time)}ms` };
 }
 

@@ -1566,12 +1566,12 @@ def _ttl(ttl: Any) -> Dict[str, str]:
     if ttl is None:
         return {}
     if isinstance(ttl, str):
-        return {"ttl": _duration("ttl", ttl) + "ms"}
+        return {"ttl": ttl if ttl == "none" else _duration("ttl", ttl) + "ms"}
     if _is_number(ttl) and 0 < 1000 * ttl <= DURATIONS["ttl"]:
         return {"ttl": f"{_milliseconds(ttl)}ms"}
     kind = ValueError if _is_number(ttl) else TypeError
     raise kind(f"ttl is {_shown(ttl)}, it should be a number of seconds above 0 and up to ten "
-               "years, or None for a value that stays")
+               'years, or "none" for a value that stays')
 
 
 def _ask(level: Optional[str]) -> _Ask:

@@ -61,20 +61,19 @@ static bool take_right(const struct quo_access_reader *r, const config_setting_t
 }
 
 static bool take_rate(const struct quo_access_reader *r, const config_setting_t *setting,
-                      struct quo_identity *ret)
+                      const char *unit, uint32_t max, uint32_t *ret)
 {
     const int type = config_setting_type(setting);
     const long long rate = type == CONFIG_TYPE_INT || type == CONFIG_TYPE_INT64
                                ? config_setting_get_int64(setting)
                                : 0;
 
-    if (rate < 1 || rate > QUO_ACCESS_RATE_MAX)
+    if (rate < 1 || rate > max)
         return quo_access_refuse(
             r, setting,
-            "'rate' must be a whole number of requests a second, 1 to %u; without one "
-            "there is no limit",
-            QUO_ACCESS_RATE_MAX);
-    ret->rate = (uint32_t)rate;
+            "'%s' must be a whole number of %s a second, 1 to %u; without one there is no limit",
+            config_setting_name(setting), unit, max);
+    *ret = (uint32_t)rate;
     return true;
 }
 
@@ -98,10 +97,12 @@ static bool take_member(const struct quo_access_reader *r, const config_setting_
     if (strcmp(name, "operate") == 0)
         return take_right(r, setting, QUO_RIGHT_OPERATE, ret);
     if (strcmp(name, "rate") == 0)
-        return take_rate(r, setting, ret);
+        return take_rate(r, setting, "requests", QUO_ACCESS_RATE_MAX, &ret->rate);
+    if (strcmp(name, "rate_bytes") == 0)
+        return take_rate(r, setting, "bytes", INT32_MAX, &ret->rate_bytes);
     return quo_access_refuse(r, setting,
                              "unknown key '%s'; an identity has name, tokens, certificate, read, "
-                             "write, watch, operate and rate",
+                             "write, watch, operate, rate and rate_bytes",
                              name);
 }
 

@@ -164,6 +164,9 @@ static bool set_parameter(enum quo_parameter parameter, const struct quo_query_s
                quo_query_refuse(query, parameter, "1 or 0 was expected", problem);
     }
     if (parameter == QUO_PARAMETER_TTL) {
+        ask->never_expires = quo_slice_is(value, "none");
+        if (ask->never_expires)
+            return true;
         if (!parse_duration(value, parameter, &ms))
             return quo_query_refuse(query, parameter,
                                     "a duration like 500ms, 30s, 5m, 12h or 30d was expected",

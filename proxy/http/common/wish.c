@@ -79,21 +79,28 @@ static bool parse_ask(const struct quo_http_request *request, const struct quo_q
                         "use one of them.");
     from_header.ttl_ms = ret->ttl_ms;
     from_header.expires_ms = ret->expires_ms;
+    from_header.never_expires = ret->never_expires;
     *ret = from_header;
     return true;
+}
+
+static bool is_whole_value(const struct quo_wish *wish)
+{
+    return (wish->route == QUO_ROUTE_KEY && wish->method == QUO_METHOD_PUT) ||
+           (wish->route == QUO_ROUTE_TIMELINE && wish->method == QUO_METHOD_POST);
 }
 
 /* Only a value that is written has a time to live. */
 static bool check_ttl(const struct quo_wish *wish, struct quo_problem *problem)
 {
-    bool is_value = wish->route == QUO_ROUTE_KEY &&
-                    (wish->method == QUO_METHOD_PUT || wish->method == QUO_METHOD_PATCH);
-    bool is_entry = wish->route == QUO_ROUTE_TIMELINE && wish->method == QUO_METHOD_POST;
-
-    if (wish->ask.ttl_ms != 0 && wish->ask.expires_ms != 0)
+    if (wish->ask.never_expires && !is_whole_value(wish))
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "ttl=none is only for PUT, and for appending to a timeline.");
+    if ((wish->ask.ttl_ms != 0 || wish->ask.never_expires) && wish->ask.expires_ms != 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "ttl and expires both say when the value ends: leave one of them out.");
-    if ((wish->ask.ttl_ms == 0 && wish->ask.expires_ms == 0) || is_value || is_entry)
+    if ((wish->ask.ttl_ms == 0 && wish->ask.expires_ms == 0) || is_whole_value(wish) ||
+        wish->method == QUO_METHOD_PATCH)
         return true;
     return QUO_FAIL(
         problem, QUO_PROBLEM_BAD_QUERY,
@@ -166,6 +173,10 @@ bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "The time of this id is still to come: id is for entries that existed "
                         "before. Leave it out, or correct the clocks.");
+    /* This comes after the digest was made, so a retry is the same request though the default
+     * changes. A patch or an addition gets the default only if it creates the key. */
+    if (is_whole_value(wish) && wish->ask.ttl_ms == 0 && !wish->ask.never_expires)
+        wish->ask.ttl_ms = wish->write.ttl_ms = wish->ns->ttl_s * UINT64_C(1000);
     if (expires_ms == 0)
         return true;
     const uint64_t left_ms = expires_ms > now_ms ? expires_ms - now_ms : 1;
@@ -176,6 +187,19 @@ bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem
     wish->ask.ttl_ms = wish->write.ttl_ms = left_ms;
     wish->write.ends_ms = expires_ms;
     return true;
+}
+
+bool quo_request_check_quota(const struct quo_wish *wish, uint64_t bytes,
+                             struct quo_problem *problem)
+{
+    const bool adds_data = is_whole_value(wish) || wish->method == QUO_METHOD_PATCH ||
+                           wish->route == QUO_ROUTE_ADD || wish->route == QUO_ROUTE_SET_ADD;
+
+    return !adds_data || bytes < wish->ns->bytes_max ||
+           QUO_FAIL_FOR_SIZE(problem, bytes, wish->ns->bytes_max, QUO_PROBLEM_QUOTA_EXCEEDED,
+                             "Namespace %s holds %" PRIu64 " bytes, and its bytes_max is %" PRIu64
+                             ".",
+                             wish->ns->name, bytes, wish->ns->bytes_max);
 }
 
 static enum quo_request_type submission_type(const struct quo_wish *wish)

@@ -78,9 +78,15 @@ struct quo_wish {
 
 /* Completes the parts of a parsed request that depend on the current time. If `expires` is given,
  * sets the write's expiry time and its time to live from `now_ms`; a time in the past expires at
- * once. Also notes whether a requested operation is old. Returns false with a BAD_QUERY problem if
- * `expires` or an entry's id is too far in the future. */
+ * once. Without any expiry, sets the namespace's default ttl. Also notes whether a requested
+ * operation is old. Returns false with a BAD_QUERY problem if `expires` or an entry's id is too far
+ * in the future. */
 bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem *problem);
+
+/* Returns false with QUOTA_EXCEEDED if the request would add data to its namespace, which has a
+ * quota and has used it up with these `bytes`. */
+bool quo_request_check_quota(const struct quo_wish *wish, uint64_t bytes,
+                             struct quo_problem *problem);
 
 /* Returns the service request for a parsed data request. It borrows from `wish` and `body`. */
 struct quo_request quo_wish_submission(const struct quo_wish *wish, struct quo_slice body);

@@ -154,6 +154,7 @@ static void show_metrics(struct quo_http_exchange *exchange)
     quo_http_exposition(http->options.sources, http->options.map, http->env, &http->text);
     quo_traffic_exposition(http->options.sources, http->options.map, &http->text);
     quo_node_gauges_exposition(&http->options.shared->gauges, http->options.map, &http->text);
+    quo_usages_exposition(&http->options.shared->usages, http->options.map, &http->text);
     add_state(http->options.updates->state, &http->text);
     if (http->access != NULL)
         quo_http_access_exposition(http->options.sources, http->access, &http->text);

@@ -289,6 +289,18 @@ static void describe_lack(const struct quo_identity *who, bool is_anyone, const 
     problem->challenge = right_texts[want->right].challenge;
 }
 
+static void describe_rate(const struct quo_identity *who, struct quo_problem *problem)
+{
+    char requests[32] = "", bytes[32] = "";
+
+    if (who->rate != 0)
+        snprintf(requests, sizeof requests, "%u requests", who->rate);
+    if (who->rate_bytes != 0)
+        snprintf(bytes, sizeof bytes, "%s%u bytes", who->rate != 0 ? " and " : "", who->rate_bytes);
+    quo_problem_set(problem, QUO_PROBLEM_RATE_EXCEEDED, "%s may send %s%s a second to this proxy.",
+                    who->name, requests, bytes);
+}
+
 static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_refusal refusal,
                              const struct quo_identity *who, const struct want *want,
                              struct quo_problem *problem)
@@ -317,8 +329,7 @@ static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_
         describe_lack(who, who == exchange->http->access->anyone, want, problem);
         return;
     case QUO_REFUSAL_RATE:
-        quo_problem_set(problem, QUO_PROBLEM_RATE_EXCEEDED,
-                        "%s may send %u requests a second to this proxy.", who->name, who->rate);
+        describe_rate(who, problem);
         return;
     case QUO_REFUSAL_NONE:
     case QUO_REFUSAL_COUNT:
@@ -367,7 +378,12 @@ static enum quo_refusal judge_request(struct quo_http_exchange *exchange,
     atomic_fetch_add_explicit(&who->meter->requests, 1, memory_order_relaxed);
     if (!has_right(who, want))
         return QUO_REFUSAL_NO_RIGHT;
-    if (who->rate != 0 && !quo_rate_take(&who->meter->due_ns, who->rate, exchange->started_us))
+    if (who->rate != 0 && !quo_rate_take(&who->meter->due_ns, who->rate, 1, exchange->started_us))
+        return QUO_REFUSAL_RATE;
+    /* A batch is not data itself, so only its lines count. */
+    if (who->rate_bytes != 0 && want->access == QUO_ROUTE_IS_DATA && input->body.len > 0 &&
+        !quo_rate_take(&who->meter->bytes_due_ns, who->rate_bytes, (uint32_t)input->body.len,
+                       exchange->started_us))
         return QUO_REFUSAL_RATE;
     return QUO_REFUSAL_NONE;
 }

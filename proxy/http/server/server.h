@@ -9,6 +9,7 @@
 #include "proxy/access/access.h"
 #include "proxy/cluster/update.h"
 #include "proxy/http/health/health.h"
+#include "proxy/http/health/usage.h"
 #include "proxy/session/token.h"
 #include "quorate/listen.h"
 #include "quorate/loop.h"
@@ -37,6 +38,7 @@ struct quo_http_shared {
     struct quo_traffic traffic;
     /* The monotonic time from which a namespace's troubles may be logged again. */
     _Atomic uint64_t traffic_log_us[QUO_NAMESPACES_MAX];
+    struct quo_usages usages;
     /* The monotonic times at which /readyz last answered "ready", and last did so to a client that
      * polls regularly. */
     _Atomic uint64_t ready_us, watched_us;

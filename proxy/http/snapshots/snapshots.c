@@ -3,6 +3,7 @@
 
 #include "proxy/http/common/write_json.h"
 #include "proxy/http/server/exchange.h"
+#include "quorate/sha256.h"
 
 #define TIMEOUT_MS 5000u /* This is enough for all attempts. */
 #define PATH "/v1/snapshots/"
@@ -71,7 +72,8 @@ static void answer_failure(struct quo_http_exchange *exchange, enum quo_status s
         problem.title = "The release of some nodes does not support snapshots";
     } else if (status == QUO_TOO_LARGE) {
         quo_problem_set(&problem, QUO_PROBLEM_TOO_MANY_SNAPSHOTS,
-                        "A node that is needed keeps %u snapshots already.", QUO_SNAPSHOTS_MAX);
+                        "A node that is needed keeps %u snapshots already, or %u of your identity.",
+                        QUO_SNAPSHOTS_MAX, QUO_SNAPSHOTS_OF_OWNER_MAX);
     } else if (status == QUO_UNAVAILABLE) {
         quo_problem_set(&problem, QUO_PROBLEM_QUORUM_UNAVAILABLE, "%s",
                         exchange->operation.method != QUO_METHOD_POST
@@ -150,6 +152,16 @@ static bool find_quorums(const struct quo_http *http, quo_quorums *ret, struct q
     return true;
 }
 
+/* All proxies compute the same hash, so an identity's limit holds for the whole cluster. */
+static uint16_t owner_of(const struct quo_identity *who)
+{
+    uint8_t hash[QUO_SHA256_SIZE];
+
+    if (who == NULL || !quo_sha256(quo_slice_of(who->name), hash))
+        return 0;
+    return QUO_MAX(quo_get_u16(hash), 1);
+}
+
 static void begin_snapshots(struct quo_http_exchange *exchange)
 {
     const struct quo_wish *wish = &exchange->http->wish;
@@ -159,6 +171,7 @@ static void begin_snapshots(struct quo_http_exchange *exchange)
                                                     : QUO_SNAPSHOT_LIST,
         .id = wish->ask.snapshot,
         .timeout_ms = wish->ask.timeout_ms,
+        .owner = owner_of(exchange->http->who),
     };
     struct quo_begun begun = {0};
     struct quo_problem problem;

@@ -18,7 +18,8 @@ static void learn_gauges(struct quo_peer *peer, const struct quo_survey_answer *
         peer->behind = false;
     else if (quo_gauges_read(answer, gauges))
         peer->behind =
-            gauges[QUO_GAUGE_BEHIND] != 0 && gauges[QUO_GAUGE_BEHIND] != QUO_GAUGE_UNKNOWN;
+            gauges[QUO_GAUGE_TAKES_WRITES] == 0 ||
+            (gauges[QUO_GAUGE_BEHIND] != 0 && gauges[QUO_GAUGE_BEHIND] != QUO_GAUGE_UNKNOWN);
 }
 
 static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
@@ -59,6 +60,12 @@ void quo_behind_on_up(struct quo_service *service)
 {
     service->behind.is_waiting = true;
     service->behind.ask_us = 0;
+}
+
+void quo_behind_on_refusal(struct quo_service *service, uint64_t peer)
+{
+    service->liveness.peers[peer].behind |= service->behind.is_on;
+    service->behind.is_waiting = true;
 }
 
 uint64_t quo_behind_deadline(const struct quo_service *service)

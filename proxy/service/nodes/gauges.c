@@ -1,5 +1,6 @@
 #include "proxy/service/nodes/gauges.h"
 
+#include "proxy/service/state.h"
 #include "quorate/rpc.h"
 
 enum quo_status quo_gauges_ask(struct quo_service *service, const uint32_t *nodes, uint32_t count,
@@ -27,4 +28,23 @@ bool quo_gauges_read(const struct quo_survey_answer *answer, uint64_t ret[QUO_GA
         ret[i] = is_known && says.values.len >= (i + 1) * 8 ? quo_get_u64(says.values.data + i * 8)
                                                             : QUO_GAUGE_UNKNOWN;
     return is_known;
+}
+
+bool quo_usage_ask(struct quo_service *service, uint32_t timeout_ms, quo_survey_fn *done,
+                   void *context)
+{
+    const struct quo_msg_usage message = {.count_max = QUO_NAMESPACES_MAX};
+    uint32_t nodes[QUO_NODES_MAX];
+    struct quo_survey_question question = {
+        .answer_type = QUO_MESSAGE_USED, .nodes = nodes, .timeout_ms = timeout_ms};
+    quo_ticket ticket;
+
+    for (uint32_t i = 0; i < service->map->node_count; i++) {
+        if (service->liveness.peers[i].up &&
+            (service->node_knows == NULL ||
+             service->node_knows(service->transport, i, QUO_PROTOCOL_QUOTAS)))
+            nodes[question.node_count++] = i;
+    }
+    return question.node_count > 0 &&
+           quo_survey_usage(service, question, &message, done, context, &ticket) == QUO_OK;
 }

@@ -1,4 +1,4 @@
-/* Asks storage nodes for their gauges (GAUGE). */
+/* Asks storage nodes for their gauges (GAUGE), and for the space of namespaces (USAGE). */
 #ifndef QUORATE_SERVICE_GAUGES_H
 #define QUORATE_SERVICE_GAUGES_H
 
@@ -12,5 +12,10 @@ enum quo_status quo_gauges_ask(struct quo_service *service, const uint32_t *node
 /* Decodes a node's reply, with QUO_GAUGE_UNKNOWN for each gauge that it lacks. Returns false, with
  * all gauges unknown, if there was no valid reply. */
 bool quo_gauges_read(const struct quo_survey_answer *answer, uint64_t ret[QUO_GAUGE_COUNT]);
+
+/* Sends USAGE to the reachable nodes that know it. Returns whether `done` is called, now or later.
+ */
+bool quo_usage_ask(struct quo_service *service, uint32_t timeout_ms, quo_survey_fn *done,
+                   void *context);
 
 #endif

@@ -209,7 +209,9 @@ static void begin_attempt(struct quo_sleeper *sleeper)
 
     s->attempts++;
     s->blame = QUO_UNAVAILABLE;
-    s->request.id = (struct quo_version){quo_now_ms(service) << 16, quo_random(service->env)};
+    s->request.id = (struct quo_version){
+        quo_now_ms(service) << 16, (uint64_t)s->request.owner << QUO_SNAPSHOT_OWNER_SHIFT |
+                                       quo_random(service->env) >> (64 - QUO_SNAPSHOT_OWNER_SHIFT)};
     quo_count(&service->stats.snapshot_pauses, 1);
     ask_nodes(s, QUO_SNAPSHOT_PAUSE, quo_slice(NULL, 0), s->patience_ms, on_paused);
 }

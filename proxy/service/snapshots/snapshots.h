@@ -12,6 +12,7 @@ struct quo_snapshot_request {
     struct quo_version id;       /* For END. */
     quo_quorums quorums; /* For PAUSE, the quorums of the namespaces that must be readable. */
     uint32_t timeout_ms;
+    uint16_t owner; /* For PAUSE, a hash of the sender's identity; 0 if there is none. */
 };
 
 struct quo_snapshot_item {
@@ -21,7 +22,7 @@ struct quo_snapshot_item {
 
 struct quo_snapshot_answer {
     /* QUO_OK; QUO_UNAVAILABLE if too few nodes answered in time; QUO_UNSUPPORTED if too many run a
-     * release without snapshots; QUO_TOO_LARGE if they already have QUO_SNAPSHOTS_MAX; QUO_BUSY; or
+     * release without snapshots; QUO_TOO_LARGE if they already have too many; QUO_BUSY; or
      * QUO_NO_MEMORY. */
     enum quo_status status;
     uint32_t count; /* 1 for PAUSE. For LIST, the oldest item comes first. */

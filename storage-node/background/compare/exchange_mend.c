@@ -134,6 +134,7 @@ static void on_status(struct quo_server *server, struct quo_question *question,
     (void)server;
     if (is_outdated(copying, answer))
         return;
+    comparison_of(copying)->met_full_disk |= status == QUO_DISK_FULL;
     if (status == QUO_OK || status == QUO_SUPERSEDED ||
         (status == QUO_NACK && (copying->dropped || is_outdone(copying, reply))))
         succeed_with_key(copying);

@@ -363,6 +363,8 @@ static void finish_mended(struct quo_server *server, struct quo_comparison *c)
     if (c->missing == 0)
         quo_returning_caught_up(server, c->partition, &c->entry, x->peers[c->peer].replica,
                                 c->began_us);
+    if (c->missing == 0 && c->met_full_disk)
+        quo_arrivals_cover(server, c->partition, &c->entry, x->peers[c->peer].replica);
     bool soon = c->settled > 0 || (c->failed == 0 && (c->mended > 0 || !c->again));
     if (soon && x->recheck_count < QUO_RECHECKS_MAX)
         x->rechecks[x->recheck_count++] = (struct quo_recheck){

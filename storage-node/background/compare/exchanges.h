@@ -39,8 +39,9 @@ struct quo_comparison {
     enum quo_exchange_effect asked;
     struct quo_exchange machine;
     uint32_t mended, failed;
-    uint32_t settled; /* of the mended keys, those that needed a proxy */
-    uint32_t missing; /* The failed keys that this node still lacks. */
+    uint32_t settled;   /* of the mended keys, those that needed a proxy */
+    uint32_t missing;   /* The failed keys that this node still lacks. */
+    bool met_full_disk; /* The peer has refused a record because it has no room. */
 };
 
 struct quo_exchange_peer {

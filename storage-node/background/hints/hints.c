@@ -99,6 +99,8 @@ static enum quo_status keep(struct quo_server *server, const struct quo_data_req
     size_t bytes = key.len + request->record.len;
     enum quo_status status = quo_request_may_write(server, bytes + sizeof(struct quo_hint_note));
     if (status == QUO_OK)
+        status = quo_request_take_room(server, bytes, false);
+    if (status == QUO_OK)
         status = quo_handoff_admit(target, bytes, request->version, quo_wall_ms(server->env));
     if (status != QUO_OK)
         return status;

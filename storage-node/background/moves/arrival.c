@@ -53,6 +53,17 @@ static void take_gate(struct quo_server *server, uint32_t partition, struct quo_
 
 /* Equality */
 
+void quo_arrivals_cover(struct quo_server *server, uint32_t partition,
+                        const struct quo_entry *entry, uint64_t replica)
+{
+    if (!quo_arrivals_is(server, partition) ||
+        entry->epoch != server->partitions[partition].entry.epoch)
+        return;
+    for (uint8_t i = 0; i < entry->n; i++)
+        if (entry->replicas[i] == replica)
+            arrival_of(server, partition)->covered |= (uint16_t)(1u << i);
+}
+
 static bool is_equal(const struct quo_server *server, uint32_t partition, uint64_t replica)
 {
     if (QUO_MUTANT(FILLED_ACROSS_EPOCHS)) {
@@ -74,7 +85,8 @@ static bool look_at_all(struct quo_server *server, uint32_t partition)
         if (!quo_entry_votes(entry, replica))
             continue;
         const bool up = quo_exchanges_is_up(server, replica, &up_us);
-        const bool is_same = is_equal(server, partition, replica);
+        const bool is_same = is_equal(server, partition, replica) ||
+                             (arrival_of(server, partition)->covered >> i & 1) != 0;
         const bool gate =
             quo_told_floors(server, partition, replica).has_gate || server->namespace_count == 0;
         count++;

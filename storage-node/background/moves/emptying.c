@@ -66,8 +66,10 @@ static void delete_page(struct quo_server *server)
             emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
             return;
         }
-        if (families[emptying->family] == QUO_FAMILY_DATA)
+        if (families[emptying->family] == QUO_FAMILY_DATA) {
             quo_store_outdate(server->store, entry.key, entry.value_len);
+            quo_usage_add(server, &entry, -1);
+        }
         emptying->found = true;
         emptying->lo_len = QUO_MIN(entry.key.len, sizeof emptying->lo - 1);
         memcpy(emptying->lo, entry.key.data, emptying->lo_len);
@@ -105,6 +107,7 @@ static void read_page(struct quo_server *server)
         .hi = quo_slice(emptying->hi, emptying->hi_len),
         .count_max = QUO_EMPTYING_ENTRIES_MAX,
         .bytes_max = QUO_EMPTYING_BYTES_MAX,
+        .value_max = QUO_RECORD_EXPIRY_HEAD,
     };
     emptying->ranging = true;
     server->store->ops->range(server->store, &emptying->range);

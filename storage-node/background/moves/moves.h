@@ -79,6 +79,7 @@ struct quo_arrival {
     uint64_t records;  /* the number of records copied */
     uint32_t epoch;    /* the epoch for which the members below are valid */
     uint64_t sequence; /* the group that stores the others' gate; 0 if none yet */
+    uint16_t covered;  /* a bit for each old replica that quo_arrivals_cover was called for */
     bool ready;
 };
 
@@ -138,6 +139,10 @@ uint64_t quo_emptying_deadline(const struct quo_server *server);
 bool quo_arrivals_fill(const struct quo_server *server, uint32_t partition);
 /* Returns whether this node is a new replica, which must compare itself with all old ones. */
 bool quo_arrivals_is(const struct quo_server *server, uint32_t partition);
+/* Called when a comparison under `entry` has shown that this node has everything that `replica`
+ * has, and that the two cannot become equal because the other's disk is full. */
+void quo_arrivals_cover(struct quo_server *server, uint32_t partition,
+                        const struct quo_entry *entry, uint64_t replica);
 /* Called when the partition's leftovers have been deleted. */
 void quo_arrivals_emptied(struct quo_server *server, uint32_t partition);
 void quo_arrivals_end_turn(struct quo_server *server);

@@ -13,6 +13,9 @@
 #define ZSTD_WINDOW_BITS (-14) /* RocksDB's default */
 #define INFO_LOG_FATAL 4       /* InfoLogLevel: the C header has no names for them */
 #define INFO_LOGS 4
+#define COMPACTION_BYTES (UINT64_C(512) << 20) /* RocksDB exceeds this by a few tables. */
+#define TABLES_SLACK_BYTES (UINT64_C(256) << 20)
+#define BACKLOG_BYTES_MAX (UINT64_C(1280) << 20) /* Then level 0 is full, and writes stall. */
 
 /* The list of changes is in the default family, which stores of all releases have. */
 const char *const quo_database_family_names[QUO_FAMILY_COUNT] = {
@@ -101,6 +104,7 @@ static void set_options(rocksdb_options_t *options, const struct quo_engine_opti
     /* Writing a whole table to the disk at once would delay the syncs of the log. */
     rocksdb_options_set_bytes_per_sync(options, WRITE_BACK_BYTES);
     rocksdb_options_set_level_compaction_dynamic_level_bytes(options, 1);
+    rocksdb_options_set_max_compaction_bytes(options, COMPACTION_BYTES);
     rocksdb_options_set_compression(options, rocksdb_lz4_compression);
     /* On a full disk a second line to its own log makes RocksDB abort, in builds that keep its
      * assertions, as Debian's does. */
@@ -276,6 +280,17 @@ uint64_t quo_database_sum(const struct quo_database *database, const char *prope
             sum += value;
     }
     return sum;
+}
+
+/* A compaction out of level 0 has no limit: it takes all tables that have piled up there. */
+uint64_t quo_database_compaction_bytes(const struct quo_database *database)
+{
+    const uint64_t tables = quo_database_sum(database, "rocksdb.live-sst-files-size");
+    const uint64_t backlog =
+        quo_database_sum(database, "rocksdb.estimate-pending-compaction-bytes");
+
+    return QUO_MIN(tables,
+                   COMPACTION_BYTES + TABLES_SLACK_BYTES + QUO_MIN(backlog, BACKLOG_BYTES_MAX));
 }
 
 uint64_t quo_database_figure(const struct quo_database *database, const char *property)

@@ -68,4 +68,7 @@ uint64_t quo_database_sum(const struct quo_database *database, const char *prope
 /* The same, for a property of the whole database. */
 uint64_t quo_database_figure(const struct quo_database *database, const char *property);
 
+/* Estimates the most that one compaction reads. It needs room for what stays of that. */
+uint64_t quo_database_compaction_bytes(const struct quo_database *database);
+
 #endif

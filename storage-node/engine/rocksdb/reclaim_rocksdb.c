@@ -164,7 +164,6 @@ static void find_old_tables(struct quo_reclaim *reclaim, const struct quo_databa
 /* Accounts that are compacted together: partitions of DATA, or one other family. */
 struct span {
     uint32_t first, end;
-    uint64_t bytes; /* the approximate size of its tables */
 };
 
 /* DATA, cut into spans with equally many partitions. Keys are hashed, so their sizes are
@@ -232,7 +231,7 @@ static bool choose_partitions(const struct quo_reclaim *reclaim,
             flags |= amount & URGENT;
         }
         if (flags != 0 || (is_settled && sum >= due)) {
-            *ret = (struct span){first, end, layout.bytes};
+            *ret = (struct span){first, end};
             return true;
         }
     }
@@ -262,7 +261,7 @@ static bool choose_family(struct quo_reclaim *reclaim, const struct quo_database
                             count * SHARE_OF_ENTRIES >=
                                 family_figure(database, family, "rocksdb.estimate-num-keys");
         if (amount >= URGENT || (is_due && is_settled)) {
-            *ret = (struct span){family, family + 1, bytes};
+            *ret = (struct span){family, family + 1};
             return true;
         }
         *is_growing |= is_due;
@@ -304,15 +303,20 @@ static void compact_span(const struct quo_database *database, struct span span)
     rocksdb_compactoptions_destroy(options);
 }
 
-/* New tables are written before the old ones are deleted, including those overlapping the span. */
-static bool has_room(const struct quo_reclaim *reclaim, const struct quo_database *database,
-                     struct span span)
+/* New tables are written before the old ones are deleted, but only of what stays. So the more has
+ * been deleted, the less room is needed. Flushing needs little, because it frees the log. */
+static bool has_room(const struct quo_reclaim *reclaim, const struct quo_database *database)
 {
+    const struct layout layout = measure_data(reclaim, database);
+    const double raw_bytes =
+        (double)layout.raw_bytes * (layout.end - QUO_FAMILY_COUNT) / layout.width;
+    const double stays = 1 - (double)atomic_load(&reclaim->total) / (raw_bytes + 1);
     uint64_t disk_free, disk_size;
 
     return quo_full_disk_measure(reclaim->directory, &disk_free, &disk_size) &&
            disk_free >=
-               2 * (span.bytes + quo_database_sum(database, "rocksdb.cur-size-all-mem-tables"));
+               (uint64_t)((double)quo_database_compaction_bytes(database) * QUO_MAX(stays, 0)) +
+                   quo_database_sum(database, "rocksdb.cur-size-all-mem-tables") / 2;
 }
 
 /* Returns false if it has to be done again. RocksDB does not say how a compaction has ended. */
@@ -321,7 +325,7 @@ static bool reclaim_span(struct quo_reclaim *reclaim, const struct quo_database 
 {
     const uint64_t errors = quo_database_figure(database, "rocksdb.background-errors");
     uint64_t *amounts = calloc(span.end - span.first, sizeof *amounts);
-    bool is_done = amounts != NULL && has_room(reclaim, database, span);
+    bool is_done = amounts != NULL;
 
     /* Only these amounts are subtracted: later deletes may not be in the compacted tables. */
     for (uint32_t i = span.first; is_done && i < span.end; i++)
@@ -369,6 +373,8 @@ int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *dat
         reclaim->share = reclaim->may_take_rest && has_ended ? SHARE_OF_REST : SHARE;
     if (choose_family(reclaim, database, &is_growing, &span) ||
         choose_partitions(reclaim, database, is_settled, &span)) {
+        if (!has_room(reclaim, database))
+            return (int)reclaim->every_ms;
         const bool is_done = reclaim_span(reclaim, database, span);
         reclaim->next = is_done ? span.end : 0;
         if (is_done && span.first >= QUO_FAMILY_COUNT)

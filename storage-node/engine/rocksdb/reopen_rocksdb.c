@@ -62,6 +62,7 @@ enum quo_status quo_rocks_open_database(struct rocks_store *s, char *ret_message
            quo_damage_correct(&s->damage, ret_message));
     if (status == QUO_OK && corrections > 0)
         ret_message[0] = '\0';
+    atomic_store(&s->is_paused, false);
     atomic_store(&s->takes_writes, status == QUO_OK);
     if (status != QUO_OK || rocksdb_get_latest_sequence_number(s->database.db) >= last)
         return status;
@@ -76,7 +77,7 @@ enum quo_status quo_rocks_open_anew(struct rocks_store *s)
     enum quo_status status = QUO_DISK_FULL;
 
     if (atomic_load(&s->pins) != 0 ||
-        !quo_full_disk_may_reopen(&s->database, s->directory, s->reserve))
+        !quo_full_disk_may_reopen(&s->database, s->directory, s->floor))
         return QUO_DISK_FULL;
     close_gate(s);
     if (atomic_load(&s->pins) == 0) {

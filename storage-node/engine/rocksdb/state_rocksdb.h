@@ -27,8 +27,10 @@ struct rocks_store {
     struct quo_store store;
     struct quo_mailbox *mailbox;
     char *path;
-    int directory;    /* locked against other processes */
-    uint64_t reserve; /* bytes of the disk that writes leave free */
+    int directory; /* locked against other processes */
+    /* New data leaves room for a compaction, and `reserve` bytes. Reads may use a third of those,
+     * deletes another, and no commit may use the last third, which is `floor`. */
+    uint64_t reserve, floor;
     void (*tell)(const char *event, const char *sentence); /* or NULL */
 
     rocksdb_readoptions_t *read_cached; /* reads only from memory, or fails as "incomplete" */
@@ -76,6 +78,8 @@ struct rocks_store {
     struct quo_trim trim;
     struct quo_reclaim reclaim;
     _Atomic bool takes_writes; /* no write has failed since the database was opened */
+    /* Whether automatic compactions would not fit on the disk, and whether they are turned off. */
+    _Atomic bool is_cramped, is_paused;
     _Atomic bool stopping;
     pthread_mutex_t mutex; /* guards the next two */
     bool survey;           /* the keeper must find the damage that stopped a compaction */

@@ -55,6 +55,23 @@ static void survey(struct rocks_store *s)
     atomic_store(&s->damage_found, true);
 }
 
+/* RocksDB would retry a compaction that does not fit for ever, fill the disk each time, and stall
+ * deletes while it is behind. Reclaiming goes on, because it knows how much will stay. */
+static void pause_compactions(struct rocks_store *s)
+{
+    const bool is_cramped = atomic_load(&s->is_cramped);
+    const char *const name = "disable_auto_compactions", *const value =
+                                                             is_cramped ? "true" : "false";
+    char *message = NULL;
+
+    if (!may_compact(s) || atomic_exchange(&s->is_paused, is_cramped) == is_cramped)
+        return;
+    /* The option takes effect even if it cannot be saved, and a start sets it anew. */
+    rocksdb_set_options_cf(s->database.db, s->database.families[QUO_FAMILY_DATA], 1, &name, &value,
+                           &message);
+    rocksdb_free(message);
+}
+
 static void *run_keeper(void *store)
 {
     struct rocks_store *s = store;
@@ -74,6 +91,7 @@ static void *run_keeper(void *store)
             return NULL;
         pthread_rwlock_rdlock(&s->gate);
         survey(s);
+        pause_compactions(s);
         wait_ms = quo_reclaim_step(&s->reclaim, may_compact(s) ? &s->database : NULL);
         pthread_rwlock_unlock(&s->gate);
     }
@@ -123,12 +141,17 @@ static uint64_t measure_live(const struct rocks_store *s)
 
 static bool rocks_space(struct quo_store *store, struct quo_store_space *ret)
 {
-    const struct rocks_store *s = rocks_of(store);
+    struct rocks_store *s = rocks_of(store);
     struct quo_store_space space = {.held = measure_live(s)};
+    const uint64_t compaction = s->reserve > 0 ? quo_database_compaction_bytes(&s->database) : 0;
 
     if (!quo_full_disk_measure(s->directory, &space.free, &space.size))
         return false;
-    space.room = space.free - QUO_MIN(space.free, s->reserve);
+    space.room = space.free - QUO_MIN(space.free, s->reserve + compaction);
+    space.spare = space.free - QUO_MIN(space.free, 2 * s->floor);
+    atomic_store(&s->is_cramped, space.free < compaction);
+    if (atomic_load(&s->is_paused) != (space.free < compaction) && may_compact(s))
+        (void)eventfd_write(s->keeper_bell, 1);
     *ret = space;
     return true;
 }
@@ -258,6 +281,7 @@ static struct rocks_store *make_store(const struct quo_engine_options *options)
     s->mailbox = options->mailbox;
     s->reserve = options->disk_reserve_bytes;
     s->trim = (struct quo_trim){options->changes_bytes, options->write_buffer_bytes / 2, 0};
+    s->floor = s->reserve / 3;
     s->tell = options->tell;
     s->range_steps_max =
         options->range_steps_max > 0 ? options->range_steps_max : RANGE_STEPS_DEFAULT;

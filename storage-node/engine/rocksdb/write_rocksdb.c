@@ -76,10 +76,10 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
 
     rocksdb_writebatch_data(commit->batch->native, &bytes);
     if (commit->batch->incomplete ||
-        !quo_full_disk_take_room(s->directory, s->reserve, bytes, &s->allowance)) {
+        !quo_full_disk_take_room(s->directory, s->floor, bytes, &s->allowance)) {
         snprintf(s->attempt_message, MESSAGE_MAX,
                  QUO_NO_SPACE ": fewer than %" PRIu64 " bytes are free, which are kept in reserve",
-                 s->reserve + bytes);
+                 s->floor + bytes);
         return QUO_ATTEMPT_NO_ROOM;
     }
     quo_trim_changes(&s->trim, &s->database, s->directory, bytes);

@@ -143,17 +143,29 @@ TEST(a_rate_is_kept)
 
     /* As many as it is a second may come at once; then one in each of its steps. */
     for (int i = 0; i < 1000; i++)
-        taken += quo_rate_take(&due_ns, 100, 5000000);
+        taken += quo_rate_take(&due_ns, 100, 1, 5000000);
     assert_int_equal(taken, 100);
-    assert_false(quo_rate_take(&due_ns, 100, 5009999));
-    assert_true(quo_rate_take(&due_ns, 100, 5010000));
-    assert_false(quo_rate_take(&due_ns, 100, 5010000));
+    assert_false(quo_rate_take(&due_ns, 100, 1, 5009999));
+    assert_true(quo_rate_take(&due_ns, 100, 1, 5010000));
+    assert_false(quo_rate_take(&due_ns, 100, 1, 5010000));
     for (uint64_t us = 6000000, i = 0; i < 100000; i++, us += 100)
-        taken += quo_rate_take(&due_ns, 100, us);
+        taken += quo_rate_take(&due_ns, 100, 1, us);
     assert_in_range(taken, 1190, 1200);
     atomic_store(&due_ns, 0);
-    assert_true(quo_rate_take(&due_ns, 1, 1) && !quo_rate_take(&due_ns, 1, 1000000));
-    assert_true(quo_rate_take(&due_ns, QUO_ACCESS_RATE_MAX, 3000000));
+    assert_true(quo_rate_take(&due_ns, 1, 1, 1) && !quo_rate_take(&due_ns, 1, 1, 1000000));
+    assert_true(quo_rate_take(&due_ns, QUO_ACCESS_RATE_MAX, 1, 3000000));
+}
+
+TEST(a_value_larger_than_the_rate_is_paid_off_afterwards)
+{
+    _Atomic uint64_t due_ns = 0;
+
+    assert_true(quo_rate_take(&due_ns, 1000, 600, 1000000));
+    assert_false(quo_rate_take(&due_ns, 1000, 600, 1000000));
+    assert_false(quo_rate_take(&due_ns, 1000, 5000, 1500000));
+    assert_true(quo_rate_take(&due_ns, 1000, 5000, 2000000));
+    assert_false(quo_rate_take(&due_ns, 1000, 1, 6000000));
+    assert_true(quo_rate_take(&due_ns, 1000, 1000, 7000000));
 }
 
 TEST(refusals_have_names)

@@ -30,9 +30,7 @@ TEST(test_requester_with_another_kind_is_stale)
         for (unsigned carried = 0; carried <= UINT8_MAX; carried++) {
             struct quo_namespace ns = {.id = 1, .kind = (enum quo_kind)ours};
             assert_int_equal(quo_replica_kind(&ns, (uint8_t)carried, QUO_OP_QUERY),
-                             carried == ours || carried == (ours | QUO_KIND_SETTLES_REMOVED)
-                                 ? QUO_OK
-                                 : QUO_BAD_KIND);
+                             (carried & 0x3fu) == ours ? QUO_OK : QUO_BAD_KIND);
         }
     }
 }

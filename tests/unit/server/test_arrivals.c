@@ -52,6 +52,34 @@ TEST(test_it_gets_what_each_of_the_old_ones_has)
     cluster_stop(&c);
 }
 
+static bool tell_no_room(struct quo_store *store, struct quo_store_space *ret)
+{
+    (void)store;
+    *ret = (struct quo_store_space){.room = 0};
+    return true;
+}
+
+TEST(test_an_old_one_with_a_full_disk_need_not_catch_up)
+{
+    struct cluster c;
+    cluster_prepare(&c, 1);
+    cluster_open(&c);
+    write_at(&c, 0, "a", 1);
+    write_at(&c, 1, "b", 2);
+    static struct quo_store_ops ops;
+    ops = *c.nodes[1].store->ops;
+    ops.space = tell_no_room;
+    c.nodes[1].store->ops = &ops;
+    cluster_run(&c, SECOND_US);
+    moves_publish(&c, QUO_ENTRY_JOINT);
+    moves_tell_all(&c);
+    links_set(&c, true);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 2);
+    assert_int_equal(count_in(&c, 1, QUO_FAMILY_DATA), 1);
+    cluster_stop(&c);
+}
+
 /* Pages of many namespaces and collections, more than one of each. */
 TEST(test_pages_bring_it_all)
 {

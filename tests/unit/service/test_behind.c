@@ -3,6 +3,7 @@
 #include "tests/unit/service/fake.h"
 
 static struct fake f;
+static uint64_t full_node = UINT64_MAX;
 
 static void expire_timers(void)
 {
@@ -20,6 +21,7 @@ static void answer_question(uint64_t peer, uint64_t partitions, size_t count)
 
     assert_int_equal(asked.peer, peer);
     quo_put_u64(values + 8 * (size_t)QUO_GAUGE_BEHIND, partitions);
+    quo_put_u64(values + 8 * (size_t)QUO_GAUGE_TAKES_WRITES, peer != full_node);
     quo_msg_gauges_encode(&says, body);
     struct quo_frame frame = {QUO_MESSAGE_GAUGES, asked.id,
                               quo_slice(body, quo_msg_gauges_size(&says))};
@@ -79,6 +81,35 @@ TEST(others_are_read_until_it_has_caught_up)
     f.mono_us += 2000000;
     expire_timers();
     answer_question(1, 0, QUO_GAUGE_COUNT);
+    for (int i = 0; i < 3; i++)
+        is_read = is_read || read_weakly() == 1;
+    assert_true(is_read);
+}
+
+/* A deletion that read from it would find the same records again and again. */
+TEST(a_node_that_refuses_writes_is_avoided_until_it_takes_them)
+{
+    const struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "k", QUO_LEVEL_EVENTUAL);
+    struct kept_answer answer;
+    bool is_read = false;
+
+    expire_timers();
+    answer_question(1, 0, QUO_GAUGE_COUNT);
+    fake_submit(&f, &put, &answer);
+    for (int i = 0; i < 3; i++) {
+        const struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);
+        fake_reply_store(&f, &store, store.peer == 1 ? QUO_DISK_FULL : QUO_OK);
+    }
+    (void)fake_next(&f, QUO_MESSAGE_HINT);
+    for (full_node = 1;; full_node = UINT64_MAX) {
+        for (int i = 0; i < 3; i++)
+            assert_int_not_equal(read_weakly(), 1);
+        f.mono_us += 2000000;
+        expire_timers();
+        answer_question(1, 0, QUO_GAUGE_COUNT);
+        if (full_node != 1)
+            break;
+    }
     for (int i = 0; i < 3; i++)
         is_read = is_read || read_weakly() == 1;
     assert_true(is_read);

@@ -123,6 +123,7 @@ TEST(mistakes_are_named)
         {"identities = ( " SHOP "\nread = \"default/a\\x00b\"; } );", "access.conf:2: \\x00"},
         {"identities = ( " SHOP "watch = 1; } );", "'watch' must be true or false"},
         {"identities = ( " SHOP "rate = 0; } );", "'rate' must be a whole number"},
+        {"identities = ( " SHOP "rate_bytes = 0; } );", "a whole number of bytes a second"},
         {"identities = ( " SHOP "rate = 1.5; } );", "'rate' must be a whole number"},
         {"identities = ( " SHOP "rate = 1000001; } );", "'rate' must be a whole number"},
         {"identities = ( " SHOP "writes = \"*\"; } );", "unknown key 'writes'"},

@@ -1,0 +1,83 @@
+#!/usr/bin/env python3
+# labels: integration full
+"""A cluster whose disks are full can be read and emptied."""
+import json
+import os
+import shutil
+import subprocess
+import unittest
+
+from client import new_key
+from cluster import ROOT, Cluster, wait_until
+from own_network import INSIDE, run_inside
+
+MIB = 1 << 20
+# All three nodes keep their data on this disk.
+DISK = """
+ip link set lo up
+mount -t tmpfs -o size=160m tmpfs "$folder"
+export TMPDIR="$folder"
+"""
+SETTINGS = f"write_buffer_bytes = {MIB}; disk_reserve_bytes = {90 * MIB};"
+JSON = {"Content-Type": "application/json"}
+
+
+@unittest.skipIf(INSIDE, "the small disk is here")
+class FullDisks(unittest.TestCase):
+    def test_a_small_disk(self):
+        run_inside(self, __file__, DISK)
+
+
+@unittest.skipUnless(INSIDE, "only with a small disk")
+class Inside(unittest.TestCase):
+    def quorate(self, *words):
+        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
+        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, *words], check=False,
+                             capture_output=True, text=True)
+        self.assertEqual(run.returncode, 0, run.stdout + run.stderr)
+
+    def succeed(self, method, path, body=None, headers=None):
+        answer = self.client.request(method, path, body, headers)
+        self.assertLess(answer.status, 300, answer)
+        return answer
+
+    def fill_disk(self):
+        for number in range(8):
+            self.succeed("PUT", f"/v1/kv/default/photo-{number}?level=all", os.urandom(MIB))
+        for path in ("bank/a", "bank/b", "bank/c", "cache/a"):
+            self.succeed("PUT", f"/v1/kv/{path}", b"1")
+        self.succeed("POST", "/v1/timelines/social/t", b"1", new_key())
+        self.succeed("POST", "/v1/sets/social/s:add", b'{"elements":["e","f"]}', JSON)
+        self.succeed("POST", "/v1/counters/social/c:add", b'{"by":1}', JSON)
+        with open(f"{os.environ['folder']}/filler", "wb") as filler:
+            os.posix_fallocate(filler.fileno(), 0,
+                               shutil.disk_usage(os.environ["folder"]).free - 80 * MIB)
+        wait_until(lambda: self.client.put("more", b"1").slug == "storage-full", 30, "507")
+
+    def delete_all_kinds(self):
+        self.assertEqual(self.succeed("GET", "/v1/kv/bank/a?level=strong").body, b"1")
+        self.succeed("DELETE", "/v1/kv/bank/a", None, new_key())
+        self.succeed("POST", "/v1/batch?atomic=1",
+                     "\n".join(json.dumps({"op": "delete", "ns": "bank", "key": key})
+                               for key in "bc"),
+                     {"Content-Type": "application/x-ndjson", **new_key()})
+        self.succeed("POST", "/v1/sets/social/s:remove", b'{"elements":["e"]}', JSON)
+        for path in ("timelines/social/t", "sets/social/s", "counters/social/c"):
+            self.assertEqual(self.succeed("DELETE", f"/v1/{path}").json["deleted"], 1)
+        self.assertEqual(self.client.get("b", namespace="bank").status, 404)
+        self.quorate("namespace", "remove", "cache", "--yes")
+
+    def test_it_can_be_emptied(self):
+        with Cluster(node_settings=SETTINGS) as self.cluster:
+            self.client = self.cluster.client()
+            self.fill_disk()
+            self.delete_all_kinds()
+            self.assertEqual(self.client.put("more", b"1").slug, "storage-full")
+            self.assertIn("disk_reserve_bytes", self.cluster.nodes[0].log())
+            self.quorate("del", "--prefix", "default/photo-")
+            wait_until(lambda: self.client.put("more", b"1", "level=all").status == 204, 60,
+                       "the space is back")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,114 @@
+#!/usr/bin/env python3
+# labels: integration
+"""A namespace's quota and its default ttl."""
+import json
+import subprocess
+import tempfile
+import unittest
+
+from client import ROOT, new_key
+from cluster import ClusterTest, wait_until
+
+JSON = {"Content-Type": "application/json"}
+NDJSON = {"Content-Type": "application/x-ndjson"}
+
+
+class Quotas(ClusterTest):
+    options = {"namespaces": [
+        {"id": 1, "name": "default", "kind": "mixed", "timeout_ms": 10000},
+        {"id": 2, "name": "shop", "kind": "cas", "timeout_ms": 10000, "bytes_max": 100000},
+        {"id": 3, "name": "feed", "kind": "crdt", "timeout_ms": 10000, "bytes_max": 50000, "n": 2},
+        {"id": 4, "name": "cache", "kind": "mixed", "timeout_ms": 10000, "ttl": 3600},
+        {"id": 5, "name": "news", "kind": "crdt", "timeout_ms": 10000, "ttl": 3600}]}
+
+    def quorate(self, *words):
+        url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
+        run = subprocess.run([ROOT / "deploy" / "quorate", "--url", url, *words], check=False,
+                             capture_output=True, text=True)
+        self.assertEqual(run.returncode, 0, run.stderr)
+        return run.stdout
+
+    def await_space(self, name, least, most):
+        def is_shown():
+            text = self.cluster.client().request("GET", "/metrics").body.decode()
+            shown = text.partition(f'quo_namespace_bytes{{namespace="{name}"}} ')[2].split("\n")[0]
+            return shown and least <= int(shown) <= most
+        wait_until(is_shown, 30, f"{name} has {least} to {most} bytes")
+
+    def assert_refused(self, answer):
+        self.assertEqual((answer.status, answer.slug, answer.problem["outcome"]),
+                         (507, "quota-exceeded", "not-applied"))
+
+    def test_keys_are_refused_until_enough_is_deleted(self):
+        client = self.cluster.client(namespace="shop")
+        for key in ("a", "b"):
+            self.assertEqual(client.put(key, bytes(60000), "level=all").status, 204)
+        self.await_space("shop", 120000, 121000)
+        self.assertRegex(self.quorate("namespace", "list"), r"(?m)^shop .* none +120 kB +100 kB$")
+        for answer in (client.put("c", b"1"), client.add("c", 1), client.patch("c", {"a": 1})):
+            self.assert_refused(answer)
+        lines = [{"op": "delete", "ns": "shop", "key": "a"},
+                 {"op": "put", "ns": "shop", "key": "c", "value": "1"}]
+        self.assert_refused(client.request("POST", "/v1/batch?atomic=1",
+                                           "\n".join(map(json.dumps, lines)),
+                                           {**NDJSON, **new_key()}))
+        self.assertEqual((client.get("a").status, client.get("c").status), (200, 404))
+        self.assertEqual(client.put("c", b"1", namespace="default").status, 204)
+
+        # The estimate holds while a node is down.
+        self.cluster.nodes[0].terminate()
+        self.addCleanup(self.cluster.nodes[0].start)
+        self.assertEqual(client.delete("a").status, 204)
+        self.await_space("shop", 60000, 61000)
+        self.assertEqual(client.put("c", b"1").status, 204)
+
+    def test_collections_count_and_a_higher_quota_helps(self):
+        client = self.client
+        self.assertLess(client.request("POST", "/v1/timelines/feed/t?level=all",
+                                       bytes(60000)).status, 300)
+        self.await_space("feed", 60000, 61000)
+        elements = json.dumps({"elements": ["e"]})
+        self.assert_refused(client.request("POST", "/v1/timelines/feed/t", b"1"))
+        self.assert_refused(client.request("POST", "/v1/sets/feed/s:add", elements, JSON))
+        self.assertLess(client.request("POST", "/v1/sets/feed/s:remove", elements, JSON).status,
+                        300)
+        self.quorate("namespace", "set", "feed", "--bytes-max", "1MiB")
+        self.assertLess(client.request("POST", "/v1/timelines/feed/t", b"1").status, 300)
+
+    def test_the_default_ttl_is_for_values_that_name_none(self):
+        client = self.cluster.client(namespace="cache")
+
+        def hours():
+            return {key: round(float(client.get(key).headers.get("Quorate-Ttl", 0)) / 3600)
+                    for key in "abcdefg"}
+        client.put("a", b"1")
+        client.put("b", b"1", "level=quorum")
+        client.put("c", b"1", "ttl=5h")
+        client.put("d", b"1", "ttl=none")
+        client.add("d", 1)
+        client.add("e", 1)
+        client.patch("f", {"a": 1})
+        client.put("g", b"{}", "ttl=none")
+        client.patch("g", {"a": 1})
+        wanted = {"a": 1, "b": 1, "c": 5, "d": 0, "e": 1, "f": 1, "g": 0}
+        self.assertEqual(hours(), wanted)
+        self.assertEqual(client.patch("g", {}, "ttl=none").slug, "bad-query")
+        for query in ("", "?ttl=none"):
+            client.request("POST", f"/v1/timelines/news/t{query}", b"1")
+
+        def entries():
+            page = client.request("GET", "/v1/timelines/news/t").json
+            return ["expires" in entry for entry in page["entries"]]
+        self.assertEqual(entries(), [False, True])
+
+        with tempfile.TemporaryDirectory() as folder:
+            self.quorate("backup", folder, "--namespace", "cache", "--namespace", "news")
+            for key in wanted:
+                client.delete(key)
+            client.request("DELETE", "/v1/timelines/news/t")
+            self.quorate("restore", folder)
+        self.assertEqual((hours(), entries()), (wanted, [False, True]))
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,187 @@
+/* How a node counts the space of namespaces, and what it still accepts when its disk is full. */
+#include "tests/unit/server/harness.h"
+
+#define SIZE 100000u
+#define UNKNOWN UINT64_MAX
+
+static uint8_t value[SIZE];
+static struct quo_store_space space;
+
+static int setup(void **state)
+{
+    static struct harness h;
+
+    harness_prepare(&h);
+    h.mesh = harness_empty_mesh();
+    h.other_type = QUO_MESSAGE_USED;
+    harness_open(&h);
+    *state = &h;
+    return 0;
+}
+
+AROUND_EACH_TEST(setup, harness_teardown);
+
+static uint64_t ask_bytes(struct harness *h, uint32_t ns)
+{
+    uint8_t body[2];
+    struct quo_msg_used used;
+
+    quo_msg_usage_encode(&(struct quo_msg_usage){QUO_NAMESPACES_MAX}, body);
+    send_frame(h, QUO_MESSAGE_USAGE, body, sizeof body);
+    assert_int_equal(quo_msg_used_decode(quo_slice(last_other(h)->body, h->reserved_len), &used),
+                     QUO_OK);
+    for (size_t at = 0; at < used.items.len; at += QUO_USED_ITEM_SIZE) {
+        assert_int_equal(quo_get_u32(used.items.data + at + 4), PARTITIONS);
+        if (quo_get_u32(used.items.data + at) == ns)
+            return quo_get_u64(used.items.data + at + 8);
+    }
+    return UNKNOWN;
+}
+
+static uint64_t store_record(struct harness *h, const char *key, uint64_t n, size_t len,
+                             uint8_t mark)
+{
+    static uint8_t bytes[SIZE + QUO_RECORD_OVERHEAD_MAX];
+    const struct quo_record record = {
+        .flags = QUO_RECORD_BLIND | (len == 0 ? QUO_RECORD_TOMBSTONE : 0),
+        .version = version_of(n),
+        .value = quo_slice(value, len),
+    };
+
+    quo_record_encode(&record, bytes);
+    return send_store(h, &(struct quo_msg_store){
+                             .ns = NS_MIXED,
+                             .kind = QUO_KIND_MIXED | mark,
+                             .flags = QUO_STORE_SYNC,
+                             .key = quo_slice_of(key),
+                             .record = quo_slice(bytes, quo_record_size(&record)),
+                         });
+}
+
+/* A `len` of 0 deletes the key. */
+static void write_key(struct harness *h, const char *key, uint64_t n, size_t len,
+                      enum quo_status status)
+{
+    const uint64_t id = store_record(h, key, n, len, 0);
+
+    settle(h);
+    expect(h, id, status);
+}
+
+static void restart_node(struct harness *h, bool is_orderly)
+{
+    if (is_orderly)
+        quo_server_drain(h->server);
+    turn(h);
+    settle(h);
+    quo_server_free(h->server);
+    harness_open(h);
+}
+
+TEST(the_count_follows_writes_and_deletes)
+{
+    struct harness *h = *state;
+
+    write_key(h, "a", 1, 1000, QUO_OK);
+    const uint64_t one = ask_bytes(h, NS_MIXED);
+    assert_in_range(one, 1000, 1100);
+    store_record(h, "a", 2, 5000, 0);
+    write_key(h, "a", 3, 3000, QUO_OK);
+    write_key(h, "a", 2, 9000, QUO_SUPERSEDED);
+    assert_int_equal(ask_bytes(h, NS_MIXED), one + 2000);
+    assert_int_equal(ask_bytes(h, NS_CAS), 0);
+    write_key(h, "a", 4, 0, QUO_OK);
+    assert_int_equal(ask_bytes(h, NS_MIXED), 0);
+}
+
+TEST(a_failed_commit_does_not_count)
+{
+    struct harness *h = *state;
+
+    settle(h);
+    *quo_store_memory_faults(h->store) =
+        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+    write_key(h, "a", 1, SIZE, QUO_DISK_FULL);
+    assert_int_equal(ask_bytes(h, NS_MIXED), 0);
+}
+
+TEST(a_restart_keeps_the_count_and_a_crash_nearly_does)
+{
+    struct harness *h = *state;
+
+    write_key(h, "a", 1, SIZE, QUO_OK);
+    write_key(h, "b", 1, 10, QUO_OK);
+    const uint64_t bytes = ask_bytes(h, NS_MIXED);
+    restart_node(h, true);
+    assert_int_equal(ask_bytes(h, NS_MIXED), bytes);
+    write_key(h, "c", 1, SIZE, QUO_OK);
+    write_key(h, "d", 1, 10, QUO_OK);
+    restart_node(h, false);
+    assert_in_range(ask_bytes(h, NS_MIXED), bytes + SIZE, 2 * bytes);
+}
+
+/* Without a mesh a node counts nothing, like one of an earlier release. */
+TEST(a_store_without_counts_is_counted_while_writes_go_on)
+{
+    struct harness h;
+    char key[16];
+
+    (void)state;
+    harness_start(&h);
+    h.other_type = QUO_MESSAGE_USED;
+    for (unsigned i = 0; i < 3000; i++) {
+        snprintf(key, sizeof key, "%04u", i);
+        write_key(&h, key, 1, 100, QUO_OK);
+    }
+    h.mesh = harness_empty_mesh();
+    restart_node(&h, true);
+    assert_int_equal(ask_bytes(&h, NS_MIXED), UNKNOWN);
+    for (unsigned i = 3000; i-- > 1;) {
+        snprintf(key, sizeof key, "%04u", i * 7 % 3000);
+        write_key(&h, key, 2, 0, QUO_OK);
+        h.mono_us += 10;
+    }
+    assert_in_range(ask_bytes(&h, NS_MIXED), 100, 199);
+    harness_stop(&h);
+}
+
+static bool tell_space(struct quo_store *store, struct quo_store_space *ret)
+{
+    (void)store;
+    *ret = space;
+    return true;
+}
+
+static void set_space(struct harness *h, uint64_t room, uint64_t spare)
+{
+    static struct quo_store_ops ops;
+
+    ops = *h->store->ops;
+    ops.space = tell_space;
+    h->store->ops = &ops;
+    space = (struct quo_store_space){.room = room, .spare = spare};
+    h->mono_us += 1000000;
+    turn(h);
+    settle(h);
+}
+
+TEST(a_full_disk_refuses_new_data_first_and_deletes_last)
+{
+    struct harness *h = *state;
+
+    set_space(h, SIZE, 2 * (uint64_t)SIZE);
+    write_key(h, "a", 1, SIZE, QUO_OK);
+    const uint64_t deleted = store_record(h, "a", 2, 0, 0), promised = prep(h, "c", 3),
+                   passed_on = store_record(h, "b", 1, SIZE, QUO_KIND_USES_RESERVE);
+    write_key(h, "c", 1, 1, QUO_DISK_FULL);
+    expect(h, deleted, QUO_OK);
+    expect(h, promised, QUO_OK);
+    expect(h, passed_on, QUO_OK);
+    assert_false(quo_server_writable(h->server));
+
+    expect(h, store_record(h, "d", 1, 1, QUO_KIND_USES_RESERVE), QUO_DISK_FULL);
+    write_key(h, "b", 2, 0, QUO_OK);
+    set_space(h, SIZE, SIZE);
+    assert_true(quo_server_writable(h->server));
+    write_key(h, "c", 1, 1, QUO_OK);
+}
