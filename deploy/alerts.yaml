@@ -145,6 +145,13 @@ groups:
         annotations:
           summary: "The list of changes on {{ $labels.instance }} reaches back only {{ $value | humanizeDuration }}"
           description: "Followers and incremental backups that are further behind must start again. Raise changes_bytes."
+      - alert: QuorateQuotaFills
+        expr: max by (namespace) (quo_namespace_bytes / quo_namespace_bytes_max) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota"
+          description: "Beyond it, its writes get 507. Delete keys, or raise it with `quorate namespace set --bytes-max`."
       - alert: QuorateOpenToStrangers
         expr: quo_open == 1 or quorate_node_open == 1
         for: 1h

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import unittest
 
-from cluster import ROOT, ClusterTest, wait_until
+from cluster import ROOT, TIMEOUT_MS, ClusterTest, wait_until
 from test_http import parse_metrics
 
 # Names that dashboards may use, though promtool finds fault with them.
@@ -65,6 +65,9 @@ class Alerts(unittest.TestCase):
 
 
 class Metrics(ClusterTest):
+    options = {"namespaces": [{"id": 1, "name": "cache", "kind": "lww", "timeout_ms": TIMEOUT_MS,
+                               "bytes_max": 1 << 30}]}
+
     def pages(self):
         return [process.get("/metrics")[2].decode()
                 for process in (self.cluster.nodes[0], self.cluster.proxies[0])]
@@ -103,8 +106,9 @@ class Metrics(ClusterTest):
             self.client.put(self.prefix, b"x", "level=eventual", namespace="cache")
             pages = "".join(process.get("/metrics")[2].decode()
                             for process in (*self.cluster.nodes[:2], self.cluster.proxies[0]))
-            return "\nquorate_node_hints{" in pages and pages
-        pages = wait_until(read_samples, 10, "hints are kept")
+            return all(f"\n{name}{{" in pages
+                       for name in ("quorate_node_hints", "quo_namespace_bytes")) and pages
+        pages = wait_until(read_samples, 20, "hints are kept, and the space is known")
         targets = [target for panel in json.loads(DASHBOARD.read_text(encoding="utf-8"))["panels"]
                    for target in panel.get("targets", [])]
         self.assertGreater(len(targets), 15)
