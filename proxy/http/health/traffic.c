@@ -6,7 +6,7 @@
 #define PERIOD_US UINT64_C(5000000)
 /* The loops call once a second, so reports are posted every two seconds at the latest. */
 #define POST_EVERY_US UINT64_C(1500000)
-#define WAYS 16u /* A key's hash picks this many places in the table, which keeps the search short. */
+#define WAYS 16u /* A key can be in only this many places, which keeps the search short. */
 #define LABELS_MAX (QUO_NAME_MAX + 48u)
 
 const char *quo_traffic_result_name(enum quo_traffic_count result)
