@@ -144,6 +144,10 @@ static bool is_fit(const struct sim *sim, const struct quo_entry *entry)
     if ((s->kind != QUO_KIND_CAS && s->kind != QUO_KIND_MIXED) || s->latency_max_us > 5 * SIM_MS ||
         s->ops_max < SIM_CLIENTS_MAX || entry->n < s->n)
         return false;
+    /* A forwarded write needs its key's history back to the oldest promise that a proxy may hold.
+     * Real nodes keep deletes for hours; only here can a floor be more recent than that. */
+    if (s->seats && s->grace_ms != 0 && s->grace_ms <= QUO_WARM_IDLE_MS + TIMEOUT_MS)
+        return false;
     for (uint8_t i = 0; i < s->n; i++)
         if (sim->disks[sim_node_of(sim, entry->replicas[i])].wiped)
             return false;
