@@ -37,6 +37,7 @@ static struct node {
     struct quo_identity identity;
     int lock;
     struct quo_node_sizes sizes;
+    struct quo_overload_limits limits;
     struct quo_node_info info; /* what the map says of this node */
     bool waits;                /* to be added to the map */
     bool was_removed;          /* from it */
@@ -367,8 +368,11 @@ static void make_server(bool new_replicas)
         .delete_grace_ms = settings->delete_grace_ms,
         .collect_every_ms = settings->collect_every_ms,
         .mend_rate = settings->mend_bytes_per_second,
+        .limits = &node.limits,
+        .memory_max = QUO_MIN(node.sizes.memory_bytes / 8, QUO_NODE_MEMORY_MAX),
     };
 
+    node.limits = quo_overload_limits_for(node.sizes.reader_threads);
     const enum quo_status status = quo_server_new(&options, &node.server, why, sizeof why);
     if (status != QUO_OK)
         refuse_start(status, why);

@@ -126,6 +126,9 @@ struct quo_link {
     uint64_t pinged_us;       /* the last PING */
     uint64_t first_pinged_us; /* since something was heard; 0: none */
     uint32_t way_us;          /* from the last PING to its PONG; 0: there was none */
+    uint64_t probed_us;      /* When the probe left that is not answered yet; 0 if there is none. */
+    uint32_t shortest_us[2]; /* The least `way_us` of this period and of the one before. */
+    uint64_t shortest_period;
 };
 
 /* Starts to connect. Requires a closed link. Returns false when that failed at once; on_end is not
@@ -145,6 +148,9 @@ void quo_link_seal(struct quo_link *link, uint8_t type, uint64_t id);
 void quo_link_tick(struct quo_link *link, uint64_t mono_us);
 /* Whether the link is up and no PING is unanswered for long. */
 bool quo_link_answers(const struct quo_link *link);
+/* Sends a PING unless the last probe is unanswered. Returns how long a round trip takes at present,
+ * and the shortest recent one, or 0. Requires that the link is up. */
+uint64_t quo_link_probe(struct quo_link *link, uint32_t *ret_shortest_us);
 
 /* The peer's address as text, for a log line. Requires a link that is not closed. Returns out. */
 const char *quo_link_peer_text(struct quo_link *link, char *out, size_t size);

@@ -7,6 +7,7 @@
 #include "quorate/member_tls.h"
 
 #define TLS_FIRST_BYTE 0x16 /* of a frame it is 0 or 1: the length comes first, and has a limit */
+#define SHORTEST_PERIOD_US 60000000u
 
 static void on_read(h2o_socket_t *socket, const char *err);
 static void on_written(h2o_socket_t *socket, const char *err);
@@ -215,6 +216,20 @@ static bool take_goodbye(struct quo_link *link, struct quo_slice body)
     return false;
 }
 
+/* The shortest round trip is that of the last one or two periods, so that it follows a new route.
+ */
+static void take_pong(struct quo_link *link, uint64_t sent_us)
+{
+    const uint64_t period = now_us(link) / SHORTEST_PERIOD_US;
+
+    link->way_us = (uint32_t)QUO_MIN(QUO_MAX(now_us(link) - sent_us, 1), UINT32_MAX);
+    link->probed_us = 0;
+    if (period != link->shortest_period)
+        link->shortest_us[period % 2] = UINT32_MAX;
+    link->shortest_period = period;
+    link->shortest_us[period % 2] = QUO_MIN(link->shortest_us[period % 2], link->way_us);
+}
+
 static bool take_own(struct quo_link *link, const struct quo_frame *frame)
 {
     struct quo_msg_ping ping;
@@ -230,7 +245,7 @@ static bool take_own(struct quo_link *link, const struct quo_frame *frame)
         return true;
     }
     if (frame->type == QUO_MESSAGE_PONG && quo_msg_pong_decode(frame->body, &pong) == QUO_OK) {
-        link->way_us = (uint32_t)QUO_MIN(QUO_MAX(now_us(link) - pong.sent_us, 1), UINT32_MAX);
+        take_pong(link, pong.sent_us);
         return true;
     }
     return refuse(link, QUO_MALFORMED, "unknown or malformed message");
@@ -434,6 +449,8 @@ static void open_link(struct quo_link *link, h2o_socket_t *socket)
     link->wrote_us = link->awake_us = link->heard_us = 0;
     link->pinged_us = link->first_pinged_us = 0;
     link->way_us = 0;
+    link->probed_us = 0;
+    link->shortest_us[0] = link->shortest_us[1] = UINT32_MAX;
 }
 
 /* A connection from a free local port to itself is one that TCP allows. */
@@ -553,6 +570,18 @@ void quo_link_tick(struct quo_link *link, uint64_t mono_us)
             say_ping(link, mono_us);
         break;
     }
+}
+
+uint64_t quo_link_probe(struct quo_link *link, uint32_t *ret_shortest_us)
+{
+    const uint32_t shortest_us = QUO_MIN(link->shortest_us[0], link->shortest_us[1]);
+
+    *ret_shortest_us = shortest_us != UINT32_MAX ? shortest_us : 0;
+    if (link->probed_us == 0) {
+        link->probed_us = now_us(link);
+        say_ping(link, link->probed_us);
+    }
+    return QUO_MAX(link->way_us, now_us(link) - link->probed_us);
 }
 
 bool quo_link_answers(const struct quo_link *link)

@@ -499,6 +499,23 @@ bool quo_peers_knows(struct quo_transport *transport, uint64_t index, uint32_t v
     return peers->at[index].newest >= version;
 }
 
+bool quo_peers_probe(struct quo_peers *peers, uint32_t delay_us, uint32_t *ret_best_us)
+{
+    uint32_t connected = 0, delayed = 0, best_us;
+    uint64_t sum_us = 0;
+
+    for (uint32_t i = 0; i < peers->count; i++) {
+        if (peers->at[i].link.state != QUO_LINK_UP)
+            continue;
+        const uint64_t way_us = quo_link_probe(&peers->at[i].link, &best_us);
+        connected++;
+        delayed += way_us > (uint64_t)best_us + delay_us;
+        sum_us += best_us;
+    }
+    *ret_best_us = (uint32_t)(sum_us / QUO_MAX(connected, 1u));
+    return 2 * delayed > connected;
+}
+
 uint32_t quo_peers_way_us(const struct quo_peers *peers, uint32_t index)
 {
     QUO_REQUIRE(index < peers->count);

@@ -67,7 +67,8 @@
 #define QUO_BATCH_COUNT_MAX 4096u                /* writes of one group commit */
 #define QUO_NODE_LOADS_MAX 4096u                 /* cache misses read off the loop at once */
 #define QUO_NODE_MEMORY_MAX (256u * 1024 * 1024) /* bytes of writes gathered, not yet on disk */
-#define QUO_SKEW_MAX_MS 5000u /* a version this far ahead of a replica is refused */
+#define QUO_NODE_WAIT_MS 2000u /* for which a request waits for its turn in a node */
+#define QUO_SKEW_MAX_MS 5000u  /* a version this far ahead of a replica is refused */
 
 /* While so many bytes are free beyond the reserve, a node looks at the disk's room only once for so
  * many that it writes. That much may go into the reserve if something else fills the disk. */
@@ -151,11 +152,10 @@
 #define QUO_SCAN_COUNT_MAX 1000u          /* records in one answer to SCAN */
 #define QUO_SCAN_BYTES_MAX (1024u * 1024) /* bytes of them; a longer record shows its size only */
 #define QUO_SCAN_READ_MAX (4u * 1024 * 1024)     /* bytes read for one without records */
-#define QUO_NODE_SCANS_MAX 64u                   /* such answers in the making on one node */
+#define QUO_NODE_SCANS_MAX 1024u                 /* such answers in the making on one node */
 #define QUO_NODE_LISTS_MAX 1024u                 /* answers to LIST in the making on one node */
 #define QUO_LIST_PASSED_MAX (8u * 1024 * 1024)   /* bytes of deleted records passed for one */
 #define QUO_LIST_ENTRIES_MAX (256u * 1024)       /* bytes of entries in one that is refused */
-#define QUO_NODE_SCANS_WAITING_MAX 1024u         /* waiting for their turn; more are refused */
 #define QUO_SCANS_MAX 256u                       /* scans under way on one loop of a proxy */
 #define QUO_SCAN_ROUNDS_MAX 64u                  /* times that one of them asks replicas */
 #define QUO_SCAN_PAGE_MAX (4u * 1024 * 1024)     /* bytes found, after which it asks no more */

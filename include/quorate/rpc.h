@@ -33,7 +33,8 @@
 /* From here on, a map may give namespaces a weight, a bytes_max and a ttl, and nodes know USAGE and
  * QUO_KIND_USES_RESERVE. */
 #define QUO_PROTOCOL_QUOTAS 6u
-#define QUO_PROTOCOL_CHANGES 6u /* From here on, nodes answer CHANGES. */
+#define QUO_PROTOCOL_CHANGES 6u   /* From here on, nodes answer CHANGES. */
+#define QUO_PROTOCOL_CONGESTED 6u /* From here on, proxies know CONGESTED. */
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */

@@ -163,6 +163,9 @@ struct quo_commit {
      * applied); QUO_BUSY (nothing applied, until the store has mended a damaged table);
      * QUO_IO_ERROR (unknown; the store takes no more writes). */
     enum quo_status status;
+    /* The engine sets this if its background work is so far behind that it may soon have to delay
+     * all writes. */
+    bool is_behind;
     void *engine;
 };
 

@@ -156,6 +156,46 @@ static bool accept_request(struct quo_http_exchange *exchange,
                 ret, quo_usages_bytes(&http->options.shared->usages, ret->map, ret->ns), problem));
 }
 
+/* Returns whether the request reads a range of records, if perhaps a short one. */
+static bool is_scan(const struct quo_wish *wish)
+{
+    if (wish->route == QUO_ROUTE_KEY || wish->route == QUO_ROUTE_ADD)
+        return false;
+    if (wish->route == QUO_ROUTE_COUNTER)
+        return wish->ns->kind == QUO_KIND_CRDT;
+    return wish->method != QUO_METHOD_POST || wish->route == QUO_ROUTE_SET_REMOVE;
+}
+
+/* Estimates the work of a data request before it begins (api/protocol/overload.md). A set's
+ * elements are not counted, because its body has not been parsed; each has a few bytes of it. */
+static uint32_t cost_of(const struct quo_wish *wish)
+{
+    const uint32_t bytes = (uint32_t)wish->request->body.len;
+    uint32_t cost = bytes + (is_scan(wish) ? QUO_COST_SCAN + wish->limit * QUO_COST_SCANNED_KEY
+                                           : QUO_COST_REQUEST);
+
+    if (quo_route_deletes_many(wish->route, wish->method))
+        cost += QUO_JOB_WINDOW * QUO_COST_REQUEST;
+    else if (wish->route == QUO_ROUTE_SET_ADD || wish->route == QUO_ROUTE_SET_REMOVE)
+        cost += QUO_MIN(bytes / 16, QUO_JOB_WINDOW) * QUO_COST_REQUEST;
+    return cost;
+}
+
+/* Only data requests have a consistency. All others, health checks among them, never wait. */
+static bool may_begin(struct quo_http_exchange *exchange, struct quo_wish *wish)
+{
+    struct quo_consistency *want = &wish->consistency;
+    const uint32_t timeout_ms = want->timeout_ms;
+
+    if (timeout_ms == 0)
+        return true;
+    if (!quo_http_exchange_may_begin(exchange, wish->ns, cost_of(wish), &want->timeout_ms))
+        return false;
+    if (want->within_ms != 0)
+        want->within_ms -= QUO_MIN(timeout_ms - want->timeout_ms, want->within_ms - 1);
+    return true;
+}
+
 static void serve_request(struct quo_http_exchange *exchange,
                           const struct quo_http_request *request)
 {
@@ -170,7 +210,7 @@ static void serve_request(struct quo_http_exchange *exchange,
     } else if (wish->method == QUO_METHOD_OPTIONS) {
         quo_answer_options(wish->allowed, quo_http_exchange_facts(exchange), &http->answer);
         quo_http_reply(exchange, 0);
-    } else {
+    } else if (may_begin(exchange, wish)) {
         exchange->takes_its_time = wish->wait_ms > 0;
         if (http->draining)
             wish->wait_ms = 0;

@@ -458,6 +458,8 @@ static void settle(struct quo_service *service, struct quo_op *op, uint64_t now_
     }
     if (agenda->repair)
         repair(service, op, now_us, agenda);
+    if (op->is_answered && op->coordinator.type == QUO_COORDINATOR_PUT)
+        quo_windows_pace(service, op);
     retain(service, op, agenda->fresh);
     if (quo_coordinator_finished(&op->coordinator)) {
         quo_drive_end(service, op);
@@ -510,6 +512,7 @@ void quo_drive_end(struct quo_service *service, struct quo_op *op)
         quo_audit_end(service, op);
     quo_send_blame_silent(service, op);
     quo_repair_end(service, op);
+    quo_windows_end_pacing(service, op);
     quo_deadlines_set(&service->deadlines, op, UINT64_MAX);
     quo_ops_release(&service->ops, op);
 }

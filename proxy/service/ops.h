@@ -83,6 +83,11 @@ struct quo_op {
         uint16_t peer, round;
     } asked[QUO_MEMBERS_MAX];
 
+    struct { /* An answered blind write takes this much of its window (windows.h). */
+        uint32_t cost;
+        uint16_t flow;
+    } paced;
+
     /* Of a consensus write. */
     struct quo_name name; /* its key is QUO_OP_KEY */
     struct quo_turn turn;

@@ -138,6 +138,10 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
         quo_mend_take(service, peer, frame);
         return;
     }
+    if (frame->type == QUO_MESSAGE_CONGESTED) {
+        quo_windows_on_frame(service, peer, frame);
+        return;
+    }
     if (frame->type == QUO_MESSAGE_FRESHNESS)
         quo_bounds_on_frame(service, peer, frame);
     if (frame->type == QUO_MESSAGE_WOKEN)

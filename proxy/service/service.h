@@ -259,6 +259,7 @@ struct quo_service_stats {
     _Atomic uint64_t snapshot_pauses;                             /* their attempts */
     _Atomic uint64_t waits, waits_told; /* reads that wait; times that they were told of a change */
     _Atomic uint64_t bounded_alone;     /* bounded reads that needed no quorum for their proof */
+    _Atomic uint64_t windows_shrunk;    /* times that a namespace was slowed down for the nodes */
     _Atomic uint64_t fresh_asked;       /* FRESH requests */
     _Atomic uint64_t map_refused;       /* partitions, now: replicas did not take the map's entry */
     _Atomic uint64_t

@@ -14,6 +14,7 @@
 #include "proxy/service/intents/turns.h"
 #include "proxy/service/jobs.h"
 #include "proxy/service/nodes/behind.h"
+#include "proxy/service/nodes/windows.h"
 #include "proxy/service/queue.h"
 #include "proxy/service/repair/hints.h"
 #include "proxy/service/repair/mend.h"
@@ -67,6 +68,7 @@ struct quo_service {
     struct quo_known_snapshot snapshots[QUO_SNAPSHOTS_MAX];
     uint64_t readings; /* of keys in snapshots, so far */
     struct quo_waits waits;
+    struct quo_windows windows;
     struct quo_hedge phases; /* only observes: how long PREP and ACC take */
     uint64_t name_seed;
     struct quo_seats seats;

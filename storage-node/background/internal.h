@@ -57,7 +57,8 @@ static inline bool quo_tasks_rest(const struct quo_server *server)
  * for the same disk. */
 static inline bool quo_tasks_yield(const struct quo_server *server)
 {
-    return server->memory > server->memory_max / 8;
+    return server->memory > server->memory_max / 8 ||
+           server->overload.queues[QUO_RESOURCE_COMMITS].count > 0;
 }
 
 /* Visits the META entries whose keys begin with the prefix. Returns QUO_OK, QUO_NO_MEMORY,

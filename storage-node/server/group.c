@@ -8,6 +8,8 @@
 
 #define SPARE_GROUPS_MAX 4u
 #define FIRST_WAITERS 64u
+/* Only a commit shows whether the engine has caught up, so its report counts for just this long. */
+#define BEHIND_US 100000u
 
 static void free_group(struct quo_group *group)
 {
@@ -241,6 +243,7 @@ static void committed(struct quo_commit *commit)
     QUO_INVARIANT(server->committing && server->groups == group);
     server->committing = false;
     quo_histogram_record(&server->stats.commit_time, quo_mono_us(server->env) - group->started_us);
+    server->overload.behind_until_us = commit->is_behind ? quo_mono_us(server->env) + BEHIND_US : 0;
     if (commit->status == QUO_OK)
         succeed(server, group);
     else

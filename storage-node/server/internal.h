@@ -23,6 +23,7 @@
 #include "storage-node/server/holes.h"
 #include "storage-node/server/horizon.h"
 #include "storage-node/server/overlay.h"
+#include "storage-node/server/overload.h"
 #include "storage-node/server/passing.h"
 #include "storage-node/server/server.h"
 #include "storage-node/server/share.h"
@@ -246,8 +247,6 @@ struct quo_server {
 
     struct quo_page_scan *scans; /* under way */
     uint32_t scan_count;
-    struct quo_page_scan *scans_waiting, *scan_last_waiting; /* for their turn, oldest first */
-    uint32_t scan_waiting_count;
     struct quo_key_list *lists; /* under way */
     uint32_t list_count;
     uint64_t adoptions;           /* grows when newer entries of partitions have come to the disk */
@@ -279,6 +278,7 @@ struct quo_server {
     uint64_t room, spare; /* As in struct quo_store_space, less what was admitted since. */
     uint64_t measure_us;  /* When to measure those again; 0: they never were. */
     struct quo_server_stats stats;
+    struct quo_overload overload;
 };
 
 /* Whether the peer's release knows this QUO_PROTOCOL_... */
@@ -367,6 +367,9 @@ quo_message_fn quo_handle_scan, quo_handle_scan_live;
 /* Handles one of these, or a QUERY, as of a snapshot; of none: as of now. */
 void quo_scan_take(struct quo_server *server, uint64_t peer, uint64_t id,
                    const struct quo_msg_as_of *question);
+/* Decodes any of these as a SCAN_LIVE, with `count_max` 0 for a QUERY. Returns false if it is
+ * malformed. */
+bool quo_scan_decode(const struct quo_msg_as_of *question, struct quo_msg_scan_live *ret);
 void quo_scan_run(struct quo_server *server, const struct quo_data_request *request);
 /* Nobody waits any more for those of this peer. */
 void quo_scans_abandon(struct quo_server *server, uint64_t peer);
@@ -516,6 +519,9 @@ void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
 bool quo_list_admit(struct quo_server *server, uint64_t peer, uint64_t id,
                     const struct quo_msg_changes *asked, uint64_t entries,
                     struct quo_snapshot *snapshot);
+/* Decodes either of these as a LIST. Returns false if it is malformed. */
+bool quo_list_decode(const struct quo_msg_as_of *question, struct quo_msg_list *ret);
+void quo_list_refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum quo_status status);
 /* Nobody waits any more for those of this peer, or for those whose time is over. */
 void quo_lists_abandon(struct quo_server *server, uint64_t peer);
 void quo_lists_end_turn(struct quo_server *server);

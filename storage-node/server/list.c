@@ -282,7 +282,7 @@ static uint32_t find_patience_ms(struct quo_slice entries)
     return entries.len % 16 == 4 ? quo_get_u32(entries.data + entries.len - 4) : QUO_TIMEOUT_MAX_MS;
 }
 
-static void refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum quo_status status)
+void quo_list_refuse(struct quo_server *server, uint64_t peer, uint64_t id, enum quo_status status)
 {
     reply(server, peer, id, &(struct quo_msg_listed){.status = (uint8_t)status});
 }
@@ -296,7 +296,7 @@ static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
         server->list_count < QUO_NODE_LISTS_MAX ? malloc(sizeof *list) : NULL;
 
     if (list == NULL) {
-        refuse(server, peer, id, QUO_BUSY);
+        quo_list_refuse(server, peer, id, QUO_BUSY);
         return false;
     }
     list->server = server;
@@ -320,7 +320,7 @@ static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
     const uint32_t heads = make_heads(list, &list->heads);
     if (list->heads == NULL) {
         free(list);
-        refuse(server, peer, id, QUO_BUSY);
+        quo_list_refuse(server, peer, id, QUO_BUSY);
         return false;
     }
     list->next = server->lists;
@@ -352,6 +352,23 @@ static bool read_names(struct quo_slice body, struct quo_msg_list *ret,
     return true;
 }
 
+static bool read_list(const struct quo_msg_as_of *question, struct quo_msg_list *ret,
+                      struct quo_range_names *ret_names)
+{
+    const bool is_read = question->type == QUO_MESSAGE_LIST
+                             ? quo_msg_list_decode(question->body, ret) == QUO_OK
+                             : read_names(question->body, ret, ret_names);
+
+    return is_read && is_proper(ret);
+}
+
+bool quo_list_decode(const struct quo_msg_as_of *question, struct quo_msg_list *ret)
+{
+    struct quo_range_names names;
+
+    return read_list(question, ret, &names);
+}
+
 void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
                    const struct quo_msg_as_of *question)
 {
@@ -360,16 +377,14 @@ void quo_list_take(struct quo_server *server, uint64_t peer, uint64_t id,
         is_of_now ? NULL : quo_snapshot_acquire(server, question->snapshot);
     struct quo_range_names names = {.is_there = NULL};
     struct quo_msg_list message;
-    const bool is_read = question->type == QUO_MESSAGE_LIST
-                             ? quo_msg_list_decode(question->body, &message) == QUO_OK
-                             : read_names(question->body, &message, &names);
+    const bool is_read = read_list(question, &message, &names);
 
     quo_count(&server->stats.scans, 1);
     names.now_ms = is_of_now ? quo_wall_ms(server->env) : quo_version_ms(question->snapshot);
-    if (!is_read || !is_proper(&message))
-        refuse(server, peer, id, QUO_MALFORMED);
+    if (!is_read)
+        quo_list_refuse(server, peer, id, QUO_MALFORMED);
     else if (!is_of_now && snapshot == NULL)
-        refuse(server, peer, id, QUO_GONE);
+        quo_list_refuse(server, peer, id, QUO_GONE);
     else if (begin_list(server, peer, id, &message, &names, snapshot))
         return;
     quo_snapshot_release(server, snapshot);

@@ -1,5 +1,5 @@
-/* SCAN and SCAN_LIVE: show the durable records of a run of keys, read off the loop. So many at
- * once; others wait for their turn. In a snapshot a QUERY is a scan too, of one key. */
+/* SCAN and SCAN_LIVE: show the durable records of a run of keys, read off the loop. In a
+ * snapshot a QUERY is a scan too, of one key. */
 #include <stdlib.h>
 
 #include "api/list.h"
@@ -115,12 +115,6 @@ static void answer(struct quo_page_scan *scanning)
     send(scanning, &page);
 }
 
-static void free_scan(struct quo_page_scan *scanning)
-{
-    quo_snapshot_release(scanning->server, scanning->snapshot);
-    free(scanning);
-}
-
 static void end(struct quo_page_scan *scanning)
 {
     struct quo_server *server = scanning->server;
@@ -128,10 +122,9 @@ static void end(struct quo_page_scan *scanning)
     if (scanning->request.now_ms != 0)
         quo_passing_end(server, &scanning->passing);
     server->store->ops->range_release(server->store, &scanning->range);
-    free_scan(scanning);
+    quo_snapshot_release(server, scanning->snapshot);
+    free(scanning);
 }
-
-static void start_waiting(struct quo_server *server);
 
 static void was_read(struct quo_load *load)
 {
@@ -148,7 +141,6 @@ static void was_read(struct quo_load *load)
         quo_reply_status(server, request->peer, request->id, status);
     take_out(scanning);
     end(scanning);
-    start_waiting(server);
 }
 
 /* The first storage key past those with the prefix. There is one: a collection's number, the
@@ -270,48 +262,12 @@ static bool may_read(struct quo_server *server, struct quo_data_request *request
     return false;
 }
 
-static struct quo_page_scan *take_waiting(struct quo_server *server)
-{
-    struct quo_page_scan *first_waiting = server->scans_waiting;
-
-    if (first_waiting != NULL) {
-        server->scans_waiting = first_waiting->next;
-        server->scan_waiting_count--;
-    }
-    return first_waiting;
-}
-
-static void start_waiting(struct quo_server *server)
-{
-    while (server->scan_count < QUO_NODE_SCANS_MAX) {
-        struct quo_page_scan *scanning = take_waiting(server);
-        if (scanning == NULL)
-            return;
-        if (scanning->snapshot != NULL || may_read(server, &scanning->request))
-            start(scanning);
-        else
-            free_scan(scanning);
-    }
-}
-
-static void wait(struct quo_page_scan *scanning)
-{
-    struct quo_server *server = scanning->server;
-
-    if (server->scans_waiting == NULL)
-        server->scans_waiting = scanning;
-    else
-        server->scan_last_waiting->next = scanning;
-    server->scan_last_waiting = scanning;
-    server->scan_waiting_count++;
-}
-
 /* Takes the snapshot over. */
 static void enter_scan(struct quo_server *server, const struct quo_data_request *request,
                        struct quo_snapshot *snapshot)
 {
     struct quo_page_scan *scanning =
-        server->scan_waiting_count < QUO_NODE_SCANS_WAITING_MAX ? make(server, request) : NULL;
+        server->scan_count < QUO_NODE_SCANS_MAX ? make(server, request) : NULL;
 
     if (scanning == NULL) {
         quo_snapshot_release(server, snapshot);
@@ -319,10 +275,7 @@ static void enter_scan(struct quo_server *server, const struct quo_data_request 
         return;
     }
     scanning->snapshot = snapshot;
-    if (server->scan_count < QUO_NODE_SCANS_MAX)
-        start(scanning);
-    else
-        wait(scanning);
+    start(scanning);
 }
 
 void quo_scan_run(struct quo_server *server, const struct quo_data_request *came)
@@ -365,8 +318,7 @@ static bool is_proper(const struct quo_msg_scan_live *message)
     return message->count_max >= 1 && message->count_max <= QUO_SCAN_COUNT_MAX && is_within;
 }
 
-/* Reads any of the three messages as a SCAN_LIVE; `count_max` is 0 for a QUERY. */
-static bool read_question(const struct quo_msg_as_of *question, struct quo_msg_scan_live *ret)
+bool quo_scan_decode(const struct quo_msg_as_of *question, struct quo_msg_scan_live *ret)
 {
     struct quo_msg_scan scan;
     struct quo_msg_query query;
@@ -402,7 +354,7 @@ void quo_scan_take(struct quo_server *server, uint64_t peer, uint64_t id,
 {
     struct quo_msg_scan_live message = {.partition = 0};
     uint8_t key[QUO_STORAGE_KEY_MAX];
-    const bool is_read = read_question(question, &message);
+    const bool is_read = quo_scan_decode(question, &message);
     struct quo_data_request request = {
         .peer = peer,
         .id = id,
@@ -444,14 +396,6 @@ void quo_scans_abandon(struct quo_server *server, uint64_t peer)
     for (struct quo_page_scan *at = server->scans; at != NULL; at = at->next)
         if (at->request.peer == peer)
             at->range.is_abandoned = true;
-    for (uint32_t left = server->scan_waiting_count; left > 0; left--) {
-        struct quo_page_scan *scanning = take_waiting(server);
-        scanning->next = NULL;
-        if (scanning->request.peer == peer)
-            free_scan(scanning);
-        else
-            wait(scanning);
-    }
 }
 
 void quo_scannings_free(struct quo_server *server)
@@ -462,6 +406,4 @@ void quo_scannings_free(struct quo_server *server)
         end(scanning);
     }
     server->scan_count = 0;
-    for (struct quo_page_scan *s = take_waiting(server); s != NULL; s = take_waiting(server))
-        free_scan(s);
 }

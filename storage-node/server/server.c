@@ -35,10 +35,10 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
 {
     struct quo_server *server = receiver;
     quo_message_fn *handle = server->handlers[frame->type];
-    if (handle != NULL)
-        handle(server, peer, frame->id, frame->body);
-    else
+    if (handle == NULL)
         quo_reply_status(server, peer, frame->id, QUO_MALFORMED);
+    else if (!quo_overload_defers(server, peer, frame))
+        handle(server, peer, frame->id, frame->body);
 }
 
 static void on_up(void *receiver, uint64_t peer)
@@ -51,6 +51,7 @@ static void on_up(void *receiver, uint64_t peer)
 static void on_down(void *receiver, uint64_t peer)
 {
     struct quo_server *server = receiver;
+    quo_overload_abandon(server, peer);
     quo_scans_abandon(server, peer);
     quo_lists_abandon(server, peer);
     quo_snapshots_abandon(server, peer);
@@ -122,6 +123,7 @@ enum quo_status quo_server_new(const struct quo_server_options *options, struct 
         options->new_replicas && options->mark != NULL && options->mesh != NULL;
     server->memory_max = options->memory_max != 0 ? options->memory_max : QUO_NODE_MEMORY_MAX;
     server->keyed_max = options->keyed_max != 0 ? options->keyed_max : QUO_RING_KEYED_WANTED;
+    quo_overload_init(server, options);
     enum quo_status status = allocate(server, options->map);
     if (status == QUO_OK)
         status = quo_epochs_open(server, options->map, why, why_size);
@@ -175,11 +177,15 @@ void quo_server_end_turn(struct quo_server *server)
     if (quo_server_is_full(server))
         quo_request_measure_room(server);
     retry_start(server);
+    quo_overload_run(server);
     quo_follow_end_turn(server);
     quo_horizon_end_turn(server);
     QUO_TASKS_CALL(server, turn, server);
     quo_snapshots_end_turn(server);
     quo_group_commit(server);
+    /* The next group can be gathered while this one is written. */
+    if (server->committing)
+        quo_overload_run(server);
     quo_lists_end_turn(server);
     quo_store_end_turn(server->store);
 }
@@ -189,6 +195,7 @@ uint64_t quo_server_deadline(const struct quo_server *server)
     uint64_t deadline = QUO_MIN(start_deadline(server), quo_follow_deadline(server));
     deadline = QUO_MIN(deadline, quo_snapshots_deadline(server));
     deadline = QUO_MIN(deadline, quo_server_is_full(server) ? server->measure_us : UINT64_MAX);
+    deadline = QUO_MIN(deadline, quo_overload_deadline(server));
     for (const struct quo_node_task *const *task = server->tasks->all; *task != NULL; task++)
         if ((*task)->deadline != NULL)
             deadline = QUO_MIN(deadline, (*task)->deadline(server));
@@ -207,7 +214,8 @@ bool quo_server_idle(const struct quo_server *server)
             return false;
     /* An empty group may gather: memory ran out before its first write. */
     return (server->groups == NULL || server->groups->puts == 0) && server->readings == NULL &&
-           server->scans == NULL && server->lists == NULL && quo_horizon_is_idle(server);
+           server->scans == NULL && server->lists == NULL && server->overload.waiting == 0 &&
+           quo_horizon_is_idle(server);
 }
 
 bool quo_server_writable(const struct quo_server *server)
@@ -220,6 +228,7 @@ void quo_server_free(struct quo_server *server)
 {
     if (server == NULL)
         return;
+    quo_overload_free(server);
     quo_reading_free_all(server);
     quo_group_free_all(server);
     if (server->background != NULL)

@@ -20,6 +20,16 @@
 struct quo_server;
 struct quo_node_tasks;
 
+/* When one of these is reached, further requests wait for their turn (overload.h). */
+struct quo_overload_limits {
+    uint32_t gathered_bytes, gathered_writes; /* of the next commit */
+    uint32_t loads, scans;                    /* in progress in the engine */
+    uint32_t guaranteed;                      /* as in struct quo_fair_queue */
+    uint32_t wait_ms;                         /* after which a waiting request is refused */
+};
+/* Returns the limits for an engine that has so many threads for each sort of read. */
+struct quo_overload_limits quo_overload_limits_for(uint32_t reader_threads);
+
 struct quo_server_options {
     struct quo_env *env;
     struct quo_transport *transport; /* the server sets its events */
@@ -40,6 +50,7 @@ struct quo_server_options {
      * or without any data, no partition votes until it was found equal with all its other replicas.
      * Needs `mark`. */
     bool new_replicas;
+    const struct quo_overload_limits *limits; /* borrowed; NULL: nothing waits for its turn */
     uint64_t memory_max;        /* bytes of writes not yet on disk; 0: QUO_NODE_MEMORY_MAX */
     uint32_t keyed_max;         /* keys in a slot before some are noted; 0: QUO_RING_KEYED_WANTED */
     uint32_t exchange_every_ms; /* 0: QUO_EXCHANGE_EVERY_MS */
@@ -125,11 +136,12 @@ struct quo_server_stats {
     _Atomic uint64_t committed, bytes; /* records in those, and bytes of all they hold */
     _Atomic uint64_t promises;         /* promises in those */
     _Atomic uint64_t superseded, nacks, wrong_epochs, not_replica, bad_kind, removed, skews, busy,
-        malformed, corrupt, wrong_cluster; /* answers of that status */
-    _Atomic uint64_t io_errors, disk_full; /* calls of the engine that failed so */
-    _Atomic uint64_t adopted;              /* epochs taken from requests */
-    _Atomic uint64_t dropped;              /* answers that found the peer's outbox full */
-    _Atomic uint64_t trees_rebuilt;        /* partitions whose hash trees were made by a scan */
+        malformed, corrupt, wrong_cluster;  /* answers of that status */
+    _Atomic uint64_t io_errors, disk_full;  /* calls of the engine that failed so */
+    _Atomic uint64_t adopted;               /* epochs taken from requests */
+    _Atomic uint64_t dropped;               /* answers that found the peer's outbox full */
+    _Atomic uint64_t queued, queue_refused; /* requests that waited for their turn; that got none */
+    _Atomic uint64_t trees_rebuilt;         /* partitions whose hash trees were made by a scan */
     /* Comparisons with peers, by their end. */
     _Atomic uint64_t exchanges_equal, exchanges_mended, exchanges_given_up;
     _Atomic uint64_t exchange_requests, exchange_bytes; /* sent; sent and received */

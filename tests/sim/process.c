@@ -134,6 +134,7 @@ static void start_node(struct sim_process *p)
                                          .store = p->store,
                                          .replica = sim->all->nodes[p->number].replica,
                                          .memory_max = s->memory_max,
+                                         .limits = s->limits.guaranteed != 0 ? &s->limits : NULL,
                                          .keyed_max = s->keyed_max,
                                          .mark = s->lives ? &p->disk->mark : NULL,
                                          .is_node = sim_network_is_node,

@@ -513,8 +513,10 @@ struct sim_swarm {
     uint32_t loops;                    /* processes that are loops of one proxy to the others */
     uint32_t weight_level[QUO_LEVELS]; /* by enum quo_level */
     uint32_t hedge_percent;
-    uint32_t ops_max;     /* of a proxy at once */
-    uint32_t memory_max;  /* of a node, for writes not yet on disk; 0: plenty */
+    uint32_t ops_max;                  /* of a proxy at once */
+    uint32_t memory_max;               /* of a node, for writes not yet on disk; 0: plenty */
+    struct quo_overload_limits limits; /* of a node; in some seeds so low that it is overloaded */
+    bool is_overloaded;
     uint32_t cache_bytes; /* of a node, for records it remembers; 0: none */
     uint32_t timer_slop_us;
     /* faults */

@@ -428,6 +428,23 @@ static void draw_crowd(uint64_t seed, struct sim_swarm *s)
         s->weight_level[QUO_LEVEL_EVENTUAL] = s->sessions > 0;
 }
 
+/* Nodes can take so little that requests wait in their queues, overtake each other and are refused.
+ * This has its own random numbers too. */
+static void draw_overload(uint64_t seed, struct sim_swarm *s)
+{
+    struct sim_rng rng;
+    sim_rng_seed(&rng, seed ^ 0x6f766572);
+    s->limits = quo_overload_limits_for(4);
+    s->is_overloaded = sim_chance(&rng, 120);
+    if (!s->is_overloaded)
+        return;
+    s->limits.gathered_writes = (uint32_t)sim_between(&rng, 1, 3);
+    s->limits.loads = (uint32_t)sim_between(&rng, 1, 2);
+    s->limits.scans = 1;
+    s->limits.guaranteed = (uint32_t)sim_between(&rng, 500, 20000);
+    s->limits.wait_ms = (uint32_t)sim_between(&rng, 1, 60);
+}
+
 static enum quo_kind kind_of(uint64_t seed)
 {
     static const enum quo_kind kinds[] = {QUO_KIND_LWW, QUO_KIND_CAS,   QUO_KIND_MIXED,
@@ -470,6 +487,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_views(seed, &s);
     draw_returns(seed, &s);
     draw_crowd(seed, &s);
+    draw_overload(seed, &s);
     return s;
 }
 
@@ -491,6 +509,7 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
     for (uint32_t kind = 0; kind < SIM_FAULT_KINDS; kind++)
         if (s->fault_gap_us > 0 && s->weight_fault[kind] > 0)
             fprintf(out, " %s", sim_fault_names[kind]);
+    fprintf(out, "%s", s->is_overloaded ? ", nodes are overloaded" : "");
     fprintf(out, "%s", s->seats ? ", proxies reach each other" : "");
     fprintf(out, "%s", s->loops > 1 ? ", with two loops each" : "");
     if (s->mesh)

@@ -232,6 +232,19 @@ static void submit_lines(struct quo_http_exchange *exchange, const struct lines 
     quo_http_exchange_begun(exchange, status, &begun);
 }
 
+/* The batch waits in the queue of its first line's namespace. Each key takes about two requests. */
+static void admit_lines(struct quo_http_exchange *exchange, const struct lines *lines)
+{
+    const struct quo_wish *wish = &exchange->http->wish;
+    const size_t cost = 2 * lines->count * QUO_COST_REQUEST + wish->request->body.len;
+    uint32_t timeout_ms = timeout_of(lines, wish->ask.timeout_ms);
+
+    if (!quo_http_exchange_may_begin(exchange, lines->wishes[0]->ns, (uint32_t)cost, &timeout_ms))
+        return;
+    keep_operations(exchange, lines);
+    submit_lines(exchange, lines, timeout_ms);
+}
+
 void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
 {
     struct lines lines = {.list = malloc((QUO_ATOMIC_MAX + 1) * sizeof *lines.list)};
@@ -252,8 +265,7 @@ void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
                !quo_service_writes_atomic(exchange->http->options.service)) {
         answer_too_old(exchange);
     } else if (quo_http_exchange_has_room(exchange)) {
-        keep_operations(exchange, &lines);
-        submit_lines(exchange, &lines, timeout_of(&lines, exchange->http->wish.ask.timeout_ms));
+        admit_lines(exchange, &lines);
     }
     free_lines(&lines);
 }

@@ -7,8 +7,9 @@
 #define HELD_HIGH (256u * 1024)
 /* The size assumed for the first answers, so that only a few begin until real sizes are known. */
 #define FIRST_EXPECTED (HELD_HIGH / 4)
-/* After about this many lines, a batch lets other work on the loop have a turn. */
-#define LINES_PER_TURN 64u
+/* A refused line does not wait in admission control. So after this many in one turn of the loop,
+ * the batches that cause them let other work go first. */
+#define REFUSED_PER_TURN 64u
 
 enum line_state { LINE_FREE = 0, LINE_RUNNING, LINE_DONE };
 
@@ -33,6 +34,7 @@ struct quo_http_batch {
     bool is_sending;
     uint64_t held;     /* The bytes of answers that the client has not taken. */
     uint64_t expected; /* The size of the next answer, estimated from earlier ones. */
+    bool was_refused;  /* The last line was answered without being begun. */
     bool is_complete;  /* The summary line has been written. */
     char body[];       /* A copy, because the connection's buffer moves as it reads on. */
 };
@@ -79,6 +81,8 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
         quo_http_refuse(line->exchange, &problem);
     }
     quo_batch_line_free(&parsed);
+    batch->was_refused = line->state == LINE_DONE;
+    batch->exchange->http->lines_refused += batch->was_refused;
 }
 
 /* Answers leave in the order of the lines. */
@@ -105,7 +109,8 @@ static bool may_begin(const struct quo_http_batch *batch)
     bool is_full = quo_http_exchange_is_full(batch->exchange);
     uint64_t coming = batch->running * batch->expected;
 
-    return batch->begun - batch->told < QUO_HTTP_BATCH_WINDOW && batch->held < HELD_HIGH &&
+    return !batch->exchange->admission.has_queued_line &&
+           batch->begun - batch->told < QUO_HTTP_BATCH_WINDOW && batch->held < HELD_HIGH &&
            (batch->running == 0 || (!is_full && batch->held + coming < HELD_HIGH));
 }
 
@@ -132,13 +137,14 @@ static void take_turn(struct quo_http_exchange *exchange, bool was_taken)
         batch->held -= QUO_MIN(batch->held, batch->sending.size);
     }
     collect(batch);
-    for (uint32_t i = 0; may_begin(batch) && quo_batch_take_line(&batch->rest, &text); i++) {
-        begin_line(batch, text);
-        collect(batch);
-        if (i == LINES_PER_TURN) {
-            quo_pieces_wake(batch->exchange);
+    while (batch->rest.len > 0 && may_begin(batch)) {
+        if (batch->was_refused && exchange->http->lines_refused >= REFUSED_PER_TURN) {
+            quo_pieces_yield(exchange);
             break;
         }
+        if (quo_batch_take_line(&batch->rest, &text))
+            begin_line(batch, text);
+        collect(batch);
     }
     if (batch->rest.len == 0 && batch->told == batch->begun && !batch->is_complete) {
         quo_batch_answer_sum(&batch->sum, &batch->out);
@@ -190,6 +196,16 @@ static bool parse_batch(struct quo_wish *ret, struct quo_problem *problem)
                     "Only an atomic batch has a timeout; say it in the lines of others.");
 }
 
+static bool is_long(struct quo_slice rest)
+{
+    struct quo_slice text;
+    uint32_t count = 0;
+
+    while (count <= QUO_HTTP_BATCH_WINDOW && quo_batch_take_line(&rest, &text))
+        count++;
+    return count > QUO_HTTP_BATCH_WINDOW;
+}
+
 static void begin_batch(struct quo_http_exchange *exchange)
 {
     static const struct quo_pieces_ops ops = {take_turn, on_line_answered, on_request_gone};
@@ -214,6 +230,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
                                      .rest = quo_slice(batch->body, lines.len),
                                      .expected = FIRST_EXPECTED};
     quo_slice_copy(batch->body, lines);
+    exchange->admission.is_long_batch = is_long(lines);
     quo_pieces_begin(exchange, QUO_HTTP_BATCH_TYPE, &ops);
 }
 

@@ -375,6 +375,9 @@ static enum quo_refusal judge_request(struct quo_http_exchange *exchange,
 
     if (refusal != QUO_REFUSAL_NONE)
         return refusal;
+    /* A request that has waited for its turn was counted when it came. */
+    if (exchange->admission.has_waited)
+        return has_right(who, want) ? QUO_REFUSAL_NONE : QUO_REFUSAL_NO_RIGHT;
     atomic_fetch_add_explicit(&who->meter->requests, 1, memory_order_relaxed);
     if (!has_right(who, want))
         return QUO_REFUSAL_NO_RIGHT;

@@ -12,6 +12,7 @@
 
 #include <sys/queue.h>
 
+#include "api/fair_queue.h"
 #include "proxy/http/common/answer.h"
 #include "proxy/http/server/server.h"
 #include "proxy/service/jobs.h"
@@ -46,6 +47,7 @@ struct quo_http {
     bool draining;
     struct quo_pace pace; /* Which nodes this loop finds slow. */
     struct quo_key_sampler sampler;
+    uint32_t lines_refused; /* The lines of batches that were refused in this turn of the loop. */
     struct quo_http_stats stats;
     const struct quo_access *access; /* NULL if everybody may do everything. */
 
@@ -74,6 +76,19 @@ struct quo_pieces_ops {
     bool (*gone)(struct quo_http_exchange *exchange);
 };
 
+/* The place of a data request in admission control (admission_h2o.c). */
+struct quo_admission {
+    enum { QUO_ADMISSION_NONE, QUO_ADMISSION_QUEUED, QUO_ADMISSION_RUNNING } state;
+    bool has_waited;      /* It is being parsed for the second time, or has been. */
+    bool has_queued_line; /* This is a batch, and must not begin further lines yet. */
+    bool is_long_batch;   /* This is a batch whose lines count as large requests. */
+    uint64_t
+        queued_us; /* How long it has waited; a batch passes its longest wait on to its lines. */
+    struct quo_http_request *request; /* Its copy, while it is queued. */
+    struct quo_http_exchange *batch;  /* The batch of which it is a line, or NULL. */
+    struct quo_fair_item item;
+};
+
 struct quo_http_exchange {
     struct quo_http *http;
     struct st_h2o_req_t *request;   /* NULL once the request and its memory pool are gone. */
@@ -90,6 +105,7 @@ struct quo_http_exchange {
     bool in_session;      /* `token` and `session_key` are valid. */
     uint64_t session_key; /* The key's identifier in session tokens. */
     uint64_t started_us;
+    struct quo_admission admission;
 
     /* Only the server uses the following members. */
     struct quo_connection *connection; /* Valid while the request exists or work is pending. */
@@ -122,6 +138,12 @@ bool quo_http_exchange_has_room(struct quo_http_exchange *exchange);
  * `operation` what the response will need, except the key. Returns false if it refused the request.
  */
 bool quo_http_exchange_admit(struct quo_http_exchange *exchange);
+
+/* Returns true if the request in http->wish may begin now, and takes the time that it has waited
+ * off *timeout_ms. Otherwise it has been refused, or queued: then it is served anew in its turn.
+ * `cost` is as in api/fair_queue.h. */
+bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
+                                 uint32_t cost, uint32_t *timeout_ms);
 
 /* Returns whether the namespace is not hidden and the sender may read something in it. */
 bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns);
@@ -161,8 +183,10 @@ void quo_http_refuse_for_memory(struct quo_http_exchange *exchange);
 /* Sends a head with status 200, and wakes the exchange. `type` and `ops` are static. */
 void quo_pieces_begin(struct quo_http_exchange *exchange, const char *type,
                       const struct quo_pieces_ops *ops);
-/* Has go_on called in the next turn of the loop. */
+/* The first has go_on called after the events at hand. The second also lets the loop look for new
+ * events first, now and then. */
 void quo_pieces_wake(struct quo_http_exchange *exchange);
+void quo_pieces_yield(struct quo_http_exchange *exchange);
 /* Sends a piece. `bytes` must stay unchanged until the client has taken them. */
 void quo_pieces_send(struct quo_http_exchange *exchange, struct quo_slice bytes, bool is_last);
 /* Ends the connection: the answer cannot be completed. */

@@ -16,7 +16,8 @@ struct anchor {
 /* The state of a streamed response, in its request's pool. */
 struct quo_pieces {
     h2o_generator_t generator;
-    h2o_timeout_entry_t timer; /* It fires in the next turn of the loop. */
+    h2o_timeout_entry_t timer; /* It fires after the events at hand. */
+    struct quo_deferred yielded;
     struct quo_http_exchange *exchange;
     uint64_t bytes; /* The bytes sent so far. */
 };
@@ -24,6 +25,7 @@ struct quo_pieces {
 static void free_exchange(struct quo_http_exchange *exchange)
 {
     quo_http_traffic_cancelled(exchange);
+    quo_admission_leave(exchange, 0);
     free(exchange->work);
     h2o_mem_free_recycle(&exchange->http->server->exchanges, exchange);
 }
@@ -72,6 +74,8 @@ static void on_request_gone(void *data)
         quo_secure_request_gone(connection);
     if (exchange->pieces != NULL && h2o_timeout_is_linked(&exchange->pieces->timer))
         h2o_timeout_unlink(&exchange->pieces->timer);
+    if (exchange->pieces != NULL)
+        quo_loop_undefer(exchange->http->options.loop, &exchange->pieces->yielded);
     if (exchange->is_pending || (exchange->pieces != NULL && exchange->pieces_ops->gone(exchange)))
         count_cancelled(exchange, now_us);
     if (exchange->is_pending) {
@@ -332,9 +336,10 @@ static void log_answer(const struct quo_http_exchange *exchange, int status, uin
         quo_log(QUO_LOG_INFO, "http.access", "%s", request);
     if (slow)
         quo_log(QUO_LOG_WARN, "http.slow",
-                "%s waited_for=%s others=%" PRIu64
+                "%s queued_us=%" PRIu64 " waited_for=%s others=%" PRIu64
                 " do=\"check the nodes that it waited for; if none is named, run quorate top\"",
-                request, quo_log_quote(exchange->waited_for, names, sizeof names),
+                request, exchange->admission.queued_us,
+                quo_log_quote(exchange->waited_for, names, sizeof names),
                 http->server->slow_log.left_out);
 }
 
@@ -367,6 +372,7 @@ static void deliver_answer(struct quo_http_exchange *exchange)
 
     http->text = (struct quo_text){0};
     quo_http_traffic_answered(exchange);
+    quo_admission_leave(exchange, http->answer.body.len);
     if (exchange->line != NULL) {
         exchange->pieces_ops->answered(exchange);
         free_exchange(exchange);
@@ -440,6 +446,11 @@ static void on_woken(h2o_timeout_entry_t *timer)
     exchange->pieces_ops->go_on(exchange, false);
 }
 
+static void on_yielded(struct quo_deferred *yielded)
+{
+    on_woken(&QUO_CONTAINER_OF(yielded, struct quo_pieces, yielded)->timer);
+}
+
 static void on_taken(h2o_generator_t *generator, h2o_req_t *request)
 {
     struct quo_http_exchange *exchange =
@@ -455,8 +466,10 @@ void quo_pieces_begin(struct quo_http_exchange *exchange, const char *type,
 {
     exchange->pieces_ops = ops;
     exchange->pieces = quo_http_exchange_alloc(exchange, sizeof *exchange->pieces);
-    *exchange->pieces = (struct quo_pieces){
-        .generator.proceed = on_taken, .timer.cb = on_woken, .exchange = exchange};
+    *exchange->pieces = (struct quo_pieces){.generator.proceed = on_taken,
+                                            .timer.cb = on_woken,
+                                            .yielded.run = on_yielded,
+                                            .exchange = exchange};
     quo_answer_page(200, type, quo_slice(NULL, 0), quo_http_exchange_facts(exchange),
                     &exchange->http->answer);
     exchange->http->answer.has_length = false;
@@ -470,6 +483,11 @@ void quo_pieces_wake(struct quo_http_exchange *exchange)
 
     if (!h2o_timeout_is_linked(&exchange->pieces->timer))
         h2o_timeout_link(context->loop, &context->zero_timeout, &exchange->pieces->timer);
+}
+
+void quo_pieces_yield(struct quo_http_exchange *exchange)
+{
+    quo_loop_defer(exchange->http->options.loop, &exchange->pieces->yielded);
 }
 
 void quo_pieces_send(struct quo_http_exchange *exchange, struct quo_slice bytes, bool is_last)
@@ -496,6 +514,8 @@ struct quo_http_exchange *quo_pieces_new_line(struct quo_http_exchange *exchange
         make_exchange(exchange->http, exchange->connection, exchange->request);
 
     ret->line = line;
+    ret->admission.batch = exchange;
+    ret->admission.queued_us = exchange->admission.queued_us;
     ret->pieces_ops = exchange->pieces_ops;
     memcpy(ret->request_id, exchange->request_id, sizeof ret->request_id);
     if (exchange->http->access != NULL)

@@ -220,7 +220,10 @@ static void configure(struct quo_http *http)
 
 static void end_turn(struct quo_turn_hook *hook)
 {
-    quo_http2_end_turn(&QUO_CONTAINER_OF(hook, struct quo_http_server, turn)->http);
+    struct quo_http *http = &QUO_CONTAINER_OF(hook, struct quo_http_server, turn)->http;
+
+    quo_http2_end_turn(http);
+    quo_admission_end_turn(http);
 }
 
 /* Large bodies stay in memory, which is bounded, instead of becoming files in /tmp. */
@@ -266,6 +269,7 @@ struct quo_http *quo_http_serve(const struct quo_http_options *options,
     http->server->look.deadline = look_deadline;
     http->server->look.expire = on_look;
     quo_loop_add_timed(options->loop, &http->server->look);
+    quo_admission_open(http);
     http->server->turn.run = end_turn;
     quo_loop_add_turn_hook(options->loop, &http->server->turn);
     quo_room_open(http, &options->listeners, false);

@@ -5,6 +5,7 @@
 #include <h2o.h>
 
 #include "proxy/http/server/exchange.h"
+#include "proxy/service/nodes/windows.h"
 #include "quorate/log.h"
 
 /* While the proxy stops, connections stay open this long for requests that are in transit and would
@@ -84,6 +85,14 @@ struct quo_http_listener {
     bool accepting;
 };
 
+/* The requests that wait for their turn, and what decides whether there is one. */
+struct quo_http_queue {
+    struct quo_timed timed;
+    struct quo_windows *windows;
+    const struct quo_http_exchange *batch_in_turn;
+    struct quo_fair_queue fair;
+};
+
 /* The part of a loop's server that only the connections need. */
 struct quo_http_server {
     struct quo_http http;
@@ -117,7 +126,15 @@ struct quo_http_server {
     struct quo_log_gate flood_log, handshake_log, slow_log, refusal_log;
     struct quo_head_names names;
     struct quo_http_header headers[QUO_HTTP_HEADER_COUNT_MAX]; /* For the current request. */
+    struct quo_http_queue queue;
 };
+
+/* admission_h2o.c */
+
+void quo_admission_open(struct quo_http *http);
+void quo_admission_end_turn(struct quo_http *http);
+/* Takes a request out of the queue, or gives its room back. Calling it again does nothing. */
+void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes);
 
 /* connection_h2o.c */
 

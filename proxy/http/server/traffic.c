@@ -8,6 +8,9 @@
 /* Proxies use the first nodes that they reach, so they meet at one even if their views differ. */
 #define BOARDS 3u
 #define POST_TIMEOUT_MS 1000u
+#define DELAYED_US                                                                                 \
+    100000u /* A request that has waited this long for its turn counts as delayed.                 \
+             */
 #define LOG_EVERY_US UINT64_C(30000000)
 
 _Static_assert(QUO_NAMESPACES_MAX <= UINT8_MAX + 1, "an exchange notes a namespace in one byte");
@@ -19,7 +22,9 @@ void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_
 {
     struct quo_http *http = exchange->http;
 
-    if (wish->ns == NULL || exchange->namespace_count == QUO_ATOMIC_MAX)
+    /* A request that has waited for its turn was noted when it came. */
+    if (exchange->admission.has_waited || wish->ns == NULL ||
+        exchange->namespace_count == QUO_ATOMIC_MAX)
         return;
     const size_t index = (size_t)(wish->ns - http->options.map->namespaces);
     exchange->namespaces[exchange->namespace_count++] = (uint8_t)index;
@@ -29,23 +34,23 @@ void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_
                            quo_slice(wish->key, wish->key_len));
 }
 
-static enum quo_traffic_count result_of(const struct quo_answer *answer)
+static enum quo_traffic_count result_of(const struct quo_http_exchange *exchange)
 {
+    const struct quo_answer *answer = &exchange->http->answer;
     const int status = answer->status;
 
-    if (status < 401)
-        return QUO_TRAFFIC_SERVED;
     if (status == 401 || status == 403 || status == 429 || status == 507)
         return QUO_TRAFFIC_REFUSED;
     if (status < 500)
-        return QUO_TRAFFIC_SERVED;
+        return exchange->admission.queued_us < DELAYED_US ? QUO_TRAFFIC_SERVED
+                                                          : QUO_TRAFFIC_DELAYED;
     return answer->problem == QUO_PROBLEM_OVERLOADED ? QUO_TRAFFIC_OVERLOADED : QUO_TRAFFIC_FAILED;
 }
 
 void quo_http_traffic_answered(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
-    const enum quo_traffic_count result = result_of(&http->answer);
+    const enum quo_traffic_count result = result_of(exchange);
     const size_t count = exchange->namespace_count;
     const size_t sent = exchange->operation.method != QUO_METHOD_HEAD ? http->answer.body.len : 0;
 

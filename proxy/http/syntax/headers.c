@@ -1,9 +1,37 @@
 #include "proxy/http/syntax/headers.h"
 
+#include <stdlib.h>
 #include <strings.h>
 
 #include "proxy/text/base64.h"
 #include "quorate/limits.h"
+
+struct quo_http_request *quo_request_copy(const struct quo_http_request *request, size_t *ret_size)
+{
+    size_t size = sizeof *request + request->header_count * sizeof *request->headers +
+                  request->method.len + request->target.len + request->authority.len +
+                  request->body.len;
+
+    for (size_t i = 0; i < request->header_count; i++)
+        size += request->headers[i].name.len + request->headers[i].value.len;
+    *ret_size = size;
+    struct quo_http_request *copy = malloc(size);
+    if (copy == NULL)
+        return NULL;
+    struct quo_http_header *headers = (struct quo_http_header *)(copy + 1);
+    uint8_t *at = (uint8_t *)(headers + request->header_count);
+    *copy = *request;
+    copy->headers = headers;
+    for (size_t i = 0; i < request->header_count; i++) {
+        headers[i].name = quo_slice_put(&at, request->headers[i].name);
+        headers[i].value = quo_slice_put(&at, request->headers[i].value);
+    }
+    copy->method = quo_slice_put(&at, request->method);
+    copy->target = quo_slice_put(&at, request->target);
+    copy->authority = quo_slice_put(&at, request->authority);
+    copy->body = quo_slice_put(&at, request->body);
+    return copy;
+}
 
 size_t quo_request_header_count(const struct quo_http_request *request, const char *name)
 {

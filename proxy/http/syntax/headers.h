@@ -36,6 +36,10 @@ quo_request_header(const struct quo_http_request *request, const char *name)
     return NULL;
 }
 
+/* Returns a copy of the request with all its bytes, in one block of *ret_size bytes that the caller
+ * frees. Returns NULL when out of memory. */
+struct quo_http_request *quo_request_copy(const struct quo_http_request *request, size_t *ret_size);
+
 /* Returns how many lines of that name there are. */
 size_t quo_request_header_count(const struct quo_http_request *request, const char *name);
 

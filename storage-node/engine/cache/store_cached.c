@@ -401,6 +401,7 @@ static void committed(struct quo_commit *commit)
     s->any_under_way = false;
     s->asked = NULL;
     asked->status = commit->status;
+    asked->is_behind = commit->is_behind;
     asked->done(asked);
 }
 

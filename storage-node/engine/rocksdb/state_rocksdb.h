@@ -50,6 +50,8 @@ struct rocks_store {
     pthread_t writer;
     bool writer_runs;
     sem_t commit_came;        /* a condition variable would cost two more system calls per commit */
+    uint64_t unchecked_bytes; /* written since check_backlog() last asked RocksDB */
+    bool is_behind;           /* what it found */
     uint64_t allowance;       /* bytes that it may write before it looks at the disk again */
     enum quo_attempt attempt; /* the writer's result, handed over with the task */
     char attempt_message[MESSAGE_MAX];

@@ -95,6 +95,33 @@ static enum quo_attempt write_batch(struct rocks_store *s, const struct quo_comm
     return attempt;
 }
 
+/* RocksDB delays all writes at three full memtables or twenty tables in level 0. The server is told
+ * before that, so that it can delay only the namespace that writes most. Asking takes RocksDB's
+ * mutex, so it is done only once per so many bytes. */
+#define BEHIND_MEMTABLES 2u
+#define BEHIND_TABLES 14u
+#define BEHIND_CHECK_BYTES (1u << 20)
+
+static void check_backlog(struct rocks_store *s)
+{
+    rocksdb_column_family_handle_t *data = s->database.families[QUO_FAMILY_DATA];
+    uint64_t memtables = 0;
+    size_t bytes;
+
+    rocksdb_writebatch_data(s->commit->batch->native, &bytes);
+    s->unchecked_bytes += bytes;
+    if (!s->is_behind && s->unchecked_bytes < BEHIND_CHECK_BYTES)
+        return;
+    s->unchecked_bytes = 0;
+    char *tables = rocksdb_property_value_cf(s->database.db, data, "rocksdb.num-files-at-level0");
+    (void)rocksdb_property_int_cf(s->database.db, data, "rocksdb.num-immutable-mem-table",
+                                  &memtables);
+    s->is_behind = memtables >= BEHIND_MEMTABLES ||
+                   (tables != NULL && strtoul(tables, NULL, 10) >= BEHIND_TABLES);
+    rocksdb_free(tables);
+    s->commit->is_behind = s->is_behind;
+}
+
 void *quo_rocks_run_writer(void *store)
 {
     struct rocks_store *s = store;
@@ -107,6 +134,8 @@ void *quo_rocks_run_writer(void *store)
         if (s->commit == NULL)
             return NULL;
         s->attempt = write_batch(s, s->commit);
+        if (s->attempt == QUO_ATTEMPT_OK)
+            check_backlog(s);
         s->mailbox->ops->post(s->mailbox, &s->commit_task);
     }
 }

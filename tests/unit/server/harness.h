@@ -46,6 +46,7 @@ struct harness {
     struct quo_transport *mesh; /* none unless the test sets it before the start */
     struct quo_map *map;
     uint64_t memory_max;
+    const struct quo_overload_limits *limits;
     bool fixed_replicas;
     uint32_t (*oldest_peer)(struct quo_transport *transport);
     bool (*knows)(struct quo_transport *transport, uint64_t peer, uint32_t version);
@@ -239,6 +240,7 @@ static inline enum quo_status server_open(struct harness *h, char *why, size_t w
         .replica = SELF,
         .map = h->map,
         .memory_max = h->memory_max,
+        .limits = h->limits,
         .fixed_replicas = h->fixed_replicas,
         .oldest_peer = h->oldest_peer,
         .knows = h->knows,

@@ -391,28 +391,52 @@ TEST(failures_of_the_disk_are_told)
     expect(&h, id, QUO_BUSY);
 }
 
-TEST(only_so_many_read_at_once_and_others_wait)
+TEST(only_so_many_read_at_once)
 {
-    const uint32_t all = QUO_NODE_SCANS_MAX + QUO_NODE_SCANS_WAITING_MAX;
-
     put_some(NS_LWW, "a");
-    for (uint32_t i = 0; i < all; i++)
+    for (uint32_t i = 0; i < QUO_NODE_SCANS_MAX; i++)
         send(scan_of(NS_LWW, ""));
     assert_false(quo_server_idle(h.server));
     expect(&h, send(scan_of(NS_LWW, "")), QUO_BUSY);
     settle(&h);
-    assert_int_equal(h.other_count, all);
+    assert_int_equal(h.other_count, QUO_NODE_SCANS_MAX);
     assert_true(quo_server_idle(h.server));
     scan(scan_of(NS_LWW, ""));
 }
 
-TEST(an_epoch_that_comes_while_it_waits_is_obeyed)
+#define CROWD 500u
+
+/* Sends so many scans that the last ones wait for their turn. Returns the id of the last. */
+static uint64_t send_crowd(void)
 {
+    static struct quo_overload_limits limits;
     uint64_t id = 0;
 
+    limits = quo_overload_limits_for(4);
+    quo_overload_init(h.server, &(struct quo_server_options){.limits = &limits});
     put_some(NS_LWW, "a");
-    for (uint32_t i = 0; i <= QUO_NODE_SCANS_MAX; i++)
+    for (uint32_t i = 0; i < CROWD; i++)
         id = send(scan_of(NS_LWW, ""));
+    assert_true(h.server->overload.waiting > 0);
+    return id;
+}
+
+TEST(a_scan_of_another_namespace_does_not_wait_behind_a_crowd)
+{
+    send_crowd();
+    const uint32_t waiting = h.server->overload.waiting;
+    const uint64_t id = send(scan_of(NS_CAS, ""));
+    run_tasks(&h);
+    assert_int_equal(last_other(&h)->id, id);
+    assert_int_equal(h.other_count, CROWD - waiting + 1);
+    settle(&h);
+    assert_int_equal(h.other_count, CROWD + 1);
+}
+
+TEST(an_epoch_that_comes_while_it_waits_is_obeyed)
+{
+    const uint64_t id = send_crowd();
+
     h.entry = entry_of(3, SELF, SECOND, THIRD);
     query(&h, "a");
     settle(&h);
@@ -420,23 +444,15 @@ TEST(an_epoch_that_comes_while_it_waits_is_obeyed)
     assert_int_equal(h.other_count, 0);
 }
 
-TEST(a_node_that_ends_forgets_those_that_wait)
-{
-    put_some(NS_LWW, "a");
-    for (uint32_t i = 0; i < QUO_NODE_SCANS_MAX + 10; i++)
-        send(scan_of(NS_LWW, ""));
-}
-
 TEST(those_of_a_proxy_that_has_gone_are_not_begun)
 {
-    put_some(NS_LWW, "a");
-    for (uint32_t i = 0; i < QUO_NODE_SCANS_MAX + 10; i++)
-        send(scan_of(NS_LWW, ""));
+    send_crowd();
+    const uint32_t waiting = h.server->overload.waiting;
     h.transport.events->on_down(h.transport.receiver, 78);
-    assert_int_equal(h.server->scan_waiting_count, 10);
+    assert_int_equal(h.server->overload.waiting, waiting);
     h.transport.events->on_down(h.transport.receiver, 77);
     settle(&h);
-    assert_int_equal(h.other_count, QUO_NODE_SCANS_MAX);
+    assert_int_equal(h.other_count, CROWD - waiting);
 }
 
 TEST(an_outbox_that_is_full_loses_the_answer)

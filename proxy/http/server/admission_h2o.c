@@ -1,0 +1,210 @@
+/* Admission control: a data request begins only when its namespace has its turn and room in its
+ * window (api/protocol/overload.md). Until then it waits as a copy of what the client sent. It is
+ * parsed again when its turn comes, because the map and the rights may have changed. */
+#include <stdlib.h>
+
+#include "proxy/http/server/server_h2o.h"
+#include "quorate/net.h"
+
+#define ANSWER_AVERAGE 8u /* The number of answers over which their size is averaged. */
+
+static struct quo_http_exchange *exchange_of(struct quo_fair_item *item)
+{
+    return QUO_CONTAINER_OF(item, struct quo_http_exchange, admission.item);
+}
+
+static bool has_room(void *context, const struct quo_fair_item *item)
+{
+    const struct quo_http *http = context;
+
+    return quo_windows_have_room(http->server->queue.windows, item, quo_mono_us(http->env));
+}
+
+/* The size of an answer is not known in advance, so a request is charged for the recent ones. */
+static uint32_t *answer_average(struct quo_http_queue *queue, const struct quo_fair_item *item)
+{
+    return &queue->windows->of[item->flow].answer_bytes[item->is_large];
+}
+
+void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes)
+{
+    struct quo_http_queue *queue = &exchange->http->server->queue;
+    struct quo_admission *admission = &exchange->admission;
+
+    if (admission->state == QUO_ADMISSION_RUNNING) {
+        uint32_t *average = answer_average(queue, &admission->item);
+
+        *average += (uint32_t)(answer_bytes / ANSWER_AVERAGE) - *average / ANSWER_AVERAGE;
+        quo_windows_release(queue->windows, &admission->item);
+    } else if (admission->state == QUO_ADMISSION_QUEUED) {
+        quo_fair_remove(&queue->fair, &admission->item);
+        free(admission->request);
+    }
+    admission->state = QUO_ADMISSION_NONE;
+}
+
+static void refuse_for_overload(struct quo_http_exchange *exchange, const char *why)
+{
+    const struct quo_map *map = exchange->http->options.map;
+    struct quo_problem problem;
+
+    quo_count(&exchange->http->stats.queue_refused, 1);
+    quo_problem_set(&problem, QUO_PROBLEM_OVERLOADED,
+                    "Requests for namespace %s arrive faster than they are answered, and %s.",
+                    map->namespaces[exchange->admission.item.flow].name, why);
+    problem.advice = "Retry after a pause, and send less at a time. Operators: see quorate top; "
+                     "add nodes or proxies, or raise the weight of the namespace.";
+    quo_http_refuse(exchange, &problem);
+}
+
+/* [B6] A request that has used half of its timeout is refused rather than begun, because it could
+ * run out of time with an unknown outcome. A line of a batch waits, and holds up the later ones.
+ * Its memory is not counted, since the body of the batch is. */
+static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout_ms)
+{
+    struct quo_http *http = exchange->http;
+    struct quo_admission *admission = &exchange->admission;
+    const bool is_line = exchange->line != NULL;
+    size_t size;
+
+    if (!quo_http_exchange_has_room(exchange))
+        return;
+    admission->request = quo_request_copy(http->wish.request, &size);
+    admission->item.bytes = is_line ? 0 : (uint32_t)(size + sizeof *exchange);
+    admission->item.expires_us = quo_mono_us(http->env) + (is_line ? QUO_TIMEOUT_MAX_MS * 1000u
+                                                                   : timeout_ms * UINT64_C(500));
+    if (admission->request == NULL || !quo_fair_add(&http->server->queue.fair, &admission->item)) {
+        free(admission->request);
+        refuse_for_overload(exchange, "their queue in this proxy is full");
+        return;
+    }
+    admission->state = QUO_ADMISSION_QUEUED;
+    if (is_line)
+        admission->batch->admission.has_queued_line = true;
+    http->server->queue.windows->has_news = true;
+    quo_count(&http->stats.queued, 1);
+    quo_http_exchange_wait(exchange);
+}
+
+/* The lines of a batch share one turn. If each waited for its own, each would be parsed twice and
+ * answered by a system call of its own. */
+static bool may_pass(struct quo_http_exchange *exchange, uint64_t now_us)
+{
+    struct quo_http_queue *queue = &exchange->http->server->queue;
+    const struct quo_fair_item *item = &exchange->admission.item;
+
+    if (!quo_windows_have_room(queue->windows, item, now_us))
+        return false;
+    if (exchange->line == NULL || exchange->admission.batch != queue->batch_in_turn)
+        return quo_fair_pass(&queue->fair, item, false, now_us);
+    quo_fair_charge(&queue->fair, item);
+    return true;
+}
+
+bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
+                                 uint32_t cost, uint32_t *timeout_ms)
+{
+    struct quo_http *http = exchange->http;
+    struct quo_http_queue *queue = &http->server->queue;
+    struct quo_admission *admission = &exchange->admission;
+    struct quo_fair_item *item = &admission->item;
+    const struct quo_http_exchange *batch = admission->batch;
+    const uint64_t now_us = quo_mono_us(http->env);
+
+    item->flow = (uint16_t)(ns - http->options.map->namespaces);
+    item->weight = QUO_MAX(ns->weight, 1);
+    item->is_large = cost > QUO_COST_SMALL_MAX || (batch != NULL && batch->admission.is_long_batch);
+    item->continues = batch != NULL && batch->admission.has_waited;
+    item->cost = cost + *answer_average(queue, item);
+    quo_windows_note(queue->windows, item->flow, now_us);
+    if (!admission->has_waited && !may_pass(exchange, now_us)) {
+        enqueue_request(exchange, *timeout_ms);
+        return false;
+    }
+    if (exchange->line == NULL)
+        *timeout_ms -= (uint32_t)QUO_MIN(admission->queued_us / 1000, *timeout_ms / 2);
+    /* A read that waits for a change costs nothing meanwhile, and has a limit of its own. */
+    if (http->wish.wait_ms == 0) {
+        admission->state = QUO_ADMISSION_RUNNING;
+        quo_windows_take(queue->windows, item);
+    }
+    return true;
+}
+
+/* Ends the wait of a request that has left the queue: serves it, unless it has expired. */
+static void dequeue_request(struct quo_http *http, struct quo_fair_item *item, uint64_t now_us)
+{
+    struct quo_http_exchange *exchange = exchange_of(item), *batch = exchange->admission.batch;
+    struct quo_http_request *request = exchange->admission.request;
+
+    exchange->admission.state = QUO_ADMISSION_NONE;
+    if (!quo_http_exchange_resume(exchange, NULL)) {
+        free(request);
+        return;
+    }
+    exchange->admission.has_waited = true;
+    exchange->admission.queued_us =
+        QUO_MAX(exchange->admission.queued_us, now_us - exchange->started_us);
+    if (batch != NULL)
+        batch->admission.queued_us = exchange->admission.queued_us;
+    if (item->expires_us <= now_us || exchange->connection->cut)
+        refuse_for_overload(exchange, "this one has waited too long for its turn");
+    else
+        http->ops->serve(exchange, request);
+    free(request);
+    if (batch == NULL)
+        return;
+    /* Finishing batches one by one gets each done sooner than advancing all at once. */
+    batch->admission.has_waited = batch->admission.is_long_batch;
+    batch->admission.has_queued_line = false;
+    http->server->queue.batch_in_turn = batch;
+    batch->pieces_ops->go_on(batch, false);
+    http->server->queue.batch_in_turn = NULL;
+}
+
+static void run_queue(struct quo_timed *timed, uint64_t now_us)
+{
+    struct quo_http *http = &QUO_CONTAINER_OF(timed, struct quo_http_server, queue.timed)->http;
+    struct quo_http_queue *queue = &http->server->queue;
+    struct quo_fair_item *item = quo_fair_take_expired(&queue->fair, now_us), *next;
+
+    for (; item != NULL; item = next) {
+        next = item->next;
+        dequeue_request(http, item, now_us);
+    }
+    while ((item = quo_fair_take(&queue->fair, false, now_us, has_room, http)) != NULL)
+        dequeue_request(http, item, now_us);
+    queue->windows->has_news = false;
+}
+
+static uint64_t queue_deadline(struct quo_timed *timed)
+{
+    const struct quo_http_queue *queue = QUO_CONTAINER_OF(timed, struct quo_http_queue, timed);
+
+    return queue->fair.count > 0 && queue->windows->has_news ? 0 : quo_fair_deadline(&queue->fair);
+}
+
+void quo_admission_end_turn(struct quo_http *http)
+{
+    struct quo_windows *windows = http->server->queue.windows;
+    const uint64_t now_us = quo_mono_us(http->env);
+    uint32_t distance_us;
+
+    http->lines_refused = 0;
+    if (!quo_windows_want_probe(windows, now_us))
+        return;
+    const bool is_delayed =
+        quo_peers_probe(http->options.nodes, QUO_WINDOWS_DELAY_US, &distance_us);
+    quo_windows_adjust(windows, is_delayed, distance_us, now_us);
+}
+
+void quo_admission_open(struct quo_http *http)
+{
+    struct quo_http_queue *queue = &http->server->queue;
+
+    queue->fair.bytes_max = http->options.shared->bodies_max / http->options.sources->loops;
+    queue->fair.guaranteed = QUO_COST_GUARANTEED;
+    queue->windows = quo_service_windows(http->options.service);
+    queue->timed = (struct quo_timed){.deadline = queue_deadline, .expire = run_queue};
+    quo_loop_add_timed(http->options.loop, &queue->timed);
+}

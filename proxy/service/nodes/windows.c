@@ -1,0 +1,156 @@
+#include "proxy/service/nodes/windows.h"
+
+#include "proxy/service/state.h"
+
+/* All windows of a loop share at most this. One namespace of weight 1 gets half of it. */
+#define SHARED_MAX (UINT64_C(4096) * QUO_COST_REQUEST)
+/* A window always has room for this much, and for as much again per FLOOR_PER_US of distance. */
+#define FLOOR (UINT64_C(64) * QUO_COST_REQUEST)
+#define FLOOR_PER_US 2000u
+#define ACTIVE_US 1000000u /* A namespace counts as active for this long after a request. */
+#define PROBE_EVERY_US 10000u
+/* A smaller window needs this long to show in the nodes' queues. */
+#define SHRINK_EVERY_US 100000u
+/* A window grows by this part of each request that ends, and opens fully when no node has reported
+ * congestion for a while. */
+#define GROWTH_DIVISOR 16u
+#define REOPEN_US 1000000u
+/* Reports of two nodes this close together mean that a quorum is slow, and not just one node. */
+#define TOGETHER_US 200000u
+
+struct quo_windows *quo_service_windows(struct quo_service *service)
+{
+    return &service->windows;
+}
+
+void quo_windows_note(struct quo_windows *windows, uint16_t flow, uint64_t now_us)
+{
+    if (windows->last_flow != flow + 1 && windows->last_flow != 0)
+        windows->shared_until_us = now_us + ACTIVE_US;
+    windows->last_flow = (uint16_t)(flow + 1);
+}
+
+/* The shared size starts small after a quiet time, because a flood that began with a large one
+ * would delay others until it had shrunk. */
+static uint64_t shared_size(const struct quo_windows *windows, uint64_t now_us)
+{
+    const uint64_t floor = 2 * FLOOR * (1 + windows->distance_us / FLOOR_PER_US);
+    const uint64_t learnt = now_us - windows->adjusted_us < ACTIVE_US ? windows->size : 0;
+
+    return now_us < windows->shared_until_us ? QUO_MIN(QUO_MAX(learnt, floor), SHARED_MAX)
+                                             : SHARED_MAX;
+}
+
+/* [B3] A window may hold as much as all windows together leave free, times its weight. So a
+ * namespace that comes later always finds room. Large requests do not count against small ones, and
+ * one of each size may always run, so that neither starves. */
+bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_fair_item *item,
+                           uint64_t now_us)
+{
+    const struct quo_window *window = &windows->of[item->flow];
+    const uint64_t wanted = window->used[0] + (item->is_large ? window->used[1] : 0) + item->cost;
+
+    if (wanted <= FLOOR || window->used[item->is_large] == 0)
+        return true;
+    if (window->shrunk_us != 0 && now_us - window->shrunk_us < REOPEN_US && wanted > window->size)
+        return false;
+    const uint64_t size = shared_size(windows, now_us);
+    return wanted <= (size - QUO_MIN(windows->used, size)) * item->weight;
+}
+
+bool quo_windows_want_probe(const struct quo_windows *windows, uint64_t now_us)
+{
+    return windows->used > FLOOR / 2 && now_us < windows->shared_until_us &&
+           now_us - windows->adjusted_us >= PROBE_EVERY_US + windows->distance_us;
+}
+
+/* The size does not grow far beyond what is used, since nothing has shown that more would fit. */
+void quo_windows_adjust(struct quo_windows *windows, bool is_delayed, uint32_t distance_us,
+                        uint64_t now_us)
+{
+    const uint64_t size = QUO_MIN(shared_size(windows, now_us), 4 * windows->used);
+
+    windows->size = is_delayed ? size - size / 4 : size + size / 6;
+    windows->distance_us = distance_us;
+    windows->adjusted_us = now_us;
+    windows->has_news = true;
+}
+
+void quo_windows_take(struct quo_windows *windows, const struct quo_fair_item *item)
+{
+    windows->of[item->flow].used[item->is_large] += item->cost;
+    windows->used += item->cost;
+}
+
+void quo_windows_release(struct quo_windows *windows, const struct quo_fair_item *item)
+{
+    struct quo_window *window = &windows->of[item->flow];
+
+    window->used[item->is_large] -= item->cost;
+    window->size += item->cost / GROWTH_DIVISOR;
+    windows->used -= item->cost;
+    windows->has_news = true;
+}
+
+/* Writes go to all replicas and need only a quorum, so one slow node must not hold them back. */
+static bool slows_a_quorum(struct quo_window *own, const struct quo_namespace *ns, uint64_t peer,
+                           uint64_t now_us)
+{
+    const bool is_second =
+        own->warned_us != 0 && own->warned_by != peer && now_us - own->warned_us < TOGETHER_US;
+
+    own->warned_by = peer;
+    own->warned_us = now_us;
+    return is_second || ns->ws == ns->n;
+}
+
+void quo_windows_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
+{
+    const uint64_t now_us = QUO_MAX(quo_mono_us(service->env), 1);
+    struct quo_msg_congested warning;
+    const struct quo_namespace *ns = quo_msg_congested_decode(frame->body, &warning) == QUO_OK
+                                         ? quo_map_namespace_by_id(service->map, warning.ns)
+                                         : NULL;
+
+    if (ns == NULL)
+        return;
+    struct quo_window *own = &service->windows.of[ns - service->map->namespaces];
+    if ((warning.is_write && !slows_a_quorum(own, ns, peer, now_us)) ||
+        (own->shrunk_us != 0 && now_us - own->shrunk_us < SHRINK_EVERY_US))
+        return;
+    own->shrunk_us = now_us;
+    own->size = QUO_MAX((own->used[0] + own->used[1]) / 4 * 3, FLOOR);
+    quo_count(&service->stats.windows_shrunk, 1);
+}
+
+static struct quo_fair_item paced_item(const struct quo_op *op)
+{
+    return (struct quo_fair_item){.flow = op->paced.flow,
+                                  .cost = op->paced.cost,
+                                  .is_large = op->paced.cost > QUO_COST_SMALL_MAX};
+}
+
+void quo_windows_pace(struct quo_service *service, struct quo_op *op)
+{
+    const struct quo_put *put = &op->coordinator.put;
+
+    if (quo_members_count(put->acks.yes) >= put->plan.ws) {
+        quo_windows_end_pacing(service, op);
+    } else if (op->paced.cost == 0) {
+        const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, op->ns);
+
+        op->paced.flow = (uint16_t)(ns - service->map->namespaces);
+        op->paced.cost = QUO_COST_REQUEST + (uint32_t)op->part[QUO_OP_RECORD].len;
+        const struct quo_fair_item item = paced_item(op);
+        quo_windows_take(&service->windows, &item);
+    }
+}
+
+void quo_windows_end_pacing(struct quo_service *service, struct quo_op *op)
+{
+    if (op->paced.cost == 0)
+        return;
+    const struct quo_fair_item item = paced_item(op);
+    quo_windows_release(&service->windows, &item);
+    op->paced.cost = 0;
+}

@@ -1,0 +1,60 @@
+/* Limits how much work of each namespace one event loop has in progress, so that the rest waits in
+ * the proxy, where it has had no effect yet (api/protocol/overload.md).
+ * Sizes are costs, as in api/fair_queue.h. */
+#ifndef QUORATE_SERVICE_NODES_WINDOWS_H
+#define QUORATE_SERVICE_NODES_WINDOWS_H
+
+#include "api/fair_queue.h"
+#include "quorate/rpc.h"
+
+struct quo_service;
+struct quo_op;
+
+struct quo_window {
+    uint64_t used[2];         /* Indexed by is_large, like the next. */
+    uint32_t answer_bytes[2]; /* The moving average of the size of its answers. */
+    uint64_t size;            /* It applies only for a while after `shrunk_us`. */
+    uint64_t shrunk_us;       /* 0 if it never has. */
+    uint64_t warned_us;       /* When a node last reported congestion of writes. */
+    uint64_t warned_by;
+};
+
+/* Zero-initialise. */
+struct quo_windows {
+    uint64_t used;
+    uint64_t shared_until_us; /* Until this time several namespaces count as active. */
+    uint64_t size;            /* What all windows share during that time, above the floor. */
+    uint32_t distance_us;     /* The round trip to the nodes at best. */
+    uint64_t adjusted_us;     /* When quo_windows_adjust() was last called. */
+    uint16_t last_flow;       /* The namespace of the last request, plus 1. */
+    bool has_news;            /* Room was freed since the owner of the queue last cleared this. */
+    struct quo_window of[QUO_NAMESPACES_MAX];
+};
+
+struct quo_windows *quo_service_windows(struct quo_service *service);
+
+/* Notes that a request of this namespace has arrived. */
+void quo_windows_note(struct quo_windows *windows, uint16_t flow, uint64_t now_us);
+bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_fair_item *item,
+                           uint64_t now_us);
+/* These are called when the item's work begins, and when it ends. */
+void quo_windows_take(struct quo_windows *windows, const struct quo_fair_item *item);
+void quo_windows_release(struct quo_windows *windows, const struct quo_fair_item *item);
+
+/* [B7] While several namespaces are active and one is busy, the round trips to the nodes are
+ * probed. The first returns whether a probe is due. The second takes its result: whether they take
+ * QUO_WINDOWS_DELAY_US longer than at best, and how long they take at best. */
+#define QUO_WINDOWS_DELAY_US 3000u
+bool quo_windows_want_probe(const struct quo_windows *windows, uint64_t now_us);
+void quo_windows_adjust(struct quo_windows *windows, bool is_delayed, uint32_t distance_us,
+                        uint64_t now_us);
+
+/* [B4] Handles CONGESTED from the node `peer`. */
+void quo_windows_on_frame(struct quo_service *service, uint64_t peer,
+                          const struct quo_frame *frame);
+/* [B5] Keeps an answered blind write in its window until a write quorum has it. Call the first
+ * after each event of such a write, and the second when the operation ends. */
+void quo_windows_pace(struct quo_service *service, struct quo_op *op);
+void quo_windows_end_pacing(struct quo_service *service, struct quo_op *op);
+
+#endif

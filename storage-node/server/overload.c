@@ -1,0 +1,282 @@
+#include <stdlib.h>
+
+#include "api/list.h"
+#include "quorate/collection.h"
+#include "storage-node/server/internal.h"
+
+/* A write costs less than other requests, because a commit takes its time mostly by bytes. */
+#define COST_WRITE 512u
+/* A listing reads all partitions at once, so it counts for this many scans of one. */
+#define SCANS_PER_LIST 16u
+/* A request that has waited this long shows that its proxy should send less. */
+#define WAIT_TARGET_US 30000u
+#define WARN_EVERY_US 5000u
+
+struct queued_frame {
+    struct quo_fair_item item; /* It comes first, so that the queue's pointer is this struct's. */
+    uint64_t peer, since_us;
+    uint32_t ns;
+    bool is_list;
+    struct quo_frame frame; /* Its body follows this struct. */
+};
+
+void quo_overload_init(struct quo_server *server, const struct quo_server_options *options)
+{
+    struct quo_overload *overload = &server->overload;
+
+    overload->limits = options->limits;
+    for (int i = 0; i < QUO_RESOURCES; i++) {
+        overload->queues[i].bytes_max = server->memory_max / (i == QUO_RESOURCE_COMMITS ? 2 : 16);
+        overload->queues[i].guaranteed = options->limits != NULL ? options->limits->guaranteed : 1;
+    }
+}
+
+struct quo_overload_limits quo_overload_limits_for(uint32_t reader_threads)
+{
+    return (struct quo_overload_limits){
+        .gathered_bytes = 1024 * 1024,
+        .gathered_writes = 512,
+        .loads = 32 * reader_threads,
+        .scans = SCANS_PER_LIST * QUO_MIN(reader_threads, 32u),
+        .guaranteed = QUO_COST_GUARANTEED,
+        .wait_ms = QUO_NODE_WAIT_MS,
+    };
+}
+
+/* Returns QUO_RESOURCES for a message that never waits. */
+static enum quo_resource resource_of(uint8_t type)
+{
+    switch (type) {
+    case QUO_MESSAGE_STORE:
+    case QUO_MESSAGE_PREP:
+    case QUO_MESSAGE_ACC:
+    case QUO_MESSAGE_SLOT:
+    case QUO_MESSAGE_HINT:
+        return QUO_RESOURCE_COMMITS;
+    case QUO_MESSAGE_QUERY:
+        return QUO_RESOURCE_LOADS;
+    case QUO_MESSAGE_SCAN:
+    case QUO_MESSAGE_SCAN_LIVE:
+    case QUO_MESSAGE_LIST:
+    case QUO_MESSAGE_NAMES:
+    case QUO_MESSAGE_AS_OF:
+        return QUO_RESOURCE_SCANS;
+    default:
+        return QUO_RESOURCES;
+    }
+}
+
+/* [B2] The next commit is kept small, so that a write that joins it is on disk soon. */
+static bool has_gathered_enough(const struct quo_server *server)
+{
+    const struct quo_overload *overload = &server->overload;
+    const struct quo_group *writing = server->committing ? server->groups : NULL;
+    const struct quo_group *last = server->last_group;
+
+    return server->memory - (writing != NULL ? writing->memory : 0) >=
+               overload->limits->gathered_bytes ||
+           (last != writing && last->puts >= overload->limits->gathered_writes) ||
+           (overload->behind_until_us != 0 && quo_mono_us(server->env) < overload->behind_until_us);
+}
+
+/* A node that is stopping lets everything through, so that its queues empty. */
+static bool is_congested(const struct quo_server *server, enum quo_resource resource)
+{
+    const struct quo_overload_limits *limits = server->overload.limits;
+
+    if (server->draining || limits == NULL)
+        return false;
+    if (resource == QUO_RESOURCE_SCANS)
+        return server->scan_count + SCANS_PER_LIST * server->list_count >= limits->scans;
+    /* A write reads its key first, so it needs room among the loads too. */
+    return server->reading_count >= limits->loads ||
+           (resource == QUO_RESOURCE_COMMITS && has_gathered_enough(server));
+}
+
+/* Sets the namespace and the cost. Returns false if the message is malformed. */
+static bool measure_frame(const struct quo_frame *frame, struct queued_frame *ret)
+{
+    struct quo_msg_as_of question = {.type = frame->type, .body = frame->body};
+    struct quo_msg_scan_live scan;
+    struct quo_msg_list list;
+    uint32_t keys;
+
+    if (resource_of(frame->type) != QUO_RESOURCE_SCANS) {
+        /* These messages begin with partition and namespace, a HINT after its target. */
+        const size_t at = frame->type == QUO_MESSAGE_HINT ? 10 : 2;
+
+        if (frame->body.len < at + 4)
+            return false;
+        ret->ns = quo_get_u32(frame->body.data + at);
+        ret->item.cost = COST_WRITE + (uint32_t)frame->body.len;
+        return true;
+    }
+    if (frame->type == QUO_MESSAGE_AS_OF && quo_msg_as_of_decode(frame->body, &question) != QUO_OK)
+        return false;
+    ret->is_list = question.type == QUO_MESSAGE_LIST || question.type == QUO_MESSAGE_NAMES;
+    if (ret->is_list ? !quo_list_decode(&question, &list) : !quo_scan_decode(&question, &scan))
+        return false;
+    ret->ns = ret->is_list ? list.ns : scan.ns;
+    keys = ret->is_list ? list.count_max : scan.count_max;
+    ret->item.cost =
+        (ret->is_list ? QUO_COST_SCAN : QUO_COST_REQUEST) + keys * QUO_COST_SCANNED_KEY;
+    return true;
+}
+
+static void handle_frame(struct quo_server *server, const struct queued_frame *queued)
+{
+    const struct quo_frame *frame = &queued->frame;
+
+    server->handlers[frame->type](server, queued->peer, frame->id, frame->body);
+}
+
+static void refuse_frame(struct quo_server *server, const struct queued_frame *queued)
+{
+    QUO_PROBE(OVERLOAD_REFUSED);
+    quo_count(&server->stats.queue_refused, 1);
+    if (queued->is_list)
+        quo_list_refuse(server, queued->peer, queued->frame.id, QUO_BUSY);
+    else
+        quo_reply_status(server, queued->peer, queued->frame.id, QUO_BUSY);
+    if (QUO_MUTANT(REFUSED_RUNS_LATER))
+        handle_frame(server, queued);
+}
+
+static bool enqueue_frame(struct quo_server *server, struct quo_fair_queue *queue,
+                          const struct queued_frame *borrowed)
+{
+    struct queued_frame *queued = malloc(borrowed->item.bytes);
+
+    if (queued == NULL)
+        return false;
+    *queued = *borrowed;
+    queued->frame.body = quo_slice_copy(queued + 1, borrowed->frame.body);
+    if (!quo_fair_add(queue, &queued->item)) {
+        free(queued);
+        return false;
+    }
+    server->overload.waiting++;
+    quo_count(&server->stats.queued, 1);
+    return true;
+}
+
+/* A message that is malformed, or names no namespace, is left to its handler, which refuses it. */
+static bool defer_frame(struct quo_server *server, uint64_t peer, const struct quo_frame *frame,
+                        enum quo_resource resource)
+{
+    struct quo_fair_queue *queue = &server->overload.queues[resource];
+    const uint64_t now_us = quo_mono_us(server->env);
+    struct queued_frame queued = {.peer = peer, .since_us = now_us, .frame = *frame};
+    const struct quo_namespace *ns =
+        measure_frame(frame, &queued)
+            ? quo_request_namespace(server, quo_collection_base(queued.ns))
+            : NULL;
+
+    if (ns == NULL)
+        return false;
+    queued.ns = ns->id;
+    queued.item.flow = (uint16_t)(ns - server->namespaces_known);
+    queued.item.weight = QUO_MAX(ns->weight, 1);
+    queued.item.is_large = queued.item.cost > QUO_COST_SMALL_MAX;
+    queued.item.bytes = (uint32_t)(sizeof queued + frame->body.len);
+    queued.item.expires_us = now_us + server->overload.limits->wait_ms * UINT64_C(1000);
+    if (quo_fair_pass(queue, &queued.item, is_congested(server, resource), now_us))
+        return false;
+    if (!enqueue_frame(server, queue, &queued))
+        refuse_frame(server, &queued);
+    return true;
+}
+
+bool quo_overload_defers(struct quo_server *server, uint64_t peer, const struct quo_frame *frame)
+{
+    const enum quo_resource resource = resource_of(frame->type);
+
+    return resource != QUO_RESOURCES &&
+           (server->overload.queues[resource].count > 0 || is_congested(server, resource)) &&
+           defer_frame(server, peer, frame, resource);
+}
+
+/* [B4] The warning goes to the sender of whichever request is next, so each proxy gets warnings in
+ * proportion to what it sends. */
+static void warn_proxy(struct quo_server *server, const struct queued_frame *queued,
+                       enum quo_resource resource, uint64_t now_us)
+{
+    uint64_t *warned_us = &server->overload.warned_us[queued->item.flow];
+    const struct quo_msg_congested warning = {.ns = queued->ns,
+                                              .is_write = resource == QUO_RESOURCE_COMMITS};
+
+    if (now_us - queued->since_us < WAIT_TARGET_US || now_us - *warned_us < WARN_EVERY_US ||
+        quo_request_is_from_node(server, queued->peer) ||
+        !quo_server_peer_knows(server, queued->peer, QUO_PROTOCOL_CONGESTED))
+        return;
+    *warned_us = now_us;
+    (void)quo_send_congested(server->transport, queued->peer, 0, &warning);
+}
+
+static void run_queue(struct quo_server *server, enum quo_resource resource, uint64_t now_us)
+{
+    struct quo_fair_queue *queue = &server->overload.queues[resource];
+    struct quo_fair_item *item = quo_fair_take_expired(queue, now_us), *next;
+
+    for (; item != NULL; item = next) {
+        next = item->next;
+        server->overload.waiting--;
+        refuse_frame(server, (struct queued_frame *)item);
+        free(item);
+    }
+    while ((item = quo_fair_take(queue, is_congested(server, resource), now_us, NULL, NULL))) {
+        QUO_PROBE(OVERLOAD_WAITED);
+        server->overload.waiting--;
+        warn_proxy(server, (struct queued_frame *)item, resource, now_us);
+        handle_frame(server, (struct queued_frame *)item);
+        free(item);
+    }
+}
+
+/* Reads and writes share the loads, so they alternate in going first. */
+void quo_overload_run(struct quo_server *server)
+{
+    struct quo_overload *overload = &server->overload;
+
+    if (overload->waiting == 0)
+        return;
+    overload->first = (overload->first + 1) % QUO_RESOURCES;
+    for (uint32_t i = 0; i < QUO_RESOURCES; i++)
+        run_queue(server, (overload->first + i) % QUO_RESOURCES, quo_mono_us(server->env));
+}
+
+static bool is_from_peer(void *peer, const struct quo_fair_item *item)
+{
+    return ((const struct queued_frame *)item)->peer == *(const uint64_t *)peer;
+}
+
+void quo_overload_abandon(struct quo_server *server, uint64_t peer)
+{
+    for (int i = QUO_RESOURCE_LOADS; i < QUO_RESOURCES; i++) {
+        struct quo_fair_queue *queue = &server->overload.queues[i];
+        const uint32_t before = queue->count;
+        struct quo_fair_item *dropped = quo_fair_take_all(queue, is_from_peer, &peer);
+
+        server->overload.waiting -= before - queue->count;
+        QUO_CHAIN_FREE(dropped);
+    }
+}
+
+uint64_t quo_overload_deadline(const struct quo_server *server)
+{
+    uint64_t deadline = UINT64_MAX;
+
+    for (int i = 0; server->overload.waiting > 0 && i < QUO_RESOURCES; i++)
+        deadline = QUO_MIN(deadline, quo_fair_deadline(&server->overload.queues[i]));
+    return deadline;
+}
+
+void quo_overload_free(struct quo_server *server)
+{
+    for (int i = 0; i < QUO_RESOURCES; i++) {
+        struct quo_fair_queue *queue = &server->overload.queues[i];
+
+        while (queue->count > 0)
+            free(quo_fair_take(queue, false, 0, NULL, NULL));
+    }
+}

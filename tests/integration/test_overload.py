@@ -1,0 +1,142 @@
+#!/usr/bin/env python3
+# labels: integration
+"""A feed that sends too much waits in the proxy, and the bank does not. The nodes hang and the
+clock stands meanwhile, so that everything can be counted."""
+import json
+import re
+import socket
+import unittest
+
+import beat
+from cluster import Cluster, wait_until
+
+NAMESPACES = [{"id": 1, "name": "bank", "kind": "cas"}, {"id": 2, "name": "feed", "kind": "crdt"}]
+LINES = "Content-Type: application/x-ndjson\r\n"
+
+
+def lines(namespace, op, keys, **more):
+    return "".join(json.dumps({"op": op, "ns": namespace, "key": key, **more}) + "\n"
+                   for key in keys)
+
+
+class Overload(unittest.TestCase):
+    def setUp(self):
+        """Each test has its own cluster, because a proxy remembers how large its windows were."""
+        self.cluster = self.enterContext(
+            Cluster(namespaces=NAMESPACES, proxy_settings="loops = 1; slow_request = 100;"))
+        self.client = self.cluster.client(namespace="feed")
+        self.addCleanup(self.client.close)
+
+    def metric(self, name):
+        page = self.cluster.proxies[0].get("/metrics")[2].decode()
+        return int(float(re.search(rf"^{re.escape(name)} (\S+)$", page, re.M)[1]))
+
+    def send(self, method, target, body="", headers=""):
+        """Sends a request, and returns its connection."""
+        link = socket.create_connection(("127.0.0.1", self.cluster.proxies[0].http_port), 60)
+        self.addCleanup(link.close)
+        link.sendall(f"{method} {target} HTTP/1.1\r\nHost: x\r\nConnection: close\r\n{headers}"
+                     f"Content-Length: {len(body)}\r\n\r\n{body}".encode())
+        return link
+
+    def answer(self, link):
+        with link.makefile("rb") as stream:
+            return stream.read().decode()
+
+    def flood(self, count, query="timeout=50s", value="x", prefix=""):
+        """Sends writes beside an active bank, until all are in progress or queued."""
+        self.client.get("unknown", "timeout=50s", namespace="bank")
+        before = self.metric("quo_http_queued_total")
+        for node in self.cluster.nodes:
+            node.pause()
+            self.addCleanup(node.resume)
+        links = [self.send("PUT", f"/v1/kv/feed/{prefix}{number}?{query}", value)
+                 for number in range(count)]
+        self.wait_for_waiting(count)
+        return links, self.metric("quo_http_queued_total") - before
+
+    def wait_for_waiting(self, count):
+        """The request for the metrics is waiting too."""
+        wait_until(lambda: self.metric("quo_http_requests_waiting") >= count + 1, 30,
+                   "the proxy has all requests")
+
+    def resume_nodes(self):
+        for node in self.cluster.nodes:
+            node.resume()
+
+    def test_the_feed_waits_for_its_turn_and_the_bank_does_not(self):
+        with beat.standing():
+            feed, queued = self.flood(200)
+            self.assertIn(200 - queued, range(64, 80))
+            before = self.metric("quo_http_queued_total")
+            bank = [self.send("POST", "/v1/batch?atomic=1",
+                              lines("bank", "add", [f"a{number}", f"b{number}"], by=1),
+                              f'{LINES}Idempotency-Key: "{number}"\r\n')
+                    for number in range(10)]
+            self.wait_for_waiting(210)
+            self.assertEqual(self.metric("quo_http_queued_total"), before)
+            self.assertEqual(self.cluster.proxies[0].get("/livez")[0], 200)
+            self.resume_nodes()
+        for link in feed + bank:
+            self.assertRegex(self.answer(link), "^HTTP/1.1 20")
+
+    def test_large_values_count_by_their_bytes_and_hold_up_no_small_request(self):
+        with beat.standing():
+            feed, queued = self.flood(10, value="x" * 500000)
+            self.assertEqual(queued, 9)
+            before = self.metric("quo_http_queued_total")
+            feed.append(self.send("PUT", "/v1/kv/feed/small", "x"))
+            self.wait_for_waiting(11)
+            self.assertEqual(self.metric("quo_http_queued_total"), before)
+            self.resume_nodes()
+        for link in feed:
+            self.assertRegex(self.answer(link), "^HTTP/1.1 20")
+
+    def test_a_request_that_cannot_end_in_time_is_not_begun(self):
+        with beat.standing():
+            feed, _ = self.flood(100)
+            late = self.send("PUT", "/v1/kv/feed/late?timeout=400ms", "x")
+            self.wait_for_waiting(101)
+        head, _, body = self.answer(late).partition("\r\n\r\n")
+        self.resume_nodes()
+        self.assertRegex(head, r"(?s)^HTTP/1.1 503.*retry-after: 1\b")
+        problem = json.loads(body)
+        self.assertEqual((problem["type"], problem["outcome"]),
+                         ("/problems/overloaded", "not-applied"))
+        self.assertIn("namespace feed", problem["detail"])
+        for link in feed:
+            self.answer(link)
+        self.cluster.wait_for_links()
+        self.assertEqual(self.client.get("late", "level=all").status, 404)
+        self.assertRegex(self.cluster.proxies[0].log(), r"http.slow.*late.* queued_us=[2-9]\d{5} ")
+
+    def test_a_batch_waits_for_room_and_none_of_its_lines_is_refused(self):
+        with beat.standing():
+            self.flood(100)
+            before = [self.metric(f"quo_http_{name}_total") for name in ("queued", "batch_lines")]
+            keys = [f"line-{number}" for number in range(300)]
+            batch = self.send("POST", "/v1/batch", lines("feed", "put", keys, value="x"), LINES)
+            wait_until(lambda: self.metric("quo_http_queued_total") > before[0], 30, "a line waits")
+            self.assertLessEqual(self.metric("quo_http_batch_lines_total") - before[1], 2)
+            self.resume_nodes()
+        self.assertIn('{"summary":{"lines":300,"succeeded":300,', self.answer(batch))
+
+    def test_clients_that_go_away_while_they_wait_leave_nothing_behind(self):
+        with beat.standing():
+            feed, queued = self.flood(100)
+            feed.append(self.send("POST", "/v1/batch", lines("feed", "put", "abc", value="x"),
+                                  LINES))
+            wait_until(lambda: self.metric("quo_http_queued_total") > queued, 30, "a line waits")
+            for link in feed:
+                link.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, b"\1\0\0\0\0\0\0\0")
+                link.close()
+            self.resume_nodes()
+        wait_until(lambda: self.metric("quo_http_requests_waiting") <= 1, 30, "all have ended")
+        with beat.standing():
+            feed, queued = self.flood(60, prefix="again")
+            self.resume_nodes()
+        self.assertEqual(queued, 0)
+
+
+if __name__ == "__main__":
+    unittest.main()
