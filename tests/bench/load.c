@@ -57,7 +57,7 @@ static struct {
     bool preparing;
     uint64_t start, end, due, sent;
     struct samples samples;
-    size_t answered, refused, broken, unanswered, wrapped, prepared;
+    size_t answered, succeeded, refused, broken, unanswered, wrapped, prepared;
     uint64_t chance;
 } load;
 
@@ -192,6 +192,7 @@ static void finish(struct connection *connection, const struct answer *answer)
     load.refused += !good;
     if (now < load.end) {
         load.answered++;
+        load.succeeded += good;
     }
     samples_add(&load.samples, connection->since, now);
     if (options.rate == 0 && now < load.end) {
@@ -356,6 +357,7 @@ static void run_all(void)
 static void report(void)
 {
     printf("{\"requests\": %zu, \"us\": %llu, ", load.answered, options.seconds * SECOND / 1000);
+    printf("\"succeeded\": %zu, ", load.succeeded);
     samples_print(&load.samples);
     printf(", \"refused\": %zu, \"broken\": %zu, \"unanswered\": %zu, \"wrapped\": %zu}\n",
            load.refused, load.broken, load.unanswered, load.wrapped);
