@@ -237,6 +237,21 @@ static void free_usage(struct quo_server *server)
     free(usage);
 }
 
+/* Counts, for each number of replicas, the partitions of such a namespace that this node holds. It
+ * also has records of partitions that are moving to it, or that it gave away within the hour. */
+static void count_partitions(const struct quo_server *server, uint32_t held[QUO_REPLICAS_MAX + 1])
+{
+    for (uint32_t i = 0; i < server->partition_count; i++) {
+        const struct quo_entry *entry = &server->partitions[i].entry;
+        const struct quo_forest *forest = &server->background->trees->partitions[i];
+        bool is_replica = false;
+        for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
+            is_replica |= n <= entry->n && entry->replicas[n - 1] == server->replica;
+            held[n] += is_replica || forest->trees[n - 1] != NULL;
+        }
+    }
+}
+
 /* Each item says how many partitions the bytes are from, so that a proxy can estimate the whole
  * although some nodes do not answer. */
 static void handle_usage(struct quo_server *server, uint64_t peer, uint64_t id,
@@ -250,13 +265,8 @@ static void handle_usage(struct quo_server *server, uint64_t peer, uint64_t id,
 
     if (usage != NULL && usage->is_known)
         (void)quo_msg_usage_decode(body, &asked);
-    for (uint32_t i = 0; i < server->partition_count; i++) {
-        const struct quo_entry *entry = &server->partitions[i].entry;
-        for (uint8_t place = 0; place < entry->n; place++)
-            held[place + 1] += entry->replicas[place] == server->replica;
-    }
-    for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++)
-        held[n] += held[n - 1];
+    if (asked.count_max > 0)
+        count_partitions(server, held);
     for (uint32_t i = 0; usage != NULL && i < QUO_MIN(asked.count_max, server->namespace_count);
          i++, len += QUO_USED_ITEM_SIZE) {
         const struct quo_namespace *ns = server->namespaces[i];

@@ -120,6 +120,17 @@ TEST(a_restart_keeps_the_count_and_a_crash_nearly_does)
     assert_in_range(ask_bytes(h, NS_MIXED), bytes + SIZE, 2 * bytes);
 }
 
+/* Otherwise a proxy would take those bytes for more data in the other partitions. */
+TEST(a_partition_that_was_given_away_counts_while_its_records_are_kept)
+{
+    struct harness *h = *state;
+
+    write_key(h, "a", 1, 1000, QUO_OK);
+    h->entry = entry_of(h->entry.epoch + 2, 101, 102, 103);
+    write_key(h, "b", 1, 1000, QUO_NOT_REPLICA);
+    assert_in_range(ask_bytes(h, NS_MIXED), 1000, 1100);
+}
+
 /* Without a mesh a node counts nothing, like one of an earlier release. */
 TEST(a_store_without_counts_is_counted_while_writes_go_on)
 {
