@@ -4606,7 +4606,7 @@ components:
               name: {type: string}
               requests: {type: number}
               served: {type: number, description: This includes answers such as 404 and 412.}
-              delayed: {type: number, description: Served after a long wait for their turn.}
+              delayed: {type: number, description: Served after waiting over 100 ms for their turn.}
               overloaded: {type: number, description: Answered with the problem `overloaded`.}
               failed: {type: number, description: 'Answered with another status from 500 on, except 507.'}
               refused: {type: number, description: 'Answered with 401, 403, 429 or 507.'}

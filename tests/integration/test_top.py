@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration
 """An operator sees who sends what, and whose requests fail, at any proxy."""
+import contextlib
 import json
 import socket
 import subprocess
@@ -9,7 +10,7 @@ from typing import Any
 
 import beat
 from client import new_key
-from cluster import ROOT, ClusterTest, wait_until
+from cluster import ROOT, ClusterTest, Threads, wait_until
 from test_access import IDENTITIES, TOKENS, AccessTest, bearer, identity
 from test_http import parse_metrics
 
@@ -88,6 +89,34 @@ class TwoProxies(ClusterTest):
             self.client.get(f"traced-{number}", headers={"traceparent": value})
         lines = [line for line in self.cluster.proxies[0].log().split("\n") if "traced-" in line]
         self.assertEqual([line.partition(" traceparent=")[2] for line in lines], [TRACE, "", ""])
+
+
+class Overload(ClusterTest):
+    options = {"nodes": 1}
+
+    def test_requests_that_wait_count_once_as_delayed_or_overloaded(self) -> None:
+        value, uploads = bytes(1 << 20), 12
+
+        def read() -> Any:
+            return parse_metrics(self.cluster.proxies[0].get("/metrics")[2].decode())
+
+        def upload(number: int) -> None:
+            self.assertLess(self.cluster.client().put(f"{number}", value).status, 300)
+
+        def received() -> Any:
+            return read()["quo_namespace_received_bytes_total"]['namespace="default"']
+        with contextlib.ExitStack() as stack, self.cluster.paused():
+            with beat.standing():
+                stack.enter_context(Threads(upload, uploads))
+                wait_until(lambda: received() == uploads * len(value), 10, "all have arrived")
+            self.assertEqual(self.client.put("late", value, "timeout=250ms").slug, "overloaded")
+        metrics = read()
+        delayed, overloaded = (
+            metrics["quo_namespace_requests_total"][f'namespace="default",result="{result}"']
+            for result in ("delayed", "overloaded"))
+        self.assertEqual((delayed + 1, overloaded), (metrics["quo_http_queued_total"][""], 1))
+        self.assertGreater(delayed, 0)
+        self.assertEqual(received(), (uploads + 1) * len(value))
 
 
 class Rights(AccessTest):

@@ -116,6 +116,7 @@ struct quo_http_exchange {
     uint64_t answered_us;
     struct quo_slice method, target, identity, waited_for; /* In the pool, for the log. */
     const char *traceparent; /* In the pool, for the log; NULL if there is no valid one. */
+    bool is_delayed;         /* It has waited long for its turn, or behind a line that has. */
     uint8_t namespace_count; /* The entries of `namespaces`. */
     struct quo_slice origin; /* The origin that may read the response; empty if none. */
     char request_id[QUO_REQUEST_ID_MAX + 1]; /* The members from here on are not zeroed. */

@@ -21,7 +21,13 @@ void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_
                            bool is_allowed)
 {
     struct quo_http *http = exchange->http;
+    struct quo_http_exchange *batch = exchange->admission.batch;
 
+    /* A line that waits long holds up the rest of its batch. */
+    exchange->is_delayed =
+        exchange->admission.queued_us >= DELAYED_US || (batch != NULL && batch->is_delayed);
+    if (batch != NULL)
+        batch->is_delayed = exchange->is_delayed;
     /* A request that has waited for its turn was noted when it came. */
     if (exchange->admission.has_waited || wish->ns == NULL ||
         exchange->namespace_count == QUO_ATOMIC_MAX)
@@ -42,8 +48,7 @@ static enum quo_traffic_count result_of(const struct quo_http_exchange *exchange
     if (status == 401 || status == 403 || status == 429 || status == 507)
         return QUO_TRAFFIC_REFUSED;
     if (status < 500)
-        return exchange->admission.queued_us < DELAYED_US ? QUO_TRAFFIC_SERVED
-                                                          : QUO_TRAFFIC_DELAYED;
+        return exchange->is_delayed ? QUO_TRAFFIC_DELAYED : QUO_TRAFFIC_SERVED;
     return answer->problem == QUO_PROBLEM_OVERLOADED ? QUO_TRAFFIC_OVERLOADED : QUO_TRAFFIC_FAILED;
 }
 
