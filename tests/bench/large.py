@@ -135,9 +135,21 @@ def measure_restore(site: Site) -> Figures:
         return figures | cost_of("batches", plain, count, lambda: plain.load("put", range(count)))
 
 
+def measure_increment(site: Site) -> Figures:
+    """After the full backup of a chain, 1,000 keys change, or all if there are fewer."""
+    site.operate("backup", site.folder / "full", "--chain")
+    count = min(site.keys, 1000)
+    site.load("put", random.Random(1).sample(range(site.keys), count))
+    began, before = time.monotonic(), site.usage(site.nodes)
+    said = site.operate("backup", site.folder / "increment", "--since", site.folder / "full")
+    seconds, used = time.monotonic() - began, site.usage(site.nodes) - before
+    assert f" {count:,} changes" in said, f"the increment is not of {count} changes: {said}"
+    return {"increment, s": seconds, "increment, MB read": used.read / 1e6}
+
+
 SCENARIOS: dict[str, typing.Callable[[Site], Figures]] = {
     "reads": measure_reads, "expiry": measure_expiry, "backup": measure_backup,
-    "restore": measure_restore, "mending": large_mending.measure}
+    "restore": measure_restore, "increment": measure_increment, "mending": large_mending.measure}
 
 
 def of_large(name: str) -> typing.Callable[..., float]:
@@ -157,6 +169,8 @@ GOALS = [
          lambda m: m("small", "backup, keys a second") / m("small", "earlier, keys a second")),
     Goal("restore, small, to plain batches", ">=", 0.7,
          lambda m: m("small", "restore, keys a second") / m("small", "batches, keys a second")),
+    Goal("increment of 1,000 keys", "<=", 5, of_large("increment, s"), " s"),
+    Goal("increment, read by the nodes", "<=", 50, of_large("increment, MB read"), " MB"),
     *large_mending.GOALS,
     *(Goal(f"first page of a listing, keys are {state}", "<=", 200,
            of_large(f"{state}, first page, ms"), " ms") for state in ("expired", "collected")),
