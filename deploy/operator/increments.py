@@ -130,6 +130,8 @@ def track(connections: Connections, names: List[str], earlier: Optional[Archive]
 class ChangeReader(Reader):
     """Reads given subjects from a snapshot. Each becomes a line that writes or deletes it."""
 
+    largest: int
+
     def __init__(self, connections: Connections, namespace: Document, snapshot: Document) -> None:
         super().__init__(connections, namespace, snapshot["id"])
         self._snapshot = snapshot["id"]

@@ -41,7 +41,7 @@ class Follower:
 
     async def listing(self, level: str) -> dict[str, str | None]:
         found: dict[str, str | None] = {}
-        page = {"cursor": "", "keys": []}
+        page: Any = {"cursor": ""}
         while page["cursor"] is not None:
             page = await self.get(f"/v1/kv/{self.space}?level={level}&cursor={page['cursor']}")
             found.update((item["key"], item["etag"].strip('"')) for item in page["keys"])
@@ -72,7 +72,7 @@ class Follower:
     def take(self, key: str, etag: str | None) -> None:
         if etag and etag < self.newest.get(key, ""):
             self.load.problems.append(f"the feed took {key} back from {self.newest[key]} to {etag}")
-        self.copy[key], self.newest[key] = etag, etag or self.newest.get(key, "")
+        self.copy[key], self.newest[key] = etag, str(etag or self.newest.get(key, ""))
 
     def judge(self, write: dict[str, Any]) -> None:
         """A complete page has shown this write, or something newer."""

@@ -186,9 +186,9 @@ class Chains(ChainTest):
             self.assertIn(said, self.run_it(cluster, "backup", "wrong", *words, status=2))
         self.assertFalse((self.folder / "wrong").exists())
 
-        for words in ("remove cache", "remove bank", "add bank --kind crdt",
-                      "set default --timeout-ms 9000"):
-            self.run_it(self.source, "namespace", *words.split(), "--yes")
+        for line in ("remove cache", "remove bank", "add bank --kind crdt",
+                     "set default --timeout-ms 9000"):
+            self.run_it(self.source, "namespace", *line.split(), "--yes")
         self.q.add("bank", "new", 1)
         backup = self.begin(self.source, COMMAND, "backup", "tuesday", "--since", "monday")
         self.assertRegex(backup.communicate()[1], "changes of bank .* copied in full")
