@@ -181,6 +181,49 @@ TEST(a_read_loads_three_blocks_also_of_what_an_earlier_release_wrote)
     assert_in_range(bytes_of_a_read(RECORDS), 4000, GOAL);
 }
 
+static void expect_in_snapshot(struct quo_store_snapshot *snapshot, uint32_t number, bool exists)
+{
+    uint8_t key[KEY + 1] = {0}, value[VALUE_MAX];
+    bool is_done = false;
+    struct quo_range range = {.load = {.done = load_done, .context = &is_done},
+                              .snapshot = snapshot,
+                              .lo = key_of(number, key),
+                              .hi = quo_slice(key, KEY + 1),
+                              .count_max = 1,
+                              .value_max = VALUE_MAX};
+    struct quo_range_entry entry = {0};
+    size_t at = 0;
+
+    w.store->ops->range(w.store, &range);
+    while (!is_done)
+        pump_one(&w.pump);
+    assert_int_equal(range.load.status, QUO_OK);
+    assert_int_equal(quo_range_next(&range, &at, &entry), exists);
+    assert_true(!exists || quo_slice_equal(entry.value, value_of(number, value)));
+    w.store->ops->range_release(w.store, &range);
+}
+
+TEST(a_key_of_a_snapshot_is_read_from_one_table_of_several)
+{
+    enum { TABLES = 3, EACH = 2000, READS = 300 };
+
+    w.options.write_buffer_bytes = 64 * MIB;
+    open_anew();
+    for (uint32_t i = 0; i < TABLES; i++) {
+        change_records(PUT, i * EACH, (i + 1) * EACH);
+        open_anew();
+    }
+    struct quo_store_snapshot *snapshot = w.store->ops->snapshot_new(w.store);
+    change_records(DELETE, 0, EACH);
+    change_records(PUT, TABLES * EACH, TABLES * EACH + 1);
+    expect_in_snapshot(snapshot, TABLES * EACH, false);
+    const uint64_t before = atomic_load(&bytes_read);
+    for (uint32_t i = 0; i < READS; i++)
+        expect_in_snapshot(snapshot, i * 2654435761u % (TABLES * EACH), true);
+    assert_in_range((atomic_load(&bytes_read) - before) / READS, 1000, 7000);
+    w.store->ops->snapshot_free(w.store, snapshot);
+}
+
 static void count_done(struct quo_load *load)
 {
     ++*(uint32_t *)load->context;

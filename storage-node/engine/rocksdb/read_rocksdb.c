@@ -260,6 +260,28 @@ static bool take_entry(void *range, struct quo_slice key, struct quo_slice value
     return quo_range_add(range, key, value);
 }
 
+static bool is_one_key(const struct quo_range *range)
+{
+    return range->hi.len == range->lo.len + 1 && range->hi.data[range->lo.len] == 0 &&
+           quo_slice_equal(range->lo, quo_slice(range->hi.data, range->lo.len));
+}
+
+/* A scan reads a block of every table that overlaps the key. A lookup asks their filters first. */
+static void read_key_of_snapshot(struct rocks_store *s, struct quo_range *range)
+{
+    rocksdb_readoptions_t *options = rocksdb_readoptions_create();
+    struct quo_pinned found = {0};
+
+    rocksdb_readoptions_set_snapshot(options, snapshot_of(range));
+    const enum quo_status status = read_pinned(s, options, range->load.family, range->lo, &found);
+    if (status == QUO_OK)
+        (void)quo_range_add(range, range->lo, found.bytes);
+    else if (status != QUO_NOT_FOUND)
+        range->load.status = status;
+    quo_rocks_release(&s->store, &found);
+    rocksdb_readoptions_destroy(options);
+}
+
 static void read_range(struct rocks_store *s, struct quo_range *range)
 {
     if (range->heads != NULL) {
@@ -268,6 +290,10 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
             range->more = false;
             (void)read_merged(s, range, true);
         }
+        return;
+    }
+    if (range->snapshot != NULL && is_one_key(range)) {
+        read_key_of_snapshot(s, range);
         return;
     }
     if (range->load.family == QUO_FAMILY_PROMISE && s->database.db != NULL &&
