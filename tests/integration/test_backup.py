@@ -40,7 +40,7 @@ class Relay(http.server.BaseHTTPRequestHandler):
         server = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         path = self.path.replace("partitions=", "unknown=") if server.is_old else self.path
-        path = server.rewrite(path)
+        path = getattr(server, "rewrite", str)(path)
         with server.lock:
             if path == "/v1/batch":
                 server.batches -= 1
@@ -99,7 +99,7 @@ class BackupTest(unittest.TestCase):
         """The server; its `option` sends the command there."""
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay)
         vars(server).update(is_old=is_old, batches=batches, lines=0, lock=threading.Lock(),
-                            proxy_port=cluster.proxies[0].http_port, rewrite=str,
+                            proxy_port=cluster.proxies[0].http_port,
                             option=f"--url=http://127.0.0.1:{server.server_port}")
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         self.addCleanup(server.server_close)

@@ -32,8 +32,10 @@ class ChainTest(BackupTest):
 
     def setUp(self) -> None:
         super().setUp()
-        self.source, self.target = (self.cluster(nodes=1, replicas=1, namespaces=self.namespaces)
-                                    for _ in range(2))
+        self.source = self.cluster(nodes=1, replicas=1, namespaces=self.namespaces)
+        # Values must keep their own expiry, or none, whatever default the target has.
+        self.target = self.cluster(nodes=1, replicas=1,
+                                   namespaces=[{**one, "ttl": 7200} for one in self.namespaces])
         self.q, self.copy = (self.enterContext(quorate.Quorate(url_of(cluster), timeout=60))
                              for cluster in (self.source, self.target))
 
