@@ -27,11 +27,11 @@ add_library(quo_sim STATIC again.c choose.c claims.c client.c collections.c coll
     maps.c move.c namespaces.c nemesis.c network.c oracle.c order.c process.c run.c seats.c sessions.c share.c swarm.c transfers.c verdict.c
     views.c waits.c zones.c
     listings.c
-    progress.c
+    followed.c followers.c progress.c
     ${CMAKE_SOURCE_DIR}/storage-node/engine/cache/cache.c ${CMAKE_SOURCE_DIR}/storage-node/engine/range.c
     ${CMAKE_SOURCE_DIR}/storage-node/engine/cache/store_cached.c ${CMAKE_SOURCE_DIR}/proxy/http/common/session_course.c
     ${CMAKE_SOURCE_DIR}/storage-node/engine/merge.c ${CMAKE_SOURCE_DIR}/proxy/session/token.c)
-target_link_libraries(quo_sim PUBLIC quo_collections_t quo_listing_t quo_atomic_t quo_cluster_rules_t quo_background_t quo_checker PkgConfig::XXHASH)
+target_link_libraries(quo_sim PUBLIC quo_collections_t quo_listing_t quo_changes_t quo_atomic_t quo_cluster_rules_t quo_background_t quo_checker PkgConfig::XXHASH)
 target_compile_options(quo_sim PRIVATE ${QUO_SIMULATED_OPTIONS})
 
 add_executable(quorate-sim main.c)

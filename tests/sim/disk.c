@@ -70,10 +70,10 @@ static const struct sim_cell *find(const struct sim_disk *disk, enum quo_family 
     return NULL;
 }
 
-/* Of hints and of the journal of trees, which are many and soon gone, the cells are used again. */
+/* Hints, the journal of trees and changes are many and soon gone, so their cells are used again. */
 static struct sim_cell *fresh_cell(struct sim_disk *disk, enum quo_family family)
 {
-    const bool is_passing = family == QUO_FAMILY_HINTS || family == QUO_FAMILY_META;
+    const bool is_passing = family != QUO_FAMILY_DATA && family != QUO_FAMILY_PROMISE;
     for (uint32_t i = 0; is_passing && i < disk->cell_count; i++) {
         struct sim_cell *cell = &disk->cells[i];
         if (cell->family == family && cell->visible == NULL && cell->durable == NULL) {
@@ -478,6 +478,34 @@ static enum quo_status commit_outcome(struct sim_disk *disk, const struct quo_co
     return QUO_OK;
 }
 
+/* Drops the oldest entry of the list of changes if there are too many. */
+static void trim_changes(struct sim_disk *disk)
+{
+    struct sim_cell *oldest = NULL;
+    uint32_t count = 0;
+    for (struct sim_cell *cell = disk->cells; cell < disk->cells + disk->cell_count; cell++) {
+        if (cell->family != QUO_FAMILY_CHANGES || cell->durable == NULL)
+            continue;
+        count++;
+        if (oldest == NULL || key_below(blob_slice(cell->key), blob_slice(oldest->key)))
+            oldest = cell;
+    }
+    if (oldest == NULL || count <= sim_world->swarm.changes_max)
+        return;
+    blob_drop(oldest->visible);
+    blob_drop(oldest->durable);
+    oldest->visible = oldest->durable = NULL;
+    disk->is_trimmed = true;
+}
+
+static void note_followed(struct sim_disk *disk, const struct sim_writes *writes)
+{
+    trim_changes(disk);
+    for (uint32_t i = 0; i < writes->count; i++)
+        if (writes->list[i].family == QUO_FAMILY_DATA)
+            sim_followed_stored(disk, blob_slice(writes->list[i].key));
+}
+
 static void complete_commit(struct sim_disk *disk, struct quo_commit *commit)
 {
     QUO_REQUIRE(disk->commit == commit);
@@ -490,6 +518,8 @@ static void complete_commit(struct sim_disk *disk, struct quo_commit *commit)
         } else {
             keep_unsynced(disk, &commit->batch->writes);
         }
+        if (sim_world->swarm.follow_us > 0)
+            note_followed(disk, &commit->batch->writes);
     }
     disk->commit = NULL;
     commit->done(commit);
@@ -614,7 +644,7 @@ void sim_disk_init(struct sim_disk *disk, uint32_t node)
     disk->copy = NULL;
     disk->hole_count = 0;
     disk->watcher = NULL;
-    disk->forgot = disk->is_behind = disk->is_marked = false;
+    disk->forgot = disk->is_behind = disk->is_marked = disk->is_trimmed = false;
     disk->passed = disk->emptied = 0;
     disk->map = 1;
 }
@@ -636,6 +666,10 @@ void sim_disk_crash(struct sim_disk *disk)
         blob_drop(cell->visible);
         cell->visible = blob_ref(cell->durable);
     }
+    /* Writes that were never reported as complete are visible from now on. */
+    for (uint32_t i = 0; sim->swarm.follow_us > 0 && i < disk->cell_count; i++)
+        if (disk->cells[i].family == QUO_FAMILY_DATA)
+            sim_followed_stored(disk, blob_slice(disk->cells[i].key));
     disk->broken = false;
 }
 
@@ -855,6 +889,12 @@ struct quo_slice sim_disk_record(const struct sim_disk *disk, uint32_t partition
     const struct sim_cell *cell =
         find(disk, QUO_FAMILY_DATA, quo_slice(name, QUO_STORAGE_KEY_PREFIX + key.len));
     return blob_slice(cell == NULL ? NULL : cell->durable);
+}
+
+struct quo_slice sim_disk_visible(const struct sim_disk *disk, struct quo_slice key)
+{
+    const struct sim_cell *cell = find(disk, QUO_FAMILY_DATA, key);
+    return blob_slice(cell == NULL ? NULL : cell->visible);
 }
 
 struct quo_version sim_disk_version(const struct sim_disk *disk, uint32_t key)

@@ -145,6 +145,14 @@ static void demand_snapshot(struct sim *sim)
     sim_view_demand(sim);
 }
 
+static void demand_changes(struct sim *sim)
+{
+    for (uint32_t i = 0; i < sim->swarm.partitions; i++)
+        if (!can_serve_partition(sim, i, QUO_MAX(sim->swarm.rs, sim->swarm.ws)))
+            return;
+    sim_followers_demand(sim);
+}
+
 static void demand_session(struct sim *sim, uint32_t client, uint32_t key)
 {
     for (uint32_t try = 0; try < DEMAND_TRIES && !sim_failed(sim); try++) {
@@ -383,6 +391,8 @@ void sim_finish(struct sim *sim)
     demand_votes(sim);
     sim_converge(sim);
     demand_readiness(sim);
+    if (sim->swarm.follow_us > 0)
+        demand_changes(sim);
     demand_resolutions(sim);
     demand_sessions(sim);
     demand_strong(sim);

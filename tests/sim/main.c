@@ -48,6 +48,7 @@ enum {
     KEY_PROBES,
     KEY_UNSAFE,
     KEY_RARE,
+    KEY_FOLLOWERS,
     KEY_HASHES,
     KEY_CLIENTS,
     KEY_AUDIT,
@@ -59,7 +60,7 @@ enum {
 struct options {
     uint64_t seed, seeds, seconds;
     enum quo_kind kind; /* or KIND_OF_SEED */
-    bool trace, rare, hashes, clients_only, audit_only;
+    bool trace, rare, hashes, clients_only, followers_only, audit_only;
     bool unsafe_disk, unsafe_amnesia;
     const char *history; /* a file */
     char replay[128];    /* arguments that a replay needs as well, each after a space */
@@ -194,6 +195,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         options.audit_only = true;
         replay_with("--audit-only", "");
         return 0;
+    case KEY_FOLLOWERS:
+        options.followers_only = true;
+        return 0;
     case KEY_HASHES:
         options.hashes = true;
         return 0;
@@ -224,6 +228,7 @@ static const struct argp_option known[] = {
      "judge by what proxies find wrong with their own answers, and by nothing else", 0},
     {"history", KEY_HISTORY, "FILE", 0,
      "write what clients saw in the last seed, as HISTORY.md says", 0},
+    {"followers", KEY_FOLLOWERS, NULL, 0, "skip the seeds in which nobody follows changes", 0},
     {"hashes", KEY_HASHES, NULL, 0, "print the hash of every seed", 0},
     {"trace", KEY_TRACE, NULL, 0, "print what happens", 0},
     {"list-mutants", KEY_MUTANTS, NULL, 0, "the rules that can be switched off", 0},
@@ -243,6 +248,8 @@ static void run_seeds(void)
 {
     uint64_t undecided = 0;
     for (uint64_t i = 0; more(i) && !sim_failed(world); i++) {
+        if (options.followers_only && sim_swarm_draw(options.seed + i, options.kind).follow_us == 0)
+            continue;
         sim_run(world, options.seed + i, options.kind);
         totals.seeds++;
         totals.ops += world->op_count;

@@ -139,6 +139,7 @@ static void start_node(struct sim_process *p)
                                          .mark = s->lives ? &p->disk->mark : NULL,
                                          .is_node = sim_network_is_node,
                                          .forgotten_ms = s->forgotten_ms,
+                                         .keeps_changes = s->follow_us > 0,
                                          .heal_after_ms = s->forgotten_ms,
                                          .map = map};
     /* One that lost its disk is another replica, and nobody in the map. */
@@ -439,6 +440,9 @@ static void dispatch(struct sim_process *p, const struct sim_event *event)
         break;
     case SIM_EVENT_VIEW:
         sim_view_submit(p, (uint32_t)event->arg);
+        break;
+    case SIM_EVENT_FOLLOW:
+        sim_follower_submit(p, (uint32_t)event->arg);
         break;
     case SIM_EVENT_SHARE:
         sim_share_tick(p);

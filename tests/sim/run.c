@@ -121,6 +121,9 @@ static void handle(struct sim *sim, const struct sim_event *event)
     case SIM_EVENT_VIEWER:
         sim_view_next(sim);
         break;
+    case SIM_EVENT_FOLLOWER:
+        sim_follower_next(sim, event->arg);
+        break;
     case SIM_EVENT_FREEZE:
         if (!sim->healing)
             sim_nemesis_freeze(sim, process);
@@ -291,6 +294,8 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
         sim_at(sim, dawn, SIM_EVENT_TELLER, NULL, 0, NULL);
     if (swarm.view_us > 0)
         sim_at(sim, dawn, SIM_EVENT_VIEWER, NULL, 0, NULL);
+    if (swarm.follow_us > 0)
+        sim_followers_start(sim);
     while (!sim_failed(sim) && sim->now < SAFETY_US_MAX &&
            (sim->ops_started < swarm.ops || sim->open_ops > 0 ||
             sim->collection_count < swarm.collection_ops ||

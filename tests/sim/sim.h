@@ -30,6 +30,8 @@
  *   statements.c  what the answers to their transfers may say
  *   views.c    clients who read several keys, from snapshots or strongly
  *   order.c    judges the one order across keys, and snapshots
+ *   followers.c  a follower of changes, and a chain of backups
+ *   followed.c   judges what the follower is told
  *   finish.c   heal, then demand progress
  *   idle.c     of keys that nobody touches, too
  *   progress.c of a busy key while a proxy is cut off or a node is silent
@@ -116,6 +118,9 @@ enum sim_event_kind {
     SIM_EVENT_VIEWER, /* a client begins to read several keys */
     SIM_EVENT_VIEW,   /* the next step of view `arg` reaches proxy `process` */
     SIM_EVENT_FREEZE, /* `process` stands still */
+
+    SIM_EVENT_FOLLOWER, /* the client of changes that `arg` names makes its next request */
+    SIM_EVENT_FOLLOW,   /* the request of client `arg` reaches proxy `process` */
 };
 
 struct sim_packet;
@@ -214,6 +219,7 @@ struct sim_disk {
     uint64_t last_hole;
     struct quo_hole_watcher *watcher; /* of the server that runs */
     bool forgot;                      /* something, at some time */
+    bool is_trimmed;                  /* its list of changes has lost its oldest entry */
     bool is_behind;                   /* does not vote before it has caught up */
     uint32_t passed;                  /* keys written meanwhile: no votes for them */
     uint32_t emptied;                 /* keys that it had, and gave up with their partition */
@@ -543,6 +549,8 @@ struct sim_swarm {
     uint32_t collection_wait_ms;         /* how long their reads wait at most */
     uint32_t transfer_ops, accounts;     /* on accounts; 0: there are none */
     uint32_t view_us;                    /* between views, at most; 0: there are none */
+    uint32_t follow_us;   /* between requests for changes, at most; 0: nodes keep no lists */
+    uint32_t changes_max; /* entries in a node's list */
     /* between nodes */
     bool mesh;        /* they compare what they hold, and mend it */
     bool asks_behind; /* proxies ask those that come back whether they have caught up */
@@ -839,6 +847,8 @@ struct quo_slice sim_disk_durable(const struct sim_disk *disk, uint32_t key);
 /* That of any other key. */
 struct quo_slice sim_disk_record(const struct sim_disk *disk, uint32_t partition, uint32_t ns,
                                  struct quo_slice key);
+/* What a read of this storage key would show. */
+struct quo_slice sim_disk_visible(const struct sim_disk *disk, struct quo_slice key);
 /* Of one of our keys, or of a delete that was collected here. */
 struct quo_version sim_disk_version(const struct sim_disk *disk, uint32_t key);
 /* Whether the node may delete what it has of the partition: it comes to it, or left it. */
@@ -1016,6 +1026,17 @@ void sim_view_submit(struct sim_process *proxy, uint32_t id);
 void sim_view_judge_answers(struct sim *sim);
 /* A snapshot is taken and read. All must be healed. */
 void sim_view_demand(struct sim *sim);
+
+/* followers.c */
+void sim_followers_start(struct sim *sim);
+void sim_follower_next(struct sim *sim, uint64_t arg);
+void sim_follower_submit(struct sim_process *proxy, uint32_t id);
+/* The follower's copy becomes what strong reads show, and the chain gets one more backup. All must
+ * be healed. */
+void sim_followers_demand(struct sim *sim);
+
+/* followed.c: a commit has written or deleted the record with this storage key. */
+void sim_followed_stored(const struct sim_disk *disk, struct quo_slice key);
 
 /* order.c */
 /* Once every transfer has its statement. */

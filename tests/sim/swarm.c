@@ -445,6 +445,25 @@ static void draw_overload(uint64_t seed, struct sim_swarm *s)
     s->limits.wait_ms = (uint32_t)sim_between(&rng, 1, 60);
 }
 
+/* A follower of changes and a chain of backups, more often where there is much to go wrong. This
+ * has a random stream of its own too. */
+static void draw_followers(uint64_t seed, struct sim_swarm *s)
+{
+    struct sim_rng rng;
+    sim_rng_seed(&rng, seed ^ 0x666f6c6c);
+    if (!sim_chance(&rng, s->lives || s->accounts > 0 || s->collection_ops > 0 ? 200 : 80))
+        return;
+    s->follow_us = (s->think_max_us + s->latency_max_us) * (uint32_t)sim_between(&rng, 1, 6);
+    s->changes_max = sim_chance(&rng, 200) ? (uint32_t)sim_between(&rng, 4, 30) : 200;
+    s->ops_max = 256;
+    s->mesh |= s->accounts > 0;
+    if (s->mesh)
+        s->exchange_pause_ms = (uint32_t)sim_between(&rng, 1, 20);
+    /* The feed may miss a delete whose clock is slow by a quarter of the grace period. */
+    if (s->grace_ms > 0)
+        s->skew_ms = s->drift_ppm = s->weight_fault[SIM_FAULT_CLOCK] = 0;
+}
+
 static enum quo_kind kind_of(uint64_t seed)
 {
     static const enum quo_kind kinds[] = {QUO_KIND_LWW, QUO_KIND_CAS,   QUO_KIND_MIXED,
@@ -488,6 +507,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_returns(seed, &s);
     draw_crowd(seed, &s);
     draw_overload(seed, &s);
+    draw_followers(seed, &s);
     return s;
 }
 
@@ -546,6 +566,8 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
         fprintf(out, ", a crowd at one key");
     if (s->view_us > 0)
         fprintf(out, ", a view every %" PRIu32 " us", s->view_us / 2);
+    if (s->follow_us > 0)
+        fprintf(out, ", followers of lists of %" PRIu32 " entries", s->changes_max);
     if (s->move)
         fprintf(out, ", %" PRIu32 " of the nodes come later, a plan every %" PRIu32 " us",
                 s->spares, s->plan_us);

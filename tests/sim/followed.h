@@ -1,0 +1,19 @@
+/* What followers.c and followed.c share. */
+#ifndef QUORATE_SIM_FOLLOWED_H
+#define QUORATE_SIM_FOLLOWED_H
+
+#include "proxy/changes/lines.h"
+#include "sim.h"
+
+#define SIM_FOLLOWED_NAMESPACE 1u
+
+void sim_followed_reset(void);
+/* The follower has got its first position. It lists by itself what was written until now. */
+void sim_followed_begin(void);
+/* The follower sends a request: a complete page has to cover what is on a write quorum now. */
+void sim_followed_ask(void);
+void sim_followed_judge(struct sim *sim, const struct quo_changes_answer *page);
+/* Whether a delete of the item has reached its quorum so late that the feed may miss it. */
+bool sim_followed_is_late(const struct quo_changed *item);
+
+#endif
