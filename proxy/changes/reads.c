@@ -170,7 +170,7 @@ static void take_result(struct quo_changes_record *record, const struct quo_resp
 
     forget_value(record);
     item->is_deleted = response->verdict == QUO_VERDICT_ABSENT;
-    item->version = found->version;
+    item->version = response->stored;
     item->changed = found->changed;
     item->value_len = (uint32_t)found->value.len;
     item->expires_ms = quo_record_expires_ms(found);

@@ -231,6 +231,7 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
     response.gate = op->is_started && op->coordinator.type == QUO_COORDINATOR_GET
                         ? op->coordinator.get.query.floor
                         : QUO_VERSION_NONE;
+    response.stored = outcome->receipt.version;
     response.left_ms = 0;
     fill_change(service, op, &response);
     if (op->no_memory && response.verdict != QUO_VERDICT_TIMEOUT)

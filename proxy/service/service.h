@@ -159,6 +159,9 @@ struct quo_response {
     /* Of a GET that needed no consensus: the highest gate of the replicas that answered. Deletes
      * above it have not been collected. */
     struct quo_version gate;
+    /* For a GET, the version that the replicas hold. It is below the record's if the read went
+     * through consensus and found nothing to write. */
+    struct quo_version stored;
     uint64_t left_ms;                /* that the record's value has still to live; 0: it stays */
     bool is_consensus;               /* opid, since and change say something */
     struct quo_opid opid;            /* the operation's name */
