@@ -86,11 +86,18 @@ static void add_record(struct writer *w, const struct quo_unsynced *record)
     add_line(w, &line);
 }
 
+static uint64_t hash_life(struct quo_life life)
+{
+    return life.random + life.number;
+}
+
 static void put_note(struct quo_group *group)
 {
     struct quo_background *background = group->server->background;
     uint8_t value[16];
-    quo_put_u64(value, background->voting != NULL ? background->voting->life.random : 0);
+    quo_put_u64(value, background->voting != NULL
+                           ? hash_life(quo_lives_last(&background->voting->lives))
+                           : 0);
     quo_put_u64(value + 8, background->changes.committed);
     quo_group_put(group, QUO_FAMILY_META, quo_slice_of(NOTE), quo_slice(value, sizeof value));
     background->changes.noted = background->changes.committed;
@@ -99,6 +106,7 @@ static void put_note(struct quo_group *group)
 static void commit_lines(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
+    const struct quo_voting *voting = group->server->background->voting;
     struct writer w = {group, changes, QUO_CHANGES_ENTRY_HEAD, 0};
     if (changes->entry == NULL)
         return;
@@ -110,7 +118,8 @@ static void commit_lines(struct quo_group *group)
         if (at->is_change)
             add_record(&w, at);
     put_entry(&w);
-    if (changes->must_note || changes->committed >= changes->noted + NOTE_EVERY)
+    const bool has_lives = group->lives || (voting != NULL && voting->unstored);
+    if (changes->must_note || has_lives || changes->committed >= changes->noted + NOTE_EVERY)
         put_note(group);
     changes->must_note = false;
 }
@@ -216,14 +225,14 @@ static bool find_end(struct quo_server *server, uint64_t noted)
     return false;
 }
 
-/* Returns whether the store's previous life kept the list. One of an older release did not, nor
- * did one with the list switched off. */
+/* Returns whether the list was kept until this start. An older release, or a node with the list
+ * switched off, adds its life to the store without renewing the note. */
 static bool was_kept(const struct quo_server *server, const struct note *note)
 {
     const struct quo_voting *voting = server->background->voting;
     if (voting == NULL || voting->lives.count < 2)
         return server->fresh || note->line != 0;
-    return voting->lives.at[voting->lives.count - 2].random == note->life;
+    return hash_life(voting->lives.at[voting->lives.count - 2]) == note->life;
 }
 
 static enum quo_status open_changes(struct quo_server *server,

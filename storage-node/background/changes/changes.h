@@ -2,7 +2,7 @@
  * changes.c writes it, and answers.c reads it for proxies.
  *
  *   CHANGES: be64 number of its last line -> be32 life | be32 seconds since 1970 | be16 count |
- * lines META:    "changes" -> be64 random part of the last life that kept the list | be64 a recent
+ * lines META:    "changes" -> be64 a hash of the last of the stored lives | be64 a recent
  * line
  */
 #ifndef QUORATE_NODE_BACKGROUND_CHANGES_H

@@ -125,10 +125,13 @@ static void forget_released(struct quo_group *group)
 bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us)
 {
     const struct quo_intents *intents = &server->background->intents;
-    const struct quo_intent_note *note = intents->oldest;
-    while (note != NULL && note->stored_us > mono_us)
-        note = note->newer;
-    return note != NULL || intents->table.count >= QUO_NODE_INTENTS_MAX;
+    for (const struct quo_intent_note *note = intents->oldest; note != NULL; note = note->newer) {
+        const uint16_t partition = quo_get_u16(note->bytes);
+        if (note->stored_us <= mono_us && partition < server->partition_count &&
+            quo_entry_votes(&server->partitions[partition].entry, server->replica))
+            return true;
+    }
+    return intents->table.count >= QUO_NODE_INTENTS_MAX;
 }
 
 struct opening {

@@ -19,7 +19,8 @@ struct quo_intents {
 
 extern const struct quo_node_task quo_intents_task;
 
-/* Returns whether a record that was on disk at this monotonic time may still have its intent. */
+/* Returns whether a record that was on disk at this monotonic time may still have its intent.
+ * Records of partitions that this node has left do not count: nobody settles them here. */
 bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us);
 
 #endif
