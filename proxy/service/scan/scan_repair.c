@@ -37,6 +37,9 @@ void quo_scan_repair_key(struct quo_service *service, const struct quo_namespace
         return;
     }
     quo_drive_plan(service, partition, ns, &plan);
+    /* With fewer replies the read would claim a quorum, and the audit would object. */
+    if (replies_of(&plan) < plan.rs)
+        return;
     const struct quo_request request = {
         .type = QUO_REQUEST_GET,
         .ns = ns,
