@@ -372,7 +372,8 @@ static enum quo_status ask_chosen(struct quo_changes_page *page)
     bool is_asked[QUO_NODES_MAX] = {false};
 
     for (uint32_t i = 0; i < page->node_count; i++) {
-        if (page->sources[i].status == QUO_NOT_FOUND || !service->liveness.peers[i].up)
+        if (page->sources[i].status == QUO_NOT_FOUND || !service->liveness.peers[i].up ||
+            (QUO_MUTANT(TAIL_OF_ANY_QUORUM) && quo_changes_is_tail(page) && i == page->first_node))
             continue;
         is_asked[i] = service->node_knows == NULL ||
                       service->node_knows(service->transport, i, QUO_PROTOCOL_CHANGES);
@@ -390,7 +391,7 @@ static enum quo_status ask_chosen(struct quo_changes_page *page)
 static void start_round(struct quo_changes_page *page)
 {
     struct quo_service *service = page->job.service;
-    const bool is_tail = quo_changes_is_tail(page) && !QUO_MUTANT(TAIL_OF_ANY_QUORUM);
+    const bool is_tail = quo_changes_is_tail(page);
     const struct quo_roster_row *roster =
         is_tail ? quo_snapshot_find(service, page->request.snapshot) : NULL;
     enum quo_status status;

@@ -220,7 +220,7 @@ TEST_ON_EACH_ENGINE(keeps_families_apart)
 {
     struct world *w = *state;
     struct quo_batch *batch = w->store->ops->batch_new(w->store);
-    const char *values[] = {"data", "promise", "hints", "meta"};
+    const char *values[] = {"data", "promise", "hints", "meta", "changes"};
 
     for (int family = 0; family < QUO_FAMILY_COUNT; family++)
         w->store->ops->batch_put(w->store, batch, family, quo_slice_of("k"),
@@ -233,6 +233,36 @@ TEST_ON_EACH_ENGINE(keeps_families_apart)
                         quo_slice_of(values[family]));
         else
             expect_missing(&w->pump, w->store, family, quo_slice_of("k"));
+    }
+}
+
+static bool note_oldest(void *context, struct quo_slice key, struct quo_slice value)
+{
+    (void)value;
+    *(uint64_t *)context = quo_get_u64(key.data);
+    return false;
+}
+
+/* RocksDB is opened without room for them, and the engine in memory keeps 64 MiB. */
+TEST_ON_EACH_ENGINE(drops_the_oldest_changes_but_never_the_newest)
+{
+    static uint8_t value[256u * 1024];
+    struct world *w = *state;
+    uint64_t oldest = 1;
+    uint8_t key[8];
+
+    for (uint64_t number = 1; oldest == 1 && w->engine->keeps_data; number++) {
+        assert_in_range(number, 1, 1000);
+        quo_put_u64(key, number);
+        assert_int_equal(put_wait(&w->pump, w->store, QUO_FAMILY_CHANGES,
+                                  quo_slice(key, sizeof key), quo_slice(value, sizeof value),
+                                  false),
+                         QUO_OK);
+        assert_int_equal(w->store->ops->scan(w->store, QUO_FAMILY_CHANGES, quo_slice("", 0),
+                                             quo_slice_of("\xff"), note_oldest, &oldest),
+                         QUO_OK);
+        expect_read(&w->pump, w->store, QUO_FAMILY_CHANGES, quo_slice(key, sizeof key),
+                    quo_slice(value, sizeof value));
     }
 }
 

@@ -209,6 +209,8 @@ class Faults(ChangesTest):
         for node in (third, second, first):
             node.start(wait=False)
         self.cluster.wait_for_links()
+        wait_until(lambda: Follower(self.client, "default").ask("&level=all").status == 200, 30,
+                   "the emptied node votes in all partitions")
         second.kill()
         follower.follow()
         self.assertEqual(follower.copy, {"b": "1", "c": "1"})

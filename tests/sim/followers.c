@@ -14,6 +14,9 @@
 #define STEPS_MAX 400u /* of each client, until all is healed */
 #define TRIES_MAX 4u   /* of a step that needs a snapshot */
 #define WATCH_US (100 * SIM_MS)
+#define FROZEN_MS                                                                                  \
+    6000u /* by which a proxy that stands still may put off the last read of a wait                \
+           */
 #define QUIET_PAGES 3u
 #define DEMAND_US (60 * SIM_S)
 #define DEMAND_TIMEOUT_MS 2000u
@@ -48,7 +51,7 @@ struct client {
     uint32_t proxy_life;
     bool is_last; /* All is healed, and this is the last comparison. */
     uint32_t quiet_pages;
-    bool has_position;
+    bool has_position, has_tail;
     struct quo_position saved, position, tail_position;
     struct quo_version snapshot;
     /* By thing. A value is a hash of what a read shows, and 0 if it shows nothing. */
@@ -59,7 +62,7 @@ struct client {
 static struct client clients[2];
 static struct thing things[THINGS_MAX];
 static uint32_t thing_count;
-static bool is_demanded;
+static bool is_demanded, has_all_disks; /* All is healed; and no disk is lost for good. */
 
 static uint32_t find_thing(const struct quo_changed *item)
 {
@@ -216,7 +219,12 @@ static void take_named(struct client *client, const struct quo_changes_answer *p
     for (uint32_t i = 0; i < page->count; i++)
         (is_tail ? client->is_in_tail : client->is_named)[find_thing(&page->items[i])] = true;
     *(is_tail ? &client->tail_position : &client->position) = *page->position;
-    if (page->is_complete)
+    /* A snapshot does not change, so the chain asks once more to see that its tail has ended. */
+    if (is_tail && client->has_tail && page->count > 0)
+        sim_violate(sim_world, SIM_CONSISTENCY, SIM_KEYS_MAX, "a complete tail goes on");
+    const bool has_ended = page->is_complete && (!is_tail || client->has_tail);
+    client->has_tail |= is_tail && page->is_complete;
+    if (has_ended)
         plan_step(client, is_tail ? STEP_KEYS : STEP_SNAPSHOT,
                   is_tail || is_demanded ? 0 : sim_world->swarm.follow_us);
     else
@@ -234,7 +242,8 @@ static void on_snapshot(void *context, const struct quo_snapshot_answer *answer)
     } else {
         client->snapshot = answer->items[0].id;
         client->tail_position = client->position;
-        client->is_last = is_demanded;
+        client->has_tail = false;
+        client->is_last = is_demanded && client->has_position;
         memset(client->is_in_tail, 0, sizeof client->is_in_tail);
         memset(client->read, 0, sizeof client->read);
         plan_step(client, STEP_TAIL, 0);
@@ -350,13 +359,21 @@ static void on_page(void *context, const struct quo_changes_answer *page)
     } else if (client->is_chain) {
         client->position = *page->position;
         plan_step(client, page->is_complete ? STEP_SNAPSHOT : STEP_SETTLE,
-                  page->is_complete ? 0 : choose_pause_us(sim_world));
+                  page->is_complete ? 0 : QUO_MIN(choose_pause_us(sim_world), 10 * SIM_MS));
     } else {
         client->position = *page->position;
         client->key = 0;
         sim_followed_begin();
         plan_step(client, STEP_GET, 0);
     }
+}
+
+/* Reads may settle a write, so the judge of deadlines has to know of them. */
+static void note_deadline(const struct sim_process *proxy, uint64_t ms)
+{
+    uint64_t *limits = sim_world->limit[proxy->number];
+    for (uint32_t key = 0; key < SIM_KEYS_MAX; key++)
+        limits[key] = QUO_MAX(limits[key], sim_world->now + (ms + 2) * SIM_MS);
 }
 
 static enum quo_status ask_page(struct sim_process *proxy, struct client *client,
@@ -381,8 +398,10 @@ static enum quo_status ask_page(struct sim_process *proxy, struct client *client
     quo_ticket ticket;
     if (!client->is_chain)
         sim_followed_ask();
-    if (!is_tail && request.mode != QUO_CHANGES_NOW && sim_chance(&sim->rng, 150))
+    if (!is_tail && request.mode != QUO_CHANGES_NOW && sim_chance(&sim->rng, 150)) {
+        note_deadline(proxy, FROZEN_MS + 2 * (uint64_t)timeout_ms);
         return quo_service_changes_wait(proxy->service, &request, 20, on_page, client, &ticket);
+    }
     return quo_service_changes(proxy->service, &request, on_page, client, &job);
 }
 
@@ -425,9 +444,10 @@ static enum quo_status submit_step(struct sim_process *proxy, struct client *cli
     const bool ends = client->step == STEP_END;
     const struct quo_snapshot_request snapshot = {ends ? QUO_SNAPSHOT_END : QUO_SNAPSHOT_PAUSE,
                                                   ends ? client->snapshot : QUO_VERSION_NONE,
-                                                  quo_quorums_of(ns), timeout_ms};
+                                                  quo_quorums_of(ns), timeout_ms, 0};
     struct quo_job *job;
     quo_ticket ticket;
+    note_deadline(proxy, timeout_ms);
     if (client->step == STEP_GET)
         return quo_service_submit(
             proxy->service,
@@ -458,6 +478,10 @@ void sim_follower_next(struct sim *sim, uint64_t arg)
 {
     struct client *client = &clients[arg & 1];
     uint32_t proxy;
+    /* A chain cannot begin without all nodes. */
+    if (is_demanded && !has_all_disks && client->is_chain && client->step <= STEP_SETTLE &&
+        client->proxy == NULL)
+        client->step = STEP_DONE;
     if (arg >> 1 != client->turn || client->step == STEP_DONE)
         return;
     if (client->proxy != NULL && client->proxy->incarnation != client->proxy_life) {
@@ -486,15 +510,18 @@ void sim_followers_start(struct sim *sim)
     plan_step(&clients[0], STEP_BEGIN, 10 * SIM_MS);
     /* A chain begins when the nodes have compared what they hold. */
     plan_step(&clients[1], sim->swarm.mesh ? STEP_BEGIN : STEP_DONE, 10 * SIM_MS);
+    /* That takes long under faults, so mostly it has a head start. */
+    const uint64_t until = sim->swarm.mesh && sim_chance(&sim->rng, 700) ? 2 * SIM_S : 0;
+    while (!clients[1].has_position && !sim_failed(sim) && sim_advance_one(sim, until))
+        continue;
 }
 
 void sim_followers_demand(struct sim *sim)
 {
     const uint64_t until = sim->now + DEMAND_US;
-    is_demanded = true;
+    is_demanded = has_all_disks = true;
     for (uint32_t n = 0; n < sim->swarm.nodes; n++)
-        if (sim->disks[n].wiped && !clients[1].has_position)
-            clients[1].step = STEP_DONE;
+        has_all_disks &= !sim->disks[n].wiped;
     for (struct client *client = clients; client < clients + QUO_COUNT(clients); client++)
         if (client->proxy == NULL)
             plan_step(client, client->step, 0);

@@ -115,6 +115,12 @@ SPECIAL = {
     "NAME_REUSED_EARLY": (CAS, 1000, 1000),
     "ZONES_NOT_SPREAD": (LWW, 5000, 0),
     "LAST_MOVES_UP": (LWW, 20000, 20000),
+    "TAIL_OF_ANY_QUORUM": (LWW, 30000, 30000),
+    "POSITION_IS_TIME": (LWW, 30000, 30000),
+    "COPY_UNLISTED": (LWW, 30000, 30000),
+    "CHANGE_READ_WEAKLY": (LWW, 3000, 3000),
+    "COMPLETE_BY_ONE": (LWW, 5000, 5000),
+    "UNKNOWN_LIST_SKIPPED": (LWW, 3000, 3000),
 }
 
 # Clients cannot see these, or hardly ever: a version from the future only makes writers wait, the

@@ -281,8 +281,10 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
 {
     struct sim_swarm swarm = sim_swarm_draw(seed, kind);
     sim_begin(sim, seed, &swarm);
+    if (swarm.follow_us > 0)
+        sim_followers_start(sim);
     /* Proxies have met most nodes by then. */
-    uint64_t dawn = 2 * SIM_MS + 3 * (uint64_t)swarm.latency_max_us;
+    uint64_t dawn = sim->now - 1 + 2 * SIM_MS + 3 * (uint64_t)swarm.latency_max_us;
     for (uint32_t c = 0; c < swarm.clients; c++)
         sim_at(sim, dawn + sim_below(&sim->rng, 5 * SIM_MS), SIM_EVENT_CLIENT, NULL, c, NULL);
     sim_at(sim, dawn + 8 * SIM_MS, SIM_EVENT_FAULT, NULL, 0, NULL);
@@ -294,8 +296,6 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
         sim_at(sim, dawn, SIM_EVENT_TELLER, NULL, 0, NULL);
     if (swarm.view_us > 0)
         sim_at(sim, dawn, SIM_EVENT_VIEWER, NULL, 0, NULL);
-    if (swarm.follow_us > 0)
-        sim_followers_start(sim);
     while (!sim_failed(sim) && sim->now < SAFETY_US_MAX &&
            (sim->ops_started < swarm.ops || sim->open_ops > 0 ||
             sim->collection_count < swarm.collection_ops ||

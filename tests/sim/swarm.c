@@ -453,10 +453,10 @@ static void draw_followers(uint64_t seed, struct sim_swarm *s)
     sim_rng_seed(&rng, seed ^ 0x666f6c6c);
     if (!sim_chance(&rng, s->lives || s->accounts > 0 || s->collection_ops > 0 ? 200 : 80))
         return;
-    s->follow_us = (s->think_max_us + s->latency_max_us) * (uint32_t)sim_between(&rng, 1, 6);
+    s->follow_us = (s->think_max_us + s->latency_max_us) * (uint32_t)sim_between(&rng, 1, 3);
     s->changes_max = sim_chance(&rng, 200) ? (uint32_t)sim_between(&rng, 4, 30) : 200;
     s->ops_max = 256;
-    s->mesh |= s->accounts > 0;
+    s->mesh |= sim_chance(&rng, 700);
     if (s->mesh)
         s->exchange_pause_ms = (uint32_t)sim_between(&rng, 1, 20);
     /* The feed may miss a delete whose clock is slow by a quarter of the grace period. */

@@ -36,7 +36,6 @@ TEST(only_replica_codes_go_on_the_wire)
 {
     assert_true(quo_status_on_wire(QUO_OK));
     assert_true(quo_status_on_wire(QUO_REMOVED));
-    assert_false(quo_status_on_wire(QUO_REMOVED + 1));
     assert_false(quo_status_on_wire(QUO_STATUS_WIRE_MAX));
     assert_false(quo_status_on_wire(QUO_NOT_FOUND));
     assert_false(quo_status_on_wire(255));

@@ -48,6 +48,7 @@ struct harness {
     uint64_t memory_max;
     const struct quo_overload_limits *limits;
     bool fixed_replicas;
+    bool keeps_changes;
     uint32_t (*oldest_peer)(struct quo_transport *transport);
     bool (*knows)(struct quo_transport *transport, uint64_t peer, uint32_t version);
     bool (*any_proxy)(struct quo_transport *transport, uint64_t *ret_peer);
@@ -242,6 +243,7 @@ static inline enum quo_status server_open(struct harness *h, char *why, size_t w
         .memory_max = h->memory_max,
         .limits = h->limits,
         .fixed_replicas = h->fixed_replicas,
+        .keeps_changes = h->keeps_changes,
         .oldest_peer = h->oldest_peer,
         .knows = h->knows,
         .any_proxy = h->any_proxy,

@@ -1,0 +1,314 @@
+/* A node's list of changes: what gets a line, and when a position is too old. */
+#include "api/rpc/lines.h"
+#include "quorate/testpoints.h"
+#include "storage-node/server/internal.h"
+#include "tests/unit/server/harness.h"
+
+#define HOUR_MS UINT64_C(3600000)
+
+static struct harness h;
+static struct quo_msg_changes asked;
+static struct quo_line_cursor cursor;
+static char keys[256];          /* the first byte of each key in the last answer */
+static struct quo_version last; /* the version of its last line with a key */
+
+/* Asks from `cursor` on, and moves it. */
+static enum quo_status ask_changes(void)
+{
+    uint8_t nodes[QUO_CHANGES_NODE_SIZE], body[256];
+    uint64_t digest = 0;
+    struct quo_line line;
+    size_t count = 0;
+
+    settle(&h);
+    for (uint16_t p = 0; p < PARTITIONS; p++)
+        digest = quo_entry_digest(digest, p, &h.map->entries[p]);
+    quo_put_u64(nodes, SELF);
+    quo_put_u64(nodes + 8, digest);
+    quo_line_cursor_put(nodes + 16, cursor);
+    asked.nodes = quo_slice(nodes, sizeof nodes);
+    asked.kind = kind_of(asked.ns);
+    quo_msg_changes_encode(&asked, body);
+    send_frame(&h, QUO_MESSAGE_CHANGES, body, quo_msg_changes_size(&asked));
+    asked.nodes = quo_slice(NULL, 0);
+    settle(&h);
+    const struct quo_slice lines = last_other(&h)->listed.items;
+    for (size_t at = QUO_CURSOR_SIZE; at < lines.len; at += QUO_CURSOR_SIZE) {
+        cursor = quo_line_cursor_get(lines.data + at - QUO_CURSOR_SIZE);
+        assert_true(quo_line_next(lines, &at, &line));
+        if (line.key.len == 0)
+            break;
+        keys[count++] = (char)line.key.data[0];
+        last = line.version;
+    }
+    keys[count] = '\0';
+    return (enum quo_status)last_other(&h)->listed.status;
+}
+
+static void expect_keys(const char *expected, bool more)
+{
+    assert_int_equal(ask_changes(), QUO_OK);
+    assert_string_equal(keys, expected);
+    assert_int_equal(last_other(&h)->listed.more, more);
+}
+
+/* Writes each key in a group of its own. */
+static void write_keys(const char *letters)
+{
+    static uint64_t version;
+
+    for (; *letters != '\0'; letters++) {
+        put_synced(&h, (char[]){*letters, '\0'}, ++version);
+        settle(&h);
+    }
+}
+
+static void restart_node(void)
+{
+    settle(&h);
+    quo_server_free(h.server);
+    h.server = NULL;
+    harness_open(&h);
+}
+
+static void on_committed(struct quo_commit *commit)
+{
+    assert_int_equal(commit->status, QUO_OK);
+}
+
+static void delete_entry(enum quo_family family, struct quo_slice key)
+{
+    struct quo_commit commit = {.batch = h.store->ops->batch_new(h.store), .done = on_committed};
+
+    h.store->ops->batch_delete(h.store, commit.batch, family, key);
+    h.store->ops->commit(h.store, &commit);
+    run_tasks(&h);
+    h.store->ops->batch_free(h.store, commit.batch);
+}
+
+static void lose_line(uint64_t number)
+{
+    uint8_t key[8];
+
+    quo_put_u64(key, number);
+    delete_entry(QUO_FAMILY_CHANGES, quo_slice(key, sizeof key));
+}
+
+/* The list begins with the mark of a new store, which the cursor has passed. */
+static int setup(void **state)
+{
+    (void)state;
+    harness_prepare(&h);
+    h.other_type = QUO_MESSAGE_LISTED;
+    h.keeps_changes = true;
+    harness_open(&h);
+    cursor = (struct quo_line_cursor){0};
+    asked = (struct quo_msg_changes){
+        .ns = NS_LWW, .mode = QUO_CHANGES_FOLLOW, .count_max = 200, .complete_ms = START_MS};
+    expect_keys("", false);
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    harness_stop(&h);
+    return 0;
+}
+
+AROUND_EACH_TEST(setup, teardown);
+
+TEST(lines_come_in_order_of_arrival_and_cost_no_commit)
+{
+    const uint64_t commits = quo_store_memory_commits(h.store);
+
+    write_keys("cab");
+    assert_int_equal(quo_store_memory_commits(h.store), commits + 3);
+    put_value(&h, NS_MIXED, "m", 1, 0, quo_slice_of("of another namespace"));
+    put(&h, "a", 1, 0); /* superseded */
+    asked.count_max = 2;
+    expect_keys("ca", true);
+    restart_node();
+    write_keys("d");
+    expect_keys("bd", false);
+    write_keys("ef");
+    asked.prefix = quo_slice_of("f");
+    expect_keys("f", false);
+}
+
+TEST(a_large_group_takes_several_entries)
+{
+    char key[QUO_KEY_MAX + 1] = "";
+
+    memset(key, 'k', QUO_KEY_MAX);
+    for (uint64_t i = 1; i <= 100; i++)
+        put(&h, key, i, 0);
+    assert_int_equal(ask_changes(), QUO_OK);
+    const size_t first = strlen(keys);
+    assert_in_range(first, 20, 99);
+    assert_int_equal(ask_changes(), QUO_OK);
+    assert_int_equal(first + strlen(keys), 100);
+    assert_false(last_other(&h)->listed.more);
+}
+
+TEST(a_group_that_found_the_disk_full_leaves_no_gap)
+{
+    *quo_store_memory_faults(h.store) =
+        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+    write_keys("a");
+    expect_keys("", false);
+    h.mono_us += QUO_PROBE_PAUSE_US;
+    write_keys("b");
+    expect_keys("b", false);
+}
+
+TEST(a_gap_makes_the_position_too_old)
+{
+    write_keys("abc");
+    lose_line(cursor.number + 2);
+    assert_int_equal(ask_changes(), QUO_TOO_OLD);
+    quo_mutant_planted = QUO_MUTANT_TRIM_UNNOTICED;
+    expect_keys("ac", false);
+}
+
+TEST(a_cursor_of_another_life_starts_at_the_first_line)
+{
+    write_keys("a");
+    expect_keys("a", false);
+    write_keys("b");
+    const struct quo_line_cursor foreign = {cursor.number, cursor.life + 1};
+    cursor = foreign;
+    expect_keys("", true);
+    expect_keys("ab", false);
+    cursor = foreign;
+    quo_mutant_planted = QUO_MUTANT_CURSOR_WITHOUT_LIFE;
+    expect_keys("b", false);
+}
+
+TEST(only_a_recent_position_passes_a_mark)
+{
+    const struct quo_line_cursor before_the_mark = {0};
+
+    h.wall_ms += 18 * HOUR_MS;
+    cursor = before_the_mark;
+    expect_keys("", false);
+    h.wall_ms++;
+    expect_keys("", false);
+    cursor = before_the_mark;
+    assert_int_equal(ask_changes(), QUO_TOO_OLD);
+    quo_mutant_planted = QUO_MUTANT_MARK_ALWAYS_PASSED;
+    expect_keys("", false);
+}
+
+TEST(a_list_is_not_settled_until_the_other_replicas_are_found_equal)
+{
+    write_keys("a");
+    asked.mode = QUO_CHANGES_NOW_OF_ALL;
+    expect_keys("", true);
+    asked.mode = QUO_CHANGES_SETTLE;
+    expect_keys("", true);
+    quo_mutant_planted = QUO_MUTANT_CHAIN_UNSETTLED;
+    expect_keys("", false);
+}
+
+static void expect_break(void)
+{
+    assert_int_equal(ask_changes(), QUO_TOO_OLD);
+    asked.mode = QUO_CHANGES_NOW;
+    expect_keys("", false);
+    asked.mode = QUO_CHANGES_FOLLOW;
+    write_keys("z");
+    expect_keys("z", false);
+}
+
+TEST(a_plan_that_accepts_a_loss_makes_one_break)
+{
+    h.map->plan = (struct quo_map_plan){.id = 7, .accept_loss = true};
+    quo_server_follow_map(h.server, h.map, QUO_DELETE_GRACE_MS);
+    turn(&h);
+    expect_break();
+    quo_server_follow_map(h.server, h.map, QUO_DELETE_GRACE_MS);
+    turn(&h);
+    expect_keys("", false);
+}
+
+TEST(a_store_of_an_older_release_gets_a_break)
+{
+    lose_line(1);
+    delete_entry(QUO_FAMILY_META, quo_slice_of("changes"));
+    restart_node();
+    turn(&h);
+    cursor = (struct quo_line_cursor){0};
+    expect_break();
+}
+
+TEST(a_list_whose_end_is_lost_gets_a_break)
+{
+    restart_node();
+    write_keys("a");
+    lose_line(cursor.number + 1);
+    restart_node();
+    turn(&h);
+    expect_break();
+}
+
+TEST(a_list_counts_only_under_the_proxys_entries)
+{
+    h.map->entries[0].epoch++;
+    assert_int_equal(ask_changes(), QUO_WRONG_EPOCH);
+    quo_mutant_planted = QUO_MUTANT_LIST_OF_ANY_EPOCH;
+    assert_int_equal(ask_changes(), QUO_OK);
+}
+
+static void drop_key(const char *key, uint64_t version)
+{
+    uint8_t bytes[QUO_STORAGE_KEY_PREFIX + 1] = {[QUO_STORAGE_KEY_PREFIX] = (uint8_t)key[0]};
+    struct quo_floors *floors = &h.server->partitions[h.partition].floors;
+
+    quo_put_u16(bytes, h.partition);
+    quo_put_u32(bytes + 2, NS_LWW);
+    struct quo_data_request request =
+        quo_write_own(h.server, 0, QUO_OP_DROP, &h.entry, quo_slice(bytes, sizeof bytes));
+    request.version = floors->sealed = floors->cleared = version_of(version);
+    quo_write_start(h.server, &request, 0);
+}
+
+TEST(dropping_a_value_makes_a_line)
+{
+    put(&h, "a", 1, 0);
+    put(&h, "b", 2, 0);
+    assert_int_equal(ask_changes(), QUO_OK);
+    drop_key("a", 1);
+    expect_keys("a", false);
+    assert_true(quo_version_equal(last, version_of(1)));
+    quo_mutant_planted = QUO_MUTANT_DROP_UNLISTED;
+    drop_key("b", 2);
+    expect_keys("", false);
+}
+
+static void put_claim(uint64_t version)
+{
+    static const char key[] = "\0\1t\0020123456789abcdef";
+    uint8_t record[128];
+
+    send_store(&h, &(struct quo_msg_store){
+                       .ns = quo_collection_ns(NS_CRDT, QUO_COLLECTION_TIMELINE),
+                       .kind = QUO_KIND_CRDT,
+                       .partition = h.partition,
+                       .key = quo_slice(key, sizeof key - 1),
+                       .record = quo_slice(record, make_record(record, version_of(version),
+                                                               quo_slice_of("a digest")))});
+    assert_int_equal(ask_changes(), QUO_OK);
+}
+
+TEST(a_replaced_claim_gets_a_line)
+{
+    asked.ns = NS_CRDT;
+    put_claim(1);
+    put_claim(2);
+    assert_true(quo_version_equal(last, version_of(1)));
+    quo_mutant_planted = QUO_MUTANT_REPLACED_CLAIM_UNLISTED;
+    put_claim(3);
+    assert_true(quo_version_equal(last, version_of(3)));
+}
