@@ -116,7 +116,7 @@ bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struc
     item->is_large = cost > QUO_COST_SMALL_MAX || (batch != NULL && batch->admission.is_long_batch);
     item->continues = batch != NULL && batch->admission.has_waited;
     item->cost = cost + *answer_average(queue, item);
-    quo_windows_note(queue->windows, item->flow, now_us);
+    quo_windows_note(queue->windows, item, now_us);
     if (!admission->has_waited && !may_pass(exchange, now_us)) {
         enqueue_request(exchange, *timeout_ms);
         return false;

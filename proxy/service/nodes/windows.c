@@ -4,7 +4,8 @@
 
 /* All windows of a loop share at most this. One namespace of weight 1 gets half of it. */
 #define SHARED_MAX (UINT64_C(4096) * QUO_COST_REQUEST)
-/* A window always has room for this much, and for as much again per FLOOR_PER_US of distance. */
+/* The heaviest namespace always has room for this much. The shared size is at least twice as much,
+ * and that again for each FLOOR_PER_US of distance. */
 #define FLOOR (UINT64_C(64) * QUO_COST_REQUEST)
 #define FLOOR_PER_US 2000u
 #define ACTIVE_US 1000000u /* A namespace counts as active for this long after a request. */
@@ -23,11 +24,16 @@ struct quo_windows *quo_service_windows(struct quo_service *service)
     return &service->windows;
 }
 
-void quo_windows_note(struct quo_windows *windows, uint16_t flow, uint64_t now_us)
+void quo_windows_note(struct quo_windows *windows, const struct quo_fair_item *item,
+                      uint64_t now_us)
 {
-    if (windows->last_flow != flow + 1 && windows->last_flow != 0)
+    if (windows->last_flow != item->flow + 1 && windows->last_flow != 0)
         windows->shared_until_us = now_us + ACTIVE_US;
-    windows->last_flow = (uint16_t)(flow + 1);
+    windows->last_flow = (uint16_t)(item->flow + 1);
+    if (item->weight >= windows->heaviest || now_us >= windows->heaviest_until_us) {
+        windows->heaviest = item->weight;
+        windows->heaviest_until_us = now_us + ACTIVE_US;
+    }
 }
 
 /* The shared size starts small after a quiet time, because a flood that began with a large one
@@ -50,7 +56,9 @@ bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_f
     const struct quo_window *window = &windows->of[item->flow];
     const uint64_t wanted = window->used[0] + (item->is_large ? window->used[1] : 0) + item->cost;
 
-    if (wanted <= FLOOR || window->used[item->is_large] == 0)
+    /* On a busy machine the windows are hardly above their floors, so these follow the weights. */
+    if (wanted * QUO_MAX(windows->heaviest, item->weight) <= FLOOR * item->weight ||
+        window->used[item->is_large] == 0)
         return true;
     if (window->shrunk_us != 0 && now_us - window->shrunk_us < REOPEN_US && wanted > window->size)
         return false;

@@ -22,19 +22,22 @@ struct quo_window {
 /* Zero-initialise. */
 struct quo_windows {
     uint64_t used;
-    uint64_t shared_until_us; /* Until this time several namespaces count as active. */
-    uint64_t size;            /* What all windows share during that time, above the floor. */
-    uint32_t distance_us;     /* The round trip to the nodes at best. */
-    uint64_t adjusted_us;     /* When quo_windows_adjust() was last called. */
-    uint16_t last_flow;       /* The namespace of the last request, plus 1. */
-    bool has_news;            /* Room was freed since the owner of the queue last cleared this. */
+    uint64_t shared_until_us;   /* Until this time several namespaces count as active. */
+    uint64_t size;              /* What all windows share during that time, above the floor. */
+    uint32_t distance_us;       /* The round trip to the nodes at best. */
+    uint64_t adjusted_us;       /* When quo_windows_adjust() was last called. */
+    uint64_t heaviest_until_us; /* Until this time a namespace of the next weight is active. */
+    uint16_t heaviest;
+    uint16_t last_flow; /* The namespace of the last request, plus 1. */
+    bool has_news;      /* Room was freed since the owner of the queue last cleared this. */
     struct quo_window of[QUO_NAMESPACES_MAX];
 };
 
 struct quo_windows *quo_service_windows(struct quo_service *service);
 
-/* Notes that a request of this namespace has arrived. */
-void quo_windows_note(struct quo_windows *windows, uint16_t flow, uint64_t now_us);
+/* Notes that this request has arrived, so that its namespace counts as active. */
+void quo_windows_note(struct quo_windows *windows, const struct quo_fair_item *item,
+                      uint64_t now_us);
 bool quo_windows_have_room(const struct quo_windows *windows, const struct quo_fair_item *item,
                            uint64_t now_us);
 /* These are called when the item's work begins, and when it ends. */

@@ -98,12 +98,25 @@ TEST(one_node_is_enough_for_reads_which_may_go_only_there)
     assert_int_equal(WORLD_COUNTED(&w, 0, windows_shrunk), 1);
 }
 
+static void make_both_active(uint16_t bank_weight)
+{
+    quo_windows_note(windows, &(struct quo_fair_item){.flow = BANK, .weight = bank_weight},
+                     w.mono_us);
+    quo_windows_note(windows, &(struct quo_fair_item){.flow = FEED, .weight = 1}, w.mono_us);
+}
+
+TEST(the_smallest_windows_follow_the_weights_too)
+{
+    make_both_active(4);
+    assert_int_equal(fill_with(BANK, 4, QUO_COST_REQUEST), 103);
+    assert_int_equal(fill_window(FEED), 16);
+}
+
 /* Lets the feed fill its window, round after round, beside a bank. Returns how much it then has. */
 static uint32_t play_rounds(uint32_t held, int rounds, bool is_delayed, uint32_t distance_us)
 {
     while (rounds-- > 0) {
-        quo_windows_note(windows, BANK, w.mono_us);
-        quo_windows_note(windows, FEED, w.mono_us);
+        make_both_active(1);
         release_requests(FEED, held);
         held = fill_window(FEED);
         assert_true(quo_windows_want_probe(windows, w.mono_us));
