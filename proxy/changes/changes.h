@@ -16,6 +16,7 @@ struct quo_changes_request {
     uint32_t limit;                   /* 1 to QUO_SCAN_COUNT_MAX */
     uint32_t timeout_ms;
     bool wants_values;
+    bool is_paced; /* It may start a little later if `since` has only just been complete. */
 };
 
 /* A key that has changed, or a part of a collection that may have. */

@@ -11,6 +11,7 @@
 #define LINES_MAX 12288u   /* from all nodes together */
 #define PAUSE_US 2000u     /* before the round after one without progress; it doubles */
 #define PAUSE_DOUBLINGS 6u
+#define PACE_MS 20u /* from a complete page to the next one, if the request waits */
 
 static void release_page(struct quo_job *job)
 {
@@ -406,6 +407,22 @@ static void start_round(struct quo_changes_page *page)
         refuse_page(page, status, 0);
 }
 
+/* Without a pause, the reads of a follower would take almost half of a busy key's rate. */
+static void start_first_round(struct quo_changes_page *page)
+{
+    struct quo_service *service = page->job.service;
+    const uint64_t now_ms = quo_wall_ms(service->env),
+                   due_ms = page->position.complete_ms + PACE_MS;
+    const uint64_t most_ms = QUO_MIN(PACE_MS, page->request.timeout_ms / 4);
+
+    if (page->request.is_paced && page->request.mode == QUO_CHANGES_FOLLOW && now_ms < due_ms)
+        quo_sleeper_add(&service->sleepers, &page->sleeper,
+                        quo_mono_us(service->env) + QUO_MIN(due_ms - now_ms, most_ms) * 1000,
+                        wake_page);
+    else
+        start_round(page);
+}
+
 enum quo_status quo_service_changes(struct quo_service *service,
                                     const struct quo_changes_request *request,
                                     quo_changes_fn *answer, void *context, struct quo_job **ret_job)
@@ -432,6 +449,6 @@ enum quo_status quo_service_changes(struct quo_service *service,
     quo_job_begin(job, ret_job);
     if (page->records == NULL || page->slots == NULL || page->items == NULL)
         return quo_job_begun(ret_job, QUO_NO_MEMORY);
-    start_round(page);
+    start_first_round(page);
     return quo_job_begun(ret_job, QUO_OK);
 }

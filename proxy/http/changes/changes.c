@@ -211,6 +211,7 @@ static void begin_changes(struct quo_http_exchange *exchange)
         .limit = wish->limit,
         .timeout_ms = wish->consistency.timeout_ms,
         .wants_values = wish->wants_values,
+        .is_paced = wish->wait_ms > 0,
     };
     struct quo_begun begun = {0};
     struct quo_problem problem;
