@@ -2198,6 +2198,15 @@ paths:
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
         '507': {$ref: '#/components/responses/StorageFull'}
+    options:
+      tags: [data]
+      operationId: optionsChanges
+      summary: Which methods there are
+      description: The answer has no body; Allow lists the methods of this path.
+      responses:
+        '204': {$ref: '#/components/responses/Options'}
+        '431': {$ref: '#/components/responses/HeadersTooLarge'}
+
   /v1/batch:
     parameters:
       - $ref: '#/components/parameters/RequestId'

@@ -28,7 +28,8 @@ TOKENS = {name: f"{name}-" + 32 * "x" for name in
           ("reader", "writer", "watcher", "operator", "prefix", "namespace", "slow", "gone")}
 OPENING = '{ name = "anyone"; write = "*"; watch = true; }'
 # What a path is filled in with; data is under shop/.
-NAMESPACES = {"kv": "default", "counters": "default", "timelines": "social", "sets": "social"}
+NAMESPACES = {"kv": "default", "counters": "default", "timelines": "social", "sets": "social",
+              "changes": "default"}
 PARAMETERS = {"key": "shop%2Fx", "element": "e", "slug": "forbidden", "relation": "operation"}
 BODIES = {"/v1/cluster/plans": b'{"remove": ["nobody"]}',
           "/v1/batch": b"", "/v1/sessions:merge": b"",
@@ -117,7 +118,7 @@ def fill(template):
               "id": ("0" * 31 + "1") if is_version else "v" + "0" * 31 + "1"}
     path = re.sub(r"{(\w+)}", lambda match: values[match.group(1)], template)
     if template.endswith("/{ns}"):  # a listing
-        return path + "?prefix=shop%2F"
+        return path + "?prefix=shop%2F" + ("&since=now" if kind == "changes" else "")
     return path + ("?partition=0" if template == "/v1/cluster/equality" else "")
 
 

@@ -13,9 +13,9 @@ APP = "https://app.example.com"
 METHODS = ("GET", "HEAD", "PUT", "PATCH", "POST", "DELETE", "OPTIONS")
 # What is there in each kind of namespace, by the word in the path.
 PLACES = {"kv": ("default", "bank", "cache", "social"), "counters": ("bank", "social"),
-          "timelines": ("social",), "sets": ("social",)}
+          "timelines": ("social",), "sets": ("social",), "changes": ("social",)}
 QUERIES = ("", "level=session", "level=eventual", "level=strong", "level=all", "level=strnog",
-           "wait=1ms", "limit=1", "values=1&limit=1")
+           "wait=1ms", "limit=1", "values=1&limit=1", "since=now")
 BODIES = {"PUT": b"1", "PATCH": b"{}", "POST": b'{"by": 1, "elements": ["a"], "op": "x"}'}
 HEADERS = ({"Expect": "the impossible"}, {"If-Match": '"x"'}, {"If-Match": "*"},
            {"If-None-Match": "*"}, {"Content-Type": "text/xml"}, {"Content-Encoding": "gzip"},

@@ -5,14 +5,14 @@
 
 static const struct quo_version older = {.hlc = 1}, listed = {.hlc = 2}, newer = {.hlc = 3};
 
-static int unplant(void **state)
+static int clear_mutant(void **state)
 {
     (void)state;
     quo_mutant_planted = QUO_MUTANT_NONE;
     return 0;
 }
 
-AROUND_EACH_TEST(unplant, unplant);
+AROUND_EACH_TEST(clear_mutant, clear_mutant);
 
 TEST(a_read_that_missed_the_record_counts_only_if_its_node_took_part)
 {
