@@ -60,9 +60,9 @@ struct quo_namespace {
     uint64_t bytes_max;           /* the quota, for one copy of its data; 0: none */
 };
 #define QUO_NAMESPACE_WEIGHT_MAX 1000u
-#define QUO_NAMESPACE_BYTES_MAX                                                                    \
-    (UINT64_C(1) << 53) /* JavaScript reads no larger number exactly.                              \
-                         */
+
+/* JavaScript reads no larger number exactly. */
+#define QUO_NAMESPACE_BYTES_MAX (UINT64_C(1) << 53)
 
 /* Fills in what is 0, which nobody has chosen, in a map with so many replicas of each partition. */
 void quo_namespace_complete(struct quo_namespace *ns, uint8_t replicas);
