@@ -246,7 +246,6 @@ size_t quo_overview_troubles(const struct quo_overview *overview, char (*ret)[QU
         add_shortage(&troubles, overview);
     add_crowded(&troubles, map);
     add_nodes(&troubles, overview);
-    add_traffic(&troubles, overview->traffic);
     if (trouble->us > 0)
         add(&troubles, "%s %s for %s: %s. %s", overview->state_service,
             trouble->answers ? "has refused changes to the cluster" : "has been unavailable",
@@ -258,6 +257,8 @@ size_t quo_overview_troubles(const struct quo_overview *overview, char (*ret)[QU
             "restart it.",
             overview->state_service != NULL ? "another etcd than this one"
                                             : "etcd, and this one does not");
+    /* The summary shows only the first trouble, so symptoms come after their possible causes. */
+    add_traffic(&troubles, overview->traffic);
     return troubles.count;
 }
 
