@@ -261,6 +261,7 @@ static void absorb_span(struct span *span, struct span *old)
 {
     if (old->heads != span->heads || !reserve_keys(span, old->count + 1))
         return;
+    QUO_INVARIANT(span->keys != NULL);
     for (uint32_t i = 0; i < old->count; i++)
         span->keys[span->count++] = old->keys[i];
     old->count = 0;

@@ -48,7 +48,7 @@ static bool is_on_quorum(const struct sim *sim, const struct record *record,
                          const uint64_t *replicas, uint8_t count, struct quo_version version)
 {
     uint32_t holders = 0;
-    for (uint8_t i = 0; i < QUO_MIN(count, sim->swarm.n); i++) {
+    for (uint8_t i = 0; i < count && i < sim->swarm.n; i++) {
         const int node = sim_node_of(sim, replicas[i]);
         holders += node >= 0 && quo_version_compare(record->held[node], version) >= 0;
     }
