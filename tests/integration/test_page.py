@@ -86,6 +86,8 @@ class Page(ClusterTest):
             wait_until(lambda: said in tab.run(summary), 60, f"it says {said}")
             return tab.run(is_later)
 
+        # The page chooses its order once, and the failures of earlier tests are reported a while.
+        wait_until(lambda: self.client.request("GET", "/v1/cluster").json["well"], 60, "is well")
         self.assertTrue(look("All is well"))
         self.cluster.nodes[0].kill()
         wait_until(lambda: not self.client.request("GET", "/v1/cluster").json["well"], 30, "ails")

@@ -105,6 +105,8 @@ class Overload(ClusterTest):
 
         def received() -> Any:
             return read()["quo_namespace_received_bytes_total"]['namespace="default"']
+        # Checking the first answer loads the contract, which must not prolong the node's silence.
+        self.client.get("unknown")
         with contextlib.ExitStack() as stack, self.cluster.paused():
             with beat.standing():
                 stack.enter_context(Threads(upload, uploads))
