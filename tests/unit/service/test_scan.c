@@ -1,5 +1,6 @@
 /* Scans through a service: rounds, failures, limits, repairs. */
 #include "proxy/service/jobs.h"
+#include "proxy/service/scan/scans.h"
 #include "tests/unit/service/scan_nodes.h"
 
 enum { LWW = 1, SET = 2 | QUO_COLLECTION_SET << 24 };
@@ -287,6 +288,17 @@ TEST(repairs_records_of_collections_too)
     scan_serve(&w);
     assert_true(scan_get(&w.nodes[1], SET, "\1x").len > 0);
     assert_true(scan_get(&w.nodes[2], SET, "\1x").len > 0);
+}
+
+TEST(a_repair_needs_a_reachable_read_quorum)
+{
+    for (uint64_t node = 0; node < 2; node++) {
+        w.f.transport.events->on_down(w.f.transport.receiver, node);
+        quo_scan_repair_key(w.f.service, &w.f.map.namespaces[0], QUO_COLLECTION_NONE, 0,
+                            quo_slice_of("a"));
+        assert_int_equal(quo_service_in_flight(w.f.service), node == 0);
+        scan_serve(&w);
+    }
 }
 
 TEST(repairs_only_so_many)
