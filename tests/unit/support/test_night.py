@@ -32,7 +32,8 @@ class Nights(unittest.TestCase):
         self.assertEqual([play.played for play in plays], [1] * 8)
         lines = "\n".join(played.findings)
         for wanted in (*(rf"{kind} \d+ a key stays held" for kind in night["KINDS"]),
-                       r"unit\.a 7", r"test_\w+ \d+", r"# tests/chaos/run .* --seed \d+( --follow)?",
+                       r"unit\.a 7", r"test_\w+ \d+",
+                       r"# tests/chaos/run .* --seed \d+( --follow)?",
                        r"# ctest -R .*growth.*"):
             self.assertRegex(lines, f"(?m)^{wanted}$")
 
