@@ -114,7 +114,7 @@ bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struc
     item->flow = (uint16_t)(ns - http->options.map->namespaces);
     item->weight = QUO_MAX(ns->weight, 1);
     item->is_large = cost > QUO_COST_SMALL_MAX || (batch != NULL && batch->admission.is_long_batch);
-    item->continues = batch != NULL && batch->admission.has_waited;
+    item->continues = batch != NULL && batch->admission.keeps_turn;
     item->cost = cost + *answer_average(queue, item);
     quo_windows_note(queue->windows, item, now_us);
     if (!admission->has_waited && !may_pass(exchange, now_us)) {
@@ -155,7 +155,7 @@ static void dequeue_request(struct quo_http *http, struct quo_fair_item *item, u
     if (batch == NULL)
         return;
     /* Finishing batches one by one gets each done sooner than advancing all at once. */
-    batch->admission.has_waited = batch->admission.is_long_batch;
+    batch->admission.keeps_turn = batch->admission.is_long_batch;
     batch->admission.has_queued_line = false;
     http->server->queue.batch_in_turn = batch;
     batch->pieces_ops->go_on(batch, false);

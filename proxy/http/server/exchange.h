@@ -82,6 +82,7 @@ struct quo_admission {
     bool has_waited;      /* It is being parsed for the second time, or has been. */
     bool has_queued_line; /* This is a batch, and must not begin further lines yet. */
     bool is_long_batch;   /* This is a batch whose lines count as large requests. */
+    bool keeps_turn;      /* This is a long batch that has begun, and goes before later ones. */
     uint64_t
         queued_us; /* How long it has waited; a batch passes its longest wait on to its lines. */
     struct quo_http_request *request; /* Its copy, while it is queued. */

@@ -25,13 +25,6 @@ struct quo_changes_read {
     uint8_t prefix[];
 };
 
-static void refuse_read(struct quo_server *server, uint64_t peer, uint64_t id,
-                        enum quo_status status)
-{
-    quo_send_listed(server->transport, peer, id,
-                    &(struct quo_msg_listed){.status = (uint8_t)status});
-}
-
 static size_t put_line(uint8_t *out, struct quo_line_cursor cursor, const struct quo_line *line)
 {
     quo_line_cursor_put(out, cursor);
@@ -207,7 +200,7 @@ static void answer_lines(struct quo_changes_read *read)
     const bool more = read->at.number < read->end;
     if (status == QUO_TOO_OLD || (status == QUO_MORE && more && !read->range.more)) {
         QUO_PROBE(POSITION_TOO_OLD);
-        refuse_read(read->server, read->peer, read->id, QUO_TOO_OLD);
+        quo_list_refuse(read->server, read->peer, read->id, QUO_TOO_OLD);
         return;
     }
     read->len += put_line(read->out + read->len, read->at, &(struct quo_line){0});
@@ -223,7 +216,7 @@ static void on_entries(struct quo_load *load)
     if (load->status == QUO_OK)
         read->out = malloc(ANSWER_MAX);
     if (read->out == NULL) {
-        refuse_read(read->server, read->peer, read->id, QUO_BUSY);
+        quo_list_refuse(read->server, read->peer, read->id, QUO_BUSY);
     } else if (has_cursor(read)) {
         answer_lines(read);
     } else {
@@ -258,7 +251,7 @@ static void follow_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
     }
     struct quo_changes_read *read = make_read(server, asked->prefix.len);
     if (read == NULL) {
-        refuse_read(server, peer, id, QUO_BUSY);
+        quo_list_refuse(server, peer, id, QUO_BUSY);
         return;
     }
     read->peer = peer;
@@ -337,9 +330,9 @@ static void answer_mode(struct quo_server *server, uint64_t peer, uint64_t id,
     const struct quo_changes *changes = &server->background->changes;
     const struct quo_line_cursor at = asked->mode == QUO_CHANGES_SETTLE ? cursor : changes->stored;
     if (changes->entry == NULL)
-        refuse_read(server, peer, id, QUO_CHANGES_OFF);
+        quo_list_refuse(server, peer, id, QUO_CHANGES_OFF);
     else if ((changes->due | changes->committing) != 0)
-        refuse_read(server, peer, id, QUO_BUSY);
+        quo_list_refuse(server, peer, id, QUO_BUSY);
     else if (asked->mode == QUO_CHANGES_FOLLOW)
         follow_cursor(server, peer, id, asked, cursor, end);
     else
@@ -356,12 +349,12 @@ void quo_handle_changes(struct quo_server *server, uint64_t peer, uint64_t id,
     quo_count(&server->stats.changes, 1);
     if (own == NULL || asked.count_max == 0 || asked.mode < QUO_CHANGES_FOLLOW ||
         asked.mode > QUO_CHANGES_SETTLE) {
-        refuse_read(server, peer, id, QUO_MALFORMED);
+        quo_list_refuse(server, peer, id, QUO_MALFORMED);
         return;
     }
     struct quo_snapshot *snapshot = quo_snapshot_acquire(server, asked.snapshot);
     if (snapshot == NULL && !quo_version_is_none(asked.snapshot))
-        refuse_read(server, peer, id, QUO_GONE);
+        quo_list_refuse(server, peer, id, QUO_GONE);
     else if (quo_list_admit(server, peer, id, &asked, quo_get_u64(own), snapshot))
         answer_mode(server, peer, id, &asked, quo_line_cursor_get(own + 8),
                     snapshot != NULL ? snapshot->last_line : server->last_line);
