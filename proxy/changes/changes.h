@@ -25,7 +25,7 @@ struct quo_changed {
     struct quo_slice name;     /* The key, or the name of the collection. */
     struct quo_slice element;  /* For a set. */
     struct quo_entry_id entry; /* For a timeline. */
-    /* What the read has found. A tail has none of it. */
+    /* A read sets the following members. A snapshot's tail is not read, so it leaves them zero. */
     bool is_deleted;
     struct quo_version version, changed;
     uint32_t value_len;

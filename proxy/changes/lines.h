@@ -1,4 +1,4 @@
-/* What a line of a node's list means to a follower, and when a cursor may pass it. Pure. */
+/* These pure functions say which record a line names, and when a cursor may pass the line. */
 #ifndef QUORATE_CHANGES_LINES_H
 #define QUORATE_CHANGES_LINES_H
 

@@ -5,7 +5,7 @@
 #include "proxy/changes/lines.h"
 #include "proxy/service/state.h"
 
-/* What one node has answered in this round. */
+/* This holds one node's answer in the current round. */
 struct quo_changes_source {
     enum quo_status
         status; /* QUO_UNAVAILABLE if it was silent; QUO_NOT_FOUND if it is not needed */

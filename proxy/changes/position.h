@@ -23,7 +23,7 @@ struct quo_position {
     } nodes[QUO_NODES_MAX];
 };
 
-/* What a position is valid for. */
+/* A position is accepted only with the same values as when it was made. */
 struct quo_position_scope {
     uint64_t cluster;
     uint32_t ns;

@@ -1,4 +1,4 @@
-/* What followers.c and followed.c share. */
+/* This header is shared by followers.c and followed.c. */
 #ifndef QUORATE_SIM_FOLLOWED_H
 #define QUORATE_SIM_FOLLOWED_H
 

@@ -510,7 +510,7 @@ void sim_followers_start(struct sim *sim)
     plan_step(&clients[0], STEP_BEGIN, 10 * SIM_MS);
     /* A chain begins when the nodes have compared what they hold. */
     plan_step(&clients[1], sim->swarm.mesh ? STEP_BEGIN : STEP_DONE, 10 * SIM_MS);
-    /* That takes long under faults, so mostly it has a head start. */
+    /* Comparing takes long under faults, so in most seeds the chain gets a head start. */
     const uint64_t until = sim->swarm.mesh && sim_chance(&sim->rng, 700) ? 2 * SIM_S : 0;
     while (!clients[1].has_position && !sim_failed(sim) && sim_advance_one(sim, until))
         continue;

@@ -847,7 +847,7 @@ struct quo_slice sim_disk_durable(const struct sim_disk *disk, uint32_t key);
 /* That of any other key. */
 struct quo_slice sim_disk_record(const struct sim_disk *disk, uint32_t partition, uint32_t ns,
                                  struct quo_slice key);
-/* What a read of this storage key would show. */
+/* Returns the record that a read of this storage key would show. */
 struct quo_slice sim_disk_visible(const struct sim_disk *disk, struct quo_slice key);
 /* Of one of our keys, or of a delete that was collected here. */
 struct quo_version sim_disk_version(const struct sim_disk *disk, uint32_t key);

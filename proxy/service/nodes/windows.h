@@ -23,13 +23,13 @@ struct quo_window {
 struct quo_windows {
     uint64_t used;
     uint64_t shared_until_us;   /* Until this time several namespaces count as active. */
-    uint64_t size;              /* What all windows share during that time, above the floor. */
+    uint64_t size;              /* During that time all windows share this much. */
     uint32_t distance_us;       /* The round trip to the nodes at best. */
     uint64_t adjusted_us;       /* When quo_windows_adjust() was last called. */
-    uint64_t heaviest_until_us; /* Until this time a namespace of the next weight is active. */
-    uint16_t heaviest;
-    uint16_t last_flow; /* The namespace of the last request, plus 1. */
-    bool has_news;      /* Room was freed since the owner of the queue last cleared this. */
+    uint64_t heaviest_until_us; /* Until this time `heaviest` is valid. */
+    uint16_t heaviest;          /* The highest weight among the active namespaces. */
+    uint16_t last_flow;         /* The namespace of the last request, plus 1. */
+    bool has_news;              /* Room was freed since the owner of the queue last cleared this. */
     struct quo_window of[QUO_NAMESPACES_MAX];
 };
 

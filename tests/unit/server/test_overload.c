@@ -1,4 +1,4 @@
-/* What a node does with more writes than it can take. Scans are in test_scan.c. */
+/* These tests give a node more writes than it can take. Scans are in test_scan.c. */
 #include <stdio.h>
 
 #include "storage-node/server/internal.h"

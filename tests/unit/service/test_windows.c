@@ -1,4 +1,4 @@
-/* How much work of each namespace a proxy's loop has in progress. */
+/* These tests check how much work of each namespace a proxy's loop may have in progress. */
 #include "proxy/service/nodes/windows.h"
 #include "tests/unit/service/world.h"
 
