@@ -57,7 +57,7 @@ static struct node {
     struct quo_server *server;
     struct quo_admin *admin; /* NULL: not served */
     struct quo_mark mark;    /* as it was at the start */
-    bool marked;             /* it names this life */
+    bool marked;             /* it names this boot */
     struct quo_voting_log voting_log;
     uint64_t disk_look_us; /* When to check next whether the disk is slow. */
     struct quo_turn_hook turn;
@@ -278,7 +278,7 @@ static void read_mark(void)
     if (quo_mark_read(settings->data, &node.mark, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     if (!node.mark.is_there &&
-        quo_mark_write(settings->data, QUO_LIFE_NONE, why, sizeof why) != QUO_OK)
+        quo_mark_write(settings->data, QUO_BOOT_NONE, why, sizeof why) != QUO_OK)
         quo_log(QUO_LOG_WARN, "mark.failed",
                 "why=%s"
                 " do=\"make room, and let this program write there\"",
@@ -433,7 +433,7 @@ static bool is_draining(void)
     return node.drain_until_us != UINT64_MAX;
 }
 
-/* This life is on disk: the mark names it from here on, and the operator's word was heard. */
+/* This boot is on disk: the mark names it from here on, and the operator's word was heard. */
 static void write_mark(void)
 {
     struct quo_server_voting voting;
@@ -442,10 +442,10 @@ static void write_mark(void)
     if (node.marked)
         return;
     quo_server_voting(node.server, &voting);
-    if (quo_life_is_none(voting.life))
+    if (quo_boot_is_none(voting.boot))
         return;
     node.marked = true;
-    if (quo_mark_write(settings->data, voting.life, why, sizeof why) != QUO_OK)
+    if (quo_mark_write(settings->data, voting.boot, why, sizeof why) != QUO_OK)
         quo_log(QUO_LOG_WARN, "mark.failed",
                 "why=%s"
                 " do=\"make room, and let this program write there\"",

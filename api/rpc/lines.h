@@ -2,7 +2,7 @@
  * (api/protocol/changes.md). Pure.
  *
  *   stored:  be16 length of the key | u8 flags | be32 namespace | version | key
- *   sent:    be64 number | be32 life | the stored line
+ *   sent:    be64 number | be32 boot | the stored line
  */
 #ifndef QUORATE_RPC_LINES_H
 #define QUORATE_RPC_LINES_H
@@ -33,7 +33,7 @@ enum quo_line_flag {
 /* Names a line of one list. Number 0 is the place before the first line. */
 struct quo_line_cursor {
     uint64_t number;
-    uint32_t life; /* drawn at random when the process that wrote the line started */
+    uint32_t boot; /* drawn at random when the process that wrote the line started */
 };
 
 struct quo_line {
@@ -46,7 +46,7 @@ struct quo_line {
 static inline void quo_line_cursor_put(uint8_t *out, struct quo_line_cursor cursor)
 {
     quo_put_u64(out, cursor.number);
-    quo_put_u32(out + 8, cursor.life);
+    quo_put_u32(out + 8, cursor.boot);
 }
 
 static inline struct quo_line_cursor quo_line_cursor_get(const uint8_t *bytes)

@@ -13,7 +13,7 @@ from lines import Item, read_lines
 from progress import Progress, amount
 from rules import Demands, check_file
 from sending import Sender
-from table import Table, Wishes
+from table import Table, Options
 
 AGAIN = "To go on import all of it again: that does them no harm."
 TWICE = ("To go on import only the others: lines without an idempotency-key that add, append or "
@@ -71,10 +71,10 @@ def read_separator(text: str) -> str:
     return character
 
 
-def read_wishes(args: argparse.Namespace) -> Wishes:
+def read_options(args: argparse.Namespace) -> Options:
     if args.names_line is not None and args.names_line < 1:
         raise Misuse("--names-line: lines are counted from 1")
-    return Wishes(args.encoding, args.separator, args.names_line, args.key_column,
+    return Options(args.encoding, args.separator, args.names_line, args.key_column,
                   args.prefix or "", args.number or (), args.decimal, args.all_rows, args.add,
                   args.together)
 
@@ -108,7 +108,7 @@ def is_table(begin: List[bytes], name: str) -> bool:
 
 
 def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where: str) -> int:
-    wishes = read_wishes(args)
+    options = read_options(args)
     can_seek = file.seekable()
     start = file.tell() if can_seek else 0
     begin = read_begin(file)
@@ -116,14 +116,14 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
         file.seek(start)
     if is_table(begin, where):
         if can_seek:
-            return import_table(client, args, file, where, wishes)
+            return import_table(client, args, file, where, options)
         # It is read several times.
         with tempfile.TemporaryFile() as copy:
             copy.writelines(begin)
             shutil.copyfileobj(file, copy)
             copy.seek(0)
-            return import_table(client, args, copy, where, wishes)
-    if wishes != Wishes():
+            return import_table(client, args, copy, where, options)
+    if options != Options():
         raise Misuse(f"{where} has lines of JSON, or nothing, and an option was given that is for "
                      "tables\n  What to do: leave it out.")
     items = read_lines(file if can_seek else chain(begin, file), where)
@@ -146,9 +146,9 @@ def describe_write(item: Item) -> str:
 
 
 def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], where: str,
-                 wishes: Wishes) -> int:
+                 options: Options) -> int:
     try:
-        table = Table(file, where, wishes)
+        table = Table(file, where, options)
         content = table.check()
     except Misuse:
         raise
@@ -160,12 +160,12 @@ def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], wher
         return 0
 
     def check_namespace(namespace: Dict[str, Any]) -> None:
-        if wishes.together and namespace["kind"] != "cas":
+        if options.together and namespace["kind"] != "cas":
             raise Failure(f"{namespace['name']} is of kind {namespace['kind']}, and rows can be "
                           "written together only where the kind is cas\n  What to do: import them "
                           "into such a namespace, or add one: quorate namespace add NAME --kind "
                           "cas\n  Nothing was written.")
-        if wishes.add:
+        if options.add:
             Demands([content.first], where).check(namespace)
         size = len(content.largest.get("value", "").encode())
         if size > namespace["value_max"]:

@@ -131,10 +131,10 @@ class Mirror:
         self.write_marker(f"to-{cluster}")
         if self.next.exists():
             shutil.rmtree(self.next)
-        wish = {"directory": self.next, "no_snapshot": False, "chain": True,
-                "since": self.applied if self.applied.exists() else None}
+        backup = {"directory": self.next, "no_snapshot": False, "chain": True,
+                  "since": self.applied if self.applied.exists() else None}
         try:
-            back_up(self.source, argparse.Namespace(**{**vars(self.args), **wish}),
+            back_up(self.source, argparse.Namespace(**{**vars(self.args), **backup}),
                     may_start_over=self.args.overwrite)
         except ChainBroken as broken:
             raise ChainBroken(f"{broken}\n  What to do: if the first cluster has lost data, switch "

@@ -149,8 +149,8 @@ def _namespaces(client: Client) -> Any:
 
 def run_add(client: Client, args: argparse.Namespace) -> int:
     was_there = any(one["name"] == args.name for one in _namespaces(client))
-    done = _carry_out(client, _draft(client, add_namespace=_wish(args)))
-    if was_there:  # and it is as wished, or the proxy would have refused
+    done = _carry_out(client, _draft(client, add_namespace=_spec(args)))
+    if was_there:  # and it is as requested, or the proxy would have refused
         print(f"There is a namespace {args.name} like this: this was done before.")
         return 0
     print(f"Namespace {args.name} is there.{_describe_unreached(done)}")
@@ -158,7 +158,7 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
 
 
 def run_set(client: Client, args: argparse.Namespace) -> int:
-    done = _carry_out(client, _draft(client, set_namespace=_wish(args)))
+    done = _carry_out(client, _draft(client, set_namespace=_spec(args)))
     print(f"Namespace {args.name} is changed.{_describe_unreached(done)}")
     return 0
 
@@ -194,18 +194,18 @@ def _describe_unreached(done: Dict[str, Any]) -> str:
     return f"\nNot reached: {names}. A node learns of the change when it is back." if names else ""
 
 
-def _wish(args: argparse.Namespace) -> Dict[str, Any]:
+def _spec(args: argparse.Namespace) -> Dict[str, Any]:
     members = ("name", "kind", "read", "write", "read_else", "write_else", "bytes_max", "ttl",
                *NUMBERS)
-    wish = {member: getattr(args, member) for member in members
+    spec = {member: getattr(args, member) for member in members
             if getattr(args, member) is not None}
     if args.require_idempotency_key:
-        wish["require_idempotency_key"] = SWITCH[args.require_idempotency_key]
-    return wish
+        spec["require_idempotency_key"] = SWITCH[args.require_idempotency_key]
+    return spec
 
 
-def _draft(client: Client, **wish: Dict[str, Any]) -> Any:
-    return client.send("POST", PLANS, wish)
+def _draft(client: Client, **spec: Dict[str, Any]) -> Any:
+    return client.send("POST", PLANS, spec)
 
 
 def _carry_out(client: Client, plan: Any) -> Any:

@@ -219,13 +219,13 @@ def run_replicas(client: Client, args: argparse.Namespace) -> int:
     if not args.number.isdecimal() or int(args.number) == 0:
         raise Misuse(f"{args.number} is no number of replicas, which is from 1 to 7")
     number = int(args.number)
-    wish, what = {"replicas": number}, f"namespaces can have up to {number} replicas"
+    spec, what = {"replicas": number}, f"namespaces can have up to {number} replicas"
     cluster = client.get("/v1/cluster/map")
     if cluster["replicas"] == number and "plan" not in cluster and \
-            client.send("POST", PLANS, wish)["moving"] == 0:
+            client.send("POST", PLANS, spec)["moving"] == 0:
         print(f"{what[0].upper()}{what[1:]}: this was done before.")
         return 0
-    return _carry_out(client, args, wish, what)
+    return _carry_out(client, args, spec, what)
 
 
 def run_recover(client: Client, args: argparse.Namespace) -> int:
@@ -246,20 +246,20 @@ def run_recover(client: Client, args: argparse.Namespace) -> int:
         raise Failure(f"no answer from {names}\n"
                       "  What to do: bring one of them back, then nothing is lost. Only if they "
                       f"are gone for good, start new nodes, at least {needed}, and name them here.")
-    wish: Dict[str, Any] = {"replace": dict(zip(lost, new)), "remove": lost[len(new):]}
+    spec: Dict[str, Any] = {"replace": dict(zip(lost, new)), "remove": lost[len(new):]}
     if not cluster["plan"]:  # else this is the same once more, and was agreed to
-        _weigh_loss(client, args, wish, names)
+        _weigh_loss(client, args, spec, names)
     args.destroyed = True
-    return _carry_out(client, args, wish,
+    return _carry_out(client, args, spec,
                       " and ".join([f"{node['name']} takes the place of {old}"
-                                    for old, node in wish["replace"].items()] +
-                                   [f"{old} removed" for old in wish["remove"]]))
+                                    for old, node in spec["replace"].items()] +
+                                   [f"{old} removed" for old in spec["remove"]]))
 
 
-def _weigh_loss(client: Client, args: argparse.Namespace, wish: Dict[str, Any], names: str) -> None:
+def _weigh_loss(client: Client, args: argparse.Namespace, spec: Dict[str, Any], names: str) -> None:
     """Says what may be gone. Raises a failure unless that is accepted, and necessary."""
     try:
-        client.send("POST", PLANS, wish)
+        client.send("POST", PLANS, spec)
     except Refused as refusal:
         if refusal.kind != "too-few-replicas" or not args.accept_loss:
             raise
@@ -348,11 +348,11 @@ def _agrees(args: argparse.Namespace) -> bool:
     return agrees
 
 
-def _carry_out(client: Client, args: argparse.Namespace, wish: Dict[str, Any], what: str) -> int:
+def _carry_out(client: Client, args: argparse.Namespace, spec: Dict[str, Any], what: str) -> int:
     for option in ("destroyed", "accept_loss"):
         if getattr(args, option):
-            wish[option] = True
-    plan = client.send("POST", PLANS, wish)
+            spec[option] = True
+    plan = client.send("POST", PLANS, spec)
     print(_describe(plan))
     _warn_of_silence(client, plan)
     sys.stdout.flush()

@@ -322,14 +322,14 @@ class Sender:
                    headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
         """What POST /v1/batch makes of a line with a value, as a request of its own."""
         self._prepared(item)
-        wishes = {name: int(value) if isinstance(value, bool) else value
-                  for name, value in item.items() if name not in MEMBERS}
+        query = {name: int(value) if isinstance(value, bool) else value
+                 for name, value in item.items() if name not in MEMBERS}
         said = {name: item[name] for name in HEADERS if name in item}
         if "idempotency-key" in said:
             said["idempotency-key"] = json.dumps(said["idempotency-key"])
         answer = client.open("PUT" if item["op"] == "put" else "POST",
                              f"/v1/{kind}/{self.name}/{urllib.parse.quote(key_of(item), safe='')}"
-                             f"?{urllib.parse.urlencode(wishes)}", body_of(item),
+                             f"?{urllib.parse.urlencode(query)}", body_of(item),
                              {"content-type": ANY_TYPE, **said, **(headers or {})}, is_safe=True)
         answer.read()
         return answer

@@ -43,7 +43,7 @@ RULE = re.compile("[-=_:+*~ \u2013\u2014\u2500]*")  # the dashes under a header,
 Row = Tuple[int, List[str]]  # with the number of its first line
 
 
-class Wishes(NamedTuple):
+class Options(NamedTuple):
     """What the user says about the table: the options of quorate import."""
 
     encoding: Optional[str] = None
@@ -125,22 +125,22 @@ def filled(cells: List[str]) -> int:
 class Table:
     """`file` has to be seekable. Whatever is wrong raises Failure with line, cause and remedy."""
 
-    def __init__(self, file: IO[bytes], where: str, wishes: Wishes = Wishes()) -> None:
-        self.where, self.wishes = where, wishes
+    def __init__(self, file: IO[bytes], where: str, options: Options = Options()) -> None:
+        self.where, self.options = where, options
         self._start = file.tell()
         self._ends_open = False  # the line that was read last has no end
-        self.encoding = find_encoding(file, where, wishes.encoding)
+        self.encoding = find_encoding(file, where, options.encoding)
         self._source = io.TextIOWrapper(file, self.encoding, newline="")
         self.separator = self._find_separator()
         self.names_line, self.names = self._find_names()
-        self.key_place = self._place_of(wishes.key_column) if wishes.key_column else \
+        self.key_place = self._place_of(options.key_column) if options.key_column else \
             next(place for place, name in enumerate(self.names) if name)
-        numbers = {self._place_of(name) for name in wishes.numbers}
+        numbers = {self._place_of(name) for name in options.numbers}
         if self.key_place in numbers:
             raise Misuse(f"--number: the column {printable(self.names[self.key_place])} has the "
                          "keys, which are text")
-        self.add_place = self._place_beside_keys("--add", wishes.add)
-        self.together_place = self._place_beside_keys("--together", wishes.together)
+        self.add_place = self._place_beside_keys("--add", options.add)
+        self.together_place = self._place_beside_keys("--together", options.together)
         self._columns: List[Tuple[int, str, Callable[[int, int, str], str]]] = [
             (place, dump(name), self._number if place in numbers else self._text)
             for place, name in enumerate(self.names)
@@ -192,7 +192,7 @@ class Table:
         """The row with the names of the columns, and all behind it. Titles have a single cell."""
         rows = self._rows(separator)
         for line, cells in rows:
-            if line == self.wishes.names_line or (not self.wishes.names_line and filled(cells) > 1):
+            if line == self.options.names_line or (not self.options.names_line and filled(cells) > 1):
                 yield line, cells
                 yield from rows
 
@@ -204,10 +204,10 @@ class Table:
             raise Failure(f"{self.where} is a web page or XML, not a table\n  What to do: save the "
                           'table that it shows as "CSV UTF-8".')
         first = SEP_LINE.fullmatch(next(self._lines(), ""))
-        if first and self.wishes.separator not in (None, first[1]):
+        if first and self.options.separator not in (None, first[1]):
             raise self._wrong(1, f"it says that the separator is {first[1]!r}",
                               "leave out --separator")
-        said = first[1] if first else self.wishes.separator
+        said = first[1] if first else self.options.separator
         if said:
             return said
         fitting = {separator: self._fitting_lines(separator) for separator in SEPARATORS}
@@ -228,7 +228,7 @@ class Table:
     def _no_table(self) -> Failure:
         if not any(line.strip() for line in self._lines()):
             return Failure(f"{self.where} is empty\n  What to do: save the table again.")
-        line = self.wishes.names_line
+        line = self.options.names_line
         return Failure(f"{self.where} has no table (nor lines of JSON): "
                        + (f"line {line} does not have" if line else "no line has")
                        + " several cells, between commas, semicolons or tabs\n  What to do: if "
@@ -260,7 +260,7 @@ class Table:
             if name and names.count(name) > 1:
                 raise self._wrong(line, f"two columns have the name {printable(name)}",
                                   "give each a name of its own")
-        if not self.wishes.names_line:
+        if not self.options.names_line:
             self._doubt_names(line, names, [cells for _, cells in rows[1:]])
         return line, names
 
@@ -312,7 +312,7 @@ class Table:
                 continue  # as on each page of a report
             self._check_row(line, texts)
             texts += [""] * (len(self.names) - len(texts))
-            if not self.wishes.all_rows:
+            if not self.options.all_rows:
                 self._doubt_row(line, texts, above)
             above = texts[self.key_place]
             item = self._write(line, texts)
@@ -355,7 +355,7 @@ class Table:
                               "save the table again; if it is whole, add an end of line")
         # Where there is a single column beside the key, its cell may well be empty.
         if filled(texts) == 1 and (len(self._columns) > 1 or len(texts) == 1) and \
-                not self.wishes.all_rows:
+                not self.options.all_rows:
             text = next(filter(None, texts))
             raise self._wrong(line, f"it has nothing but {quoted(text)}, like a heading "
                               "or a note", "take it away, or say --all-rows if it belongs there")
@@ -381,7 +381,7 @@ class Table:
         if CONTROL.search(text):
             raise self._wrong(line, f"the key {quoted(text)} has an end of line or "
                               "another control character", "take it out")
-        key = self.wishes.prefix + text
+        key = self.options.prefix + text
         if len(key.encode()) > KEY_MAX:
             raise self._wrong(line, f"the key in {column} is longer than {KEY_MAX} bytes",
                               "shorten it, or name another column with --key-column")
@@ -395,7 +395,7 @@ class Table:
         """With the digits that it has in the table."""
         if not text:
             return "null"
-        sign, where = self.wishes.decimal, f"{printable(text)} in the column {self.names[place]}"
+        sign, where = self.options.decimal, f"{printable(text)} in the column {self.names[place]}"
         number = text
         if sign == ",":
             number = text.replace(".", "?").replace(",", ".")
@@ -424,7 +424,7 @@ class Table:
     def check(self) -> Content:
         """Reads all rows."""
         lines: Dict[str, int] = {}
-        groups = Groups(self.wishes.together or "")
+        groups = Groups(self.options.together or "")
         first = largest = None
         rows = 0
         for item in self.items():

@@ -116,8 +116,8 @@
 #define QUO_FILL_RATE (64u << 20)         /* bytes per second that a new replica takes in pages */
 #define QUO_FILL_OVERHEAD 131072          /* that each question counts for besides the answer */
 
-/* Lives of a node: whether it may have forgotten what it acknowledged */
-#define QUO_LIVES_MAX 1024u /* of its own that a node remembers */
+/* Boots of a node: whether it may have forgotten what it acknowledged */
+#define QUO_BOOTS_MAX 1024u /* of its own that a node remembers */
 /* How long an ack or a promise may count somewhere after it was forgotten: the longest deadline, a
  * promise kept for the next write before that, and a frame on its way at the end. */
 #define QUO_FORGOTTEN_MS (QUO_TIMEOUT_MAX_MS + 10000u)

@@ -1,7 +1,8 @@
 /* The definitions for snapshots that proxies and nodes share (api/protocol/snapshots.md).
  *
  * A snapshot's id has the form of a version: the time by which expiry is judged in it, a hash of
- * its owner, and random bits. Its roster says which replicas are read, for each partition in turn:
+ * its owner, and random bits. Its read set says which replicas are read, for each partition in
+ * turn:
  *
  *   be16 counted | u8 size of the entry, 0 if no replica is counted | the entry
  *
@@ -26,31 +27,32 @@ enum quo_snapshot_step {
     /* Stop committing. The node answers when no commit is in progress, or with QUO_TOO_LARGE if it
      * already has QUO_SNAPSHOTS_MAX snapshots, or QUO_SNAPSHOTS_OF_OWNER_MAX of this owner. */
     QUO_SNAPSHOT_PAUSE = 1,
-    /* Take a snapshot of the store and resume commits. The reply is a roster of this node alone. */
+    /* Take a snapshot of the store and resume commits. The reply is a read set of this node alone.
+     */
     QUO_SNAPSHOT_RESUME = 2,
-    QUO_SNAPSHOT_KEEP = 3,  /* delivers the roster; reads may follow */
-    QUO_SNAPSHOT_OPEN = 4,  /* answered with the roster */
+    QUO_SNAPSHOT_KEEP = 3,  /* delivers the read set; reads may follow */
+    QUO_SNAPSHOT_OPEN = 4,  /* answered with the read set */
     QUO_SNAPSHOT_RENEW = 5, /* the snapshot is still in use */
     QUO_SNAPSHOT_END = 6,
     QUO_SNAPSHOT_LIST = 7, /* answered with an item for each snapshot that is kept */
 };
 #define QUO_SNAPSHOT_ITEM_SIZE (QUO_VERSION_SIZE + 4u) /* id | be32 ms left if it stays unused */
 
-/* The roster's row for one partition. */
-struct quo_roster_row {
+/* The read set's row for one partition. */
+struct quo_read_set_row {
     struct quo_entry entry; /* the partition's entry at the snapshot's moment */
     uint16_t counted;       /* a bit for each member that is read, in quo_entry_members order */
 };
-#define QUO_ROSTER_ROW_MAX (3u + QUO_ENTRY_SIZE_MAX)
+#define QUO_READ_SET_ROW_MAX (3u + QUO_ENTRY_SIZE_MAX)
 
-/* Writes at most QUO_ROSTER_ROW_MAX bytes. Returns how many. */
-size_t quo_roster_row_encode(const struct quo_roster_row *row, uint8_t *out);
+/* Writes at most QUO_READ_SET_ROW_MAX bytes. Returns how many. */
+size_t quo_read_set_row_encode(const struct quo_read_set_row *row, uint8_t *out);
 /* Reads the row at *at, which starts at 0, and advances *at. Returns false at the end, or if the
  * bytes are malformed. */
-bool quo_roster_row_next(struct quo_slice roster, size_t *at, struct quo_roster_row *ret);
+bool quo_read_set_row_next(struct quo_slice read_set, size_t *at, struct quo_read_set_row *ret);
 /* Returns the replica's bit in `counted`, or 0 if it is not in the entry. */
-uint16_t quo_roster_bit(const struct quo_entry *entry, uint64_t replica);
+uint16_t quo_read_set_bit(const struct quo_entry *entry, uint64_t replica);
 /* Whether the replica is read for a namespace of `n` replicas. */
-bool quo_roster_counts(const struct quo_roster_row *row, uint64_t replica, uint8_t n);
+bool quo_read_set_counts(const struct quo_read_set_row *row, uint64_t replica, uint8_t n);
 
 #endif

@@ -344,9 +344,10 @@ static void on_opened(void *context, const struct quo_survey_answer *answers, ui
                               .refusal = status == QUO_UNAVAILABLE ? QUO_OK : status});
 }
 
-/* Marks the nodes whose lists are read: all, or those of the roster. Fails as quo_snapshot_plan. */
+/* Marks the nodes whose lists are read: all, or those of the read set. Fails as quo_snapshot_plan.
+ */
 static enum quo_status choose_nodes(struct quo_changes_page *page,
-                                    const struct quo_roster_row *roster)
+                                    const struct quo_read_set_row *read_set)
 {
     const struct quo_map *map = page->job.service->map;
     struct quo_plan plan;
@@ -355,10 +356,11 @@ static enum quo_status choose_nodes(struct quo_changes_page *page,
     page->first_node = page->job.service->rotation++ % map->node_count;
     for (uint32_t i = 0; i < map->node_count; i++)
         page->sources[i] = (struct quo_changes_source){
-            .status = roster == NULL && map->nodes[i].port != 0 ? QUO_UNAVAILABLE : QUO_NOT_FOUND};
-    for (uint32_t p = 0; roster != NULL && p < map->partition_count; p++) {
+            .status =
+                read_set == NULL && map->nodes[i].port != 0 ? QUO_UNAVAILABLE : QUO_NOT_FOUND};
+    for (uint32_t p = 0; read_set != NULL && p < map->partition_count; p++) {
         const enum quo_status status =
-            quo_snapshot_plan(page->job.service, &roster[p], page->request.ns, &plan);
+            quo_snapshot_plan(page->job.service, &read_set[p], page->request.ns, &plan);
         if (status != QUO_OK)
             return status;
         for (uint8_t i = 0; i < plan.count; i++)
@@ -393,15 +395,15 @@ static void start_round(struct quo_changes_page *page)
 {
     struct quo_service *service = page->job.service;
     const bool is_tail = quo_changes_is_tail(page);
-    const struct quo_roster_row *roster =
+    const struct quo_read_set_row *read_set =
         is_tail ? quo_snapshot_find(service, page->request.snapshot) : NULL;
     enum quo_status status;
     quo_ticket ticket;
 
-    if (is_tail && roster == NULL)
+    if (is_tail && read_set == NULL)
         status = quo_snapshot_open(service, page->request.snapshot, quo_job_left_ms(&page->job),
                                    on_opened, page, &ticket);
-    else if ((status = choose_nodes(page, roster)) == QUO_OK)
+    else if ((status = choose_nodes(page, read_set)) == QUO_OK)
         status = ask_chosen(page);
     if (status != QUO_OK)
         refuse_page(page, status, 0);

@@ -48,7 +48,7 @@ size_t quo_position_format(const struct quo_position *position,
     for (uint32_t i = 0; i < position->count; i++, len += NODE_SIZE) {
         quo_put_u64(bytes + len, position->nodes[i].replica);
         put_u48(bytes + len + 8, position->nodes[i].cursor.number);
-        quo_put_u32(bytes + len + 14, position->nodes[i].cursor.life);
+        quo_put_u32(bytes + len + 14, position->nodes[i].cursor.boot);
     }
     quo_put_u64(bytes, hash_position(scope, bytes, len));
     return quo_base64url_encode(quo_slice(bytes, len), out);
@@ -94,7 +94,7 @@ bool quo_position_move(struct quo_position *position, uint64_t replica,
     const struct quo_line_cursor old = quo_position_find(position, replica);
     const uint32_t i = find_node(position, replica);
 
-    if (i == QUO_NODES_MAX || (old.number == cursor.number && old.life == cursor.life))
+    if (i == QUO_NODES_MAX || (old.number == cursor.number && old.boot == cursor.boot))
         return false;
     position->count += i == position->count;
     position->nodes[i].replica = replica;

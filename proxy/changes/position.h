@@ -2,7 +2,7 @@
  *
  * Its text is the base64url of
  *
- *   be64 hash | u8 format | be48 complete_ms | for each node: be64 replica | be48 line | be32 life
+ *   be64 hash | u8 format | be48 complete_ms | for each node: be64 replica | be48 line | be32 boot
  *
  * The hash covers the rest and the scope, so a damaged or foreign position is refused.
  */

@@ -19,10 +19,10 @@ static const struct quo_handler *const handlers[QUO_ROUTE_COUNT] = {
 
 extern const struct quo_handler quo_deletion_handler;
 
-static const struct quo_handler *handler_of(const struct quo_wish *wish)
+static const struct quo_handler *handler_of(const struct quo_parsed *parsed)
 {
-    return quo_route_deletes_many(wish->route, wish->method) ? &quo_deletion_handler
-                                                             : handlers[wish->route];
+    return quo_route_deletes_many(parsed->route, parsed->method) ? &quo_deletion_handler
+                                                                 : handlers[parsed->route];
 }
 
 #define WRITES (QUO_METHOD_PUT | QUO_METHOD_PATCH | QUO_METHOD_DELETE)
@@ -85,24 +85,25 @@ static bool check_headers_size(const struct quo_http_request *request, struct qu
                              QUO_HTTP_HEADERS_MAX);
 }
 
-static bool refuse_method(const struct quo_wish *wish, struct quo_problem *problem)
+static bool refuse_method(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     char list[QUO_ALLOW_MAX];
 
-    quo_methods_format(wish->allowed, list);
+    quo_methods_format(parsed->allowed, list);
     quo_problem_set(problem, QUO_PROBLEM_METHOD_NOT_ALLOWED, "%s is not one of %s.%s",
-                    QUO_QUOTE(wish->request->method), list, find_advice(wish->route, wish->method));
-    problem->allowed = wish->allowed;
+                    QUO_QUOTE(parsed->request->method), list,
+                    find_advice(parsed->route, parsed->method));
+    problem->allowed = parsed->allowed;
     return false;
 }
 
 bool quo_request_parse(const struct quo_http_request *request, const struct quo_map *map,
-                       struct quo_wish *ret, struct quo_problem *problem)
+                       struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
     /* The large buffers from `key` on are not cleared, because their lengths are stored. */
-    memset(ret, 0, offsetof(struct quo_wish, key));
+    memset(ret, 0, offsetof(struct quo_parsed, key));
     ret->request = request;
     ret->map = map;
     ret->target = quo_route_find(request->target);
@@ -131,7 +132,7 @@ bool quo_request_parse(const struct quo_http_request *request, const struct quo_
 }
 
 static bool accept_request(struct quo_http_exchange *exchange,
-                           const struct quo_http_request *request, struct quo_wish *ret,
+                           const struct quo_http_request *request, struct quo_parsed *ret,
                            struct quo_problem *problem)
 {
     const struct quo_http *http = exchange->http;
@@ -157,39 +158,39 @@ static bool accept_request(struct quo_http_exchange *exchange,
 }
 
 /* Returns whether the request reads a range of records, if perhaps a short one. */
-static bool is_scan(const struct quo_wish *wish)
+static bool is_scan(const struct quo_parsed *parsed)
 {
-    if (wish->route == QUO_ROUTE_KEY || wish->route == QUO_ROUTE_ADD)
+    if (parsed->route == QUO_ROUTE_KEY || parsed->route == QUO_ROUTE_ADD)
         return false;
-    if (wish->route == QUO_ROUTE_COUNTER)
-        return wish->ns->kind == QUO_KIND_CRDT;
-    return wish->method != QUO_METHOD_POST || wish->route == QUO_ROUTE_SET_REMOVE;
+    if (parsed->route == QUO_ROUTE_COUNTER)
+        return parsed->ns->kind == QUO_KIND_CRDT;
+    return parsed->method != QUO_METHOD_POST || parsed->route == QUO_ROUTE_SET_REMOVE;
 }
 
 /* Estimates the work of a data request before it begins (api/protocol/overload.md). A set's
  * elements are not counted, because its body has not been parsed; each has a few bytes of it. */
-static uint32_t cost_of(const struct quo_wish *wish)
+static uint32_t cost_of(const struct quo_parsed *parsed)
 {
-    const uint32_t bytes = (uint32_t)wish->request->body.len;
-    uint32_t cost = bytes + (is_scan(wish) ? QUO_COST_SCAN + wish->limit * QUO_COST_SCANNED_KEY
-                                           : QUO_COST_REQUEST);
+    const uint32_t bytes = (uint32_t)parsed->request->body.len;
+    uint32_t cost = bytes + (is_scan(parsed) ? QUO_COST_SCAN + parsed->limit * QUO_COST_SCANNED_KEY
+                                             : QUO_COST_REQUEST);
 
-    if (quo_route_deletes_many(wish->route, wish->method))
+    if (quo_route_deletes_many(parsed->route, parsed->method))
         cost += QUO_JOB_WINDOW * QUO_COST_REQUEST;
-    else if (wish->route == QUO_ROUTE_SET_ADD || wish->route == QUO_ROUTE_SET_REMOVE)
+    else if (parsed->route == QUO_ROUTE_SET_ADD || parsed->route == QUO_ROUTE_SET_REMOVE)
         cost += QUO_MIN(bytes / 16, QUO_JOB_WINDOW) * QUO_COST_REQUEST;
     return cost;
 }
 
 /* Only data requests have a consistency. All others, health checks among them, never wait. */
-static bool may_begin(struct quo_http_exchange *exchange, struct quo_wish *wish)
+static bool may_begin(struct quo_http_exchange *exchange, struct quo_parsed *parsed)
 {
-    struct quo_consistency *want = &wish->consistency;
+    struct quo_consistency *want = &parsed->consistency;
     const uint32_t timeout_ms = want->timeout_ms;
 
     if (timeout_ms == 0)
         return true;
-    if (!quo_http_exchange_may_begin(exchange, wish->ns, cost_of(wish), &want->timeout_ms))
+    if (!quo_http_exchange_may_begin(exchange, parsed->ns, cost_of(parsed), &want->timeout_ms))
         return false;
     if (want->within_ms != 0)
         want->within_ms -= QUO_MIN(timeout_ms - want->timeout_ms, want->within_ms - 1);
@@ -200,21 +201,21 @@ static void serve_request(struct quo_http_exchange *exchange,
                           const struct quo_http_request *request)
 {
     struct quo_http *http = exchange->http;
-    struct quo_wish *wish = &http->wish;
+    struct quo_parsed *parsed = &http->parsed;
     struct quo_problem problem;
-    const bool is_accepted = accept_request(exchange, request, wish, &problem);
+    const bool is_accepted = accept_request(exchange, request, parsed, &problem);
 
-    exchange->operation.method = wish->method;
+    exchange->operation.method = parsed->method;
     if (!is_accepted) {
         quo_http_refuse(exchange, &problem);
-    } else if (wish->method == QUO_METHOD_OPTIONS) {
-        quo_answer_options(wish->allowed, quo_http_exchange_facts(exchange), &http->answer);
+    } else if (parsed->method == QUO_METHOD_OPTIONS) {
+        quo_answer_options(parsed->allowed, quo_http_exchange_facts(exchange), &http->answer);
         quo_http_reply(exchange, 0);
-    } else if (may_begin(exchange, wish)) {
-        exchange->takes_its_time = wish->wait_ms > 0;
+    } else if (may_begin(exchange, parsed)) {
+        exchange->takes_its_time = parsed->wait_ms > 0;
         if (http->draining)
-            wish->wait_ms = 0;
-        handler_of(wish)->begin(exchange);
+            parsed->wait_ms = 0;
+        handler_of(parsed)->begin(exchange);
     }
 }
 

@@ -13,7 +13,7 @@
  * A deletion also needs the keys whose delete is on too few replicas. Its first round shows what is
  * deleted. If it finds many such keys it asks all nodes, because one node may simply be behind.
  *
- * In a snapshot the nodes are those of its roster, and all of them have to answer. */
+ * In a snapshot the nodes are those of its read set, and all of them have to answer. */
 #include <stdlib.h>
 
 #include "api/list.h"
@@ -75,11 +75,11 @@ struct sorted_list {
     bool is_sparse;           /* among the deleted keys, few have replicas that differ */
     bool more;
     bool is_skipping; /* the round has ended at a deleted key, where a node stopped skipping */
-    enum quo_status refusal;             /* a node's refusal in this round, or QUO_OK */
-    struct page *pages;                  /* by node of the map */
-    const struct quo_roster_row *roster; /* the snapshot's roster, while a round is merged */
-    struct quo_listed_key *keys;         /* [limit] */
-    struct block *blocks;                /* the memory that holds the keys' bytes */
+    enum quo_status refusal;                 /* a node's refusal in this round, or QUO_OK */
+    struct page *pages;                      /* by node of the map */
+    const struct quo_read_set_row *read_set; /* the snapshot's read set, while a round is merged */
+    struct quo_listed_key *keys;             /* [limit] */
+    struct block *blocks;                    /* the memory that holds the keys' bytes */
     struct look looks[QUO_LIST_READS_MAX];
     uint32_t look_count, looks_pending;
     bool is_looking, looks_failed;
@@ -293,14 +293,14 @@ static void on_opened(void *context, const struct quo_survey_answer *answers, ui
         finish(l, quo_snapshot_verdict(status), status == QUO_UNAVAILABLE ? QUO_OK : status);
 }
 
-/* Marks the nodes that the snapshot's roster counts. Fails as quo_snapshot_plan does. */
+/* Marks the nodes that the snapshot's read set counts. Fails as quo_snapshot_plan does. */
 static enum quo_status choose_counted(struct sorted_list *l, bool *nodes)
 {
     struct quo_plan plan;
 
     for (uint32_t p = 0; p < l->job.service->map->partition_count; p++) {
         const enum quo_status status =
-            quo_snapshot_plan(l->job.service, &l->roster[p], l->ns, &plan);
+            quo_snapshot_plan(l->job.service, &l->read_set[p], l->ns, &plan);
         if (status != QUO_OK)
             return status;
         for (uint8_t i = 0; i < plan.count; i++)
@@ -319,8 +319,8 @@ static enum quo_status ask(struct sorted_list *l)
     l->more = true; /* if it fails */
     if (is_of_snapshot(l)) {
         quo_ticket ticket;
-        l->roster = quo_snapshot_find(l->job.service, l->want.snapshot);
-        if (l->roster == NULL)
+        l->read_set = quo_snapshot_find(l->job.service, l->want.snapshot);
+        if (l->read_set == NULL)
             return quo_snapshot_open(l->job.service, l->want.snapshot, quo_job_left_ms(&l->job),
                                      on_opened, l, &ticket);
         const enum quo_status status = choose_counted(l, is_asked);
@@ -448,8 +448,8 @@ static void pass(struct sorted_list *l, const struct quo_scan_item *item, struct
     struct quo_service *service = l->job.service;
 
     ret->partition = partition_of(l, item->key);
-    if (l->roster == NULL ||
-        quo_snapshot_plan(service, &l->roster[ret->partition], l->ns, &ret->plan) != QUO_OK)
+    if (l->read_set == NULL ||
+        quo_snapshot_plan(service, &l->read_set[ret->partition], l->ns, &ret->plan) != QUO_OK)
         quo_plan_init(&ret->plan, quo_routes_entry(&service->routes, ret->partition), l->ns);
     ret->there = ret->showing = ret->holders = 0;
     for (uint8_t i = 0; i < ret->plan.count; i++) {
@@ -791,7 +791,7 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
     bool nodes[QUO_NODES_MAX] = {false};
 
     if (is_of_snapshot(l) &&
-        (l->roster = quo_snapshot_find(l->job.service, l->want.snapshot)) == NULL) {
+        (l->read_set = quo_snapshot_find(l->job.service, l->want.snapshot)) == NULL) {
         ask_again(l);
         return;
     }

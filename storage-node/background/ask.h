@@ -15,7 +15,7 @@ enum quo_mesh_part {
     QUO_MESH_COLLECTOR,     /* deletes/collector.c */
     QUO_MESH_SWEEP,         /* deletes/sweep.c, and to this node itself only */
     QUO_MESH_HEAL,          /* catch_up/heal.c */
-    QUO_MESH_LIVES,         /* catch_up/lives.c */
+    QUO_MESH_BOOTS,         /* catch_up/boots.c */
     QUO_MESH_FLOORS,        /* catch_up/told_floors.c */
     QUO_MESH_FILLING,       /* moves/filling.c */
     QUO_MESH_MISSED,        /* catch_up/missed.c */

@@ -5,7 +5,7 @@
 #define QUORATE_NODE_BACKGROUND_H
 
 #include "quorate/rpc.h"
-#include "storage-node/lives/lives.h"
+#include "storage-node/catch_up/boots.h"
 #include "storage-node/server/server.h"
 
 /* The table of tasks, to be passed in the server's options. */
@@ -41,14 +41,14 @@ uint64_t quo_server_hints_drained(const struct quo_server *server);
 
 /* Whether the server votes, and why not. */
 struct quo_server_voting {
-    /* the current life; none until it is on disk, or if lives are not numbered */
-    struct quo_life life;
+    /* the current boot; none until it is on disk, or if boots are not numbered */
+    struct quo_boot boot;
     uint32_t partitions; /* how many partitions held here do not vote */
     enum quo_loss loss;  /* why they do not */
     uint64_t wait_ms;    /* the time until their comparisons count, if there are any */
     uint64_t missing;    /* an unreachable replica that they must be compared with, or 0 */
     bool moves;          /* some of them wait for a move to end */
-    bool asks;           /* nothing votes yet: the node is asking peers about its lives */
+    bool asks;           /* nothing votes yet: the node is asking peers about its boots */
     /* a peer that reports another process with our identity; nothing votes then */
     uint64_t met_twin;
     uint64_t twins;     /* how many twins of other nodes were rejected since the start */

@@ -30,7 +30,7 @@ struct quo_background {
     struct quo_missed missed;
     struct quo_progress pairs_left, hints_left; /* samples of the remaining work; see debt.c */
     uint64_t progress_us;                       /* when to take the next samples */
-    struct quo_voting *voting;                  /* NULL: lives are not numbered */
+    struct quo_voting *voting;                  /* NULL: boots are not numbered */
     struct quo_floor_question floor_questions[QUO_FLOOR_QUESTIONS_MAX];
     struct quo_board board;
     struct quo_slow_disk slow_disk;

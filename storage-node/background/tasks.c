@@ -1,6 +1,6 @@
 /* The table of tasks. They take their turns in this order, and are opened in reverse order. The
  * store reports its holes at once, so the hash trees that these invalidate must be open already.
- * The list of changes needs the lives when it is opened. */
+ * The list of changes needs the boots when it is opened. */
 #include "storage-node/background/internal.h"
 
 enum quo_status quo_tasks_read(struct quo_server *server, const char *prefix,

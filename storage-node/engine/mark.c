@@ -43,12 +43,12 @@ static bool same_file(const struct file_id *a, const struct file_id *b)
 }
 
 /* Returns the length, which is always the same. */
-static size_t format_text(struct quo_life life, const struct file_id *id, char text[TEXT_MAX])
+static size_t format_text(struct quo_boot boot, const struct file_id *id, char text[TEXT_MAX])
 {
     int len = snprintf(text, TEXT_MAX,
                        "quorate-life 1\nnumber %016" PRIx64 "\nrandom %016" PRIx64
                        "\ninode %016" PRIx64 "\nborn %016" PRIx64 ".%08" PRIx32 "\n",
-                       life.number, life.random, id->inode, id->born_s, id->born_ns);
+                       boot.number, boot.random, id->inode, id->born_s, id->born_ns);
     uint32_t checksum = quo_crc32c(quo_slice(text, (size_t)len));
 
     len += snprintf(text + len, TEXT_MAX - (size_t)len, "crc32c %08" PRIx32 "\n", checksum);
@@ -57,7 +57,7 @@ static size_t format_text(struct quo_life life, const struct file_id *id, char t
 }
 
 /* The text has only one valid form, so it is verified by formatting the parsed values again. */
-static bool parse_text(const char *text, size_t len, struct quo_life *ret_life,
+static bool parse_text(const char *text, size_t len, struct quo_boot *ret_boot,
                        struct file_id *ret_id)
 {
     char again[TEXT_MAX];
@@ -65,10 +65,10 @@ static bool parse_text(const char *text, size_t len, struct quo_life *ret_life,
     return sscanf(text,
                   "quorate-life 1\nnumber %16" SCNx64 "\nrandom %16" SCNx64 "\ninode %16" SCNx64
                   "\nborn %16" SCNx64 ".%8" SCNx32 "\n",
-                  &ret_life->number, &ret_life->random, &ret_id->inode, &ret_id->born_s,
+                  &ret_boot->number, &ret_boot->random, &ret_id->inode, &ret_id->born_s,
                   &ret_id->born_ns) == 5 &&
            quo_slice_equal(quo_slice(text, len),
-                           quo_slice(again, format_text(*ret_life, ret_id, again)));
+                           quo_slice(again, format_text(*ret_boot, ret_id, again)));
 }
 
 static enum quo_status failed(const char *what, const char *directory, const char *name, char *why,
@@ -87,7 +87,7 @@ enum quo_status quo_mark_read(const char *directory, struct quo_mark *ret, char 
                               size_t why_size)
 {
     struct file_id written = {0}, found = {0};
-    struct quo_mark mark = {.is_there = true, .life = QUO_LIFE_NONE};
+    struct quo_mark mark = {.is_there = true, .boot = QUO_BOOT_NONE};
     char text[TEXT_MAX];
     int at = open_directory(directory);
     int fd = at < 0 ? -1 : openat(at, FILE_NAME, O_RDONLY | O_CLOEXEC);
@@ -103,7 +103,7 @@ enum quo_status quo_mark_read(const char *directory, struct quo_mark *ret, char 
         goto out;
     }
     text[len] = '\0';
-    if (parse_text(text, (size_t)len, &mark.life, &written))
+    if (parse_text(text, (size_t)len, &mark.boot, &written))
         mark.is_copy = !same_file(&written, &found);
     else
         mark = (struct quo_mark){.is_there = true, .is_copy = true};
@@ -118,21 +118,21 @@ out:
 }
 
 /* Uses a single write, which stays within one sector. Returns false with errno. */
-static bool write_text(int fd, struct quo_life life)
+static bool write_text(int fd, struct quo_boot boot)
 {
     struct file_id id;
     char text[TEXT_MAX];
 
     if (!id_of(fd, &id))
         return false;
-    size_t len = format_text(life, &id, text);
+    size_t len = format_text(boot, &id, text);
     ssize_t written = pwrite(fd, text, len, 0);
     if (written >= 0 && (size_t)written != len)
         errno = ENOSPC;
     return written == (ssize_t)len && ftruncate(fd, (off_t)len) == 0 && fsync(fd) == 0;
 }
 
-enum quo_status quo_mark_write(const char *directory, struct quo_life life, char *why,
+enum quo_status quo_mark_write(const char *directory, struct quo_boot boot, char *why,
                                size_t why_size)
 {
     int at = open_directory(directory);
@@ -141,7 +141,7 @@ enum quo_status quo_mark_write(const char *directory, struct quo_life life, char
 
     if (is_new)
         fd = openat(at, NEW_NAME, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    done = fd >= 0 && write_text(fd, life);
+    done = fd >= 0 && write_text(fd, boot);
     if (done && is_new)
         done = renameat(at, NEW_NAME, at, FILE_NAME) == 0 && fsync(at) == 0;
     if (!done)

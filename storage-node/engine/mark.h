@@ -7,7 +7,7 @@
  *   born 00000000692f0c11.1a2b3c4d
  *   crc32c 89abcdef
  *
- * It names the last life that served from this directory, and identifies the file itself: a copy
+ * It names the last boot that served from this directory, and identifies the file itself: a copy
  * has another inode or birth time, and neither can be set by hand. Neither changes when a
  * directory is moved within its file system, or given to another owner.
  *
@@ -16,16 +16,16 @@
 #ifndef QUORATE_NODE_MARK_H
 #define QUORATE_NODE_MARK_H
 
-#include "storage-node/lives/lives.h"
+#include "storage-node/catch_up/boots.h"
 
-/* Reads the mark. A damaged one counts as a copy that names no life. Returns QUO_OK, also if there
+/* Reads the mark. A damaged one counts as a copy that names no boot. Returns QUO_OK, also if there
  * is none, or QUO_IO_ERROR with a sentence in `why`. */
 enum quo_status quo_mark_read(const char *directory, struct quo_mark *ret, char *why,
                               size_t why_size);
 
 /* Creates the mark or overwrites it in place, and returns once it is on disk. Returns QUO_OK, or
  * QUO_IO_ERROR with a sentence in `why`. */
-enum quo_status quo_mark_write(const char *directory, struct quo_life life, char *why,
+enum quo_status quo_mark_write(const char *directory, struct quo_boot boot, char *why,
                                size_t why_size);
 
 /* Creates the file ACCEPT-LOSS, by which the operator lets the next start vote without recovering

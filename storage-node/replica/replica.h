@@ -121,7 +121,7 @@ struct quo_replica_verdict {
 struct quo_replica_verdict quo_replica_query(const struct quo_replica_view *view,
                                              uint32_t value_max);
 
-/* What binds a replica that does not vote (api/protocol/catching-up.md, "Lives"): only other nodes
+/* What binds a replica that does not vote (api/protocol/catching-up.md, "Boots"): only other nodes
  * write to it, copies of what some replica holds, and no promise counts any more when it votes
  * again. So promises are no reason to refuse one, nor is a gate, and a record that others have
  * dropped can go. */

@@ -18,7 +18,7 @@ struct quo_horizon {
     uint64_t stored;              /* the horizon on disk */
     uint64_t coming;         /* the last horizon put in a group; equals `stored` once on disk */
     struct quo_group *group; /* the group that writes `coming`, or NULL once it is on disk */
-    uint64_t newest;         /* the highest ballot promised in memory in this life */
+    uint64_t newest;         /* the highest ballot promised in memory in this boot */
     bool is_left;            /* the server is stopping, and has written what promises it could */
 };
 

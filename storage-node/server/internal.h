@@ -131,7 +131,7 @@ struct quo_group {
     struct quo_waiter *waiters;
     size_t waiter_count, waiter_capacity;
     /* What tasks have put into it. */
-    bool lives; /* the lives of the server */
+    bool boots; /* the boots of the server */
     struct quo_hint_note *hints;
 };
 
@@ -268,7 +268,7 @@ struct quo_server {
     uint32_t reading_count;
     uint64_t memory; /* bytes of writes, of what waits and of what their answers show */
 
-    bool fresh; /* no life before this one served */
+    bool fresh; /* no boot before this one served */
     bool serving, draining;
     bool failed; /* the storage is lost for writing, for ever */
     /* The last commit applied nothing, for a time: QUO_DISK_FULL, or QUO_BUSY while a damaged table

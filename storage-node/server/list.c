@@ -3,7 +3,7 @@
  *
  * One request replaces one per partition, so it is answered only if all of those could be: the node
  * must vote in each partition, and have exactly the entries that the proxy uses. For a snapshot,
- * the roster says which partitions are read.
+ * the read set says which partitions are read.
  */
 #include <stdlib.h>
 

@@ -15,7 +15,7 @@
 #include "quorate/store.h"
 #include "quorate/transport.h"
 #include "quorate/version.h"
-#include "storage-node/lives/lives.h"
+#include "storage-node/catch_up/boots.h"
 
 struct quo_server;
 struct quo_node_tasks;
@@ -59,7 +59,7 @@ struct quo_server_options {
     uint32_t heal_after_ms;     /* 0: QUO_HEAL_AFTER_MS */
     uint64_t delete_grace_ms;   /* 0: QUO_DELETE_GRACE_MS */
     uint64_t collect_every_ms;  /* 0: QUO_COLLECT_EVERY_MS */
-    /* What stands beside the store; borrowed for the call. NULL, or no mesh: lives are not
+    /* What stands beside the store; borrowed for the call. NULL, or no mesh: boots are not
      * numbered, and the store is taken to hold all that was ever acknowledged. */
     const struct quo_mark *mark;
     bool accepts_loss;  /* what was forgotten need not be got back: the operator's word */

@@ -5,7 +5,7 @@
 #include "storage-node/server/internal.h"
 
 #define MS UINT64_C(1000)
-#define UNKEPT_MS 5000u /* how long a new snapshot waits for its roster */
+#define UNKEPT_MS 5000u /* how long a new snapshot waits for its read set */
 #define CHECK_EVERY_MS 1000u
 #define NOT_SHOWN UINT8_MAX
 
@@ -128,19 +128,19 @@ static enum quo_status pause_commits(struct quo_server *server, uint64_t peer, u
 }
 
 /* This node counts itself in each partition where it could answer a strong read from its disk. */
-static size_t write_own_roster(const struct quo_server *server, uint64_t peer, uint8_t *out)
+static size_t write_own_read_set(const struct quo_server *server, uint64_t peer, uint8_t *out)
 {
     size_t len = 0;
 
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_data_request query = {
             .peer = peer, .op = QUO_OP_QUERY, .partition = (uint16_t)i};
-        struct quo_roster_row row = {.entry = server->partitions[i].entry};
+        struct quo_read_set_row row = {.entry = server->partitions[i].entry};
 
         if (server->partitions[i].adopting == NULL && quo_partition_votes(server, &query) &&
             (!quo_holes_in_partition(server, i) || QUO_MUTANT(LOST_IS_ABSENT)))
-            row.counted = quo_roster_bit(&row.entry, server->replica);
-        len += quo_roster_row_encode(&row, out + len);
+            row.counted = quo_read_set_bit(&row.entry, server->replica);
+        len += quo_read_set_row_encode(&row, out + len);
     }
     return len;
 }
@@ -149,9 +149,9 @@ static size_t write_own_roster(const struct quo_server *server, uint64_t peer, u
 static void take_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
                           struct quo_snapshot *snapshot)
 {
-    uint8_t *roster = malloc((size_t)server->partition_count * QUO_ROSTER_ROW_MAX);
+    uint8_t *read_set = malloc((size_t)server->partition_count * QUO_READ_SET_ROW_MAX);
 
-    snapshot->of = roster != NULL ? server->store->ops->snapshot_new(server->store) : NULL;
+    snapshot->of = read_set != NULL ? server->store->ops->snapshot_new(server->store) : NULL;
     if (snapshot->of == NULL) {
         end_snapshot(server, snapshot);
         send_answer(server, peer, id, QUO_BUSY, quo_slice(NULL, 0));
@@ -164,9 +164,9 @@ static void take_snapshot(struct quo_server *server, uint64_t peer, uint64_t id,
         review_pause(server);
         snapshot->room = measure_room(server);
         send_answer(server, peer, id, QUO_OK,
-                    quo_slice(roster, write_own_roster(server, peer, roster)));
+                    quo_slice(read_set, write_own_read_set(server, peer, read_set)));
     }
-    free(roster);
+    free(read_set);
 }
 
 static void renew_snapshot(const struct quo_server *server, struct quo_snapshot *snapshot)
@@ -176,28 +176,28 @@ static void renew_snapshot(const struct quo_server *server, struct quo_snapshot 
 }
 
 static enum quo_status keep_snapshot(struct quo_server *server, struct quo_snapshot *snapshot,
-                                     struct quo_slice roster)
+                                     struct quo_slice read_set)
 {
-    uint8_t *least_n = malloc(server->partition_count + roster.len);
-    struct quo_roster_row row;
+    uint8_t *least_n = malloc(server->partition_count + read_set.len);
+    struct quo_read_set_row row;
     size_t at = 0;
 
     if (least_n == NULL)
         return QUO_BUSY;
     for (uint32_t i = 0; i < server->partition_count; i++) {
-        if (!quo_roster_row_next(roster, &at, &row)) {
+        if (!quo_read_set_row_next(read_set, &at, &row)) {
             free(least_n);
             return QUO_MALFORMED;
         }
         least_n[i] = NOT_SHOWN;
-        for (uint8_t n = QUO_REPLICAS_MAX; n > 0 && quo_roster_counts(&row, server->replica, n);
+        for (uint8_t n = QUO_REPLICAS_MAX; n > 0 && quo_read_set_counts(&row, server->replica, n);
              n--)
             least_n[i] = n;
     }
     snapshot->state = QUO_SNAPSHOT_KEPT;
     snapshot->least_n = least_n;
-    snapshot->roster = memcpy(least_n + server->partition_count, roster.data, roster.len);
-    snapshot->roster_len = roster.len;
+    snapshot->read_set = memcpy(least_n + server->partition_count, read_set.data, read_set.len);
+    snapshot->read_set_len = read_set.len;
     renew_snapshot(server, snapshot);
     return QUO_OK;
 }
@@ -235,11 +235,12 @@ static void do_step(struct quo_server *server, uint64_t peer, uint64_t id,
         take_snapshot(server, peer, id, snapshot);
         return;
     } else if (step == QUO_SNAPSHOT_KEEP && state == QUO_SNAPSHOT_TAKEN) {
-        status = keep_snapshot(server, snapshot, message->roster);
+        status = keep_snapshot(server, snapshot, message->read_set);
     } else if ((step == QUO_SNAPSHOT_OPEN || step == QUO_SNAPSHOT_RENEW) &&
                state == QUO_SNAPSHOT_KEPT) {
         renew_snapshot(server, snapshot);
-        bytes = quo_slice(snapshot->roster, step == QUO_SNAPSHOT_OPEN ? snapshot->roster_len : 0);
+        bytes =
+            quo_slice(snapshot->read_set, step == QUO_SNAPSHOT_OPEN ? snapshot->read_set_len : 0);
     } else if (step == QUO_SNAPSHOT_END && snapshot != NULL) {
         end_snapshot(server, snapshot);
     } else {

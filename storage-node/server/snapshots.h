@@ -27,9 +27,9 @@ struct quo_snapshot {
     uint64_t last_line;            /* where the list of changes ended then */
     uint32_t readers;              /* ranges under way */
     /* From KEPT on */
-    uint8_t *least_n; /* by partition: the smallest N for which this node is read */
-    uint8_t *roster;  /* shares the allocation of `least_n` */
-    size_t roster_len;
+    uint8_t *least_n;  /* by partition: the smallest N for which this node is read */
+    uint8_t *read_set; /* shares the allocation of `least_n` */
+    size_t read_set_len;
 };
 
 struct quo_snapshots {

@@ -6,7 +6,7 @@
 
 #include "storage-node/engine/mark.h"
 
-static const struct quo_life seventh = {7, 0x1234};
+static const struct quo_boot seventh = {7, 0x1234};
 
 static int setup(void **state)
 {
@@ -39,19 +39,19 @@ static struct quo_mark read_mark(const struct scratch *s)
     return mark;
 }
 
-static void write_mark(const struct scratch *s, struct quo_life life)
+static void write_mark(const struct scratch *s, struct quo_boot boot)
 {
     char why[512] = "";
-    if (quo_mark_write(s->store, life, why, sizeof why) != QUO_OK)
+    if (quo_mark_write(s->store, boot, why, sizeof why) != QUO_OK)
         fail_msg("%s", why);
 }
 
-static void expect(const struct scratch *s, bool is_copy, struct quo_life life)
+static void expect(const struct scratch *s, bool is_copy, struct quo_boot boot)
 {
     struct quo_mark mark = read_mark(s);
     assert_true(mark.is_there);
     assert_int_equal(mark.is_copy, is_copy);
-    assert_true(quo_life_equal(mark.life, life));
+    assert_true(quo_boot_equal(mark.boot, boot));
 }
 
 static bool born_together(int a, int b)
@@ -87,17 +87,17 @@ static void replace_by_copy(const struct scratch *s)
 TEST(is_not_there_at_first)
 {
     assert_false(read_mark(*state).is_there);
-    write_mark(*state, QUO_LIFE_NONE);
-    expect(*state, false, QUO_LIFE_NONE);
+    write_mark(*state, QUO_BOOT_NONE);
+    expect(*state, false, QUO_BOOT_NONE);
 }
 
-TEST(names_the_last_life)
+TEST(names_the_last_boot)
 {
-    write_mark(*state, QUO_LIFE_NONE);
+    write_mark(*state, QUO_BOOT_NONE);
     write_mark(*state, seventh);
     expect(*state, false, seventh);
-    write_mark(*state, (struct quo_life){8, 9});
-    expect(*state, false, (struct quo_life){8, 9});
+    write_mark(*state, (struct quo_boot){8, 9});
+    expect(*state, false, (struct quo_boot){8, 9});
 }
 
 TEST(outlives_moves_and_other_owners)
@@ -119,8 +119,8 @@ TEST(tells_a_copy_until_it_is_written_anew)
     write_mark(*state, seventh);
     replace_by_copy(*state);
     expect(*state, true, seventh);
-    write_mark(*state, (struct quo_life){8, 9});
-    expect(*state, false, (struct quo_life){8, 9});
+    write_mark(*state, (struct quo_boot){8, 9});
+    expect(*state, false, (struct quo_boot){8, 9});
 }
 
 TEST(takes_a_damaged_one_for_a_copy)
@@ -131,7 +131,7 @@ TEST(takes_a_damaged_one_for_a_copy)
     int fd = open(path, O_WRONLY);
     assert_int_equal(pwrite(fd, "8", 1, 30), 1);
     close(fd);
-    expect(*state, true, QUO_LIFE_NONE);
+    expect(*state, true, QUO_BOOT_NONE);
 }
 
 TEST(takes_the_operators_word_once)

@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 #include "proxy/http/common/ask.h"
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/syntax/etag.h"
 #include "proxy/http/syntax/sf.h"
 
@@ -64,16 +64,16 @@ static struct quo_slice take(struct quo_slice *rest, uint8_t end)
 }
 
 /* What is submitted is something that the service takes. */
-static void check_submission(const struct quo_wish *wish, struct quo_slice body)
+static void check_submission(const struct quo_parsed *parsed, struct quo_slice body)
 {
-    struct quo_request request = quo_wish_submission(wish, body);
+    struct quo_request request = quo_request_submission(parsed, body);
     bool is_consensus = quo_request_is_consensus(&request);
     bool is_plain = request.type == QUO_REQUEST_PUT || request.type == QUO_REQUEST_DELETE;
 
-    QUO_INVARIANT(wish->key_len >= 1 && wish->key_len <= QUO_KEY_MAX && wish->ns != NULL);
+    QUO_INVARIANT(parsed->key_len >= 1 && parsed->key_len <= QUO_KEY_MAX && parsed->ns != NULL);
     QUO_INVARIANT(request.write.tag_count <= QUO_CONDITIONS_MAX);
     QUO_INVARIANT(request.type == QUO_REQUEST_GET || is_plain || is_consensus);
-    QUO_INVARIANT(!is_consensus || (request.consistency.strong && wish->ns->id == 2));
+    QUO_INVARIANT(!is_consensus || (request.consistency.strong && parsed->ns->id == 2));
 }
 
 static void parse_request(struct quo_slice bytes)
@@ -81,7 +81,7 @@ static void parse_request(struct quo_slice bytes)
     struct quo_http_header headers[HEADERS_MAX];
     struct quo_slice line = take(&bytes, '\n');
     struct quo_http_request request = {.headers = headers};
-    static struct quo_wish wish;
+    static struct quo_parsed parsed;
     struct quo_problem problem;
     char document[QUO_PROBLEM_DOCUMENT_MAX];
 
@@ -97,13 +97,13 @@ static void parse_request(struct quo_slice bytes)
     }
     request.body = bytes;
     problem.type = QUO_PROBLEM_NONE;
-    if (quo_request_parse(&request, the_map(), &wish, &problem)) {
+    if (quo_request_parse(&request, the_map(), &parsed, &problem)) {
         QUO_INVARIANT(problem.type == QUO_PROBLEM_NONE);
-        const enum quo_route route = wish.route;
-        if (wish.method != QUO_METHOD_OPTIONS &&
+        const enum quo_route route = parsed.route;
+        if (parsed.method != QUO_METHOD_OPTIONS &&
             (route == QUO_ROUTE_KEY || route == QUO_ROUTE_ADD || route == QUO_ROUTE_COUNTER ||
              route == QUO_ROUTE_OPERATION || route == QUO_ROUTE_RESOLVE))
-            check_submission(&wish, bytes);
+            check_submission(&parsed, bytes);
         return;
     }
     QUO_INVARIANT(problem.type != QUO_PROBLEM_NONE && problem.outcome == QUO_NOT_APPLIED);

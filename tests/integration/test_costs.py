@@ -42,7 +42,7 @@ class Costs(unittest.TestCase):
 
     @classmethod
     def wait_until_quiet(cls):
-        """Nodes keep what they tell each other of their lives: at the start, then once a minute."""
+        """Nodes keep what they tell each other of their boots: at the start, then once a minute."""
         seen = [counters(cls.cluster)]
 
         def is_quiet():

@@ -55,7 +55,7 @@ OWNERS = {
 PURE = {"quo_base", "quo_version", "quo_map", "quo_rpc", "quo_access", "quo_session",
         "quo_collection_rules",
         "quo_coordinator", "quo_replica", "quo_antientropy", "quo_handoff", "quo_gc",
-        "quo_lives"}
+        "quo_catch_up"}
 # Folders that decide as those do, but over documents: memory and the parser, still no port.
 THINKERS = {"quo_text", "quo_change"}
 DRIVERS = {"quo_service", "quo_collections", "quo_listing", "quo_atomic", "quo_server",

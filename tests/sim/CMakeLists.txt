@@ -67,7 +67,7 @@ set_tests_properties(sim.mutants PROPERTIES LABELS "long;mutants" TIMEOUT 1800)
 if(NOT QUO_SANITIZE)
     set(plain_sources)
     foreach(layer quo_base_t quo_version_t quo_map_t quo_rpc_t quo_change_t quo_coordinator_t quo_collection_rules_t quo_text_t quo_service_t quo_collections_t quo_listing_t quo_changes_t quo_atomic_t quo_cluster_rules_t
-            quo_replica_t quo_antientropy_t quo_handoff_t quo_gc_t quo_lives_t quo_server_t quo_background_t quo_checker quo_sim quorate-sim)
+            quo_replica_t quo_antientropy_t quo_handoff_t quo_gc_t quo_catch_up_t quo_server_t quo_background_t quo_checker quo_sim quorate-sim)
         get_target_property(sources ${layer} SOURCES)
         get_target_property(folder ${layer} SOURCE_DIR)
         foreach(source ${sources})

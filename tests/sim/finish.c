@@ -309,7 +309,7 @@ static void judge_answers(struct sim *sim)
 static bool all_vote(const struct sim *sim)
 {
     struct quo_server_voting voting;
-    for (uint32_t n = 0; n < sim->swarm.nodes && sim->swarm.lives; n++) {
+    for (uint32_t n = 0; n < sim->swarm.nodes && sim->swarm.boots; n++) {
         if (!sim->processes[n].alive)
             return false;
         quo_server_voting(sim->processes[n].server, &voting);

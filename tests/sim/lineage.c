@@ -241,7 +241,7 @@ bool sim_lineage_noted(struct sim *sim, uint32_t node, struct quo_slice data_key
     }
     /* While replicas change, and where they forget, it is not known what is chosen. */
     if (quo_version_is_none(find_effect(sim, key, &opid)->at) && !sim->swarm.move &&
-        !sim->swarm.lives)
+        !sim->swarm.boots)
         sim_accuse(sim, key, "%s notes what was not chosen", name);
     judge_entry(sim, key, &entry);
     return true;

@@ -126,7 +126,7 @@ static void announce_map(struct sim *sim, struct sim_process *proxy)
 static bool change_namespace(struct sim *sim, struct sim_process *proxy,
                              enum quo_namespace_verb verb)
 {
-    struct quo_namespace_wish wish = {.verb = verb, .ns = sim->all->namespaces[0]};
+    struct quo_namespace_spec spec = {.verb = verb, .ns = sim->all->namespaces[0]};
     struct quo_map *map = sim->draft;
     bool informed[SIM_NODES_MAX], is_changed = false;
     struct sim_map kept;
@@ -140,9 +140,9 @@ static bool change_namespace(struct sim *sim, struct sim_process *proxy,
         announce_map(sim, proxy);
         return false;
     }
-    snprintf(wish.ns.name, sizeof wish.ns.name, NAME);
+    snprintf(spec.ns.name, sizeof spec.ns.name, NAME);
     const enum quo_status status =
-        quo_namespace_change(map, &wish, ++map->epoch, &is_changed, why, sizeof why);
+        quo_namespace_change(map, &spec, ++map->epoch, &is_changed, why, sizeof why);
     sim_map_keep(sim, map, &kept);
     const bool is_published = sim_map_publish(sim, &kept);
     QUO_REQUIRE(status == QUO_OK && is_changed && is_published);

@@ -35,8 +35,8 @@ static const char *type_name(uint8_t type)
         return "HINT";
     case QUO_MESSAGE_FLOOR: /* of no key at all */
         return "FLOOR";
-    case QUO_MESSAGE_LIFE:
-        return "LIFE";
+    case QUO_MESSAGE_BOOT:
+        return "BOOT";
     case QUO_MESSAGE_SCAN: /* answered by a page, unless it is refused */
         return "SCAN";
     case QUO_MESSAGE_SCAN_LIVE: /* likewise */
@@ -311,7 +311,7 @@ void sim_oracle_forgot(struct sim *sim, uint32_t node)
 }
 
 /* Whether what the node writes is a vote: until it has caught up it takes copies, whatever it may
- * have promised. A node may stop to vote at any time, when it hears of a life that it does not
+ * have promised. A node may stop to vote at any time, when it hears of a boot that it does not
  * know. */
 static bool is_vote(const struct sim *sim, const struct sim_disk *disk, uint32_t key)
 {
@@ -343,8 +343,8 @@ void sim_oracle_turned(struct sim_process *node)
     struct sim_disk *disk = node->disk;
     struct quo_server_voting voting;
     quo_server_voting(node->server, &voting);
-    if (!disk->is_marked && !quo_life_is_none(voting.life)) {
-        disk->mark = (struct quo_mark){.is_there = true, .life = voting.life};
+    if (!disk->is_marked && !quo_boot_is_none(voting.boot)) {
+        disk->mark = (struct quo_mark){.is_there = true, .boot = voting.boot};
         disk->is_marked = true;
     }
     disk->is_behind = voting.partitions > 0 || disk->hole_count > 0;

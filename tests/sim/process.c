@@ -136,7 +136,7 @@ static void start_node(struct sim_process *p)
                                          .memory_max = s->memory_max,
                                          .limits = s->limits.guaranteed != 0 ? &s->limits : NULL,
                                          .keyed_max = s->keyed_max,
-                                         .mark = s->lives ? &p->disk->mark : NULL,
+                                         .mark = s->boots ? &p->disk->mark : NULL,
                                          .is_node = sim_network_is_node,
                                          .forgotten_ms = s->forgotten_ms,
                                          .keeps_changes = s->follow_us > 0,
@@ -401,7 +401,7 @@ void sim_process_end_turn(struct sim_process *p)
 {
     if (p->is_node)
         quo_server_end_turn(p->server);
-    if (p->is_node && sim_world->swarm.lives)
+    if (p->is_node && sim_world->swarm.boots)
         sim_oracle_turned(p);
     sim_network_flush(p);
     set_timer(p);

@@ -211,7 +211,7 @@ struct sim_disk {
     uint32_t error_permille; /* of commits, gets and loads that fail */
     bool wiped;              /* lost for good */
     struct quo_mark mark;    /* beside the store */
-    bool is_marked;          /* it names the life that runs */
+    bool is_marked;          /* it names the boot that runs */
     uint32_t map;            /* epoch of the newest one that is kept there */
     struct sim_copy *copy;   /* made of it earlier; NULL: none */
     struct sim_hole holes[SIM_HOLES_MAX];
@@ -556,7 +556,7 @@ struct sim_swarm {
     bool asks_behind; /* proxies ask those that come back whether they have caught up */
     uint32_t exchange_every_ms, exchange_pause_ms;
     uint32_t grace_ms, collect_every_ms; /* of deletes; 0: as they are made */
-    bool lives;                          /* they number their lives: disks may forget */
+    bool boots;                          /* they number their boots: disks may forget */
     uint32_t forgotten_ms;               /* how long what was forgotten may count */
     bool idle; /* at the end keys are left half-way, and a replica without its vote */
 };

@@ -196,16 +196,16 @@ static void draw_returns(uint64_t seed, struct sim_swarm *s)
     s->asks_behind = s->mesh && sim_chance(&rng, 125);
 }
 
-/* Disks that forget, on nodes that number their lives. What was forgotten may count for as long as
+/* Disks that forget, on nodes that number their boots. What was forgotten may count for as long as
  * the longest operation takes that has begun before, a promise for the next one included. Likewise.
  */
-static void draw_lives(uint64_t seed, struct sim_swarm *s)
+static void draw_boots(uint64_t seed, struct sim_swarm *s)
 {
     struct sim_rng rng;
     sim_rng_seed(&rng, seed ^ 0x6c697665);
     if (!sim_chance(&rng, 250) || s->ws < 2 || s->move)
         return;
-    s->lives = s->mesh = true;
+    s->boots = s->mesh = true;
     s->exchange_every_ms = (uint32_t)sim_between(&rng, 20, 1000);
     s->forgotten_ms = s->timeout_max_ms + 3000 + (has_consensus(s) ? QUO_WARM_IDLE_MS : 0);
     s->weight_fault[SIM_FAULT_WIPE] = 0;
@@ -399,10 +399,10 @@ static void draw_idle(uint64_t seed, struct sim_swarm *s)
 {
     struct sim_rng rng;
     sim_rng_seed(&rng, seed ^ 0x69646c65);
-    s->idle = has_consensus(s) && s->ws >= 2 && sim_chance(&rng, s->lives || s->move ? 500 : 100);
-    if (!s->idle || s->lives)
+    s->idle = has_consensus(s) && s->ws >= 2 && sim_chance(&rng, s->boots || s->move ? 500 : 100);
+    if (!s->idle || s->boots)
         return;
-    s->lives = s->mesh = true;
+    s->boots = s->mesh = true;
     s->exchange_every_ms = (uint32_t)sim_between(&rng, 20, 1000);
     s->forgotten_ms = s->timeout_max_ms + 3000 + QUO_WARM_IDLE_MS;
 }
@@ -413,7 +413,7 @@ static void draw_crowd(uint64_t seed, struct sim_swarm *s)
 {
     struct sim_rng rng;
     sim_rng_seed(&rng, seed ^ 0x63726f77);
-    if (!has_consensus(s) || s->lives || s->transfer_ops > 0 || !sim_chance(&rng, 300))
+    if (!has_consensus(s) || s->boots || s->transfer_ops > 0 || !sim_chance(&rng, 300))
         return;
     s->crowd_permille = (uint32_t)sim_between(&rng, 200, 900);
     s->clients = SIM_CLIENTS_MAX;
@@ -451,7 +451,7 @@ static void draw_followers(uint64_t seed, struct sim_swarm *s)
 {
     struct sim_rng rng;
     sim_rng_seed(&rng, seed ^ 0x666f6c6c);
-    if (!sim_chance(&rng, s->lives || s->accounts > 0 || s->collection_ops > 0 ? 200 : 80))
+    if (!sim_chance(&rng, s->boots || s->accounts > 0 || s->collection_ops > 0 ? 200 : 80))
         return;
     s->follow_us = (s->think_max_us + s->latency_max_us) * (uint32_t)sim_between(&rng, 1, 3);
     s->changes_max = sim_chance(&rng, 200) ? (uint32_t)sim_between(&rng, 4, 30) : 200;
@@ -491,7 +491,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_cache(seed, &s);
     draw_notes(seed, &s);
     draw_sessions(seed, &s);
-    draw_lives(seed, &s);
+    draw_boots(seed, &s);
     draw_moves(seed, &s);
     draw_zones(seed, &s);
     draw_resizes(seed, &s);
@@ -541,8 +541,8 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
     if (s->grace_ms > 0)
         fprintf(out, ", collect deletes of %" PRIu32 " ms ago every %" PRIu32 " ms", s->grace_ms,
                 s->collect_every_ms);
-    if (s->lives)
-        fprintf(out, ", number their lives");
+    if (s->boots)
+        fprintf(out, ", number their boots");
     if (s->cache_bytes > 0)
         fprintf(out, ", %" PRIu32 " bytes of records in memory", s->cache_bytes);
     if (s->keyed_max < QUO_RING_KEYED_WANTED)

@@ -6,7 +6,7 @@ import sys
 from typing import IO
 
 from client import Failure
-from local import nodes, ports, prepare, wishes
+from local import nodes, ports, prepare, spec
 from local.folder import HOME, Folder, quoted
 from local.processes import Processes
 from local.show import Show
@@ -14,11 +14,11 @@ from local.show import Show
 
 def perform(action: str, name: str, command: str) -> int:
     """Returns the exit status. `command`: what the user has typed to call this program."""
-    wishes.check_variables()
+    spec.check_variables()
     folder = Folder(command)
     processes = Processes(folder)
     if action in ("start", "show"):
-        wishes.read(folder)  # wrong ones leave no folder behind
+        spec.read(folder)  # wrong settings leave no folder behind
         try:
             folder.path.mkdir(parents=True, exist_ok=True)
         except OSError as error:
@@ -84,7 +84,7 @@ def _provide_programs(folder: Folder) -> None:
 
 def _start(processes: Processes) -> None:
     folder = processes.folder
-    wanted = wishes.read(folder)
+    wanted = spec.read(folder)
     ports.check_proxies(processes, wanted)
     _provide_programs(folder)
     prepare.write_all(processes, wanted)

@@ -5,7 +5,7 @@ from typing import Dict, Iterator, List, Optional
 
 from client import Failure
 from local.processes import Processes
-from local.wishes import Wishes, variable
+from local.spec import Spec, variable
 
 
 def _is_taken(port: int) -> bool:
@@ -21,18 +21,18 @@ def _is_taken(port: int) -> bool:
     return False
 
 
-def _of_proxies(wishes: Wishes) -> Dict[int, str]:
+def _of_proxies(spec: Spec) -> Dict[int, str]:
     """With the variable that sets each."""
-    firsts = {"QUORATE_PORT": wishes.port, "QUORATE_TLS_PORT": wishes.tls_port}
+    firsts = {"QUORATE_PORT": spec.port, "QUORATE_TLS_PORT": spec.tls_port}
     return {first + number: name for name, first in firsts.items() if first
-            for number in range(wishes.proxies)}
+            for number in range(spec.proxies)}
 
 
-def check_proxies(processes: Processes, wishes: Wishes) -> None:
+def check_proxies(processes: Processes, spec: Spec) -> None:
     # A proxy that runs is stopped before its port is used for another.
     ours = {processes.folder.port(name, setting) for name in processes.running("proxy")
             for setting in ("listen", "tls")}
-    for port, name in _of_proxies(wishes).items():
+    for port, name in _of_proxies(spec).items():
         if port not in ours and _is_taken(port):
             raise Failure(f"port {port} is taken by another program; set {name} to a free one")
 
@@ -50,12 +50,12 @@ def check_stopped(processes: Processes, names: List[str]) -> None:
                               f"  What to do: stop that program; ss -tanp sport = {port} names it.")
 
 
-def free(processes: Processes, wishes: Optional[Wishes] = None) -> Iterator[int]:
+def free(processes: Processes, spec: Optional[Spec] = None) -> Iterator[int]:
     """For nodes. A port of a process that does not run now is not free."""
     folder, first = processes.folder, variable("NODE_PORT", 7101)
     text = "".join(map(folder.read, ["map.json", *(f"{name}.conf" for name in folder.names())]))
     promised = {int(port) for port in re.findall(r'port"?(?: =|:) *([0-9]+)', text)}
-    promised.update(_of_proxies(wishes) if wishes else ())
+    promised.update(_of_proxies(spec) if spec else ())
     yield from (port for port in range(first, 65536)
                 if port not in promised and not _is_taken(port))
     raise Failure(f"no free port above {first}; set QUORATE_NODE_PORT to a lower one")

@@ -12,7 +12,7 @@ from client import Failure
 from local import ports
 from local.folder import MAKE_CERTIFICATE, Folder, number_of
 from local.processes import Processes
-from local.wishes import Wishes
+from local.spec import Spec
 
 NAMESPACES = {"default": "mixed", "bank": "cas", "social": "crdt"}
 TIMEOUT_MS = 5000  # a busy machine, or one with a slow disk, is no reason for a try to fail
@@ -21,18 +21,18 @@ RIGHTS = {"admin": 'write = "*"; watch = true; operate = true;',
           "app": f"write = {json.dumps(list(NAMESPACES))};"}
 
 
-def write_all(processes: Processes, wishes: Wishes) -> None:
-    """Writes what is missing or not as wished, and stops the processes that this concerns."""
+def write_all(processes: Processes, spec: Spec) -> None:
+    """Writes what is missing or differs from `spec`, and stops the processes that this concerns."""
     folder = processes.folder
     if not folder.has("map.json"):
-        _create_cluster(folder, wishes, ports.free(processes, wishes))
-    if wishes.tls_port:
+        _create_cluster(folder, spec, ports.free(processes, spec))
+    if spec.tls_port:
         _make_https_certificate(processes)
-    if wishes.guard:
+    if spec.guard:
         _make_member_certificates(folder)
         _make_tokens(folder)
-    _update_nodes(processes, wishes.guard)
-    _update_proxies(processes, wishes)
+    _update_nodes(processes, spec.guard)
+    _update_proxies(processes, spec)
 
 
 def check_place(folder: Folder) -> None:
@@ -75,15 +75,15 @@ def _node_lines(folder: Folder, name: str, guard: bool, admin: Optional[int],
     return lines + ([_membership(folder, folder.replica_of(name))] if guard else [])
 
 
-def _proxy_lines(folder: Folder, name: str, wishes: Wishes) -> List[str]:
+def _proxy_lines(folder: Folder, name: str, spec: Spec) -> List[str]:
     """A guarded proxy serves HTTPS alone, on the port that is HTTP's otherwise."""
     lines, offset = [f"map = {_path(folder, 'map.json')};"], number_of(name) - 1
-    if wishes.guard:
+    if spec.guard:
         lines += ['listen : { host = "127.0.0.1"; plain = false; };',
                   f"access = {_path(folder, 'access.conf')};", _membership(folder, "proxy")]
     else:
-        lines.append(f'listen : {{ host = "127.0.0.1"; port = {wishes.port + offset}; }};')
-    port, keys = (wishes.port, "certificates") if wishes.guard else (wishes.tls_port, "tls")
+        lines.append(f'listen : {{ host = "127.0.0.1"; port = {spec.port + offset}; }};')
+    port, keys = (spec.port, "certificates") if spec.guard else (spec.tls_port, "tls")
     if port:
         lines.append(f"tls : {{ port = {port + offset}; certificate = "
                      f"{_path(folder, f'{keys}/proxy.pem')}; "
@@ -101,18 +101,18 @@ def _init_node(folder: Folder, name: str, cluster: str) -> str:
                  folder.path / name, "--cluster", cluster)
 
 
-def _create_cluster(folder: Folder, wishes: Wishes, free: Iterator[int]) -> None:
+def _create_cluster(folder: Folder, spec: Spec, free: Iterator[int]) -> None:
     """The map comes last, so its presence says that the cluster is complete."""
     if any(folder.path.glob("node-[0-9]*.log")):
         raise Failure(f"{folder.path} has nodes that have run, but no map.json: put it back, or "
                       "stop the cluster and remove the directory to begin anew")
-    names = [f"node-{number + 1}" for number in range(wishes.nodes)]
+    names = [f"node-{number + 1}" for number in range(spec.nodes)]
     for name in {*folder.names("node"), *names}:  # what an interrupted first start has left
         shutil.rmtree(folder.path / name, ignore_errors=True)
         folder.remove(f"{name}.conf")
     cluster, nodes = "a" + secrets.token_hex(8)[1:], []  # never 0
     for number, name in enumerate(names):
-        zone = {"zone": string.ascii_lowercase[number % wishes.zones]} if wishes.zones else {}
+        zone = {"zone": string.ascii_lowercase[number % spec.zones]} if spec.zones else {}
         nodes.append({"name": name, "replica": _init_node(folder, name, cluster),
                       "host": "127.0.0.1", "port": next(free), **zone})
         _write_settings(folder, name, _node_lines(folder, name, False, next(free)))
@@ -121,7 +121,7 @@ def _create_cluster(folder: Folder, wishes: Wishes, free: Iterator[int]) -> None
     node_lines, namespace_lines = (",\n".join(f"    {json.dumps(row)}" for row in rows)
                                    for rows in (nodes, namespaces))
     folder.write("map.json",
-                 f'{{"cluster": "{cluster}", "epoch": 1, "replicas": {min(wishes.nodes, 3)},\n'
+                 f'{{"cluster": "{cluster}", "epoch": 1, "replicas": {min(spec.nodes, 3)},\n'
                  f' "nodes": [\n{node_lines}\n ],\n "namespaces": [\n{namespace_lines}\n ]}}\n')
 
 
@@ -151,18 +151,18 @@ def _update_nodes(processes: Processes, guard: bool) -> None:
             _write_settings(folder, name, lines)
 
 
-def _update_proxies(processes: Processes, wishes: Wishes) -> None:
+def _update_proxies(processes: Processes, spec: Spec) -> None:
     """Lines that a user has added stay as long as the others are right."""
     folder = processes.folder
-    for name in (f"proxy-{number + 1}" for number in range(wishes.proxies)):
-        lines = _proxy_lines(folder, name, wishes)
+    for name in (f"proxy-{number + 1}" for number in range(spec.proxies)):
+        lines = _proxy_lines(folder, name, spec)
         if not set(lines) <= set(folder.read(f"{name}.conf").split("\n")) or \
-                (folder.port(name, "tls") and not wishes.guard and not wishes.tls_port):
+                (folder.port(name, "tls") and not spec.guard and not spec.tls_port):
             processes.stop(name)
             # One loop each: proxies, nodes and clients share the cores of this machine.
             _write_settings(folder, name, [lines[0], "loops = 1;", *lines[1:]])
     for name in folder.names("proxy"):
-        if number_of(name) > wishes.proxies:
+        if number_of(name) > spec.proxies:
             processes.stop(name)
             folder.remove(f"{name}.conf")
 

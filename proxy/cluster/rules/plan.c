@@ -146,23 +146,23 @@ static enum quo_plan_fault refuse_name(struct draft *draft, const char *name)
 
 /* A request that is repeated, after Ctrl-C or a lost response, joins the plan that it started. It
  * may add that the leaving nodes are now known to be destroyed. */
-static enum quo_plan_fault join_plan(struct draft *draft, const struct quo_plan_wish *wish)
+static enum quo_plan_fault join_plan(struct draft *draft, const struct quo_plan_spec *spec)
 {
     struct quo_map *map = draft->map;
 
-    for (uint32_t i = 0; i < wish->count; i++) {
-        const struct quo_plan_change *change = &wish->changes[i];
+    for (uint32_t i = 0; i < spec->count; i++) {
+        const struct quo_plan_change *change = &spec->changes[i];
         if (change->type != QUO_PLAN_ADD && find_node(map, change->name) == NULL)
             return refuse_name(draft, change->name);
         if (!is_under_way(map, change))
             return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
     }
-    if (wish->replicas != 0 && wish->replicas != quo_map_planned_replicas(map))
+    if (spec->replicas != 0 && spec->replicas != quo_map_planned_replicas(map))
         return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
-    if (wish->accept_loss && !map->plan.accept_loss)
+    if (spec->accept_loss && !map->plan.accept_loss)
         return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way, and may lose nothing.",
                       (unsigned)map->plan.id);
-    if (wish->destroyed && !map->plan.destroyed) {
+    if (spec->destroyed && !map->plan.destroyed) {
         map->plan.destroyed = true;
         map->epoch++;
     }
@@ -291,10 +291,10 @@ static enum quo_plan_fault check_zones(struct draft *draft, uint32_t known)
 }
 
 /* Replacing a node by one with the same weight and zone changes no node's share. */
-static bool changes_shares(struct quo_map *map, const struct quo_plan_wish *wish)
+static bool changes_shares(struct quo_map *map, const struct quo_plan_spec *spec)
 {
-    for (uint32_t i = 0; i < wish->count; i++) {
-        const struct quo_plan_change *change = &wish->changes[i];
+    for (uint32_t i = 0; i < spec->count; i++) {
+        const struct quo_plan_change *change = &spec->changes[i];
         const struct quo_node_info *old = find_node(map, change->name);
         if (change->type != QUO_PLAN_REPLACE ||
             (change->node.weight != 0 && change->node.weight != old->weight) ||
@@ -320,13 +320,13 @@ static bool fits_map_file(const struct quo_map *map)
 }
 
 static enum quo_plan_fault change_namespace(struct draft *draft, const struct quo_map *map,
-                                            const struct quo_namespace_wish *wish)
+                                            const struct quo_namespace_spec *spec)
 {
     bool changes = false;
 
     if (map->plan.id != 0)
         return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
-    switch (quo_namespace_change(draft->map, wish, map->epoch + 1, &changes, draft->why,
+    switch (quo_namespace_change(draft->map, spec, map->epoch + 1, &changes, draft->why,
                                  draft->why_size)) {
     case QUO_OK:
         draft->map->epoch += changes;
@@ -338,7 +338,7 @@ static enum quo_plan_fault change_namespace(struct draft *draft, const struct qu
     }
 }
 
-enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_wish *wish,
+enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_spec *spec,
                                    struct quo_map *next, char *why, size_t why_size)
 {
     struct draft draft = {next, why, why_size};
@@ -346,28 +346,28 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     char trouble[256];
 
     quo_map_copy(next, map);
-    if (wish->ns.verb != QUO_NAMESPACE_KEEP)
-        return change_namespace(&draft, map, &wish->ns);
+    if (spec->ns.verb != QUO_NAMESPACE_KEEP)
+        return change_namespace(&draft, map, &spec->ns);
     if (map->plan.id != 0)
-        return join_plan(&draft, wish);
-    for (uint32_t i = 0; i < wish->count && fault == QUO_PLAN_FINE; i++)
-        fault = make_change(&draft, &wish->changes[i]);
+        return join_plan(&draft, spec);
+    for (uint32_t i = 0; i < spec->count && fault == QUO_PLAN_FINE; i++)
+        fault = make_change(&draft, &spec->changes[i]);
     if (fault == QUO_PLAN_FINE)
         fault = check_zones(&draft, map->node_count);
-    if (fault == QUO_PLAN_FINE && wish->replicas != 0)
-        fault = change_replicas(&draft, wish->replicas);
+    if (fault == QUO_PLAN_FINE && spec->replicas != 0)
+        fault = change_replicas(&draft, spec->replicas);
     if (fault == QUO_PLAN_FINE)
         fault = check_count(&draft);
     if (fault != QUO_PLAN_FINE)
         return fault;
     next->epoch = map->epoch + 1;
     next->plan.id = next->epoch;
-    next->plan.destroyed = wish->destroyed;
-    next->plan.accept_loss = wish->accept_loss;
+    next->plan.destroyed = spec->destroyed;
+    next->plan.accept_loss = spec->accept_loss;
     next->entries_digest = quo_map_digest_entries(next);
     if (quo_map_check(next, trouble, sizeof trouble) != QUO_OK)
         return REFUSE(&draft, QUO_PLAN_INVALID, "The cluster map would not be valid: %s.", trouble);
-    quo_map_want(next, changes_shares(next, wish));
+    quo_map_want(next, changes_shares(next, spec));
     if (!fits_map_file(next))
         return REFUSE(&draft, QUO_PLAN_INVALID,
                       "So much would move that the cluster map would be too large; change fewer "

@@ -3,7 +3,7 @@
 #ifndef QUORATE_CLUSTER_RULES_PLAN_H
 #define QUORATE_CLUSTER_RULES_PLAN_H
 
-#include "proxy/cluster/rules/namespace_wish.h"
+#include "proxy/cluster/rules/namespace_spec.h"
 
 #define QUO_PLAN_CHANGES_MAX QUO_NODES_MAX
 
@@ -22,11 +22,11 @@ struct quo_plan_change {
     uint32_t weight;
 };
 
-struct quo_plan_wish {
+struct quo_plan_spec {
     uint32_t count;
     struct quo_plan_change changes[QUO_PLAN_CHANGES_MAX];
     uint8_t replicas;             /* The new number of replicas; 0 leaves it unchanged. */
-    struct quo_namespace_wish ns; /* A change of a namespace, instead of the above. */
+    struct quo_namespace_spec ns; /* A change of a namespace, instead of the above. */
     bool accept_loss, destroyed;  /* As in struct quo_map_plan. */
 };
 
@@ -53,7 +53,7 @@ enum quo_plan_fault {
  * running plan already covers the request, its id stays, and so does the epoch unless the request
  * adds something. `next` must be zeroed before its first use. Returns the fault, with a message in
  * `why`. The replica ids of new nodes may be 0, but then QUO_PLAN_INVALID is meaningless. */
-enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_wish *wish,
+enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_spec *spec,
                                    struct quo_map *next, char *why, size_t why_size);
 
 /* What a plan moves. */

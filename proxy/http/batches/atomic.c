@@ -9,13 +9,13 @@
 /* A line, while the request is being parsed. */
 struct line {
     struct quo_batch_line text;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 };
 
 struct lines {
     size_t count; /* QUO_ATOMIC_MAX + 1 means that there are too many. */
     struct line *list;
-    const struct quo_wish *wishes[QUO_ATOMIC_MAX + 1];
+    const struct quo_parsed *requests[QUO_ATOMIC_MAX + 1];
 };
 
 /* This is kept in the request's pool until the response is made. */
@@ -142,8 +142,8 @@ static bool read_check(struct line *line, struct quo_problem *problem)
 {
     if (!line->text.is_check)
         return true;
-    line->wish.write.digest = ~line->wish.write.digest; /* It must differ from a delete's. */
-    return line->wish.write.condition != QUO_CONDITION_NONE ||
+    line->parsed.write.digest = ~line->parsed.write.digest; /* It must differ from a delete's. */
+    return line->parsed.write.condition != QUO_CONDITION_NONE ||
            QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "A check needs if-match or if-none-match.");
 }
 
@@ -153,9 +153,9 @@ static bool parse_line(struct quo_http_exchange *exchange, struct quo_slice text
     struct quo_http *http = exchange->http;
 
     return quo_batch_line_parse(text, &ret->text, problem) &&
-           take_key(http->wish.request, &ret->text, problem) &&
-           http->ops->accept(exchange, &ret->text.request, &ret->wish, problem) &&
-           quo_atomic_check_line(&ret->text.request, &ret->wish, problem) &&
+           take_key(http->parsed.request, &ret->text, problem) &&
+           http->ops->accept(exchange, &ret->text.request, &ret->parsed, problem) &&
+           quo_atomic_check_line(&ret->text.request, &ret->parsed, problem) &&
            read_check(ret, problem);
 }
 
@@ -169,12 +169,12 @@ static bool parse_lines(struct quo_http_exchange *exchange, struct quo_slice res
         struct line *line = &lines->list[lines->count];
 
         line->text = (struct quo_batch_line){.members = NULL};
-        lines->wishes[lines->count++] = &line->wish;
+        lines->requests[lines->count++] = &line->parsed;
         *ret_line = (uint32_t)lines->count;
         if (lines->count <= QUO_ATOMIC_MAX && !parse_line(exchange, text, line, problem))
             return false;
     }
-    return quo_atomic_check(lines->wishes, lines->count, ret_line, problem);
+    return quo_atomic_check(lines->requests, lines->count, ret_line, problem);
 }
 
 static uint32_t timeout_of(const struct lines *lines, uint32_t timeout_ms)
@@ -182,7 +182,7 @@ static uint32_t timeout_of(const struct lines *lines, uint32_t timeout_ms)
     uint32_t longest_ms = 0;
 
     for (size_t i = 0; i < lines->count; i++)
-        longest_ms = QUO_MAX(longest_ms, lines->wishes[i]->ns->timeout_ms);
+        longest_ms = QUO_MAX(longest_ms, lines->requests[i]->ns->timeout_ms);
     return timeout_ms != 0 ? timeout_ms : longest_ms;
 }
 
@@ -192,12 +192,12 @@ static void keep_operations(struct quo_http_exchange *exchange, const struct lin
 
     kept->count = lines->count;
     for (size_t i = 0; i < lines->count; i++) {
-        const struct quo_wish *wish = lines->wishes[i];
+        const struct quo_parsed *parsed = lines->requests[i];
 
-        kept->operations[i] = quo_operation_of(wish);
-        kept->operations[i].consistency = quo_atomic_request_consistency(wish, 0);
+        kept->operations[i] = quo_operation_of(parsed);
+        kept->operations[i].consistency = quo_atomic_request_consistency(parsed, 0);
         kept->operations[i].key =
-            quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
+            quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
     }
     exchange->kept = kept;
 }
@@ -205,24 +205,24 @@ static void keep_operations(struct quo_http_exchange *exchange, const struct lin
 static void submit_lines(struct quo_http_exchange *exchange, const struct lines *lines,
                          uint32_t timeout_ms)
 {
-    const bool is_write = quo_method_is_write(lines->wishes[0]->method);
+    const bool is_write = quo_method_is_write(lines->requests[0]->method);
     struct quo_request requests[QUO_ATOMIC_MAX];
     struct quo_atomic_request request = {
         .lines = requests, .count = (uint8_t)lines->count, .timeout_ms = timeout_ms};
     struct quo_begun begun = {0};
 
     for (size_t i = 0; i < lines->count; i++) {
-        const struct quo_wish *wish = lines->wishes[i];
+        const struct quo_parsed *parsed = lines->requests[i];
 
-        requests[i] = quo_wish_submission(wish, lines->list[i].text.request.body);
-        requests[i].consistency = quo_atomic_request_consistency(wish, timeout_ms);
+        requests[i] = quo_request_submission(parsed, lines->list[i].text.request.body);
+        requests[i].consistency = quo_atomic_request_consistency(parsed, timeout_ms);
         if (lines->list[i].text.is_check)
             requests[i].type = QUO_REQUEST_CHECK;
     }
     if (is_write) {
         request.opid = requests[0].write.opid;
         quo_opid_make_atomic(&request.opid);
-        request.digest = quo_atomic_digest(lines->wishes, lines->count);
+        request.digest = quo_atomic_digest(lines->requests, lines->count);
     }
     quo_http_exchange_wait(exchange);
     struct quo_service *service = exchange->http->options.service;
@@ -235,11 +235,11 @@ static void submit_lines(struct quo_http_exchange *exchange, const struct lines 
 /* The batch waits in the queue of its first line's namespace. Each key takes about two requests. */
 static void admit_lines(struct quo_http_exchange *exchange, const struct lines *lines)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
-    const size_t cost = 2 * lines->count * QUO_COST_REQUEST + wish->request->body.len;
-    uint32_t timeout_ms = timeout_of(lines, wish->ask.timeout_ms);
+    const struct quo_parsed *parsed = &exchange->http->parsed;
+    const size_t cost = 2 * lines->count * QUO_COST_REQUEST + parsed->request->body.len;
+    uint32_t timeout_ms = timeout_of(lines, parsed->ask.timeout_ms);
 
-    if (!quo_http_exchange_may_begin(exchange, lines->wishes[0]->ns, (uint32_t)cost, &timeout_ms))
+    if (!quo_http_exchange_may_begin(exchange, lines->requests[0]->ns, (uint32_t)cost, &timeout_ms))
         return;
     keep_operations(exchange, lines);
     submit_lines(exchange, lines, timeout_ms);
@@ -261,7 +261,7 @@ void quo_atomic_begin(struct quo_http_exchange *exchange, struct quo_slice text)
     if (!is_fine) {
         exchange->facts.line = line;
         quo_http_refuse(exchange, &problem);
-    } else if (quo_method_is_write(lines.wishes[0]->method) &&
+    } else if (quo_method_is_write(lines.requests[0]->method) &&
                !quo_service_writes_atomic(exchange->http->options.service)) {
         answer_too_old(exchange);
     } else if (quo_http_exchange_has_room(exchange)) {

@@ -9,9 +9,9 @@ static bool refuse(struct quo_problem *problem, const char *why)
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "%s", why);
 }
 
-static bool is_write(const struct quo_wish *wish)
+static bool is_write(const struct quo_parsed *parsed)
 {
-    return quo_method_is_write(wish->method);
+    return quo_method_is_write(parsed->method);
 }
 
 /* Lines are at level strong. Level all is more than is needed, but is allowed. */
@@ -42,30 +42,30 @@ static bool check_headers(const struct quo_http_request *line, bool writes,
     return true;
 }
 
-bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo_wish *wish,
+bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo_parsed *parsed,
                            struct quo_problem *problem)
 {
-    if (wish->route != QUO_ROUTE_KEY && wish->route != QUO_ROUTE_ADD)
+    if (parsed->route != QUO_ROUTE_KEY && parsed->route != QUO_ROUTE_ADD)
         return refuse(problem, "The lines of an atomic batch are get, or put, delete, patch, add "
                                "and check.");
-    if (wish->ns->kind != QUO_KIND_CAS)
+    if (parsed->ns->kind != QUO_KIND_CAS)
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                         "Namespace %s is of kind %s; all keys of an atomic batch are of kind cas.",
-                        wish->ns->name, quo_kind_name(wish->ns->kind));
-    if (!quo_version_is_none(wish->ask.snapshot))
+                        parsed->ns->name, quo_kind_name(parsed->ns->kind));
+    if (!quo_version_is_none(parsed->ask.snapshot))
         return refuse(problem,
                       "The reads of a snapshot are of one moment anyway: leave out atomic=1.");
-    if (wish->wait_ms > 0)
+    if (parsed->wait_ms > 0)
         return refuse(problem, "The reads of an atomic batch do not wait for a change.");
-    return check_ask(&wish->ask, problem) && check_headers(line, is_write(wish), problem);
+    return check_ask(&parsed->ask, problem) && check_headers(line, is_write(parsed), problem);
 }
 
-static bool is_same_key(const struct quo_wish *a, const struct quo_wish *b)
+static bool is_same_key(const struct quo_parsed *a, const struct quo_parsed *b)
 {
     return a->ns == b->ns && a->key_len == b->key_len && memcmp(a->key, b->key, a->key_len) == 0;
 }
 
-bool quo_atomic_check(const struct quo_wish *const *wishes, size_t count, uint32_t *ret_line,
+bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, uint32_t *ret_line,
                       struct quo_problem *problem)
 {
     *ret_line = 0;
@@ -76,11 +76,11 @@ bool quo_atomic_check(const struct quo_wish *const *wishes, size_t count, uint32
                         count > QUO_ATOMIC_MAX ? " or more" : "");
     for (size_t i = 1; i < count; i++) {
         *ret_line = (uint32_t)(i + 1);
-        if (is_write(wishes[i]) != is_write(wishes[0]))
+        if (is_write(requests[i]) != is_write(requests[0]))
             return refuse(problem, "An atomic batch only reads or only writes: its get lines make "
                                    "a batch of their own.");
         for (size_t j = 0; j < i; j++) {
-            if (!is_same_key(wishes[i], wishes[j]))
+            if (!is_same_key(requests[i], requests[j]))
                 continue;
             return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
                             "Lines %zu and %zu are of the same key; an atomic batch has one line "
@@ -91,12 +91,12 @@ bool quo_atomic_check(const struct quo_wish *const *wishes, size_t count, uint32
     return true;
 }
 
-struct quo_consistency quo_atomic_request_consistency(const struct quo_wish *wish,
+struct quo_consistency quo_atomic_request_consistency(const struct quo_parsed *parsed,
                                                       uint32_t timeout_ms)
 {
     const struct quo_ask ask = {
         .has_level = true,
-        .level = wish->ask.has_level ? wish->ask.level : QUO_LEVEL_STRONG,
+        .level = parsed->ask.has_level ? parsed->ask.level : QUO_LEVEL_STRONG,
         .r = -1,
         .w = -1,
         .dw = -1,
@@ -105,12 +105,12 @@ struct quo_consistency quo_atomic_request_consistency(const struct quo_wish *wis
     struct quo_consistency ret;
     char why[256];
 
-    QUO_INVARIANT(quo_consistency_resolve(wish->ns, &ask, is_write(wish), &ret, why, sizeof why) ==
-                  QUO_OK);
+    QUO_INVARIANT(quo_consistency_resolve(parsed->ns, &ask, is_write(parsed), &ret, why,
+                                          sizeof why) == QUO_OK);
     return ret;
 }
 
-uint64_t quo_atomic_digest(const struct quo_wish *const *wishes, size_t count)
+uint64_t quo_atomic_digest(const struct quo_parsed *const *requests, size_t count)
 {
     XXH3_state_t state;
 
@@ -119,11 +119,11 @@ uint64_t quo_atomic_digest(const struct quo_wish *const *wishes, size_t count)
     for (size_t i = 0; i < count; i++) {
         uint8_t numbers[8 + 4 + 4];
 
-        quo_put_u64(numbers, wishes[i]->write.digest);
-        quo_put_u32(numbers + 8, wishes[i]->ns->id);
-        quo_put_u32(numbers + 12, (uint32_t)wishes[i]->key_len);
+        quo_put_u64(numbers, requests[i]->write.digest);
+        quo_put_u32(numbers + 8, requests[i]->ns->id);
+        quo_put_u32(numbers + 12, (uint32_t)requests[i]->key_len);
         XXH3_64bits_update(&state, numbers, sizeof numbers);
-        XXH3_64bits_update(&state, wishes[i]->key, wishes[i]->key_len);
+        XXH3_64bits_update(&state, requests[i]->key, requests[i]->key_len);
     }
     return XXH3_64bits_digest(&state) & ~(uint64_t)QUO_PART_LINES;
 }

@@ -178,7 +178,7 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
 }
 
 /* Parses the query parameters, which apply to the whole batch. */
-static bool parse_batch(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_batch(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const unsigned allowed = QUO_PARAMETER_BIT(ATOMIC) | QUO_PARAMETER_BIT(TIMEOUT);
     struct quo_query_string query;
@@ -209,15 +209,15 @@ static bool is_long(struct quo_slice rest)
 static void begin_batch(struct quo_http_exchange *exchange)
 {
     static const struct quo_pieces_ops ops = {take_turn, on_line_answered, on_request_gone};
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_problem problem;
     struct quo_slice lines;
 
-    if (!quo_batch_body_check(wish->request, wish->is_atomic, &lines, &problem)) {
+    if (!quo_batch_body_check(parsed->request, parsed->is_atomic, &lines, &problem)) {
         quo_http_refuse(exchange, &problem);
         return;
     }
-    if (wish->is_atomic) {
+    if (parsed->is_atomic) {
         quo_atomic_begin(exchange, lines);
         return;
     }

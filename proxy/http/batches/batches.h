@@ -82,25 +82,25 @@ void quo_batch_answer_sum(const struct quo_batch_sum *sum, struct quo_text *out)
 /* These pure functions check the lines of an atomic batch. They are either writes to keys of kind
  * cas, of which all or none take effect, or reads of such keys at a single moment. */
 
-/* Checks that a line may be part of an atomic batch. `line` is its request, and `wish` the parsed
+/* Checks that a line may be part of an atomic batch. `line` is its request, and `parsed` the parsed
  * form. Returns false with a problem. */
-bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo_wish *wish,
+bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo_parsed *parsed,
                            struct quo_problem *problem);
 
 /* Checks the lines together: there must be 2 to QUO_ATOMIC_MAX, for different keys, and all reads
  * or all writes. *ret_line is the line that the problem concerns, from 1, or 0 for the whole batch.
  */
-bool quo_atomic_check(const struct quo_wish *const *wishes, size_t count, uint32_t *ret_line,
+bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, uint32_t *ret_line,
                       struct quo_problem *problem);
 
 /* Returns a line's consistency, which is level strong unless it asks for all. A `timeout_ms` of 0
  * means the namespace's default. */
-struct quo_consistency quo_atomic_request_consistency(const struct quo_wish *wish,
+struct quo_consistency quo_atomic_request_consistency(const struct quo_parsed *parsed,
                                                       uint32_t timeout_ms);
 
 /* Returns a digest of all writes, with the bits of QUO_PART_LINES cleared. Requires that the lines
  * were parsed with the batch's Idempotency-Key. */
-uint64_t quo_atomic_digest(const struct quo_wish *const *wishes, size_t count);
+uint64_t quo_atomic_digest(const struct quo_parsed *const *requests, size_t count);
 
 struct quo_http_exchange;
 /* Begins an atomic batch with these lines. */

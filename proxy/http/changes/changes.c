@@ -131,7 +131,7 @@ static void on_answer(void *context, const struct quo_changes_answer *page)
 
 /* ---- the request ---- */
 
-static bool check_query(const struct quo_query_string *query, const struct quo_wish *wish,
+static bool check_query(const struct quo_query_string *query, const struct quo_parsed *parsed,
                         struct quo_problem *problem)
 {
     struct quo_ask meant = QUO_ASK_NOTHING;
@@ -141,20 +141,21 @@ static bool check_query(const struct quo_query_string *query, const struct quo_w
                         "since is missing: begin with since=now, and go on with the position of "
                         "each answer.");
     if (quo_query_has(query, QUO_PARAMETER_SNAPSHOT))
-        return (!wish->wants_values && !quo_slice_is(query->values[QUO_PARAMETER_SINCE], "now")) ||
+        return (!parsed->wants_values &&
+                !quo_slice_is(query->values[QUO_PARAMETER_SINCE], "now")) ||
                QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "With snapshot, the answer only names what was written between an earlier "
                         "position and that snapshot: give such a position, and leave out values.");
-    meant.timeout_ms = wish->ask.timeout_ms;
-    meant.has_level = wish->ask.has_level;
-    meant.level = wish->ask.has_level ? QUO_LEVEL_ALL : wish->ask.level;
-    return quo_ask_equal(&wish->ask, &meant) ||
+    meant.timeout_ms = parsed->ask.timeout_ms;
+    meant.has_level = parsed->ask.has_level;
+    meant.level = parsed->ask.has_level ? QUO_LEVEL_ALL : parsed->ask.level;
+    return quo_ask_equal(&parsed->ask, &meant) ||
            QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                     "Changes are always read at level strong: leave out the level. Only level=all "
                     "has a meaning here, for beginning a chain of backups.");
 }
 
-static bool parse_changes(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_changes(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
     struct quo_paging paging;
@@ -181,12 +182,12 @@ static bool parse_since(const struct quo_http_exchange *exchange,
                         struct quo_changes_request *request, struct quo_position *ret,
                         struct quo_problem *problem)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     const struct quo_position_scope scope = find_scope(exchange);
-    const bool is_of_all = wish->ask.has_level && wish->ask.level == QUO_LEVEL_ALL;
+    const bool is_of_all = parsed->ask.has_level && parsed->ask.level == QUO_LEVEL_ALL;
     struct quo_query_string query;
 
-    if (!quo_query_parse_one(wish->target.query, QUO_PARAMETER_SINCE, &query, problem))
+    if (!quo_query_parse_one(parsed->target.query, QUO_PARAMETER_SINCE, &query, problem))
         return false;
     if (quo_slice_is(query.values[QUO_PARAMETER_SINCE], "now")) {
         request->mode = is_of_all ? QUO_CHANGES_NOW_OF_ALL : QUO_CHANGES_NOW;
@@ -200,18 +201,18 @@ static bool parse_since(const struct quo_http_exchange *exchange,
 
 static void begin_changes(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_service *service = exchange->http->options.service;
     struct quo_position since;
     struct quo_changes_request request = {
-        .ns = wish->ns,
-        .prefix = quo_slice(wish->key, wish->key_len),
+        .ns = parsed->ns,
+        .prefix = quo_slice(parsed->key, parsed->key_len),
         .since = &since,
-        .snapshot = wish->ask.snapshot,
-        .limit = wish->limit,
-        .timeout_ms = wish->consistency.timeout_ms,
-        .wants_values = wish->wants_values,
-        .is_paced = wish->wait_ms > 0,
+        .snapshot = parsed->ask.snapshot,
+        .limit = parsed->limit,
+        .timeout_ms = parsed->consistency.timeout_ms,
+        .wants_values = parsed->wants_values,
+        .is_paced = parsed->wait_ms > 0,
     };
     struct quo_begun begun = {0};
     struct quo_problem problem;
@@ -225,8 +226,8 @@ static void begin_changes(struct quo_http_exchange *exchange)
     }
     quo_http_exchange_wait(exchange);
     const enum quo_status status =
-        wish->wait_ms > 0 && request.mode != QUO_CHANGES_NOW
-            ? quo_service_changes_wait(service, &request, wish->wait_ms, on_answer, exchange,
+        parsed->wait_ms > 0 && request.mode != QUO_CHANGES_NOW
+            ? quo_service_changes_wait(service, &request, parsed->wait_ms, on_answer, exchange,
                                        &begun.ticket)
             : quo_service_changes(service, &request, on_answer, exchange, &begun.job);
     quo_http_exchange_begun(exchange, status, &begun);

@@ -218,10 +218,10 @@ static void begin_equality(struct quo_http_exchange *exchange)
         return;
     }
     *work = (struct equality_work){
-        .entry = *quo_service_replicas(http->options.service, http->wish.partition),
-        .timeout_ms = http->wish.ask.timeout_ms,
+        .entry = *quo_service_replicas(http->options.service, http->parsed.partition),
+        .timeout_ms = http->parsed.ask.timeout_ms,
     };
-    quo_equality_init(&work->equality, http->options.map, http->wish.partition, &work->entry);
+    quo_equality_init(&work->equality, http->options.map, http->parsed.partition, &work->entry);
     quo_http_exchange_wait(exchange);
     compare_next(exchange);
 }
@@ -229,11 +229,11 @@ static void begin_equality(struct quo_http_exchange *exchange)
 static void begin_cluster(struct quo_http_exchange *exchange)
 {
     const struct quo_http *http = exchange->http;
-    const uint32_t timeout_ms = http->wish.ask.timeout_ms;
+    const uint32_t timeout_ms = http->parsed.ask.timeout_ms;
 
-    exchange->operation = quo_operation_of(&http->wish);
+    exchange->operation = quo_operation_of(&http->parsed);
     quo_http_exchange_wait(exchange);
-    if (http->wish.route == QUO_ROUTE_DEBT)
+    if (http->parsed.route == QUO_ROUTE_DEBT)
         ask_debts(exchange, timeout_ms);
     else
         quo_http_traffic_ask(exchange, timeout_ms / 3, on_reports);
@@ -254,7 +254,7 @@ const struct quo_handler quo_map_handler = {NULL, show_map};
 #define TIMEOUT_DEFAULT_MS 5000u
 #define PARTITION_DIGITS_MAX 32u
 
-static bool parse_partition(const struct quo_query_string *query, struct quo_wish *ret,
+static bool parse_partition(const struct quo_query_string *query, struct quo_parsed *ret,
                             struct quo_problem *problem)
 {
     uint8_t digits[PARTITION_DIGITS_MAX];
@@ -276,7 +276,7 @@ static bool parse_partition(const struct quo_query_string *query, struct quo_wis
     return quo_query_refuse(query, QUO_PARAMETER_PARTITION, wanted, problem);
 }
 
-bool quo_cluster_parse(struct quo_wish *ret, struct quo_problem *problem)
+bool quo_cluster_parse(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const unsigned partition = ret->route == QUO_ROUTE_EQUALITY ? QUO_PARAMETER_BIT(PARTITION) : 0;
     struct quo_query_string query;

@@ -6,7 +6,7 @@
 #include <stdint.h>
 
 #include "api/map/zone_loss.h"
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/health/health.h"
 #include "proxy/service/nodes/shortage.h"
 #include "quorate/cluster_state.h"
@@ -17,7 +17,7 @@
 
 /* Parses `timeout` into ret->ask and, for EQUALITY, the required `partition`. Returns false with a
  * BAD_QUERY or BAD_CONSISTENCY problem. */
-bool quo_cluster_parse(struct quo_wish *ret, struct quo_problem *problem);
+bool quo_cluster_parse(struct quo_parsed *ret, struct quo_problem *problem);
 
 /* GET /v1/cluster/debt shows the repair backlog, per node and in total: what nodes must still
  * deliver, compare and collect until all replicas are equal. These functions are pure. */

@@ -10,7 +10,7 @@
 #include "proxy/text/json/text.h"
 
 struct reader {
-    struct quo_plan_wish *wish;
+    struct quo_plan_spec *spec;
     struct quo_problem *problem;
 };
 
@@ -102,12 +102,12 @@ static bool take_node(struct reader *r, yajl_val value, struct quo_node_info *re
 /* Adds a change to the plan. Returns NULL with the problem if there are too many. */
 static struct quo_plan_change *next_change(struct reader *r, enum quo_plan_change_type type)
 {
-    if (r->wish->count == QUO_PLAN_CHANGES_MAX) {
+    if (r->spec->count == QUO_PLAN_CHANGES_MAX) {
         quo_problem_set(r->problem, QUO_PROBLEM_BAD_BODY,
                         "A plan changes %u nodes at most; make several.", QUO_PLAN_CHANGES_MAX);
         return NULL;
     }
-    struct quo_plan_change *change = &r->wish->changes[r->wish->count++];
+    struct quo_plan_change *change = &r->spec->changes[r->spec->count++];
     change->type = type;
     return change;
 }
@@ -128,10 +128,10 @@ static bool take_named(struct reader *r, enum quo_plan_change_type type, const c
                                                  &change->weight, sizeof change->weight);
 }
 
-static bool has_zone(const struct quo_plan_wish *wish, const char *node)
+static bool has_zone(const struct quo_plan_spec *spec, const char *node)
 {
-    for (uint32_t i = 0; i < wish->count; i++) {
-        if (wish->changes[i].type == QUO_PLAN_NAME_ZONE && strcmp(wish->changes[i].name, node) == 0)
+    for (uint32_t i = 0; i < spec->count; i++) {
+        if (spec->changes[i].type == QUO_PLAN_NAME_ZONE && strcmp(spec->changes[i].name, node) == 0)
             return true;
     }
     return false;
@@ -149,12 +149,12 @@ static bool take_nodes_of_zone(struct reader *r, const char *name, yajl_val node
         yajl_val node = YAJL_GET_ARRAY(nodes)->values[i];
         if (!YAJL_IS_STRING(node))
             return REFUSE(r, "A zone must be a list of names of nodes.");
-        if (has_zone(r->wish, YAJL_GET_STRING(node)))
+        if (has_zone(r->spec, YAJL_GET_STRING(node)))
             return REFUSE(r, "%s is named twice in zones.",
                           QUO_QUOTE(quo_slice_of(YAJL_GET_STRING(node))));
         if (!take_named(r, QUO_PLAN_NAME_ZONE, YAJL_GET_STRING(node), NULL))
             return false;
-        memcpy(r->wish->changes[r->wish->count - 1].node.zone, zone, sizeof zone);
+        memcpy(r->spec->changes[r->spec->count - 1].node.zone, zone, sizeof zone);
     }
     return true;
 }
@@ -208,7 +208,7 @@ static bool take_switch(struct reader *r, const char *member, yajl_val value, bo
     return true;
 }
 
-static bool take_namespace_name(yajl_val value, struct quo_namespace_wish *ret, struct reader *r)
+static bool take_namespace_name(yajl_val value, struct quo_namespace_spec *ret, struct reader *r)
 {
     const char *name = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
 
@@ -269,7 +269,7 @@ static bool refuse_namespace_member(const char *name, struct reader *r)
                   QUO_QUOTE(quo_slice_of(name)), names);
 }
 
-static bool take_namespace_member(const char *name, yajl_val value, struct quo_namespace_wish *ret,
+static bool take_namespace_member(const char *name, yajl_val value, struct quo_namespace_spec *ret,
                                   struct reader *r)
 {
     if (strcmp(name, "name") == 0)
@@ -286,7 +286,7 @@ static bool take_namespace_member(const char *name, yajl_val value, struct quo_n
 
 /* quo_namespace_change later checks whether the numbers and levels fit together. */
 static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
-                           struct quo_namespace_wish *ret, struct reader *r)
+                           struct quo_namespace_spec *ret, struct reader *r)
 {
     if (!YAJL_IS_OBJECT(value))
         return REFUSE(r, "A namespace must be an object with its name.");
@@ -308,7 +308,7 @@ static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
            REFUSE(r, "Nothing of the namespace is to change.");
 }
 
-static bool take_wish(struct reader *r, const char *name, yajl_val value)
+static bool take_spec(struct reader *r, const char *name, yajl_val value)
 {
     static const struct {
         const char *name;
@@ -323,20 +323,20 @@ static bool take_wish(struct reader *r, const char *name, yajl_val value)
             return take_all(r, name, members[i].type, value);
     }
     if (strcmp(name, "add_namespace") == 0)
-        return take_namespace(value, QUO_NAMESPACE_ADD, &r->wish->ns, r);
+        return take_namespace(value, QUO_NAMESPACE_ADD, &r->spec->ns, r);
     if (strcmp(name, "set_namespace") == 0)
-        return take_namespace(value, QUO_NAMESPACE_SET, &r->wish->ns, r);
+        return take_namespace(value, QUO_NAMESPACE_SET, &r->spec->ns, r);
     if (strcmp(name, "remove_namespace") == 0)
-        return take_namespace(value, QUO_NAMESPACE_REMOVE, &r->wish->ns, r);
+        return take_namespace(value, QUO_NAMESPACE_REMOVE, &r->spec->ns, r);
     if (strcmp(name, "zones") == 0)
         return take_zones(r, value);
     if (strcmp(name, "replicas") == 0)
-        return take_number(r, name, NULL, value, QUO_REPLICAS_MAX, &r->wish->replicas,
-                           sizeof r->wish->replicas);
+        return take_number(r, name, NULL, value, QUO_REPLICAS_MAX, &r->spec->replicas,
+                           sizeof r->spec->replicas);
     if (strcmp(name, "destroyed") == 0)
-        return take_switch(r, name, value, &r->wish->destroyed);
+        return take_switch(r, name, value, &r->spec->destroyed);
     if (strcmp(name, "accept_loss") == 0)
-        return take_switch(r, name, value, &r->wish->accept_loss);
+        return take_switch(r, name, value, &r->spec->accept_loss);
     return REFUSE(
         r,
         "There is no member %s; there are replace, add, remove, weights, zones, replicas, "
@@ -349,17 +349,17 @@ static bool take_document(struct reader *r, yajl_val document)
     if (!YAJL_IS_OBJECT(document))
         return REFUSE(r, "The body must be an object like {\"remove\": [\"node-2\"]}.");
     for (size_t i = 0; i < YAJL_GET_OBJECT(document)->len; i++) {
-        if (!take_wish(r, YAJL_GET_OBJECT(document)->keys[i], YAJL_GET_OBJECT(document)->values[i]))
+        if (!take_spec(r, YAJL_GET_OBJECT(document)->keys[i], YAJL_GET_OBJECT(document)->values[i]))
             return false;
     }
-    if (r->wish->ns.verb != QUO_NAMESPACE_KEEP)
+    if (r->spec->ns.verb != QUO_NAMESPACE_KEEP)
         return YAJL_GET_OBJECT(document)->len == 1 ||
                REFUSE(r, "A plan changes nodes or a namespace; make two.");
-    return r->wish->count > 0 || r->wish->replicas != 0 ||
+    return r->spec->count > 0 || r->spec->replicas != 0 ||
            REFUSE(r, "The plan changes no node, and not the number of replicas.");
 }
 
-bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_wish *ret,
+bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
                          struct quo_problem *problem)
 {
     struct reader r = {ret, problem};

@@ -20,9 +20,9 @@ struct work {
     struct quo_http *http;
     struct quo_http_exchange *exchange; /* NULL once nobody waits for the answer. */
     enum quo_route route;
-    uint32_t number; /* The number of a plan that has begun; 0 if `wish` is a proposal. */
+    uint32_t number; /* The number of a plan that has begun; 0 if `spec` is a proposal. */
     char name[QUO_PLAN_NAME_MAX];
-    struct quo_plan_wish wish;
+    struct quo_plan_spec spec;
     uint32_t greeted; /* The changes whose new nodes have been identified. */
     struct quo_plan_disk guests[QUO_PLAN_CHANGES_MAX]; /* The disks of those nodes. */
     uint64_t guests_know[QUO_PLAN_CHANGES_MAX];        /* What their peers support (releases.h). */
@@ -42,7 +42,7 @@ struct work {
 
 static bool changes_namespace(const struct work *work)
 {
-    return work->wish.ns.verb != QUO_NAMESPACE_KEEP;
+    return work->spec.ns.verb != QUO_NAMESPACE_KEEP;
 }
 
 static void free_work(struct work *work)
@@ -214,19 +214,19 @@ static bool start_plan(void *context, const struct quo_map *map, struct quo_map 
 {
     struct work *work = context;
 
-    work->fault = quo_plan_start(map, &work->wish, next, work->why, sizeof work->why);
+    work->fault = quo_plan_start(map, &work->spec, next, work->why, sizeof work->why);
     work->joined = map->plan.id;
     work->changed = 0;
     if (work->fault != QUO_PLAN_FINE || next->epoch <= map->epoch)
         return false;
     if (!changes_namespace(work))
         return true;
-    const bool adds = work->wish.ns.verb == QUO_NAMESPACE_ADD;
+    const bool adds = work->spec.ns.verb == QUO_NAMESPACE_ADD;
     if (adds && (work->fault = check_removals(work, map)) != QUO_PLAN_FINE) {
         quo_map_copy(work->next, map);
         return false;
     }
-    work->changed = quo_map_namespace(adds ? next : map, quo_slice_of(work->wish.ns.ns.name))->id;
+    work->changed = quo_map_namespace(adds ? next : map, quo_slice_of(work->spec.ns.ns.name))->id;
     quo_map_copy(work->next, next);
     return true;
 }
@@ -236,7 +236,7 @@ static void on_started(void *context, enum quo_update_result result, uint32_t ep
 /* If the cluster's nodes keep its state, that state may itself have lost its quorum. */
 static bool may_start_alone(const struct work *work)
 {
-    return work->wish.accept_loss && work->size.lacking > 0 && !work->is_alone &&
+    return work->spec.accept_loss && work->size.lacking > 0 && !work->is_alone &&
            work->http->options.updates->survivors != NULL;
 }
 
@@ -374,9 +374,9 @@ static struct quo_plan_disk find_disk(const struct work *work, uint64_t replica)
     const struct quo_node_gauges *gauges = &work->http->options.shared->gauges;
     const int own = quo_map_node(work->http->options.map, replica);
 
-    for (uint32_t i = 0; i < work->wish.count; i++) {
-        if (quo_plan_brings_node(&work->wish.changes[i]) &&
-            work->wish.changes[i].node.replica == replica)
+    for (uint32_t i = 0; i < work->spec.count; i++) {
+        if (quo_plan_brings_node(&work->spec.changes[i]) &&
+            work->spec.changes[i].node.replica == replica)
             return work->guests[i];
     }
     if (own < 0)
@@ -390,9 +390,9 @@ static uint64_t find_release(const struct work *work, uint64_t replica)
     const struct quo_node_gauges *gauges = &work->http->options.shared->gauges;
     const int own = quo_map_node(work->http->options.map, replica);
 
-    for (uint32_t i = 0; i < work->wish.count; i++) {
-        if (quo_plan_brings_node(&work->wish.changes[i]) &&
-            work->wish.changes[i].node.replica == replica)
+    for (uint32_t i = 0; i < work->spec.count; i++) {
+        if (quo_plan_brings_node(&work->spec.changes[i]) &&
+            work->spec.changes[i].node.replica == replica)
             return work->guests_know[i];
     }
     return own < 0
@@ -427,12 +427,12 @@ static void judge_proposal(struct work *work, struct quo_plan_size *ret)
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool up[QUO_NODES_MAX];
 
-    work->fault = quo_plan_start(map, &work->wish, work->next, work->why, sizeof work->why);
+    work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     if (work->fault != QUO_PLAN_FINE)
         return;
     if (changes_namespace(work)) { /* Such a plan moves nothing. */
         *ret = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
-        if (work->wish.ns.verb == QUO_NAMESPACE_REMOVE)
+        if (work->spec.ns.verb == QUO_NAMESPACE_REMOVE)
             check_releases(work);
         return;
     }
@@ -552,7 +552,7 @@ static void greet_next(struct work *work);
 static void on_greeted(void *context, const struct quo_greeted *greeted)
 {
     struct work *work = context;
-    struct quo_node_info *node = &work->wish.changes[work->greeted].node;
+    struct quo_node_info *node = &work->spec.changes[work->greeted].node;
     struct quo_problem problem;
 
     if (greeted->replica == 0) {
@@ -597,15 +597,15 @@ static void greet_next(struct work *work)
     const struct quo_http_options *options = &work->http->options;
     struct quo_problem problem;
 
-    while (work->greeted < work->wish.count &&
-           (!quo_plan_brings_node(&work->wish.changes[work->greeted]) ||
-            comes_already(work, &work->wish.changes[work->greeted].node)))
+    while (work->greeted < work->spec.count &&
+           (!quo_plan_brings_node(&work->spec.changes[work->greeted]) ||
+            comes_already(work, &work->spec.changes[work->greeted].node)))
         work->greeted++;
-    if (work->greeted == work->wish.count) {
+    if (work->greeted == work->spec.count) {
         ask_nodes(work);
         return;
     }
-    const struct quo_node_info *node = &work->wish.changes[work->greeted].node;
+    const struct quo_node_info *node = &work->spec.changes[work->greeted].node;
     const struct quo_greeting greeting = {
         .loop = options->loop,
         .tls = options->links,
@@ -624,7 +624,7 @@ static void greet_next(struct work *work)
 
 static bool read_proposal(struct work *work, struct quo_slice body, struct quo_problem *problem)
 {
-    if (!quo_plan_body_parse(body, &work->wish, problem))
+    if (!quo_plan_body_parse(body, &work->spec, problem))
         return false;
     quo_plan_name_write(body, work->name);
     return true;
@@ -668,7 +668,7 @@ static bool is_hopeless(struct work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
-    work->fault = quo_plan_start(map, &work->wish, work->next, work->why, sizeof work->why);
+    work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     return work->fault != QUO_PLAN_FINE &&
            (work->fault != QUO_PLAN_INVALID || changes_namespace(work));
 }
@@ -693,7 +693,7 @@ static void begin(struct work *work)
 
 static void begin_plan(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct work *work = calloc(1, sizeof *work);
     struct quo_problem problem;
 
@@ -703,13 +703,13 @@ static void begin_plan(struct quo_http_exchange *exchange)
         return;
     }
     work->http = exchange->http;
-    work->route = wish->route;
+    work->route = parsed->route;
     work->exchange = exchange;
     exchange->holder = &work->exchange;
     quo_http_exchange_wait(exchange);
-    if (wish->route == QUO_ROUTE_PLANS ? quo_json_type_check(wish->request, "plan", &problem) &&
-                                             read_proposal(work, wish->request->body, &problem)
-                                       : read_name(work, wish->target.captures[0], &problem))
+    if (parsed->route == QUO_ROUTE_PLANS ? quo_json_type_check(parsed->request, "plan", &problem) &&
+                                               read_proposal(work, parsed->request->body, &problem)
+                                         : read_name(work, parsed->target.captures[0], &problem))
         begin(work);
     else
         refuse(work, &problem);

@@ -25,7 +25,7 @@
  */
 
 /* Returns false with a BAD_BODY or VALUE_TOO_LARGE problem. */
-bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_wish *ret,
+bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
                          struct quo_problem *problem);
 
 /* The name of a proposed plan encodes its whole body, so that any proxy can begin it. A plan that

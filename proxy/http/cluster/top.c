@@ -94,7 +94,7 @@ static void on_reports(void *context, const struct quo_survey_answer *answers, u
 static void begin_top(struct quo_http_exchange *exchange)
 {
     quo_http_exchange_wait(exchange);
-    quo_http_traffic_ask(exchange, exchange->http->wish.ask.timeout_ms, on_reports);
+    quo_http_traffic_ask(exchange, exchange->http->parsed.ask.timeout_ms, on_reports);
 }
 
 const struct quo_handler quo_top_handler = {quo_cluster_parse, begin_top};

@@ -63,37 +63,37 @@ static void on_set(void *context, const struct quo_set_list *list)
     quo_http_reply(exchange, 0);
 }
 
-static enum quo_status append_entry(struct quo_http_exchange *exchange, const struct quo_wish *wish,
-                                    struct quo_job **ret_job)
+static enum quo_status append_entry(struct quo_http_exchange *exchange,
+                                    const struct quo_parsed *parsed, struct quo_job **ret_job)
 {
     const struct quo_append_request request = {
-        .ns = wish->ns,
+        .ns = parsed->ns,
         .name = exchange->operation.key,
-        .consistency = wish->consistency,
-        .content_type = wish->write.content_type,
-        .value = wish->request->body,
-        .ttl_ms = wish->ask.ttl_ms,
-        .ends_ms = wish->ask.expires_ms,
+        .consistency = parsed->consistency,
+        .content_type = parsed->write.content_type,
+        .value = parsed->request->body,
+        .ttl_ms = parsed->ask.ttl_ms,
+        .ends_ms = parsed->ask.expires_ms,
         .above = exchange->in_session ? exchange->token.max_hlc : 0,
-        .has_opid = wish->write.has_opid,
-        .opid = wish->write.opid,
-        .digest = wish->write.digest,
-        .id = wish->entry,
+        .has_opid = parsed->write.has_opid,
+        .opid = parsed->write.opid,
+        .digest = parsed->write.digest,
+        .id = parsed->entry,
     };
 
     return quo_service_append(exchange->http->options.service, &request, on_appended, exchange,
                               ret_job);
 }
 
-static enum quo_status reach_entry(struct quo_http_exchange *exchange, const struct quo_wish *wish,
-                                   struct quo_job **ret_job)
+static enum quo_status reach_entry(struct quo_http_exchange *exchange,
+                                   const struct quo_parsed *parsed, struct quo_job **ret_job)
 {
     const struct quo_entry_request request = {
-        .is_delete = wish->method == QUO_METHOD_DELETE,
-        .ns = wish->ns,
+        .is_delete = parsed->method == QUO_METHOD_DELETE,
+        .ns = parsed->ns,
         .name = exchange->operation.key,
-        .id = wish->entry,
-        .consistency = wish->consistency,
+        .id = parsed->entry,
+        .consistency = parsed->consistency,
         .above = exchange->in_session ? exchange->token.max_hlc : 0,
     };
 
@@ -116,36 +116,36 @@ static bool is_other_set(void *context, const struct quo_set_list *list)
     return exchange->request == NULL || quo_answer_set_is_news(&exchange->operation, list);
 }
 
-static enum quo_status read_page(struct quo_http_exchange *exchange, const struct quo_wish *wish,
-                                 struct quo_begun *ret)
+static enum quo_status read_page(struct quo_http_exchange *exchange,
+                                 const struct quo_parsed *parsed, struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
     const struct quo_page_request request = {
-        .ns = wish->ns,
+        .ns = parsed->ns,
         .name = exchange->operation.key,
-        .before = wish->before,
-        .after = wish->newer_than,
-        .limit = wish->limit,
-        .consistency = wish->consistency,
+        .before = parsed->before,
+        .after = parsed->newer_than,
+        .limit = parsed->limit,
+        .consistency = parsed->consistency,
     };
 
-    if (wish->wait_ms > 0)
-        return quo_service_page_wait(service, &request, wish->wait_ms, is_other_page, on_page,
+    if (parsed->wait_ms > 0)
+        return quo_service_page_wait(service, &request, parsed->wait_ms, is_other_page, on_page,
                                      exchange, &ret->ticket);
     return quo_service_page(service, &request, on_page, exchange, &ret->job);
 }
 
-static enum quo_status change_set(struct quo_http_exchange *exchange, const struct quo_wish *wish,
-                                  struct quo_slice elements, uint32_t count,
-                                  struct quo_job **ret_job)
+static enum quo_status change_set(struct quo_http_exchange *exchange,
+                                  const struct quo_parsed *parsed, struct quo_slice elements,
+                                  uint32_t count, struct quo_job **ret_job)
 {
     const struct quo_set_change_request request = {
-        .is_remove = wish->route == QUO_ROUTE_SET_REMOVE,
-        .ns = wish->ns,
+        .is_remove = parsed->route == QUO_ROUTE_SET_REMOVE,
+        .ns = parsed->ns,
         .name = exchange->operation.key,
         .elements = elements,
         .count = count,
-        .consistency = wish->consistency,
+        .consistency = parsed->consistency,
         .above = exchange->in_session ? exchange->token.max_hlc : 0,
     };
 
@@ -153,46 +153,46 @@ static enum quo_status change_set(struct quo_http_exchange *exchange, const stru
                                   exchange, ret_job);
 }
 
-static enum quo_status list_set(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+static enum quo_status list_set(struct quo_http_exchange *exchange, const struct quo_parsed *parsed,
                                 struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
     const struct quo_set_list_request request = {
-        .ns = wish->ns,
+        .ns = parsed->ns,
         .name = exchange->operation.key,
-        .element = quo_slice(wish->element, wish->element_len),
-        .after = quo_slice(wish->after, wish->after_len),
-        .limit = wish->route == QUO_ROUTE_ELEMENT ? 1 : wish->limit,
-        .consistency = wish->consistency,
+        .element = quo_slice(parsed->element, parsed->element_len),
+        .after = quo_slice(parsed->after, parsed->after_len),
+        .limit = parsed->route == QUO_ROUTE_ELEMENT ? 1 : parsed->limit,
+        .consistency = parsed->consistency,
     };
 
-    if (wish->wait_ms > 0)
-        return quo_service_set_wait(service, &request, wish->wait_ms, is_other_set, on_set,
+    if (parsed->wait_ms > 0)
+        return quo_service_set_wait(service, &request, parsed->wait_ms, is_other_set, on_set,
                                     exchange, &ret->ticket);
     return quo_service_set_list(service, &request, on_set, exchange, &ret->job);
 }
 
-static enum quo_status start_job(struct quo_http_exchange *exchange, const struct quo_wish *wish,
-                                 struct quo_slice elements, uint32_t element_count,
-                                 struct quo_begun *ret)
+static enum quo_status start_job(struct quo_http_exchange *exchange,
+                                 const struct quo_parsed *parsed, struct quo_slice elements,
+                                 uint32_t element_count, struct quo_begun *ret)
 {
-    switch (wish->route) {
+    switch (parsed->route) {
     case QUO_ROUTE_TIMELINE:
-        return wish->method == QUO_METHOD_POST ? append_entry(exchange, wish, &ret->job)
-                                               : read_page(exchange, wish, ret);
+        return parsed->method == QUO_METHOD_POST ? append_entry(exchange, parsed, &ret->job)
+                                                 : read_page(exchange, parsed, ret);
     case QUO_ROUTE_ENTRY:
-        return reach_entry(exchange, wish, &ret->job);
+        return reach_entry(exchange, parsed, &ret->job);
     case QUO_ROUTE_SET_ADD:
     case QUO_ROUTE_SET_REMOVE:
-        return change_set(exchange, wish, elements, element_count, &ret->job);
+        return change_set(exchange, parsed, elements, element_count, &ret->job);
     default:
-        return list_set(exchange, wish, ret);
+        return list_set(exchange, parsed, ret);
     }
 }
 
 static void begin_collection(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_problem problem;
     struct quo_begun begun = {0};
     uint8_t *elements = NULL;
@@ -201,21 +201,22 @@ static void begin_collection(struct quo_http_exchange *exchange)
 
     if (!quo_http_exchange_admit(exchange))
         return;
-    if (wish->route == QUO_ROUTE_SET_ADD || wish->route == QUO_ROUTE_SET_REMOVE) {
-        elements = quo_http_exchange_alloc(exchange, wish->request->body.len + 1);
-        if (!quo_set_body_parse(wish->request->body, elements, &count, &len, &problem)) {
+    if (parsed->route == QUO_ROUTE_SET_ADD || parsed->route == QUO_ROUTE_SET_REMOVE) {
+        elements = quo_http_exchange_alloc(exchange, parsed->request->body.len + 1);
+        if (!quo_set_body_parse(parsed->request->body, elements, &count, &len, &problem)) {
             quo_http_refuse(exchange, &problem);
             return;
         }
     }
-    exchange->operation.key = quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
+    exchange->operation.key =
+        quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
     exchange->operation.element =
-        quo_http_exchange_keep(exchange, quo_slice(wish->element, wish->element_len));
-    if (wish->route != QUO_ROUTE_ENTRY)
+        quo_http_exchange_keep(exchange, quo_slice(parsed->element, parsed->element_len));
+    if (parsed->route != QUO_ROUTE_ENTRY)
         exchange->operation.if_match = quo_slice(NULL, 0); /* These routes ignore If-Match. */
     quo_http_exchange_wait(exchange);
     quo_http_exchange_begun(
-        exchange, start_job(exchange, wish, quo_slice(elements, len), count, &begun), &begun);
+        exchange, start_job(exchange, parsed, quo_slice(elements, len), count, &begun), &begun);
 }
 
 const struct quo_handler quo_collection_handler = {quo_collection_request_parse, begin_collection};

@@ -11,7 +11,7 @@
 
 /* This is the handler's `parse` function. It leaves the elements of :add and :remove in the body.
  */
-bool quo_collection_request_parse(struct quo_wish *ret, struct quo_problem *problem);
+bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *problem);
 
 /* The body that adds elements to a set, or removes them:
  *

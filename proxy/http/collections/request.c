@@ -3,7 +3,7 @@
 #include "proxy/http/common/read_json.h"
 #include "proxy/text/percent.h"
 
-static bool parse_entry(struct quo_slice text, struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_entry(struct quo_slice text, struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (quo_entry_id_parse(text, &ret->entry))
         return true;
@@ -12,7 +12,8 @@ static bool parse_entry(struct quo_slice text, struct quo_wish *ret, struct quo_
                     QUO_QUOTE(text));
 }
 
-static bool parse_element(struct quo_slice text, struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_element(struct quo_slice text, struct quo_parsed *ret,
+                          struct quo_problem *problem)
 {
     size_t at = 0;
     const enum quo_status status =
@@ -36,7 +37,7 @@ static bool parse_element(struct quo_slice text, struct quo_wish *ret, struct qu
 }
 
 /* Parses where a page starts, how many items it has, and how it shows values. */
-static bool parse_page(const struct quo_query_string *query, struct quo_wish *ret,
+static bool parse_page(const struct quo_query_string *query, struct quo_parsed *ret,
                        struct quo_problem *problem)
 {
     const struct quo_slice name = quo_slice(ret->key, ret->key_len);
@@ -79,7 +80,7 @@ static unsigned parameters_of(enum quo_route route)
     }
 }
 
-static bool parse_wait(const struct quo_query_string *query, struct quo_wish *ret,
+static bool parse_wait(const struct quo_query_string *query, struct quo_parsed *ret,
                        struct quo_problem *problem)
 {
     if (!quo_query_has(query, QUO_PARAMETER_WAIT))
@@ -91,7 +92,7 @@ static bool parse_wait(const struct quo_query_string *query, struct quo_wish *re
     return quo_ask_wait_of_query(query, &ret->wait_ms, problem);
 }
 
-static bool parse_read(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_read(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
@@ -103,7 +104,7 @@ static bool parse_read(struct quo_wish *ret, struct quo_problem *problem)
 }
 
 /* Writes to timelines and sets take no conditions, and only appends take an Idempotency-Key. */
-static bool check_conditions(struct quo_wish *ret, struct quo_problem *problem)
+static bool check_conditions(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const bool may_be_keyed = ret->route == QUO_ROUTE_TIMELINE;
 
@@ -122,7 +123,7 @@ static bool check_conditions(struct quo_wish *ret, struct quo_problem *problem)
                     "one, send it again without.");
 }
 
-static bool parse_write(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
     const unsigned id = ret->route == QUO_ROUTE_TIMELINE ? QUO_PARAMETER_BIT(ID) : 0;
@@ -145,7 +146,7 @@ static bool parse_write(struct quo_wish *ret, struct quo_problem *problem)
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
-bool quo_collection_request_parse(struct quo_wish *ret, struct quo_problem *problem)
+bool quo_collection_request_parse(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (!quo_request_find_namespace(ret, problem) || !quo_collection_check_kind(ret, problem) ||
         !quo_request_parse_key(ret, problem) || !quo_request_check_name(ret, problem))

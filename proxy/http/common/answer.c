@@ -3,7 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/syntax/etag.h"
 #include "proxy/text/digits.h"
 
@@ -297,28 +297,28 @@ void quo_answer_options(uint32_t allowed, const struct quo_answer_facts *facts,
         quo_answer_add(ret, "accept-patch", quo_slice_of(QUO_PATCH_TYPE));
 }
 
-struct quo_operation quo_operation_of(const struct quo_wish *wish)
+struct quo_operation quo_operation_of(const struct quo_parsed *parsed)
 {
     return (struct quo_operation){
-        .route = wish->route,
-        .method = wish->method,
-        .consistency = wish->consistency,
-        .ns = wish->ns,
-        .condition = wish->write.condition,
-        .has_weak_tag = wish->has_weak_tag,
-        .prefers_representation = wish->prefers_representation,
-        .numbers_are_text = wish->numbers_are_text,
-        .id = wish->operation,
-        .limit = wish->limit,
-        .newer_than = wish->newer_than,
+        .route = parsed->route,
+        .method = parsed->method,
+        .consistency = parsed->consistency,
+        .ns = parsed->ns,
+        .condition = parsed->write.condition,
+        .has_weak_tag = parsed->has_weak_tag,
+        .prefers_representation = parsed->prefers_representation,
+        .numbers_are_text = parsed->numbers_are_text,
+        .id = parsed->operation,
+        .limit = parsed->limit,
+        .newer_than = parsed->newer_than,
         .is_restore =
-            wish->route == QUO_ROUTE_TIMELINE && !quo_version_is_none(wish->entry.version),
-        .listed = wish->listed,
-        .ask = wish->ask,
-        .wants_values = wish->wants_values,
-        .wants_bytes = wish->wants_bytes,
-        .wants_lines = wish->wants_lines,
-        .partitions = wish->partitions,
+            parsed->route == QUO_ROUTE_TIMELINE && !quo_version_is_none(parsed->entry.version),
+        .listed = parsed->listed,
+        .ask = parsed->ask,
+        .wants_values = parsed->wants_values,
+        .wants_bytes = parsed->wants_bytes,
+        .wants_lines = parsed->wants_lines,
+        .partitions = parsed->partitions,
     };
 }
 

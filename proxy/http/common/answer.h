@@ -2,8 +2,8 @@
 #ifndef QUORATE_HTTP_COMMON_ANSWER_H
 #define QUORATE_HTTP_COMMON_ANSWER_H
 
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/common/receipt.h"
-#include "proxy/http/common/wish.h"
 #include "proxy/session/token.h"
 #include "quorate/metrics.h"
 #include "quorate/slot.h"
@@ -66,7 +66,7 @@ struct quo_operation {
 };
 
 /* Copies what the response will need. `if_match`, `if_none_match` and `key` stay empty. */
-struct quo_operation quo_operation_of(const struct quo_wish *wish);
+struct quo_operation quo_operation_of(const struct quo_parsed *parsed);
 
 /* Returns whether the result of a read, FOUND or ABSENT, differs from what the client has. It does
  * not if the status would be 304, or 404 for a client that knows no value. */

@@ -1,4 +1,4 @@
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/syntax/etag.h"
 
 static bool is_blank(uint8_t c)

@@ -3,7 +3,7 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/syntax/sf.h"
 
 static bool refuse(struct quo_slice field, const char *why, struct quo_problem *problem)
@@ -122,24 +122,24 @@ static uint64_t method_code(enum quo_method method)
     }
 }
 
-uint64_t quo_idempotency_digest(const struct quo_wish *wish, struct quo_slice body)
+uint64_t quo_idempotency_digest(const struct quo_parsed *parsed, struct quo_slice body)
 {
     XXH3_state_t state;
 
     XXH3_INITSTATE(&state);
     XXH3_64bits_reset(&state);
-    add_number(&state, method_code(wish->method));
-    add_conditions(&state, &wish->write);
-    if (wish->method == QUO_METHOD_PUT || wish->route == QUO_ROUTE_TIMELINE)
-        add_bytes(&state, wish->write.content_type);
-    if (wish->method == QUO_METHOD_PUT || wish->method == QUO_METHOD_PATCH ||
-        wish->route == QUO_ROUTE_TIMELINE)
+    add_number(&state, method_code(parsed->method));
+    add_conditions(&state, &parsed->write);
+    if (parsed->method == QUO_METHOD_PUT || parsed->route == QUO_ROUTE_TIMELINE)
+        add_bytes(&state, parsed->write.content_type);
+    if (parsed->method == QUO_METHOD_PUT || parsed->method == QUO_METHOD_PATCH ||
+        parsed->route == QUO_ROUTE_TIMELINE)
         add_bytes(&state, body);
-    if (wish->method == QUO_METHOD_POST)
-        add_counter(&state, &wish->write);
-    if (wish->ask.ttl_ms != 0)
-        add_number(&state, wish->ask.ttl_ms);
-    if (wish->ask.expires_ms != 0)
-        add_number(&state, wish->ask.expires_ms);
+    if (parsed->method == QUO_METHOD_POST)
+        add_counter(&state, &parsed->write);
+    if (parsed->ask.ttl_ms != 0)
+        add_number(&state, parsed->ask.ttl_ms);
+    if (parsed->ask.expires_ms != 0)
+        add_number(&state, parsed->ask.expires_ms);
     return XXH3_64bits_digest(&state);
 }

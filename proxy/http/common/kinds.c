@@ -1,48 +1,48 @@
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 
 static bool is_blind_kind(const struct quo_namespace *ns)
 {
     return ns->kind == QUO_KIND_LWW || ns->kind == QUO_KIND_CRDT;
 }
 
-bool quo_kinds_needs_consensus(const struct quo_wish *wish)
+bool quo_kinds_needs_consensus(const struct quo_parsed *parsed)
 {
-    return wish->write.condition != QUO_CONDITION_NONE || wish->write.has_opid ||
-           wish->method == QUO_METHOD_PATCH || wish->route == QUO_ROUTE_ADD;
+    return parsed->write.condition != QUO_CONDITION_NONE || parsed->write.has_opid ||
+           parsed->method == QUO_METHOD_PATCH || parsed->route == QUO_ROUTE_ADD;
 }
 
 /* Says why a write needs consensus. */
-static const char *need_of(const struct quo_wish *wish)
+static const char *need_of(const struct quo_parsed *parsed)
 {
-    if (wish->route == QUO_ROUTE_ADD)
+    if (parsed->route == QUO_ROUTE_ADD)
         return "adds to a counter";
-    if (wish->method == QUO_METHOD_PATCH)
+    if (parsed->method == QUO_METHOD_PATCH)
         return "changes the value that is there";
-    return wish->write.has_opid ? "has an Idempotency-Key" : "has a condition";
+    return parsed->write.has_opid ? "has an Idempotency-Key" : "has a condition";
 }
 
-bool quo_kinds_check_write(const struct quo_wish *wish, struct quo_problem *problem)
+bool quo_kinds_check_write(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    const struct quo_namespace *ns = wish->ns;
+    const struct quo_namespace *ns = parsed->ns;
 
     if (is_blind_kind(ns)) {
-        if (!quo_kinds_needs_consensus(wish))
+        if (!quo_kinds_needs_consensus(parsed))
             return true;
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                         "The write %s, but in namespace %s, of kind %s, writes do not read the "
                         "existing data. Kinds cas and mixed allow it.",
-                        need_of(wish), ns->name, quo_kind_name(ns->kind));
+                        need_of(parsed), ns->name, quo_kind_name(ns->kind));
     }
-    if (!ns->require_idempotency_key || wish->write.has_opid)
+    if (!ns->require_idempotency_key || parsed->write.has_opid)
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_IDEMPOTENCY_KEY_REQUIRED,
                     "Namespace %s accepts no write without an Idempotency-Key.", ns->name);
 }
 
-bool quo_kinds_check_consistency(const struct quo_wish *wish, struct quo_problem *problem)
+bool quo_kinds_check_consistency(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    const struct quo_namespace *ns = wish->ns;
-    const struct quo_consistency *want = &wish->consistency;
+    const struct quo_namespace *ns = parsed->ns;
+    const struct quo_consistency *want = &parsed->consistency;
 
     if (want->strong || is_blind_kind(ns))
         return true;
@@ -52,75 +52,75 @@ bool quo_kinds_check_consistency(const struct quo_wish *wish, struct quo_problem
                         "level %s with w=%u and dw=%u is below its quorum of %u. Leave out the "
                         "level and numbers, or ask for strong or all.",
                         ns->name, quo_level_name(want->level), want->w, want->dw, ns->ws);
-    if (!quo_kinds_needs_consensus(wish))
+    if (!quo_kinds_needs_consensus(parsed))
         return true;
     return QUO_FAIL(
         problem, QUO_PROBLEM_KIND_MISMATCH,
         "The write %s, which needs consensus, but level %s with w=%u and dw=%u is below the quorum "
         "of %u of namespace %s. Leave out the level and numbers, or ask for strong or all.",
-        need_of(wish), quo_level_name(want->level), want->w, want->dw, ns->ws, ns->name);
+        need_of(parsed), quo_level_name(want->level), want->w, want->dw, ns->ws, ns->name);
 }
 
 /* Says why the write may not fall back to a weaker level, or returns NULL if it may. */
-static const char *find_need(const struct quo_wish *wish)
+static const char *find_need(const struct quo_parsed *parsed)
 {
-    if (wish->ns->kind == QUO_KIND_CAS)
+    if (parsed->ns->kind == QUO_KIND_CAS)
         return "its namespace is of kind cas, where every write goes through consensus";
-    if (wish->write.has_opid)
+    if (parsed->write.has_opid)
         return "it has an Idempotency-Key, and after a weaker write nobody could tell whether it "
                "was "
                "done before";
-    if (wish->write.condition != QUO_CONDITION_NONE)
+    if (parsed->write.condition != QUO_CONDITION_NONE)
         return "it has a condition, which only a quorum can check";
-    if (wish->method == QUO_METHOD_PATCH ||
-        (wish->route == QUO_ROUTE_ADD && wish->ns->kind != QUO_KIND_CRDT))
+    if (parsed->method == QUO_METHOD_PATCH ||
+        (parsed->route == QUO_ROUTE_ADD && parsed->ns->kind != QUO_KIND_CRDT))
         return "it changes the value that is there, which only a quorum knows";
-    if (wish->route == QUO_ROUTE_ENTRY || wish->route == QUO_ROUTE_SET_REMOVE)
+    if (parsed->route == QUO_ROUTE_ENTRY || parsed->route == QUO_ROUTE_SET_REMOVE)
         return "what it removes must be seen first, at the level asked for";
     return NULL;
 }
 
-bool quo_kinds_check_fallback(struct quo_wish *wish, struct quo_problem *problem)
+bool quo_kinds_check_fallback(struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    const char *need = find_need(wish);
+    const char *need = find_need(parsed);
 
-    if (wish->consistency.fallback == 0 || need == NULL)
+    if (parsed->consistency.fallback == 0 || need == NULL)
         return true;
-    if (wish->ask.fallback == 0) {
-        wish->consistency.fallback = 0;
-        wish->consistency.within_ms = 0;
+    if (parsed->ask.fallback == 0) {
+        parsed->consistency.fallback = 0;
+        parsed->consistency.within_ms = 0;
         return true;
     }
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
                     "This write takes no else: %s. Leave out else and within.", need);
 }
 
-bool quo_kinds_check_operation(const struct quo_wish *wish, struct quo_problem *problem)
+bool quo_kinds_check_operation(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    if (wish->operation.is_blind) {
-        if (wish->route != QUO_ROUTE_RESOLVE)
+    if (parsed->operation.is_blind) {
+        if (parsed->route != QUO_ROUTE_RESOLVE)
             return true;
         return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                         "This write did not go through consensus, so it cannot be stopped: a "
                         "replica may still receive it later. Only writes through consensus can be "
                         "stopped, in kinds cas and mixed.");
     }
-    if (!is_blind_kind(wish->ns))
+    if (!is_blind_kind(parsed->ns))
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                     "In namespace %s, of kind %s, the id of a write is a v and its version; this "
                     "id is one of kinds cas and mixed.",
-                    wish->ns->name, quo_kind_name(wish->ns->kind));
+                    parsed->ns->name, quo_kind_name(parsed->ns->kind));
 }
 
-bool quo_kinds_check_counter(const struct quo_wish *wish, struct quo_problem *problem)
+bool quo_kinds_check_counter(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    if (wish->ns->kind != QUO_KIND_LWW)
+    if (parsed->ns->kind != QUO_KIND_LWW)
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                     "Namespace %s is of kind lww, which has no counters: nothing can be added to "
                     "a value there. Kinds cas, mixed and crdt have them.",
-                    wish->ns->name);
+                    parsed->ns->name);
 }
 
 bool quo_counter_has_slots(const struct quo_namespace *ns, enum quo_route route)
@@ -139,10 +139,10 @@ enum quo_collection quo_route_collection(enum quo_route route)
     return is_timeline ? QUO_COLLECTION_TIMELINE : QUO_COLLECTION_SET;
 }
 
-bool quo_collection_check_kind(const struct quo_wish *wish, struct quo_problem *problem)
+bool quo_collection_check_kind(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    const struct quo_namespace *ns = wish->ns;
-    const bool is_timeline = quo_route_collection(wish->route) == QUO_COLLECTION_TIMELINE;
+    const struct quo_namespace *ns = parsed->ns;
+    const bool is_timeline = quo_route_collection(parsed->route) == QUO_COLLECTION_TIMELINE;
 
     if (ns->kind == QUO_KIND_CRDT)
         return true;

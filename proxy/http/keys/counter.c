@@ -13,17 +13,18 @@ static bool has_meaning(enum quo_level level)
     return level == QUO_LEVEL_EVENTUAL || level == QUO_LEVEL_QUORUM || level == QUO_LEVEL_ALL;
 }
 
-static enum quo_status resolve_addition(const struct quo_wish *wish, struct quo_consistency *ret,
-                                        char *why, size_t why_size)
+static enum quo_status resolve_addition(const struct quo_parsed *parsed,
+                                        struct quo_consistency *ret, char *why, size_t why_size)
 {
-    struct quo_ask ask = wish->ask;
+    struct quo_ask ask = parsed->ask;
     struct quo_consistency c;
 
     if (!ask.has_level && ask.w < 0 && ask.dw < 0) {
         ask.has_level = true;
-        ask.level = has_meaning(wish->ns->write_level) ? wish->ns->write_level : QUO_LEVEL_QUORUM;
+        ask.level =
+            has_meaning(parsed->ns->write_level) ? parsed->ns->write_level : QUO_LEVEL_QUORUM;
     }
-    enum quo_status status = quo_consistency_resolve(wish->ns, &ask, true, &c, why, why_size);
+    enum quo_status status = quo_consistency_resolve(parsed->ns, &ask, true, &c, why, why_size);
     if (status != QUO_OK)
         return status;
     /* Numbers that reach a quorum do not make an addition strong. */
@@ -35,9 +36,9 @@ static enum quo_status resolve_addition(const struct quo_wish *wish, struct quo_
     return QUO_OK;
 }
 
-static bool resolve(struct quo_wish *wish, struct quo_problem *problem)
+static bool resolve(struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    const struct quo_ask *ask = &wish->ask;
+    const struct quo_ask *ask = &parsed->ask;
     char why[256];
     enum quo_status status;
 
@@ -46,24 +47,24 @@ static bool resolve(struct quo_wish *wish, struct quo_problem *problem)
                         "A counter of kind crdt is the sum of what each replica has added. It has "
                         "no single state, which level %s needs: use eventual, quorum (%u of %u "
                         "replicas to write, %u to read) or all, or a counter of kind cas or mixed.",
-                        quo_level_name(ask->level), wish->ns->ws, wish->ns->n, wish->ns->rs);
-    status = wish->route == QUO_ROUTE_ADD
-                 ? resolve_addition(wish, &wish->consistency, why, sizeof why)
-                 : quo_scan_resolve(wish->ns, ask, &wish->consistency, why, sizeof why);
+                        quo_level_name(ask->level), parsed->ns->ws, parsed->ns->n, parsed->ns->rs);
+    status = parsed->route == QUO_ROUTE_ADD
+                 ? resolve_addition(parsed, &parsed->consistency, why, sizeof why)
+                 : quo_scan_resolve(parsed->ns, ask, &parsed->consistency, why, sizeof why);
     if (status != QUO_OK)
         quo_problem_set(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
     return status == QUO_OK;
 }
 
-static bool refuse(const struct quo_wish *wish, const char *what, struct quo_problem *problem)
+static bool refuse(const struct quo_parsed *parsed, const char *what, struct quo_problem *problem)
 {
     return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                     "The addition has %s, which needs consensus, but the replicas of namespace %s, "
                     "of kind crdt, add without asking each other. Kinds cas and mixed allow it.",
-                    what, wish->ns->name);
+                    what, parsed->ns->name);
 }
 
-bool quo_counter_check(struct quo_wish *ret, struct quo_problem *problem)
+bool quo_counter_check(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (ret->write.condition != QUO_CONDITION_NONE)
         return refuse(ret, "a condition", problem);
@@ -73,9 +74,10 @@ bool quo_counter_check(struct quo_wish *ret, struct quo_problem *problem)
     return resolve(ret, problem);
 }
 
-bool quo_counter_check_body(const struct quo_wish *wish, struct quo_problem *problem)
+bool quo_counter_check_body(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    return !wish->write.has_min && !wish->write.has_max ? true : refuse(wish, "bounds", problem);
+    return !parsed->write.has_min && !parsed->write.has_max ? true
+                                                            : refuse(parsed, "bounds", problem);
 }
 
 #define WANTED "an object like {\"by\": 1, \"min\": 0, \"max\": 100} was expected"

@@ -138,19 +138,19 @@ static bool is_news(void *context, const struct quo_response *response)
     return exchange->request == NULL || quo_answer_is_news(&exchange->operation, response);
 }
 
-static enum quo_status submit_key(struct quo_http_exchange *exchange, const struct quo_wish *wish,
-                                  struct quo_begun *ret)
+static enum quo_status submit_key(struct quo_http_exchange *exchange,
+                                  const struct quo_parsed *parsed, struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
-    struct quo_request request = quo_wish_submission(wish, wish->request->body);
+    struct quo_request request = quo_request_submission(parsed, parsed->request->body);
 
     if (exchange->in_session) {
         quo_session_ask(&exchange->token, exchange->session_key, &request);
         exchange->operation.consistency = request.consistency;
     }
-    if (wish->wait_ms == 0)
+    if (parsed->wait_ms == 0)
         return quo_service_submit(service, &request, on_answer, exchange, &ret->ticket);
-    return quo_service_wait(service, &request, wish->wait_ms, is_news, on_answer, exchange,
+    return quo_service_wait(service, &request, parsed->wait_ms, is_news, on_answer, exchange,
                             &ret->ticket);
 }
 
@@ -176,37 +176,37 @@ static bool is_other_sum(void *context, const struct quo_sum_answer *found)
            quo_answer_sum_is_news(&exchange->operation, found->response, &found->sum);
 }
 
-static enum quo_status read_sum(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+static enum quo_status read_sum(struct quo_http_exchange *exchange, const struct quo_parsed *parsed,
                                 struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
     const struct quo_sum_request request = {
-        .ns = wish->ns,
-        .name = quo_slice(wish->key, wish->key_len),
-        .consistency = wish->consistency,
+        .ns = parsed->ns,
+        .name = quo_slice(parsed->key, parsed->key_len),
+        .consistency = parsed->consistency,
     };
 
-    if (wish->wait_ms == 0)
+    if (parsed->wait_ms == 0)
         return quo_service_sum(service, &request, on_sum, exchange, &ret->job);
-    return quo_service_sum_wait(service, &request, wish->wait_ms, is_other_sum, on_sum, exchange,
+    return quo_service_sum_wait(service, &request, parsed->wait_ms, is_other_sum, on_sum, exchange,
                                 &ret->ticket);
 }
 
 static void begin_key(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     const bool is_sum =
-        wish->route == QUO_ROUTE_COUNTER && quo_counter_has_slots(wish->ns, wish->route);
+        parsed->route == QUO_ROUTE_COUNTER && quo_counter_has_slots(parsed->ns, parsed->route);
     struct quo_begun begun = {0};
 
     if (!quo_http_exchange_admit(exchange))
         return;
     /* The answer to a read of a value does not name its key. */
-    if (quo_method_is_write(wish->method) || wish->route == QUO_ROUTE_OPERATION)
+    if (quo_method_is_write(parsed->method) || parsed->route == QUO_ROUTE_OPERATION)
         exchange->operation.key =
-            quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
+            quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
     quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(exchange, (is_sum ? read_sum : submit_key)(exchange, wish, &begun),
+    quo_http_exchange_begun(exchange, (is_sum ? read_sum : submit_key)(exchange, parsed, &begun),
                             &begun);
 }
 

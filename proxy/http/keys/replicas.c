@@ -146,7 +146,7 @@ static bool ask_rest(struct quo_http_exchange *exchange)
 }
 
 /* This route takes no level, because it shows each replica separately. */
-static bool parse_replicas(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_replicas(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
@@ -157,9 +157,9 @@ static bool parse_replicas(struct quo_wish *ret, struct quo_problem *problem)
 
 static void begin_replicas(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_http *http = exchange->http;
-    const struct quo_slice key = quo_slice(wish->key, wish->key_len);
+    const struct quo_slice key = quo_slice(parsed->key, parsed->key_len);
 
     if (!quo_http_exchange_has_room(exchange))
         return;
@@ -169,9 +169,9 @@ static void begin_replicas(struct quo_http_exchange *exchange)
         return;
     }
     *work = (struct work){
-        .ns = wish->ns,
-        .partition = quo_map_partition(http->options.map, wish->ns->id, key),
-        .deadline_us = exchange->started_us + wish->ask.timeout_ms * UINT64_C(1000),
+        .ns = parsed->ns,
+        .partition = quo_map_partition(http->options.map, parsed->ns->id, key),
+        .deadline_us = exchange->started_us + parsed->ask.timeout_ms * UINT64_C(1000),
         .key_len = key.len,
     };
     memcpy(work->key, key.data, key.len);

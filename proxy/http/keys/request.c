@@ -16,21 +16,21 @@ static bool is_object(struct quo_slice body)
     return at < text.len && text.data[at] == '{';
 }
 
-static bool check_patch(const struct quo_wish *wish, struct quo_problem *problem)
+static bool check_patch(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    const struct quo_http_header *type = quo_request_header(wish->request, "content-type");
+    const struct quo_http_header *type = quo_request_header(parsed->request, "content-type");
     char why[256];
     const bool is_said = type != NULL && quo_is_media_type(type->value, QUO_PATCH_TYPE);
 
-    if (type != NULL && !is_said && !quo_may_be_json(wish->request))
+    if (type != NULL && !is_said && !quo_may_be_json(parsed->request))
         return QUO_FAIL(problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
                         "The Content-Type of a PATCH must be " QUO_PATCH_TYPE ", not %s.",
                         QUO_QUOTE(type->value));
-    if (!quo_body_check_size(wish->request, "patch", wish->ns, problem))
+    if (!quo_body_check_size(parsed->request, "patch", parsed->ns, problem))
         return false;
-    switch (quo_json_check(wish->request->body, why, sizeof why)) {
+    switch (quo_json_check(parsed->request->body, why, sizeof why)) {
     case QUO_OK:
-        if (is_said || is_object(wish->request->body))
+        if (is_said || is_object(parsed->request->body))
             return true;
         return QUO_FAIL(problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
                         "The patch is no JSON object, and would replace the whole value. If that "
@@ -38,12 +38,12 @@ static bool check_patch(const struct quo_wish *wish, struct quo_problem *problem
     case QUO_NO_MEMORY:
         return QUO_FAIL_FOR_MEMORY(problem);
     default:
-        return quo_json_body_check(wish->request->body, "patch", problem) &&
+        return quo_json_body_check(parsed->request->body, "patch", problem) &&
                QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY, "The patch is not JSON: %s", why);
     }
 }
 
-static bool check_body(struct quo_wish *ret, struct quo_problem *problem)
+static bool check_body(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (!quo_body_check(ret, problem))
         return false;
@@ -55,26 +55,27 @@ static bool check_body(struct quo_wish *ret, struct quo_problem *problem)
 }
 
 /* Returns the level that is named, or the namespace's default; 0 if only numbers are given. */
-static int asked_level(const struct quo_wish *wish, bool is_write)
+static int asked_level(const struct quo_parsed *parsed, bool is_write)
 {
-    const struct quo_ask *ask = &wish->ask;
+    const struct quo_ask *ask = &parsed->ask;
 
     if (ask->has_level)
         return (int)ask->level;
     if (is_write ? ask->w >= 0 || ask->dw >= 0 : ask->r >= 0)
         return 0;
-    return (int)(is_write ? wish->ns->write_level : wish->ns->read_level);
+    return (int)(is_write ? parsed->ns->write_level : parsed->ns->read_level);
 }
 
 /* `decided` means that the request makes sense only by consensus or as a strong read, so a weaker
  * default level is raised. A write at level session is raised too, since stronger is always
  * allowed. */
-static bool resolve_consistency(struct quo_wish *wish, bool decided, struct quo_problem *problem)
+static bool resolve_consistency(struct quo_parsed *parsed, bool decided,
+                                struct quo_problem *problem)
 {
-    bool is_write = quo_method_is_write(wish->method);
-    int level = asked_level(wish, is_write);
+    bool is_write = quo_method_is_write(parsed->method);
+    int level = asked_level(parsed, is_write);
     bool is_raised = decided && is_write && level == QUO_LEVEL_SESSION;
-    struct quo_ask ask = wish->ask;
+    struct quo_ask ask = parsed->ask;
     char why[256];
 
     if (is_raised || (decided && !ask.has_level && level != 0)) {
@@ -83,30 +84,31 @@ static bool resolve_consistency(struct quo_wish *wish, bool decided, struct quo_
         ask.has_level = true;
         ask.level = level >= least ? (enum quo_level)level : QUO_LEVEL_STRONG;
     }
-    if (quo_consistency_resolve(wish->ns, &ask, is_write, &wish->consistency, why, sizeof why) ==
-        QUO_OK) {
+    if (quo_consistency_resolve(parsed->ns, &ask, is_write, &parsed->consistency, why,
+                                sizeof why) == QUO_OK) {
         if (is_raised)
-            wish->consistency.level = QUO_LEVEL_SESSION;
+            parsed->consistency.level = QUO_LEVEL_SESSION;
         return true;
     }
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
-static bool parse_idempotency(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_idempotency(struct quo_parsed *ret, struct quo_problem *problem)
 {
     ret->write.has_opid = quo_request_header(ret->request, "idempotency-key") != NULL;
     return !ret->write.has_opid || quo_idempotency_parse(ret->request, &ret->write.opid, problem);
 }
 
-static bool check_write(struct quo_wish *wish, struct quo_problem *problem)
+static bool check_write(struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    return quo_kinds_check_write(wish, problem) &&
+    return quo_kinds_check_write(parsed, problem) &&
            resolve_consistency(
-               wish, quo_kinds_needs_consensus(wish) || wish->ns->kind == QUO_KIND_CAS, problem) &&
-           quo_kinds_check_consistency(wish, problem);
+               parsed, quo_kinds_needs_consensus(parsed) || parsed->ns->kind == QUO_KIND_CAS,
+               problem) &&
+           quo_kinds_check_consistency(parsed, problem);
 }
 
-static bool parse_write(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
 {
     bool has_slots = quo_counter_has_slots(ret->ns, ret->route);
 
@@ -125,7 +127,8 @@ static bool parse_write(struct quo_wish *ret, struct quo_problem *problem)
     return true;
 }
 
-static bool parse_operation(struct quo_slice id, struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_operation(struct quo_slice id, struct quo_parsed *ret,
+                            struct quo_problem *problem)
 {
     if (!quo_operation_id_parse(id, &ret->operation))
         return QUO_FAIL(problem, QUO_PROBLEM_NOT_FOUND,
@@ -146,14 +149,14 @@ static bool parse_operation(struct quo_slice id, struct quo_wish *ret, struct qu
     return true;
 }
 
-static bool reads_value(const struct quo_wish *wish)
+static bool reads_value(const struct quo_parsed *parsed)
 {
-    return (wish->route == QUO_ROUTE_KEY || wish->route == QUO_ROUTE_COUNTER) &&
-           !quo_method_is_write(wish->method);
+    return (parsed->route == QUO_ROUTE_KEY || parsed->route == QUO_ROUTE_COUNTER) &&
+           !quo_method_is_write(parsed->method);
 }
 
 /* Parses `as`, the outcome to assume for an atomic batch if the real one is no longer known. */
-static bool parse_as(const struct quo_query_string *query, struct quo_wish *ret,
+static bool parse_as(const struct quo_query_string *query, struct quo_parsed *ret,
                      struct quo_problem *problem)
 {
     if (!quo_query_has(query, QUO_PARAMETER_AS))
@@ -171,7 +174,7 @@ static bool parse_as(const struct quo_query_string *query, struct quo_wish *ret,
 
 /* Splits the query, and parses the parameters other than consistency: `as`, `wait` and `numbers`.
  */
-static bool parse_query(struct quo_slice text, struct quo_wish *ret,
+static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
                         struct quo_query_string *ret_query, struct quo_problem *problem)
 {
     const unsigned numbers = ret->route == QUO_ROUTE_KEY ? 0 : QUO_PARAMETER_BIT(NUMBERS);
@@ -193,7 +196,7 @@ static bool parse_query(struct quo_slice text, struct quo_wish *ret,
            quo_query_refuse(ret_query, QUO_PARAMETER_NUMBERS, "text was expected", problem);
 }
 
-bool quo_key_parse(struct quo_wish *ret, struct quo_problem *problem)
+bool quo_key_parse(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 

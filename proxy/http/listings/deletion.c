@@ -8,7 +8,7 @@
 /* The prefix is required, so that a missing or empty parameter never deletes more than was meant.
  */
 
-static bool parse_prefix(const struct quo_query_string *query, struct quo_wish *ret,
+static bool parse_prefix(const struct quo_query_string *query, struct quo_parsed *ret,
                          struct quo_problem *problem)
 {
     struct quo_paging paging;
@@ -23,7 +23,7 @@ static bool parse_prefix(const struct quo_query_string *query, struct quo_wish *
                     "append one key to the path, or use quorate namespace remove.");
 }
 
-static bool parse_trim(const struct quo_query_string *query, struct quo_wish *ret,
+static bool parse_trim(const struct quo_query_string *query, struct quo_parsed *ret,
                        struct quo_problem *problem)
 {
     struct quo_entry_id before = {0};
@@ -45,7 +45,7 @@ static bool parse_trim(const struct quo_query_string *query, struct quo_wish *re
     return true;
 }
 
-static bool parse_name(const struct quo_query_string *query, struct quo_wish *ret,
+static bool parse_name(const struct quo_query_string *query, struct quo_parsed *ret,
                        struct quo_problem *problem)
 {
     const bool is_counter = ret->route == QUO_ROUTE_COUNTER;
@@ -59,7 +59,7 @@ static bool parse_name(const struct quo_query_string *query, struct quo_wish *re
     return quo_request_check_name(ret, problem) && parse_trim(query, ret, problem);
 }
 
-static bool check_wishes(struct quo_wish *ret, struct quo_problem *problem)
+static bool check_requests(struct quo_parsed *ret, struct quo_problem *problem)
 {
     char why[256];
 
@@ -79,7 +79,7 @@ static bool check_wishes(struct quo_wish *ret, struct quo_problem *problem)
            QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
-static bool parse_deletion(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_deletion(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const bool is_prefix = ret->route == QUO_ROUTE_LIST;
     const unsigned trims = QUO_PARAMETER_BIT(BEFORE) | QUO_PARAMETER_BIT(KEEP);
@@ -91,7 +91,7 @@ static bool parse_deletion(struct quo_wish *ret, struct quo_problem *problem)
     return quo_request_find_namespace(ret, problem) &&
            quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | own, &query, problem) &&
            (is_prefix ? parse_prefix : parse_name)(&query, ret, problem) &&
-           quo_request_parse_ask(&query, ret, problem) && check_wishes(ret, problem);
+           quo_request_parse_ask(&query, ret, problem) && check_requests(ret, problem);
 }
 
 static void on_deleted(void *context, const struct quo_deletion_answer *deleted)
@@ -122,19 +122,19 @@ static void on_deleted(void *context, const struct quo_deletion_answer *deleted)
 
 static void begin_deletion(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_begun begun = {0};
 
     if (!quo_http_exchange_admit(exchange))
         return;
     const struct quo_deletion_request request = {
-        .ns = wish->ns,
-        .collection = wish->listed,
-        .name = quo_slice(wish->key, wish->key_len),
-        .is_one_key = wish->route == QUO_ROUTE_COUNTER && wish->listed == QUO_COLLECTION_NONE,
-        .before = wish->before,
-        .keep = wish->keep,
-        .consistency = wish->consistency,
+        .ns = parsed->ns,
+        .collection = parsed->listed,
+        .name = quo_slice(parsed->key, parsed->key_len),
+        .is_one_key = parsed->route == QUO_ROUTE_COUNTER && parsed->listed == QUO_COLLECTION_NONE,
+        .before = parsed->before,
+        .keep = parsed->keep,
+        .consistency = parsed->consistency,
         .above = exchange->in_session ? exchange->token.max_hlc : 0,
     };
     quo_http_exchange_wait(exchange);

@@ -57,39 +57,41 @@ static bool is_news(void *context, const struct quo_list_answer *list)
     return exchange->request == NULL || quo_answer_list_is_news(&exchange->operation, list);
 }
 
-static enum quo_status start_job(struct quo_http_exchange *exchange, const struct quo_wish *wish,
-                                 struct quo_begun *ret)
+static enum quo_status start_job(struct quo_http_exchange *exchange,
+                                 const struct quo_parsed *parsed, struct quo_begun *ret)
 {
     struct quo_service *service = exchange->http->options.service;
     struct quo_list_request request = request_of(&exchange->operation);
     const uint32_t value_max =
-        wish->wants_values ? QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX : 0;
+        parsed->wants_values ? QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX : 0;
 
-    request.collection = wish->listed;
-    request.partition = wish->place.partition;
-    request.after = quo_slice(wish->place.after, wish->place.after_len);
-    if (wish->route != QUO_ROUTE_LIST)
+    request.collection = parsed->listed;
+    request.partition = parsed->place.partition;
+    request.after = quo_slice(parsed->place.after, parsed->place.after_len);
+    if (parsed->route != QUO_ROUTE_LIST)
         return quo_service_names(service, &request, on_answer, exchange, &ret->job);
-    if (!wish->place.is_sorted)
+    if (!parsed->place.is_sorted)
         return quo_service_list(service, &request, value_max, on_answer, exchange, &ret->job);
-    if (wish->wait_ms > 0)
-        return quo_service_list_wait(service, &request, value_max, wish->wait_ms, is_news,
+    if (parsed->wait_ms > 0)
+        return quo_service_list_wait(service, &request, value_max, parsed->wait_ms, is_news,
                                      on_answer, exchange, &ret->ticket);
     return quo_service_list_sorted(service, &request, value_max,
-                                   wish->wants_order ? on_answer : on_sorted, exchange, &ret->job);
+                                   parsed->wants_order ? on_answer : on_sorted, exchange,
+                                   &ret->job);
 }
 
 static void begin_listing(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_begun begun = {0};
 
     if (!quo_http_exchange_admit(exchange))
         return;
     exchange->operation.if_match = quo_slice(NULL, 0); /* Listings ignore If-Match. */
-    exchange->operation.key = quo_http_exchange_keep(exchange, quo_slice(wish->key, wish->key_len));
+    exchange->operation.key =
+        quo_http_exchange_keep(exchange, quo_slice(parsed->key, parsed->key_len));
     quo_http_exchange_wait(exchange);
-    quo_http_exchange_begun(exchange, start_job(exchange, wish, &begun), &begun);
+    quo_http_exchange_begun(exchange, start_job(exchange, parsed, &begun), &begun);
 }
 
 const struct quo_handler quo_listing_handler = {quo_listing_parse, begin_listing};

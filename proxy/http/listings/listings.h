@@ -60,6 +60,6 @@ bool quo_list_cursor_parse(const struct quo_list_scope *scope, struct quo_slice 
                            struct quo_list_place *ret);
 
 /* This is the `parse` function of the handler (struct quo_handler). */
-bool quo_listing_parse(struct quo_wish *ret, struct quo_problem *problem);
+bool quo_listing_parse(struct quo_parsed *ret, struct quo_problem *problem);
 
 #endif

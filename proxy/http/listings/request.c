@@ -12,7 +12,7 @@
     (QUO_PARAMETER_BIT(ORDER) | QUO_PARAMETER_BIT(VALUES) | QUO_PARAMETER_BIT(PARTITIONS))
 
 /* Sets the type of collection to list. Returns false if the namespace's kind has none. */
-static bool set_listed(struct quo_wish *ret, struct quo_problem *problem)
+static bool set_listed(struct quo_parsed *ret, struct quo_problem *problem)
 {
     ret->listed = QUO_COLLECTION_NONE;
     if (ret->route == QUO_ROUTE_LIST)
@@ -29,7 +29,7 @@ static bool set_listed(struct quo_wish *ret, struct quo_problem *problem)
 /* Listings of names cannot wait. Any write to a collection may add or remove a name, and finding
  * out looks up every name, so one waiting client would keep a busy namespace under constant reads.
  */
-static bool set_wait(const struct quo_query_string *query, struct quo_wish *ret,
+static bool set_wait(const struct quo_query_string *query, struct quo_parsed *ret,
                      struct quo_problem *problem)
 {
     if (!quo_query_has(query, QUO_PARAMETER_WAIT))
@@ -42,7 +42,7 @@ static bool set_wait(const struct quo_query_string *query, struct quo_wish *ret,
         "time, or write a key for each name and use wait with a listing of these keys.");
 }
 
-static bool set_values(const struct quo_query_string *query, struct quo_wish *ret,
+static bool set_values(const struct quo_query_string *query, struct quo_parsed *ret,
                        struct quo_problem *problem)
 {
     const struct quo_slice text = query->values[QUO_PARAMETER_VALUES];
@@ -68,7 +68,7 @@ static bool parse_partitions(struct quo_slice text, uint32_t count, struct quo_l
     return true;
 }
 
-static bool set_partitions(const struct quo_query_string *query, struct quo_wish *ret,
+static bool set_partitions(const struct quo_query_string *query, struct quo_parsed *ret,
                            struct quo_problem *problem)
 {
     const unsigned sorting =
@@ -90,7 +90,7 @@ static bool set_partitions(const struct quo_query_string *query, struct quo_wish
            quo_query_refuse(query, QUO_PARAMETER_PARTITIONS, wanted, problem);
 }
 
-static bool set_order(const struct quo_query_string *query, struct quo_wish *ret,
+static bool set_order(const struct quo_query_string *query, struct quo_parsed *ret,
                       struct quo_problem *problem)
 {
     const struct quo_slice order = query->values[QUO_PARAMETER_ORDER];
@@ -108,7 +108,7 @@ static bool set_order(const struct quo_query_string *query, struct quo_wish *ret
 
 /* An `after` that sorts before the prefix excludes nothing. One that sorts after all keys with the
  * prefix is refused. */
-static bool set_after(const struct quo_query_string *query, struct quo_wish *ret,
+static bool set_after(const struct quo_query_string *query, struct quo_parsed *ret,
                       struct quo_problem *problem)
 {
     const struct quo_slice text = query->values[QUO_PARAMETER_AFTER];
@@ -136,7 +136,7 @@ static bool refuse_cursor(const char *why, struct quo_problem *problem)
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CURSOR, "%s", why);
 }
 
-static bool find_place(const struct quo_query_string *query, struct quo_wish *ret,
+static bool find_place(const struct quo_query_string *query, struct quo_parsed *ret,
                        struct quo_problem *problem)
 {
     const struct quo_list_scope scope = {ret->map, quo_collection_ns(ret->ns->id, ret->listed),
@@ -166,7 +166,7 @@ static bool find_place(const struct quo_query_string *query, struct quo_wish *re
 }
 
 /* If `after` is longer than any name can be, only its beginning matters. */
-static bool fit_names(struct quo_wish *ret, struct quo_problem *problem)
+static bool fit_names(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (ret->listed == QUO_COLLECTION_NONE)
         return true;
@@ -178,7 +178,7 @@ static bool fit_names(struct quo_wish *ret, struct quo_problem *problem)
                     QUO_COLLECTION_NAME_MAX);
 }
 
-bool quo_listing_parse(struct quo_wish *ret, struct quo_problem *problem)
+bool quo_listing_parse(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_paging paging;
     struct quo_query_string query;

@@ -6,7 +6,7 @@
 #define PLAIN "text/plain; charset=utf-8"
 
 /* Only browsers name text/html in Accept; other clients accept anything, or send no such header. */
-static bool parse_index(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_index(struct quo_parsed *ret, struct quo_problem *problem)
 {
     static const char type[] = "text/html";
     const struct quo_http_header *accept = quo_request_header(ret->request, "accept");
@@ -22,7 +22,7 @@ static void show_index(struct quo_http_exchange *exchange)
     struct quo_http *http = exchange->http;
     char page[PAGE_MAX], policy[QUO_PAGE_POLICY_MAX];
 
-    if (http->wish.wants_page && quo_page_policy(policy))
+    if (http->parsed.wants_page && quo_page_policy(policy))
         quo_answer_index(quo_page(), policy, quo_http_exchange_facts(exchange), &http->answer);
     else
         quo_answer_index(quo_slice(page, quo_routes_page(page, sizeof page)), NULL,
@@ -68,7 +68,7 @@ static bool is_connecting(struct quo_http *http)
            quo_mono_us(http->env) - http->began_us < QUO_HTTP_CONNECT_US;
 }
 
-static bool parse_ready(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_ready(struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_query_string query;
 
@@ -90,7 +90,7 @@ static void show_readiness(struct quo_http_exchange *exchange)
         quo_text_add(text, "not ready: asking the nodes for their cluster map\n");
     else
         ready = quo_http_readiness(http->options.sources, http->options.map,
-                                   http->wish.needs_quorum || is_connecting(http),
+                                   http->parsed.needs_quorum || is_connecting(http),
                                    http->access == NULL, http->env, text);
     if (ready)
         note_watcher(http);
@@ -102,13 +102,14 @@ static void refuse_name(struct quo_http_exchange *exchange, const char *what)
     struct quo_problem problem;
 
     quo_problem_set(&problem, QUO_PROBLEM_NOT_FOUND, "There is no %s %s.", what,
-                    QUO_QUOTE(exchange->http->wish.target.captures[0]));
+                    QUO_QUOTE(exchange->http->parsed.target.captures[0]));
     quo_http_refuse(exchange, &problem);
 }
 
 static void show_problem(struct quo_http_exchange *exchange)
 {
-    const enum quo_problem_type type = quo_problem_by_slug(exchange->http->wish.target.captures[0]);
+    const enum quo_problem_type type =
+        quo_problem_by_slug(exchange->http->parsed.target.captures[0]);
     char page[PAGE_MAX];
 
     if (type != QUO_PROBLEM_NONE)
@@ -127,7 +128,7 @@ static const char relation_page[] =
 
 static void show_relation(struct quo_http_exchange *exchange)
 {
-    if (quo_slice_is(exchange->http->wish.target.captures[0], "operation"))
+    if (quo_slice_is(exchange->http->parsed.target.captures[0], "operation"))
         show_page(exchange, PLAIN, quo_slice_of(relation_page));
     else
         refuse_name(exchange, "relation");

@@ -180,17 +180,17 @@ static enum quo_right right_of(enum quo_route_access access, enum quo_method met
     return reads || access == QUO_ROUTE_IS_READER ? QUO_RIGHT_READ : QUO_RIGHT_WRITE;
 }
 
-static struct want want_of_wish(const struct quo_wish *wish)
+static struct want want_of_request(const struct quo_parsed *parsed)
 {
     struct want ret = {.access = QUO_ROUTE_IS_OPEN};
 
-    if (wish->method == QUO_METHOD_OPTIONS)
+    if (parsed->method == QUO_METHOD_OPTIONS)
         return ret;
-    ret.access = quo_route_access(wish->route);
-    ret.right = right_of(ret.access, wish->method);
+    ret.access = quo_route_access(parsed->route);
+    ret.right = right_of(ret.access, parsed->method);
     if (ret.access == QUO_ROUTE_IS_DATA) {
-        ret.ns = wish->target.captures[0];
-        ret.key = quo_slice(wish->key, wish->key_len);
+        ret.ns = parsed->target.captures[0];
+        ret.key = quo_slice(parsed->key, parsed->key_len);
         ret.has_key = true;
     }
     return ret;
@@ -359,9 +359,9 @@ static void log_refusal(const struct quo_http_exchange *exchange,
 /* Interface */
 
 static struct want want_of(struct quo_http *http, const struct quo_http_request *input,
-                           const struct quo_wish *wish)
+                           const struct quo_parsed *parsed)
 {
-    return wish != NULL ? want_of_wish(wish) : want_of_target(input, http->wish.key);
+    return parsed != NULL ? want_of_request(parsed) : want_of_target(input, http->parsed.key);
 }
 
 static enum quo_refusal judge_request(struct quo_http_exchange *exchange,
@@ -392,11 +392,12 @@ static enum quo_refusal judge_request(struct quo_http_exchange *exchange,
 }
 
 RARE static void explain_refusal(struct quo_http_exchange *exchange,
-                                 const struct quo_http_request *input, const struct quo_wish *wish,
-                                 enum quo_refusal refusal, struct quo_problem *problem)
+                                 const struct quo_http_request *input,
+                                 const struct quo_parsed *parsed, enum quo_refusal refusal,
+                                 struct quo_problem *problem)
 {
     struct quo_http *http = exchange->http;
-    const struct want want = want_of(http, input, wish);
+    const struct want want = want_of(http, input, parsed);
 
     quo_count(&http->stats.refusals[refusal], 1);
     describe_refusal(exchange, refusal, http->who, &want, problem);
@@ -404,10 +405,10 @@ RARE static void explain_refusal(struct quo_http_exchange *exchange,
 }
 
 bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http_request *input,
-                       const struct quo_wish *wish, struct quo_problem *problem)
+                       const struct quo_parsed *parsed, struct quo_problem *problem)
 {
     struct quo_http *http = exchange->http;
-    const struct want want = want_of(http, input, wish);
+    const struct want want = want_of(http, input, parsed);
     enum quo_refusal refusal;
 
     http->who = NULL;
@@ -417,7 +418,7 @@ bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http
     if (quo_http_logs_requests(http) && http->who != NULL && !is_line(exchange))
         exchange->identity = quo_http_exchange_keep(exchange, quo_slice_of(http->who->name));
     if (refusal != QUO_REFUSAL_NONE) {
-        explain_refusal(exchange, input, wish, refusal, problem);
+        explain_refusal(exchange, input, parsed, refusal, problem);
         return false;
     }
     if (want.access != QUO_ROUTE_IS_DATA && !is_line(exchange))

@@ -69,7 +69,7 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
 
     if (!quo_http_exchange_has_room(exchange))
         return;
-    admission->request = quo_request_copy(http->wish.request, &size);
+    admission->request = quo_request_copy(http->parsed.request, &size);
     admission->item.bytes = is_line ? 0 : (uint32_t)(size + sizeof *exchange);
     admission->item.expires_us = quo_mono_us(http->env) + (is_line ? QUO_TIMEOUT_MAX_MS * 1000u
                                                                    : timeout_ms * UINT64_C(500));
@@ -124,7 +124,7 @@ bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struc
     if (exchange->line == NULL)
         *timeout_ms -= (uint32_t)QUO_MIN(admission->queued_us / 1000, *timeout_ms / 2);
     /* A read that waits for a change costs nothing meanwhile, and has a limit of its own. */
-    if (http->wish.wait_ms == 0) {
+    if (http->parsed.wait_ms == 0) {
         admission->state = QUO_ADMISSION_RUNNING;
         quo_windows_take(queue->windows, item);
     }

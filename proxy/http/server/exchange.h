@@ -21,10 +21,11 @@ struct quo_http_exchange;
 
 /* Serves the routes that name it in routes.def. */
 struct quo_handler {
-    /* Parses the rest of `wish`, whose request, map, target, method and route are set. It is pure,
-     * and returns false with the problem. It is NULL if the route has no parameters. */
-    bool (*parse)(struct quo_wish *wish, struct quo_problem *problem);
-    /* Begins the request in exchange->http->wish, which is valid until this returns or answers. */
+    /* Parses the rest of `parsed`, whose request, map, target, method and route are set. It is
+     * pure, and returns false with the problem. It is NULL if the route has no parameters. */
+    bool (*parse)(struct quo_parsed *parsed, struct quo_problem *problem);
+    /* Begins the request in exchange->http->parsed, which is valid until this returns or answers.
+     */
     void (*begin)(struct quo_http_exchange *exchange);
 };
 
@@ -32,7 +33,7 @@ struct quo_handler {
 struct quo_http_ops {
     /* Parses a request and checks the rights of its sender. Returns false with the problem. */
     bool (*accept)(struct quo_http_exchange *exchange, const struct quo_http_request *request,
-                   struct quo_wish *ret, struct quo_problem *problem);
+                   struct quo_parsed *ret, struct quo_problem *problem);
     /* Accepts a request as above, and begins its work. */
     void (*serve)(struct quo_http_exchange *exchange, const struct quo_http_request *request);
 };
@@ -52,7 +53,7 @@ struct quo_http {
     const struct quo_access *access; /* NULL if everybody may do everything. */
 
     /* These belong to the request that is being parsed or answered. */
-    struct quo_wish wish;
+    struct quo_parsed parsed;
     const struct quo_identity *who; /* The sender; NULL if it was not identified. */
     struct quo_answer answer;
     struct quo_text text; /* For a long body; empty until the answer is made. */
@@ -141,7 +142,7 @@ bool quo_http_exchange_has_room(struct quo_http_exchange *exchange);
  */
 bool quo_http_exchange_admit(struct quo_http_exchange *exchange);
 
-/* Returns true if the request in http->wish may begin now, and takes the time that it has waited
+/* Returns true if the request in http->parsed may begin now, and takes the time that it has waited
  * off *timeout_ms. Otherwise it has been refused, or queued: then it is served anew in its turn.
  * `cost` is as in api/fair_queue.h. */
 bool quo_http_exchange_may_begin(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
@@ -209,10 +210,10 @@ bool quo_http_knows_map(const struct quo_http *http);
  * because the namespace may have been added since. Leaves other problems alone. */
 void quo_http_doubt_namespace(const struct quo_http *http, struct quo_problem *problem);
 /* Checks that the sender has the right to make this request, and sets http->who. Requires
- * http->access. `wish` is NULL if the request could not be parsed. Returns false with a problem
+ * http->access. `parsed` is NULL if the request could not be parsed. Returns false with a problem
  * that must replace any other, because another one could reveal what exists. */
 bool quo_access_admits(struct quo_http_exchange *exchange, const struct quo_http_request *input,
-                       const struct quo_wish *wish, struct quo_problem *problem);
+                       const struct quo_parsed *parsed, struct quo_problem *problem);
 /* Keeps the query out of the log: one that was not understood may hold a misplaced secret. */
 void quo_http_exchange_forget_query(struct quo_http_exchange *exchange);
 

@@ -202,7 +202,7 @@ bool quo_http_exchange_has_room(struct quo_http_exchange *exchange)
 
 static struct quo_slice keep_header(struct quo_http_exchange *exchange, const char *name)
 {
-    const struct quo_http_request *input = exchange->http->wish.request;
+    const struct quo_http_request *input = exchange->http->parsed.request;
     const size_t len = quo_request_join(input, name, NULL, 0);
     char *out = len > 0 ? quo_http_exchange_alloc(exchange, len) : NULL;
 
@@ -211,25 +211,25 @@ static struct quo_slice keep_header(struct quo_http_exchange *exchange, const ch
 
 bool quo_http_exchange_admit(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_problem problem;
     bool has_token;
 
     if (!quo_http_exchange_has_room(exchange))
         return false;
-    if (!quo_session_parse(wish->request, exchange->http->options.secret, &has_token,
+    if (!quo_session_parse(parsed->request, exchange->http->options.secret, &has_token,
                            &exchange->token, &problem)) {
         quo_http_refuse(exchange, &problem);
         return false;
     }
     /* A session begins without a token. It learns nothing from a snapshot, which may show a write
      * that failed afterwards. */
-    exchange->in_session = (has_token && quo_version_is_none(wish->consistency.snapshot)) ||
-                           wish->consistency.level == QUO_LEVEL_SESSION ||
-                           wish->consistency.fallback == QUO_LEVEL_SESSION;
-    exchange->session_key = quo_token_key(wish->ns->id, quo_slice(wish->key, wish->key_len));
-    exchange->operation = quo_operation_of(wish);
-    if (!quo_method_is_write(wish->method)) {
+    exchange->in_session = (has_token && quo_version_is_none(parsed->consistency.snapshot)) ||
+                           parsed->consistency.level == QUO_LEVEL_SESSION ||
+                           parsed->consistency.fallback == QUO_LEVEL_SESSION;
+    exchange->session_key = quo_token_key(parsed->ns->id, quo_slice(parsed->key, parsed->key_len));
+    exchange->operation = quo_operation_of(parsed);
+    if (!quo_method_is_write(parsed->method)) {
         exchange->operation.if_match = keep_header(exchange, "if-match");
         exchange->operation.if_none_match = keep_header(exchange, "if-none-match");
     }

@@ -17,7 +17,7 @@ _Static_assert(QUO_NAMESPACES_MAX <= UINT8_MAX + 1, "an exchange notes a namespa
 
 /* Counting */
 
-void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_parsed *parsed,
                            bool is_allowed)
 {
     struct quo_http *http = exchange->http;
@@ -29,15 +29,16 @@ void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_
     if (batch != NULL)
         batch->is_delayed = exchange->is_delayed;
     /* A request that has waited for its turn was noted when it came. */
-    if (exchange->admission.has_waited || wish->ns == NULL ||
+    if (exchange->admission.has_waited || parsed->ns == NULL ||
         exchange->namespace_count == QUO_ATOMIC_MAX)
         return;
-    const size_t index = (size_t)(wish->ns - http->options.map->namespaces);
+    const size_t index = (size_t)(parsed->ns - http->options.map->namespaces);
     exchange->namespaces[exchange->namespace_count++] = (uint8_t)index;
-    quo_count(&http->stats.namespaces[index].counts[QUO_TRAFFIC_RECEIVED], wish->request->body.len);
+    quo_count(&http->stats.namespaces[index].counts[QUO_TRAFFIC_RECEIVED],
+              parsed->request->body.len);
     if (is_allowed && http->sampler.skip-- == 0)
-        quo_traffic_sample(&http->options.shared->traffic, &http->sampler, wish->ns->id,
-                           quo_slice(wish->key, wish->key_len));
+        quo_traffic_sample(&http->options.shared->traffic, &http->sampler, parsed->ns->id,
+                           quo_slice(parsed->key, parsed->key_len));
 }
 
 static enum quo_traffic_count result_of(const struct quo_http_exchange *exchange)

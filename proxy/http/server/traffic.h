@@ -10,7 +10,7 @@
 
 /* Notes the namespace of a parsed request, or of a line of an atomic batch. Keys are sampled only
  * from requests that are allowed. */
-void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_wish *wish,
+void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_parsed *parsed,
                            bool is_allowed);
 /* These count what was noted, with http->answer, or as cancelled if it has had no answer. */
 void quo_http_traffic_answered(struct quo_http_exchange *exchange);

@@ -44,7 +44,7 @@ static void merge_sessions(struct quo_http_exchange *exchange)
     struct quo_problem problem;
     struct quo_token token;
 
-    if (!quo_session_merge(http->wish.request, http->options.secret, &token, &problem)) {
+    if (!quo_session_merge(http->parsed.request, http->options.secret, &token, &problem)) {
         quo_http_refuse(exchange, &problem);
         return;
     }

@@ -1,4 +1,4 @@
-/* Takes, lists and ends snapshots. Reads name one in their query (common/wish.c). */
+/* Takes, lists and ends snapshots. Reads name one in their query (common/parsed.c). */
 #include "proxy/service/snapshots/snapshots.h"
 
 #include "proxy/http/common/write_json.h"
@@ -106,7 +106,7 @@ static void on_answer(void *context, const struct quo_snapshot_answer *found)
 
 /* ---- the request ---- */
 
-static bool parse_snapshots(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_snapshots(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const unsigned of_post = ret->method == QUO_METHOD_POST ? QUO_PARAMETER_BIT(NAMESPACES) : 0;
     const struct quo_slice id = ret->target.captures[0];
@@ -130,7 +130,7 @@ static bool find_quorums(const struct quo_http *http, quo_quorums *ret, struct q
     struct quo_query_string query;
     struct quo_slice names;
 
-    if (!quo_query_parse_one(http->wish.target.query, QUO_PARAMETER_NAMESPACES, &query, problem))
+    if (!quo_query_parse_one(http->parsed.target.query, QUO_PARAMETER_NAMESPACES, &query, problem))
         return false;
     if (!quo_query_has(&query, QUO_PARAMETER_NAMESPACES)) {
         for (const struct quo_namespace *ns = map->namespaces;
@@ -164,19 +164,19 @@ static uint16_t owner_of(const struct quo_identity *who)
 
 static void begin_snapshots(struct quo_http_exchange *exchange)
 {
-    const struct quo_wish *wish = &exchange->http->wish;
+    const struct quo_parsed *parsed = &exchange->http->parsed;
     struct quo_snapshot_request request = {
-        .step = wish->method == QUO_METHOD_POST     ? QUO_SNAPSHOT_PAUSE
-                : wish->method == QUO_METHOD_DELETE ? QUO_SNAPSHOT_END
-                                                    : QUO_SNAPSHOT_LIST,
-        .id = wish->ask.snapshot,
-        .timeout_ms = wish->ask.timeout_ms,
+        .step = parsed->method == QUO_METHOD_POST     ? QUO_SNAPSHOT_PAUSE
+                : parsed->method == QUO_METHOD_DELETE ? QUO_SNAPSHOT_END
+                                                      : QUO_SNAPSHOT_LIST,
+        .id = parsed->ask.snapshot,
+        .timeout_ms = parsed->ask.timeout_ms,
         .owner = owner_of(exchange->http->who),
     };
     struct quo_begun begun = {0};
     struct quo_problem problem;
 
-    if (wish->method == QUO_METHOD_POST &&
+    if (parsed->method == QUO_METHOD_POST &&
         !find_quorums(exchange->http, &request.quorums, &problem)) {
         quo_http_doubt_namespace(exchange->http, &problem);
         quo_http_refuse(exchange, &problem);

@@ -459,7 +459,7 @@ static void fill(struct quo_scanning *scanning, const struct quo_scan_request *r
     memcpy(scanning->from, scanning->after, scanning->after_len);
 }
 
-/* Its plan is that of the roster, for all rounds. The scan may be over after this. */
+/* Its plan is that of the read set, for all rounds. The scan may be over after this. */
 static void begin_in_snapshot(struct quo_scanning *scanning, enum quo_status status)
 {
     struct quo_service *service = scanning->service;

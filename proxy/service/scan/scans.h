@@ -34,7 +34,7 @@ struct quo_scanning {
     struct quo_scanning *next, *previous; /* among those under way */
     uint32_t slot, generation;
     struct quo_service *service;
-    quo_ticket opening; /* of the survey for its snapshot's roster; 0: there was none */
+    quo_ticket opening; /* of the survey for its snapshot's read set; 0: there was none */
     quo_scan_answer_fn *answer;
     void *context;
 

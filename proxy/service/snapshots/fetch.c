@@ -74,7 +74,7 @@ static void on_replies(void *context, const struct quo_survey_answer *answers, u
 }
 
 static enum quo_status ask_replicas(struct quo_snapshot_fetch *fetch,
-                                    const struct quo_roster_row *rows)
+                                    const struct quo_read_set_row *rows)
 {
     struct quo_service *service = fetch->service;
     const struct quo_request *request = &fetch->request;
@@ -128,7 +128,7 @@ static void on_opened(void *context, const struct quo_survey_answer *answers, ui
 void quo_snapshot_fetch(struct quo_snapshot_fetch *fetch)
 {
     const struct quo_consistency *want = &fetch->request.consistency;
-    const struct quo_roster_row *rows = quo_snapshot_find(fetch->service, want->snapshot);
+    const struct quo_read_set_row *rows = quo_snapshot_find(fetch->service, want->snapshot);
     quo_ticket ticket;
 
     fetch->deadline_us = quo_mono_us(fetch->service->env) + want->timeout_ms * UINT64_C(1000);

@@ -10,7 +10,7 @@
 
 /* ---- messages to nodes ---- */
 
-static bool has_roster(struct quo_slice body)
+static bool has_read_set(struct quo_slice body)
 {
     struct quo_msg_snapshots message;
 
@@ -26,7 +26,7 @@ enum quo_status quo_snapshot_ask(struct quo_service *service, const struct quo_m
         .answer_type = QUO_MESSAGE_SNAPSHOTS,
         .nodes = asked,
         .timeout_ms = timeout_ms,
-        .is_enough = step->step == QUO_SNAPSHOT_OPEN ? has_roster : NULL,
+        .is_enough = step->step == QUO_SNAPSHOT_OPEN ? has_read_set : NULL,
     };
 
     for (uint32_t i = 0; i < service->map->node_count; i++) {
@@ -69,7 +69,7 @@ enum quo_status quo_snapshot_survey(struct quo_service *service, struct quo_vers
     return quo_survey_as_of(service, *question, &message, done, context, ret_ticket);
 }
 
-/* ---- rosters ---- */
+/* ---- read sets ---- */
 
 void quo_snapshots_forget(struct quo_service *service)
 {
@@ -77,7 +77,7 @@ void quo_snapshots_forget(struct quo_service *service)
         free(service->snapshots[i].rows);
 }
 
-const struct quo_roster_row *quo_snapshot_find(struct quo_service *service, struct quo_version id)
+const struct quo_read_set_row *quo_snapshot_find(struct quo_service *service, struct quo_version id)
 {
     for (uint32_t i = 0; i < QUO_COUNT(service->snapshots); i++) {
         struct quo_known_snapshot *known = &service->snapshots[i];
@@ -103,11 +103,11 @@ enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_versio
     return quo_snapshot_ask(service, &step, NULL, timeout_ms, done, context, ret_ticket);
 }
 
-/* Caches the roster, replacing the least recently used one. */
-static enum quo_status keep_roster(struct quo_service *service, struct quo_version id,
-                                   struct quo_slice roster)
+/* Caches the read set, replacing the least recently used one. */
+static enum quo_status keep_read_set(struct quo_service *service, struct quo_version id,
+                                     struct quo_slice read_set)
 {
-    struct quo_roster_row *rows = calloc(service->map->partition_count, sizeof *rows);
+    struct quo_read_set_row *rows = calloc(service->map->partition_count, sizeof *rows);
     struct quo_known_snapshot *place = service->snapshots;
     const uint64_t now_us = quo_mono_us(service->env);
     size_t at = 0;
@@ -115,7 +115,7 @@ static enum quo_status keep_roster(struct quo_service *service, struct quo_versi
     if (rows == NULL)
         return QUO_NO_MEMORY;
     for (uint32_t i = 0; i < service->map->partition_count; i++)
-        quo_roster_row_next(roster, &at, &rows[i]); /* On failure, no replica counts. */
+        quo_read_set_row_next(read_set, &at, &rows[i]); /* On failure, no replica counts. */
     for (uint32_t i = 1; i < QUO_COUNT(service->snapshots); i++) {
         if (service->snapshots[i].used_us < place->used_us)
             place = &service->snapshots[i];
@@ -130,45 +130,45 @@ enum quo_status quo_snapshot_learn(struct quo_service *service, struct quo_versi
                                    const struct quo_survey_answer *answers, uint32_t count)
 {
     uint32_t members = 0, lacking = 0;
-    struct quo_slice roster;
+    struct quo_slice read_set;
 
     if (quo_snapshot_find(service, id) != NULL)
         return QUO_OK;
     for (uint32_t i = 0; i < count; i++) {
-        const enum quo_status status = quo_snapshot_answer(&answers[i], &roster);
+        const enum quo_status status = quo_snapshot_answer(&answers[i], &read_set);
 
         if (status == QUO_OK)
-            return keep_roster(service, id, roster);
+            return keep_read_set(service, id, read_set);
         members += service->map->nodes[answers[i].node].port != 0;
         lacking += status == QUO_GONE || status == QUO_UNSUPPORTED;
     }
     return 2 * lacking > members ? QUO_GONE : QUO_UNAVAILABLE;
 }
 
-static struct quo_roster_row choose_any_quorum(struct quo_service *service,
-                                               struct quo_roster_row row, quo_quorums quorums)
+static struct quo_read_set_row choose_any_quorum(struct quo_service *service,
+                                                 struct quo_read_set_row row, quo_quorums quorums)
 {
-    struct quo_roster_row fewer = row;
+    struct quo_read_set_row fewer = row;
 
     fewer.counted &= (uint16_t) ~(1u << service->rotation++ % QUO_MAX(row.entry.n, 1));
-    return quo_roster_has(&fewer, quorums) ? fewer : row;
+    return quo_read_set_has(&fewer, quorums) ? fewer : row;
 }
 
-enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_roster_row *row,
+enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_read_set_row *row,
                                   const struct quo_namespace *ns, struct quo_plan *ret)
 {
-    const struct quo_roster_row read = QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)
-                                           ? choose_any_quorum(service, *row, quo_quorums_of(ns))
-                                           : *row;
+    const struct quo_read_set_row read = QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)
+                                             ? choose_any_quorum(service, *row, quo_quorums_of(ns))
+                                             : *row;
     struct quo_plan plan = {
         .entry = row->entry, .kind = ns->kind, .n = ns->n, .rs = ns->rs, .ws = ns->ws};
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
     const uint8_t count = quo_entry_members(&row->entry, members);
 
-    if (!quo_roster_has(row, quo_quorums_of(ns)))
+    if (!quo_read_set_has(row, quo_quorums_of(ns)))
         return QUO_NOT_FOUND;
     for (uint8_t i = 0; i < count; i++) {
-        if (!quo_roster_counts(&read, members[i], ns->n))
+        if (!quo_read_set_counts(&read, members[i], ns->n))
             continue;
         const int node = quo_liveness_find(&service->liveness, members[i]);
         if (node < 0 || service->map->nodes[node].port == 0)

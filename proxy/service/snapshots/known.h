@@ -1,24 +1,26 @@
-/* An event loop's cache of snapshot rosters, and its messages to nodes about snapshots
+/* An event loop's cache of snapshot read sets, and its messages to nodes about snapshots
  * (api/protocol/snapshots.md). Any proxy can read any snapshot, by asking the nodes for the
- * roster. */
+ * read set. */
 #ifndef QUORATE_SERVICE_SNAPSHOTS_KNOWN_H
 #define QUORATE_SERVICE_SNAPSHOTS_KNOWN_H
 
 #include "proxy/coordinator/plan.h"
-#include "proxy/coordinator/roster.h"
+#include "proxy/coordinator/read_set.h"
 #include "proxy/service/scan/survey.h"
 
 struct quo_known_snapshot {
     struct quo_version id;
     uint64_t used_us, renewed_us;
-    struct quo_roster_row *rows; /* By partition; NULL if the slot is free. */
+    struct quo_read_set_row *rows; /* By partition; NULL if the slot is free. */
 };
 
 void quo_snapshots_forget(struct quo_service *service);
 
-/* Returns the roster's rows, borrowed until the next event, or NULL if it must be opened first. */
-const struct quo_roster_row *quo_snapshot_find(struct quo_service *service, struct quo_version id);
-/* Asks the nodes for the roster, as quo_service_survey does; `done` passes the answers on to
+/* Returns the read set's rows, borrowed until the next event, or NULL if it must be opened first.
+ */
+const struct quo_read_set_row *quo_snapshot_find(struct quo_service *service,
+                                                 struct quo_version id);
+/* Asks the nodes for the read set, as quo_service_survey does; `done` passes the answers on to
  * quo_snapshot_learn. */
 enum quo_status quo_snapshot_open(struct quo_service *service, struct quo_version id,
                                   uint32_t timeout_ms, quo_survey_fn *done, void *context,
@@ -34,7 +36,7 @@ static inline enum quo_verdict quo_snapshot_verdict(enum quo_status status)
 
 /* Makes a plan of the counted replicas, all of which must answer [I4]. Returns QUO_OK, QUO_GONE if
  * one has left the cluster, or QUO_NOT_FOUND if they are not a read quorum of this namespace. */
-enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_roster_row *row,
+enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_read_set_row *row,
                                   const struct quo_namespace *ns, struct quo_plan *ret);
 
 /* Sends a step to these nodes of the map, or with NULL to all, as quo_service_survey does. */

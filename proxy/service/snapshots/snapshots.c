@@ -46,10 +46,10 @@ static void finish_job(struct snapshot_job *s, enum quo_status status)
 }
 
 /* The job may be over afterwards. */
-static void ask_nodes(struct snapshot_job *s, enum quo_snapshot_step step, struct quo_slice roster,
-                      uint32_t timeout_ms, quo_survey_fn *done)
+static void ask_nodes(struct snapshot_job *s, enum quo_snapshot_step step,
+                      struct quo_slice read_set, uint32_t timeout_ms, quo_survey_fn *done)
 {
-    const struct quo_msg_snapshot message = {(uint8_t)step, s->request.id, roster};
+    const struct quo_msg_snapshot message = {(uint8_t)step, s->request.id, read_set};
     const bool *nodes = step == QUO_SNAPSHOT_RESUME || step == QUO_SNAPSHOT_KEEP ? s->nodes : NULL;
     quo_ticket ticket;
 
@@ -113,22 +113,22 @@ static void on_kept(void *context, const struct quo_survey_answer *answers, uint
 }
 
 static void add_node(const struct quo_map *map, const struct quo_survey_answer *answer,
-                     quo_quorums quorums, struct quo_roster_row *rows)
+                     quo_quorums quorums, struct quo_read_set_row *rows)
 {
-    struct quo_roster_row own;
+    struct quo_read_set_row own;
     struct quo_slice bytes;
     size_t at = 0;
 
     if (quo_snapshot_answer(answer, &bytes) != QUO_OK)
         return;
-    for (uint32_t i = 0; i < map->partition_count && quo_roster_row_next(bytes, &at, &own); i++)
-        quo_roster_add(&rows[i], &own, quorums);
+    for (uint32_t i = 0; i < map->partition_count && quo_read_set_row_next(bytes, &at, &own); i++)
+        quo_read_set_add(&rows[i], &own, quorums);
 }
 
 /* Every counted replica must answer every read, so as few as possible are counted. The fastest are
  * preferred, and leaving nodes are used only if necessary. */
 static void choose_replicas(const struct quo_map *map, const struct quo_survey_answer *answers,
-                            uint32_t count, struct quo_roster_row *rows)
+                            uint32_t count, struct quo_read_set_row *rows)
 {
     quo_quorums all = 0;
 
@@ -143,10 +143,11 @@ static void choose_replicas(const struct quo_map *map, const struct quo_survey_a
 }
 
 /*
- * Encodes the roster and keeps only its nodes. Returns its length, or 0 if some partition has too
+ * Encodes the read set and keeps only its nodes. Returns its length, or 0 if some partition has too
  * few replicas.
  */
-static size_t write_roster(struct snapshot_job *s, const struct quo_roster_row *rows, uint8_t *out)
+static size_t write_read_set(struct snapshot_job *s, const struct quo_read_set_row *rows,
+                             uint8_t *out)
 {
     const struct quo_service *service = s->job.service;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
@@ -154,9 +155,9 @@ static size_t write_roster(struct snapshot_job *s, const struct quo_roster_row *
 
     memset(s->nodes, 0, sizeof s->nodes);
     for (uint32_t i = 0; i < service->map->partition_count; i++) {
-        if (!quo_roster_has(&rows[i], s->request.quorums))
+        if (!quo_read_set_has(&rows[i], s->request.quorums))
             return 0;
-        len += quo_roster_row_encode(&rows[i], out + len);
+        len += quo_read_set_row_encode(&rows[i], out + len);
         for (uint8_t k = quo_entry_members(&rows[i].entry, members); k-- > 0;) {
             const int node = quo_liveness_find(&service->liveness, members[k]);
             if (node >= 0 && (rows[i].counted >> k & 1) != 0)
@@ -175,17 +176,18 @@ static void on_resumed(void *context, const struct quo_survey_answer *answers, u
 {
     struct snapshot_job *s = context;
     const struct quo_map *map = s->job.service->map;
-    struct quo_roster_row *rows = calloc(map->partition_count, sizeof *rows + QUO_ROSTER_ROW_MAX);
+    struct quo_read_set_row *rows =
+        calloc(map->partition_count, sizeof *rows + QUO_READ_SET_ROW_MAX);
 
     if (rows == NULL) {
         finish_job(s, QUO_NO_MEMORY);
         return;
     }
-    uint8_t *roster = (uint8_t *)(rows + map->partition_count);
+    uint8_t *read_set = (uint8_t *)(rows + map->partition_count);
     choose_replicas(map, answers, count, rows);
-    const size_t len = write_roster(s, rows, roster);
+    const size_t len = write_read_set(s, rows, read_set);
     if (len > 0)
-        ask_nodes(s, QUO_SNAPSHOT_KEEP, quo_slice(roster, len), half_left_ms(s), on_kept);
+        ask_nodes(s, QUO_SNAPSHOT_KEEP, quo_slice(read_set, len), half_left_ms(s), on_kept);
     else
         retry_snapshot(s);
     free(rows);

@@ -4,7 +4,7 @@
 #ifndef QUORATE_SERVICE_SNAPSHOTS_H
 #define QUORATE_SERVICE_SNAPSHOTS_H
 
-#include "proxy/coordinator/roster.h"
+#include "proxy/coordinator/read_set.h"
 #include "proxy/service/jobs.h"
 
 struct quo_snapshot_request {

@@ -1,4 +1,4 @@
-/* Tracks a node's lives and the partitions that may have forgotten data, and keeps both on disk. */
+/* Tracks a node's boots and the partitions that may have forgotten data, and keeps both on disk. */
 #include "storage-node/background/catch_up/voting.h"
 
 #include <stdio.h>
@@ -7,9 +7,9 @@
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
-#define LIVES "lives"     /* the whole key; its value is from quo_lives_encode */
+#define BOOTS "lives"     /* the whole key; its value is from quo_boots_encode */
 #define RETURNS "returns" /* the whole key; its value is u8 loss | a bit for each partition */
-#define PEER "peer"       /* followed by be64 replica; its value is that node's last life */
+#define PEER "peer"       /* followed by be64 replica; its value is that node's last boot */
 #define PEER_KEY_LEN (sizeof PEER - 1 + 8)
 #define RETURNS_MAX (1 + QUO_PARTITIONS_MAX / 8)
 #define STORE_PAUSE_US (1000u * MS) /* between two writes of the partitions' progress */
@@ -29,11 +29,11 @@ struct opening {
     enum quo_status status;
 };
 
-static bool visit_lives(void *context, struct quo_slice key, struct quo_slice value)
+static bool visit_boots(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct opening *opening = context;
     (void)key;
-    opening->status = quo_lives_decode(value, &opening->server->background->voting->lives);
+    opening->status = quo_boots_decode(value, &opening->server->background->voting->boots);
     return false;
 }
 
@@ -60,14 +60,14 @@ static bool visit_peer(void *context, struct quo_slice key, struct quo_slice val
 {
     struct opening *opening = context;
     const struct quo_voting *v = opening->server->background->voting;
-    if (key.len != PEER_KEY_LEN || value.len != QUO_LIFE_SIZE) {
+    if (key.len != PEER_KEY_LEN || value.len != QUO_BOOT_SIZE) {
         opening->status = QUO_CORRUPT;
         return false;
     }
     for (uint32_t i = 0; i < v->peer_count; i++)
         if (v->peers[i].replica == quo_get_u64(key.data + sizeof PEER - 1))
-            v->peers[i].life =
-                (struct quo_life){quo_get_u64(value.data), quo_get_u64(value.data + 8)};
+            v->peers[i].boot =
+                (struct quo_boot){quo_get_u64(value.data), quo_get_u64(value.data + 8)};
     return true;
 }
 
@@ -86,38 +86,38 @@ static void put_returns(const struct quo_server *server, struct quo_group *group
                   quo_slice(value, 1 + (server->partition_count + 7) / 8));
 }
 
-static void add_lives(struct quo_group *group)
+static void add_boots(struct quo_group *group)
 {
     struct quo_voting *v = group->server->background->voting;
-    uint8_t lives[QUO_LIVES_MAX * QUO_LIFE_SIZE];
+    uint8_t boots[QUO_BOOTS_MAX * QUO_BOOT_SIZE];
     if (v == NULL || !v->unstored)
         return;
-    quo_group_put(group, QUO_FAMILY_META, quo_slice_of(LIVES),
-                  quo_slice(lives, quo_lives_encode(&v->lives, lives)));
+    quo_group_put(group, QUO_FAMILY_META, quo_slice_of(BOOTS),
+                  quo_slice(boots, quo_boots_encode(&v->boots, boots)));
     put_returns(group->server, group);
-    group->lives = true;
+    group->boots = true;
     v->unstored = false;
 }
 
 static void note_stored(struct quo_group *group)
 {
-    if (group->lives)
+    if (group->boots)
         group->server->background->voting->is_stored = !group->server->background->voting->unstored;
 }
 
 static void note_lost(struct quo_group *group)
 {
     struct quo_voting *v = group->server->background->voting;
-    if (group->lives)
+    if (group->boots)
         v->unstored = true;
     for (uint32_t i = 0; v != NULL && i < v->peer_count; i++)
         v->peers[i].unsure = true;
 }
 
 struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acquaintance *peer,
-                                      struct quo_life life)
+                                      struct quo_boot boot)
 {
-    uint8_t key[PEER_KEY_LEN], value[QUO_LIFE_SIZE];
+    uint8_t key[PEER_KEY_LEN], value[QUO_BOOT_SIZE];
     struct quo_group *group = NULL;
     if (quo_request_may_write(server, sizeof key + sizeof value) == QUO_OK)
         group = quo_group_gather(server, sizeof key + sizeof value);
@@ -125,11 +125,11 @@ struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acqu
         return NULL;
     memcpy(key, PEER, sizeof PEER - 1);
     quo_put_u64(key + sizeof PEER - 1, peer->replica);
-    quo_put_u64(value, life.number);
-    quo_put_u64(value + 8, life.random);
+    quo_put_u64(value, boot.number);
+    quo_put_u64(value + 8, boot.random);
     quo_group_put(group, QUO_FAMILY_META, quo_slice(key, sizeof key),
                   quo_slice(value, sizeof value));
-    peer->life = life;
+    peer->boot = boot;
     peer->unsure = false;
     return group;
 }
@@ -161,30 +161,30 @@ void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
 
 /* Beginning */
 
-static struct quo_life next_life(const struct quo_server *server, const struct quo_mark *mark)
+static struct quo_boot next_boot(const struct quo_server *server, const struct quo_mark *mark)
 {
     const struct quo_voting *v = server->background->voting;
-    struct quo_life life = {.number = mark->life.number};
-    for (uint32_t i = 0; i < v->lives.count; i++)
-        life.number = QUO_MAX(life.number, v->lives.at[i].number);
-    life.number++;
-    while (life.random == 0)
-        life.random = quo_random(server->env);
-    return life;
+    struct quo_boot boot = {.number = mark->boot.number};
+    for (uint32_t i = 0; i < v->boots.count; i++)
+        boot.number = QUO_MAX(boot.number, v->boots.at[i].number);
+    boot.number++;
+    while (boot.random == 0)
+        boot.random = quo_random(server->env);
+    return boot;
 }
 
 static void begin(struct quo_server *server, const struct quo_server_options *options)
 {
     struct quo_voting *v = server->background->voting;
-    const bool has_epochs = !server->fresh, has_served = has_epochs || v->lives.count > 0;
-    enum quo_loss loss = quo_lives_judge(options->mark, &v->lives, has_epochs);
+    const bool has_epochs = !server->fresh, has_served = has_epochs || v->boots.count > 0;
+    enum quo_loss loss = quo_boots_judge(options->mark, &v->boots, has_epochs);
     uint64_t now_us = quo_mono_us(server->env);
-    if (has_epochs && v->lives.count == 0)
-        quo_lives_add(&v->lives, QUO_LIFE_UNNUMBERED);
-    v->life = next_life(server, options->mark);
-    quo_lives_add(&v->lives, v->life);
-    v->began = v->life.number;
-    v->renew_us = now_us + QUO_LIFE_RENEW_MS * MS;
+    if (has_epochs && v->boots.count == 0)
+        quo_boots_add(&v->boots, QUO_BOOT_UNNUMBERED);
+    v->boot = next_boot(server, options->mark);
+    quo_boots_add(&v->boots, v->boot);
+    v->began = v->boot.number;
+    v->renew_us = now_us + QUO_BOOT_RENEW_MS * MS;
     v->unstored = true;
     v->wait_us = (options->forgotten_ms != 0 ? options->forgotten_ms : QUO_FORGOTTEN_MS) * MS;
     v->since_us = now_us + v->wait_us;
@@ -202,7 +202,7 @@ static void begin(struct quo_server *server, const struct quo_server_options *op
     } else if (loss != QUO_LOSS_NONE) {
         quo_voting_stop(server, loss);
     } else if (has_served) {
-        v->sure_us = now_us + QUO_LIFE_ASK_MS * MS;
+        v->sure_us = now_us + QUO_BOOT_ASK_MS * MS;
         server->doubts.asks = true;
     }
     if (server->took_replicas && !v->accepts_loss)
@@ -237,7 +237,7 @@ static enum quo_status open_voting(struct quo_server *server,
         return QUO_NO_MEMORY;
     add_peers(server, options->map);
     struct opening opening = {.server = server, .status = QUO_OK};
-    enum quo_status status = quo_tasks_read(server, LIVES, visit_lives, &opening);
+    enum quo_status status = quo_tasks_read(server, BOOTS, visit_boots, &opening);
     if (status == QUO_OK && opening.status == QUO_OK)
         status = quo_tasks_read(server, RETURNS, visit_returns, &opening);
     if (status == QUO_OK && opening.status == QUO_OK)
@@ -247,7 +247,7 @@ static enum quo_status open_voting(struct quo_server *server,
     if (status == QUO_OK)
         begin(server, options);
     else
-        snprintf(why, why_size, "the stored lives cannot be read: %s", quo_status_text(status));
+        snprintf(why, why_size, "the stored boots cannot be read: %s", quo_status_text(status));
     return status;
 }
 
@@ -270,21 +270,21 @@ static bool wants_group(const struct quo_server *server)
            !server->failed;
 }
 
-/* Once a minute the life's number rises and is announced, so that a rollback of the store within
- * one life is detected too. */
+/* Once a minute the boot's number rises and is announced, so that a rollback of the store within
+ * one boot is detected too. */
 static void renew(struct quo_server *server, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
-    v->renew_us = now_us + QUO_LIFE_RENEW_MS * MS;
-    v->life = quo_lives_renew(&v->lives, v->life);
+    v->renew_us = now_us + QUO_BOOT_RENEW_MS * MS;
+    v->boot = quo_boots_renew(&v->boots, v->boot);
     v->unstored = true;
     v->is_stored = false;
     for (uint32_t i = 0; i < v->peer_count; i++)
         v->peers[i].ask_us = QUO_MIN(v->peers[i].ask_us, now_us);
 }
 
-/* Earlier lives are settled once all other nodes have said which life they remember, and all
- * partitions have caught up. A node that names an earlier life after that has itself been rolled
+/* Earlier boots are settled once all other nodes have said which boot they remember, and all
+ * partitions have caught up. A node that names an earlier boot after that has itself been rolled
  * back. */
 static void settle_past(struct quo_server *server)
 {
@@ -292,7 +292,7 @@ static void settle_past(struct quo_server *server)
     if (v->began == 0 || !v->all_heard || v->count > 0)
         return;
     if (v->began > 1) {
-        quo_lives_settle(&v->lives, v->began - 1);
+        quo_boots_settle(&v->boots, v->began - 1);
         v->unstored = true;
     }
     v->began = 0;
@@ -336,14 +336,14 @@ static void end_turn(struct quo_server *server)
     judge_clock(server, now_us);
     if (now_us >= renewal_us(server))
         renew(server, now_us);
-    quo_lives_end_turn(server);
+    quo_boots_end_turn(server);
     quo_returning_end_turn(server);
     settle_past(server);
     if (!wants_group(server) || now_us < group_us(server))
         return;
     struct quo_group *group = quo_group_gather(server, 0);
     if (group != NULL)
-        add_lives(group);
+        add_boots(group);
     v->store_us = now_us + STORE_PAUSE_US;
 }
 
@@ -352,7 +352,7 @@ static uint64_t next_deadline(const struct quo_server *server)
     const struct quo_voting *v = server->background->voting;
     if (v == NULL)
         return UINT64_MAX;
-    uint64_t deadline = QUO_MIN(quo_lives_deadline(server), quo_returning_deadline(server));
+    uint64_t deadline = QUO_MIN(quo_boots_deadline(server), quo_returning_deadline(server));
     deadline = QUO_MIN(deadline, renewal_us(server));
     if (v->sure_us != 0)
         deadline = QUO_MIN(deadline, v->sure_us);
@@ -362,7 +362,7 @@ static uint64_t next_deadline(const struct quo_server *server)
 }
 
 static const struct quo_message_handler messages[] = {
-    {QUO_MESSAGE_LIFE, quo_handle_life},
+    {QUO_MESSAGE_BOOT, quo_handle_boot},
     {0, NULL},
 };
 
@@ -371,14 +371,14 @@ const struct quo_node_task quo_voting_task = {
     .open = open_voting,
     .free = free_voting,
     .follow_map = follow_map,
-    .commit = add_lives,
+    .commit = add_boots,
     .on_disk = note_stored,
     .lost = note_lost,
     .turn = end_turn,
     .deadline = next_deadline,
-    .closed = quo_lives_on_closed,
-    .on_up = quo_lives_on_up,
-    .on_down = quo_lives_on_down,
+    .closed = quo_boots_on_closed,
+    .on_up = quo_boots_on_up,
+    .on_down = quo_boots_on_down,
 };
 
 /* Reporting */
@@ -395,7 +395,7 @@ void quo_server_voting(const struct quo_server *server, struct quo_server_voting
     *ret = (struct quo_server_voting){.loss = QUO_LOSS_NONE};
     if (v == NULL)
         return;
-    ret->life = v->is_stored ? v->life : QUO_LIFE_NONE;
+    ret->boot = v->is_stored ? v->boot : QUO_BOOT_NONE;
     ret->asks = server->doubts.asks || server->doubts.has_twin;
     ret->twins = v->twins;
     ret->last_twin = v->last_twin;

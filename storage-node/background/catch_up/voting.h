@@ -1,8 +1,8 @@
 /* Decides whether a node votes, that is, gives answers that proxies count towards a quorum
- * (api/protocol/catching-up.md, "Lives").
+ * (api/protocol/catching-up.md, "Boots").
  *
- * A node numbers its lives and announces them to the other nodes, which remember the last one
- * (voting.c, lives.c). A partition whose store may have forgotten data takes part only in
+ * A node numbers its boots and announces them to the other nodes, which remember the last one
+ * (voting.c, boots.c). A partition whose store may have forgotten data takes part only in
  * anti-entropy, until it has caught up with all its other replicas (returning.c). */
 #ifndef QUORATE_NODE_BACKGROUND_VOTING_H
 #define QUORATE_NODE_BACKGROUND_VOTING_H
@@ -11,13 +11,13 @@
 #include "storage-node/background/ask.h"
 #include "storage-node/background/background.h"
 #include "storage-node/background/compare/pairs.h"
-#include "storage-node/lives/lives.h"
+#include "storage-node/catch_up/boots.h"
 #include "storage-node/server/tasks.h"
 
 struct quo_group;
 
-#define QUO_LIFE_ASK_MS 300u     /* the longest wait for other nodes' answers before voting */
-#define QUO_LIFE_RENEW_MS 60000u /* a store that went back by less than this may not be noticed */
+#define QUO_BOOT_ASK_MS 300u     /* the longest wait for other nodes' answers before voting */
+#define QUO_BOOT_RENEW_MS 60000u /* a store that went back by less than this may not be noticed */
 #define QUO_FLOOR_QUESTIONS_MAX 32u
 
 /* After a power cut, a node's old connections stay open until they have been silent for two
@@ -27,17 +27,17 @@ struct quo_group;
 /* What this node knows about another node, and what that node knows about this one. */
 struct quo_acquaintance {
     uint64_t replica;
-    struct quo_life life;  /* Its last announced life; on disk, or being written. */
-    bool unsure;           /* A write has failed, which may have been that of `life`. */
+    struct quo_boot boot;  /* Its last announced boot; on disk, or being written. */
+    bool unsure;           /* A write has failed, which may have been that of `boot`. */
     uint64_t conn;         /* The connection that announced it; 0 once closed. */
     bool up;               /* we can reach it */
-    bool heard;            /* it knows nothing of us that we do not, and remembers this life */
+    bool heard;            /* it knows nothing of us that we do not, and remembers this boot */
     bool met_twin;         /* somebody else is connected to it under our identity */
     uint64_t met_twin_us;  /* since when it has said so */
     uint64_t refused_conn; /* the last on which a second process claimed its identity */
     uint64_t refused_us;   /* since when that one has been refused */
-    struct quo_life knows; /* the last life of ours that it named */
-    struct quo_question question; /* LIFE */
+    struct quo_boot knows; /* the last boot of ours that it named */
+    struct quo_question question; /* BOOT */
     uint64_t ask_us;              /* When to ask next, or to give up the pending question. */
 };
 
@@ -54,16 +54,16 @@ struct quo_floor_question {
     uint32_t partition, epoch;
 };
 
-/* The state of a node that numbers its lives. Any other node has none, and always votes. */
+/* The state of a node that numbers its boots. Any other node has none, and always votes. */
 struct quo_voting {
-    struct quo_life life; /* The current life. */
-    uint64_t began;       /* Its first number; 0 once the earlier lives are settled. */
-    struct quo_lives lives;
+    struct quo_boot boot; /* The current boot. */
+    uint64_t began;       /* Its first number; 0 once the earlier boots are settled. */
+    struct quo_boots boots;
     bool accepts_loss; /* The operator accepts the loss, so nothing is recovered. */
-    bool unstored;     /* The lives or the non-voting partitions have yet to be written. */
-    bool is_stored;    /* The lives are on disk. */
+    bool unstored;     /* The boots or the non-voting partitions have yet to be written. */
+    bool is_stored;    /* The boots are on disk. */
     uint64_t store_us; /* When they may next be written without other writes. */
-    uint64_t renew_us; /* When the life's number is next raised. */
+    uint64_t renew_us; /* When the boot's number is next raised. */
     uint64_t sure_us;  /* When it votes even without all answers; 0 once it does. */
     uint64_t clock_us; /* When to check the clock against a crash's horizon; 0 for never. */
 
@@ -87,20 +87,20 @@ struct quo_voting {
 extern const struct quo_node_task quo_voting_task;
 /* Called when the store may have forgotten data. No partition votes until it has caught up. */
 void quo_voting_stop(struct quo_server *server, enum quo_loss loss);
-/* Stores the life that a peer has announced. Returns the group that writes it to disk, or NULL if
+/* Stores the boot that a peer has announced. Returns the group that writes it to disk, or NULL if
  * it cannot be written now. */
 struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acquaintance *peer,
-                                      struct quo_life life);
+                                      struct quo_boot boot);
 
-/* lives.c. The event handlers do nothing if the node does not number its lives. */
+/* boots.c. The event handlers do nothing if the node does not number its boots. */
 
-quo_message_fn quo_handle_life;
-void quo_lives_on_up(struct quo_server *server, uint32_t peer);
-void quo_lives_on_down(struct quo_server *server, uint32_t peer);
+quo_message_fn quo_handle_boot;
+void quo_boots_on_up(struct quo_server *server, uint32_t peer);
+void quo_boots_on_down(struct quo_server *server, uint32_t peer);
 /* Called when an incoming connection has closed. */
-void quo_lives_on_closed(struct quo_server *server, uint64_t conn);
-void quo_lives_end_turn(struct quo_server *server);
-uint64_t quo_lives_deadline(const struct quo_server *server);
+void quo_boots_on_closed(struct quo_server *server, uint64_t conn);
+void quo_boots_end_turn(struct quo_server *server);
+uint64_t quo_boots_deadline(const struct quo_server *server);
 
 /* returning.c */
 

@@ -103,7 +103,7 @@ static void start_read(struct quo_changes_read *read, uint32_t count_max,
 }
 
 /* Returns the next entry's lines, and in *ret_before the number of the line before its first one,
- * with the entry's life. Returns false at the end. */
+ * with the entry's boot. Returns false at the end. */
 static bool next_entry(const struct quo_range *range, size_t *at, struct quo_slice *ret,
                        struct quo_line_cursor *ret_before)
 {
@@ -187,7 +187,7 @@ static bool has_cursor(const struct quo_changes_read *read)
     size_t at = 0;
     return read->at.number == 0 ||
            (next_entry(&read->range, &at, &entry, &before) && before.number < read->at.number &&
-            (before.life == read->at.life || QUO_MUTANT(CURSOR_WITHOUT_LIFE)));
+            (before.boot == read->at.boot || QUO_MUTANT(CURSOR_WITHOUT_BOOT)));
 }
 
 static void answer_lines(struct quo_changes_read *read)
@@ -244,7 +244,7 @@ static void follow_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
                           uint64_t end)
 {
     const struct quo_line_cursor last = server->background->changes.stored;
-    if ((cursor.number == end && end == last.number && cursor.life == last.life) ||
+    if ((cursor.number == end && end == last.number && cursor.boot == last.boot) ||
         (QUO_MUTANT(UNKNOWN_LIST_SKIPPED) && cursor.number == 0)) {
         send_cursor(server, peer, id, last, false);
         return;

@@ -42,7 +42,7 @@ static void put_entry(struct writer *w)
         return;
     w->changes->committed += w->count;
     quo_put_u64(key, w->changes->committed);
-    quo_put_u32(entry, w->changes->life);
+    quo_put_u32(entry, w->changes->boot);
     quo_put_u32(entry + 4, (uint32_t)(quo_wall_ms(w->group->server->env) / 1000));
     quo_put_u16(entry + 8, w->count);
     quo_group_put(w->group, QUO_FAMILY_CHANGES, quo_slice(key, sizeof key),
@@ -86,9 +86,9 @@ static void add_record(struct writer *w, const struct quo_unsynced *record)
     add_line(w, &line);
 }
 
-static uint64_t hash_life(struct quo_life life)
+static uint64_t hash_boot(struct quo_boot boot)
 {
-    return life.random + life.number;
+    return boot.random + boot.number;
 }
 
 static void put_note(struct quo_group *group)
@@ -96,7 +96,7 @@ static void put_note(struct quo_group *group)
     struct quo_background *background = group->server->background;
     uint8_t value[16];
     quo_put_u64(value, background->voting != NULL
-                           ? hash_life(quo_lives_last(&background->voting->lives))
+                           ? hash_boot(quo_boots_last(&background->voting->boots))
                            : 0);
     quo_put_u64(value + 8, background->changes.committed);
     quo_group_put(group, QUO_FAMILY_META, quo_slice_of(NOTE), quo_slice(value, sizeof value));
@@ -118,8 +118,8 @@ static void commit_lines(struct quo_group *group)
         if (at->is_change)
             add_record(&w, at);
     put_entry(&w);
-    const bool has_lives = group->lives || (voting != NULL && voting->unstored);
-    if (changes->must_note || has_lives || changes->committed >= changes->noted + NOTE_EVERY)
+    const bool has_boots = group->boots || (voting != NULL && voting->unstored);
+    if (changes->must_note || has_boots || changes->committed >= changes->noted + NOTE_EVERY)
         put_note(group);
     changes->must_note = false;
 }
@@ -130,7 +130,7 @@ static void note_stored(struct quo_group *group)
     if (changes->entry == NULL)
         return;
     if (changes->committed != changes->stored.number)
-        changes->stored = (struct quo_line_cursor){changes->committed, changes->life};
+        changes->stored = (struct quo_line_cursor){changes->committed, changes->boot};
     changes->committing = 0;
     publish_end(group->server);
     if (group->started_us >= changes->look_us)
@@ -191,7 +191,7 @@ static void follow_map(struct quo_server *server, const struct quo_map_change *c
 /* ---- opening ---- */
 
 struct note {
-    uint64_t life, line;
+    uint64_t boot, line;
 };
 
 static bool visit_note(void *context, struct quo_slice key, struct quo_slice value)
@@ -226,13 +226,13 @@ static bool find_end(struct quo_server *server, uint64_t noted)
 }
 
 /* Returns whether the list was kept until this start. An older release, or a node with the list
- * switched off, adds its life to the store without renewing the note. */
+ * switched off, adds its boot to the store without renewing the note. */
 static bool was_kept(const struct quo_server *server, const struct note *note)
 {
     const struct quo_voting *voting = server->background->voting;
-    if (voting == NULL || voting->lives.count < 2)
+    if (voting == NULL || voting->boots.count < 2)
         return server->fresh || note->line != 0;
-    return hash_life(voting->lives.at[voting->lives.count - 2]) == note->life;
+    return hash_boot(voting->boots.at[voting->boots.count - 2]) == note->boot;
 }
 
 static enum quo_status open_changes(struct quo_server *server,
@@ -248,7 +248,7 @@ static enum quo_status open_changes(struct quo_server *server,
     changes->entry = malloc(ENTRY_MAX);
     if (changes->entry == NULL)
         return QUO_NO_MEMORY;
-    changes->life = (uint32_t)quo_random(server->env);
+    changes->boot = (uint32_t)quo_random(server->env);
     changes->must_note = true;
     (void)quo_tasks_read(server, NOTE, visit_note, &note); /* Without the note there is a break. */
     if (!find_end(server, note.line) || !was_kept(server, &note) || options->accepts_loss)

@@ -1,8 +1,8 @@
 /* A node's list of the records that it has stored, in order of arrival (api/protocol/changes.md).
  * changes.c writes it, and answers.c reads it for proxies.
  *
- *   CHANGES: be64 number of its last line -> be32 life | be32 seconds since 1970 | be16 count |
- * lines META:    "changes" -> be64 a hash of the last of the stored lives | be64 a recent
+ *   CHANGES: be64 number of its last line -> be32 boot | be32 seconds since 1970 | be16 count |
+ * lines META:    "changes" -> be64 a hash of the last of the stored boots | be64 a recent
  * line
  */
 #ifndef QUORATE_NODE_BACKGROUND_CHANGES_H
@@ -17,7 +17,7 @@ struct quo_changes_read;
 
 struct quo_changes {
     uint8_t *entry; /* The buffer in which entries are built; NULL if no list is kept. */
-    uint32_t life;
+    uint32_t boot;
     struct quo_line_cursor stored; /* The last line on disk. */
     uint64_t committed;            /* The last line of the commit under way, or else as `stored`. */
     uint8_t due, committing;       /* The flags of a mark or break that is not on disk yet. */

@@ -1,8 +1,8 @@
 /* Lines of a batch: which request each stands for. */
 #include "proxy/http/batches/batches.h"
 #include "proxy/http/collections/collections.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/common/route.h"
-#include "proxy/http/common/wish.h"
 #include "proxy/http/keys/keys.h"
 #include "proxy/text/percent.h"
 #include "tests/support/test.h"

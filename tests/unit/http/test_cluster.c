@@ -193,15 +193,15 @@ TEST(equality_is_claimed_only_of_what_was_seen)
 
 /* What is asked */
 
-static bool parse(enum quo_route route, const char *query, struct quo_wish *wish)
+static bool parse(enum quo_route route, const char *query, struct quo_parsed *parsed)
 {
     struct quo_problem problem;
 
-    memset(wish, 0, sizeof *wish);
-    wish->route = route;
-    wish->map = &map;
-    wish->target.query = quo_slice_of(query);
-    if (quo_cluster_parse(wish, &problem))
+    memset(parsed, 0, sizeof *parsed);
+    parsed->route = route;
+    parsed->map = &map;
+    parsed->target.query = quo_slice_of(query);
+    if (quo_cluster_parse(parsed, &problem))
         return true;
     assert_true(problem.type == QUO_PROBLEM_BAD_QUERY ||
                 problem.type == QUO_PROBLEM_BAD_CONSISTENCY);
@@ -222,21 +222,21 @@ TEST(queries_are_read)
                                                  "partition= 1",
                                                  "partition=1&partition=2",
                                                  "partition=99999999999"};
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
-    assert_true(parse(QUO_ROUTE_DEBT, "", &wish));
-    assert_int_equal(wish.ask.timeout_ms, 5000);
-    assert_true(parse(QUO_ROUTE_DEBT, "&timeout=250ms&", &wish));
-    assert_int_equal(wish.ask.timeout_ms, 250);
+    assert_true(parse(QUO_ROUTE_DEBT, "", &parsed));
+    assert_int_equal(parsed.ask.timeout_ms, 5000);
+    assert_true(parse(QUO_ROUTE_DEBT, "&timeout=250ms&", &parsed));
+    assert_int_equal(parsed.ask.timeout_ms, 250);
     for (size_t i = 0; i < QUO_COUNT(bad); i++) {
-        if (parse(QUO_ROUTE_DEBT, bad[i], &wish))
+        if (parse(QUO_ROUTE_DEBT, bad[i], &parsed))
             fail_msg("accepted: %s", bad[i]);
     }
-    assert_true(parse(QUO_ROUTE_EQUALITY, "timeout=9s&partition=7", &wish));
-    assert_int_equal(wish.partition, 7);
-    assert_int_equal(wish.ask.timeout_ms, 9000);
+    assert_true(parse(QUO_ROUTE_EQUALITY, "timeout=9s&partition=7", &parsed));
+    assert_int_equal(parsed.partition, 7);
+    assert_int_equal(parsed.ask.timeout_ms, 9000);
     for (size_t i = 0; i < QUO_COUNT(bad_partitions); i++) {
-        if (parse(QUO_ROUTE_EQUALITY, bad_partitions[i], &wish))
+        if (parse(QUO_ROUTE_EQUALITY, bad_partitions[i], &parsed))
             fail_msg("accepted: %s", bad_partitions[i]);
     }
 }

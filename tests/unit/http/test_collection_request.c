@@ -6,7 +6,7 @@
 #define ID "0192f0000000000a000000000000000b"
 
 static struct quo_map *map;
-static struct quo_wish wish;
+static struct quo_parsed parsed;
 static struct quo_problem problem;
 
 static int make_map(void **state)
@@ -53,27 +53,27 @@ static bool parse(const char *method, const char *target, const char *headers, c
     };
 
     problem.type = QUO_PROBLEM_NONE;
-    return quo_request_parse(&request, map, &wish, &problem);
+    return quo_request_parse(&request, map, &parsed, &problem);
 }
 
 TEST(pages_of_timelines)
 {
     assert_true(parse("GET", "/v1/timelines/social/a%2Fb", NULL, ""));
-    assert_int_equal(wish.route, QUO_ROUTE_TIMELINE);
-    assert_int_equal(quo_route_collection(wish.route), QUO_COLLECTION_TIMELINE);
-    assert_true(quo_slice_equal(quo_slice(wish.key, wish.key_len), quo_slice_of("a/b")));
-    assert_int_equal(wish.limit, QUO_PAGE_DEFAULT);
-    assert_true(quo_version_is_none(wish.before));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_QUORUM);
+    assert_int_equal(parsed.route, QUO_ROUTE_TIMELINE);
+    assert_int_equal(quo_route_collection(parsed.route), QUO_COLLECTION_TIMELINE);
+    assert_true(quo_slice_equal(quo_slice(parsed.key, parsed.key_len), quo_slice_of("a/b")));
+    assert_int_equal(parsed.limit, QUO_PAGE_DEFAULT);
+    assert_true(quo_version_is_none(parsed.before));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_QUORUM);
     assert_true(parse("GET", "/v1/timelines/social/a?level=all&limit=7&before=" ID "&timeout=2s",
                       NULL, ""));
-    assert_int_equal(wish.limit, 7);
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_ALL);
-    assert_int_equal(wish.consistency.r, 3);
-    assert_int_equal(wish.consistency.timeout_ms, 2000);
-    assert_true(wish.before.node == 11);
+    assert_int_equal(parsed.limit, 7);
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_ALL);
+    assert_int_equal(parsed.consistency.r, 3);
+    assert_int_equal(parsed.consistency.timeout_ms, 2000);
+    assert_true(parsed.before.node == 11);
     assert_true(parse("GET", "/v1/timelines/social/a?before=", NULL, ""));
-    assert_true(quo_version_is_none(wish.before));
+    assert_true(quo_version_is_none(parsed.before));
 }
 
 TEST(appends)
@@ -82,46 +82,46 @@ TEST(appends)
 
     assert_true(parse("POST", "/v1/timelines/social/a?level=strong&ttl=1h",
                       "content-type: text/plain", "hello"));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_STRONG);
-    assert_true(quo_slice_equal(wish.write.content_type, quo_slice_of("text/plain")));
-    assert_true(wish.ask.ttl_ms == 3600000);
-    assert_false(wish.write.has_opid);
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_STRONG);
+    assert_true(quo_slice_equal(parsed.write.content_type, quo_slice_of("text/plain")));
+    assert_true(parsed.ask.ttl_ms == 3600000);
+    assert_false(parsed.write.has_opid);
     assert_true(parse("POST", "/v1/timelines/social/a", "idempotency-key: \"k\"", "hello"));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
-    assert_true(wish.write.has_opid);
-    assert_true(quo_opid_is_keyed(&wish.write.opid));
-    digest = wish.write.digest;
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_EVENTUAL);
+    assert_true(parsed.write.has_opid);
+    assert_true(quo_opid_is_keyed(&parsed.write.opid));
+    digest = parsed.write.digest;
     /* Whatever is appended is part of it. */
     assert_true(parse("POST", "/v1/timelines/social/a", "idempotency-key: \"k\"", "hello"));
-    assert_true(wish.write.digest == digest);
+    assert_true(parsed.write.digest == digest);
     assert_true(parse("POST", "/v1/timelines/social/a", "idempotency-key: \"k\"", "hellp"));
-    assert_true(wish.write.digest != digest);
+    assert_true(parsed.write.digest != digest);
     assert_true(parse("POST", "/v1/timelines/social/a?ttl=1s", "idempotency-key: \"k\"", "hello"));
-    assert_true(wish.write.digest != digest);
+    assert_true(parsed.write.digest != digest);
     assert_true(parse("POST", "/v1/timelines/social/a", "idempotency-key: \"k\"\ncontent-type: a/b",
                       "hello"));
-    assert_true(wish.write.digest != digest);
+    assert_true(parsed.write.digest != digest);
 }
 
 TEST(entries_and_elements)
 {
     assert_true(parse("GET", "/v1/timelines/social/a/entries/" ID "?r=1", NULL, ""));
-    assert_int_equal(wish.route, QUO_ROUTE_ENTRY);
-    assert_false(wish.entry.is_keyed);
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
+    assert_int_equal(parsed.route, QUO_ROUTE_ENTRY);
+    assert_false(parsed.entry.is_keyed);
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_EVENTUAL);
     assert_true(parse("DELETE", "/v1/timelines/social/a/entries/" ID ID, NULL, ""));
-    assert_true(wish.entry.is_keyed);
+    assert_true(parsed.entry.is_keyed);
     assert_true(parse("GET", "/v1/sets/social/s/elements/x%3Aadd%00", NULL, ""));
-    assert_int_equal(wish.route, QUO_ROUTE_ELEMENT);
-    assert_int_equal(quo_route_collection(wish.route), QUO_COLLECTION_SET);
+    assert_int_equal(parsed.route, QUO_ROUTE_ELEMENT);
+    assert_int_equal(quo_route_collection(parsed.route), QUO_COLLECTION_SET);
     assert_true(
-        quo_slice_equal(quo_slice(wish.element, wish.element_len), quo_slice("x:add\0", 6)));
+        quo_slice_equal(quo_slice(parsed.element, parsed.element_len), quo_slice("x:add\0", 6)));
     assert_true(parse("POST", "/v1/sets/social/s:add", NULL, "{}"));
-    assert_int_equal(wish.route, QUO_ROUTE_SET_ADD);
+    assert_int_equal(parsed.route, QUO_ROUTE_SET_ADD);
     assert_true(parse("POST", "/v1/sets/social/s:remove?w=2&dw=0", NULL, "{}"));
-    assert_int_equal(wish.route, QUO_ROUTE_SET_REMOVE);
+    assert_int_equal(parsed.route, QUO_ROUTE_SET_REMOVE);
     assert_true(parse("GET", "/v1/sets/social/s", NULL, ""));
-    assert_int_equal(wish.route, QUO_ROUTE_SET);
+    assert_int_equal(parsed.route, QUO_ROUTE_SET);
 }
 
 TEST(a_cursor_is_read_back)
@@ -132,7 +132,7 @@ TEST(a_cursor_is_read_back)
     quo_set_cursor_format(1, quo_slice_of("s"), tail, text);
     snprintf(target, sizeof target, "/v1/sets/social/s?cursor=%s", text);
     assert_true(parse("GET", target, NULL, ""));
-    assert_true(quo_slice_equal(quo_slice(wish.after, wish.after_len), tail));
+    assert_true(quo_slice_equal(quo_slice(parsed.after, parsed.after_len), tail));
     snprintf(target, sizeof target, "/v1/sets/social/t?cursor=%s", text);
     assert_false(parse("GET", target, NULL, ""));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
@@ -149,12 +149,12 @@ TEST(what_can_be_waited_for)
     };
 
     for (size_t i = 0; i < QUO_COUNT(targets); i++) {
-        if (!parse("GET", targets[i], NULL, "") || wish.wait_ms != 50000)
+        if (!parse("GET", targets[i], NULL, "") || parsed.wait_ms != 50000)
             fail_msg("%s: %s", targets[i], problem.detail);
         assert_true(parse("HEAD", targets[i], NULL, ""));
     }
     assert_true(parse("GET", "/v1/timelines/social/a", NULL, ""));
-    assert_int_equal(wish.wait_ms, 0);
+    assert_int_equal(parsed.wait_ms, 0);
     assert_false(parse("GET", "/v1/timelines/social/a/entries/" ID "?wait=1s", NULL, ""));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
     assert_non_null(strstr(problem.detail, "use wait with its timeline"));

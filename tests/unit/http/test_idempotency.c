@@ -1,4 +1,4 @@
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
@@ -93,19 +93,19 @@ TEST(the_length_is_limited)
     assert_false(parse(header, &opid, &problem));
 }
 
-static struct quo_wish wish;
+static struct quo_parsed parsed;
 
 static uint64_t digest(const char *body)
 {
-    return quo_idempotency_digest(&wish, quo_slice_of(body));
+    return quo_idempotency_digest(&parsed, quo_slice_of(body));
 }
 
 static void start_with(enum quo_method method)
 {
-    memset(&wish, 0, sizeof wish);
-    wish.method = method;
-    wish.write.content_type = quo_slice_of("a/b");
-    wish.write.by = 1;
+    memset(&parsed, 0, sizeof parsed);
+    parsed.method = method;
+    parsed.write.content_type = quo_slice_of("a/b");
+    parsed.write.by = 1;
 }
 
 static void assert_differs(uint64_t *digests, size_t *count, uint64_t next)
@@ -124,23 +124,23 @@ TEST(digests_tell_requests_apart)
     assert_differs(seen, &count, digest("x"));
     assert_differs(seen, &count, digest(""));
     assert_differs(seen, &count, digest("xy"));
-    wish.write.content_type = quo_slice_of("a/bx");
+    parsed.write.content_type = quo_slice_of("a/bx");
     assert_differs(seen, &count, digest(""));
     assert_differs(seen, &count, digest("x"));
-    wish.write.condition = QUO_CONDITION_PRESENT;
+    parsed.write.condition = QUO_CONDITION_PRESENT;
     assert_differs(seen, &count, digest("x"));
-    wish.write.condition = QUO_CONDITION_TAGS;
+    parsed.write.condition = QUO_CONDITION_TAGS;
     assert_differs(seen, &count, digest("x"));
-    wish.write.tag_count = 1;
+    parsed.write.tag_count = 1;
     assert_differs(seen, &count, digest("x"));
-    wish.write.tags[0].node = 1;
+    parsed.write.tags[0].node = 1;
     assert_differs(seen, &count, digest("x"));
-    wish.ask.ttl_ms = 1;
+    parsed.ask.ttl_ms = 1;
     assert_differs(seen, &count, digest("x"));
-    wish.ask.ttl_ms = 2;
+    parsed.ask.ttl_ms = 2;
     assert_differs(seen, &count, digest("x"));
-    wish.ask.ttl_ms = 0;
-    wish.ask.expires_ms = 1766084409000;
+    parsed.ask.ttl_ms = 0;
+    parsed.ask.expires_ms = 1766084409000;
     assert_differs(seen, &count, digest("x"));
     start_with(QUO_METHOD_DELETE);
     assert_differs(seen, &count, digest("x"));
@@ -149,15 +149,15 @@ TEST(digests_tell_requests_apart)
     assert_differs(seen, &count, digest("y"));
     start_with(QUO_METHOD_POST);
     assert_differs(seen, &count, digest("x"));
-    wish.write.by = 2;
+    parsed.write.by = 2;
     assert_differs(seen, &count, digest("x"));
-    wish.write.has_min = true;
+    parsed.write.has_min = true;
     assert_differs(seen, &count, digest("x"));
-    wish.write.min = 1;
+    parsed.write.min = 1;
     assert_differs(seen, &count, digest("x"));
-    wish.write.has_min = false;
-    wish.write.has_max = true;
-    wish.write.max = 1;
+    parsed.write.has_min = false;
+    parsed.write.has_max = true;
+    parsed.write.max = 1;
     assert_differs(seen, &count, digest("x"));
 }
 
@@ -167,13 +167,13 @@ TEST(digests_see_nothing_else)
 
     start_with(QUO_METHOD_DELETE);
     first = digest("x");
-    wish.write.content_type = quo_slice_of("other");
-    wish.consistency.w = 3;
-    wish.prefers_representation = true;
+    parsed.write.content_type = quo_slice_of("other");
+    parsed.consistency.w = 3;
+    parsed.prefers_representation = true;
     assert_true(digest("y") == first);
     start_with(QUO_METHOD_POST);
     first = digest("{\"by\":1}");
-    wish.write.min = 7; /* not given */
+    parsed.write.min = 7; /* not given */
     assert_true(digest("{ \"by\": 1 }") == first);
 }
 
@@ -181,12 +181,12 @@ TEST(digests_see_nothing_else)
 TEST(digests_are_for_ever)
 {
     start_with(QUO_METHOD_PUT);
-    wish.write.condition = QUO_CONDITION_TAGS;
-    wish.write.tag_count = 1;
-    wish.write.tags[0] = (struct quo_version){0xa00, 0xb00};
+    parsed.write.condition = QUO_CONDITION_TAGS;
+    parsed.write.tag_count = 1;
+    parsed.write.tags[0] = (struct quo_version){0xa00, 0xb00};
     assert_true(digest("value") == 0xccb3062eee011eaf);
     start_with(QUO_METHOD_POST);
-    wish.write.by = -5;
-    wish.write.has_min = true;
+    parsed.write.by = -5;
+    parsed.write.has_min = true;
     assert_true(digest("") == 0x1715505831102c09);
 }

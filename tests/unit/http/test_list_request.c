@@ -1,11 +1,11 @@
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/dispatch.h"
 #include "proxy/http/listings/listings.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
 
 static struct quo_map *map;
-static struct quo_wish wish;
+static struct quo_parsed parsed;
 static struct quo_problem problem;
 
 static int make_map(void **state)
@@ -49,34 +49,34 @@ static bool parse(const char *target, const char *headers)
     };
 
     problem.type = QUO_PROBLEM_NONE;
-    return quo_request_parse(&request, map, &wish, &problem);
+    return quo_request_parse(&request, map, &parsed, &problem);
 }
 
 TEST(nothing_said_is_all_of_it)
 {
     assert_true(parse("/v1/kv/default", NULL));
-    assert_int_equal(wish.route, QUO_ROUTE_LIST);
-    assert_string_equal(wish.ns->name, "default");
-    assert_int_equal(wish.limit, QUO_PAGE_DEFAULT);
-    assert_int_equal(wish.key_len, 0);
-    assert_int_equal(wish.place.partition, 0);
-    assert_int_equal(wish.place.after_len, 0);
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_QUORUM);
-    assert_int_equal(wish.consistency.r, 2);
-    assert_int_equal(wish.consistency.timeout_ms, 1000);
+    assert_int_equal(parsed.route, QUO_ROUTE_LIST);
+    assert_string_equal(parsed.ns->name, "default");
+    assert_int_equal(parsed.limit, QUO_PAGE_DEFAULT);
+    assert_int_equal(parsed.key_len, 0);
+    assert_int_equal(parsed.place.partition, 0);
+    assert_int_equal(parsed.place.after_len, 0);
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_QUORUM);
+    assert_int_equal(parsed.consistency.r, 2);
+    assert_int_equal(parsed.consistency.timeout_ms, 1000);
 }
 
 TEST(levels_come_from_either_side)
 {
     assert_true(parse("/v1/kv/default?prefix=a%2F%00&limit=7&level=eventual&timeout=2s", NULL));
-    assert_int_equal(wish.limit, 7);
-    assert_true(quo_slice_equal(quo_slice(wish.key, wish.key_len), quo_slice("a/\0", 3)));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
-    assert_int_equal(wish.consistency.timeout_ms, 2000);
+    assert_int_equal(parsed.limit, 7);
+    assert_true(quo_slice_equal(quo_slice(parsed.key, parsed.key_len), quo_slice("a/\0", 3)));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_EVENTUAL);
+    assert_int_equal(parsed.consistency.timeout_ms, 2000);
     assert_true(parse("/v1/kv/default?limit=7", "consistency: all;timeout=30"));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_ALL);
-    assert_int_equal(wish.consistency.r, 3);
-    assert_int_equal(wish.consistency.timeout_ms, 30);
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_ALL);
+    assert_int_equal(parsed.consistency.r, 3);
+    assert_int_equal(parsed.consistency.timeout_ms, 30);
     assert_false(parse("/v1/kv/default?level=all", "consistency: eventual"));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CONSISTENCY);
 }
@@ -91,8 +91,8 @@ TEST(cursors_are_for_their_listing)
 
     snprintf(target, sizeof target, "/v1/kv/default?cursor=%.*s&prefix=a%%2F", len, cursor);
     assert_true(parse(target, NULL));
-    assert_int_equal(wish.place.partition, partition);
-    assert_true(quo_slice_equal(quo_slice(wish.place.after, wish.place.after_len), after));
+    assert_int_equal(parsed.place.partition, partition);
+    assert_true(quo_slice_equal(quo_slice(parsed.place.after, parsed.place.after_len), after));
     snprintf(target, sizeof target, "/v1/kv/default?cursor=%.*s&prefix=a", len, cursor);
     assert_false(parse(target, NULL));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CURSOR);
@@ -107,17 +107,17 @@ TEST(names_are_listed_in_kinds_that_have_them)
     assert_false(parse("/v1/timelines/default", NULL));
     assert_int_equal(problem.type, QUO_PROBLEM_KIND_MISMATCH);
     assert_true(parse("/v1/counters/default", NULL));
-    assert_int_equal(wish.listed, QUO_COLLECTION_NONE);
+    assert_int_equal(parsed.listed, QUO_COLLECTION_NONE);
     map->namespaces[0].kind = QUO_KIND_CRDT;
     assert_true(parse("/v1/counters/default", NULL));
-    assert_int_equal(wish.listed, QUO_COLLECTION_COUNTER);
+    assert_int_equal(parsed.listed, QUO_COLLECTION_COUNTER);
     assert_true(parse("/v1/sets/default", NULL));
-    assert_int_equal(wish.listed, QUO_COLLECTION_SET);
+    assert_int_equal(parsed.listed, QUO_COLLECTION_SET);
     assert_true(parse("/v1/timelines/default?prefix=a&after=ab&limit=3", NULL));
-    assert_int_equal(wish.listed, QUO_COLLECTION_TIMELINE);
-    assert_true(wish.place.is_sorted);
+    assert_int_equal(parsed.listed, QUO_COLLECTION_TIMELINE);
+    assert_true(parsed.place.is_sorted);
     assert_true(
-        quo_slice_equal(quo_slice(wish.place.after, wish.place.after_len), quo_slice_of("ab")));
+        quo_slice_equal(quo_slice(parsed.place.after, parsed.place.after_len), quo_slice_of("ab")));
     assert_false(parse("/v1/timelines/default?values=1", NULL));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
     assert_false(parse("/v1/timelines/default?wait=1s", NULL));
@@ -158,11 +158,11 @@ TEST(an_order_can_be_asked_for)
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         snprintf(target, sizeof target, "/v1/kv/default?%s", rows[i].query);
         assert_true(parse(target, NULL));
-        assert_int_equal(wish.place.is_sorted, rows[i].is_sorted);
-        assert_int_equal(wish.wants_order, rows[i].wants_order);
-        assert_int_equal(wish.wants_values, rows[i].wants_values);
-        assert_int_equal(wish.wants_bytes, strcmp(rows[i].query, "values=bytes") == 0);
-        assert_true(quo_slice_equal(quo_slice(wish.place.after, wish.place.after_len),
+        assert_int_equal(parsed.place.is_sorted, rows[i].is_sorted);
+        assert_int_equal(parsed.wants_order, rows[i].wants_order);
+        assert_int_equal(parsed.wants_values, rows[i].wants_values);
+        assert_int_equal(parsed.wants_bytes, strcmp(rows[i].query, "values=bytes") == 0);
+        assert_true(quo_slice_equal(quo_slice(parsed.place.after, parsed.place.after_len),
                                     quo_slice_of(rows[i].after)));
     }
 }

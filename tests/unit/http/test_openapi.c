@@ -1,4 +1,4 @@
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/pages/files.h"
 #include "tests/support/test.h"
 

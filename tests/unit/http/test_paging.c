@@ -124,7 +124,7 @@ TEST(prefixes_are_keys)
 }
 
 /* What leads to the next page asks the same. */
-TEST(wishes_are_written_as_they_are_read)
+TEST(requests_are_written_as_they_are_read)
 {
     static const char longest[] = "level=eventual&r=2147483647&timeout=4294967295&";
     char text[QUO_ASK_TEXT_MAX];

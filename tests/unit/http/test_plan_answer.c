@@ -4,7 +4,7 @@
 #include "tests/support/test.h"
 
 static struct quo_map map, next;
-static struct quo_plan_wish wish;
+static struct quo_plan_spec spec;
 static struct quo_plan_size size;
 static struct quo_move_reports reports;
 static struct quo_plan_silence silences[QUO_NODES_MAX];
@@ -19,12 +19,12 @@ static int setup(void **state)
     small_map_begin(&map, 3, 8, 101);
     small_map_add_namespace(&map, 1, "one", 1);
     quo_map_place(&map);
-    wish = (struct quo_plan_wish){.count = 1, .accept_loss = true};
-    wish.changes[0] = (struct quo_plan_change){
+    spec = (struct quo_plan_spec){.count = 1, .accept_loss = true};
+    spec.changes[0] = (struct quo_plan_change){
         .type = QUO_PLAN_REPLACE,
         .name = "node-2",
         .node = {.replica = 104, .name = "node-4", .host = "10.0.0.1", .port = 7004}};
-    assert_int_equal(quo_plan_start(&map, &wish, &next, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_start(&map, &spec, &next, why, sizeof why), QUO_PLAN_FINE);
     memset(&reports, 0, sizeof reports);
     memset(silences, 0, sizeof silences);
     return 0;

@@ -2,12 +2,12 @@
 #include "proxy/http/cluster/plans.h"
 #include "tests/support/test.h"
 
-static struct quo_plan_wish wish;
+static struct quo_plan_spec spec;
 static struct quo_problem problem;
 
 static void expect_refused(const char *body, const char *part)
 {
-    assert_false(quo_plan_body_parse(quo_slice_of(body), &wish, &problem));
+    assert_false(quo_plan_body_parse(quo_slice_of(body), &spec, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_BODY);
     if (strstr(problem.detail, part) == NULL)
         fail_msg("\"%s\" does not say \"%s\"", problem.detail, part);
@@ -19,20 +19,20 @@ TEST(zones_name_their_nodes)
         quo_slice_of(
             "{\"zones\": {\"a\": [\"node-1\", \"node-4\"], \"eu-west-1b\": [\"node-2\"]},"
             " \"add\": [{\"name\": \"n\", \"host\": \"h\", \"port\": 1, \"zone\": \"2\"}]}"),
-        &wish, &problem));
-    assert_int_equal(wish.count, 4);
-    assert_int_equal(wish.changes[1].type, QUO_PLAN_NAME_ZONE);
-    assert_string_equal(wish.changes[1].name, "node-4");
-    assert_string_equal(wish.changes[1].node.zone, "a");
-    assert_string_equal(wish.changes[2].node.zone, "eu-west-1b");
-    assert_string_equal(wish.changes[3].node.zone, "2");
+        &spec, &problem));
+    assert_int_equal(spec.count, 4);
+    assert_int_equal(spec.changes[1].type, QUO_PLAN_NAME_ZONE);
+    assert_string_equal(spec.changes[1].name, "node-4");
+    assert_string_equal(spec.changes[1].node.zone, "a");
+    assert_string_equal(spec.changes[2].node.zone, "eu-west-1b");
+    assert_string_equal(spec.changes[3].node.zone, "2");
 }
 
 TEST(replicas_are_a_number)
 {
-    assert_true(quo_plan_body_parse(quo_slice_of("{\"replicas\": 5}"), &wish, &problem));
-    assert_int_equal(wish.replicas, 5);
-    assert_int_equal(wish.count, 0);
+    assert_true(quo_plan_body_parse(quo_slice_of("{\"replicas\": 5}"), &spec, &problem));
+    assert_int_equal(spec.replicas, 5);
+    assert_int_equal(spec.count, 0);
     expect_refused("{\"replicas\": 0}", "replicas must be a whole number from 1 to 7");
     expect_refused("{\"replicas\": 8}", "replicas must be a whole number from 1 to 7");
     expect_refused("{\"replicas\": \"5\"}", "replicas must be a whole number from 1 to 7");
@@ -59,6 +59,6 @@ TEST(all_nodes_have_room_in_one_plan)
     for (unsigned i = 2; i <= QUO_NODES_MAX; i++)
         len += (size_t)snprintf(body + len, sizeof body - len, ",\"node-%u\"", i);
     snprintf(body + len, sizeof body - len, "]}}");
-    assert_true(quo_plan_body_parse(quo_slice_of(body), &wish, &problem));
-    assert_int_equal(wish.count, QUO_NODES_MAX);
+    assert_true(quo_plan_body_parse(quo_slice_of(body), &spec, &problem));
+    assert_int_equal(spec.count, QUO_NODES_MAX);
 }

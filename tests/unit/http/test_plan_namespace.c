@@ -21,20 +21,20 @@ AROUND_EACH_TEST(setup, NULL);
 
 static enum quo_plan_fault start_plan(const char *body)
 {
-    struct quo_plan_wish wish;
+    struct quo_plan_spec spec;
     struct quo_problem problem;
 
-    if (!quo_plan_body_parse(quo_slice_of(body), &wish, &problem))
+    if (!quo_plan_body_parse(quo_slice_of(body), &spec, &problem))
         fail_msg("%s", problem.detail);
-    return quo_plan_start(&map, &wish, &next, why, sizeof why);
+    return quo_plan_start(&map, &spec, &next, why, sizeof why);
 }
 
 static void assert_not_understood(const char *body, const char *detail)
 {
-    struct quo_plan_wish wish;
+    struct quo_plan_spec spec;
     struct quo_problem problem;
 
-    assert_false(quo_plan_body_parse(quo_slice_of(body), &wish, &problem));
+    assert_false(quo_plan_body_parse(quo_slice_of(body), &spec, &problem));
     if (strstr(problem.detail, detail) == NULL)
         fail_msg("%s is not in %s", detail, problem.detail);
 }
@@ -169,7 +169,7 @@ TEST(it_is_proposed_in_a_cluster_with_zones)
     quo_text_free(&text);
 }
 
-TEST(what_is_no_wish_is_refused)
+TEST(what_is_no_spec_is_refused)
 {
     assert_not_understood("{\"add_namespace\":{\"name\":\"shop\"}}", "needs a kind");
     assert_not_understood("{\"add_namespace\":{\"kind\":\"cas\"}}", "needs a name");

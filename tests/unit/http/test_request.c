@@ -1,4 +1,4 @@
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 #include "proxy/http/dispatch.h"
 #include "tests/support/test.h"
 #include "tests/unit/http/header_lines.h"
@@ -52,7 +52,7 @@ static int free_map(void **state)
 AROUND_ALL_TESTS(make_map, free_map);
 
 static bool parse_body(const char *method, const char *target, const char *headers,
-                       struct quo_slice body, struct quo_wish *ret, struct quo_problem *problem)
+                       struct quo_slice body, struct quo_parsed *ret, struct quo_problem *problem)
 {
     struct quo_http_header list[HEADERS_MAX];
     struct quo_http_request request = {
@@ -68,7 +68,7 @@ static bool parse_body(const char *method, const char *target, const char *heade
 }
 
 static bool parse(const char *method, const char *target, const char *headers, size_t body_len,
-                  struct quo_wish *ret, struct quo_problem *problem)
+                  struct quo_parsed *ret, struct quo_problem *problem)
 {
     static const uint8_t zeros[8192];
 
@@ -79,13 +79,13 @@ static bool parse(const char *method, const char *target, const char *headers, s
 TEST(pages_have_their_slug)
 {
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
-    assert_true(parse("GET", "/problems/a-b?x=1", NULL, 0, &wish, &problem));
-    assert_int_equal(wish.route, QUO_ROUTE_PROBLEM);
-    assert_true(quo_slice_equal(wish.target.captures[0], quo_slice_of("a-b")));
-    assert_true(parse("GET", "/rels/operation", NULL, 0, &wish, &problem));
-    assert_true(quo_slice_equal(wish.target.captures[0], quo_slice_of("operation")));
+    assert_true(parse("GET", "/problems/a-b?x=1", NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.route, QUO_ROUTE_PROBLEM);
+    assert_true(quo_slice_equal(parsed.target.captures[0], quo_slice_of("a-b")));
+    assert_true(parse("GET", "/rels/operation", NULL, 0, &parsed, &problem));
+    assert_true(quo_slice_equal(parsed.target.captures[0], quo_slice_of("operation")));
 }
 
 TEST(parameters_without_a_meaning_are_refused)
@@ -113,10 +113,10 @@ TEST(parameters_without_a_meaning_are_refused)
         {"OPTIONS", "/v1/namespaces?x=1", NULL},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        const bool taken = parse(rows[i].method, rows[i].target, NULL, 0, &wish, &problem);
+        const bool taken = parse(rows[i].method, rows[i].target, NULL, 0, &parsed, &problem);
 
         if (taken != (rows[i].word == NULL))
             fail_msg("%s", rows[i].target);
@@ -131,14 +131,14 @@ TEST(parameters_without_a_meaning_are_refused)
 TEST(browsers_are_known_by_what_they_accept)
 {
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
-    assert_true(parse("GET", "/", "accept: text/html,*/*;q=0.8", 0, &wish, &problem));
-    assert_true(wish.wants_page);
-    assert_true(parse("GET", "/", "accept: */*", 0, &wish, &problem));
-    assert_false(wish.wants_page);
-    assert_true(parse("GET", "/", "", 0, &wish, &problem));
-    assert_false(wish.wants_page);
+    assert_true(parse("GET", "/", "accept: text/html,*/*;q=0.8", 0, &parsed, &problem));
+    assert_true(parsed.wants_page);
+    assert_true(parse("GET", "/", "accept: */*", 0, &parsed, &problem));
+    assert_false(parsed.wants_page);
+    assert_true(parse("GET", "/", "", 0, &parsed, &problem));
+    assert_false(parsed.wants_page);
 }
 
 TEST(keys_are_taken_raw)
@@ -154,13 +154,13 @@ TEST(keys_are_taken_raw)
         {"/v1/kv/default/%25", "%", 1},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        assert_true(parse("GET", rows[i].target, NULL, 0, &wish, &problem));
-        assert_int_equal(wish.key_len, rows[i].len);
-        assert_memory_equal(wish.key, rows[i].key, wish.key_len);
-        assert_string_equal(wish.ns->name, "default");
+        assert_true(parse("GET", rows[i].target, NULL, 0, &parsed, &problem));
+        assert_int_equal(parsed.key_len, rows[i].len);
+        assert_memory_equal(parsed.key, rows[i].key, parsed.key_len);
+        assert_string_equal(parsed.ns->name, "default");
     }
 }
 
@@ -221,10 +221,10 @@ TEST(what_is_wrong_has_its_problem)
         {"PUT", "/v1/kv/bank/k", NULL, 11, QUO_PROBLEM_VALUE_TOO_LARGE, "at most 10"},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        if (parse(rows[i].method, rows[i].target, rows[i].headers, rows[i].body_len, &wish,
+        if (parse(rows[i].method, rows[i].target, rows[i].headers, rows[i].body_len, &parsed,
                   &problem))
             fail_msg("accepted: %s %s", rows[i].method, rows[i].target);
         if (problem.type != rows[i].type || strstr(problem.detail, rows[i].word) == NULL)
@@ -247,10 +247,10 @@ TEST(other_methods_lead_to_the_right_request)
         {"GET", "/v1/counters/bank/k:add", "leave out :add"},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        assert_false(parse(rows[i].method, rows[i].target, NULL, 0, &wish, &problem));
+        assert_false(parse(rows[i].method, rows[i].target, NULL, 0, &parsed, &problem));
         assert_int_equal(problem.type, QUO_PROBLEM_METHOD_NOT_ALLOWED);
         if (strstr(problem.detail, rows[i].word) == NULL)
             fail_msg("%s %s: %s", rows[i].method, rows[i].target, problem.detail);
@@ -269,13 +269,13 @@ TEST(limits_are_named_and_exact)
 {
     static char target[QUO_KEY_MAX * 3 + 64], long_value[QUO_HTTP_HEADERS_MAX + 64];
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     key_of(target, QUO_KEY_MAX);
-    assert_true(parse("GET", target, NULL, 0, &wish, &problem));
-    assert_int_equal(wish.key_len, QUO_KEY_MAX);
+    assert_true(parse("GET", target, NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.key_len, QUO_KEY_MAX);
     key_of(target, QUO_KEY_MAX + 1);
-    assert_false(parse("GET", target, NULL, 0, &wish, &problem));
+    assert_false(parse("GET", target, NULL, 0, &parsed, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_KEY_TOO_LONG);
     assert_int_equal(problem.limit, QUO_KEY_MAX);
     assert_int_equal(problem.actual, QUO_KEY_MAX + 1);
@@ -283,25 +283,25 @@ TEST(limits_are_named_and_exact)
     key_of(target, 0);
     for (size_t i = 0; i < QUO_KEY_MAX; i++)
         memcpy(target + 15 + i * 3, "%00", 4);
-    assert_true(parse("GET", target, NULL, 0, &wish, &problem));
-    assert_int_equal(wish.key_len, QUO_KEY_MAX);
+    assert_true(parse("GET", target, NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.key_len, QUO_KEY_MAX);
 
-    assert_true(parse("PUT", "/v1/kv/default/k", NULL, 1000, &wish, &problem));
-    assert_false(parse("PUT", "/v1/kv/default/k", NULL, 1001, &wish, &problem));
+    assert_true(parse("PUT", "/v1/kv/default/k", NULL, 1000, &parsed, &problem));
+    assert_false(parse("PUT", "/v1/kv/default/k", NULL, 1001, &parsed, &problem));
     assert_int_equal(problem.limit, 1000);
     assert_int_equal(problem.actual, 1001);
 
     snprintf(long_value, sizeof long_value, "content-type: %0*d", (int)QUO_CONTENT_TYPE_MAX, 0);
-    assert_true(parse("PUT", "/v1/kv/default/k", long_value, 0, &wish, &problem));
-    assert_int_equal(wish.write.content_type.len, QUO_CONTENT_TYPE_MAX);
+    assert_true(parse("PUT", "/v1/kv/default/k", long_value, 0, &parsed, &problem));
+    assert_int_equal(parsed.write.content_type.len, QUO_CONTENT_TYPE_MAX);
     snprintf(long_value, sizeof long_value, "content-type: %0*d", (int)QUO_CONTENT_TYPE_MAX + 1, 0);
-    assert_false(parse("PUT", "/v1/kv/default/k", long_value, 0, &wish, &problem));
+    assert_false(parse("PUT", "/v1/kv/default/k", long_value, 0, &parsed, &problem));
     assert_int_equal(problem.limit, QUO_CONTENT_TYPE_MAX);
 
     snprintf(long_value, sizeof long_value, "x: %0*d", (int)QUO_HTTP_HEADERS_MAX - 1, 0);
-    assert_true(parse("GET", "/livez", long_value, 0, &wish, &problem));
+    assert_true(parse("GET", "/livez", long_value, 0, &parsed, &problem));
     snprintf(long_value, sizeof long_value, "x: %0*d", (int)QUO_HTTP_HEADERS_MAX, 0);
-    assert_false(parse("GET", "/livez", long_value, 0, &wish, &problem));
+    assert_false(parse("GET", "/livez", long_value, 0, &parsed, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_HEADERS_TOO_LARGE);
     assert_int_equal(problem.actual, QUO_HTTP_HEADERS_MAX + 1);
 }
@@ -309,18 +309,19 @@ TEST(limits_are_named_and_exact)
 TEST(consistency_comes_from_query_header_or_namespace)
 {
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
-    assert_true(parse("GET", "/v1/kv/default/k", NULL, 0, &wish, &problem));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_STRONG);
-    assert_int_equal(wish.consistency.timeout_ms, 1000);
-    assert_true(parse("GET", "/v1/kv/default/k?timeout=5", NULL, 0, &wish, &problem));
-    assert_int_equal(wish.consistency.timeout_ms, 5);
-    assert_true(parse("PUT", "/v1/kv/default/k", "consistency: eventual", 0, &wish, &problem));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
-    assert_int_equal(wish.consistency.w, 1);
-    assert_true(parse("PUT", "/v1/kv/default/k?level=all", "consistency: all", 0, &wish, &problem));
-    assert_int_equal(wish.consistency.w, 3);
+    assert_true(parse("GET", "/v1/kv/default/k", NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_STRONG);
+    assert_int_equal(parsed.consistency.timeout_ms, 1000);
+    assert_true(parse("GET", "/v1/kv/default/k?timeout=5", NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.timeout_ms, 5);
+    assert_true(parse("PUT", "/v1/kv/default/k", "consistency: eventual", 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_EVENTUAL);
+    assert_int_equal(parsed.consistency.w, 1);
+    assert_true(
+        parse("PUT", "/v1/kv/default/k?level=all", "consistency: all", 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.w, 3);
 }
 
 /* The operation ids of a write in mixed, and of a blind one. */
@@ -339,20 +340,20 @@ TEST(values_that_are_written_can_have_a_time_to_live)
         {"GET", "/v1/kv/bank/k/operations/" DECIDED "?ttl=30s"},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
-    assert_true(parse("PUT", "/v1/kv/default/k?ttl=30s", NULL, 0, &wish, &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ttl_ms, 30000);
+    assert_true(parse("PUT", "/v1/kv/default/k?ttl=30s", NULL, 0, &parsed, &problem));
+    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 30000);
     assert_true(
-        parse("PUT", "/v1/kv/default/k?ttl=500ms", "consistency: eventual", 0, &wish, &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ttl_ms, 500);
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
+        parse("PUT", "/v1/kv/default/k?ttl=500ms", "consistency: eventual", 0, &parsed, &problem));
+    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 500);
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_EVENTUAL);
     assert_true(parse_body("PATCH", "/v1/kv/bank/k?ttl=1h",
-                           "content-type: application/merge-patch+json", quo_slice_of("{}"), &wish,
-                           &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice_of("{}")).write.ttl_ms, 3600000);
+                           "content-type: application/merge-patch+json", quo_slice_of("{}"),
+                           &parsed, &problem));
+    assert_int_equal(quo_request_submission(&parsed, quo_slice_of("{}")).write.ttl_ms, 3600000);
     for (size_t i = 0; i < QUO_COUNT(others); i++) {
-        assert_false(parse(others[i].method, others[i].target, NULL, 0, &wish, &problem));
+        assert_false(parse(others[i].method, others[i].target, NULL, 0, &parsed, &problem));
         assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
         assert_non_null(strstr(problem.detail, "PUT, PATCH"));
     }
@@ -374,58 +375,58 @@ TEST(a_write_of_a_session_is_as_strong_as_it_must_be)
         {"DELETE", "/v1/kv/bank/k?level=session&w=3", NULL, true, 3},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        if (!parse(rows[i].method, rows[i].target, rows[i].headers, 0, &wish, &problem))
+        if (!parse(rows[i].method, rows[i].target, rows[i].headers, 0, &parsed, &problem))
             fail_msg("row %zu: %s", i, problem.detail);
-        assert_int_equal(wish.consistency.level, QUO_LEVEL_SESSION);
-        assert_int_equal(wish.consistency.strong, rows[i].strong);
-        assert_int_equal(wish.consistency.w, rows[i].w);
-        assert_int_equal(wish.consistency.dw, rows[i].w);
+        assert_int_equal(parsed.consistency.level, QUO_LEVEL_SESSION);
+        assert_int_equal(parsed.consistency.strong, rows[i].strong);
+        assert_int_equal(parsed.consistency.w, rows[i].w);
+        assert_int_equal(parsed.consistency.dw, rows[i].w);
     }
-    assert_false(parse("PUT", "/v1/kv/bank/k?level=session&w=1", NULL, 0, &wish, &problem));
+    assert_false(parse("PUT", "/v1/kv/bank/k?level=session&w=1", NULL, 0, &parsed, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CONSISTENCY);
-    assert_false(parse("PUT", "/v1/kv/default/k?level=session&dw=0", NULL, 0, &wish, &problem));
+    assert_false(parse("PUT", "/v1/kv/default/k?level=session&dw=0", NULL, 0, &parsed, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CONSISTENCY);
-    assert_true(parse("GET", "/v1/kv/bank/k?level=session", NULL, 0, &wish, &problem));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_SESSION);
-    assert_int_equal(wish.consistency.r, 1);
-    assert_false(wish.consistency.strong);
+    assert_true(parse("GET", "/v1/kv/bank/k?level=session", NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_SESSION);
+    assert_int_equal(parsed.consistency.r, 1);
+    assert_false(parsed.consistency.strong);
 }
 
 TEST(conditions_are_for_reads_and_types_for_writes)
 {
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     assert_true(parse("GET", "/v1/kv/default/k", "if-match: \"x\"\nif-none-match: \"y\"\nrange: x",
-                      0, &wish, &problem));
-    assert_true(parse("HEAD", "/v1/kv/default/k", "idempotency-key: x", 0, &wish, &problem));
-    assert_true(parse("PUT", "/v1/kv/bank/k", "idempotency-key: x", 0, &wish, &problem));
+                      0, &parsed, &problem));
+    assert_true(parse("HEAD", "/v1/kv/default/k", "idempotency-key: x", 0, &parsed, &problem));
+    assert_true(parse("PUT", "/v1/kv/bank/k", "idempotency-key: x", 0, &parsed, &problem));
     assert_true(parse("PUT", "/v1/kv/default/k",
-                      "content-encoding: identity\ncontent-type: a/b; c=\"d\t\xc3\xa9\"", 5, &wish,
-                      &problem));
-    assert_true(quo_slice_equal(wish.write.content_type, quo_slice_of("a/b; c=\"d\t\xc3\xa9\"")));
-    assert_true(parse("DELETE", "/v1/kv/default/k", "content-type: x", 5000, &wish, &problem));
-    assert_int_equal(wish.write.content_type.len, 0);
+                      "content-encoding: identity\ncontent-type: a/b; c=\"d\t\xc3\xa9\"", 5,
+                      &parsed, &problem));
+    assert_true(quo_slice_equal(parsed.write.content_type, quo_slice_of("a/b; c=\"d\t\xc3\xa9\"")));
+    assert_true(parse("DELETE", "/v1/kv/default/k", "content-type: x", 5000, &parsed, &problem));
+    assert_int_equal(parsed.write.content_type.len, 0);
 }
 
 TEST(options_are_answered_everywhere)
 {
     char list[QUO_ALLOW_MAX];
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
-    assert_true(parse("OPTIONS", "*", NULL, 0, &wish, &problem));
-    quo_methods_format(wish.allowed, list);
+    assert_true(parse("OPTIONS", "*", NULL, 0, &parsed, &problem));
+    quo_methods_format(parsed.allowed, list);
     assert_string_equal(list, "GET, HEAD, PUT, DELETE, PATCH, POST, OPTIONS");
-    assert_true(parse("OPTIONS", "/livez", NULL, 0, &wish, &problem));
-    quo_methods_format(wish.allowed, list);
+    assert_true(parse("OPTIONS", "/livez", NULL, 0, &parsed, &problem));
+    quo_methods_format(parsed.allowed, list);
     assert_string_equal(list, "GET, HEAD, OPTIONS");
     /* Not even the key is looked at. */
-    assert_true(parse("OPTIONS", "/v1/kv/nowhere/%", NULL, 0, &wish, &problem));
-    assert_false(parse("OPTIONS", "/nowhere", NULL, 0, &wish, &problem));
+    assert_true(parse("OPTIONS", "/v1/kv/nowhere/%", NULL, 0, &parsed, &problem));
+    assert_false(parse("OPTIONS", "/nowhere", NULL, 0, &parsed, &problem));
 }
 
 TEST(request_ids_are_tokens)
@@ -500,11 +501,11 @@ TEST(kinds_allow_what_they_can_keep)
          "crdt"},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         bool understood = parse_body(rows[i].method, rows[i].target, rows[i].headers,
-                                     quo_slice_of(add), &wish, &problem);
+                                     quo_slice_of(add), &parsed, &problem);
 
         if (understood != (rows[i].type == QUO_PROBLEM_NONE) || problem.type != rows[i].type)
             fail_msg("%s %s: %d %s", rows[i].method, rows[i].target, problem.type, problem.detail);
@@ -528,12 +529,13 @@ TEST(an_outcome_is_taken_of_atomic_batches_only)
         {"/v1/counters/bank/k:add?as=applied", 0, "as"},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        assert_int_equal(parse("POST", rows[i].target, NULL, 0, &wish, &problem), rows[i].by != 0);
+        assert_int_equal(parse("POST", rows[i].target, NULL, 0, &parsed, &problem),
+                         rows[i].by != 0);
         if (rows[i].by != 0) {
-            assert_int_equal(wish.write.by, rows[i].by);
+            assert_int_equal(parsed.write.by, rows[i].by);
             continue;
         }
         assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
@@ -564,12 +566,12 @@ TEST(counters_of_slots_are_asked_for_as_such)
         {"GET", "/v1/counters/social/k?level=session", 0, 0, 0, 0},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
-        const struct quo_consistency *want = &wish.consistency;
+        const struct quo_consistency *want = &parsed.consistency;
         bool understood = parse_body(rows[i].method, rows[i].target, NULL,
-                                     quo_slice_of("{\"by\":1}"), &wish, &problem);
+                                     quo_slice_of("{\"by\":1}"), &parsed, &problem);
 
         if (understood != (rows[i].level != 0))
             fail_msg("%s: %s", rows[i].target, problem.detail);
@@ -589,11 +591,11 @@ TEST(counters_of_slots_are_submitted_by_prefix)
     char target[3000] = "/v1/counters/social/";
     struct quo_request request;
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     assert_true(parse_body("POST", "/v1/counters/social/hits:add", "idempotency-key: x",
-                           quo_slice_of("{\"by\":-5}"), &wish, &problem));
-    request = quo_wish_submission(&wish, quo_slice_of("{"));
+                           quo_slice_of("{\"by\":-5}"), &parsed, &problem));
+    request = quo_request_submission(&parsed, quo_slice_of("{"));
     assert_int_equal(request.type, QUO_REQUEST_ADD);
     assert_int_equal(request.collection, QUO_COLLECTION_COUNTER);
     assert_true(quo_slice_equal(request.key, quo_slice("\0\4hits", 6)));
@@ -602,23 +604,23 @@ TEST(counters_of_slots_are_submitted_by_prefix)
     assert_false(quo_request_is_consensus(&request));
     /* Bounds are of the sum, which nobody holds. */
     assert_false(parse_body("POST", "/v1/counters/social/hits:add", NULL,
-                            quo_slice_of("{\"by\":1,\"max\":2}"), &wish, &problem));
+                            quo_slice_of("{\"by\":1,\"max\":2}"), &parsed, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_KIND_MISMATCH);
     assert_non_null(strstr(problem.detail, "bounds"));
     /* A name fits beside what the slots' keys hold besides it. */
     size_t at = strlen(target);
     memset(target + at, 'x', QUO_COLLECTION_NAME_MAX);
-    assert_true(parse("GET", target, NULL, 0, &wish, &problem));
-    assert_int_equal(wish.prefix_len, 2 + QUO_COLLECTION_NAME_MAX);
+    assert_true(parse("GET", target, NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.prefix_len, 2 + QUO_COLLECTION_NAME_MAX);
     target[at + QUO_COLLECTION_NAME_MAX] = 'x';
-    assert_false(parse("GET", target, NULL, 0, &wish, &problem));
+    assert_false(parse("GET", target, NULL, 0, &parsed, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_KEY_TOO_LONG);
     assert_int_equal(problem.limit, QUO_COLLECTION_NAME_MAX);
     /* In other kinds a counter is a key. */
     memcpy(target, "/v1/counters/bank///", 20);
     target[18] = target[19] = 'x';
-    assert_true(parse("GET", target, NULL, 0, &wish, &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).collection,
+    assert_true(parse("GET", target, NULL, 0, &parsed, &problem));
+    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).collection,
                      QUO_COLLECTION_NONE);
 }
 
@@ -626,53 +628,54 @@ TEST(a_value_can_end_at_a_moment)
 {
     const uint64_t end = 1766084409000;
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     assert_true(
-        parse("PUT", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z", NULL, 0, &wish, &problem));
-    assert_true(quo_request_date(&wish, end - 30000, &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ttl_ms, 30000);
-    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ends_ms, end);
+        parse("PUT", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z", NULL, 0, &parsed, &problem));
+    assert_true(quo_request_date(&parsed, end - 30000, &problem));
+    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 30000);
+    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ends_ms, end);
     /* One that is over is gone at once, whenever the request is sent again. */
-    assert_true(quo_request_date(&wish, end + 30000, &problem));
-    assert_int_equal(quo_wish_submission(&wish, quo_slice(NULL, 0)).write.ttl_ms, 1);
-    assert_false(quo_request_date(&wish, end - QUO_TTL_MAX_MS - 86400000, &problem));
+    assert_true(quo_request_date(&parsed, end + 30000, &problem));
+    assert_int_equal(quo_request_submission(&parsed, quo_slice(NULL, 0)).write.ttl_ms, 1);
+    assert_false(quo_request_date(&parsed, end - QUO_TTL_MAX_MS - 86400000, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_QUERY);
     assert_non_null(strstr(problem.detail, "3654 days from now; it must be within 3653"));
     assert_false(parse("PUT", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z&ttl=1s", NULL, 0,
-                       &wish, &problem));
+                       &parsed, &problem));
     assert_non_null(strstr(problem.detail, "leave one of them out"));
     assert_false(
-        parse("GET", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z", NULL, 0, &wish, &problem));
+        parse("GET", "/v1/kv/default/k?expires=2025-12-18T19:00:09Z", NULL, 0, &parsed, &problem));
     assert_non_null(strstr(problem.detail, "PUT, PATCH"));
 }
 
 TEST(what_consensus_decides_is_strong_unless_said)
 {
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
-    assert_true(parse("PUT", "/v1/kv/lazy/k", NULL, 0, &wish, &problem));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_EVENTUAL);
-    assert_true(parse("PUT", "/v1/kv/lazy/k", "if-match: *", 0, &wish, &problem));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_STRONG);
-    assert_true(parse("PUT", "/v1/kv/lazy/k?timeout=9", "idempotency-key: x", 0, &wish, &problem));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_STRONG);
-    assert_int_equal(wish.consistency.timeout_ms, 9);
-    assert_false(parse("PUT", "/v1/kv/lazy/k?w=1", "idempotency-key: x", 0, &wish, &problem));
-    assert_true(parse("PUT", "/v1/kv/lazy/k?w=3", "idempotency-key: x", 0, &wish, &problem));
-    assert_int_equal(wish.consistency.w, 3);
-    /* A look at an operation likewise. */
-    assert_true(parse("GET", "/v1/kv/lazy/k/operations/" DECIDED, NULL, 0, &wish, &problem));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_STRONG);
+    assert_true(parse("PUT", "/v1/kv/lazy/k", NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_EVENTUAL);
+    assert_true(parse("PUT", "/v1/kv/lazy/k", "if-match: *", 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_STRONG);
     assert_true(
-        parse("GET", "/v1/kv/lazy/k/operations/" DECIDED "?level=all", NULL, 0, &wish, &problem));
-    assert_int_equal(wish.consistency.level, QUO_LEVEL_ALL);
+        parse("PUT", "/v1/kv/lazy/k?timeout=9", "idempotency-key: x", 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_STRONG);
+    assert_int_equal(parsed.consistency.timeout_ms, 9);
+    assert_false(parse("PUT", "/v1/kv/lazy/k?w=1", "idempotency-key: x", 0, &parsed, &problem));
+    assert_true(parse("PUT", "/v1/kv/lazy/k?w=3", "idempotency-key: x", 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.w, 3);
+    /* A look at an operation likewise. */
+    assert_true(parse("GET", "/v1/kv/lazy/k/operations/" DECIDED, NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_STRONG);
+    assert_true(
+        parse("GET", "/v1/kv/lazy/k/operations/" DECIDED "?level=all", NULL, 0, &parsed, &problem));
+    assert_int_equal(parsed.consistency.level, QUO_LEVEL_ALL);
     assert_false(
-        parse("GET", "/v1/kv/lazy/k/operations/" DECIDED "?r=1", NULL, 0, &wish, &problem));
+        parse("GET", "/v1/kv/lazy/k/operations/" DECIDED "?r=1", NULL, 0, &parsed, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CONSISTENCY);
     assert_false(parse("POST", "/v1/kv/lazy/k/operations/" DECIDED ":resolve?level=eventual", NULL,
-                       0, &wish, &problem));
+                       0, &parsed, &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_BAD_CONSISTENCY);
 }
 
@@ -684,11 +687,12 @@ TEST(writes_are_submitted_as_they_were_asked)
     struct quo_opid once = quo_opid_of_key(quo_slice_of("once"));
     struct quo_problem problem;
     struct quo_request request;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
-    assert_true(parse_body("PUT", "/v1/kv/mixed/%6B", headers, quo_slice_of("v"), &wish, &problem));
-    assert_true(wish.prefers_representation);
-    request = quo_wish_submission(&wish, quo_slice_of("v"));
+    assert_true(
+        parse_body("PUT", "/v1/kv/mixed/%6B", headers, quo_slice_of("v"), &parsed, &problem));
+    assert_true(parsed.prefers_representation);
+    request = quo_request_submission(&parsed, quo_slice_of("v"));
     assert_int_equal(request.type, QUO_REQUEST_PUT);
     assert_string_equal(request.ns->name, "mixed");
     assert_true(quo_slice_equal(request.key, quo_slice_of("k")));
@@ -698,11 +702,12 @@ TEST(writes_are_submitted_as_they_were_asked)
     assert_int_equal(request.write.tag_count, 1);
     assert_true(quo_version_equal(request.write.tags[0], (struct quo_version){0xa00, 0xb00}));
     assert_true(request.write.has_opid && quo_opid_equal(&request.write.opid, &once));
-    assert_true(request.write.digest == wish.write.digest && request.write.digest != 0);
+    assert_true(request.write.digest == parsed.write.digest && request.write.digest != 0);
     assert_true(quo_request_is_consensus(&request));
 
-    assert_true(parse_body("DELETE", "/v1/kv/default/k", NULL, quo_slice_of("v"), &wish, &problem));
-    request = quo_wish_submission(&wish, quo_slice_of("v"));
+    assert_true(
+        parse_body("DELETE", "/v1/kv/default/k", NULL, quo_slice_of("v"), &parsed, &problem));
+    request = quo_request_submission(&parsed, quo_slice_of("v"));
     assert_int_equal(request.type, QUO_REQUEST_DELETE);
     assert_int_equal(request.write.value.len, 0);
     assert_false(request.write.has_opid);
@@ -711,24 +716,24 @@ TEST(writes_are_submitted_as_they_were_asked)
 
     assert_true(parse_body("PATCH", "/v1/kv/bank/k",
                            "content-type: Application/Merge-Patch+JSON ; charset=utf-8",
-                           quo_slice_of("{}"), &wish, &problem));
-    request = quo_wish_submission(&wish, quo_slice_of("{}"));
+                           quo_slice_of("{}"), &parsed, &problem));
+    request = quo_request_submission(&parsed, quo_slice_of("{}"));
     assert_int_equal(request.type, QUO_REQUEST_PATCH);
     assert_true(quo_slice_equal(request.write.value, quo_slice_of("{}")));
     assert_int_equal(request.write.content_type.len, 0);
 
     assert_true(parse_body("POST", "/v1/counters/bank/k:add:add", NULL,
-                           quo_slice_of("{\"by\":-5,\"min\":0}"), &wish, &problem));
-    request = quo_wish_submission(&wish, quo_slice_of("{"));
+                           quo_slice_of("{\"by\":-5,\"min\":0}"), &parsed, &problem));
+    request = quo_request_submission(&parsed, quo_slice_of("{"));
     assert_int_equal(request.type, QUO_REQUEST_ADD);
     assert_true(quo_slice_equal(request.key, quo_slice_of("k:add")));
     assert_int_equal(request.write.by, -5);
     assert_true(request.write.has_min && request.write.min == 0 && !request.write.has_max);
     assert_int_equal(request.write.value.len, 0);
 
-    assert_true(parse("POST", "/v1/kv/bank/a%2Fb/operations/" DECIDED ":resolve", NULL, 0, &wish,
+    assert_true(parse("POST", "/v1/kv/bank/a%2Fb/operations/" DECIDED ":resolve", NULL, 0, &parsed,
                       &problem));
-    request = quo_wish_submission(&wish, quo_slice(NULL, 0));
+    request = quo_request_submission(&parsed, quo_slice(NULL, 0));
     assert_int_equal(request.type, QUO_REQUEST_RESOLVE);
     assert_true(quo_slice_equal(request.key, quo_slice_of("a/b")));
     assert_true(request.write.has_opid);
@@ -736,8 +741,8 @@ TEST(writes_are_submitted_as_they_were_asked)
     assert_int_equal(request.write.opid.bytes[15], 0xff);
     assert_true(request.write.since == 0x0190000000000001);
 
-    assert_true(parse("GET", "/v1/kv/bank/k/operations/" DECIDED, NULL, 0, &wish, &problem));
-    request = quo_wish_submission(&wish, quo_slice(NULL, 0));
+    assert_true(parse("GET", "/v1/kv/bank/k/operations/" DECIDED, NULL, 0, &parsed, &problem));
+    request = quo_request_submission(&parsed, quo_slice(NULL, 0));
     assert_int_equal(request.type, QUO_REQUEST_GET);
     assert_true(request.consistency.strong);
 }
@@ -774,20 +779,20 @@ TEST(bodies_are_read)
         {"POST", "/v1/counters/mixed/k:add", NULL, "{}", QUO_PROBLEM_BAD_BODY, "by is missing"},
     };
     struct quo_problem problem;
-    struct quo_wish wish;
+    struct quo_parsed parsed;
 
     for (size_t i = 0; i < QUO_COUNT(rows); i++) {
         if (parse_body(rows[i].method, rows[i].target, rows[i].headers, quo_slice_of(rows[i].body),
-                       &wish, &problem))
+                       &parsed, &problem))
             fail_msg("accepted: %s %s", rows[i].method, rows[i].body);
         if (problem.type != rows[i].type || strstr(problem.detail, rows[i].word) == NULL)
             fail_msg("%s: %d %s", rows[i].body, problem.type, problem.detail);
     }
-    assert_false(
-        parse("POST", "/v1/counters/mixed/k:add", NULL, QUO_COUNTER_BODY_MAX + 1, &wish, &problem));
+    assert_false(parse("POST", "/v1/counters/mixed/k:add", NULL, QUO_COUNTER_BODY_MAX + 1, &parsed,
+                       &problem));
     assert_int_equal(problem.type, QUO_PROBLEM_VALUE_TOO_LARGE);
     assert_int_equal(problem.limit, QUO_COUNTER_BODY_MAX);
     assert_true(parse_body("POST", "/v1/counters/mixed/k:add",
                            "content-type: application/json; charset=utf-8",
-                           quo_slice_of("{\"by\":1}"), &wish, &problem));
+                           quo_slice_of("{\"by\":1}"), &parsed, &problem));
 }

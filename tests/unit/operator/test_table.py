@@ -9,16 +9,16 @@ import unittest
 sys.path.insert(0, str(pathlib.Path(__file__).parents[3] / "deploy" / "operator"))
 
 from client import Failure, Misuse
-from table import Table, Wishes
+from table import Table, Options
 
 PLAIN = "sku,name,price\na-1,Tea,1.5\n007,Grün,12\n"
 HOLDS = {"a-1": {"name": "Tea", "price": "1.5"}, "007": {"name": "Grün", "price": "12"}}
 
 
-def read(data, **wishes):
+def read(data, **options):
     """What the keys are to hold."""
     table = Table(io.BytesIO(data if isinstance(data, bytes) else data.encode()), "t.csv",
-                  Wishes(**wishes))
+                  Options(**options))
     rows = table.check().rows
     items = {item["key"]: item["value"] for item in table.items()}
     assert len(items) == rows
@@ -26,10 +26,10 @@ def read(data, **wishes):
 
 
 class Tables(unittest.TestCase):
-    def refused(self, data, *said, error=Failure, **wishes):
+    def refused(self, data, *said, error=Failure, **options):
         """Each part of a message that a file has to get."""
         with self.assertRaises(error) as raised:
-            found = read(data, **wishes)
+            found = read(data, **options)
             self.fail(f"{data!r} was read as {found}")
         for part in said:
             self.assertIn(part, str(raised.exception))
@@ -171,9 +171,9 @@ class Tables(unittest.TestCase):
         self.refused(notes + "```\n", "line 4: it has nothing but '```'")
 
     def test_numbers(self):
-        def number(text, **wishes):
+        def number(text, **options):
             table = Table(io.BytesIO(f"id;n\n1;{text}\n".encode()), "t.csv",
-                          Wishes(separator=";", numbers=["n"], **wishes))
+                          Options(separator=";", numbers=["n"], **options))
             table.check()
             return next(table.items())["value"]
         for text in "12", "-0.50", "1.5E+03", "9007199254740992":
@@ -181,13 +181,13 @@ class Tables(unittest.TestCase):
         self.assertEqual(number('""'), '{"n":null}')
         self.assertEqual(number("1,234", decimal=","), '{"n":1.234}')
         self.assertEqual(number("1.234", decimal="."), '{"n":1.234}')
-        for text, said, wishes in (
+        for text, said, options in (
                 ("007", "is not written as a number", {}), ("1,5", "say --decimal ,", {}),
                 ("1.234,5", "is not written", {"decimal": ","}), ("NaN", "is not written", {}),
                 ("1.234", "may be a whole number", {}), ("1.5", "is not", {"decimal": ","}),
                 ("9007199254740993", "more digits", {}), ("1e999999999999999999999", "digits", {})):
             with self.subTest(text), self.assertRaises(Failure) as raised:
-                number(text, **wishes)
+                number(text, **options)
             self.assertIn("t.csv, line 2: ", str(raised.exception))
             self.assertIn(said, str(raised.exception))
         self.refused(PLAIN, "which are text", error=Misuse, numbers=["sku"])

@@ -7,7 +7,7 @@
 #include "tests/support/test.h"
 
 static struct quo_map map, next;
-static struct quo_plan_wish wish;
+static struct quo_plan_spec spec;
 static struct quo_plan_size size;
 static bool up[QUO_NODES_MAX];
 static char why[400];
@@ -17,7 +17,7 @@ static int setup(void **state)
     (void)state;
     memset(&map, 0, sizeof map);
     memset(&next, 0, sizeof next);
-    memset(&wish, 0, sizeof wish);
+    memset(&spec, 0, sizeof spec);
     memset(up, 1, sizeof up);
     small_map_begin(&map, 3, 64, 101);
     small_map_add_namespace(&map, 1, "default", 3);
@@ -29,18 +29,18 @@ AROUND_EACH_TEST(setup, NULL);
 
 static struct quo_plan_change *want(enum quo_plan_change_type type, const char *name)
 {
-    struct quo_plan_change *change = &wish.changes[wish.count++];
+    struct quo_plan_change *change = &spec.changes[spec.count++];
 
     change->type = type;
     snprintf(change->name, sizeof change->name, "%s", name);
     change->node = (struct quo_node_info){
-        .replica = 200 + wish.count, .name = "node-4", .host = "10.0.0.1", .port = 7004};
+        .replica = 200 + spec.count, .name = "node-4", .host = "10.0.0.1", .port = 7004};
     return change;
 }
 
 static enum quo_plan_fault start(void)
 {
-    return quo_plan_start(&map, &wish, &next, why, sizeof why);
+    return quo_plan_start(&map, &spec, &next, why, sizeof why);
 }
 
 TEST(a_replacement_moves_what_the_old_node_had)
@@ -75,7 +75,7 @@ TEST(only_who_changes_shares_moves_others)
     quo_map_place(&map);
     for (uint32_t weight = 0; weight <= 200; weight += 100) {
         uint32_t given = 0;
-        wish.count = 0;
+        spec.count = 0;
         want(QUO_PLAN_REPLACE, "node-2")->node.weight = weight;
         assert_int_equal(start(), QUO_PLAN_FINE);
         assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
@@ -89,9 +89,9 @@ static enum quo_plan_fault ask_again(enum quo_plan_change_type type, const char 
 {
     static struct quo_map joined;
 
-    wish = (struct quo_plan_wish){0};
+    spec = (struct quo_plan_spec){0};
     want(type, name)->weight = 200;
-    return quo_plan_start(&next, &wish, &joined, why, sizeof why);
+    return quo_plan_start(&next, &spec, &joined, why, sizeof why);
 }
 
 #define GB UINT64_C(1000000000)
@@ -148,7 +148,7 @@ TEST(a_replacement_comes_to_the_same_zone)
     assert_string_equal(next.nodes[3].zone, "b");
     assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
     assert_int_equal(size.gets[3], 64);
-    snprintf(wish.changes[0].node.zone, 2, "d");
+    snprintf(spec.changes[0].node.zone, 2, "d");
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_string_equal(next.nodes[3].zone, "d");
 }
@@ -158,13 +158,13 @@ TEST(all_nodes_have_a_zone_or_none)
     want_zone("node-1", "a");
     assert_int_equal(start(), QUO_PLAN_INVALID);
     assert_non_null(strstr(why, "node-2 would have no zone"));
-    wish = (struct quo_plan_wish){0};
+    spec = (struct quo_plan_spec){0};
     name_zones((const char *[]){"a", "b", "c"});
     want(QUO_PLAN_ADD, "");
     assert_int_equal(start(), QUO_PLAN_INVALID);
     assert_string_equal(why, "The cluster has zones. Say in which one node-4 is: quorate add "
                              "node-4=HOST:PORT,zone=a");
-    snprintf(wish.changes[0].node.zone, 2, "b");
+    snprintf(spec.changes[0].node.zone, 2, "b");
     assert_int_equal(start(), QUO_PLAN_FINE);
 }
 
@@ -185,7 +185,7 @@ TEST(a_cluster_is_told_its_zones)
     memcpy(&map, &next, sizeof map);
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(next.epoch, map.epoch);
-    snprintf(wish.changes[0].node.zone, 2, "b");
+    snprintf(spec.changes[0].node.zone, 2, "b");
     assert_int_equal(start(), QUO_PLAN_BUSY);
 }
 
@@ -194,7 +194,7 @@ TEST(more_replicas_cost_nothing)
 {
     add_others(6);
     quo_map_place(&map);
-    wish.replicas = 5;
+    spec.replicas = 5;
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(next.replicas, 3);
     assert_int_equal(next.plan.replicas, 5);
@@ -211,20 +211,20 @@ TEST(more_replicas_cost_nothing)
     quo_map_copy(&map, &next);
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(next.epoch, map.epoch);
-    wish.replicas = 4;
+    spec.replicas = 4;
     assert_int_equal(start(), QUO_PLAN_BUSY);
 }
 
 TEST(replicas_need_as_many_nodes)
 {
-    wish.replicas = 5;
+    spec.replicas = 5;
     assert_int_equal(start(), QUO_PLAN_TOO_FEW);
     assert_string_equal(why, "5 replicas need 5 nodes, and there are 3.");
     add_others(5);
     quo_map_place(&map);
     want(QUO_PLAN_REMOVE, "node-2");
     assert_int_equal(start(), QUO_PLAN_TOO_FEW);
-    wish.count = 0;
+    spec.count = 0;
     assert_int_equal(start(), QUO_PLAN_FINE);
 }
 
@@ -240,11 +240,11 @@ static void raise_replicas(void)
 TEST(no_namespace_loses_replicas)
 {
     raise_replicas();
-    wish.replicas = 2;
+    spec.replicas = 2;
     assert_int_equal(start(), QUO_PLAN_INVALID);
     assert_non_null(strstr(why, "fewer replicas than it began with, here 3"));
     small_map_add_namespace(&map, 2, "shop", 5);
-    wish.replicas = 3;
+    spec.replicas = 3;
     assert_int_equal(start(), QUO_PLAN_INVALID);
     assert_non_null(strstr(why, "Namespace shop has 5 replicas."));
     map.namespace_count--;
@@ -253,12 +253,12 @@ TEST(no_namespace_loses_replicas)
     assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
     assert_int_equal(size.moving, 64);
     assert_int_equal(size.fewest, 3);
-    wish.replicas = 0;
+    spec.replicas = 0;
     want(QUO_PLAN_REMOVE, "node-1");
     assert_int_equal(start(), QUO_PLAN_TOO_FEW);
     assert_non_null(strstr(why, "No namespace needs so many: quorate replicas 4"));
-    wish.count = 0;
-    wish.replicas = 3;
+    spec.count = 0;
+    spec.replicas = 3;
     assert_int_equal(start(), QUO_PLAN_FINE);
     /* Stopped at once it leaves all as it was; later what every partition has. */
     quo_map_copy(&map, &next);
@@ -290,17 +290,17 @@ TEST(what_cannot_be_is_refused_and_says_why)
 {
     want(QUO_PLAN_REMOVE, "node-1");
     assert_int_equal(start(), QUO_PLAN_TOO_FEW);
-    wish.count = 0;
+    spec.count = 0;
     want(QUO_PLAN_REMOVE, "node-9");
     assert_int_equal(start(), QUO_PLAN_NO_NODE);
     assert_non_null(strstr(why, "node-9"));
-    wish.count = 0;
+    spec.count = 0;
     snprintf(want(QUO_PLAN_ADD, "")->node.name, QUO_NAME_MAX, "node-1");
     assert_int_equal(start(), QUO_PLAN_INVALID);
-    wish.count = 0;
+    spec.count = 0;
     want(QUO_PLAN_ADD, "")->node.port = map.nodes[0].port;
     assert_int_equal(start(), QUO_PLAN_INVALID);
-    wish.count = 0;
+    spec.count = 0;
     want(QUO_PLAN_ADD, "")->node = map.nodes[0];
     assert_int_equal(start(), QUO_PLAN_INVALID);
     assert_non_null(strstr(why, "is in the cluster already, as node-1."));
@@ -309,37 +309,37 @@ TEST(what_cannot_be_is_refused_and_says_why)
 }
 
 /* The same command once more, after Ctrl-C. */
-TEST(the_same_wish_joins_its_plan)
+TEST(the_same_spec_joins_its_plan)
 {
     static struct quo_map joined;
 
     want(QUO_PLAN_REPLACE, "node-2");
     assert_int_equal(start(), QUO_PLAN_FINE);
-    wish.changes[0].node.replica = 0; /* it was not asked yet */
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_FINE);
+    spec.changes[0].node.replica = 0; /* it was not asked yet */
+    assert_int_equal(quo_plan_start(&next, &spec, &joined, why, sizeof why), QUO_PLAN_FINE);
     assert_int_equal(joined.epoch, next.epoch);
     assert_int_equal(joined.plan.id, next.plan.id);
-    wish.destroyed = true;
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_FINE);
+    spec.destroyed = true;
+    assert_int_equal(quo_plan_start(&next, &spec, &joined, why, sizeof why), QUO_PLAN_FINE);
     assert_int_equal(joined.epoch, next.epoch + 1);
     assert_int_equal(joined.plan.id, next.plan.id);
     assert_true(joined.plan.destroyed);
-    wish.accept_loss = true;
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
-    wish = (struct quo_plan_wish){0};
+    spec.accept_loss = true;
+    assert_int_equal(quo_plan_start(&next, &spec, &joined, why, sizeof why), QUO_PLAN_BUSY);
+    spec = (struct quo_plan_spec){0};
     want(QUO_PLAN_REPLACE, "node-1");
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
-    wish = (struct quo_plan_wish){0};
+    assert_int_equal(quo_plan_start(&next, &spec, &joined, why, sizeof why), QUO_PLAN_BUSY);
+    spec = (struct quo_plan_spec){0};
     want(QUO_PLAN_REPLACE, "node-2")->node.replica = 999;
-    assert_int_equal(quo_plan_start(&next, &wish, &joined, why, sizeof why), QUO_PLAN_BUSY);
+    assert_int_equal(quo_plan_start(&next, &spec, &joined, why, sizeof why), QUO_PLAN_BUSY);
 }
 
-/* Who is told that a plan does what he wishes asks no more. */
-TEST(a_wish_joins_no_plan_that_does_something_else)
+/* A client that is told that a plan does what it asked for stops asking. */
+TEST(a_spec_joins_no_plan_that_does_something_else)
 {
     want(QUO_PLAN_REPLACE, "node-1");
     snprintf(want(QUO_PLAN_REPLACE, "node-2")->node.name, QUO_NAME_MAX, "node-5");
-    wish.changes[1].node.port = 7005;
+    spec.changes[1].node.port = 7005;
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(ask_again(QUO_PLAN_REPLACE, "node-1"), QUO_PLAN_FINE);
     assert_int_equal(ask_again(QUO_PLAN_REPLACE, "node-2"), QUO_PLAN_BUSY);
@@ -347,7 +347,7 @@ TEST(a_wish_joins_no_plan_that_does_something_else)
     assert_int_equal(ask_again(QUO_PLAN_REMOVE, "node-3"), QUO_PLAN_BUSY);
     assert_int_equal(ask_again(QUO_PLAN_REMOVE, "node-9"), QUO_PLAN_NO_NODE);
     assert_int_equal(ask_again(QUO_PLAN_WEIGH, "node-3"), QUO_PLAN_BUSY);
-    wish = (struct quo_plan_wish){0};
+    spec = (struct quo_plan_spec){0};
     want(QUO_PLAN_WEIGH, "node-3")->weight = 200;
     assert_int_equal(start(), QUO_PLAN_FINE);
     assert_int_equal(ask_again(QUO_PLAN_WEIGH, "node-3"), QUO_PLAN_FINE);
@@ -391,11 +391,11 @@ TEST(a_node_that_was_removed_is_told_from_one_that_never_was)
 {
     remove_node("node-2", 1767225600999);
     want(QUO_PLAN_REMOVE, "node-2");
-    assert_int_equal(quo_plan_start(&next, &wish, &map, why, sizeof why), QUO_PLAN_NO_NODE);
+    assert_int_equal(quo_plan_start(&next, &spec, &map, why, sizeof why), QUO_PLAN_NO_NODE);
     assert_string_equal(why, "The cluster has no node node-2: it was removed at "
                              "2026-01-01T00:00:00Z.");
-    snprintf(wish.changes[0].name, sizeof wish.changes[0].name, "node-9");
-    assert_int_equal(quo_plan_start(&next, &wish, &map, why, sizeof why), QUO_PLAN_NO_NODE);
+    snprintf(spec.changes[0].name, sizeof spec.changes[0].name, "node-9");
+    assert_int_equal(quo_plan_start(&next, &spec, &map, why, sizeof why), QUO_PLAN_NO_NODE);
     assert_string_equal(why, "The cluster has no node node-9.");
 }
 

@@ -133,7 +133,7 @@ TEST(a_long_one_reads_each_partition_once_and_sends_what_was_missed)
 /* The others were equal with it a moment ago, and know no better. */
 TEST(an_emptied_store_is_filled_in_pages)
 {
-    struct quo_mark mark = {.is_there = true, .life = {.number = 1, .random = 1}};
+    struct quo_mark mark = {.is_there = true, .boot = {.number = 1, .random = 1}};
     start_filled(STORED, 0);
     node_close(&c.nodes[1]);
     c.nodes[1].store->ops->close(c.nodes[1].store);

@@ -67,13 +67,13 @@ static uint8_t status_of_list(struct harness *h, uint64_t snapshot, uint32_t ns)
 
 static void take_snapshot(struct harness *h, uint64_t name)
 {
-    uint8_t body[PARTITIONS * QUO_ROSTER_ROW_MAX + 64];
+    uint8_t body[PARTITIONS * QUO_READ_SET_ROW_MAX + 64];
 
     h->other_type = QUO_MESSAGE_SNAPSHOTS;
     for (int step = QUO_SNAPSHOT_PAUSE; step <= QUO_SNAPSHOT_KEEP; step++) {
         struct quo_msg_snapshot message = {.step = (uint8_t)step, .snapshot = {1, name}};
         if (step == QUO_SNAPSHOT_KEEP)
-            message.roster = last_other(h)->snapshots.bytes;
+            message.read_set = last_other(h)->snapshots.bytes;
         quo_msg_snapshot_encode(&message, body);
         send_frame(h, QUO_MESSAGE_SNAPSHOT, body, quo_msg_snapshot_size(&message));
         quo_server_end_turn(h->server);

@@ -5,14 +5,14 @@
 #define MS UINT64_C(1000)
 #define SILENT UINT8_MAX
 
-/* Returns the status of the answer, or SILENT. KEEP gets the roster of the answer before. */
+/* Returns the status of the answer, or SILENT. KEEP gets the read set of the answer before. */
 static uint8_t ask_step(struct harness *h, enum quo_snapshot_step step, uint64_t name)
 {
     struct quo_msg_snapshot message = {.step = (uint8_t)step, .snapshot = {1, name}};
-    uint8_t body[PARTITIONS * QUO_ROSTER_ROW_MAX + 64];
+    uint8_t body[PARTITIONS * QUO_READ_SET_ROW_MAX + 64];
 
     if (step == QUO_SNAPSHOT_KEEP)
-        message.roster = last_other(h)->snapshots.bytes;
+        message.read_set = last_other(h)->snapshots.bytes;
     h->other_type = QUO_MESSAGE_SNAPSHOTS;
     quo_msg_snapshot_encode(&message, body);
     send_frame(h, QUO_MESSAGE_SNAPSHOT, body, quo_msg_snapshot_size(&message));

@@ -37,13 +37,13 @@ static bool is_node(struct quo_transport *transport, uint64_t peer)
     return peer != CLIENT;
 }
 
-/* As a program does when a life is on disk. */
+/* As a program does when a boot is on disk. */
 static void mark(struct world *w, uint32_t node)
 {
     struct quo_server_voting voting;
     quo_server_voting(w->c.nodes[node].server, &voting);
-    if (!quo_life_is_none(voting.life))
-        w->marks[node] = (struct quo_mark){.is_there = true, .life = voting.life};
+    if (!quo_boot_is_none(voting.boot))
+        w->marks[node] = (struct quo_mark){.is_there = true, .boot = voting.boot};
 }
 
 static void open_node(struct world *w, uint32_t node)
@@ -228,7 +228,7 @@ TEST(test_a_new_cluster_votes_at_once)
     links_set(&w->c, true);
     run(w, S);
     assert_int_equal(ask_version(w, 0, "a"), QUO_OK);
-    assert_int_equal(voting_of(w, 0).life.number, 1);
+    assert_int_equal(voting_of(w, 0).boot.number, 1);
     world_free(w);
 }
 
@@ -242,14 +242,14 @@ TEST(test_a_restart_hears_the_others_first)
     assert_true(voting_of(w, 1).asks);
     run(w, 10000);
     assert_false(voting_of(w, 1).asks);
-    assert_int_equal(voting_of(w, 1).life.number, 2);
+    assert_int_equal(voting_of(w, 1).boot.number, 2);
     assert_int_equal(ask_version(w, 1, "a"), QUO_OK);
     /* One of them is away: it does not wait for long. */
     stop(w, 2);
     restart(w, 1);
-    run(w, QUO_LIFE_ASK_MS * 1000 / 2);
+    run(w, QUO_BOOT_ASK_MS * 1000 / 2);
     assert_int_equal(ask_version(w, 1, "a"), QUO_BUSY);
-    run(w, QUO_LIFE_ASK_MS * 1000);
+    run(w, QUO_BOOT_ASK_MS * 1000);
     assert_int_equal(ask_version(w, 1, "a"), QUO_OK);
     world_free(w);
 }
@@ -441,7 +441,7 @@ TEST(test_a_copy_has_moves_taken_back)
 }
 
 /* All of a machine was: nothing in the directory shows it. */
-TEST(test_others_remember_a_later_life)
+TEST(test_others_remember_a_later_boot)
 {
     struct world *w = world_new(5);
     links_set(&w->c, true);
@@ -462,8 +462,8 @@ TEST(test_others_remember_a_later_life)
     world_free(w);
 }
 
-/* A snapshot of a volume, taken while the node ran, comes back: no life is missing in it. */
-TEST(test_others_remember_a_later_moment_of_a_life)
+/* A snapshot of a volume, taken while the node ran, comes back: no boot is missing in it. */
+TEST(test_others_remember_a_later_moment_of_a_boot)
 {
     struct world *w = world_new(12);
     links_set(&w->c, true);
@@ -472,7 +472,7 @@ TEST(test_others_remember_a_later_moment_of_a_life)
     struct quo_store *older = copy_store(&w->c.nodes[2]);
     struct quo_mark beside = w->marks[2];
     put_everywhere(w, "a", 6);
-    run(w, QUO_LIFE_RENEW_MS * 1000 + S);
+    run(w, QUO_BOOT_RENEW_MS * 1000 + S);
     restart_with(w, 2, older, beside);
     run(w, 100000);
     expect_silent(w, 2, QUO_LOSS_REMEMBERED);
@@ -480,14 +480,14 @@ TEST(test_others_remember_a_later_moment_of_a_life)
     assert_int_equal(ask_version(w, 2, "a"), QUO_OK);
     assert_int_equal(w->version.hlc, HLC(6));
     /* And a restart is one as any other. */
-    run(w, QUO_LIFE_RENEW_MS * 1000);
+    run(w, QUO_BOOT_RENEW_MS * 1000);
     restart(w, 2);
     run(w, 10000);
     assert_int_equal(ask_version(w, 2, "a"), QUO_OK);
     world_free(w);
 }
 
-/* That one remembers a life of which another node has long got back all that it had forgotten. */
+/* That one remembers a boot of which another node has long got back all that it had forgotten. */
 TEST(test_an_older_copy_silences_nobody_else)
 {
     struct world *w = world_new(14);
@@ -578,14 +578,14 @@ TEST(test_a_counter_goes_on_from_all_that_was_added)
     world_free(w);
 }
 
-static void send_life(struct world *w, uint64_t conn, uint64_t replica, struct quo_life life)
+static void send_boot(struct world *w, uint64_t conn, uint64_t replica, struct quo_boot boot)
 {
-    struct quo_msg_life message = {
-        .replica = replica, .number = life.number, .random = life.random};
+    struct quo_msg_boot message = {
+        .replica = replica, .number = boot.number, .random = boot.random};
     uint8_t body[64];
-    quo_msg_life_encode(&message, body);
+    quo_msg_boot_encode(&message, body);
     struct quo_frame frame = {
-        .type = QUO_MESSAGE_LIFE, .id = 1, .body = quo_slice(body, quo_msg_life_size(&message))};
+        .type = QUO_MESSAGE_BOOT, .id = 1, .body = quo_slice(body, quo_msg_boot_size(&message))};
     struct node *node = &w->c.nodes[0];
     node->transport.events->on_frame(node->transport.receiver, conn, &frame);
     run(w, 10000);
@@ -596,19 +596,19 @@ TEST(test_of_two_with_one_identity_the_second_is_refused)
     struct world *w = world_new(9);
     links_set(&w->c, true);
     run(w, S);
-    send_life(w, CLIENT, SECOND, (struct quo_life){2, 77});
+    send_boot(w, CLIENT, SECOND, (struct quo_boot){2, 77});
     assert_int_equal(w->last, QUO_BUSY);
     run(w, QUO_TWIN_PROVEN_US);
-    send_life(w, CLIENT, SECOND, (struct quo_life){2, 77});
+    send_boot(w, CLIENT, SECOND, (struct quo_boot){2, 77});
     assert_int_equal(w->last, QUO_BUSY);
     assert_int_equal(voting_of(w, 0).twins, 1);
     assert_int_equal(voting_of(w, 0).last_twin, SECOND);
     /* When the first has gone the other one is heard; it has to know of the first. */
     stop(w, 1);
-    send_life(w, CLIENT, SECOND, (struct quo_life){2, 77});
+    send_boot(w, CLIENT, SECOND, (struct quo_boot){2, 77});
     assert_int_equal(w->last, QUO_NACK);
     assert_true(
-        quo_life_equal((struct quo_life){w->version.hlc, w->version.node}, w->marks[1].life));
+        quo_boot_equal((struct quo_boot){w->version.hlc, w->version.node}, w->marks[1].boot));
     world_free(w);
 }
 
@@ -619,7 +619,7 @@ TEST(test_a_twin_is_reported_only_when_old_connections_would_have_timed_out)
     links_set(&w->c, true);
     run(w, S);
     stop(w, 1);
-    send_life(w, CLIENT, SECOND, w->marks[1].life);
+    send_boot(w, CLIENT, SECOND, w->marks[1].boot);
     assert_int_equal(w->last, QUO_OK);
     open_node(w, 1);
     join(w, 1);
@@ -633,7 +633,7 @@ TEST(test_a_twin_is_reported_only_when_old_connections_would_have_timed_out)
     world_free(w);
 }
 
-TEST(test_releases_without_lives_are_remembered)
+TEST(test_releases_without_boots_are_remembered)
 {
     struct world *w = world_new(10);
     stop(w, 2);

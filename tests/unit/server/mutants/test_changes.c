@@ -172,17 +172,17 @@ TEST(a_gap_makes_the_position_too_old)
     expect_keys("ac", false);
 }
 
-TEST(a_cursor_of_another_life_starts_at_the_first_line)
+TEST(a_cursor_of_another_boot_starts_at_the_first_line)
 {
     write_keys("a");
     expect_keys("a", false);
     write_keys("b");
-    const struct quo_line_cursor foreign = {cursor.number, cursor.life + 1};
+    const struct quo_line_cursor foreign = {cursor.number, cursor.boot + 1};
     cursor = foreign;
     expect_keys("", true);
     expect_keys("ab", false);
     cursor = foreign;
-    quo_mutant_planted = QUO_MUTANT_CURSOR_WITHOUT_LIFE;
+    quo_mutant_planted = QUO_MUTANT_CURSOR_WITHOUT_BOOT;
     expect_keys("b", false);
 }
 

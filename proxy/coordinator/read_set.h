@@ -1,8 +1,9 @@
 /*
- * Chooses the roster: the replicas that a snapshot is read from (api/protocol/snapshots.md). Pure.
+ * Chooses the read set: the replicas that a snapshot is read from (api/protocol/snapshots.md).
+ * Pure.
  */
-#ifndef QUORATE_COORDINATOR_ROSTER_H
-#define QUORATE_COORDINATOR_ROSTER_H
+#ifndef QUORATE_COORDINATOR_READ_SET_H
+#define QUORATE_COORDINATOR_READ_SET_H
 
 #include "quorate/snapshot.h"
 
@@ -15,11 +16,11 @@ static inline quo_quorums quo_quorums_of(const struct quo_namespace *ns)
 }
 
 /* Whether the counted replicas are enough for a strong read with each of these quorums. */
-bool quo_roster_has(const struct quo_roster_row *row, quo_quorums quorums);
+bool quo_read_set_has(const struct quo_read_set_row *row, quo_quorums quorums);
 
 /* Merges one node's report, `own`, into `row`, which starts zeroed. Only replicas with the newest
  * entry count, and no more are added once they satisfy all `quorums` [I3]. */
-void quo_roster_add(struct quo_roster_row *row, const struct quo_roster_row *own,
-                    quo_quorums quorums);
+void quo_read_set_add(struct quo_read_set_row *row, const struct quo_read_set_row *own,
+                      quo_quorums quorums);
 
 #endif

@@ -1,4 +1,4 @@
-#include "proxy/http/common/wish.h"
+#include "proxy/http/common/parsed.h"
 
 #include <inttypes.h>
 
@@ -8,7 +8,7 @@
 #include "proxy/text/percent.h"
 #include "proxy/text/utf8.h"
 
-bool quo_request_find_namespace(struct quo_wish *ret, struct quo_problem *problem)
+bool quo_request_find_namespace(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const struct quo_slice name = ret->target.captures[0];
 
@@ -19,7 +19,7 @@ bool quo_request_find_namespace(struct quo_wish *ret, struct quo_problem *proble
                     QUO_QUOTE(name));
 }
 
-bool quo_request_parse_key(struct quo_wish *ret, struct quo_problem *problem)
+bool quo_request_parse_key(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const struct quo_slice text = ret->target.captures[1];
     size_t at = 0;
@@ -42,14 +42,14 @@ bool quo_request_parse_key(struct quo_wish *ret, struct quo_problem *problem)
     return true;
 }
 
-bool quo_request_check_name(const struct quo_wish *wish, struct quo_problem *problem)
+bool quo_request_check_name(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    return wish->key_len <= QUO_COLLECTION_NAME_MAX ||
-           QUO_FAIL_FOR_SIZE(problem, wish->key_len, QUO_COLLECTION_NAME_MAX,
+    return parsed->key_len <= QUO_COLLECTION_NAME_MAX ||
+           QUO_FAIL_FOR_SIZE(problem, parsed->key_len, QUO_COLLECTION_NAME_MAX,
                              QUO_PROBLEM_KEY_TOO_LONG,
                              "The name has %zu bytes; in kind crdt, that of a timeline, set or "
                              "counter can have %u.",
-                             wish->key_len, QUO_COLLECTION_NAME_MAX);
+                             parsed->key_len, QUO_COLLECTION_NAME_MAX);
 }
 
 bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_parameter parameter,
@@ -84,28 +84,28 @@ static bool parse_ask(const struct quo_http_request *request, const struct quo_q
     return true;
 }
 
-static bool is_whole_value(const struct quo_wish *wish)
+static bool is_whole_value(const struct quo_parsed *parsed)
 {
-    return (wish->route == QUO_ROUTE_KEY && wish->method == QUO_METHOD_PUT) ||
-           (wish->route == QUO_ROUTE_TIMELINE && wish->method == QUO_METHOD_POST);
+    return (parsed->route == QUO_ROUTE_KEY && parsed->method == QUO_METHOD_PUT) ||
+           (parsed->route == QUO_ROUTE_TIMELINE && parsed->method == QUO_METHOD_POST);
 }
 
 /* Only a value that is written has a time to live. */
-static bool check_ttl(const struct quo_wish *wish, struct quo_problem *problem)
+static bool check_ttl(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    if (wish->ask.never_expires && !is_whole_value(wish))
+    if (parsed->ask.never_expires && !is_whole_value(parsed))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "ttl=none is only for PUT, and for appending to a timeline.");
-    if ((wish->ask.ttl_ms != 0 || wish->ask.never_expires) && wish->ask.expires_ms != 0)
+    if ((parsed->ask.ttl_ms != 0 || parsed->ask.never_expires) && parsed->ask.expires_ms != 0)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "ttl and expires both say when the value ends: leave one of them out.");
-    if ((wish->ask.ttl_ms == 0 && wish->ask.expires_ms == 0) || is_whole_value(wish) ||
-        wish->method == QUO_METHOD_PATCH)
+    if ((parsed->ask.ttl_ms == 0 && parsed->ask.expires_ms == 0) || is_whole_value(parsed) ||
+        parsed->method == QUO_METHOD_PATCH)
         return true;
     return QUO_FAIL(
         problem, QUO_PROBLEM_BAD_QUERY,
         "%s is only for requests that write a value: PUT, PATCH, and appending to a timeline.",
-        wish->ask.ttl_ms != 0 ? "A ttl" : "expires");
+        parsed->ask.ttl_ms != 0 ? "A ttl" : "expires");
 }
 
 /* A snapshot is read from the replicas that were counted when it was taken, a quorum [I4]. */
@@ -134,49 +134,51 @@ static bool parse_snapshot(const struct quo_query_string *query, struct quo_ask 
     return true;
 }
 
-bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_wish *wish,
+bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_parsed *parsed,
                            struct quo_problem *problem)
 {
-    return parse_ask(wish->request, query, &wish->ask, problem) && check_ttl(wish, problem) &&
+    return parse_ask(parsed->request, query, &parsed->ask, problem) && check_ttl(parsed, problem) &&
            (!quo_query_has(query, QUO_PARAMETER_SNAPSHOT) ||
-            parse_snapshot(query, &wish->ask, problem));
+            parse_snapshot(query, &parsed->ask, problem));
 }
 
 bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t default_ms,
-                               struct quo_wish *wish, struct quo_problem *problem)
+                               struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    if (!quo_ask_of_query(query, &wish->ask, problem))
+    if (!quo_ask_of_query(query, &parsed->ask, problem))
         return false;
-    if (wish->ask.timeout_ms == 0)
-        wish->ask.timeout_ms = default_ms;
+    if (parsed->ask.timeout_ms == 0)
+        parsed->ask.timeout_ms = default_ms;
     return true;
 }
 
-bool quo_request_resolve_scan(struct quo_wish *wish, struct quo_problem *problem)
+bool quo_request_resolve_scan(struct quo_parsed *parsed, struct quo_problem *problem)
 {
     char why[256];
 
-    return quo_scan_resolve(wish->ns, &wish->ask, &wish->consistency, why, sizeof why) == QUO_OK ||
+    return quo_scan_resolve(parsed->ns, &parsed->ask, &parsed->consistency, why, sizeof why) ==
+               QUO_OK ||
            QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY, "%s", why);
 }
 
-bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem *problem)
+bool quo_request_date(struct quo_parsed *parsed, uint64_t now_ms, struct quo_problem *problem)
 {
-    const uint64_t expires_ms = wish->ask.expires_ms;
+    const uint64_t expires_ms = parsed->ask.expires_ms;
 
-    if (wish->route == QUO_ROUTE_OPERATION && wish->method != QUO_METHOD_OPTIONS &&
-        !wish->operation.is_blind)
-        wish->operation.is_old =
-            (wish->operation.since >> 16) + 2 * quo_ring_keyed_ms(wish->ns->retention_s) < now_ms;
-    if (wish->route == QUO_ROUTE_TIMELINE &&
-        quo_version_ms(wish->entry.version) > now_ms + QUO_SKEW_MAX_MS)
+    if (parsed->route == QUO_ROUTE_OPERATION && parsed->method != QUO_METHOD_OPTIONS &&
+        !parsed->operation.is_blind)
+        parsed->operation.is_old =
+            (parsed->operation.since >> 16) + 2 * quo_ring_keyed_ms(parsed->ns->retention_s) <
+            now_ms;
+    if (parsed->route == QUO_ROUTE_TIMELINE &&
+        quo_version_ms(parsed->entry.version) > now_ms + QUO_SKEW_MAX_MS)
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "The time of this id is still to come: id is for entries that existed "
                         "before. Leave it out, or correct the clocks.");
     /* This comes after the digest was made, so a retry is the same request though the default
      * changes. A patch or an addition gets the default only if it creates the key. */
-    if (is_whole_value(wish) && wish->ask.ttl_ms == 0 && !wish->ask.never_expires)
-        wish->ask.ttl_ms = wish->write.ttl_ms = wish->ns->ttl_s * UINT64_C(1000);
+    if (is_whole_value(parsed) && parsed->ask.ttl_ms == 0 && !parsed->ask.never_expires)
+        parsed->ask.ttl_ms = parsed->write.ttl_ms = parsed->ns->ttl_s * UINT64_C(1000);
     if (expires_ms == 0)
         return true;
     const uint64_t left_ms = expires_ms > now_ms ? expires_ms - now_ms : 1;
@@ -184,27 +186,27 @@ bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
                         "expires is %" PRIu64 " days from now; it must be within %" PRIu64 ".",
                         left_ms / 86400000, (uint64_t)(QUO_TTL_MAX_MS / 86400000));
-    wish->ask.ttl_ms = wish->write.ttl_ms = left_ms;
-    wish->write.ends_ms = expires_ms;
+    parsed->ask.ttl_ms = parsed->write.ttl_ms = left_ms;
+    parsed->write.ends_ms = expires_ms;
     return true;
 }
 
-bool quo_request_check_quota(const struct quo_wish *wish, uint64_t bytes,
+bool quo_request_check_quota(const struct quo_parsed *parsed, uint64_t bytes,
                              struct quo_problem *problem)
 {
-    const bool adds_data = is_whole_value(wish) || wish->method == QUO_METHOD_PATCH ||
-                           wish->route == QUO_ROUTE_ADD || wish->route == QUO_ROUTE_SET_ADD;
+    const bool adds_data = is_whole_value(parsed) || parsed->method == QUO_METHOD_PATCH ||
+                           parsed->route == QUO_ROUTE_ADD || parsed->route == QUO_ROUTE_SET_ADD;
 
-    return !adds_data || bytes < wish->ns->bytes_max ||
-           QUO_FAIL_FOR_SIZE(problem, bytes, wish->ns->bytes_max, QUO_PROBLEM_QUOTA_EXCEEDED,
+    return !adds_data || bytes < parsed->ns->bytes_max ||
+           QUO_FAIL_FOR_SIZE(problem, bytes, parsed->ns->bytes_max, QUO_PROBLEM_QUOTA_EXCEEDED,
                              "Namespace %s holds %" PRIu64 " bytes, and its bytes_max is %" PRIu64
                              ".",
-                             wish->ns->name, bytes, wish->ns->bytes_max);
+                             parsed->ns->name, bytes, parsed->ns->bytes_max);
 }
 
-static enum quo_request_type submission_type(const struct quo_wish *wish)
+static enum quo_request_type submission_type(const struct quo_parsed *parsed)
 {
-    switch (wish->method) {
+    switch (parsed->method) {
     case QUO_METHOD_PUT:
         return QUO_REQUEST_PUT;
     case QUO_METHOD_DELETE:
@@ -212,31 +214,31 @@ static enum quo_request_type submission_type(const struct quo_wish *wish)
     case QUO_METHOD_PATCH:
         return QUO_REQUEST_PATCH;
     case QUO_METHOD_POST:
-        return wish->route == QUO_ROUTE_ADD ? QUO_REQUEST_ADD : QUO_REQUEST_RESOLVE;
+        return parsed->route == QUO_ROUTE_ADD ? QUO_REQUEST_ADD : QUO_REQUEST_RESOLVE;
     default:
         return QUO_REQUEST_GET;
     }
 }
 
-struct quo_request quo_wish_submission(const struct quo_wish *wish, struct quo_slice body)
+struct quo_request quo_request_submission(const struct quo_parsed *parsed, struct quo_slice body)
 {
-    enum quo_request_type type = submission_type(wish);
+    enum quo_request_type type = submission_type(parsed);
     struct quo_request ret = {
         .type = type,
-        .ns = wish->ns,
-        .key = quo_slice(wish->key, wish->key_len),
-        .consistency = wish->consistency,
-        .write = wish->write,
-        .shows_intent = wish->route == QUO_ROUTE_OPERATION,
+        .ns = parsed->ns,
+        .key = quo_slice(parsed->key, parsed->key_len),
+        .consistency = parsed->consistency,
+        .write = parsed->write,
+        .shows_intent = parsed->route == QUO_ROUTE_OPERATION,
     };
 
     if (type == QUO_REQUEST_PUT)
         ret.write.value = body;
     else if (type == QUO_REQUEST_PATCH)
         ret.write.value = quo_json_text(body);
-    if (quo_counter_has_slots(wish->ns, wish->route)) {
+    if (quo_counter_has_slots(parsed->ns, parsed->route)) {
         ret.collection = QUO_COLLECTION_COUNTER;
-        ret.key = quo_slice(wish->prefix, wish->prefix_len);
+        ret.key = quo_slice(parsed->prefix, parsed->prefix_len);
     }
     return ret;
 }
@@ -250,7 +252,7 @@ static bool is_field_text(struct quo_slice text)
     return true;
 }
 
-static bool parse_content_type(struct quo_wish *ret, struct quo_problem *problem)
+static bool parse_content_type(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const struct quo_http_header *type = quo_request_header(ret->request, "content-type");
 
@@ -295,7 +297,7 @@ bool quo_body_check_size(const struct quo_http_request *request, const char *wha
                              request->body.len, ns->name, ns->value_max);
 }
 
-bool quo_body_check(struct quo_wish *ret, struct quo_problem *problem)
+bool quo_body_check(struct quo_parsed *ret, struct quo_problem *problem)
 {
     const bool is_value = ret->method == QUO_METHOD_PUT || ret->route == QUO_ROUTE_TIMELINE;
 

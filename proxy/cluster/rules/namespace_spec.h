@@ -1,7 +1,7 @@
 /* Adds, changes or removes a namespace. No data moves, so the next map completes the change.
  * Pure. */
-#ifndef QUORATE_CLUSTER_RULES_NAMESPACE_WISH_H
-#define QUORATE_CLUSTER_RULES_NAMESPACE_WISH_H
+#ifndef QUORATE_CLUSTER_RULES_NAMESPACE_SPEC_H
+#define QUORATE_CLUSTER_RULES_NAMESPACE_SPEC_H
 
 #include "api/map/members.h"
 
@@ -12,7 +12,7 @@ enum quo_namespace_verb {
     QUO_NAMESPACE_REMOVE,
 };
 
-struct quo_namespace_wish {
+struct quo_namespace_spec {
     enum quo_namespace_verb verb;
     uint32_t said;           /* A bit for each of quo_namespace_settings that was given. */
     struct quo_namespace ns; /* The name, and the values of those settings. */
@@ -22,7 +22,7 @@ struct quo_namespace_wish {
  * *ret_changed false if there was nothing to do. Returns QUO_NOT_FOUND if there is no such
  * namespace, or QUO_INVALID if the change is impossible; then `why` has a message and the map is
  * unchanged. */
-enum quo_status quo_namespace_change(struct quo_map *map, const struct quo_namespace_wish *wish,
+enum quo_status quo_namespace_change(struct quo_map *map, const struct quo_namespace_spec *spec,
                                      uint32_t epoch, bool *ret_changed, char *why, size_t why_size);
 
 #endif

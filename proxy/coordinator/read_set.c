@@ -1,20 +1,20 @@
-#include "proxy/coordinator/roster.h"
+#include "proxy/coordinator/read_set.h"
 
 #include "quorate/testpoints.h"
 
 _Static_assert(QUO_REPLICAS_MAX < 8, "N and Rs have three bits each");
 
-static uint8_t count_voters(const struct quo_roster_row *row, const uint64_t *list, uint8_t count)
+static uint8_t count_voters(const struct quo_read_set_row *row, const uint64_t *list, uint8_t count)
 {
     uint8_t voters = 0;
 
     for (uint8_t i = 0; i < count; i++)
         voters += quo_entry_votes(&row->entry, list[i]) &&
-                  (row->counted & quo_roster_bit(&row->entry, list[i])) != 0;
+                  (row->counted & quo_read_set_bit(&row->entry, list[i])) != 0;
     return voters;
 }
 
-bool quo_roster_has(const struct quo_roster_row *row, quo_quorums quorums)
+bool quo_read_set_has(const struct quo_read_set_row *row, quo_quorums quorums)
 {
     const struct quo_entry *entry = &row->entry;
 
@@ -38,8 +38,8 @@ static bool is_same_entry(const struct quo_entry *a, const struct quo_entry *b)
            (a->n_next == 0 && b->n_next == 0 && quo_entry_same_replicas(a, b));
 }
 
-void quo_roster_add(struct quo_roster_row *row, const struct quo_roster_row *own,
-                    quo_quorums quorums)
+void quo_read_set_add(struct quo_read_set_row *row, const struct quo_read_set_row *own,
+                      quo_quorums quorums)
 {
     if (own->counted == 0)
         return;
@@ -48,7 +48,7 @@ void quo_roster_add(struct quo_roster_row *row, const struct quo_roster_row *own
             *row = *own;
     } else {
         row->entry.epoch = QUO_MAX(row->entry.epoch, own->entry.epoch);
-        if (!quo_roster_has(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM))
+        if (!quo_read_set_has(row, quorums) || QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM))
             row->counted |= own->counted;
     }
 }

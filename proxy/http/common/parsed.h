@@ -1,6 +1,6 @@
 /* The parsed form of a request, and the pure functions that parse and check it. */
-#ifndef QUORATE_HTTP_COMMON_WISH_H
-#define QUORATE_HTTP_COMMON_WISH_H
+#ifndef QUORATE_HTTP_COMMON_PARSED_H
+#define QUORATE_HTTP_COMMON_PARSED_H
 
 #include "proxy/collections/rules/set.h"
 #include "proxy/collections/rules/timeline.h"
@@ -25,7 +25,7 @@ struct quo_list_partitions {
 };
 
 /* A parsed request. Its slices borrow from the HTTP request. */
-struct quo_wish {
+struct quo_parsed {
     const struct quo_http_request *request;
     const struct quo_map *map; /* The map under which the request was parsed. */
     struct quo_target target;
@@ -81,31 +81,31 @@ struct quo_wish {
  * once. Without any expiry, sets the namespace's default ttl. Also notes whether a requested
  * operation is old. Returns false with a BAD_QUERY problem if `expires` or an entry's id is too far
  * in the future. */
-bool quo_request_date(struct quo_wish *wish, uint64_t now_ms, struct quo_problem *problem);
+bool quo_request_date(struct quo_parsed *parsed, uint64_t now_ms, struct quo_problem *problem);
 
 /* Returns false with QUOTA_EXCEEDED if the request would add data to its namespace, which has a
  * quota and has used it up with these `bytes`. */
-bool quo_request_check_quota(const struct quo_wish *wish, uint64_t bytes,
+bool quo_request_check_quota(const struct quo_parsed *parsed, uint64_t bytes,
                              struct quo_problem *problem);
 
-/* Returns the service request for a parsed data request. It borrows from `wish` and `body`. */
-struct quo_request quo_wish_submission(const struct quo_wish *wish, struct quo_slice body);
+/* Returns the service request for a parsed data request. It borrows from `parsed` and `body`. */
+struct quo_request quo_request_submission(const struct quo_parsed *parsed, struct quo_slice body);
 
 /* Helpers that the parsers of all features share */
 
 /* Sets ret->ns. Returns false with NAMESPACE_NOT_FOUND. */
-bool quo_request_find_namespace(struct quo_wish *ret, struct quo_problem *problem);
+bool quo_request_find_namespace(struct quo_parsed *ret, struct quo_problem *problem);
 
 /* Sets `ask`: the consistency, time to live and snapshot. A request may give its consistency in
  * both the header and the query string if they agree. Returns false with the problem. */
-bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_wish *wish,
+bool quo_request_parse_ask(const struct quo_query_string *query, struct quo_parsed *parsed,
                            struct quo_problem *problem);
 
 /* Sets key and key_len. Returns false with the problem. */
-bool quo_request_parse_key(struct quo_wish *ret, struct quo_problem *problem);
+bool quo_request_parse_key(struct quo_parsed *ret, struct quo_problem *problem);
 
 /* Checks the length of a key that names a collection. Returns false with KEY_TOO_LONG. */
-bool quo_request_check_name(const struct quo_wish *wish, struct quo_problem *problem);
+bool quo_request_check_name(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Reads a parameter, if it is given. Returns false with BAD_QUERY. */
 bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_parameter parameter,
@@ -113,10 +113,10 @@ bool quo_request_parse_entry_id(const struct quo_query_string *query, enum quo_p
 
 /* For routes without a level: sets ask.timeout_ms. Returns false with the problem. */
 bool quo_request_parse_timeout(const struct quo_query_string *query, uint32_t default_ms,
-                               struct quo_wish *wish, struct quo_problem *problem);
+                               struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Sets the consistency of a read of many records. Returns false with BAD_CONSISTENCY. */
-bool quo_request_resolve_scan(struct quo_wish *wish, struct quo_problem *problem);
+bool quo_request_resolve_scan(struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* If-Match and If-None-Match on writes (RFC 9110 section 13.1) */
 
@@ -138,37 +138,37 @@ bool quo_idempotency_parse(const struct quo_http_request *request, struct quo_op
 /* Returns a digest of the write, apart from its consistency. Two requests with the same
  * Idempotency-Key and different digests are a client's mistake. Records store the digest, so its
  * definition must never change. Requires a completely parsed write. */
-uint64_t quo_idempotency_digest(const struct quo_wish *wish, struct quo_slice body);
+uint64_t quo_idempotency_digest(const struct quo_parsed *parsed, struct quo_slice body);
 
 /* The kind of a namespace limits which writes it allows. Replicas enforce this too. */
 
 /* Whether a write can only be decided by consensus, whatever the namespace: it has a condition or
  * an Idempotency-Key, or depends on the value that is there. */
-bool quo_kinds_needs_consensus(const struct quo_wish *wish);
+bool quo_kinds_needs_consensus(const struct quo_parsed *parsed);
 
 /* Checks a write once its conditions and its key are parsed, before its consistency is known.
  * Returns true, or false with a KIND_MISMATCH or IDEMPOTENCY_KEY_REQUIRED problem. */
-bool quo_kinds_check_write(const struct quo_wish *wish, struct quo_problem *problem);
+bool quo_kinds_check_write(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Checks the consistency of a write as well. Returns true, or false with KIND_MISMATCH. */
-bool quo_kinds_check_consistency(const struct quo_wish *wish, struct quo_problem *problem);
+bool quo_kinds_check_consistency(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Checks that the write may fall back to a weaker level, if it asks to. Returns true, or false with
  * a BAD_CONSISTENCY problem. A fallback that is only the namespace's default is removed instead. */
-bool quo_kinds_check_fallback(struct quo_wish *wish, struct quo_problem *problem);
+bool quo_kinds_check_fallback(struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Checks that the id of an operation that is looked up, or decided with RESOLVE, fits the namespace
  * and the route. Returns true, or false with KIND_MISMATCH. */
-bool quo_kinds_check_operation(const struct quo_wish *wish, struct quo_problem *problem);
+bool quo_kinds_check_operation(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Checks that the namespace's kind has counters. Returns true, or false with KIND_MISMATCH. */
-bool quo_kinds_check_counter(const struct quo_wish *wish, struct quo_problem *problem);
+bool quo_kinds_check_counter(const struct quo_parsed *parsed, struct quo_problem *problem);
 
 /* Returns whether the route is for a counter made of slots, or lists such counters. */
 bool quo_counter_has_slots(const struct quo_namespace *ns, enum quo_route route);
 
 /* Returns false with KIND_MISMATCH if the request's namespace has no timelines and sets. */
-bool quo_collection_check_kind(const struct quo_wish *wish, struct quo_problem *problem);
+bool quo_collection_check_kind(const struct quo_parsed *parsed, struct quo_problem *problem);
 /* Returns the type of collection for a route of timelines or sets. */
 enum quo_collection quo_route_collection(enum quo_route route);
 
@@ -178,7 +178,7 @@ enum quo_collection quo_route_collection(enum quo_route route);
 
 /* Checks Content-Encoding. For a value it also checks the size and the Content-Type, which it
  * stores in `write`. Requires that ret->ns is set. Returns false with the problem. */
-bool quo_body_check(struct quo_wish *ret, struct quo_problem *problem);
+bool quo_body_check(struct quo_parsed *ret, struct quo_problem *problem);
 /* Checks that the namespace allows a body of this size. The problem calls the body `what`. */
 bool quo_body_check_size(const struct quo_http_request *request, const char *what,
                          const struct quo_namespace *ns, struct quo_problem *problem);

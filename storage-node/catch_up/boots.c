@@ -1,76 +1,76 @@
-#include "storage-node/lives/lives.h"
+#include "storage-node/catch_up/boots.h"
 
-struct quo_life quo_lives_last(const struct quo_lives *lives)
+struct quo_boot quo_boots_last(const struct quo_boots *boots)
 {
-    return lives->count == 0 ? QUO_LIFE_NONE : lives->at[lives->count - 1];
+    return boots->count == 0 ? QUO_BOOT_NONE : boots->at[boots->count - 1];
 }
 
-static bool covers(struct quo_life seen, struct quo_life life)
+static bool covers(struct quo_boot seen, struct quo_boot boot)
 {
-    bool all = seen.random == QUO_LIFE_ALL_UP_TO(0).random;
-    return life.number <= seen.number && (all || life.random == seen.random);
+    bool all = seen.random == QUO_BOOT_ALL_UP_TO(0).random;
+    return boot.number <= seen.number && (all || boot.random == seen.random);
 }
 
-bool quo_lives_has(const struct quo_lives *lives, struct quo_life life)
+bool quo_boots_has(const struct quo_boots *boots, struct quo_boot boot)
 {
-    for (uint32_t i = lives->count; i-- > 0;)
-        if (covers(lives->at[i], life))
+    for (uint32_t i = boots->count; i-- > 0;)
+        if (covers(boots->at[i], boot))
             return true;
-    return quo_life_is_none(life);
+    return quo_boot_is_none(boot);
 }
 
-struct quo_life quo_lives_renew(struct quo_lives *lives, struct quo_life life)
+struct quo_boot quo_boots_renew(struct quo_boots *boots, struct quo_boot boot)
 {
-    struct quo_life *own = NULL;
-    for (uint32_t i = 0; i < lives->count; i++) {
-        if (lives->at[i].random != life.random)
+    struct quo_boot *own = NULL;
+    for (uint32_t i = 0; i < boots->count; i++) {
+        if (boots->at[i].random != boot.random)
             continue;
-        own = &lives->at[i];
-        life.number = QUO_MAX(life.number, own->number);
+        own = &boots->at[i];
+        boot.number = QUO_MAX(boot.number, own->number);
     }
-    life.number++;
+    boot.number++;
     if (own != NULL)
-        *own = life;
-    return life;
+        *own = boot;
+    return boot;
 }
 
-void quo_lives_add(struct quo_lives *lives, struct quo_life life)
+void quo_boots_add(struct quo_boots *boots, struct quo_boot boot)
 {
-    if (lives->count == QUO_LIVES_MAX) {
-        lives->count--;
-        memmove(lives->at, lives->at + 1, lives->count * sizeof lives->at[0]);
+    if (boots->count == QUO_BOOTS_MAX) {
+        boots->count--;
+        memmove(boots->at, boots->at + 1, boots->count * sizeof boots->at[0]);
     }
-    lives->at[lives->count++] = life;
+    boots->at[boots->count++] = boot;
 }
 
-void quo_lives_settle(struct quo_lives *lives, uint64_t number)
+void quo_boots_settle(struct quo_boots *boots, uint64_t number)
 {
-    const struct quo_lives before = *lives;
-    lives->count = 0;
-    quo_lives_add(lives, QUO_LIFE_ALL_UP_TO(number));
+    const struct quo_boots before = *boots;
+    boots->count = 0;
+    quo_boots_add(boots, QUO_BOOT_ALL_UP_TO(number));
     for (uint32_t i = 0; i < before.count; i++)
         if (before.at[i].number > number)
-            quo_lives_add(lives, before.at[i]);
+            quo_boots_add(boots, before.at[i]);
 }
 
-size_t quo_lives_encode(const struct quo_lives *lives, uint8_t out[QUO_LIVES_MAX * QUO_LIFE_SIZE])
+size_t quo_boots_encode(const struct quo_boots *boots, uint8_t out[QUO_BOOTS_MAX * QUO_BOOT_SIZE])
 {
-    for (uint32_t i = 0; i < lives->count; i++) {
-        quo_put_u64(out + QUO_LIFE_SIZE * i, lives->at[i].number);
-        quo_put_u64(out + QUO_LIFE_SIZE * i + 8, lives->at[i].random);
+    for (uint32_t i = 0; i < boots->count; i++) {
+        quo_put_u64(out + QUO_BOOT_SIZE * i, boots->at[i].number);
+        quo_put_u64(out + QUO_BOOT_SIZE * i + 8, boots->at[i].random);
     }
-    return lives->count * QUO_LIFE_SIZE;
+    return boots->count * QUO_BOOT_SIZE;
 }
 
-enum quo_status quo_lives_decode(struct quo_slice bytes, struct quo_lives *ret)
+enum quo_status quo_boots_decode(struct quo_slice bytes, struct quo_boots *ret)
 {
-    if (bytes.len % QUO_LIFE_SIZE != 0 || bytes.len > QUO_LIVES_MAX * QUO_LIFE_SIZE)
+    if (bytes.len % QUO_BOOT_SIZE != 0 || bytes.len > QUO_BOOTS_MAX * QUO_BOOT_SIZE)
         return QUO_MALFORMED;
-    ret->count = (uint32_t)(bytes.len / QUO_LIFE_SIZE);
+    ret->count = (uint32_t)(bytes.len / QUO_BOOT_SIZE);
     for (uint32_t i = 0; i < ret->count; i++)
-        ret->at[i] = (struct quo_life){
-            .number = quo_get_u64(bytes.data + QUO_LIFE_SIZE * i),
-            .random = quo_get_u64(bytes.data + QUO_LIFE_SIZE * i + 8),
+        ret->at[i] = (struct quo_boot){
+            .number = quo_get_u64(bytes.data + QUO_BOOT_SIZE * i),
+            .random = quo_get_u64(bytes.data + QUO_BOOT_SIZE * i + 8),
         };
     return QUO_OK;
 }
@@ -98,12 +98,12 @@ const char *quo_loss_text(enum quo_loss loss)
     QUO_UNREACHABLE();
 }
 
-/* The mark is created before a store's first life, and names each life soon after its start. So
+/* The mark is created before a store's first boot, and names each boot soon after its start. So
  * after a crash it may be behind the store, but it is never ahead. */
-enum quo_loss quo_lives_judge(const struct quo_mark *mark, const struct quo_lives *stored,
+enum quo_loss quo_boots_judge(const struct quo_mark *mark, const struct quo_boots *stored,
                               bool has_epochs)
 {
-    if (mark->is_there && !quo_lives_has(stored, mark->life))
+    if (mark->is_there && !quo_boots_has(stored, mark->boot))
         return has_epochs ? QUO_LOSS_REPLACED : QUO_LOSS_EMPTIED;
     bool has_served = has_epochs || stored->count > 0;
     if (mark->is_there && mark->is_copy && has_served)

@@ -1,5 +1,5 @@
-/* LIFE tells the other nodes which life this node is in, and this node remembers theirs. A peer
- * that remembers a life which our store does not know has seen a later state of the store. */
+/* BOOT tells the other nodes which boot this node is in, and this node remembers theirs. A peer
+ * that remembers a boot which our store does not know has seen a later state of the store. */
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
@@ -31,15 +31,15 @@ static void note_doubts(struct quo_server *server)
 
 /* Asking */
 
-/* Records the life that the peer remembers of us. It is stored before the peer may forget it. */
-static void learn(struct quo_server *server, struct quo_acquaintance *peer, struct quo_life life)
+/* Records the boot that the peer remembers of us. It is stored before the peer may forget it. */
+static void learn(struct quo_server *server, struct quo_acquaintance *peer, struct quo_boot boot)
 {
     struct quo_voting *v = server->background->voting;
-    peer->knows = life;
-    if (quo_lives_has(&v->lives, life))
+    peer->knows = boot;
+    if (quo_boots_has(&v->boots, boot))
         return;
-    quo_lives_add(&v->lives, life);
-    v->life = quo_lives_renew(&v->lives, v->life);
+    quo_boots_add(&v->boots, boot);
+    v->boot = quo_boots_renew(&v->boots, v->boot);
     v->unstored = true;
     v->is_stored = false;
     v->store_us = 0;
@@ -60,7 +60,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     peer->met_twin = reply->status == QUO_BUSY;
     peer->ask_us = now_us + AGAIN_US;
     if (reply->status == QUO_NACK) {
-        learn(server, peer, (struct quo_life){reply->version.hlc, reply->version.node});
+        learn(server, peer, (struct quo_boot){reply->version.hlc, reply->version.node});
         peer->ask_us = now_us;
     } else if (!peer->met_twin) {
         peer->heard = true;
@@ -68,9 +68,9 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
             reply->status == QUO_MALFORMED)
             peer->ask_us = UINT64_MAX;
     }
-    /* The peer runs an older release, which does not number its lives. */
-    if (reply->status == QUO_MALFORMED && quo_life_is_none(peer->life))
-        quo_voting_remember(server, peer, QUO_LIFE_UNNUMBERED);
+    /* The peer runs an older release, which does not number its boots. */
+    if (reply->status == QUO_MALFORMED && quo_boot_is_none(peer->boot))
+        quo_voting_remember(server, peer, QUO_BOOT_UNNUMBERED);
     note_doubts(server);
 }
 
@@ -78,20 +78,20 @@ static void ask(struct quo_server *server, uint32_t index, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
     struct quo_acquaintance *peer = &v->peers[index];
-    const struct quo_msg_life message = {
+    const struct quo_msg_boot message = {
         .replica = server->replica,
-        .number = v->life.number,
-        .random = v->life.random,
+        .number = v->boot.number,
+        .random = v->boot.random,
         .known_number = peer->knows.number,
         .known_random = peer->knows.random,
     };
     const uint64_t id =
-        quo_ask_begin(server, &peer->question, QUO_MESH_LIVES, on_answer, UINT64_MAX);
-    const bool is_sent = quo_send_life(server->mesh, index, id, &message) == QUO_OK;
+        quo_ask_begin(server, &peer->question, QUO_MESH_BOOTS, on_answer, UINT64_MAX);
+    const bool is_sent = quo_send_boot(server->mesh, index, id, &message) == QUO_OK;
     peer->ask_us = now_us + (is_sent ? ANSWER_US : AGAIN_US);
 }
 
-void quo_lives_on_up(struct quo_server *server, uint32_t index)
+void quo_boots_on_up(struct quo_server *server, uint32_t index)
 {
     if (server->background->voting == NULL)
         return;
@@ -102,7 +102,7 @@ void quo_lives_on_up(struct quo_server *server, uint32_t index)
 }
 
 /* The peer's earlier answer stays valid, so `heard` is kept. */
-void quo_lives_on_down(struct quo_server *server, uint32_t index)
+void quo_boots_on_down(struct quo_server *server, uint32_t index)
 {
     if (server->background->voting == NULL)
         return;
@@ -111,8 +111,8 @@ void quo_lives_on_down(struct quo_server *server, uint32_t index)
     note_doubts(server);
 }
 
-/* A life is announced only once it is on disk, so that a crash cannot make the store forget it. */
-void quo_lives_end_turn(struct quo_server *server)
+/* A boot is announced only once it is on disk, so that a crash cannot make the store forget it. */
+void quo_boots_end_turn(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
     uint64_t now_us = quo_mono_us(server->env);
@@ -121,7 +121,7 @@ void quo_lives_end_turn(struct quo_server *server)
             ask(server, i, now_us);
 }
 
-uint64_t quo_lives_deadline(const struct quo_server *server)
+uint64_t quo_boots_deadline(const struct quo_server *server)
 {
     const struct quo_voting *v = server->background->voting;
     uint64_t deadline = UINT64_MAX;
@@ -141,7 +141,7 @@ static struct quo_acquaintance *find(struct quo_voting *v, uint64_t replica)
     return NULL;
 }
 
-void quo_lives_on_closed(struct quo_server *server, uint64_t conn)
+void quo_boots_on_closed(struct quo_server *server, uint64_t conn)
 {
     struct quo_voting *v = server->background->voting;
     for (uint32_t i = 0; v != NULL && i < v->peer_count; i++)
@@ -150,13 +150,13 @@ void quo_lives_on_closed(struct quo_server *server, uint64_t conn)
 }
 
 static void answer(struct quo_server *server, uint64_t conn, uint64_t id, enum quo_status status,
-                   struct quo_life life, struct quo_group *until)
+                   struct quo_boot boot, struct quo_group *until)
 {
     const struct quo_waiter waiter = {
         .peer = conn,
         .id = id,
         .status = status,
-        .view = {.version = {life.number, life.random}},
+        .view = {.version = {boot.number, boot.random}},
     };
     if (until == NULL)
         quo_reply_waiter(server, &waiter);
@@ -176,40 +176,40 @@ static void turn_away(struct quo_server *server, struct quo_acquaintance *first,
         server->background->voting->twins++;
         server->background->voting->last_twin = first->replica;
     }
-    answer(server, conn, id, QUO_BUSY, first->life, NULL);
+    answer(server, conn, id, QUO_BUSY, first->boot, NULL);
 }
 
-void quo_handle_life(struct quo_server *server, uint64_t conn, uint64_t id, struct quo_slice body)
+void quo_handle_boot(struct quo_server *server, uint64_t conn, uint64_t id, struct quo_slice body)
 {
-    struct quo_msg_life told;
-    if (server->background->voting == NULL || quo_msg_life_decode(body, &told) != QUO_OK ||
+    struct quo_msg_boot told;
+    if (server->background->voting == NULL || quo_msg_boot_decode(body, &told) != QUO_OK ||
         told.random == 0) {
         quo_reply_status(server, conn, id, QUO_MALFORMED);
         return;
     }
     struct quo_acquaintance *from = find(server->background->voting, told.replica);
-    const struct quo_life life = {told.number, told.random};
-    const struct quo_life known = {told.known_number, told.known_random};
+    const struct quo_boot boot = {told.number, told.random};
+    const struct quo_boot known = {told.known_number, told.known_random};
     struct quo_group *group = NULL;
     if (from == NULL) {
         quo_reply_status(server, conn, id, QUO_NOT_REPLICA);
         return;
     }
-    const bool is_new = !quo_life_equal(from->life, life);
-    const bool is_other = is_new && !quo_life_goes_on(from->life, life);
+    const bool is_new = !quo_boot_equal(from->boot, boot);
+    const bool is_other = is_new && !quo_boot_goes_on(from->boot, boot);
     if (from->conn != 0 && from->conn != conn && is_other) {
         turn_away(server, from, conn, id);
         return;
     }
-    /* The sender's previous life is kept until the sender shows that it knows of it. */
-    if (is_other && !quo_life_is_none(from->life) && !quo_life_equal(from->life, known)) {
-        answer(server, conn, id, QUO_NACK, from->life, NULL);
+    /* The sender's previous boot is kept until the sender shows that it knows of it. */
+    if (is_other && !quo_boot_is_none(from->boot) && !quo_boot_equal(from->boot, known)) {
+        answer(server, conn, id, QUO_NACK, from->boot, NULL);
         return;
     }
-    if ((is_new || from->unsure) && (group = quo_voting_remember(server, from, life)) == NULL) {
+    if ((is_new || from->unsure) && (group = quo_voting_remember(server, from, boot)) == NULL) {
         quo_reply_status(server, conn, id, QUO_DISK_FULL);
         return;
     }
     from->conn = conn;
-    answer(server, conn, id, QUO_OK, life, group);
+    answer(server, conn, id, QUO_OK, boot, group);
 }

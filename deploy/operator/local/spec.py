@@ -10,7 +10,7 @@ RANGES = {"GUARD": (0, 1), "NODES": (1, 32), "ZONES": (0, 26), "PROXIES": (1, 16
           "PORT": (1, 65000), "TLS_PORT": (0, 65000), "NODE_PORT": (1, 65000)}
 
 
-class Wishes(NamedTuple):
+class Spec(NamedTuple):
     guard: bool
     nodes: int
     zones: int
@@ -35,8 +35,8 @@ def check_variables() -> None:
         variable(name, 0)
 
 
-def read(folder: Folder) -> Wishes:
-    """Raises Failure for wishes that contradict each other or the data."""
+def read(folder: Folder) -> Spec:
+    """Raises Failure for settings that contradict each other or the data."""
     guard = bool(variable("GUARD", folder.is_guarded()))
     if guard and variable("TLS_PORT", 0):
         raise Failure("a guarded cluster serves HTTPS on QUORATE_PORT; leave out QUORATE_TLS_PORT")
@@ -44,22 +44,22 @@ def read(folder: Folder) -> Wishes:
     has_data = folder.has("map.json")
     nodes = len(folder.map()["nodes"]) if has_data else 3
     zones = len(set(folder.zones())) if has_data else 0
-    wishes = Wishes(guard, variable("NODES", nodes), variable("ZONES", zones),
+    spec = Spec(guard, variable("NODES", nodes), variable("ZONES", zones),
                     variable("PROXIES", len(folder.names("proxy")) or 2),
                     variable("PORT", folder.served_port("proxy-1") or 8080),
                     variable("TLS_PORT", had_tls_port or 0))
-    if has_data and wishes.zones != zones:
+    if has_data and spec.zones != zones:
         raise Failure(f"the data in {folder.path} is of {zones} zones, QUORATE_ZONES is "
-                      f"{wishes.zones}; set it to {zones}, or say which nodes are in which zone: "
+                      f"{spec.zones}; set it to {zones}, or say which nodes are in which zone: "
                       f"{HOME}/quorate zones --help")
-    if has_data and wishes.nodes != nodes:
+    if has_data and spec.nodes != nodes:
         raise Failure(f"the data in {folder.path} is of {nodes} nodes, QUORATE_NODES is "
-                      f"{wishes.nodes}; set it to {nodes}, or stop the cluster and remove the "
+                      f"{spec.nodes}; set it to {nodes}, or stop the cluster and remove the "
                       "directory to begin anew")
-    if wishes.zones > wishes.nodes:
-        raise Failure(f"{wishes.nodes} nodes cannot be in {wishes.zones} zones: set QUORATE_NODES")
-    if wishes.tls_port and abs(wishes.tls_port - wishes.port) < wishes.proxies:
-        raise Failure(f"{wishes.proxies} proxies need as many ports from QUORATE_PORT "
-                      f"({wishes.port}) on, and from QUORATE_TLS_PORT ({wishes.tls_port}) on: set "
+    if spec.zones > spec.nodes:
+        raise Failure(f"{spec.nodes} nodes cannot be in {spec.zones} zones: set QUORATE_NODES")
+    if spec.tls_port and abs(spec.tls_port - spec.port) < spec.proxies:
+        raise Failure(f"{spec.proxies} proxies need as many ports from QUORATE_PORT "
+                      f"({spec.port}) on, and from QUORATE_TLS_PORT ({spec.tls_port}) on: set "
                       "these further apart")
-    return wishes
+    return spec

@@ -16,7 +16,7 @@ VOTE_WAIT_MS, TIMEOUT_MS = int(3000 * PATIENCE), int(2500 * PATIENCE)
 CATCH_UP_SECONDS = 30
 
 
-class LivesTest(unittest.TestCase):
+class BootsTest(unittest.TestCase):
     def setUp(self):
         self.cluster = Cluster(node_settings=f"vote_wait_ms = {VOTE_WAIT_MS};",
                                timeout_ms=TIMEOUT_MS)
@@ -85,7 +85,7 @@ class LivesTest(unittest.TestCase):
                    re.findall(r"^quorate_node_partitions_not_voting{.*} (\d+)$", metrics, re.M))
 
 
-class Ordinary(LivesTest):
+class Ordinary(BootsTest):
     def test_a_node_that_was_killed_votes_at_once(self):
         first, second, third = self.cluster.nodes
         self.write("old")
@@ -101,7 +101,7 @@ class Ordinary(LivesTest):
         third.start()
 
 
-class Restored(LivesTest):
+class Restored(BootsTest):
     def add(self, times, query):
         for _ in range(times):
             for counter in range(5):
@@ -143,7 +143,7 @@ class Restored(LivesTest):
         self.assertEqual(self.sums("level=quorum"), {60})
 
 
-class Away(LivesTest):
+class Away(BootsTest):
     def test_a_copy_is_no_quorum_with_one_that_was_away(self):
         first, second, third = self.cluster.nodes
         self.write("old", "level=all")
@@ -160,7 +160,7 @@ class Away(LivesTest):
         wait_until(lambda: self.read() == {"new"}, 30, "the newest values are there")
 
 
-class Emptied(LivesTest):
+class Emptied(BootsTest):
     def test_an_emptied_store_is_noticed_and_the_operator_may_accept_the_loss(self):
         first, second, third = self.cluster.nodes
         self.write("old", "level=all")
@@ -197,15 +197,15 @@ class Emptied(LivesTest):
         node.start(wait=False)
         self.unready(node, "the store is empty, and was not; it copies")
         self.wait_until_seen(node)
-        wish = {"add": [{"name": new.name, "host": "127.0.0.1", "port": new.port}]}
-        plan = self.client.request("POST", "/v1/cluster/plans", json.dumps(wish),
+        spec = {"add": [{"name": new.name, "host": "127.0.0.1", "port": new.port}]}
+        plan = self.client.request("POST", "/v1/cluster/plans", json.dumps(spec),
                                    {"Content-Type": "application/json"})
         self.assertEqual(plan.status, 201, plan)
         if self.not_voting(node):  # else it has everything by now
             self.assertEqual(plan.json["fewest_replicas"], 2)
 
 
-class LostDisk(LivesTest):
+class LostDisk(BootsTest):
     def test_a_new_disk_takes_its_place(self):
         """As deploy/docs/trouble.md says."""
         node = self.cluster.nodes[1]
@@ -228,7 +228,7 @@ class LostDisk(LivesTest):
         self.assertEqual(self.read(), {"new"})
 
 
-class Twins(LivesTest):
+class Twins(BootsTest):
     def test_the_second_with_one_identity_is_refused(self):
         node = self.cluster.nodes[2]
         copy = self.back_up(node)
@@ -245,7 +245,7 @@ class Twins(LivesTest):
         self.assertTrue(node.is_ready())
 
 
-class Moved(LivesTest):
+class Moved(BootsTest):
     def test_a_cluster_that_was_copied_comes_back_by_itself(self):
         self.write("old", "level=all")
         for node in self.cluster.nodes:

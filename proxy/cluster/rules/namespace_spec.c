@@ -1,4 +1,4 @@
-#include "proxy/cluster/rules/namespace_wish.h"
+#include "proxy/cluster/rules/namespace_spec.h"
 
 #include <stdio.h>
 
@@ -33,7 +33,7 @@ static const char *explain_lasting(const struct quo_map_member *member)
 #define REFUSE(...) (snprintf(why, why_size, __VA_ARGS__), QUO_INVALID)
 
 /* Returns the next requested setting whose value differs in `ns`, or NULL if there is none. */
-static const struct quo_map_member *find_difference(const struct quo_namespace_wish *wish,
+static const struct quo_map_member *find_difference(const struct quo_namespace_spec *spec,
                                                     const struct quo_namespace *ns,
                                                     const struct quo_map_member *after)
 {
@@ -42,8 +42,8 @@ static const struct quo_map_member *find_difference(const struct quo_namespace_w
     for (size_t i = after != NULL ? (size_t)(after - all.members) + 1 : 0; i < all.count; i++) {
         const size_t at = all.members[i].offset;
 
-        if ((wish->said >> i & 1) != 0 &&
-            memcmp((const char *)&wish->ns + at, (const char *)ns + at, all.members[i].size) != 0)
+        if ((spec->said >> i & 1) != 0 &&
+            memcmp((const char *)&spec->ns + at, (const char *)ns + at, all.members[i].size) != 0)
             return &all.members[i];
     }
     return NULL;
@@ -84,18 +84,18 @@ static uint32_t choose_id(const struct quo_map *map, uint32_t epoch)
     return id;
 }
 
-static enum quo_status add_namespace(struct quo_map *map, const struct quo_namespace_wish *wish,
+static enum quo_status add_namespace(struct quo_map *map, const struct quo_namespace_spec *spec,
                                      uint32_t epoch, bool *ret_changed, char *why, size_t why_size)
 {
-    const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(wish->ns.name));
-    struct quo_namespace ns = wish->ns;
+    const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
+    struct quo_namespace ns = spec->ns;
 
     if (!quo_name_valid(ns.name))
         return REFUSE(
             "The name of a namespace must be a lower-case letter, then at most 62 of a-z, "
             "0-9, _ and -.");
     if (known != NULL) {
-        const struct quo_map_member *other = find_difference(wish, known, NULL);
+        const struct quo_map_member *other = find_difference(spec, known, NULL);
         *ret_changed = false;
         return other == NULL ? QUO_OK
                              : REFUSE("There is a namespace %s already, with another %s.", ns.name,
@@ -114,38 +114,38 @@ static enum quo_status add_namespace(struct quo_map *map, const struct quo_names
     return status;
 }
 
-static enum quo_status change_members(struct quo_map *map, const struct quo_namespace_wish *wish,
+static enum quo_status change_members(struct quo_map *map, const struct quo_namespace_spec *spec,
                                       bool *ret_changed, char *why, size_t why_size)
 {
-    const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(wish->ns.name));
+    const struct quo_namespace *known = quo_map_namespace(map, quo_slice_of(spec->ns.name));
 
     if (known == NULL) {
-        snprintf(why, why_size, "The cluster has no namespace %s.", wish->ns.name);
+        snprintf(why, why_size, "The cluster has no namespace %s.", spec->ns.name);
         return QUO_NOT_FOUND;
     }
     struct quo_namespace next = *known;
     for (const struct quo_map_member *member = NULL;
-         (member = find_difference(wish, known, member)) != NULL;) {
+         (member = find_difference(spec, known, member)) != NULL;) {
         if (explain_lasting(member) != NULL)
             return REFUSE("The %s of namespace %s cannot change%s.", member->name, known->name,
                           explain_lasting(member));
-        memcpy((char *)&next + member->offset, (const char *)&wish->ns + member->offset,
+        memcpy((char *)&next + member->offset, (const char *)&spec->ns + member->offset,
                member->size);
     }
     drop_fallbacks(&next);
-    if (wish->verb == QUO_NAMESPACE_REMOVE)
+    if (spec->verb == QUO_NAMESPACE_REMOVE)
         quo_namespace_remove(&next);
-    *ret_changed = wish->verb == QUO_NAMESPACE_REMOVE || find_difference(wish, known, NULL) != NULL;
+    *ret_changed = spec->verb == QUO_NAMESPACE_REMOVE || find_difference(spec, known, NULL) != NULL;
     const enum quo_status status = check_namespace(map, &next, why, why_size);
     if (status == QUO_OK)
         map->namespaces[known - map->namespaces] = next;
     return status;
 }
 
-enum quo_status quo_namespace_change(struct quo_map *map, const struct quo_namespace_wish *wish,
+enum quo_status quo_namespace_change(struct quo_map *map, const struct quo_namespace_spec *spec,
                                      uint32_t epoch, bool *ret_changed, char *why, size_t why_size)
 {
-    return wish->verb == QUO_NAMESPACE_ADD
-               ? add_namespace(map, wish, epoch, ret_changed, why, why_size)
-               : change_members(map, wish, ret_changed, why, why_size);
+    return spec->verb == QUO_NAMESPACE_ADD
+               ? add_namespace(map, spec, epoch, ret_changed, why, why_size)
+               : change_members(map, spec, ret_changed, why, why_size);
 }

@@ -3,9 +3,10 @@
 enum { AT_COUNTED = 0, AT_SIZE = 2, AT_ENTRY = 3 };
 
 _Static_assert(QUO_ENTRY_MEMBERS_MAX <= 16, "a bit for each");
-_Static_assert(QUO_ROSTER_ROW_MAX *QUO_PARTITIONS_MAX <= QUO_RECORD_MAX, "a roster fits a frame");
+_Static_assert(QUO_READ_SET_ROW_MAX *QUO_PARTITIONS_MAX <= QUO_RECORD_MAX,
+               "a read set fits a frame");
 
-size_t quo_roster_row_encode(const struct quo_roster_row *row, uint8_t *out)
+size_t quo_read_set_row_encode(const struct quo_read_set_row *row, uint8_t *out)
 {
     quo_put_u16(out + AT_COUNTED, row->counted);
     out[AT_SIZE] = row->counted != 0 ? (uint8_t)quo_entry_size(&row->entry) : 0;
@@ -14,14 +15,14 @@ size_t quo_roster_row_encode(const struct quo_roster_row *row, uint8_t *out)
     return AT_ENTRY + (size_t)out[AT_SIZE];
 }
 
-bool quo_roster_row_next(struct quo_slice roster, size_t *at, struct quo_roster_row *ret)
+bool quo_read_set_row_next(struct quo_slice read_set, size_t *at, struct quo_read_set_row *ret)
 {
-    const size_t left = roster.len - *at;
+    const size_t left = read_set.len - *at;
 
-    if (left < AT_ENTRY || left - AT_ENTRY < roster.data[*at + AT_SIZE])
+    if (left < AT_ENTRY || left - AT_ENTRY < read_set.data[*at + AT_SIZE])
         return false;
-    const uint8_t *bytes = roster.data + *at;
-    struct quo_roster_row row = {.counted = quo_get_u16(bytes + AT_COUNTED)};
+    const uint8_t *bytes = read_set.data + *at;
+    struct quo_read_set_row row = {.counted = quo_get_u16(bytes + AT_COUNTED)};
     if (row.counted != 0 &&
         quo_entry_decode(quo_slice(bytes + AT_ENTRY, bytes[AT_SIZE]), &row.entry) != QUO_OK)
         return false;
@@ -30,7 +31,7 @@ bool quo_roster_row_next(struct quo_slice roster, size_t *at, struct quo_roster_
     return true;
 }
 
-uint16_t quo_roster_bit(const struct quo_entry *entry, uint64_t replica)
+uint16_t quo_read_set_bit(const struct quo_entry *entry, uint64_t replica)
 {
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
     const uint8_t count = quo_entry_members(entry, members);
@@ -42,8 +43,8 @@ uint16_t quo_roster_bit(const struct quo_entry *entry, uint64_t replica)
     return 0;
 }
 
-bool quo_roster_counts(const struct quo_roster_row *row, uint64_t replica, uint8_t n)
+bool quo_read_set_counts(const struct quo_read_set_row *row, uint64_t replica, uint8_t n)
 {
-    return (row->counted & quo_roster_bit(&row->entry, replica)) != 0 &&
+    return (row->counted & quo_read_set_bit(&row->entry, replica)) != 0 &&
            quo_entry_holds(&row->entry, replica, n);
 }
