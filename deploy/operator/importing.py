@@ -75,8 +75,8 @@ def read_options(args: argparse.Namespace) -> Options:
     if args.names_line is not None and args.names_line < 1:
         raise Misuse("--names-line: lines are counted from 1")
     return Options(args.encoding, args.separator, args.names_line, args.key_column,
-                  args.prefix or "", args.number or (), args.decimal, args.all_rows, args.add,
-                  args.together)
+                   args.prefix or "", args.number or (), args.decimal, args.all_rows, args.add,
+                   args.together)
 
 
 def run_import(client: Client, args: argparse.Namespace) -> int:

@@ -192,7 +192,8 @@ class Table:
         """The row with the names of the columns, and all behind it. Titles have a single cell."""
         rows = self._rows(separator)
         for line, cells in rows:
-            if line == self.options.names_line or (not self.options.names_line and filled(cells) > 1):
+            if line == self.options.names_line or \
+                    (not self.options.names_line and filled(cells) > 1):
                 yield line, cells
                 yield from rows
 

@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 #define TIMEOUT_MS 1000u
 #define ROUNDS_MAX 64u

@@ -3,7 +3,7 @@
 #include <stdio.h>
 
 #include "proxy/cluster/rules/plan.h"
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 #define TIMEOUT_MS 1000u
 

@@ -1,6 +1,6 @@
 #include "proxy/cluster/inquiry.h"
 
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 #define TIMEOUT_MS 3000u
 #define LEAST_S 2u /* The time for all processes to learn of the plan, and of its end. */

@@ -3,7 +3,7 @@
 #include <stdlib.h>
 
 #include "proxy/cluster/rules/plan.h"
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 #include "quorate/collection.h"
 #include "quorate/map_file.h"
 #include "quorate/own_namespace.h"

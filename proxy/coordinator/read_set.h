@@ -1,7 +1,4 @@
-/*
- * Chooses the read set: the replicas that a snapshot is read from (api/protocol/snapshots.md).
- * Pure.
- */
+/* Chooses the replicas that a snapshot is read from (api/protocol/snapshots.md). Pure. */
 #ifndef QUORATE_COORDINATOR_READ_SET_H
 #define QUORATE_COORDINATOR_READ_SET_H
 

@@ -20,7 +20,7 @@
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/listing/held.h"
 #include "proxy/listing/nodes.h"
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 #include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 

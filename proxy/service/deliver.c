@@ -1,7 +1,7 @@
 #include "proxy/service/deliver.h"
 
 #include "proxy/service/forward/forward.h"
-#include "proxy/service/intents/reading.h"
+#include "proxy/service/reads/reading.h"
 #include "quorate/testpoints.h"
 
 static bool is_decided(const struct quo_response *response)

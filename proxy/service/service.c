@@ -4,10 +4,10 @@
 
 #include "proxy/service/asker.h"
 #include "proxy/service/drive.h"
-#include "proxy/service/intents/reading.h"
 #include "proxy/service/nodes/ready.h"
+#include "proxy/service/nodes/survey.h"
+#include "proxy/service/reads/reading.h"
 #include "proxy/service/receive.h"
-#include "proxy/service/scan/survey.h"
 #include "proxy/service/start.h"
 #include "proxy/service/submit.h"
 

@@ -1,5 +1,5 @@
 /* Copies a partition's keys between this node and other replicas. It serves comparisons that have
- * found a difference (compare/exchange_keys.c), and the repair of keys that were lost with a
+ * found a difference (antientropy/exchange_keys.c), and the repair of keys that were lost with a
  * damaged block (catch_up/heal.c).
  *
  * It works page by page, in key order. The other replicas list their keys, this node reads its own,

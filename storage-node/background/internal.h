@@ -3,6 +3,7 @@
 #define QUORATE_NODE_BACKGROUND_INTERNAL_H
 
 #include "storage-node/antientropy/progress.h"
+#include "storage-node/background/antientropy/exchanges.h"
 #include "storage-node/background/ask.h"
 #include "storage-node/background/background.h"
 #include "storage-node/background/board.h"
@@ -10,9 +11,8 @@
 #include "storage-node/background/catch_up/missed.h"
 #include "storage-node/background/catch_up/voting.h"
 #include "storage-node/background/changes/changes.h"
-#include "storage-node/background/compare/exchanges.h"
-#include "storage-node/background/deletes/floors.h"
-#include "storage-node/background/hints/hints.h"
+#include "storage-node/background/gc/floors.h"
+#include "storage-node/background/handoff/hints.h"
 #include "storage-node/background/intents/intents.h"
 #include "storage-node/background/moves/moves.h"
 #include "storage-node/background/slow_disk.h"
@@ -74,7 +74,7 @@ extern const struct quo_node_task quo_usage_task;
  * for all writes of requests anyway. The entry needs QUO_RECORD_EXPIRY_HEAD bytes of its value. */
 void quo_usage_add(struct quo_server *server, const struct quo_range_entry *entry, int64_t sign);
 
-/* debt.c, slot_notes.c, deletes/removed.c */
+/* debt.c, slot_notes.c, gc/removed.c */
 extern const struct quo_node_task quo_debt_task, quo_slot_notes_task, quo_removed_task;
 
 #endif

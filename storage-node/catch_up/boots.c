@@ -5,7 +5,7 @@ struct quo_boot quo_boots_last(const struct quo_boots *boots)
     return boots->count == 0 ? QUO_BOOT_NONE : boots->at[boots->count - 1];
 }
 
-static bool covers(struct quo_boot seen, struct quo_boot boot)
+static bool covers_boot(struct quo_boot seen, struct quo_boot boot)
 {
     bool all = seen.random == QUO_BOOT_ALL_UP_TO(0).random;
     return boot.number <= seen.number && (all || boot.random == seen.random);
@@ -14,7 +14,7 @@ static bool covers(struct quo_boot seen, struct quo_boot boot)
 bool quo_boots_has(const struct quo_boots *boots, struct quo_boot boot)
 {
     for (uint32_t i = boots->count; i-- > 0;)
-        if (covers(boots->at[i], boot))
+        if (covers_boot(boots->at[i], boot))
             return true;
     return quo_boot_is_none(boot);
 }

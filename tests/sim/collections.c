@@ -3,7 +3,7 @@
 #include "proxy/collections/set.h"
 #include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
-#include "proxy/listing/deletion.h"
+#include "proxy/deletion/deletion.h"
 #include "sim.h"
 
 #define NAMESPACE 1u

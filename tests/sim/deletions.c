@@ -8,7 +8,7 @@
  *
  * Only wrong answers count here. If a request keeps failing, the phase ends. */
 #include "proxy/collections/timeline.h"
-#include "proxy/listing/deletion.h"
+#include "proxy/deletion/deletion.h"
 #include "proxy/listing/list.h"
 #include "sim.h"
 

@@ -45,9 +45,9 @@ def read(folder: Folder) -> Spec:
     nodes = len(folder.map()["nodes"]) if has_data else 3
     zones = len(set(folder.zones())) if has_data else 0
     spec = Spec(guard, variable("NODES", nodes), variable("ZONES", zones),
-                    variable("PROXIES", len(folder.names("proxy")) or 2),
-                    variable("PORT", folder.served_port("proxy-1") or 8080),
-                    variable("TLS_PORT", had_tls_port or 0))
+                variable("PROXIES", len(folder.names("proxy")) or 2),
+                variable("PORT", folder.served_port("proxy-1") or 8080),
+                variable("TLS_PORT", had_tls_port or 0))
     if has_data and spec.zones != zones:
         raise Failure(f"the data in {folder.path} is of {zones} zones, QUORATE_ZONES is "
                       f"{spec.zones}; set it to {zones}, or say which nodes are in which zone: "

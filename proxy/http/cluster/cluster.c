@@ -6,7 +6,7 @@
 #include <stdlib.h>
 
 #include "proxy/http/server/traffic.h"
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 /* A write in progress makes replicas differ for a moment, so they are compared up to this often. */
 #define LOOKS_MAX 3u

@@ -7,7 +7,7 @@
 #include "proxy/http/syntax/guard.h"
 #include "proxy/service/nodes/gauges.h"
 #include "proxy/service/nodes/shortage.h"
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 #include "proxy/service/service.h"
 #include "quorate/base.h"
 #include "quorate/gauge.h"

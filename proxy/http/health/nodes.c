@@ -1,7 +1,7 @@
 /* This file tracks each node's gauges, its latency, and when it was last reached. */
 #include "proxy/http/health/health.h"
 #include "proxy/service/nodes/gauges.h"
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 #define ASK_EVERY_US UINT64_C(15000000)
 #define ASK_AGAIN_US UINT64_C(2000000)

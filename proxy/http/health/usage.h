@@ -6,7 +6,7 @@
 #ifndef QUORATE_HTTP_HEALTH_USAGE_H
 #define QUORATE_HTTP_HEALTH_USAGE_H
 
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 #include "quorate/metrics.h"
 
 /* Zero-initialise. */

@@ -36,7 +36,7 @@ static enum quo_status resolve_addition(const struct quo_parsed *parsed,
     return QUO_OK;
 }
 
-static bool resolve(struct quo_parsed *parsed, struct quo_problem *problem)
+static bool resolve_level(struct quo_parsed *parsed, struct quo_problem *problem)
 {
     const struct quo_ask *ask = &parsed->ask;
     char why[256];
@@ -56,7 +56,8 @@ static bool resolve(struct quo_parsed *parsed, struct quo_problem *problem)
     return status == QUO_OK;
 }
 
-static bool refuse(const struct quo_parsed *parsed, const char *what, struct quo_problem *problem)
+static bool refuse_addition(const struct quo_parsed *parsed, const char *what,
+                            struct quo_problem *problem)
 {
     return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
                     "The addition has %s, which needs consensus, but the replicas of namespace %s, "
@@ -67,17 +68,18 @@ static bool refuse(const struct quo_parsed *parsed, const char *what, struct quo
 bool quo_counter_check(struct quo_parsed *ret, struct quo_problem *problem)
 {
     if (ret->write.condition != QUO_CONDITION_NONE)
-        return refuse(ret, "a condition", problem);
+        return refuse_addition(ret, "a condition", problem);
     if (!quo_request_check_name(ret, problem))
         return false;
     ret->prefix_len = quo_collection_prefix(quo_slice(ret->key, ret->key_len), ret->prefix);
-    return resolve(ret, problem);
+    return resolve_level(ret, problem);
 }
 
 bool quo_counter_check_body(const struct quo_parsed *parsed, struct quo_problem *problem)
 {
-    return !parsed->write.has_min && !parsed->write.has_max ? true
-                                                            : refuse(parsed, "bounds", problem);
+    return !parsed->write.has_min && !parsed->write.has_max
+               ? true
+               : refuse_addition(parsed, "bounds", problem);
 }
 
 #define WANTED "an object like {\"by\": 1, \"min\": 0, \"max\": 100} was expected"

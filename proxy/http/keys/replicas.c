@@ -5,7 +5,7 @@
 
 #include "proxy/coordinator/plan.h"
 #include "proxy/http/server/exchange.h"
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 /* If a move changes the replica set meanwhile, the query starts again, with up to this many
  * entries. */

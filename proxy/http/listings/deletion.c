@@ -1,5 +1,5 @@
 /* DELETE of a timeline, a set, a counter, or the keys with a prefix. */
-#include "proxy/listing/deletion.h"
+#include "proxy/deletion/deletion.h"
 
 #include <inttypes.h>
 

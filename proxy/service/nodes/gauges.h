@@ -2,7 +2,7 @@
 #ifndef QUORATE_SERVICE_GAUGES_H
 #define QUORATE_SERVICE_GAUGES_H
 
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 #include "quorate/gauge.h"
 
 /* Asks these nodes, as quo_service_survey does. `nodes` is borrowed for the call. */

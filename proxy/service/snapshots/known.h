@@ -6,7 +6,7 @@
 
 #include "proxy/coordinator/plan.h"
 #include "proxy/coordinator/read_set.h"
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 struct quo_known_snapshot {
     struct quo_version id;

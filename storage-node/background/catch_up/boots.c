@@ -32,7 +32,8 @@ static void note_doubts(struct quo_server *server)
 /* Asking */
 
 /* Records the boot that the peer remembers of us. It is stored before the peer may forget it. */
-static void learn(struct quo_server *server, struct quo_acquaintance *peer, struct quo_boot boot)
+static void learn_boot(struct quo_server *server, struct quo_acquaintance *peer,
+                       struct quo_boot boot)
 {
     struct quo_voting *v = server->background->voting;
     peer->knows = boot;
@@ -60,7 +61,7 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     peer->met_twin = reply->status == QUO_BUSY;
     peer->ask_us = now_us + AGAIN_US;
     if (reply->status == QUO_NACK) {
-        learn(server, peer, (struct quo_boot){reply->version.hlc, reply->version.node});
+        learn_boot(server, peer, (struct quo_boot){reply->version.hlc, reply->version.node});
         peer->ask_us = now_us;
     } else if (!peer->met_twin) {
         peer->heard = true;
@@ -164,8 +165,8 @@ static void answer(struct quo_server *server, uint64_t conn, uint64_t id, enum q
         quo_count(&server->stats.dropped, 1);
 }
 
-static void turn_away(struct quo_server *server, struct quo_acquaintance *first, uint64_t conn,
-                      uint64_t id)
+static void refuse_twin(struct quo_server *server, struct quo_acquaintance *first, uint64_t conn,
+                        uint64_t id)
 {
     const uint64_t now_us = quo_mono_us(server->env);
     if (first->refused_conn != conn) {
@@ -198,7 +199,7 @@ void quo_handle_boot(struct quo_server *server, uint64_t conn, uint64_t id, stru
     const bool is_new = !quo_boot_equal(from->boot, boot);
     const bool is_other = is_new && !quo_boot_goes_on(from->boot, boot);
     if (from->conn != 0 && from->conn != conn && is_other) {
-        turn_away(server, from, conn, id);
+        refuse_twin(server, from, conn, id);
         return;
     }
     /* The sender's previous boot is kept until the sender shows that it knows of it. */

@@ -8,9 +8,9 @@
 #define QUORATE_NODE_BACKGROUND_VOTING_H
 
 #include "quorate/rpc.h"
+#include "storage-node/background/antientropy/pairs.h"
 #include "storage-node/background/ask.h"
 #include "storage-node/background/background.h"
-#include "storage-node/background/compare/pairs.h"
 #include "storage-node/catch_up/boots.h"
 #include "storage-node/server/tasks.h"
 

@@ -2,7 +2,7 @@
 #include "storage-node/catch_up/boots.h"
 #include "tests/support/test.h"
 
-static struct quo_boot boot(uint64_t number)
+static struct quo_boot nth_boot(uint64_t number)
 {
     return (struct quo_boot){.number = number, .random = 1000 + number};
 }
@@ -11,7 +11,7 @@ static struct quo_boots boots_up_to(uint64_t number)
 {
     struct quo_boots boots = {.count = 0};
     for (uint64_t i = 1; i <= number; i++)
-        quo_boots_add(&boots, boot(i));
+        quo_boots_add(&boots, nth_boot(i));
     return boots;
 }
 
@@ -30,8 +30,8 @@ TEST(test_ordinary_starts_lose_nothing)
     assert_int_equal(judge(made, 0, false), QUO_LOSS_NONE);
     assert_int_equal(judge(none, 0, true), QUO_LOSS_NONE);
     /* The mark names the last boot, or after a crash one before it. */
-    assert_int_equal(judge((struct quo_mark){true, false, boot(3)}, 3, true), QUO_LOSS_NONE);
-    assert_int_equal(judge((struct quo_mark){true, false, boot(2)}, 3, true), QUO_LOSS_NONE);
+    assert_int_equal(judge((struct quo_mark){true, false, nth_boot(3)}, 3, true), QUO_LOSS_NONE);
+    assert_int_equal(judge((struct quo_mark){true, false, nth_boot(2)}, 3, true), QUO_LOSS_NONE);
     assert_int_equal(judge(made, 1, true), QUO_LOSS_NONE);
     /* A copy of a directory that has never served. */
     assert_int_equal(judge((struct quo_mark){.is_there = true, .is_copy = true}, 0, false),
@@ -40,38 +40,41 @@ TEST(test_ordinary_starts_lose_nothing)
 
 TEST(test_what_is_missing_shows)
 {
-    assert_int_equal(judge((struct quo_mark){true, false, boot(3)}, 0, false), QUO_LOSS_EMPTIED);
-    assert_int_equal(judge((struct quo_mark){true, true, boot(3)}, 0, false), QUO_LOSS_EMPTIED);
-    assert_int_equal(judge((struct quo_mark){true, true, boot(3)}, 3, true), QUO_LOSS_COPIED);
-    assert_int_equal(judge((struct quo_mark){true, false, boot(3)}, 2, true), QUO_LOSS_REPLACED);
+    assert_int_equal(judge((struct quo_mark){true, false, nth_boot(3)}, 0, false),
+                     QUO_LOSS_EMPTIED);
+    assert_int_equal(judge((struct quo_mark){true, true, nth_boot(3)}, 0, false), QUO_LOSS_EMPTIED);
+    assert_int_equal(judge((struct quo_mark){true, true, nth_boot(3)}, 3, true), QUO_LOSS_COPIED);
+    assert_int_equal(judge((struct quo_mark){true, false, nth_boot(3)}, 2, true),
+                     QUO_LOSS_REPLACED);
     /* A store of an older release, or one that came without its mark. */
-    assert_int_equal(judge((struct quo_mark){true, false, boot(3)}, 0, true), QUO_LOSS_REPLACED);
+    assert_int_equal(judge((struct quo_mark){true, false, nth_boot(3)}, 0, true),
+                     QUO_LOSS_REPLACED);
     assert_int_equal(judge((struct quo_mark){.is_there = false}, 2, true), QUO_LOSS_COPIED);
 }
 
 TEST(test_another_boot_of_the_same_number_is_another)
 {
     struct quo_boots boots = boots_up_to(5);
-    assert_true(quo_boots_has(&boots, boot(5)));
+    assert_true(quo_boots_has(&boots, nth_boot(5)));
     assert_true(quo_boots_has(&boots, QUO_BOOT_NONE));
     assert_false(quo_boots_has(&boots, (struct quo_boot){5, 7}));
-    assert_false(quo_boots_has(&boots, boot(6)));
+    assert_false(quo_boots_has(&boots, nth_boot(6)));
     assert_false(quo_boots_has(&boots, QUO_BOOT_UNNUMBERED));
 }
 
 TEST(test_a_boot_goes_on)
 {
     struct quo_boots boots = boots_up_to(3), older = boots;
-    struct quo_boot later = quo_boots_renew(&boots, boot(3));
+    struct quo_boot later = quo_boots_renew(&boots, nth_boot(3));
     assert_int_equal(boots.count, 3);
-    assert_true(quo_boot_goes_on(boot(3), later));
-    assert_false(quo_boot_goes_on(later, boot(3)));
+    assert_true(quo_boot_goes_on(nth_boot(3), later));
+    assert_false(quo_boot_goes_on(later, nth_boot(3)));
     assert_true(quo_boots_has(&boots, later));
-    assert_true(quo_boots_has(&boots, boot(3)));
+    assert_true(quo_boots_has(&boots, nth_boot(3)));
     assert_false(quo_boots_has(&older, later));
     /* Somebody remembers it further on than the store that came back. */
     quo_boots_add(&older, later);
-    assert_true(quo_boot_goes_on(later, quo_boots_renew(&older, boot(3))));
+    assert_true(quo_boot_goes_on(later, quo_boots_renew(&older, nth_boot(3))));
 }
 
 TEST(test_the_latest_boots_are_remembered)
@@ -79,9 +82,9 @@ TEST(test_the_latest_boots_are_remembered)
     static uint8_t bytes[QUO_BOOTS_MAX * QUO_BOOT_SIZE];
     struct quo_boots boots = boots_up_to(QUO_BOOTS_MAX + 2), again;
     assert_int_equal(boots.count, QUO_BOOTS_MAX);
-    assert_false(quo_boots_has(&boots, boot(2)));
-    assert_true(quo_boots_has(&boots, boot(3)));
-    assert_true(quo_boot_equal(quo_boots_last(&boots), boot(QUO_BOOTS_MAX + 2)));
+    assert_false(quo_boots_has(&boots, nth_boot(2)));
+    assert_true(quo_boots_has(&boots, nth_boot(3)));
+    assert_true(quo_boot_equal(quo_boots_last(&boots), nth_boot(QUO_BOOTS_MAX + 2)));
     size_t len = quo_boots_encode(&boots, bytes);
     assert_int_equal(quo_boots_decode(quo_slice(bytes, len), &again), QUO_OK);
     assert_int_equal(again.count, boots.count);
@@ -98,13 +101,13 @@ TEST(test_what_is_settled_is_missed_by_nobody)
     assert_int_equal(boots.count, 2);
     assert_true(quo_boots_has(&boots, (struct quo_boot){4, 7}));
     assert_true(quo_boots_has(&boots, QUO_BOOT_UNNUMBERED));
-    assert_true(quo_boots_has(&boots, boot(5)));
+    assert_true(quo_boots_has(&boots, nth_boot(5)));
     assert_false(quo_boots_has(&boots, (struct quo_boot){5, 7}));
-    assert_false(quo_boots_has(&boots, boot(6)));
-    assert_true(quo_boot_equal(quo_boots_last(&boots), boot(5)));
+    assert_false(quo_boots_has(&boots, nth_boot(6)));
+    assert_true(quo_boot_equal(quo_boots_last(&boots), nth_boot(5)));
     quo_boots_settle(&boots, 5);
     assert_int_equal(boots.count, 1);
-    assert_true(quo_boots_has(&boots, boot(5)));
+    assert_true(quo_boots_has(&boots, nth_boot(5)));
 }
 
 TEST(test_it_votes_when_it_has_caught_up_with_all)

@@ -1,5 +1,5 @@
 /* The pool of operations and their deadlines. */
-#include "proxy/service/deadlines.h"
+#include "proxy/service/timers/deadlines.h"
 #include "tests/support/test.h"
 
 TEST(an_id_names_one_use_of_a_slot)

@@ -1,7 +1,7 @@
 /* One question to several nodes: who answers, who does not, and when that is all. */
 #include "tests/unit/service/fake.h"
 
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 static struct fake f;
 

@@ -2,7 +2,7 @@
  * and when time passes. Each rule is tried once as it is and once switched off. */
 #include "tests/unit/service/collection_world.h"
 
-#include "proxy/listing/deletion.h"
+#include "proxy/deletion/deletion.h"
 #include "quorate/testpoints.h"
 
 #define KEY 7u

@@ -1,7 +1,7 @@
 /* A survey sends one request to several nodes at once, and collects their replies until a deadline.
  * It is for requests about nodes rather than keys. */
-#ifndef QUORATE_SERVICE_SCAN_SURVEY_H
-#define QUORATE_SERVICE_SCAN_SURVEY_H
+#ifndef QUORATE_SERVICE_NODES_SURVEY_H
+#define QUORATE_SERVICE_NODES_SURVEY_H
 
 #include <stdlib.h>
 

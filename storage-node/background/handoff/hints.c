@@ -1,5 +1,5 @@
 /* HINT, and what is known of the hints in the store. */
-#include "storage-node/background/hints/hints.h"
+#include "storage-node/background/handoff/hints.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Deleting a bounded piece of a timeline, a set, a counter of kind crdt, or the keys with a prefix
  * (api/protocol/collections.md, "Deleting many records"). */
-#ifndef QUORATE_LISTING_DELETION_H
-#define QUORATE_LISTING_DELETION_H
+#ifndef QUORATE_DELETION_DELETION_H
+#define QUORATE_DELETION_DELETION_H
 
 #include "proxy/service/jobs.h"
 

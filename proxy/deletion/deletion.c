@@ -5,7 +5,7 @@
  *   counter    scan ──▶ for each slot a strong read ──▶ its mark
  *   keys       sorted listing ──▶ a DELETE each
  */
-#include "proxy/listing/deletion.h"
+#include "proxy/deletion/deletion.h"
 
 #include <stdlib.h>
 

@@ -1,4 +1,4 @@
-#include "storage-node/background/compare/behind.h"
+#include "storage-node/background/antientropy/behind.h"
 
 #include <stdlib.h>
 

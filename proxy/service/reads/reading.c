@@ -1,4 +1,4 @@
-#include "proxy/service/intents/reading.h"
+#include "proxy/service/reads/reading.h"
 
 #include <stdlib.h>
 

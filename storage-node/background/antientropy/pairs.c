@@ -1,4 +1,4 @@
-#include "storage-node/background/compare/pairs.h"
+#include "storage-node/background/antientropy/pairs.h"
 
 #include "storage-node/background/internal.h"
 

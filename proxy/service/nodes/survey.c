@@ -1,4 +1,4 @@
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 #include <stdlib.h>
 

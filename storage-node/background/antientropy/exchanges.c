@@ -1,10 +1,10 @@
 /* Which partition is compared with which peer when, and the course of one exchange up to the keys.
  */
-#include "storage-node/background/compare/exchanges.h"
+#include "storage-node/background/antientropy/exchanges.h"
 
 #include <stdlib.h>
 
-#include "storage-node/background/compare/behind.h"
+#include "storage-node/background/antientropy/behind.h"
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)

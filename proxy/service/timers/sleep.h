@@ -1,6 +1,6 @@
 /* One-shot timers for jobs, for example to limit the wait for a turn or to pause before a retry. */
-#ifndef QUORATE_SERVICE_INTENTS_SLEEP_H
-#define QUORATE_SERVICE_INTENTS_SLEEP_H
+#ifndef QUORATE_SERVICE_TIMERS_SLEEP_H
+#define QUORATE_SERVICE_TIMERS_SLEEP_H
 
 #include "quorate/base.h"
 

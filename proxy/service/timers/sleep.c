@@ -1,4 +1,4 @@
-#include "proxy/service/intents/sleep.h"
+#include "proxy/service/timers/sleep.h"
 
 #include "api/list.h"
 

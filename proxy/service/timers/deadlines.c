@@ -1,4 +1,4 @@
-#include "proxy/service/deadlines.h"
+#include "proxy/service/timers/deadlines.h"
 
 #include <stdlib.h>
 

@@ -1,8 +1,8 @@
 /* Reads that must not show half of an atomic batch: strong reads that found an intent
  * (api/protocol/atomic.md, X6), and all GETs from a snapshot. They ask the deciding key whether an
  * intent has taken effect. */
-#ifndef QUORATE_SERVICE_INTENTS_READING_H
-#define QUORATE_SERVICE_INTENTS_READING_H
+#ifndef QUORATE_SERVICE_READS_READING_H
+#define QUORATE_SERVICE_READS_READING_H
 
 #include "proxy/service/ops.h"
 

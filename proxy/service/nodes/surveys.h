@@ -2,7 +2,7 @@
 #ifndef QUORATE_SERVICE_SURVEYS_H
 #define QUORATE_SERVICE_SURVEYS_H
 
-#include "proxy/service/scan/survey.h"
+#include "proxy/service/nodes/survey.h"
 
 struct quo_survey;
 
