@@ -145,6 +145,13 @@ def die_with_parent():
     _libc.prctl(PR_SET_PDEATHSIG, signal.SIGKILL)
 
 
+def run_apart():
+    """Gives a program its own process group. Otherwise the system resumes a paused program, and
+    sends it SIGHUP, when the shell that started the tests ends and leaves their group orphaned."""
+    die_with_parent()
+    os.setpgid(0, 0)
+
+
 def below_sanitizer():
     """The thread sanitizer has to see a call first, and then the test's clock: it would take a wait
     that it sees second for a mistake in locking."""
@@ -177,7 +184,7 @@ class Process:
             self.process = subprocess.Popen(
                 [self.programs / self.program, "--config", self.config, *self.arguments],
                 stdin=subprocess.DEVNULL,
-                stdout=log, stderr=log, cwd=self.cluster.folder, preexec_fn=die_with_parent,
+                stdout=log, stderr=log, cwd=self.cluster.folder, preexec_fn=run_apart,
                 env={**os.environ, **below_sanitizer(), **self._least_memory(),
                      **self.environment})
         if wait:

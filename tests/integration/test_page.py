@@ -86,9 +86,9 @@ class Page(ClusterTest):
             wait_until(lambda: said in tab.run(summary), 60, f"it says {said}")
             return tab.run(is_later)
 
-        # The page chooses its order once, and the failures of earlier tests are reported a while.
-        wait_until(lambda: self.client.request("GET", "/v1/cluster").json["well"], 60, "is well")
-        self.assertTrue(look("All is well"))
+        # The page chooses its order when it is loaded. Requests that failed in an earlier test can
+        # be reported just then, even though the cluster was well a moment before.
+        wait_until(lambda: look("All is well"), 120, "the form comes first")
         self.cluster.nodes[0].kill()
         wait_until(lambda: not self.client.request("GET", "/v1/cluster").json["well"], 30, "ails")
         self.assertFalse(look("silent"))
