@@ -4,6 +4,8 @@
 
 /* A namespace that was quiet may use its guaranteed rate this far ahead, for a burst. */
 #define BURST_US 250000u
+/* The time between two searches of the whole queue grows by this much with each item. */
+#define SEARCH_US_PER_ITEM 20u
 
 static struct quo_fair_lane *lane_of(struct quo_fair_queue *queue, const struct quo_fair_item *item)
 {
@@ -153,10 +155,33 @@ static bool has_expired(void *now_us, const struct quo_fair_item *item)
     return item->expires_us <= *(const uint64_t *)now_us;
 }
 
+/* Requests mostly have the same timeout, and then those that have expired are at the front of their
+ * lanes. Looking at all items each time would take a third of a flooded proxy's time. */
+static struct quo_fair_item *take_expired_fronts(struct quo_fair_queue *queue, uint64_t now_us)
+{
+    struct quo_fair_item *taken = NULL, *at;
+
+    for (uint32_t i = queue->active_count; i-- > 0;) {
+        const struct quo_fair_flow *flow = &queue->flows[queue->active[i]];
+
+        for (int lane = 0; lane < 2; lane++) {
+            while ((at = flow->lanes[lane].first) != NULL && at->expires_us <= now_us) {
+                quo_fair_remove(queue, at);
+                at->next = taken;
+                taken = at;
+            }
+        }
+    }
+    return taken;
+}
+
 struct quo_fair_item *quo_fair_take_expired(struct quo_fair_queue *queue, uint64_t now_us)
 {
     if (now_us < queue->sweep_us)
         return NULL;
     queue->sweep_us = now_us + QUO_FAIR_SWEEP_US;
+    if (now_us - queue->searched_us < (uint64_t)queue->count * SEARCH_US_PER_ITEM)
+        return take_expired_fronts(queue, now_us);
+    queue->searched_us = now_us;
     return quo_fair_take_all(queue, has_expired, &now_us);
 }

@@ -52,8 +52,9 @@ struct quo_fair_queue {
 
     uint32_t count;
     uint64_t bytes;
-    uint64_t time;     /* The virtual time. */
-    uint64_t sweep_us; /* When quo_fair_take_expired() next looks at the items. */
+    uint64_t time;        /* The virtual time. */
+    uint64_t sweep_us;    /* When quo_fair_take_expired() next looks at the items. */
+    uint64_t searched_us; /* When it last looked at all of them. */
     uint32_t active_count;
     uint16_t active[QUO_NAMESPACES_MAX]; /* The flows that have items. */
     struct quo_fair_flow flows[QUO_NAMESPACES_MAX];
@@ -83,9 +84,9 @@ void quo_fair_charge(struct quo_fair_queue *queue, const struct quo_fair_item *i
 /* Removes the items for which `matches` is true, and returns them linked through `next`. */
 struct quo_fair_item *quo_fair_take_all(struct quo_fair_queue *queue, quo_fair_test_fn *matches,
                                         void *context);
-/* Does that with the items that have expired. To keep a long queue
- * cheap, it looks only once per QUO_FAIR_SWEEP_US. The owner calls it, and quo_fair_take(), at
- * least that often while items wait. */
+/* Does that with the items that have expired. To keep a long queue cheap, it looks only once per
+ * QUO_FAIR_SWEEP_US, and less often behind an item that has not expired: every 200 ms among 10,000.
+ * The owner calls it, and quo_fair_take(), at least once per QUO_FAIR_SWEEP_US while items wait. */
 #define QUO_FAIR_SWEEP_US 10000u
 struct quo_fair_item *quo_fair_take_expired(struct quo_fair_queue *queue, uint64_t now_us);
 

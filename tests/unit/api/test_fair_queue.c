@@ -175,3 +175,14 @@ TEST(expired_items_leave_wherever_they_stand)
     assert_ptr_equal(take_item(), &items[2]);
     assert_null(take_item());
 }
+
+TEST(a_long_queue_is_searched_less_often_than_its_fronts)
+{
+    add_items(1000, 0, 1, 4096);
+    assert_null(quo_fair_take_expired(&queue, NOW_US));
+    items[0].expires_us = items[500].expires_us = NOW_US + 1;
+    const struct quo_fair_item *expired = quo_fair_take_expired(&queue, quo_fair_deadline(&queue));
+    assert_ptr_equal(expired, &items[0]);
+    assert_null(expired->next);
+    assert_ptr_equal(quo_fair_take_expired(&queue, quo_fair_deadline(&queue)), &items[500]);
+}
