@@ -4,6 +4,7 @@
 clock stands meanwhile, so that everything can be counted."""
 import json
 import re
+import select
 import socket
 import unittest
 
@@ -22,8 +23,9 @@ def lines(namespace, op, keys, **more):
 class Overload(unittest.TestCase):
     def setUp(self):
         """Each test has its own cluster, because a proxy remembers how large its windows were."""
-        self.cluster = self.enterContext(
-            Cluster(namespaces=NAMESPACES, proxy_settings="loops = 1; slow_request = 100;"))
+        self.cluster = self.enterContext(Cluster(
+            namespaces=NAMESPACES,
+            proxy_settings="loops = 1; slow_request = 100; bodies_max = 32;"))
         self.client = self.cluster.client(namespace="feed")
         self.addCleanup(self.client.close)
 
@@ -109,6 +111,18 @@ class Overload(unittest.TestCase):
         self.cluster.wait_for_links()
         self.assertEqual(self.client.get("late", "level=all").status, 404)
         self.assertRegex(self.cluster.proxies[0].log(), r"http.slow.*late.* queued_us=[2-9]\d{5} ")
+
+    def test_a_refusal_is_held_back_and_takes_no_memory_for_bodies(self):
+        """The queue takes half of bodies_max, and all these bodies together take more than all."""
+        with beat.standing():
+            feed, _ = self.flood(1, value="x" * 1000000)
+            for count in range(2, 41):
+                feed.append(self.send("PUT", f"/v1/kv/feed/{count}?timeout=50s", "x" * 1000000))
+                self.wait_for_waiting(count)
+            self.assertEqual(select.select(feed, [], [], 0)[0], [])
+        wait_until(lambda: select.select(feed[-1:], [], [], 0)[0], 30, "the last one is answered")
+        self.resume_nodes()
+        self.assertRegex(self.answer(feed[-1]), r"(?s)^HTTP/1.1 503.*queue in this proxy is full")
 
     def test_a_batch_waits_for_room_and_none_of_its_lines_is_refused(self):
         with beat.standing():

@@ -3,6 +3,7 @@
  * parsed again when its turn comes, because the map and the rights may have changed. */
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/http/server/server_h2o.h"
 #include "quorate/net.h"
 
@@ -26,6 +27,18 @@ static uint32_t *answer_average(struct quo_http_queue *queue, const struct quo_f
     return &queue->windows->of[item->flow].answer_bytes[item->is_large];
 }
 
+static struct quo_fair_item **held_list(struct quo_http_queue *queue, uint64_t due_us)
+{
+    return &queue->held[due_us / QUO_FAIR_SWEEP_US % QUO_HELD_TICKS];
+}
+
+static void stop_holding(struct quo_http_queue *queue, struct quo_admission *admission)
+{
+    QUO_LIST_REMOVE(*held_list(queue, admission->item.expires_us), &admission->item);
+    queue->held_count--;
+    admission->state = QUO_ADMISSION_NONE;
+}
+
 void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes)
 {
     struct quo_http_queue *queue = &exchange->http->server->queue;
@@ -39,11 +52,13 @@ void quo_admission_leave(struct quo_http_exchange *exchange, size_t answer_bytes
     } else if (admission->state == QUO_ADMISSION_QUEUED) {
         quo_fair_remove(&queue->fair, &admission->item);
         free(admission->request);
+    } else if (admission->state == QUO_ADMISSION_REFUSED) {
+        stop_holding(queue, admission);
     }
     admission->state = QUO_ADMISSION_NONE;
 }
 
-static void refuse_for_overload(struct quo_http_exchange *exchange, const char *why)
+static void send_refusal(struct quo_http_exchange *exchange)
 {
     const struct quo_map *map = exchange->http->options.map;
     struct quo_problem problem;
@@ -51,10 +66,54 @@ static void refuse_for_overload(struct quo_http_exchange *exchange, const char *
     quo_count(&exchange->http->stats.queue_refused, 1);
     quo_problem_set(&problem, QUO_PROBLEM_OVERLOADED,
                     "Requests for namespace %s arrive faster than they are answered, and %s.",
-                    map->namespaces[exchange->admission.item.flow].name, why);
+                    map->namespaces[exchange->admission.item.flow].name,
+                    exchange->admission.refusal);
     problem.advice = "Retry after a pause, and send less at a time. Operators: see quorate top; "
                      "add nodes or proxies, or raise the weight of the namespace.";
     quo_http_refuse(exchange, &problem);
+}
+
+/* [B8] A client that ignores Retry-After sends again as soon as it is refused, and the proxy has to
+ * read all of that. So the refusal is held back for much of the time that the request has left. The
+ * share is random, or thousands of requests that came together would come together again. HTTP/2
+ * is answered at once, since its many streams would keep their bodies in memory. */
+static void refuse_for_overload(struct quo_http_exchange *exchange, const char *why,
+                                uint64_t now_us)
+{
+    struct quo_http_queue *queue = &exchange->http->server->queue;
+    struct quo_admission *admission = &exchange->admission;
+    const uint64_t end_us = exchange->started_us + admission->timeout_ms * UINT64_C(1000);
+    const uint64_t left_us =
+        QUO_MIN(end_us - QUO_MIN(now_us, end_us), (uint64_t)QUO_HELD_TICKS * QUO_FAIR_SWEEP_US);
+    const uint64_t percent = 50 + quo_random(exchange->http->env) % 40;
+
+    admission->refusal = why;
+    if (exchange->connection->http1 == NULL || exchange->line != NULL) {
+        send_refusal(exchange);
+        return;
+    }
+    quo_http1_release_body(exchange->connection->http1);
+    admission->state = QUO_ADMISSION_REFUSED;
+    admission->item.expires_us = now_us + left_us * percent / 100;
+    if (queue->held_count++ == 0)
+        queue->tick = now_us / QUO_FAIR_SWEEP_US;
+    QUO_LIST_PUSH(*held_list(queue, admission->item.expires_us), &admission->item);
+    quo_http_exchange_wait(exchange);
+}
+
+static void send_held_refusals(struct quo_http_queue *queue, uint64_t now_us)
+{
+    struct quo_fair_item *item;
+
+    for (; queue->held_count > 0 && queue->tick < now_us / QUO_FAIR_SWEEP_US; queue->tick++) {
+        while ((item = queue->held[queue->tick % QUO_HELD_TICKS]) != NULL) {
+            struct quo_http_exchange *exchange = exchange_of(item);
+
+            stop_holding(queue, &exchange->admission);
+            if (quo_http_exchange_resume(exchange, NULL))
+                send_refusal(exchange);
+        }
+    }
 }
 
 /* [B6] A request that has used half of its timeout is refused rather than begun, because it could
@@ -69,13 +128,14 @@ static void enqueue_request(struct quo_http_exchange *exchange, uint32_t timeout
 
     if (!quo_http_exchange_has_room(exchange))
         return;
+    admission->timeout_ms = timeout_ms;
     admission->request = quo_request_copy(http->parsed.request, &size);
     admission->item.bytes = is_line ? 0 : (uint32_t)(size + sizeof *exchange);
     admission->item.expires_us = quo_mono_us(http->env) + (is_line ? QUO_TIMEOUT_MAX_MS * 1000u
                                                                    : timeout_ms * UINT64_C(500));
     if (admission->request == NULL || !quo_fair_add(&http->server->queue.fair, &admission->item)) {
         free(admission->request);
-        refuse_for_overload(exchange, "their queue in this proxy is full");
+        refuse_for_overload(exchange, "their queue in this proxy is full", quo_mono_us(http->env));
         return;
     }
     admission->state = QUO_ADMISSION_QUEUED;
@@ -148,7 +208,7 @@ static void dequeue_request(struct quo_http *http, struct quo_fair_item *item, u
     if (batch != NULL)
         batch->admission.queued_us = exchange->admission.queued_us;
     if (item->expires_us <= now_us || exchange->connection->cut)
-        refuse_for_overload(exchange, "this one has waited too long for its turn");
+        refuse_for_overload(exchange, "this one has waited too long for its turn", now_us);
     else
         http->ops->serve(exchange, request);
     free(request);
@@ -172,6 +232,7 @@ static void run_queue(struct quo_timed *timed, uint64_t now_us)
         next = item->next;
         dequeue_request(http, item, now_us);
     }
+    send_held_refusals(queue, now_us);
     while ((item = quo_fair_take(&queue->fair, false, now_us, has_room, http)) != NULL)
         dequeue_request(http, item, now_us);
     queue->windows->has_news = false;
@@ -180,8 +241,12 @@ static void run_queue(struct quo_timed *timed, uint64_t now_us)
 static uint64_t queue_deadline(struct quo_timed *timed)
 {
     const struct quo_http_queue *queue = QUO_CONTAINER_OF(timed, struct quo_http_queue, timed);
+    const uint64_t held_us =
+        queue->held_count > 0 ? (queue->tick + 1) * QUO_FAIR_SWEEP_US : UINT64_MAX;
 
-    return queue->fair.count > 0 && queue->windows->has_news ? 0 : quo_fair_deadline(&queue->fair);
+    if (queue->fair.count > 0 && queue->windows->has_news)
+        return 0;
+    return QUO_MIN(quo_fair_deadline(&queue->fair), held_us);
 }
 
 void quo_admission_end_turn(struct quo_http *http)

@@ -79,13 +79,20 @@ struct quo_pieces_ops {
 
 /* The place of a data request in admission control (admission_h2o.c). */
 struct quo_admission {
-    enum { QUO_ADMISSION_NONE, QUO_ADMISSION_QUEUED, QUO_ADMISSION_RUNNING } state;
+    enum {
+        QUO_ADMISSION_NONE,
+        QUO_ADMISSION_QUEUED,
+        QUO_ADMISSION_RUNNING,
+        QUO_ADMISSION_REFUSED, /* Its refusal is held back. */
+    } state;
     bool has_waited;      /* It is being parsed for the second time, or has been. */
     bool has_queued_line; /* This is a batch, and must not begin further lines yet. */
     bool is_long_batch;   /* This is a batch whose lines count as large requests. */
     bool keeps_turn;      /* This is a long batch that has begun, and goes before later ones. */
-    uint64_t
-        queued_us; /* How long it has waited; a batch passes its longest wait on to its lines. */
+    /* How long it has waited. A batch passes its longest wait on to its lines. */
+    uint64_t queued_us;
+    uint32_t timeout_ms;              /* Set when it is queued. */
+    const char *refusal;              /* The reason, while its refusal is held back. */
     struct quo_http_request *request; /* Its copy, while it is queued. */
     struct quo_http_exchange *batch;  /* The batch of which it is a line, or NULL. */
     struct quo_fair_item item;

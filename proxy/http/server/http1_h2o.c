@@ -54,6 +54,12 @@ static bool is_answering(const struct quo_http1 *self)
     return self->stage == STAGE_ANSWERING;
 }
 
+void quo_http1_release_body(struct quo_http1 *self)
+{
+    quo_http_release(self->connection->http, self->held);
+    self->held = 0;
+}
+
 /* Closing */
 
 static void end(struct quo_http1 *self, bool in_stages)
@@ -62,7 +68,7 @@ static void end(struct quo_http1 *self, bool in_stages)
 
     if (is_answering(self))
         h2o_dispose_request(&self->request);
-    quo_http_release(connection->http, self->held);
+    quo_http1_release_body(self);
     connection->http1 = NULL;
     free(self);
     if (in_stages)
@@ -128,8 +134,7 @@ static void finish_answer(struct quo_http1 *self)
     }
     h2o_dispose_request(&self->request);
     self->stage = STAGE_HEAD;
-    quo_http_release(connection->http, self->held);
-    self->held = 0;
+    quo_http1_release_body(self);
     if (!h2o_socket_is_reading(socket))
         h2o_socket_read_start(socket, on_read);
     take(self);

@@ -85,12 +85,18 @@ struct quo_http_listener {
     bool accepting;
 };
 
+#define QUO_HELD_TICKS 100u /* A refusal is held back for less than a second. */
+
 /* The requests that wait for their turn, and what decides whether there is one. */
 struct quo_http_queue {
     struct quo_timed timed;
     struct quo_windows *windows;
     const struct quo_http_exchange *batch_in_turn;
     struct quo_fair_queue fair;
+    /* Refusals that are held back, in a timing wheel whose ticks are QUO_FAIR_SWEEP_US long. */
+    struct quo_fair_item *held[QUO_HELD_TICKS];
+    uint64_t tick; /* The first one whose refusals have not been sent. */
+    uint32_t held_count;
 };
 
 /* The part of a loop's server that only the connections need. */
@@ -190,6 +196,8 @@ void quo_room_leave(struct quo_connection *connection);
 void quo_http1_begin(struct quo_connection *connection);
 /* Resumes reading, so that the end of a connection that was cut is noticed. */
 void quo_http1_notice_end(struct quo_http1 *self);
+/* Gives back the share of bodies_max of a request that was dispatched, and keeps no copy. */
+void quo_http1_release_body(struct quo_http1 *self);
 /* A request that waits for room is "parked". quo_http1_unpark serves it once there is room, and
  * quo_http1_dismiss turns it away. */
 bool quo_http1_is_parked(const struct quo_http1 *self);
