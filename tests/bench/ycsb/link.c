@@ -75,6 +75,8 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
         client->grpc_status = (int)strtol((const char *)value, NULL, 10);
     else if (strcmp((const char *)name, "etag") == 0)
         snprintf(client->tag, sizeof client->tag, "%s", value);
+    else if (strcmp((const char *)name, "session-token") == 0)
+        snprintf(client->session_token, sizeof client->session_token, "%s", value);
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "client.h"
 #include "tests/bench/number.h"
@@ -15,6 +16,8 @@
 #define MS (SECOND / 1000)
 #define RETRY_AFTER (10 * MS)
 #define PORTS_MAX 8u
+#define STREAMS_MAX 64u   /* So many clients share one link of HTTP/2. */
+#define NUMBER_DIGITS 10u /* A key's number follows its prefix, and takes at most this many. */
 
 static const struct workload {
     const char *name;
@@ -22,40 +25,46 @@ static const struct workload {
     enum step step;   /* how they do */
     bool is_once;     /* for each key, in order, and however long that takes */
 } workloads[] = {
-    {"A", 50, STEP_WRITE, false},     {"B", 5, STEP_WRITE, false},
-    {"C", 0, STEP_WRITE, false},      {"F", 50, STEP_SWAP, false},
-    {"put", 100, STEP_WRITE, false},  {"add", 100, STEP_ADD, false},
-    {"fill", 100, STEP_INSERT, true}, {"warm", 0, STEP_WRITE, true},
+    {"A", 50, STEP_WRITE, false},        {"B", 5, STEP_WRITE, false},
+    {"C", 0, STEP_WRITE, false},         {"F", 50, STEP_SWAP, false},
+    {"put", 100, STEP_WRITE, false},     {"add", 100, STEP_ADD, false},
+    {"fill", 100, STEP_INSERT, true},    {"warm", 0, STEP_WRITE, true},
+    {"create", 100, STEP_CREATE, false}, {"transfer", 100, STEP_TRANSFER, false},
+    {"list", 0, STEP_LIST, false},
 };
 
 static struct {
     const struct dialect *dialect;
     const struct workload *workload;
     enum level level;
-    unsigned ports[PORTS_MAX], port_count, clients, keys, seconds, patience_ms;
-    bool is_uniform, is_keyed;
-    const char *command;
+    unsigned ports[PORTS_MAX], port_count, clients, keys, seconds, patience_ms, ramp_ms, accounts;
+    bool is_uniform, is_sequential, is_keyed;
+    const char *command, *prefix, *fee;
 } options = {.dialect = &quorate_dialect,
              .workload = workloads,
              .clients = 64,
              .keys = 100000,
              .seconds = 1,
-             .patience_ms = 30000};
+             .patience_ms = 30000,
+             .accounts = 2,
+             .prefix = "user"};
 
 static struct {
     struct judge *judge;
     struct client *clients;
-    uint64_t now, end;
+    uint64_t now, start, end;
     uint32_t next_key, busy;
     struct samples all, writes;
-    uint64_t conflicts, failed, last_write, pause;
+    uint64_t conflicts, failed, applied, short_pages, last_write, pause;
+    int failed_status;
 } run;
 
 static void send_step(struct client *client, enum step step)
 {
-    if (step == STEP_INSERT || step == STEP_WRITE || step == STEP_SWAP)
+    if (step == STEP_INSERT || step == STEP_WRITE || step == STEP_SWAP || step == STEP_CREATE)
         client->write = judge_make_value(run.judge, client->key, client->count, client->value);
-    client->request_id = options.is_keyed && step != STEP_READ ? judge_draw(run.judge) | 1 : 0;
+    const bool is_keyed = step == STEP_TRANSFER || (options.is_keyed && step != STEP_READ);
+    client->request_id = is_keyed ? judge_draw(run.judge) | 1 : 0;
     client->step = step;
     client->sent = run.now;
     client->floor = judge_floor(run.judge, client->key);
@@ -67,12 +76,40 @@ static bool is_over(void)
     return options.workload->is_once ? run.next_key == options.keys : run.now >= run.end;
 }
 
+bool client_may_continue(struct client *client)
+{
+    client->sent = run.now = now_ns();
+    return !is_over();
+}
+
 static uint32_t choose_key(void)
 {
-    if (options.workload->is_once)
-        return run.next_key++;
+    if (options.workload->is_once || options.is_sequential)
+        return run.next_key++ % options.keys;
     return options.is_uniform ? (uint32_t)(judge_draw(run.judge) % options.keys)
                               : judge_draw_zipfian(run.judge);
+}
+
+static void name_key(char name[NAME_SIZE], uint32_t key)
+{
+    snprintf(name, NAME_SIZE, "%s%08" PRIu32, options.prefix, key);
+}
+
+/* The client's key pays one unit to each of the others, which are spaced evenly so that all
+ * differ, and to the fee account. */
+static void choose_accounts(struct client *client)
+{
+    const uint64_t spacing = 1 + judge_draw(run.judge) % (options.keys / options.accounts);
+    unsigned count = 0;
+
+    for (; count < options.accounts; count++)
+        name_key(client->accounts[count].name,
+                 (uint32_t)((client->key + count * spacing) % options.keys));
+    if (options.fee != NULL)
+        snprintf(client->accounts[count++].name, NAME_SIZE, "%s", options.fee);
+    for (unsigned i = 0; i < count; i++)
+        client->accounts[i].by = i == 0 ? 1 - (int)count : 1;
+    client->account_count = count;
 }
 
 static void begin_operation(struct client *client)
@@ -82,7 +119,16 @@ static void begin_operation(struct client *client)
     if (is_over())
         return;
     client->key = choose_key();
-    snprintf(client->name, sizeof client->name, "user%08" PRIu32, client->key);
+    name_key(client->name, client->key);
+    if (step == STEP_LIST) {
+        client->name[strlen(options.prefix)] = '\0';
+    } else if (step == STEP_TRANSFER) {
+        choose_accounts(client);
+    } else if (step == STEP_ADD) {
+        name_key(client->accounts[0].name, client->key);
+        client->accounts[0].by = 1;
+        client->account_count = 1;
+    }
     client->modifies = judge_draw(run.judge) % 100 < options.workload->percent;
     client->count = 0;
     client->began = run.now;
@@ -91,7 +137,8 @@ static void begin_operation(struct client *client)
     if (options.command != NULL)
         send_step(client, STEP_COMMAND);
     else
-        send_step(client, client->modifies && step != STEP_SWAP ? step : STEP_READ);
+        send_step(client,
+                  step == STEP_LIST || (client->modifies && step != STEP_SWAP) ? step : STEP_READ);
 }
 
 static void note_write_or_end(uint64_t now)
@@ -101,6 +148,17 @@ static void note_write_or_end(uint64_t now)
     run.last_write = now;
 }
 
+/* Both systems write each key of a page once in plain text. */
+static bool is_full_page(struct bytes page)
+{
+    const size_t size = strlen(options.prefix);
+    unsigned count = 0;
+
+    for (size_t at = 0; at + size < page.size; at++)
+        count += memcmp(page.at + at, options.prefix, size) == 0 && page.at[at + size] == '0';
+    return count == PAGE_KEYS;
+}
+
 static void note_done(struct client *client, struct bytes value)
 {
     char digits[24];
@@ -108,13 +166,16 @@ static void note_done(struct client *client, struct bytes value)
     if (client->step == STEP_ADD) {
         snprintf(digits, sizeof digits, "%.*s", (int)value.size, value.at);
         client->count = (uint32_t)strtoul(digits, NULL, 10);
-    } else if (client->step != STEP_READ) {
+    } else if (client->step == STEP_LIST) {
+        run.short_pages += !is_full_page(value);
+    } else if (client->step != STEP_READ && client->step != STEP_TRANSFER) {
         judge_written(run.judge, client->key, client->write, client->sent, run.now);
     }
     if (client->step != STEP_READ &&
         (options.workload->step == STEP_SWAP || options.workload->step == STEP_ADD))
         judge_incremented(run.judge, client->key, client->count);
-    if (run.now >= run.end && !options.workload->is_once)
+    run.applied += client->modifies;
+    if ((run.now < run.start || run.now >= run.end) && !options.workload->is_once)
         return;
     samples_add(&run.all, client->began, run.now);
     if (!client->modifies)
@@ -132,6 +193,8 @@ void client_answered(struct client *client, enum outcome outcome, struct bytes v
         printf("%.*s\n", (int)value.size, value.size > 0 ? (const char *)value.at : "");
         exit(outcome != OUTCOME_DONE);
     }
+    if (client->step == STEP_CREATE && outcome == OUTCOME_CONFLICT)
+        outcome = OUTCOME_FAILED;
     const bool has_read = outcome == OUTCOME_DONE && client->step == STEP_READ;
     if (has_read)
         client->count = judge_read(run.judge, client->key, client->floor, value.at, value.size) + 1;
@@ -148,6 +211,7 @@ void client_answered(struct client *client, enum outcome outcome, struct bytes v
     run.busy--;
     if (outcome == OUTCOME_FAILED) {
         run.failed++;
+        run.failed_status = client->status;
         client->wake = run.now + RETRY_AFTER;
         return;
     }
@@ -172,20 +236,27 @@ static void look_after(struct client *client, bool is_shared)
 static void run_clients(void)
 {
     const bool is_shared = options.dialect->is_http2;
-    const unsigned each = is_shared ? options.clients : 1;
+    const unsigned each = is_shared ? STREAMS_MAX : 1;
     uint64_t next_look = 0;
 
     run.clients = calloc(options.clients, sizeof *run.clients);
     if (run.clients == NULL)
         err(2, "memory");
     for (unsigned i = 0; i < options.clients; i++) {
+        const unsigned left = options.clients - i;
         run.clients[i].level = options.level;
         run.clients[i].command = options.command;
         if (i % each == 0)
-            link_new(options.dialect, options.ports, options.port_count, &run.clients[i], each);
+            link_new(options.dialect, options.ports, options.port_count, &run.clients[i],
+                     left < each ? left : each);
     }
-    run.last_write = run.now = now_ns();
-    run.end = run.now + options.seconds * SECOND;
+    run.now = now_ns();
+    run.last_write = run.start = run.now + options.ramp_ms * MS;
+    run.end = run.start + options.seconds * SECOND;
+    /* Clients that all began at once would travel as one wave, and share more syncs than is fair.
+     */
+    for (unsigned i = 0; options.ramp_ms > 0 && i < options.clients; i++)
+        run.clients[i].wake = run.now + judge_draw(run.judge) % (options.ramp_ms * MS / 2);
     for (; !is_over() || run.busy > 0; run.now = now_ns()) {
         if (run.now >= next_look) {
             for (unsigned i = 0; i < options.clients; i++)
@@ -205,21 +276,30 @@ static void report(void)
     samples_print(&run.all);
     printf(", \"writes\": {");
     samples_print(&run.writes);
-    printf("}, \"pause_us\": %" PRIu64 ", \"conflicts\": %" PRIu64 ", \"failed\": %" PRIu64
+    printf("}, \"applied\": %" PRIu64 ", \"failed_status\": %d", run.applied, run.failed_status);
+    printf(", \"pause_us\": %" PRIu64 ", \"conflicts\": %" PRIu64 ", \"failed\": %" PRIu64
            ", \"wrong\": %" PRIu64 ", \"stale\": %" PRIu64 ", \"lost\": %" PRIu64 "}\n",
-           run.pause / 1000, run.conflicts, run.failed, found.wrong, found.stale, found.lost);
+           run.pause / 1000, run.conflicts, run.failed, found.wrong + run.short_pages, found.stale,
+           found.lost);
 }
 
 static const struct argp_option argp_options[] = {
     {"system", 'y', "NAME", 0, "quorate, quorate-http2, etcd, mongodb or redis (quorate)", 0},
     {"port", 'p', "PORT", 0, "on loopback; a client that fails goes on to the next one given", 0},
-    {"workload", 'w', "NAME", 0, "A, B, C, F, put or add; fill or warm, each key once (A)", 0},
-    {"level", 'l', "NAME", 0, "strong, majority or eventual (strong)", 0},
+    {"workload", 'w', "NAME", 0,
+     "A, B, C, F, put, add, create, transfer or list; fill or warm, each key once (A)", 0},
+    {"level", 'l', "NAME", 0,
+     "strong, majority or eventual; quorate-http2: also session, bounded or all (strong)", 0},
     {"clients", 'c', "N", 0, "one operation under way for each (64)", 0},
     {"keys", 'k', "N", 0, "how many there are (100000)", 0},
     {"uniform", 'u', 0, 0, "all keys are equally popular", 0},
+    {"sequential", 'q', 0, 0, "use the keys in order", 0},
+    {"prefix", 'n', "TEXT", 0, "with which all keys begin (user)", 0},
+    {"accounts", 'a', "N", 0, "in each transfer (2)", 0},
+    {"fee", 'f', "KEY", 0, "one more account, which takes part in every transfer", 0},
     {"keyed", 'i', 0, 0, "Quorate: writes have an Idempotency-Key", 0},
     {"seconds", 's', "N", 0, "to measure (1)", 0},
+    {"ramp", 'r', "MS", 0, "not measured; the clients begin during its first half (0)", 0},
     {"patience", 't', "MS", 0, "after which a client gives up (30000)", 0},
     {"command", 'x', "JSON", 0, "MongoDB: only print the reply to this", 0},
     {0},
@@ -229,14 +309,15 @@ static void choose_by_name(int key, const char *name, struct argp_state *state)
 {
     static const struct dialect *const dialects[] = {
         &quorate_dialect, &quorate_http2_dialect, &etcd_dialect, &mongodb_dialect, &redis_dialect};
-    static const char *const levels[] = {"strong", "majority", "eventual"};
+    static const char *const levels[] = {"strong",  "majority", "eventual",
+                                         "session", "bounded",  "all"};
 
     for (size_t i = 0; i < sizeof workloads / sizeof *workloads; i++) {
         if (key == 'w' && strcmp(name, workloads[i].name) == 0)
             options.workload = &workloads[i];
         else if (key == 'y' && i < 5 && strcmp(name, dialects[i]->name) == 0)
             options.dialect = dialects[i];
-        else if (key == 'l' && i < 3 && strcmp(name, levels[i]) == 0)
+        else if (key == 'l' && i <= LEVEL_ALL && strcmp(name, levels[i]) == 0)
             options.level = (enum level)i;
         else
             continue;
@@ -247,11 +328,25 @@ static void choose_by_name(int key, const char *name, struct argp_state *state)
 
 static void check_options(struct argp_state *state)
 {
+    const bool is_quorate =
+        options.dialect == &quorate_dialect || options.dialect == &quorate_http2_dialect;
+
     if (options.port_count == 0 || !options.clients || !options.keys)
         argp_error(state, "--port, a client and a key are needed");
-    if ((options.workload->step == STEP_ADD || options.is_keyed) &&
-        options.dialect != &quorate_dialect && options.dialect != &quorate_http2_dialect)
-        argp_error(state, "only Quorate has the workload add and --keyed");
+    if (options.is_keyed && !is_quorate)
+        argp_error(state, "only Quorate has --keyed");
+    if (options.workload->step >= STEP_ADD && !is_quorate && options.dialect != &etcd_dialect)
+        argp_error(state, "only Quorate and etcd have the workload %s", options.workload->name);
+    if (options.level >= LEVEL_SESSION && options.dialect != &quorate_http2_dialect)
+        argp_error(state, "only quorate-http2 has this level");
+    if (strlen(options.prefix) + NUMBER_DIGITS >= NAME_SIZE ||
+        (options.fee != NULL && strlen(options.fee) >= NAME_SIZE))
+        argp_error(state, "--prefix or --fee is too long: a key has at most %u bytes",
+                   NAME_SIZE - 1);
+    if (options.workload->step == STEP_TRANSFER &&
+        (options.accounts < 2 || options.accounts >= ACCOUNTS_MAX ||
+         options.accounts > options.keys))
+        argp_error(state, "--accounts must be from 2 to %u, and at most --keys", ACCOUNTS_MAX - 1);
     if (options.command != NULL && options.dialect != &mongodb_dialect)
         argp_error(state, "only MongoDB takes --command");
 }
@@ -272,6 +367,16 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.patience_ms = number(value);
     else if (key == 'u')
         options.is_uniform = true;
+    else if (key == 'q')
+        options.is_sequential = true;
+    else if (key == 'n')
+        options.prefix = value;
+    else if (key == 'a')
+        options.accounts = number(value);
+    else if (key == 'f')
+        options.fee = value;
+    else if (key == 'r')
+        options.ramp_ms = number(value);
     else if (key == 'i')
         options.is_keyed = true;
     else if (key == 'x')
@@ -288,7 +393,7 @@ int main(int argc, char **argv)
     static const struct argp argp = {.options = argp_options, .parser = parse_option};
 
     argp_parse(&argp, argc, argv, 0, NULL, NULL);
-    run.judge = judge_new(options.keys, now_ns());
+    run.judge = judge_new(options.keys, now_ns() ^ (uint64_t)getpid() << 40);
     samples_init(&run.all);
     samples_init(&run.writes);
     run_clients();

@@ -1,5 +1,5 @@
-/* Quorate, with a connection of HTTP/1.1 for each client, or one of HTTP/2 for all. Values are in
- * the namespace `default`, counters in `bank`. */
+/* Quorate, with a connection of HTTP/1.1 for each client, or one of HTTP/2 for many. Values are in
+ * the namespace `default`, counters and accounts in `bank`. */
 #include <err.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -9,30 +9,75 @@
 #include "tests/bench/answers.h"
 
 struct request {
-    const char *headers[11]; /* as link_request takes them; method and path come first */
-    char path[64], length[8], id[24];
+    const char *headers[13]; /* as link_request takes them; method and path come first */
+    char path[128], length[24], id[24];
 };
+
+static void make_path(const struct client *client, struct request *ret)
+{
+    static const char *const levels[] = {
+        "strong", "quorum", "eventual", "session", "bounded&max-stale=2s", "all"};
+    const char *level = levels[client->level];
+
+    if (client->step == STEP_TRANSFER)
+        stpcpy(ret->path, "/v1/batch?atomic=1");
+    else if (client->step == STEP_ADD)
+        snprintf(ret->path, sizeof ret->path, "/v1/counters/bank/%s:add?level=%s", client->name,
+                 level);
+    else if (client->step == STEP_LIST)
+        snprintf(ret->path, sizeof ret->path,
+                 "/v1/kv/default?prefix=%s&order=key&limit=%u&level=%s", client->name, PAGE_KEYS,
+                 level);
+    else
+        stpcpy(stpcpy(stpcpy(stpcpy(ret->path, "/v1/kv/default/"), client->name), "?level="),
+               level);
+}
+
+/* Returns the method. */
+static const char *make_body(struct client *client)
+{
+    char *body = (char *)client->body;
+
+    client->body_size = 0;
+    if (client->step == STEP_READ || client->step == STEP_LIST)
+        return "GET";
+    if (client->step == STEP_ADD) {
+        client->body_size = (size_t)(stpcpy(body, "{\"by\":1}") - body);
+        return "POST";
+    }
+    if (client->step == STEP_TRANSFER) {
+        for (unsigned i = 0; i < client->account_count; i++)
+            client->body_size +=
+                (size_t)snprintf(body + client->body_size, BODY_BYTES - client->body_size,
+                                 "{\"op\":\"add\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":%d}\n",
+                                 client->accounts[i].name, client->accounts[i].by);
+        return "POST";
+    }
+    client->body_size = VALUE_SIZE;
+    memcpy(body, client->value, VALUE_SIZE);
+    return "PUT";
+}
 
 /* Also puts the body into the client. */
 static void make_request(struct client *client, struct request *ret)
 {
-    static const char *const levels[] = {"?level=strong", "?level=quorum", "?level=eventual"};
-    static const char one_more[] = "{\"by\":1}";
-    const bool adds = client->step == STEP_ADD, reads = client->step == STEP_READ;
     const char **header = ret->headers;
-    char *end = stpcpy(ret->path, adds ? "/v1/counters/bank/" : "/v1/kv/default/");
 
-    stpcpy(stpcpy(stpcpy(end, client->name), adds ? ":add" : ""), levels[client->level]);
-    *header++ = ":method", *header++ = adds ? "POST" : reads ? "GET" : "PUT";
+    make_path(client, ret);
+    *header++ = ":method", *header++ = make_body(client);
     *header++ = ":path", *header++ = ret->path;
-    client->body_size = adds ? strlen(one_more) : reads ? 0 : VALUE_SIZE;
-    memcpy(client->body, adds ? (const uint8_t *)one_more : client->value, client->body_size);
-    if (!reads) {
+    if (client->body_size > 0) {
         snprintf(ret->length, sizeof ret->length, "%zu", client->body_size);
         *header++ = "content-length", *header++ = ret->length;
     }
     if (client->step == STEP_SWAP)
         *header++ = "if-match", *header++ = client->tag;
+    else if (client->step == STEP_CREATE)
+        *header++ = "if-none-match", *header++ = "*";
+    else if (client->step == STEP_TRANSFER)
+        *header++ = "content-type", *header++ = "application/x-ndjson";
+    if (client->level == LEVEL_SESSION && client->session_token[0] != '\0')
+        *header++ = "session-token", *header++ = client->session_token;
     if (client->request_id != 0) {
         snprintf(ret->id, sizeof ret->id, "\"%" PRIx64 "\"", client->request_id);
         *header++ = "idempotency-key", *header++ = ret->id;
