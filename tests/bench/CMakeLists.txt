@@ -11,7 +11,9 @@ add_executable(quorate-bench-ycsb ycsb/main.c ycsb/judge.c ycsb/link.c ycsb/quor
     ycsb/mongodb.c ycsb/redis.c answers.c samples.c)
 target_include_directories(quorate-bench-ycsb PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(quorate-bench-ycsb PRIVATE quo_options PkgConfig::NGHTTP2 PkgConfig::BSON m)
-set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-ycsb
+add_executable(quorate-bench-wire wire.c samples.c)
+target_link_libraries(quorate-bench-wire PRIVATE quo_options)
+set_target_properties(quorate-bench-load quorate-bench-http2 quorate-bench-ycsb quorate-bench-wire
     PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
 
 add_executable(bench.answers test_answers.c answers.c)

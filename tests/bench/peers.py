@@ -28,16 +28,21 @@ class Etcd(System):
         self.members = [(f"m{i}", self.ports.take(), self.ports.take()) for i in range(3)]
 
     def start(self):
-        peers = ",".join(f"{name}=http://127.0.0.1:{peer}" for name, _, peer in self.members)
-        for name, client, peer in self.members:
-            self.spawn("etcd", "--name", name, "--data-dir", self.folder / name,
-                       "--listen-client-urls", f"http://127.0.0.1:{client}",
-                       "--advertise-client-urls", f"http://127.0.0.1:{client}",
-                       "--listen-peer-urls", f"http://127.0.0.1:{peer}",
-                       "--initial-advertise-peer-urls", f"http://127.0.0.1:{peer}",
-                       "--initial-cluster", peers, "--initial-cluster-state", "new",
-                       "--quota-backend-bytes", str(8 << 30))
+        for number in range(len(self.members)):
+            self.start_member(number, ["127.0.0.1"] * len(self.members))
         self.port = quorate_cluster.wait_until(self.leader, 60, "etcd has a leader")
+
+    def start_member(self, number, hosts):
+        """The members reach each other at `hosts`. Clients always use loopback."""
+        peers = {name: f"http://{host}:{peer}"
+                 for (name, _, peer), host in zip(self.members, hosts)}
+        name, client, _ = self.members[number]
+        self.spawn("etcd", "--name", name, "--data-dir", self.folder / name,
+                   "--listen-client-urls", f"http://127.0.0.1:{client}",
+                   "--advertise-client-urls", f"http://127.0.0.1:{client}",
+                   "--listen-peer-urls", peers[name], "--initial-advertise-peer-urls", peers[name],
+                   "--initial-cluster", ",".join(f"{name}={url}" for name, url in peers.items()),
+                   "--initial-cluster-state", "new", "--quota-backend-bytes", str(8 << 30))
 
     def client_ports(self):
         return [port for _, port, _ in self.members]

@@ -8,10 +8,11 @@ GROUPS = {
     "ycsb": "YCSB", "alone": "One client", "one key": "One key", "pauses": "A member fails",
     "levels": "Levels", "conditions": "Conditions and counters", "timelines": "Timelines",
     "protocols": "HTTP/2 and gRPC", "ceilings": "Ceilings", "failures": "Failures",
-    "moves": "Nodes that come", "values": "Sizes of values", "connections": "Connections",
+    "moves": "Adding a node", "values": "Sizes of values", "connections": "Connections",
     "rates": "Fixed rates",
     "nodes": "Nodes", "keys": "Keys", "cache": "Data and cache", "tls": "TLS", "memory": "Memory"}
 HEAD = ["", "per second", "spread", "CPU µs", "p50 ms", "p99 ms", "p99.9 ms", "bad", ""]
+PAGE_COLUMNS = HEAD.index("p99.9 ms")
 
 
 class Results:
@@ -118,8 +119,8 @@ def plain_table(head, rows):
     return "\n".join(lines)
 
 
-def markdown_table(head, rows):
-    align = ["---" if i in (0, len(head) - 1) else "--:" for i in range(len(head))]
+def markdown_table(head, rows, ends_with_number=False):
+    align = ["---", *["--:"] * (len(head) - 2), "--:" if ends_with_number else "---"]
     return "\n".join("| " + " | ".join(str(cell) for cell in row).rstrip() + " |"
                      for row in [head, align, *rows])
 
@@ -132,18 +133,25 @@ def as_text(results, facts):
     return "\n\n".join(parts)
 
 
+def page_table(head, rows):
+    """The page has fewer columns than the terminal, and shows bad answers among the marks."""
+    if head != HEAD:
+        return markdown_table(head, rows)
+    return markdown_table([*head[:PAGE_COLUMNS], ""], [
+        [*cells[:PAGE_COLUMNS], marks if count == "0" else f"{count} bad {marks}".strip()]
+        for *cells, count, marks in rows])
+
+
 def as_markdown(results, facts, pictures):
-    parts = ["Measured by `tests/bench/run`; every number is the median of the rounds. Keys are of "
-             "kind `mixed`, as in a new cluster, unless the row says otherwise.",
-             markdown_table(["", ""], [[name, fact] for name, fact in facts.items()]),
-             "### Goals\n\n" + markdown_table(GOAL_HEAD, results.goal_rows())]
-    parts += [f"### {title}\n\n{markdown_table(head, rows)}"
+    parts = ["; ".join(f"{name}: {fact}" for name, fact in facts.items()) + "."]
+    parts += [f"### {title}\n\n{page_table(head, rows)}"
               for title, head, rows in results.tables()]
     parts += [f"![{title}]({path})" for title, path in pictures]
     return "\n\n".join(parts)
 
 
-def replace_between(document, text):
-    """The document with what stands between the two markers replaced."""
-    before, rest = document.split(BEGIN)
-    return f"{before}{BEGIN}\n\n{text}\n\n{END}{rest.split(END)[1]}"
+def replace_between(document, text, name="results"):
+    """The document with what stands between the two markers of this name replaced."""
+    begin, end = BEGIN.replace("results", name), END.replace("results", name)
+    before, rest = document.split(begin)
+    return f"{before}{begin}\n\n{text}\n\n{end}{rest.split(end)[1]}"

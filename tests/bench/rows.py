@@ -384,7 +384,7 @@ def move_rows(data):
         at_rest = own_load(f"{method} strong {data}", ours(method, "level=strong", data),
                            "--rate", MOVE_RATE)
         for name, run in (("at rest", three_times(at_rest)),
-                          ("a node comes", while_one_comes(three_times(at_rest)))):
+                          ("a node is added", while_one_comes(three_times(at_rest)))):
             yield Row("moves", f"strong {method}, {name}", "moves", run, (data,), True)
 
 

@@ -316,4 +316,4 @@ def prepare():
 def tools():
     """Programs that are built to measure with. That of the engine is there where its source is."""
     engine = ["engine"] if (HERE / "engine.c").exists() else []
-    return ["load", "http2", "ycsb", *engine]
+    return ["load", "http2", "ycsb", "wire", *engine]

@@ -16,6 +16,8 @@ import xml.dom.minidom
 
 sys.dont_write_bytecode = True
 import charts  # noqa: E402
+import distance  # noqa: E402
+import distance_rows  # noqa: E402
 import generators  # noqa: E402
 import goals  # noqa: E402
 import instructions  # noqa: E402
@@ -147,9 +149,58 @@ class Report(unittest.TestCase):
         self.assertNotIn("old", new)
         self.assertEqual(report.replace_between(new, "x").count("x"), 1)
 
+    def test_the_page_shows_bad_answers_and_no_goals(self):
+        text = report.as_markdown(self.results, {}, [])
+        self.assertIn("| etcd: put | 40 | 0% | 25000.0 | 0.50 | 4.00 | 2 bad loaded |", text)
+        self.assertNotIn("reached", text)
+
     def test_markdown_has_as_many_cells_as_its_head(self):
         lines = report.markdown_table(report.HEAD, [self.results.cells("etcd: put")]).split("\n")
         self.assertEqual({line.count("|") for line in lines}, {len(report.HEAD) + 1})
+
+
+def place_of(ms, **more):
+    return {"requests": 9, "per_second": 100, "p50_us": 1000 * ms, "p99_us": 2000 * ms,
+            "applied": 10, "failed": 0, "wrong": 0, "lost": 0, **more}
+
+
+class Distance(unittest.TestCase):
+    ROWS = {row.name: row for row in distance_rows.ROWS}
+    REGIONS = distance_rows.LAYOUTS["regions"]
+
+    def test_the_limit_depends_on_level_and_place(self):
+        for name, limits in (("GET session", [0, 0, 0]), ("PUT eventual", [1, 1, 1]),
+                             ("GET quorum", [30, 30, 60]), ("create", [31, 31, 61]),
+                             ("PUT all", [61, 71, 71])):
+            self.assertEqual([distance_rows.find_limit(self.ROWS[name], self.REGIONS, place, 1)
+                              for place in range(3)], limits, name)
+
+    def test_tables_show_the_worst_place_and_failures(self):
+        results = {
+            (self.ROWS["PUT strong"], "Quorate"): [place_of(31), place_of(62), place_of(61)],
+            (self.ROWS["PUT strong"], "etcd"): [place_of(32), place_of(0, requests=0), place_of(9)],
+            (self.ROWS["PUT, 64 clients"], "Quorate"): [place_of(5, failed=2), place_of(7, lost=1)]}
+        text = distance_rows.make_comparison(results, self.REGIONS, 1)
+        self.assertIn("| PUT strong | 31/31/61 | 31/62/61 | 2.00 | 32/none/9.0 |", text)
+        self.assertIn("| PUT, 64 clients | 200 (3 failed) | 14 |", text)
+        self.assertIn("| `strong` |  | 31/62/61 |", distance_rows.make_levels_table(results))
+
+    def test_accounts_must_add_up(self):
+        def check(balances, failed=0):
+            return distance.check_books(balances, "fee", [place_of(1, failed=failed)])
+
+        self.assertIsNone(check({"a": -10, "fee": 10}))
+        self.assertIsNone(check({"a": -11, "fee": 11}, failed=1))
+        self.assertIn("add up to 1,", check({"a": -9, "fee": 10}))
+        self.assertIn("fee account has 11", check({"a": -11, "fee": 11}))
+        self.assertIn("fee account has 9", check({"a": -9, "fee": 9}, failed=1))
+        self.assertIn("no accounts", check({}))
+
+    def test_both_pages_have_a_place_for_each_layout(self):
+        for page in (distance.LEVELS_PAGE, distance.BENCHMARK_PAGE):
+            for name in distance_rows.LAYOUTS:
+                self.assertIn("new table",
+                              report.replace_between(page.read_text(), "new table", name))
 
 
 class Pictures(unittest.TestCase):

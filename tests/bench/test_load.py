@@ -16,8 +16,10 @@ import time
 import unittest
 
 sys.dont_write_bytecode = True
+import distance  # noqa: E402
 import generators  # noqa: E402
 from peers import Etcd, Redis  # noqa: E402
+from places import read_etcd_balances  # noqa: E402
 from systems import (BIN, TAG, Quorate, http_request, path_of, quorate_cluster,  # noqa: E402
                      write_requests)
 
@@ -168,6 +170,23 @@ class Http2(unittest.TestCase):
         etcd.check("key", 9, 100)
         path = write_requests(etcd.folder / "unknown", [Etcd.call("Nothing", b"")])
         self.assertGreater(generators.http2(etcd.port, path, 1, 1, 1)["refused"], 0)
+
+
+class Transfers(unittest.TestCase):
+    @unittest.skipUnless(shutil.which("etcd"), "needs etcd (package etcd-server)")
+    def test_clients_of_etcd_lose_no_money_in_conflicts(self):
+        etcd, results = Etcd(), []
+        self.addCleanup(etcd.remove)
+        etcd.start()
+
+        def has_moved_money():
+            results.append(generators.ycsb(etcd, "transfer", "--keys", 5, "--accounts", 3,
+                                           "--clients", 4, "--uniform", "--fee", "user-fee"))
+            return sum(result["applied"] for result in results) > 1
+
+        quorate_cluster.wait_until(has_moved_money, 30, "transfers succeed")
+        self.assertIsNone(
+            distance.check_books(read_etcd_balances(etcd.port, "user"), "user-fee", results))
 
 
 class Delay(unittest.TestCase):

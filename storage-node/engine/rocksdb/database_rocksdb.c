@@ -85,7 +85,9 @@ static void set_options(rocksdb_options_t *options, const struct quo_engine_opti
     rocksdb_options_set_create_if_missing(options, 1);
     rocksdb_options_set_create_missing_column_families(options, 1);
     rocksdb_options_set_paranoid_checks(options, 1);
-    /* Incomplete records at the end are dropped, and other damage is an error; see wal_check.h. */
+    /* Incomplete records at the end are dropped, and other damage is an error; see wal_check.h.
+     * A log that was zeroed in advance would spare each sync its metadata, but a torn write would
+     * be harder to tell from damage. */
     rocksdb_options_set_wal_recovery_mode(options,
                                           rocksdb_tolerate_corrupted_tail_records_recovery);
     rocksdb_options_set_db_write_buffer_size(options, wanted->write_buffer_bytes);
