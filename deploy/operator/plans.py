@@ -1,6 +1,7 @@
 """quorate replace, add, remove and their like: changes of the cluster, shown before they begin."""
 import argparse
 import datetime
+import pathlib
 import sys
 import time
 import urllib.parse
@@ -69,6 +70,8 @@ def _parser(subparsers, name: str, run, text: str, more: str) -> argparse.Argume
                              "again")
     parser.add_argument("--accept-loss", action="store_true",
                         help="continue even if completed writes may be lost")
+    # quorate try reads the number of the plan from this file, once the plan has begun.
+    parser.add_argument("--plan-file", type=pathlib.Path, help=argparse.SUPPRESS)
     parser.set_defaults(run=run)
     return parser
 
@@ -360,6 +363,8 @@ def _carry_out(client: Client, args: argparse.Namespace, spec: Dict[str, Any], w
         return 1
     number = _begin(client, plan)
     try:
+        if args.plan_file:
+            args.plan_file.write_text(str(number))
         print(f"Plan {number} is under way. Take back: quorate cancel {number}", flush=True)
         if args.no_wait:
             return 0

@@ -51,8 +51,10 @@ void quo_admin_free(struct quo_admin *admin);
 /* The pages, apart from HTTP. */
 
 /* Whether the node should get requests, with a line that says why not; another line says what is
- * wrong with it though it serves. */
-bool quo_admin_ready(const struct quo_admin_options *options, bool draining, struct quo_text *text);
+ * wrong with it though it serves. Always sets *ret_awaits, which tells programs what the node waits
+ * for: "add", "catch-up" or NULL. */
+bool quo_admin_ready(const struct quo_admin_options *options, bool draining, struct quo_text *text,
+                     const char **ret_awaits);
 void quo_admin_metrics(const struct quo_admin_options *options, struct quo_text *text);
 
 /* What the node says of its voting: voting.c. */

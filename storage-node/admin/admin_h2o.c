@@ -72,8 +72,13 @@ static void answer_text(h2o_req_t *req, int status, const char *reason, const ch
 static void answer_ready(h2o_req_t *req, struct quo_admin *admin)
 {
     struct quo_text text = {0};
+    const char *awaits;
+    const bool is_ready = quo_admin_ready(&admin->options, admin->draining, &text, &awaits);
 
-    if (quo_admin_ready(&admin->options, admin->draining, &text))
+    if (awaits != NULL)
+        h2o_add_header_by_str(&req->pool, &req->res.headers, H2O_STRLIT("awaits"), 0, NULL, awaits,
+                              strlen(awaits));
+    if (is_ready)
         answer_text(req, 200, "OK", text.failed ? "ready\n" : text.data);
     else
         answer_text(req, 503, "Service Unavailable", text.failed ? "not ready\n" : text.data);

@@ -5,7 +5,8 @@
 
 #define LABELS_MAX (QUO_NAME_MAX + 64u)
 
-bool quo_admin_ready(const struct quo_admin_options *options, bool draining, struct quo_text *text)
+bool quo_admin_ready(const struct quo_admin_options *options, bool draining, struct quo_text *text,
+                     const char **ret_awaits)
 {
     const char *failure = options->engine_failure(options->context);
     const int own = quo_map_node(options->map, options->replica);
@@ -14,7 +15,7 @@ bool quo_admin_ready(const struct quo_admin_options *options, bool draining, str
     struct quo_text clause = {0};
 
     quo_server_voting(options->server, &voting);
-
+    *ret_awaits = NULL;
     if (draining) {
         quo_text_add(text, "not ready: stopping\n");
     } else if (!quo_server_writable(options->server)) {
@@ -24,13 +25,16 @@ bool quo_admin_ready(const struct quo_admin_options *options, bool draining, str
         quo_text_add(text, "not ready: starting\n");
     } else if (own < 0 && !*options->was_removed) {
         quo_text_add(text, "not ready: waits to be added to the cluster (quorate add)\n");
+        *ret_awaits = "add";
     } else if (own < 0 || options->map->nodes[own].port == 0) {
         quo_text_add(text,
                      "not ready: was removed from the cluster; switch it off, unless it waits "
                      "to be added again (quorate add)\n");
+        *ret_awaits = "add";
     } else if (quo_voting_text(&voting, options->map, &clause)) {
         quo_text_add(text, "not ready: %s\n", clause.failed ? "does not vote" : clause.data);
         quo_text_free(&clause);
+        *ret_awaits = voting.met_twin == 0 && voting.partitions > 0 ? "catch-up" : NULL;
     } else if (slow_ms > 0) {
         quo_text_add(text, "not ready: its disk is slow; a commit takes %" PRIu64 " ms\n", slow_ms);
     } else {

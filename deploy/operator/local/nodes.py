@@ -1,9 +1,9 @@
 """Adds, replaces and removes nodes of a local cluster, with the operator's commands for that."""
-import re
 import shutil
 import signal
 import subprocess
 import sys
+import tempfile
 from typing import Callable, List
 
 from client import Failure
@@ -63,22 +63,23 @@ def _with_new_node(processes: Processes, arguments: Callable[[str], List[str]]) 
 
 def _operate(processes: Processes, proxy: str, arguments: List[str]) -> int:
     """Runs the command of a plan, and follows the map if it is certain what became of the plan."""
-    folder, printed = processes.folder, ""
+    folder, printed = processes.folder, False
     command = [sys.executable, str(HOME / "quorate"), "--url", folder.url(proxy)]
     if folder.is_guarded():
         command += ["--cacert", f"{folder.path}/certificates/authority.pem",
                     "--header", f"@{folder.path}/admin.header"]
     # Ctrl-C is for that command alone, whose last words matter.
     handler = signal.signal(signal.SIGINT, lambda *_: None)
-    with subprocess.Popen(command + arguments, stdout=subprocess.PIPE, errors="replace") as run:
-        for line in run.stdout or ():
-            print(line, end="")
-            printed += line
+    with tempfile.NamedTemporaryFile("r", dir=folder.path) as number:
+        command += [arguments[0], "--plan-file", number.name, *arguments[1:]]
+        with subprocess.Popen(command, stdout=subprocess.PIPE, errors="replace") as run:
+            for line in run.stdout or ():
+                print(line, end="")
+                printed = True
+        epoch = int(number.read() or 0)
     signal.signal(signal.SIGINT, handler)
-    # It says first what would move, and then, once the plan has begun, its number: that is the
-    # epoch of its first map, which a proxy gets to know a moment later.
-    begun = re.search(r"(?m)^Plan ([0-9]+) is under way", printed)
-    epoch = int(begun[1]) if begun else 0
-    if begun or run.returncode == 0 or not printed:
-        wait_until(lambda: processes.follow_map(epoch), READY_SECONDS if begun else 0)
+    # A plan's number is the epoch of its first map, which a proxy learns a moment later. The
+    # command prints what would move before it begins, so without output nothing has begun.
+    if epoch or run.returncode == 0 or not printed:
+        wait_until(lambda: processes.follow_map(epoch), READY_SECONDS if epoch else 0)
     return run.returncode if run.returncode >= 0 else 128 - run.returncode

@@ -192,17 +192,18 @@ class Processes:
         return self.ask(name, "/readyz?quorum=1", timeout=2).status == 200
 
     def waits_to_be_added(self, name: str) -> bool:
-        return "waits to be added" in self.ask(name, "/readyz", timeout=2).body
+        return self.ask(name, "/readyz", timeout=2).headers.get("awaits") == "add"
 
     def await_start(self, name: str) -> str:
-        """Returns "" when it is ready or waits to be added, and the words of a node that has to
-        get something back from the others first."""
+        """Returns "" once the process is ready or waits to be added. If a node has to catch up
+        first, returns its explanation."""
         def has_begun() -> bool:
             return self.is_ready(name) or self.waits_to_be_added(name)
 
         def lack() -> str:
-            words = self.ask(name, "/readyz", timeout=2).body.strip().removeprefix("not ready: ")
-            return words if words.startswith("does not vote in ") else ""
+            answer = self.ask(name, "/readyz", timeout=2)
+            is_catching_up = answer.headers.get("awaits") == "catch-up"
+            return answer.body.strip().split(": ", 1)[-1] if is_catching_up else ""
 
         wait_until(lambda: has_begun() or lack() or not self.pid(name), READY_SECONDS)
         words = lack()

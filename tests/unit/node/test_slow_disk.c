@@ -30,8 +30,10 @@ static void expect_readiness(struct harness *h, const char *expected)
                                               .engine_failure = no_failure,
                                               .engine_advice = no_advice};
     struct quo_text text = {0};
+    const char *awaits;
 
-    assert_int_equal(quo_admin_ready(&options, false, &text), expected[0] == 'r');
+    assert_int_equal(quo_admin_ready(&options, false, &text, &awaits), expected[0] == 'r');
+    assert_null(awaits);
     assert_string_equal(text.data, expected);
     quo_text_free(&text);
 }
