@@ -265,9 +265,12 @@ export class Quorate {
      * are bigints. */
     batch(lines: Iterable<Line>, options?: CallOptions): Promise<LineAnswer[]>;
     /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. If a condition or bound
-     * does not hold, throws ConditionFailed, and `line` of that says whose. A `check` line has a
-     * condition and writes nothing. If all are `get`, they show the values of one moment. A
-     * transfer is of no session: to see it at once, read at level "strong". */
+     * does not hold, throws ConditionFailed, whose `line` says which. A `check` line has a
+     * condition and writes nothing. If all are `get`, they show the values as of one moment.
+     * Sessions do not track transactions: to see one at once, read at level "strong". */
+    transaction(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
+        Promise<LineAnswer[]>;
+    /** The name of `transaction` in earlier releases. */
     transfer(lines: Iterable<Line>, options?: CallOptions & { idempotencyKey?: string }):
         Promise<LineAnswer[]>;
 }
@@ -292,7 +295,7 @@ export class QuorateError extends Error {
     readonly receipt?: Receipt;
     /** Of the current value, if a condition was not met. */
     readonly etag?: string;
-    /** Of a transfer that was refused: the number of the line, from 1. */
+    /** The line, counted from 1, for which a transaction was refused. */
     readonly line?: number;
     /** Where a proxy tells what became of the write, if it is unknown. */
     readonly operation?: string;

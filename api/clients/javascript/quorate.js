@@ -35,7 +35,7 @@ const FOLLOWED_MAX = 10000; // keys with one prefix; new entries of a timeline
 const LATE_ENTRIES = 50, LATE_TIME = 10000;
 const PAGE = 1000; // keys, entries or elements
 const BATCH_LINES = 256, BATCH_LENGTH = 2 * 1024 * 1024; // of one request
-const TRANSFER_LINES = 16;
+const TRANSACTION_LINES = 16;
 const READS = ['get', 'entries', 'elements', 'counter']; // lines of a batch that change nothing
 const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // of one request; of one element
 
@@ -812,11 +812,16 @@ export class Quorate {
             !this.#reliesOnSession(line) && !(line.isOnce && line.doubt)));
     }
 
-    async transfer(lines, options) {
+    /** The name of `transaction` in earlier releases. */
+    transfer(lines, options) {
+        return this.transaction(lines, options);
+    }
+
+    async transaction(lines, options) {
         const call = this.#begin(options, ['timeout', 'idempotencyKey']);
         const ready = [];
         for (const line of several('lines', lines))
-            if (ready.push(packed(line)) > TRANSFER_LINES)
+            if (ready.push(packed(line)) > TRANSACTION_LINES)
                 break; // with one line too many the proxy refuses all
         const request = { method: 'POST', path: '/v1/batch', query: { atomic: 1 }, isTimed: true,
             isWrite: ready.some((line) => line.op !== 'get'),
@@ -824,7 +829,7 @@ export class Quorate {
             body: ready.map((line) => `${JSON.stringify(line)}\n`).join('') };
         for (;;) {
             try {
-                const answer = await (request.isWrite ? this.#write('transfer', request, call) :
+                const answer = await (request.isWrite ? this.#write('transaction', request, call) :
                     this.#read(request, call));
                 return told(linesOf(answer, ready.length), call);
             } catch (error) {
@@ -941,7 +946,7 @@ export class Quorate {
      * a write that has one cannot fall back to a weaker level. */
     async #needsKey(operation, { namespace, ask = {} }, hasCondition, call) {
         if (ask.else || !['put', 'delete', 'append'].includes(operation))
-            return !ask.else && ['patch', 'add', 'transfer'].includes(operation);
+            return !ask.else && ['patch', 'add', 'transaction'].includes(operation);
         const known = await this.#namespace(namespace, call);
         const disks = ask.dw ?? ask.w;
         const mayFallBack = 'write_else' in known && !ask.level && disks === undefined;

@@ -64,7 +64,7 @@ FOLLOWED_MAX = 10000  # keys with one prefix; new entries of a timeline
 LATE_ENTRIES, LATE_SECONDS = 50, 10
 PAGE = 1000  # keys, entries or elements
 BATCH_LINES, BATCH_BYTES = 256, 4 * 1024 * 1024  # of one request
-TRANSFER_LINES = 16
+TRANSACTION_LINES = 16
 ELEMENTS_MAX, ELEMENT_BYTES = 256, 1024  # of one request; of one element
 PIECE = 65536
 
@@ -107,7 +107,7 @@ class QuorateError(Exception):
     remedy       what to do
     receipt      what the replicas have confirmed, if any were asked
     etag         of the current value, if a condition was not met
-    line         of a transfer that was refused: the number of the line, from 1
+    line         the line, counted from 1, for which a transaction was refused
     operation    where a proxy tells what became of the write, if it is unknown
     idempotency_key  of the write: give it to the same call to continue it, also in another process
     """
@@ -1212,18 +1212,18 @@ class Quorate:
         return again + [line for line in lost if not self._relies_on_session(line) and
                         not (line.is_once and line.doubt)]
 
-    def transfer(self, lines: Iterable[Mapping[str, Any]], *,
-                 idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
-                 on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
+    def transaction(self, lines: Iterable[Mapping[str, Any]], *,
+                    idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
+                    on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
         """Changes 2 to 16 keys of kind cas: all lines take effect, or none. Lines and answers are
-        those of a batch. If a condition or bound does not hold, raises ConditionFailed, and `line`
-        of that says whose. A `check` line has a condition and writes nothing. If all lines are
-        `get`, they show the values of one moment.
+        those of a batch. If a condition or bound does not hold, raises ConditionFailed, whose
+        `line` says which. A `check` line has a condition and writes nothing. If all lines are
+        `get`, they show the values as of one moment.
 
-        A transfer is of no session: to see it at once, read at level "strong"."""
+        Sessions do not track transactions: to see one at once, read at level "strong"."""
         # With one line too many the proxy refuses all.
         ready = [_packed(line)
-                 for line in itertools.islice(_several("lines", lines), TRANSFER_LINES + 1)]
+                 for line in itertools.islice(_several("lines", lines), TRANSACTION_LINES + 1)]
         request = _Request("POST", "/v1/batch", {"atomic": "1"},
                            {"Content-Type": "application/x-ndjson"},
                            b"".join(_json(line) + b"\n" for line in ready), is_timed=True,
@@ -1233,7 +1233,7 @@ class Quorate:
             return _told(_lines_of(self._read(request, call), len(ready)), call)
         while True:
             try:
-                return _told(_lines_of(self._write("transfer", request, call), len(ready)), call)
+                return _told(_lines_of(self._write("transaction", request, call), len(ready)), call)
             except NotApplied as error:
                 # A proxy of an earlier release has given it up, and that is final for its key.
                 if error.slug != "operation-fenced" or call.is_key_given or \
@@ -1241,6 +1241,8 @@ class Quorate:
                     raise
                 call.key = call.doubt = None
                 call.sleep(random.uniform(0, PAUSE_MIN))
+
+    transfer = transaction  # its name in earlier releases
 
     # How a request is carried out
 
@@ -1301,7 +1303,7 @@ class Quorate:
         """Whether the write gets an Idempotency-Key. Where the last writer wins none is remembered,
         and a write that has one cannot fall back to a weaker level."""
         if "else" in ask or operation not in ("put", "delete", "append"):
-            return "else" not in ask and operation in ("patch", "add", "transfer")
+            return "else" not in ask and operation in ("patch", "add", "transaction")
         known = self._namespace(namespace, call)
         may_fall_back = "write_else" in known and not ask.keys() & {"level", "w", "dw"}
         if operation == "append":

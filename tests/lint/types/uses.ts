@@ -24,6 +24,7 @@ export async function use(): Promise<void> {
     console.log(answer.status, answer.problem?.detail);
     await q.transfer([{ op: 'add', ns: 'bank', key: 'a', by: -5 },
         { op: 'add', ns: 'bank', key: 'b', by: 5 }], { idempotencyKey: 'x' });
+    await q.transaction([{ op: 'get', ns: 'bank', key: 'a' }, { op: 'get', ns: 'bank', key: 'b' }]);
 }
 
 export async function feed(q: Quorate, signal: AbortSignal): Promise<void> {
