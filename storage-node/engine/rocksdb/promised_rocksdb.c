@@ -27,7 +27,7 @@ static void set_bit(_Atomic uint64_t *words, uint32_t number)
         atomic_fetch_or(&words[number / 64], UINT64_C(1) << number % 64);
 }
 
-void quo_promised_add(struct quo_promised *promised, struct quo_slice key)
+void quo_promise_filter_add(struct quo_promise_filter *promised, struct quo_slice key)
 {
     set_bit(promised->partitions, quo_database_partition(key));
     set_bit(promised->keys, hash_of(key));
@@ -42,7 +42,7 @@ static void seek_partition(rocksdb_iterator_t *iterator, uint32_t partition)
 }
 
 /* Adds the first KEYS_MAX keys, and after those only the first key of each partition. */
-static void add_all(struct quo_promised *promised, rocksdb_iterator_t *iterator)
+static void add_all(struct quo_promise_filter *promised, rocksdb_iterator_t *iterator)
 {
     uint32_t count = 0;
 
@@ -51,7 +51,7 @@ static void add_all(struct quo_promised *promised, rocksdb_iterator_t *iterator)
         struct quo_slice key;
 
         key.data = (const uint8_t *)rocksdb_iter_key(iterator, &key.len);
-        quo_promised_add(promised, key);
+        quo_promise_filter_add(promised, key);
         if (++count < KEYS_MAX) {
             rocksdb_iter_next(iterator);
             continue;
@@ -63,8 +63,8 @@ static void add_all(struct quo_promised *promised, rocksdb_iterator_t *iterator)
     }
 }
 
-void quo_promised_find(struct quo_promised *promised, rocksdb_t *db,
-                       rocksdb_column_family_handle_t *promises)
+void quo_promise_filter_find(struct quo_promise_filter *promised, rocksdb_t *db,
+                             rocksdb_column_family_handle_t *promises)
 {
     rocksdb_readoptions_t *options = rocksdb_readoptions_create();
     char *message = NULL;
@@ -83,21 +83,21 @@ void quo_promised_find(struct quo_promised *promised, rocksdb_t *db,
     rocksdb_free(message);
 }
 
-bool quo_promised_lacks(const struct quo_promised *promised, struct quo_slice key)
+bool quo_promise_filter_lacks(const struct quo_promise_filter *promised, struct quo_slice key)
 {
     return atomic_load(&promised->complete) && !atomic_load(&promised->too_many) &&
            !has_bit(promised->keys, hash_of(key));
 }
 
-bool quo_promised_any(struct quo_promised *promised, rocksdb_t *db,
-                      rocksdb_column_family_handle_t *promises, struct quo_slice lo,
-                      struct quo_slice hi)
+bool quo_promise_filter_any(struct quo_promise_filter *promised, rocksdb_t *db,
+                            rocksdb_column_family_handle_t *promises, struct quo_slice lo,
+                            struct quo_slice hi)
 {
     /* If hi is just a partition number, no key of that partition is below it. */
     const uint32_t end = quo_database_partition(hi) + (hi.len > 2);
 
     if (!atomic_load(&promised->complete))
-        quo_promised_find(promised, db, promises);
+        quo_promise_filter_find(promised, db, promises);
     if (!atomic_load(&promised->complete))
         return true;
     for (uint32_t partition = quo_database_partition(lo); partition < end; partition++)

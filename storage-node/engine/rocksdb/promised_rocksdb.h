@@ -19,7 +19,7 @@
 #define QUO_PROMISED_KEYS (1u << 23)       /* bits for hashes of keys: a mebibyte */
 
 /* Zero-initialise. Any thread may use it. */
-struct quo_promised {
+struct quo_promise_filter {
     _Atomic uint64_t partitions[QUO_PROMISED_MAX / 64]; /* one bit per partition */
     _Atomic uint64_t keys[QUO_PROMISED_KEYS / 64];      /* a bit for all keys of one hash */
     atomic_bool complete; /* the promises stored before opening have been added */
@@ -27,19 +27,19 @@ struct quo_promised {
 };
 
 /* Must be called before a promise is written. */
-void quo_promised_add(struct quo_promised *promised, struct quo_slice key);
+void quo_promise_filter_add(struct quo_promise_filter *promised, struct quo_slice key);
 
 /* Adds the promises that were stored before opening. Until this succeeds, any key may have one. */
-void quo_promised_find(struct quo_promised *promised, rocksdb_t *db,
-                       rocksdb_column_family_handle_t *promises);
+void quo_promise_filter_find(struct quo_promise_filter *promised, rocksdb_t *db,
+                             rocksdb_column_family_handle_t *promises);
 
 /* Whether there is certainly no promise of this key. */
-bool quo_promised_lacks(const struct quo_promised *promised, struct quo_slice key);
+bool quo_promise_filter_lacks(const struct quo_promise_filter *promised, struct quo_slice key);
 
-/* Returns whether there may be promises in [lo, hi). Calls quo_promised_find if that has not
+/* Returns whether there may be promises in [lo, hi). Calls quo_promise_filter_find if that has not
  * succeeded yet, and returns true if it fails. */
-bool quo_promised_any(struct quo_promised *promised, rocksdb_t *db,
-                      rocksdb_column_family_handle_t *promises, struct quo_slice lo,
-                      struct quo_slice hi);
+bool quo_promise_filter_any(struct quo_promise_filter *promised, rocksdb_t *db,
+                            rocksdb_column_family_handle_t *promises, struct quo_slice lo,
+                            struct quo_slice hi);
 
 #endif

@@ -103,7 +103,8 @@ void quo_rocks_release(struct quo_store *store, struct quo_pinned *pinned)
 
 bool quo_rocks_lacks(struct quo_store *store, enum quo_family family, struct quo_slice key)
 {
-    return family == QUO_FAMILY_PROMISE && quo_promised_lacks(&rocks_of(store)->promised, key);
+    return family == QUO_FAMILY_PROMISE &&
+           quo_promise_filter_lacks(&rocks_of(store)->promised, key);
 }
 
 void quo_rocks_end_turn(struct quo_store *store)
@@ -297,8 +298,8 @@ static void read_range(struct rocks_store *s, struct quo_range *range)
         return;
     }
     if (range->load.family == QUO_FAMILY_PROMISE && s->database.db != NULL &&
-        !quo_promised_any(&s->promised, s->database.db, s->database.families[QUO_FAMILY_PROMISE],
-                          range->lo, range->hi))
+        !quo_promise_filter_any(&s->promised, s->database.db,
+                                s->database.families[QUO_FAMILY_PROMISE], range->lo, range->hi))
         return;
     struct quo_rocksdb_scan scan = {.lo = range->lo,
                                     .hi = range->hi,

@@ -44,7 +44,7 @@ struct rocks_store {
     struct quo_database database; /* stays closed if reopening failed */
     _Atomic size_t pins;
     _Atomic(struct quo_store_snapshot *) snapshots; /* the loop's; others only test for NULL */
-    struct quo_promised promised;
+    struct quo_promise_filter promised;
 
     /* The writer. */
     pthread_t writer;

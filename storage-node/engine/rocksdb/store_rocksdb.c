@@ -82,7 +82,8 @@ static void *run_keeper(void *store)
     count_nothing();
     pthread_rwlock_rdlock(&s->gate);
     if (s->database.db != NULL)
-        quo_promised_find(&s->promised, s->database.db, s->database.families[QUO_FAMILY_PROMISE]);
+        quo_promise_filter_find(&s->promised, s->database.db,
+                                s->database.families[QUO_FAMILY_PROMISE]);
     pthread_rwlock_unlock(&s->gate);
     for (;;) {
         if (poll(&bell, 1, wait_ms) > 0)

@@ -45,7 +45,7 @@ void quo_rocks_batch_put(struct quo_store *store, struct quo_batch *batch, enum 
     struct rocks_store *s = rocks_of(store);
 
     if (family == QUO_FAMILY_PROMISE)
-        quo_promised_add(&s->promised, key);
+        quo_promise_filter_add(&s->promised, key);
     if (s->database.db == NULL)
         batch->incomplete = true;
     else
