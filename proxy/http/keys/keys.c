@@ -4,6 +4,7 @@
 #include "proxy/collections/sum.h"
 #include "proxy/http/common/session.h"
 #include "proxy/http/server/exchange.h"
+#include "proxy/service/reads/note_lookup.h"
 #include "quorate/note.h"
 
 static void answer_key(struct quo_http_exchange *exchange, const struct quo_response *response)
@@ -23,12 +24,6 @@ static void answer_key(struct quo_http_exchange *exchange, const struct quo_resp
 
 /* If a key's record no longer remembers an operation, a second read looks for its note. */
 
-/* This is kept in the request's pool while the note is read. */
-struct asking {
-    struct quo_response response; /* From the key's read, without the record's value. */
-    uint8_t ring[];
-};
-
 /* Returns whether the requested operation is missing from its key's record and may have become a
  * note (quorate/note.h). */
 static bool may_be_noted(const struct quo_operation *operation, const struct quo_response *response)
@@ -41,39 +36,15 @@ static bool may_be_noted(const struct quo_operation *operation, const struct quo
                                    operation->ns->retention_s);
 }
 
-/* Adds the note's entry to the saved ring, as if the record still remembered the operation. */
-static void take_note(struct asking *asking, const struct quo_operation *operation,
-                      const struct quo_response *response)
-{
-    struct quo_ring_past past = {.ring = quo_slice(NULL, 0)};
-    struct quo_ring_entry entry;
-
-    if (quo_note_decode(&response->record, &operation->id.opid, &entry) == QUO_OK &&
-        quo_ring_append(&past, &entry, operation->ns->retention_s, asking->ring, &past) == QUO_OK)
-        asking->response.record.ring = past.ring;
-}
-
 static void on_note(void *context, const struct quo_response *response)
 {
     struct quo_http_exchange *exchange = context;
-    struct asking *asking;
 
     /* If the request is gone, so is `kept`, which was in its pool. */
-    if (exchange->request == NULL) {
+    if (exchange->request == NULL)
         quo_http_exchange_resume(exchange, NULL);
-        return;
-    }
-    asking = exchange->kept;
-    if (response->verdict == QUO_VERDICT_FOUND) {
-        take_note(asking, &exchange->operation, response);
-    } else if (response->verdict == QUO_VERDICT_REFUSED && response->refusal == QUO_BAD_KIND) {
-        /* Replicas of an older release have no notes, so only the record counts. */
-        asking->response.record.ring = quo_slice(NULL, 0);
-    } else if (response->verdict != QUO_VERDICT_ABSENT) {
-        answer_key(exchange, response);
-        return;
-    }
-    answer_key(exchange, &asking->response);
+    else
+        answer_key(exchange, quo_note_lookup_end(exchange->kept, response));
 }
 
 static uint32_t left_ms(const struct quo_http_exchange *exchange)
@@ -85,33 +56,19 @@ static uint32_t left_ms(const struct quo_http_exchange *exchange)
     return spent_ms < timeout_ms ? timeout_ms - (uint32_t)spent_ms : QUO_TIMEOUT_MIN_MS;
 }
 
-/* Reads the note, and answers as if the record contained it. */
 static void ask_for_note(struct quo_http_exchange *exchange, const struct quo_response *response)
 {
     const struct quo_operation *operation = &exchange->operation;
-    const struct quo_ask ask = {.has_level = true,
-                                .level = QUO_LEVEL_QUORUM,
-                                .r = -1,
-                                .w = -1,
-                                .dw = -1,
-                                .timeout_ms = left_ms(exchange)};
-    struct quo_request request = {
-        .type = QUO_REQUEST_GET, .ns = operation->ns, .collection = QUO_COLLECTION_NOTES};
+    struct quo_note_lookup *lookup =
+        quo_http_exchange_alloc(exchange, sizeof *lookup + response->record.ring.len);
     uint8_t key[QUO_NOTE_KEY_SIZE];
-    const struct quo_slice ring = response->record.ring;
-    struct asking *asking = quo_http_exchange_alloc(exchange, sizeof *asking + ring.len);
     struct quo_begun begun = {0};
-    char why[256];
 
-    QUO_INVARIANT(quo_consistency_resolve(operation->ns, &ask, false, &request.consistency, why,
-                                          sizeof why) == QUO_OK);
-    quo_note_key(operation->ns->id, operation->key, &operation->id.opid, key);
-    request.key = quo_slice(key, sizeof key);
-    memcpy(asking->ring, ring.data, ring.len);
-    asking->response = *response;
-    asking->response.record.ring = quo_slice(asking->ring, ring.len);
-    asking->response.record.value = asking->response.record.content_type = quo_slice(NULL, 0);
-    exchange->kept = asking;
+    lookup->ns = operation->ns;
+    lookup->opid = operation->id.opid;
+    exchange->kept = lookup;
+    const struct quo_request request =
+        quo_note_lookup_begin(lookup, operation->key, response, left_ms(exchange), key);
     quo_http_exchange_begun(exchange,
                             quo_service_submit(exchange->http->options.service, &request, on_note,
                                                exchange, &begun.ticket),
