@@ -2,8 +2,6 @@
 
 #include <stdlib.h>
 
-#include "proxy/service/state.h"
-
 static size_t size_of(const struct quo_request *request)
 {
     return request->key.len + request->write.content_type.len + request->write.value.len;

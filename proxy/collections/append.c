@@ -11,7 +11,6 @@
 
 #include "proxy/collections/claim.h"
 #include "proxy/collections/timeline.h"
-#include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
 struct append {
@@ -51,8 +50,8 @@ static void finish(struct append *a, struct quo_response *response, bool is_repl
 
     response->receipt.level = quo_job_level(&a->want, &response->receipt);
     response->elapsed_us = quo_job_elapsed_us(&a->job);
-    quo_count(&a->job.service->stats.appends, 1);
-    quo_count(&a->job.service->stats.appends_replayed, is_replayed);
+    quo_count(&a->job.stats->appends, 1);
+    quo_count(&a->job.stats->appends_replayed, is_replayed);
     if (quo_job_answers(&a->job))
         a->answer(a->context, &answer);
     quo_job_end(&a->job);
@@ -232,7 +231,7 @@ static enum quo_status store_entry(struct append *a)
                                                            : QUO_BAD_KIND;
     }
     if (QUO_MUTANT(CLAIM_BEFORE_ENTRY) && a->id.is_keyed && !a->is_claimed) {
-        a->id.version = quo_tick(a->job.service, QUO_VERSION_NONE);
+        a->id.version = quo_job_tick(&a->job);
         return store_claim(a);
     }
     return submit(a, &request, on_entry_stored);

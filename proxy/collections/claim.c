@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 #include "proxy/collections/rules/set.h"
-#include "proxy/service/state.h"
+#include "proxy/service/scan/scans.h"
 #include "quorate/testpoints.h"
 
 bool quo_claim_read(const struct quo_response *response, struct quo_claim *ret)
@@ -88,7 +88,7 @@ static void write_tombstone(struct quo_claim_closing *c)
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     /* The random part keeps the id apart from those of attempts and of other deletions. */
     const struct quo_entry_id id = {
-        .version = {c->claim.version.hlc + 1, quo_random(c->job->service->env)},
+        .version = {c->claim.version.hlc + 1, quo_random(c->job->env)},
         .is_keyed = true,
         .opid = c->opid,
     };
@@ -109,7 +109,7 @@ static void write_tombstone(struct quo_claim_closing *c)
 
 void quo_claim_close(struct quo_claim_closing *c)
 {
-    const uint64_t now_ms = quo_now_ms(c->job->service);
+    const uint64_t now_ms = quo_service_now_ms(c->job->service);
     const uint64_t until_ms =
         quo_version_ms(c->claim.version) + c->ns->retention_s * UINT64_C(1000);
     uint8_t key[QUO_TIMELINE_KEY_MAX];
@@ -140,7 +140,7 @@ struct leftover {
 
 static void release_leftover(struct quo_job *job)
 {
-    job->service->scans.repairs--;
+    quo_scan_count_repair(job->service, false);
     free(job);
 }
 
@@ -185,8 +185,8 @@ static void on_leftover_claim(void *context, const struct quo_response *response
     struct quo_request request = {
         .type = QUO_REQUEST_DELETE,
         .naming = QUO_NAMED_SO,
-        .version =
-            quo_dot_removal(quo_version_max(l->sealed, response->gate), quo_now_ms(l->job.service)),
+        .version = quo_dot_removal(quo_version_max(l->sealed, response->gate),
+                                   quo_service_now_ms(l->job.service)),
         .key = quo_slice(l->key, l->key_len),
     };
     submit_to_all(l, &request, on_leftover_deleted);
@@ -206,7 +206,7 @@ void quo_leftover_delete(struct quo_service *service, const struct quo_namespace
         return;
     struct leftover *l = QUO_CONTAINER_OF(job, struct leftover, job);
     job->release = release_leftover;
-    service->scans.repairs++;
+    quo_scan_count_repair(service, true);
     l->ns = ns;
     l->version = id->version;
     l->sealed = sealed;

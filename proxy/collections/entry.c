@@ -5,7 +5,6 @@
 
 #include "proxy/collections/claim.h"
 #include "proxy/collections/timeline.h"
-#include "proxy/service/state.h"
 
 struct entry {
     struct quo_job job;

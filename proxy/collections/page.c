@@ -9,7 +9,6 @@
 
 #include "proxy/collections/claim.h"
 #include "proxy/collections/timeline.h"
-#include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
 /* Times that one scan is done again: each needs another attempt of the same operation under way. */
@@ -103,7 +102,7 @@ static void answer(struct page *p, const struct quo_page_entry *entries)
     ret.receipt.level = p->want.level;
     if (p->more && quo_entry_key_parse(quo_slice(p->after, p->after_len), &last))
         ret.before = last.version;
-    quo_count(&p->job.service->stats.pages, 1);
+    quo_count(&p->job.stats->pages, 1);
     if (quo_job_answers(&p->job))
         p->answer(p->context, &ret);
 }
@@ -266,7 +265,7 @@ static void judge(struct page *p)
     }
     if (must_scan_again(p)) {
         QUO_PROBE(PAGE_SCANNED_AGAIN);
-        quo_count(&p->job.service->stats.pages_again, 1);
+        quo_count(&p->job.stats->pages_again, 1);
         p->again++;
         forget_batch(p);
         go_on(p);
@@ -504,7 +503,7 @@ enum quo_status quo_service_page(struct quo_service *service,
         p->after_len = quo_entry_bound(request->name, request->before, p->after);
     uint8_t prefix[QUO_TIMELINE_KEY_MAX];
     const struct quo_slice key = quo_slice(prefix, quo_entry_prefix(request->name, prefix));
-    p->partition = quo_map_partition(service->map, id, key);
+    p->partition = quo_map_partition(job->map, id, key);
     p->list = calloc(request->limit, sizeof *p->list);
     quo_job_begin(job, ret_job);
     return quo_job_begun(ret_job, p->list != NULL ? scan(p) : QUO_NO_MEMORY);

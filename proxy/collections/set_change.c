@@ -9,7 +9,6 @@
 #include <stdlib.h>
 
 #include "proxy/collections/set.h"
-#include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
 struct change;
@@ -83,7 +82,7 @@ static void finish(struct change *c)
     quo_receipt_count(&response.receipt.round_trips, c->looked);
     response.receipt.level = quo_job_level(&c->want, &response.receipt);
     response.elapsed_us = quo_job_elapsed_us(&c->job);
-    quo_count(&c->job.service->stats.set_changes, 1);
+    quo_count(&c->job.stats->set_changes, 1);
     if (quo_job_answers(&c->job))
         c->answer(c->context, &answer);
     quo_job_end(&c->job);
@@ -221,7 +220,7 @@ static bool is_deleted(const struct quo_scan_item *item)
 static void delete_dot(struct element *element, const struct quo_scan_item *item)
 {
     struct change *c = element->change;
-    const uint64_t now_ms = quo_wall_ms(c->job.service->env);
+    const uint64_t now_ms = quo_wall_ms(c->job.env);
     struct quo_request request = {
         .type = QUO_REQUEST_DELETE,
         .key = item->key,
@@ -375,7 +374,7 @@ enum quo_status quo_service_set_change(struct quo_service *service,
     memcpy(c->bytes, request->name.data, request->name.len);
     memcpy(c->bytes + c->name_len, request->elements.data, request->elements.len);
     c->partition = quo_map_partition(
-        service->map, id, quo_slice(prefix, quo_collection_prefix(request->name, prefix)));
+        job->map, id, quo_slice(prefix, quo_collection_prefix(request->name, prefix)));
     quo_job_begin(job, ret_job);
     c->elements = calloc(c->count, sizeof *c->elements);
     if (c->elements == NULL)

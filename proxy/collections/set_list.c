@@ -2,7 +2,6 @@
 #include <stdlib.h>
 
 #include "proxy/collections/set.h"
-#include "proxy/service/state.h"
 
 struct list {
     struct quo_job job;
@@ -49,7 +48,7 @@ static void finish(struct list *l)
     answer.receipt.level = l->want.level;
     if (l->more && l->after_len > name_len && l->after_len <= name_len + QUO_ELEMENT_TAIL_MAX)
         answer.after = quo_slice(l->after + name_len, l->after_len - name_len);
-    quo_count(&l->job.service->stats.set_lists, 1);
+    quo_count(&l->job.stats->set_lists, 1);
     if (quo_job_answers(&l->job))
         l->answer(l->context, &answer);
     quo_job_end(&l->job);
@@ -195,7 +194,7 @@ enum quo_status quo_service_set_list(struct quo_service *service,
         memcpy(l->after + l->after_len, request->after.data, request->after.len);
         l->after_len += request->after.len;
     }
-    l->partition = quo_map_partition(service->map, id, quo_slice(l->prefix, l->prefix_len));
+    l->partition = quo_map_partition(job->map, id, quo_slice(l->prefix, l->prefix_len));
     quo_job_begin(job, ret_job);
     return quo_job_begun(ret_job, scan(l));
 }

@@ -4,7 +4,6 @@
 
 #include <stdlib.h>
 
-#include "proxy/service/state.h"
 #include "quorate/testpoints.h"
 
 #define KEY_MAX (2 + QUO_COLLECTION_NAME_MAX + QUO_MARK_KEY_SUFFIX)
@@ -165,7 +164,7 @@ enum quo_status quo_service_sum(struct quo_service *service, const struct quo_su
     s->ns = request->ns;
     s->want = request->consistency;
     s->prefix_len = quo_collection_prefix(request->name, s->prefix);
-    s->partition = quo_map_partition(service->map, id, quo_slice(s->prefix, s->prefix_len));
+    s->partition = quo_map_partition(job->map, id, quo_slice(s->prefix, s->prefix_len));
     quo_job_begin(job, ret_job);
     return quo_job_begun(ret_job, scan(s));
 }

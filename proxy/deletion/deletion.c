@@ -13,7 +13,6 @@
 #include "proxy/collections/set.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/listing/list.h"
-#include "proxy/service/state.h"
 #include "quorate/slot.h"
 #include "quorate/testpoints.h"
 
@@ -460,9 +459,8 @@ static enum quo_status scan_records(struct deletion *d, const struct quo_consist
     const struct quo_scan_request request = {
         .ns = of->ns,
         .collection = of->collection,
-        .partition =
-            quo_map_partition(d->job.service->map, quo_collection_ns(of->ns->id, of->collection),
-                              quo_slice(prefix, len)),
+        .partition = quo_map_partition(d->job.map, quo_collection_ns(of->ns->id, of->collection),
+                                       quo_slice(prefix, len)),
         .prefix = quo_slice(prefix, len),
         .after = quo_slice(d->after, d->after_len),
         .limit = QUO_SCAN_COUNT_MAX,
@@ -556,7 +554,7 @@ enum quo_status quo_service_delete(struct quo_service *service,
         .dw = w,
         .timeout_ms = asked->timeout_ms,
     };
-    d->started_ms = quo_wall_ms(service->env);
+    d->started_ms = quo_wall_ms(job->env);
     d->response = (struct quo_response){.verdict = QUO_VERDICT_WRITTEN, .outcome = QUO_APPLIED};
     quo_job_begin(job, ret_job);
     find_targets(d);

@@ -2,8 +2,6 @@
 
 #include <stdlib.h>
 
-#include "proxy/service/state.h"
-
 struct held;
 
 struct held_key {

@@ -13,7 +13,6 @@
 #include "proxy/change/counter.h"
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/listing/presence.h"
-#include "proxy/service/state.h"
 #include "quorate/slot.h"
 #include "quorate/testpoints.h"
 

@@ -6,7 +6,6 @@
 #include "proxy/change/counter.h"
 #include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
-#include "proxy/service/state.h"
 
 struct presence {
     struct quo_job job;
@@ -142,8 +141,8 @@ static enum quo_status read_on(struct presence *p)
     const struct quo_scan_request request = {
         .ns = of->ns,
         .collection = of->collection,
-        .partition = quo_map_partition(p->job.service->map,
-                                       quo_collection_ns(of->ns->id, of->collection), prefix),
+        .partition =
+            quo_map_partition(p->job.map, quo_collection_ns(of->ns->id, of->collection), prefix),
         .prefix = prefix,
         .after = quo_slice(p->after, p->after_len),
         .limit = 1,

@@ -5,6 +5,11 @@
 #include "api/list.h"
 #include "proxy/service/state.h"
 
+struct quo_version quo_job_tick(const struct quo_job *job)
+{
+    return quo_tick(job->service, QUO_VERSION_NONE);
+}
+
 enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t bytes,
                             uint32_t timeout_ms, struct quo_job **ret)
 {
@@ -19,6 +24,9 @@ enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t byt
     if (job == NULL)
         return QUO_NO_MEMORY;
     job->service = service;
+    job->map = service->map;
+    job->env = service->env;
+    job->stats = &service->stats;
     job->bytes = bytes;
     job->started_us = quo_mono_us(service->env);
     job->deadline_us = job->started_us + timeout_ms * UINT64_C(1000);
@@ -35,7 +43,7 @@ bool quo_job_hold(struct quo_job *job, size_t bytes)
     struct quo_jobs *jobs = &job->service->jobs;
 
     if (bytes > QUO_JOBS_BYTES_MAX - jobs->bytes) {
-        quo_count(&job->service->stats.overloads, 1);
+        quo_count(&job->stats->overloads, 1);
         return false;
     }
     jobs->bytes += bytes;
@@ -92,13 +100,13 @@ bool quo_job_answers(struct quo_job *job)
 
 void quo_job_abandon(struct quo_job *job)
 {
-    quo_count(&job->service->stats.abandoned, 1);
+    quo_count(&job->stats->abandoned, 1);
     job->is_wanted = false;
 }
 
 uint32_t quo_job_left_ms(const struct quo_job *job)
 {
-    const uint64_t now = quo_mono_us(job->service->env);
+    const uint64_t now = quo_mono_us(job->env);
 
     if (now >= job->deadline_us)
         return QUO_TIMEOUT_MIN_MS;
@@ -107,7 +115,7 @@ uint32_t quo_job_left_ms(const struct quo_job *job)
 
 uint64_t quo_job_elapsed_us(const struct quo_job *job)
 {
-    return quo_mono_us(job->service->env) - job->started_us;
+    return quo_mono_us(job->env) - job->started_us;
 }
 
 enum quo_level quo_job_level(const struct quo_consistency *want, const struct quo_receipt *receipt)

@@ -10,6 +10,10 @@
 
 struct quo_job {
     struct quo_service *service;
+    /* These three are the service's, so that a job need not include state.h. */
+    const struct quo_map *map;
+    struct quo_env *env;
+    struct quo_service_stats *stats;
     struct quo_job *next, *previous;      /* among those of the service */
     void (*release)(struct quo_job *job); /* frees it with all that it holds */
     size_t bytes;
@@ -24,6 +28,9 @@ struct quo_jobs {
     uint32_t count;
     size_t bytes;
 };
+
+/* Returns a new version from this loop's clock. */
+struct quo_version quo_job_tick(const struct quo_job *job);
 
 /* Makes a job of `size` bytes, zero after struct quo_job, which comes first. `bytes`: that it holds
  * or will hold besides. QUO_OK; QUO_BUSY: a limit is reached; QUO_NO_MEMORY. */

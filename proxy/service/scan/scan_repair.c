@@ -14,6 +14,11 @@ bool quo_scan_may_repair(const struct quo_service *service)
     return service->ops.in_use <= service->ops.max / 4 && service->scans.repairs < QUO_REPAIRS_MAX;
 }
 
+void quo_scan_count_repair(struct quo_service *service, bool begins)
+{
+    service->scans.repairs = begins ? service->scans.repairs + 1 : service->scans.repairs - 1;
+}
+
 /* Replies of everybody who can be reached, or as many as may be asked for. */
 static uint8_t replies_of(const struct quo_plan *plan)
 {

@@ -131,5 +131,7 @@ void quo_scan_repair(struct quo_service *service, const struct quo_scanning *sca
 
 /* Whether the loop has room for one more repair in the background. */
 bool quo_scan_may_repair(const struct quo_service *service);
+/* Counts a repair that begins or ends against that limit. */
+void quo_scan_count_repair(struct quo_service *service, bool begins);
 
 #endif
