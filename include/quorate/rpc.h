@@ -35,6 +35,7 @@
 #define QUO_PROTOCOL_QUOTAS 6u
 #define QUO_PROTOCOL_CHANGES 6u   /* From here on, nodes answer CHANGES. */
 #define QUO_PROTOCOL_CONGESTED 6u /* From here on, proxies know CONGESTED. */
+#define QUO_PROTOCOL_DECISIONS 6u /* From here on, proxies take FORWARD_PART from each other. */
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */

@@ -39,7 +39,7 @@ struct several {
     struct quo_atomic_turn turn;
     struct quo_sleeper sleeper; /* Fires if the deadline passes before its turn comes. */
     uint32_t depth;             /* The nesting depth of perform_effects(). */
-    int64_t counter;            /* The counter's value, if a line was refused for its bounds. */
+    uint8_t ttls;               /* How many lines have a ttl. */
     bool is_answered;
 };
 
@@ -192,7 +192,6 @@ static void on_step(void *context, const struct quo_response *response)
     case QUO_ATOMIC_HOLD:
         event = quo_atomic_held(response);
         event.line = (uint8_t)(s->order[step->key] + 1);
-        s->counter = response->change.code == QUO_CHANGE_BOUND ? response->change.counter : 0;
         break;
     case QUO_ATOMIC_DECIDE:
     case QUO_ATOMIC_REFUSE:
@@ -232,6 +231,7 @@ static struct quo_part part_of(const struct several *s, const struct quo_atomic_
     };
     const uint8_t home = s->order[s->lines.count - 1];
     const bool decides = effect->step == QUO_ATOMIC_DECIDE;
+    const struct quo_response *refusal = &s->lines.list[s->order[s->course.held]].response;
 
     return (struct quo_part){
         .type = types[effect->step],
@@ -243,17 +243,8 @@ static struct quo_part part_of(const struct several *s, const struct quo_atomic_
         .key = s->lines.list[home].request.key,
         .code = (enum quo_change_code)effect->code,
         .line = decides ? (uint8_t)(home + 1) : effect->line,
-        .counter = s->counter,
+        .counter = effect->code == QUO_CHANGE_BOUND ? refusal->change.counter : 0,
     };
-}
-
-/* Every ttl counts from the first intent, so that must not use a promise from before now. */
-static uint64_t first_above(struct several *s)
-{
-    for (uint8_t i = 0; i < s->lines.count; i++)
-        if (s->lines.list[i].request.write.ttl_ms != 0)
-            return quo_now_ms(s->job.service) << 16;
-    return 0;
 }
 
 static void submit_step(struct several *s, const struct quo_atomic_effect *effect)
@@ -274,7 +265,10 @@ static void submit_step(struct several *s, const struct quo_atomic_effect *effec
     request.write.opid = s->opid;
     request.write.digest = s->digest;
     request.write.part = &part;
-    request.above = is_change && effect->key == 0 ? first_above(s) : effect->above;
+    request.above = effect->above;
+    /* A ttl may count from this intent, which must then not use a promise from before now. */
+    if (is_change && s->ttls > 0 && quo_version_is_none(effect->set))
+        request.above = quo_now_ms(s->job.service) << 16;
     if (is_change)
         request.above = QUO_MAX(request.above, s->above);
     request.consistency.timeout_ms = s->is_answered ? TIDY_TIMEOUT_MS : quo_job_left_ms(&s->job);
@@ -308,20 +302,6 @@ static void perform_effects(struct several *s, const struct quo_atomic_effects *
 
 /* ---- waiting for a turn ---- */
 
-static void begin_course(struct quo_atomic_turn *turn)
-{
-    struct several *s = QUO_CONTAINER_OF(turn, struct several, turn);
-    struct quo_service *service = s->job.service;
-    struct quo_atomic_effects effects;
-
-    quo_sleep_end(&service->sleepers, &s->sleeper);
-    const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
-    s->attempt = quo_opid_make(now, quo_random(service->env));
-    s->attempt.bytes[0] |= QUO_ATTEMPT_HEEDS_CUTOFF;
-    quo_atomic_start(&s->course, s->lines.count, QUO_MAX(now, s->above), &effects);
-    perform_effects(s, &effects);
-}
-
 static void give_up_waiting(struct quo_sleeper *sleeper)
 {
     struct several *s = QUO_CONTAINER_OF(sleeper, struct several, sleeper);
@@ -332,6 +312,26 @@ static void give_up_waiting(struct quo_sleeper *sleeper)
     deliver_answer(s, &effect);
     quo_turns_leave(&s->job.service->turns, &s->turn);
     quo_job_end(&s->job);
+}
+
+static void begin_course(struct quo_atomic_turn *turn)
+{
+    struct several *s = QUO_CONTAINER_OF(turn, struct several, turn);
+    struct quo_service *service = s->job.service;
+    struct quo_atomic_effects effects;
+
+    quo_sleep_end(&service->sleepers, &s->sleeper);
+    if (quo_atomic_is_too_late(quo_job_elapsed_us(&s->job),
+                               quo_job_left_ms(&s->job) * UINT64_C(1000),
+                               quo_hedge_typical_us(&service->phases))) {
+        give_up_waiting(&s->sleeper);
+        return;
+    }
+    const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
+    s->attempt = quo_opid_make(now, quo_random(service->env));
+    s->attempt.bytes[0] |= QUO_ATTEMPT_HEEDS_CUTOFF;
+    quo_atomic_start(&s->course, s->lines.count, s->ttls, QUO_MAX(now, s->above), &effects);
+    perform_effects(s, &effects);
 }
 
 static int compare_keys(const struct quo_request *a, const struct quo_request *b)
@@ -346,7 +346,7 @@ static int compare_keys(const struct quo_request *a, const struct quo_request *b
     return a->key.len < b->key.len ? -1 : a->key.len > b->key.len;
 }
 
-/* All batches take their keys in this order, so they cannot deadlock [X1]. */
+/* All batches wait for their keys in this order, so they cannot deadlock [X7]. */
 static void put_in_order(struct several *s)
 {
     for (uint8_t i = 0; i < s->lines.count; i++) {
@@ -405,6 +405,8 @@ enum quo_status quo_service_write_atomic(struct quo_service *service,
     s->context = context;
     s->opid = request->opid;
     s->digest = request->digest;
+    for (uint8_t i = 0; i < request->count; i++)
+        s->ttls += request->lines[i].write.ttl_ms != 0;
     quo_job_begin(job, ret_job);
     status = quo_atomic_lines_copy(request, &s->lines);
     if (status == QUO_OK) {

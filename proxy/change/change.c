@@ -384,7 +384,8 @@ static enum quo_decision apply(const struct quo_changing *a, struct quo_record *
     if (a->context->notes.recall == QUO_RECALL_FOUND)
         return quo_changing_replay(a, &a->context->notes.entry);
     if (quo_part_waits(a))
-        return QUO_DECISION_HELD;
+        return quo_part_gives_way(a->change->part) ? quo_changing_decline(a, QUO_CHANGE_HELD)
+                                                   : QUO_DECISION_HELD;
     if (quo_part_is_held(a))
         return quo_part_share(a, made);
     if (has_to_recall(a))

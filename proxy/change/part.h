@@ -11,7 +11,7 @@
 
 enum quo_part_type {
     /* For every key but the last. If its conditions hold, the change becomes an intent; if not,
-     * nothing is recorded. */
+     * nothing is recorded. With `code` HELD it is refused rather than wait for the key [X7]. */
     QUO_PART_HOLD = 1,
     /* For the last key. The change is made or refused as usual, and that decides the batch. */
     QUO_PART_DECIDE,
@@ -27,20 +27,33 @@ struct quo_part {
     enum quo_part_type type;
     struct quo_opid attempt; /* For HOLD, and for DROP without `set`. */
     /* For DROP, the version of the intent to remove, or none for this attempt's intent. For HOLD
-     * and DECIDE, the version of the first key's intent, or none on the first key itself. Every
-     * line's ttl counts from that version. */
+     * and DECIDE, the version of the first key's intent, or none if that is not set yet. The line's
+     * ttl counts from that version. */
     struct quo_version set;
     /* For CARRY, the version at which the batch took effect. For DROP without `set`, a cutoff; an
      * intent that it has made useless is removed too. */
     struct quo_version decided;
-    /* For DECIDE and REFUSE, the hlc of the first intent. No decision is older than that. */
+    /* For DECIDE and REFUSE, the hlc of the oldest intent. No decision is older than that. */
     uint64_t from;
-    uint32_t ns; /* For HOLD, `ns` and `key` name the deciding key. */
+    uint32_t ns; /* In a batch's own steps, `ns` and `key` name the deciding key. */
     struct quo_slice key;
-    enum quo_change_code code; /* For REFUSE. */
+    enum quo_change_code code; /* For REFUSE and HOLD. */
     uint8_t line;    /* For DECIDE and REFUSE, the line at fault on failure, from 1; 0 if none. */
     int64_t counter; /* For REFUSE with BOUND, the counter's value. */
 };
+
+/* Returns whether this is an intent that must not wait for its key. `part` may be NULL. */
+static inline bool quo_part_gives_way(const struct quo_part *part)
+{
+    return part != NULL && part->type == QUO_PART_HOLD && part->code == QUO_CHANGE_HELD;
+}
+
+/* Returns whether a step on this key is a batch's own decision, rather than that of a settler. */
+static inline bool quo_part_decides(const struct quo_part *part, uint32_t ns, struct quo_slice key)
+{
+    return (part->type == QUO_PART_DECIDE || part->type == QUO_PART_REFUSE) && part->ns == ns &&
+           quo_slice_equal(part->key, key);
+}
 
 /* Returns whether an intent of version `set` must be carried out, for a batch that took effect at
  * `decided`. A later intent comes from a request repeated after the batch ended, and is removed. */

@@ -1,10 +1,13 @@
 /* Chooses the next step of an atomic batch (api/protocol/atomic.md). Each step is a consensus write
  * of one key, and the last key decides.
  *
- *   HOLD each key ─▶ DECIDE at the last one ─▶ CARRY all others ─▶ answer
+ *   HOLD the keys ─▶ DECIDE at the last one ─▶ CARRY all others ─▶ answer
  *     │                  │           took effect ▲
  *     │ refused          │ failed                │
  *     └─▶ REFUSE there ──┴───────────────────────┴─▶ answer, DROP what is held
+ *
+ * All HOLDs run at once. If one finds its key taken, the batch gives way: it DROPs the intents of
+ * later keys, waits for that key, and then HOLDs the later ones again [X7].
  *
  * The answer to a refusal carries the operation id of the line that caused it. So before the
  * answer, a second REFUSE records the decision at that line's key.
@@ -23,10 +26,11 @@
 #include "quorate/version.h"
 
 enum quo_atomic_step {
-    QUO_ATOMIC_HOLD = 1, /* With the first key's `set`, except on that key. */
-    QUO_ATOMIC_DECIDE,   /* With `from` and the first key's `set`; its ballot exceeds `above`. */
-    QUO_ATOMIC_REFUSE,   /* With `code`, `line` and `from`. */
-    QUO_ATOMIC_CARRY,    /* With `decided`. */
+    QUO_ATOMIC_HOLD =
+        1, /* With the first key's `set`, if any, and `code` HELD if it must not wait. */
+    QUO_ATOMIC_DECIDE, /* With `from` and the first key's `set`; its ballot exceeds `above`. */
+    QUO_ATOMIC_REFUSE, /* With `code`, `line`, `from` and `above`. */
+    QUO_ATOMIC_CARRY,  /* With `decided`. */
     /* With `set`. If that is none, removes this attempt's intent, or one cut off by `decided`. */
     QUO_ATOMIC_DROP,
     QUO_ATOMIC_ANSWER, /* With `ending`. Comes exactly once, unless there is a `cutoff`. */
@@ -55,6 +59,7 @@ enum quo_atomic_result {
     QUO_ATOMIC_OPEN = 0, /* The step failed, and will never take effect. */
     QUO_ATOMIC_MAYBE,    /* The step failed, but may have taken effect, or still may. */
     QUO_ATOMIC_HELD,     /* HOLD: the key has had the intent since `at`. */
+    QUO_ATOMIC_TAKEN,    /* HOLD: it has no effect, because it would have had to wait. */
     /* HOLD: the batch has already changed the key. DECIDE, REFUSE: the batch took effect at `at`.
      * Other steps: the step is complete. */
     QUO_ATOMIC_DONE,
@@ -75,6 +80,7 @@ struct quo_atomic_event {
 
 enum quo_atomic_phase {
     QUO_ATOMIC_HOLDING = 1,
+    QUO_ATOMIC_GIVING_WAY,
     QUO_ATOMIC_DECIDING,
     QUO_ATOMIC_REFUSING,
     QUO_ATOMIC_REMEMBERING, /* Recording the refusal at the key that caused it. */
@@ -85,8 +91,13 @@ enum quo_atomic_phase {
 struct quo_atomic {
     uint8_t count;
     enum quo_atomic_phase phase;
-    uint8_t waiting; /* The number of steps in progress. */
-    uint8_t held;    /* How many keys, from the first, have their intent. */
+    uint8_t waiting;  /* The number of steps in progress. */
+    uint8_t held;     /* How many keys, from the first, have their intent. */
+    uint8_t gave_way; /* How often it has given way. */
+    uint16_t touched; /* A bit for each key that may have an intent of the batch. */
+    /* The result at the first key that has no intent. If all steps succeed, it is HELD, and names
+     * the key after theirs. */
+    struct quo_atomic_event obstacle;
     bool is_lost;
     uint8_t code, line; /* The refusal by the key after the held ones; line 0 if there is none. */
     uint16_t late;      /* A bit for each key whose intent was not carried out in time. */
@@ -101,9 +112,13 @@ struct quo_atomic_effects {
     struct quo_atomic_effect list[QUO_ATOMIC_MAX + 1];
 };
 
-/* Starts an attempt on `count` ordered keys, 2 to QUO_ATOMIC_MAX. `since` is the current hlc. */
-void quo_atomic_start(struct quo_atomic *several, uint8_t count, uint64_t since,
+/* Starts an attempt on `count` ordered keys, 2 to QUO_ATOMIC_MAX, of which `ttls` have a ttl.
+ * `since` is the current hlc. */
+void quo_atomic_start(struct quo_atomic *several, uint8_t count, uint8_t ttls, uint64_t since,
                       struct quo_atomic_effects *effects);
+/* Returns whether a batch whose turn has come should fail at once. It would hardly end in time, and
+ * would make those behind it late too. `phase_us` is a typical phase of consensus. */
+bool quo_atomic_is_too_late(uint64_t waited_us, uint64_t left_us, uint64_t phase_us);
 /* Requires that `event` is the result of a step in progress. */
 void quo_atomic_step(struct quo_atomic *several, const struct quo_atomic_event *event,
                      struct quo_atomic_effects *effects);

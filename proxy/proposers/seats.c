@@ -65,7 +65,8 @@ static void pass_guest_frame(void *receiver, uint64_t peer, const struct quo_fra
 {
     const struct part *guests = receiver;
 
-    if (guests->seats->is_draining && frame->type == QUO_MESSAGE_FORWARD)
+    if (guests->seats->is_draining &&
+        (frame->type == QUO_MESSAGE_FORWARD || frame->type == QUO_MESSAGE_FORWARD_PART))
         turn_down(guests, peer, frame->id);
     else
         pass_frame(receiver, peer, frame);

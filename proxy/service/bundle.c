@@ -41,7 +41,8 @@ struct quo_version quo_bundle_first_of(const struct quo_op *write)
 
 static bool may_join(const struct quo_op *write, const struct quo_op *first, uint64_t now_us)
 {
-    return !write->is_started && !write->is_part && write->type != QUO_REQUEST_RESOLVE &&
+    return !write->is_started &&
+           (write->is_part ? write->decides : write->type != QUO_REQUEST_RESOLVE) &&
            !write->bundled.is_left_alone && !quo_op_was_sent(write) && write->want.fallback == 0 &&
            write->want.r == first->want.r && write->want.w == first->want.w &&
            now_us < end_us(write);
@@ -94,7 +95,7 @@ static struct quo_op *make_bundle(struct quo_service *service, const struct quo_
  * deadline to the write's [Z2]. */
 static void admit_write(struct quo_service *service, struct quo_op *bundle, struct quo_op *write)
 {
-    if (!QUO_MUTANT(BUNDLE_BELOW_SESSION))
+    if (!(write->decides ? QUO_MUTANT(DECISION_BELOW_INTENTS) : QUO_MUTANT(BUNDLE_BELOW_SESSION)))
         bundle->above = QUO_MAX(bundle->above, write->above);
     if (write->origin.is_set)
         bundle->above =
@@ -350,6 +351,8 @@ static void answer_first(struct quo_service *service, struct quo_op *bundle)
     QUO_INVARIANT(quo_record_peek(write->part[QUO_OP_RECORD], &own, &flags) == QUO_OK);
     if (quo_version_compare(own, outcome.receipt.version) < 0)
         outcome.receipt.version = own;
+    if (write->decides)
+        QUO_PROBE(DECISION_BUNDLED);
     outcome.restarts = 0;
     outcome.receipt.level = write->want.level;
     write->is_warm = bundle->is_warm;

@@ -95,7 +95,8 @@ struct quo_op {
     uint16_t phase_round; /* of the last PREP or ACC */
     uint64_t phase_us;    /* when the first of that round left */
     bool is_warm, has_prepared;
-    bool is_part;            /* of a write of several keys: no other proxy is handed it */
+    bool is_part;            /* It is a step of an atomic batch. */
+    bool decides;            /* That step decides the batch, so it may be bundled and forwarded. */
     bool is_urgent;          /* it ends what others wait for, and does not wait for its turn */
     bool is_put_off;         /* its turn has come, and the key is held */
     struct quo_version held; /* the intent that it waits for */

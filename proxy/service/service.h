@@ -33,6 +33,7 @@ struct quo_seats {
                                         quo_service_owner */
     uint32_t loop;                   /* which of them this is */
     uint32_t proxy;                  /* which of the map's this is; UINT32_MAX: none of them */
+    struct quo_transport *proxies;   /* With this, `node_knows` tells what another proxy knows. */
 };
 
 /* The loop, of `loops`, that runs the consensus writes of a partition. */

@@ -185,12 +185,33 @@ static void start_or_put_off(struct quo_service *service, struct quo_op *op)
     quo_deadlines_set(&service->deadlines, op, QUO_MIN(until_us, patience_us(op)));
 }
 
+/* An intent that must not wait for its key cannot queue either, because a write ahead of it may be
+ * waiting for another batch [X7]. Returns whether it was refused for that. */
+static bool give_way(struct quo_service *service, struct quo_op *op)
+{
+    if (!quo_part_gives_way(op->write.part) ||
+        (!quo_queue_is_busy(&service->queue, &op->name) &&
+         held_until_us(service, op) <= quo_mono_us(service->env)))
+        return false;
+    const struct quo_outcome outcome = {
+        .verdict = QUO_VERDICT_DECLINED,
+        .effect = QUO_NOT_APPLIED,
+        .receipt = {.level = op->want.level, .n = op->want.n, .need = op->want.w},
+    };
+    op->result.code = QUO_CHANGE_HELD;
+    quo_deliver(service, op, &outcome, quo_slice(NULL, 0));
+    quo_drive_end(service, op);
+    return true;
+}
+
 enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
 {
     if (op->is_consensus) {
         op->forward.route = quo_proposer_choose(service, op);
         /* Elsewhere it waits there. */
         const bool waits = op->forward.route == QUO_PROPOSER_HERE && !op->is_urgent;
+        if (waits && give_way(service, op))
+            return QUO_OK;
         enum quo_status status = waits ? quo_queue_join(&service->queue, op) : QUO_OK;
         if (status != QUO_OK)
             return status;

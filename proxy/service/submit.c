@@ -198,7 +198,8 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->naming = request->naming;
     op->version = request->version;
     op->is_part = op->is_consensus && request->write.part != NULL;
-    op->is_urgent = op->is_part && request->type == QUO_REQUEST_RESOLVE;
+    op->decides = op->is_part && quo_part_decides(request->write.part, op->ns, request->key);
+    op->is_urgent = op->is_part && !op->decides && request->type == QUO_REQUEST_RESOLVE;
     if (handed == NULL)
         return;
     op->origin.is_set = true;

@@ -146,6 +146,38 @@ static struct quo_version tag_shown(const struct sim *sim, const struct sim_view
     return own;
 }
 
+/* Whether the account shows a bundle that was under way, and may have failed later. No answer has
+ * its ETag, and beyond the transfers that were completed it has some of those that were not. */
+static bool shows_open_bundle(const struct sim *sim, const struct sim_view *view, uint32_t account,
+                              uint64_t moment)
+{
+    enum { ZERO = 4096 };
+    bool is_sum[2 * ZERO] = {[ZERO] = true}, before[2 * ZERO];
+    int64_t more = view->looks[account].value;
+    uint32_t decisions = 0;
+
+    if (is_confirmed(sim, view->looks[account].changed))
+        return false;
+    for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
+         op++) {
+        int64_t by = 0;
+        uint32_t last = 0;
+        for (uint32_t k = 0; k < op->count && op->deed == SIM_TRANSFER; k++) {
+            by += op->accounts[k] == account ? sim_transfer_by(op, k) : 0;
+            last = QUO_MAX(last, op->accounts[k]);
+        }
+        if (op->is_decided && op->ret < moment) {
+            more -= op->is_done ? by : 0;
+        } else if (by != 0 && op->call < view->ret) {
+            decisions += last == account;
+            memcpy(before, is_sum, sizeof before);
+            for (int64_t sum = QUO_MAX(by, 0); sum < 2 * ZERO + QUO_MIN(by, 0); sum++)
+                is_sum[sum] |= before[sum - by];
+        }
+    }
+    return decisions > 1 && more > -ZERO && more < ZERO && is_sum[ZERO + more];
+}
+
 /* Returns when the last of the transfers that it has for certain was called. */
 static uint64_t judge_account(struct sim *sim, const struct sim_view *view, uint32_t account,
                               uint64_t moment)
@@ -155,6 +187,8 @@ static uint64_t judge_account(struct sim *sim, const struct sim_view *view, uint
     uint32_t lacking = 0;
     uint64_t last = 0;
 
+    if (shows_open_bundle(sim, view, account, moment))
+        return 0;
     for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
          op++) {
         for (uint32_t k = 0; k < op->count && op->is_done; k++) {

@@ -437,7 +437,7 @@ struct sim_collection_op {
 
 /* ---- accounts: a few keys of kind cas that are written all or none ---- */
 
-#define SIM_ACCOUNTS_MAX 4u
+#define SIM_ACCOUNTS_MAX 8u
 #define SIM_TRANSFERS_MAX 512u
 
 enum sim_teller_deed { SIM_TRANSFER = 1, SIM_AUDIT, SIM_TOUCH };
@@ -488,9 +488,9 @@ struct sim_view {
     uint64_t asked;                  /* stamp of this step */
     const struct sim_process *proxy; /* that owes an answer; NULL: none does */
     uint32_t proxy_life;
-    struct sim_look looks[SIM_KEYS_USER];
+    struct sim_look looks[SIM_ACCOUNTS_MAX];
 };
-_Static_assert(SIM_ACCOUNTS_MAX <= SIM_KEYS_USER, "a view has room for either");
+_Static_assert(SIM_KEYS_USER <= SIM_ACCOUNTS_MAX, "a view has room for either");
 
 /* ---- what a seed is like ---- */
 
@@ -548,6 +548,7 @@ struct sim_swarm {
     bool deletes_collections;            /* they also delete, trim, and repeat keyed additions */
     uint32_t collection_wait_ms;         /* how long their reads wait at most */
     uint32_t transfer_ops, accounts;     /* on accounts; 0: there are none */
+    bool has_hot_account;                /* The last account is in most transfers. */
     uint32_t view_us;                    /* between views, at most; 0: there are none */
     uint32_t follow_us;   /* between requests for changes, at most; 0: nodes keep no lists */
     uint32_t changes_max; /* entries in a node's list */

@@ -378,7 +378,11 @@ static void draw_transfers(uint64_t seed, struct sim_swarm *s)
     if (s->kind != QUO_KIND_CAS || !sim_chance(&rng, 250))
         return;
     s->transfer_ops = (uint32_t)sim_between(&rng, 30, 120);
-    s->accounts = (uint32_t)sim_between(&rng, 2, SIM_ACCOUNTS_MAX);
+    s->accounts = (uint32_t)sim_between(&rng, 2, 4);
+    if (sim_chance(&rng, 400)) {
+        s->accounts = (uint32_t)sim_between(&rng, 5, SIM_ACCOUNTS_MAX);
+        s->has_hot_account = sim_chance(&rng, 700);
+    }
     s->ops_max = 256;
     /* Decisions are remembered for as long as deletes. */
     s->grace_ms = 0;
@@ -560,8 +564,8 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
         fprintf(out, ", %" PRIu32 " operations on collections, which wait up to %" PRIu32 " ms",
                 s->collection_ops, s->collection_wait_ms);
     if (s->transfer_ops > 0)
-        fprintf(out, ", %" PRIu32 " operations on %" PRIu32 " accounts", s->transfer_ops,
-                s->accounts);
+        fprintf(out, ", %" PRIu32 " operations on %" PRIu32 " accounts%s", s->transfer_ops,
+                s->accounts, s->has_hot_account ? ", one of them hot" : "");
     if (s->crowd_permille > 0)
         fprintf(out, ", a crowd at one key");
     if (s->view_us > 0)

@@ -3,6 +3,7 @@
  * attempt is still under way. The accounts begin empty, and each may be in debt by no more than a
  * limit. */
 #include "proxy/atomic/atomic.h"
+#include "proxy/service/state.h"
 #include "quorate/note.h"
 #include "sim.h"
 
@@ -10,11 +11,13 @@
 #define DEBT_MAX 20
 #define TRIES_MAX 4u
 #define REPEATED_PERMILLE 200u
+#define HOT_PERMILLE 850u /* of the operations, where there is a hot account */
 #define DEMAND_TIMEOUT_MS 1000u
 #define DEMAND_TRIES 10u
 #define SETTLED_US (10 * SIM_S)
 
-static const char *const names[SIM_ACCOUNTS_MAX] = {"\1alice", "\1bob", "\1carol", "\1dave"};
+static const char *const names[SIM_ACCOUNTS_MAX] = {"\1alice", "\1bob",   "\1carol", "\1dave",
+                                                    "\1erin",  "\1frank", "\1grace", "\1heidi"};
 static const char *const deeds[] = {"?", "transfer", "audit", "touch"};
 
 bool sim_is_account(struct quo_slice data_key)
@@ -208,12 +211,22 @@ static enum quo_status submit_touch(struct quo_service *service, const struct qu
     return quo_service_submit(service, &request, on_touched, op, &ticket);
 }
 
+/* Proxies forward a key only after they have fought over it, for which most seeds are too short. */
+static void mark_contended(struct quo_service *service, uint32_t account)
+{
+    const struct quo_name name = quo_name_of(service->name_seed, NAMESPACE, sim_account(account));
+
+    quo_contended_mark(&service->contended, name.hash, quo_mono_us(service->env));
+}
+
 void sim_transfer_submit(struct sim_process *proxy, uint32_t id)
 {
     struct sim_transfer *op = &sim_world->transfers[id];
     const struct quo_namespace *ns = quo_map_namespace_by_id(proxy->map, NAMESPACE);
     enum quo_status status;
     op->is_submitted = true;
+    if (sim_world->swarm.has_hot_account && id % 8 == 0)
+        mark_contended(proxy->service, sim_world->swarm.accounts - 1);
     if (op->deed == SIM_TRANSFER)
         status = submit_transfer(proxy->service, ns, op);
     else
@@ -246,9 +259,23 @@ static struct sim_transfer *start_op(struct sim *sim, enum sim_teller_deed deed,
     return op;
 }
 
+/* The hot account pays one other account, or is paid by it. Many such transfers can run at once. */
+static void draw_hot_pair(struct sim *sim, struct sim_transfer *op)
+{
+    const uint32_t hot = sim->swarm.accounts - 1, line = (uint32_t)sim_below(&sim->rng, 2);
+
+    op->count = 2;
+    op->accounts[line] = hot;
+    op->accounts[1 - line] = (uint32_t)sim_below(&sim->rng, hot);
+}
+
 /* Some accounts, in any order. */
 static void draw_accounts(struct sim *sim, struct sim_transfer *op)
 {
+    if (sim->swarm.has_hot_account && sim_chance(&sim->rng, HOT_PERMILLE)) {
+        draw_hot_pair(sim, op);
+        return;
+    }
     uint32_t left = sim->swarm.accounts;
     uint32_t all[SIM_ACCOUNTS_MAX];
     for (uint32_t i = 0; i < left; i++)

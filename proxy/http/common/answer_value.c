@@ -119,6 +119,7 @@ enum quo_problem_type quo_declined_problem(enum quo_change_code code)
         return QUO_PROBLEM_HISTORY_LOST;
     case QUO_CHANGE_NO_MEMORY:
     case QUO_CHANGE_CUT_OFF:
+    case QUO_CHANGE_HELD:
         return QUO_PROBLEM_OVERLOADED;
     case QUO_CHANGE_DONE:
     case QUO_CHANGE_STORED_COUNT:

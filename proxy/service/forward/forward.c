@@ -43,7 +43,6 @@ static struct quo_msg_forward message_of(const struct quo_op *op, const struct q
     };
 }
 
-/* Only to a loop of this proxy: others may be of a release that knows no parts. */
 static enum quo_status send_part(struct quo_service *service, const struct quo_op *op,
                                  uint32_t seat, uint16_t round,
                                  const struct quo_msg_forward *message)
@@ -51,7 +50,6 @@ static enum quo_status send_part(struct quo_service *service, const struct quo_o
     const size_t size = quo_msg_forward_size(message);
     uint8_t *bytes = malloc(size);
 
-    QUO_REQUIRE(seat < service->seats.loops);
     if (bytes == NULL)
         return QUO_NO_MEMORY;
     quo_msg_forward_encode(message, bytes);
@@ -179,6 +177,8 @@ static bool may_be_done_twice(const struct quo_op *op)
 /* The other one has not decided it. */
 static void come_back(struct quo_service *service, struct quo_op *op, bool sent)
 {
+    if (op->decides && QUO_MUTANT(DECISION_FORGETS_FORWARD))
+        sent = false;
     if (sent && !may_be_done_twice(op) && !QUO_MUTANT(HANDED_TWICE)) {
         give_up(service, op);
         return;
@@ -205,7 +205,7 @@ static void on_refusal(struct quo_service *service, struct quo_op *op, enum quo_
 static bool is_code(uint8_t code)
 {
     return code < QUO_CHANGE_STORED_COUNT ||
-           (code >= QUO_CHANGE_KEY_REUSED && code <= QUO_CHANGE_CUT_OFF);
+           (code >= QUO_CHANGE_KEY_REUSED && code <= QUO_CHANGE_HELD);
 }
 
 /* Whether the answer is one that quo_handed_answer may have sent. */

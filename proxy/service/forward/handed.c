@@ -47,6 +47,19 @@ static bool is_sound(const struct quo_msg_forward *m, const struct quo_namespace
             quo_json_check(m->value, why, sizeof why) == QUO_OK);
 }
 
+/* Of the steps of an atomic batch, other proxies may forward only the decision. */
+static bool is_sound_decision(const struct quo_msg_forward *m, const struct quo_namespace *ns,
+                              const struct quo_part *part)
+{
+    const bool refuses = part->type == QUO_PART_REFUSE;
+
+    QUO_PROBE(DECISION_FORWARDED);
+    return ns->kind == QUO_KIND_CAS && quo_part_decides(part, m->ns, m->key) &&
+           refuses == (m->type == QUO_REQUEST_RESOLVE) &&
+           refuses == (part->code != QUO_CHANGE_DONE) && part->code < QUO_CHANGE_STORED_COUNT &&
+           part->line <= QUO_ATOMIC_MAX;
+}
+
 /* What its versions are above would have to be above that, too. */
 static bool is_ahead(struct quo_service *service, const struct quo_msg_forward *m)
 {
@@ -119,6 +132,8 @@ static enum quo_status take(struct quo_service *service, uint64_t peer, uint64_t
     const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, m.ns);
     if (!is_sound(&m, ns, is_checked) || (m.type == QUO_REQUEST_CHECK && part == NULL))
         return QUO_MALFORMED;
+    if (part != NULL && !is_checked && !is_sound_decision(&m, ns, part))
+        return QUO_MALFORMED;
     if (is_ahead(service, &m) || is_late(service, &m, is_checked))
         return QUO_SKEW;
     quo_hlc_observe(&service->clock, m.first.hlc, quo_wall_ms(service->env));
@@ -144,7 +159,7 @@ static enum quo_status take_part(struct quo_service *service, uint64_t peer,
 {
     struct quo_msg_forward_part m;
 
-    if (peer >= service->seats.loops || quo_msg_forward_part_decode(frame->body, &m) != QUO_OK)
+    if (quo_msg_forward_part_decode(frame->body, &m) != QUO_OK)
         return QUO_MALFORMED;
     const struct quo_part part = quo_forward_read_part(&m);
     return take(service, peer, frame->id, m.forward, &part);

@@ -38,8 +38,8 @@ static bool must_stay(const struct quo_op *op)
 
 bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op)
 {
-    return has_seats(service) && !op->is_part && !must_stay(op) && service->map->proxy_count > 0 &&
-           op->origin.hops < QUO_FORWARD_HOPS_MAX;
+    return has_seats(service) && (!op->is_part || op->decides) && !must_stay(op) &&
+           service->map->proxy_count > 0 && op->origin.hops < QUO_FORWARD_HOPS_MAX;
 }
 
 /* A proxy that is connected may still be unable to reach the nodes, and may not know it yet. */
@@ -67,15 +67,22 @@ void quo_proposer_note_decided(struct quo_service *service, uint32_t seat)
     service->seat_owes_us[seat] = 0;
 }
 
+static bool can_take(const struct quo_service *service, uint32_t proxy, const struct quo_op *op)
+{
+    const uint32_t seat = service->seats.loops + proxy;
+
+    return service->seat_up[seat] && !is_stalled(service, seat) &&
+           (!op->is_part || service->node_knows == NULL ||
+            service->node_knows(service->seats.proxies, proxy, QUO_PROTOCOL_DECISIONS));
+}
+
 uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op)
 {
     const struct quo_seats *seats = &service->seats;
     bool is_up[QUO_PROXIES_MAX];
 
-    for (uint32_t i = 0; i < service->map->proxy_count; i++) {
-        const uint32_t seat = seats->loops + i;
-        is_up[i] = i == seats->proxy || (service->seat_up[seat] && !is_stalled(service, seat));
-    }
+    for (uint32_t i = 0; i < service->map->proxy_count; i++)
+        is_up[i] = i == seats->proxy || can_take(service, i, op);
     uint32_t proxy = quo_affinity(service->map, is_up, op->ns, op->part[QUO_OP_KEY]);
     return proxy == UINT32_MAX || proxy == seats->proxy ? UINT32_MAX : seats->loops + proxy;
 }

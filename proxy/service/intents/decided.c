@@ -41,6 +41,8 @@ struct quo_atomic_event quo_atomic_held(const struct quo_response *response)
     if (response->verdict == QUO_VERDICT_DECLINED && change->code < QUO_CHANGE_STORED_COUNT)
         return (struct quo_atomic_event){.result = QUO_ATOMIC_FAILED,
                                          .code = (uint8_t)change->code};
+    if (response->verdict == QUO_VERDICT_DECLINED && change->code == QUO_CHANGE_HELD)
+        return (struct quo_atomic_event){.result = QUO_ATOMIC_TAKEN};
     return event_of_undecided(response);
 }
 

@@ -4,20 +4,34 @@
 
 #define BITS 4096u
 
+/* These are sets of keys: those that get an intent, and those that decide a batch. */
 struct taken {
-    uint64_t words[BITS / 64];
+    uint64_t held[BITS / 64], deciding[BITS / 64];
 };
+
+static void add_key(uint64_t *set, uint64_t key)
+{
+    set[key % BITS / 64] |= UINT64_C(1) << key % 64;
+}
+
+static bool has_key(const uint64_t *set, uint64_t key)
+{
+    return (set[key % BITS / 64] >> key % 64 & 1) != 0;
+}
 
 static void take_keys(struct taken *taken, const struct quo_atomic_turn *turn)
 {
-    for (uint8_t i = 0; i < turn->count; i++)
-        taken->words[turn->keys[i] % BITS / 64] |= UINT64_C(1) << turn->keys[i] % 64;
+    for (uint8_t i = 0; i + 1 < turn->count; i++)
+        add_key(taken->held, turn->keys[i]);
+    if (!turn->is_decided)
+        add_key(taken->deciding, turn->keys[turn->count - 1]);
 }
 
 static bool needs_taken(const struct taken *taken, const struct quo_atomic_turn *turn)
 {
     for (uint8_t i = 0; i < turn->count; i++)
-        if ((taken->words[turn->keys[i] % BITS / 64] >> turn->keys[i] % 64 & 1) != 0)
+        if (has_key(taken->held, turn->keys[i]) ||
+            (i + 1 < turn->count && has_key(taken->deciding, turn->keys[i])))
             return true;
     return false;
 }
@@ -25,7 +39,7 @@ static bool needs_taken(const struct taken *taken, const struct quo_atomic_turn 
 /* Returns the first waiting batch whose keys are free, or NULL. */
 static struct quo_atomic_turn *next_of(const struct quo_atomic_turns *turns)
 {
-    struct taken taken = {{0}};
+    struct taken taken = {{0}, {0}};
 
     for (const struct quo_atomic_turn *turn = turns->first; turn != NULL; turn = turn->next)
         if (turn->has)
@@ -44,7 +58,7 @@ static struct quo_atomic_turn *next_of(const struct quo_atomic_turns *turns)
 
 static void count_overtaken(const struct quo_atomic_turn *by)
 {
-    struct taken taken = {{0}};
+    struct taken taken = {{0}, {0}};
 
     take_keys(&taken, by);
     for (struct quo_atomic_turn *turn = by->previous; turn != NULL; turn = turn->previous)
@@ -72,7 +86,7 @@ void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn
 {
     QUO_REQUIRE(!turn->is_in);
     turn->is_in = true;
-    turn->has = false;
+    turn->has = turn->is_decided = false;
     turn->overtaken = 0;
     QUO_QUEUE_APPEND(turns->first, turns->last, turn);
     begin_others(turns);
@@ -80,8 +94,8 @@ void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn
 
 void quo_turns_free_last_key(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)
 {
-    QUO_REQUIRE(turn->has && turn->count > 0);
-    turn->count--;
+    QUO_REQUIRE(turn->has);
+    turn->is_decided = true;
     begin_others(turns);
 }
 

@@ -1,7 +1,7 @@
 /*
  * Schedules the atomic batches of one event loop. Batches that share a key run one after the other,
  * so that none waits while it holds keys. Batches of other loops and proxies are not scheduled
- * here, and find the intents.
+ * here, and find the intents. A last key gets no intent, so any number of batches may share it.
  *
  * A batch whose keys are free may overtake earlier ones that still wait; otherwise few would run at
  * once when many use the same few keys. But no batch is overtaken for ever.
@@ -17,8 +17,9 @@
 struct quo_atomic_turn {
     struct quo_atomic_turn *next, *previous; /* In order of arrival. */
     bool is_in, has;
-    uint8_t overtaken;             /* How often a batch that shares a key has overtaken it. */
-    uint8_t count;                 /* It still needs the first `count` keys. */
+    uint8_t overtaken; /* How often a batch that shares a key has overtaken it. */
+    uint8_t count;
+    bool is_decided;               /* It no longer needs its last key. */
     uint64_t keys[QUO_ATOMIC_MAX]; /* hashes */
     void (*come)(struct quo_atomic_turn *turn);
 };

@@ -883,7 +883,7 @@ TEST(an_answer_that_makes_no_sense_is_none)
     bad[6].replies = 2;
     bad[6].answered = quo_slice(answered, 8);
     bad[7].record = quo_slice_of("none");
-    bad[8].code = QUO_CHANGE_CUT_OFF + 1;
+    bad[8].code = QUO_CHANGE_HELD + 1;
     for (size_t i = 0; i < QUO_COUNT(bad); i++) {
         world_init(&w, 3, 1);
         struct quo_request put =

@@ -57,6 +57,20 @@ TEST(a_last_key_is_free_before_the_others)
     expect_come(3, 2);
 }
 
+TEST(a_last_key_is_shared_until_a_batch_needs_it_for_an_intent)
+{
+    join_turns(0, 1, 9);
+    join_turns(1, 2, 9);
+    join_turns(2, 9, 10);
+    expect_come(2, 1);
+    quo_turns_free_last_key(&turns, &list[0]);
+    expect_come(2, 1);
+    quo_turns_free_last_key(&turns, &list[1]);
+    expect_come(3, 2);
+    join_turns(3, 3, 9);
+    expect_come(3, 2);
+}
+
 TEST(one_that_waits_does_not_hold_up_others)
 {
     join_turns(0, 1, 2);

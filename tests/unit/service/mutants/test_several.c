@@ -158,8 +158,8 @@ static void begin_attempt(struct attempt *attempt)
                                 .name = quo_opid_make(store.now_ms << 16, xorshift(&store.chance)),
                                 .skew_ms = (int64_t)pick_below(2000) - 1000};
     attempt->name.bytes[0] |= h.heeds_cutoffs ? QUO_ATTEMPT_HEEDS_CUTOFF : 0;
-    quo_atomic_start(&attempt->course, attempt->transfer->count, (store.now_ms - 1000) << 16,
-                     &effects);
+    quo_atomic_start(&attempt->course, attempt->transfer->count, has_chance(20) ? 2 : 0,
+                     (store.now_ms - 1000) << 16, &effects);
     take_effects(attempt, &effects);
 }
 
@@ -413,14 +413,21 @@ TEST(every_transfer_is_whole)
     assert_true(quo_probe_counts[QUO_PROBE_INTENT_DROPPED] > HISTORIES);
     assert_true(quo_probe_counts[QUO_PROBE_FENCED] > HISTORIES / 2);
     assert_true(quo_probe_counts[QUO_PROBE_BATCH_CUT_OFF] > HISTORIES / 10);
+    assert_true(quo_probe_counts[QUO_PROBE_BATCH_GAVE_WAY] > HISTORIES / 10);
 }
 
 TEST(every_mutant_is_caught)
 {
     static const enum quo_mutant mutants[] = {
-        QUO_MUTANT_INTENT_IGNORED,     QUO_MUTANT_INTENT_UNFENCED,       QUO_MUTANT_HELD_ANEW,
-        QUO_MUTANT_DECISION_FORGOTTEN, QUO_MUTANT_ANSWERED_HALF_CARRIED, QUO_MUTANT_INTENT_UNSHARED,
+        QUO_MUTANT_INTENT_IGNORED,
+        QUO_MUTANT_INTENT_UNFENCED,
+        QUO_MUTANT_HELD_ANEW,
+        QUO_MUTANT_DECISION_FORGOTTEN,
+        QUO_MUTANT_ANSWERED_HALF_CARRIED,
+        QUO_MUTANT_INTENT_UNSHARED,
         QUO_MUTANT_CUTOFF_IGNORED,
+        QUO_MUTANT_DROP_UNCONFIRMED,
+        QUO_MUTANT_DROPPED_INTENT_COUNTED,
     };
     for (size_t i = 0; i < QUO_COUNT(mutants); i++) {
         quo_mutant_planted = mutants[i];
