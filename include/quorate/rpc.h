@@ -29,6 +29,7 @@
 #define QUO_PROTOCOL_DELETIONS 5u
 /* And of QUO_KIND_SETTLES_REMOVED and QUO_REMOVED (own_namespace.h). */
 #define QUO_PROTOCOL_REMOVALS 6u
+#define QUO_PROTOCOL_EARLY 6u  /* From here on, nodes know EARLY_ACC. */
 #define QUO_PROTOCOL_MENDED 6u /* From here on, proxies answer a MEND that has an id. */
 /* From here on, a map may give namespaces a weight, a bytes_max and a ttl, and nodes know USAGE and
  * QUO_KIND_USES_RESERVE. */

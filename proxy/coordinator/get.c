@@ -3,6 +3,9 @@
 #include "quorate/record.h"
 #include "quorate/testpoints.h"
 
+/* A distant read starts again at most so often before it becomes a proposer. */
+#define FAR_RESTARTS_MAX 3u
+
 static struct quo_receipt *receipt_of(struct quo_get *get)
 {
     return &get->outcome.receipt;
@@ -152,7 +155,7 @@ static void begin_query(struct quo_get *get, uint64_t now_us, struct quo_effects
     struct quo_query_options options = {
         .need = need_replies(get),
         .value_max_first = UINT32_MAX,
-        .value_max = QUO_INLINE_VALUE_MAX,
+        .value_max = quo_version_is_none(get->refused) ? QUO_INLINE_VALUE_MAX : UINT32_MAX,
         .now_us = now_us,
         .deadline_us = get->deadline_us,
         .hedge_us = get->options.hedge_us,
@@ -239,6 +242,7 @@ static void begin_write_back(struct quo_get *get, struct quo_effects *effects)
     get->held.yes = quo_get_durable_holders(get);
     get->written_back = quo_tally_lacking(&get->held);
     get->phase = QUO_GET_WRITE_BACK;
+    get->refused_until = 0;
     get->round++;
     effects->round = get->round;
     receipt_of(get)->repaired = true;
@@ -423,12 +427,25 @@ static void query_failed(struct quo_get *get, uint8_t member, struct quo_effects
         quo_query_failed(&get->query, &get->plan, member, effects);
 }
 
+/* While the key keeps changing, a ballot would only hold its writers up [P14]. */
+static void end_refused_write_back(struct quo_get *get, uint64_t now_us,
+                                   struct quo_effects *effects)
+{
+    get->turned = quo_version_equal(get->refused, get->query.newest) ||
+                  get->outcome.restarts >= FAR_RESTARTS_MAX;
+    get->refused = get->query.newest;
+    if (!get->turned)
+        restart(get, now_us, effects);
+}
+
 static void judge_write_back(struct quo_get *get, uint64_t now_us, struct quo_effects *effects)
 {
     enum quo_vote vote = quo_tally_vote(&get->held);
 
     if (vote == QUO_VOTE_WON)
         answer_kept(get, effects);
+    else if (get->refused_until != 0 && (vote == QUO_VOTE_LOST || now_us >= get->refused_until))
+        end_refused_write_back(get, now_us, effects);
     else if (vote == QUO_VOTE_LOST && may_fall_back(get))
         hurry(get, now_us, effects);
     else if (vote == QUO_VOTE_LOST)
@@ -478,7 +495,15 @@ static void on_write_back_refused(struct quo_get *get, enum quo_status why,
 
     if (why == QUO_NACK && is_shared) {
         get->query.seen = quo_version_max(get->query.seen, quo_query_highest(event->reply));
-        get->turned = true;
+        if (get->plan.far_us == 0 || get->options.settle) {
+            get->turned = true;
+            return;
+        }
+        /* Another replica may have the record by now, which would be enough. */
+        quo_tally_refused(&get->held, event->member, why);
+        if (get->refused_until == 0)
+            get->refused_until = event->now_us + 2 * (uint64_t)get->plan.far_us;
+        judge_write_back(get, event->now_us, effects);
         return;
     }
     QUO_PROBE(READ_RESTARTED);
@@ -580,6 +605,10 @@ static void on_timer(struct quo_get *get, const struct quo_event *event,
                effects);
         return;
     }
+    if (get->phase == QUO_GET_WRITE_BACK && get->refused_until != 0 && !get->turned) {
+        judge_write_back(get, event->now_us, effects);
+        return;
+    }
     if (get->phase != QUO_GET_QUERY)
         return;
     get->is_patient = get->is_patient && event->now_us < get->patient_until;
@@ -668,7 +697,7 @@ uint64_t quo_get_deadline(const struct quo_get *get)
         return get->deadline_us;
     uint64_t deadline = QUO_MIN(get->deadline_us, patience_us(get));
     if (get->phase != QUO_GET_QUERY)
-        return deadline;
+        return get->refused_until != 0 ? QUO_MIN(deadline, get->refused_until) : deadline;
     deadline = QUO_MIN(deadline, quo_query_deadline(&get->query, &get->plan));
     if (quo_fetch_waiting(&get->fetch) != 0)
         deadline = QUO_MIN(deadline, quo_fetch_deadline(&get->fetch));

@@ -105,6 +105,9 @@ struct quo_get {
     struct quo_tally held;    /* durable holders of the version, the write-back's acks among them */
     quo_members written_back; /* asked to store, by a write-back or a repair */
 
+    uint64_t refused_until; /* A write-back that got a NACK ends at this time; 0: it got none. */
+    struct quo_version refused; /* The version of the last write-back that ended so. */
+
     bool hurried; /* what was asked for takes too long, or is out of reach: less will do */
     enum quo_level reached; /* then: the level of the answer; 0: that asked for */
 

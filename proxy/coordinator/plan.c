@@ -39,7 +39,8 @@ void quo_plan_init(struct quo_plan *plan, const struct quo_entry *entry,
                         ? add_set(plan, entry, entry->next, QUO_MIN(entry->n_next, ns->n))
                         : 0;
     plan->up = plan->prompt = quo_plan_all(plan);
-    plan->behind = plan->near = plan->probed = 0;
+    plan->behind = plan->near = plan->probed = plan->early = 0;
+    plan->far_us = 0;
     for (uint8_t i = 0; i < plan->count; i++)
         plan->order[i] = i;
 }

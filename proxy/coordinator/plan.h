@@ -25,6 +25,8 @@ struct quo_plan {
                             read that one replica answers asks them as long as there is another */
     quo_members near;    /* those in the proxy's own zone that are asked first */
     quo_members probed;  /* a slow one that is asked besides, to see whether it still is */
+    quo_members early;   /* The member that may get an early accept, if any (distance.h). */
+    uint32_t far_us;     /* If every quorum is far away, the longest round trip; otherwise 0. */
     uint64_t replica[QUO_MEMBERS_MAX]; /* [count] */
     uint8_t order[QUO_MEMBERS_MAX];    /* [count] members in order of contact */
     uint16_t peer[QUO_MEMBERS_MAX];    /* [count] what the driver's transport calls them */

@@ -103,8 +103,11 @@ struct quo_effect {
     uint16_t round; /* QUERY, STORE, PREP, ACC, HINT: to be named by the reply */
     uint8_t member;
     uint8_t flags;
+    /* An early ACC has the condition `first` (its base) and `floor`. After an early APPLY, the
+     * record kept may be needed again. */
+    bool is_early;
     uint32_t value_max;
-    uint64_t clock_ms;
+    uint64_t clock_ms; /* With TAG, the version must be this far ahead of the clock. */
     struct quo_version version;
     struct quo_version first, floor; /* APPLY; FORWARD: `first` */
     bool sent, nothing;              /* APPLY; FORWARD: `sent` */

@@ -369,7 +369,7 @@ static void note_contention(struct quo_service *service, const struct quo_op *bu
 
     quo_count(&service->stats.preemptions, rmw->preempted);
     quo_count(&service->stats.restarts, rmw->outcome.restarts);
-    if (rmw->preempted >= QUO_FORWARD_AFTER)
+    if (quo_rmw_is_contended(rmw))
         quo_contended_mark(&service->contended, bundle->name.hash, quo_mono_us(service->env));
 }
 

@@ -68,10 +68,25 @@ void quo_drive_plan(struct quo_service *service, uint16_t partition, const struc
     service->rotation++;
 }
 
+void quo_drive_judge_distance(struct quo_service *service, struct quo_plan *plan)
+{
+    struct quo_distance distances[QUO_MEMBERS_MAX];
+
+    if (!quo_liveness_has_zone(&service->liveness))
+        return;
+    for (uint8_t i = 0; i < plan->count; i++)
+        distances[i] = service->liveness.peers[plan->peer[i]].distance;
+    quo_distance_plan(plan, distances);
+    if (plan->early != 0 &&
+        !quo_send_takes_early(service, plan->peer[quo_members_at(plan->early, 0)]))
+        plan->early = 0;
+}
+
 void quo_drive_plan_of(struct quo_service *service, const struct quo_op *op, struct quo_plan *ret)
 {
     quo_drive_plan(service, op->partition, quo_map_namespace_by_id(service->map, op->ns), ret);
     ret->kind = quo_collection_kind(op->ns, ret->kind);
+    quo_drive_judge_distance(service, ret);
 }
 
 void quo_drive_probe(struct quo_service *service, struct quo_plan *plan)
@@ -213,11 +228,27 @@ static void set_end(const struct quo_service *service, const struct quo_op *op, 
         quo_record_set_ttl(record, quo_write_life_ms(&op->write, from_ms, tag_ms));
 }
 
+/* Returns a version `lead_ms` ahead of the physical clock, or none without a lead. Versions that
+ * were only observed do not count, or the leads of all proxies would add up [P12]. */
+static struct quo_version lead_of(const struct quo_service *service, uint64_t lead_ms)
+{
+    struct quo_hlc physical = service->clock;
+
+    if (lead_ms == 0)
+        return QUO_VERSION_NONE;
+    physical.last = 0;
+    const uint64_t ms = quo_hlc_ms(&physical, quo_wall_ms(service->env), quo_mono_us(service->env));
+    return (struct quo_version){.hlc = (ms + lead_ms) << 16};
+}
+
 static void make_tag(struct quo_service *service, struct quo_op *op,
                      const struct quo_effect *effect, struct agenda *agenda)
 {
+    const struct quo_version above =
+        quo_version_max(effect->version, lead_of(service, effect->clock_ms));
+
     agenda->has_tag = true;
-    agenda->tag = quo_tick(service, floor_of(service, op, effect->version));
+    agenda->tag = quo_tick(service, floor_of(service, op, above));
     if (is_addition(op))
         return;
     if (!is_blind_write(op)) {
@@ -235,7 +266,8 @@ static void make_tag(struct quo_service *service, struct quo_op *op,
                         (struct quo_version){.node = agenda->tag.node});
 }
 
-/* The record made holds all that is still needed of the one found, unless notes come first. */
+/* The record made holds all that is still needed of the one found, unless the change may have
+ * to be applied again. */
 static void apply(struct quo_service *service, struct quo_op *op, const struct quo_effect *effect,
                   struct agenda *agenda)
 {
@@ -250,7 +282,8 @@ static void apply(struct quo_service *service, struct quo_op *op, const struct q
         quo_warm_drop(&service->warm, &op->name);
     agenda->notes =
         agenda->decision == QUO_DECISION_NOTE ? quo_notes_count(service, op) : (uint16_t)0;
-    if (agenda->decision == QUO_DECISION_NOTE || agenda->decision == QUO_DECISION_RECALL)
+    if (agenda->decision == QUO_DECISION_NOTE || agenda->decision == QUO_DECISION_RECALL ||
+        effect->is_early)
         return;
     agenda->fresh = quo_slice(NULL, 0);
     quo_op_drop(&service->ops, op, QUO_OP_BASE);

@@ -32,4 +32,7 @@ void quo_drive_end(struct quo_service *service, struct quo_op *op);
 /* A random id for our versions, new and never 0. */
 uint64_t quo_drive_fresh_node(struct quo_service *service);
 
+/* Sets `early` and `far_us` of a plan by what has been measured so far. */
+void quo_drive_judge_distance(struct quo_service *service, struct quo_plan *plan);
+
 #endif

@@ -27,8 +27,8 @@ void quo_liveness_follow_map(struct quo_liveness *liveness)
 
     memset(liveness->table, 0, sizeof liveness->table);
     for (uint32_t i = 0; i < map->node_count; i++) {
-        liveness->near[i] = liveness->zone != NULL && liveness->zone[0] != '\0' &&
-                            strcmp(map->nodes[i].zone, liveness->zone) == 0;
+        liveness->near[i] =
+            quo_liveness_has_zone(liveness) && strcmp(map->nodes[i].zone, liveness->zone) == 0;
         uint32_t at = home(map->nodes[i].replica);
         while (liveness->table[at] != 0)
             at = (at + 1) % QUO_LIVENESS_TABLE;
@@ -100,6 +100,7 @@ void quo_liveness_observe(struct quo_liveness *liveness, uint64_t peer, uint64_t
     *latency =
         *latency == 0 ? (uint32_t)sample : (uint32_t)((*latency * (parts - 1) + sample) / parts);
     *latency = QUO_MAX(*latency, 1u);
+    quo_distance_observe(&liveness->peers[peer].distance, us);
 }
 
 void quo_liveness_observe_none(struct quo_liveness *liveness, uint64_t peer, uint64_t us)

@@ -2,7 +2,7 @@
 #ifndef QUORATE_SERVICE_LIVENESS_H
 #define QUORATE_SERVICE_LIVENESS_H
 
-#include "proxy/coordinator/plan.h"
+#include "proxy/coordinator/distance.h"
 
 #define QUO_LIVENESS_TABLE 1024u
 
@@ -11,6 +11,7 @@ struct quo_peer {
     uint32_t latency_us; /* smoothed over its last replies; 0: not known */
     bool behind;         /* it may lack what it missed while it was away: behind.h */
     bool is_new;         /* nobody has asked it that since it came up */
+    struct quo_distance distance;
 };
 
 struct quo_liveness {
@@ -20,6 +21,11 @@ struct quo_liveness {
     bool near[QUO_NODES_MAX];             /* likewise: in the same zone */
     uint16_t table[QUO_LIVENESS_TABLE];   /* index + 1 by replica id; 0: empty */
 };
+
+static inline bool quo_liveness_has_zone(const struct quo_liveness *liveness)
+{
+    return liveness->zone != NULL && liveness->zone[0] != '\0';
+}
 
 /* `zone`: borrowed; NULL: none is near. */
 void quo_liveness_init(struct quo_liveness *liveness, const struct quo_map *map, const char *zone);

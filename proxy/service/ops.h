@@ -94,6 +94,8 @@ struct quo_op {
     uint64_t clock_node;  /* whose clock `change.since` is of */
     uint16_t phase_round; /* of the last PREP or ACC */
     uint64_t phase_us;    /* when the first of that round left */
+    uint16_t prep_round;  /* These two are the same for the last PREP, whose replies come later. */
+    uint64_t prep_us;
     bool is_warm, has_prepared;
     bool is_part;            /* It is a step of an atomic batch. */
     bool decides;            /* That step decides the batch, so it may be bundled and forwarded. */

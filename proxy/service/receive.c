@@ -61,6 +61,19 @@ static void observe_latency(struct quo_service *service, struct quo_op *op, uint
         quo_hedge_observe(&service->hedge, us);
 }
 
+/* A proxy that only writes learns from promises how far away the nodes are. */
+static void observe_promise(struct quo_service *service, struct quo_op *op, uint64_t peer,
+                            const struct quo_event *event)
+{
+    if (op->prep_us != 0 && op->prep_round == event->round &&
+        event->reply->record.len <= QUO_INLINE_VALUE_MAX)
+        quo_distance_observe(&service->liveness.peers[peer].distance, event->now_us - op->prep_us);
+    /* The operation may have begun before any distance was known. */
+    if (event->reply->status == QUO_NACK && op->coordinator.type == QUO_COORDINATOR_RMW &&
+        op->coordinator.rmw.plan.far_us == 0)
+        quo_drive_judge_distance(service, &op->coordinator.rmw.plan);
+}
+
 /* How long a phase of consensus takes, for those that wait before they try again. A replica that
  * answers after a long silence must not make them wait as long, so the estimate grows in steps. */
 static void observe_phase(struct quo_service *service, const struct quo_op *op, uint16_t round)
@@ -102,6 +115,7 @@ static void on_reply(struct quo_service *service, struct quo_op *op, uint64_t pe
     if (quo_coordinator_is_noting(&op->coordinator))
         event->note = quo_notes_find(service, op, reply->version);
     observe_latency(service, op, event->member, event->round, reply);
+    observe_promise(service, op, peer, event);
     observe_phase(service, op, event->round);
     quo_drive(service, op, event);
 }

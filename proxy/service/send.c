@@ -101,6 +101,33 @@ static bool send_acc(struct quo_service *service, struct quo_op *op,
     return quo_send_acc(service->transport, peer, quo_op_id(op, effect->round), &acc) == QUO_OK;
 }
 
+bool quo_send_takes_early(struct quo_service *service, uint32_t node)
+{
+    return service->node_knows == NULL ||
+           service->node_knows(service->transport, node, QUO_PROTOCOL_EARLY);
+}
+
+static bool send_early_acc(struct quo_service *service, struct quo_op *op,
+                           const struct quo_effect *effect, struct quo_slice record)
+{
+    const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
+    uint16_t peer = plan->peer[effect->member];
+    uint8_t entry[QUO_ENTRY_SIZE_MAX];
+    struct quo_msg_early_acc acc = {
+        ADDRESS_OF(service, op, plan, peer, entry),
+        .next = effect->version,
+        .key = op->part[QUO_OP_KEY],
+        .record = record,
+        .base = effect->first,
+        .floor = effect->floor,
+    };
+
+    acc.kind |= mark_reserve(service, op, peer);
+    return quo_send_takes_early(service, peer) &&
+           quo_send_early_acc(service->transport, peer, quo_op_id(op, effect->round), &acc) ==
+               QUO_OK;
+}
+
 static bool send_slot(struct quo_service *service, struct quo_op *op,
                       const struct quo_effect *effect)
 {
@@ -131,6 +158,10 @@ static void note_phase(struct quo_service *service, struct quo_op *op,
     op->phase_round = effect->round;
     op->phase_us = quo_mono_us(service->env);
     op->has_prepared |= is_prep;
+    if (is_prep) {
+        op->prep_round = op->phase_round;
+        op->prep_us = op->phase_us;
+    }
     if (op->is_consensus)
         quo_count(is_prep ? &service->stats.prepares : &service->stats.accepts, 1);
 }
@@ -154,6 +185,8 @@ bool quo_send(struct quo_service *service, struct quo_op *op, const struct quo_e
         /* Without memory the record was not kept. */
         return record.len > 0 && send_store(service, op, effect, record);
     case QUO_EFFECT_ACC:
+        if (effect->is_early)
+            return record.len > 0 && send_early_acc(service, op, effect, record);
         note_phase(service, op, effect);
         return record.len > 0 && send_acc(service, op, effect, record);
     default:

@@ -22,4 +22,7 @@ bool quo_send(struct quo_service *service, struct quo_op *op, const struct quo_e
 /* Notes that whoever still owes a reply to a query is at least this slow. */
 void quo_send_blame_silent(struct quo_service *service, struct quo_op *op);
 
+/* Whether this node's release knows EARLY_ACC. */
+bool quo_send_takes_early(struct quo_service *service, uint32_t node);
+
 #endif

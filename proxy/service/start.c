@@ -69,6 +69,23 @@ static bool keep_warm_record(struct quo_service *service, struct quo_op *op,
     return true;
 }
 
+/* After a pause, another region may have written the key, and a warm start would waste a round
+ * trip. An early accept is as fast without that risk, unless notes must be looked up. */
+static bool prefers_early(struct quo_service *service, const struct quo_op *op,
+                          const struct quo_plan *plan)
+{
+    struct quo_record record;
+    struct quo_version from;
+    uint64_t since_us = 0;
+
+    if (plan->early == 0 || plan->far_us == 0 || op->want.r != op->want.w)
+        return false;
+    const struct quo_slice bytes = quo_warm_record(&service->warm, &op->name, &since_us);
+    return bytes.len > 0 && quo_mono_us(service->env) - since_us > plan->far_us / 2 &&
+           quo_record_decode(bytes, &record) == QUO_OK &&
+           !quo_ring_has_notes(record.ring, record.keyed_from, &from);
+}
+
 /* The promise that the last write of this key left behind, if it can be used; otherwise none.
  *
  * It is older than the operation. What names its submission must be at or below every ballot of it:
@@ -78,6 +95,8 @@ static struct quo_version take_warm(struct quo_service *service, struct quo_op *
 {
     struct quo_warm_start start;
 
+    if (prefers_early(service, op, plan))
+        quo_warm_drop(&service->warm, &op->name);
     if (op->forward.route != QUO_PROPOSER_HERE || quo_op_was_sent(op) ||
         !quo_warm_take(&service->warm, &op->name, plan->entry.epoch, quo_mono_us(service->env),
                        &start))
@@ -98,6 +117,16 @@ static struct quo_version take_warm(struct quo_service *service, struct quo_op *
     return start.ballot;
 }
 
+/* A bundle gives up only at a distance, and only if its writes have somewhere to go [P11]. */
+static bool may_forward(const struct quo_service *service, const struct quo_op *op,
+                        const struct quo_plan *plan)
+{
+    if (op->bundle.count == 0)
+        return quo_proposer_may_change(service, op);
+    return plan->far_us != 0 && quo_proposer_may_change(service, op->turn.first) &&
+           quo_proposer_affine(service, op) != UINT32_MAX;
+}
+
 static void init_rmw(struct quo_service *service, struct quo_op *op, const struct quo_plan *plan)
 {
     struct quo_rmw_options options = {
@@ -113,7 +142,7 @@ static void init_rmw(struct quo_service *service, struct quo_op *op, const struc
         .sent = quo_op_was_sent(op),
         .is_bundle = op->bundle.count > 0,
         .keyed = op->bundle.keyed,
-        .may_forward = op->bundle.count == 0 && quo_proposer_may_change(service, op),
+        .may_forward = may_forward(service, op, plan),
         .forward_first = op->forward.route != QUO_PROPOSER_HERE,
         .warm = take_warm(service, op, plan),
         .piggyback = true,
@@ -223,11 +252,35 @@ enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
     return QUO_OK;
 }
 
+/* A write that begins too late would fail, and take its whole bundle along [P13]. */
+static bool is_too_late(struct quo_service *service, const struct quo_op *op)
+{
+    const uint64_t now_us = quo_mono_us(service->env);
+    struct quo_plan plan;
+
+    if (!quo_liveness_has_zone(&service->liveness) || op->want.fallback != 0 || quo_op_was_sent(op))
+        return false;
+    quo_drive_plan_of(service, op, &plan);
+    return plan.far_us != 0 &&
+           now_us + QUO_MIN(2 * (uint64_t)plan.far_us, now_us - op->started_us) > patience_us(op);
+}
+
+static void time_out_waiting(struct quo_service *service, struct quo_op *op)
+{
+    quo_queue_leave(&service->queue, op);
+    quo_deliver_timeout(service, op);
+    quo_drive_end(service, op);
+}
+
 /* Its turn has come. */
 static void take_turn(struct quo_service *service, struct quo_op *op)
 {
     if (op->is_started) {
         quo_forward_go_on(service, op);
+        return;
+    }
+    if (is_too_late(service, op)) {
+        time_out_waiting(service, op);
         return;
     }
     /* The one before it may have learned that the key is elsewhere. */
@@ -277,9 +330,7 @@ void quo_start_give_up(struct quo_service *service, struct quo_op *op)
         start(service, op);
         return;
     }
-    quo_queue_leave(&service->queue, op);
-    quo_deliver_timeout(service, op);
-    quo_drive_end(service, op);
+    time_out_waiting(service, op);
     /* Of a key that was held it had the turn. */
     quo_start_ready(service);
 }

@@ -64,3 +64,19 @@ struct quo_replica_verdict quo_replica_acc(const struct quo_replica_view *view,
     raise_promise(&verdict, next);
     return verdict;
 }
+
+struct quo_replica_verdict quo_replica_early_acc(const struct quo_replica_view *view,
+                                                 const struct quo_replica_incoming *incoming,
+                                                 struct quo_version next,
+                                                 const struct quo_replica_early *early)
+{
+    const bool holds =
+        (quo_version_equal(view->promised, incoming->version) ||
+         QUO_MUTANT(EARLY_IGNORES_PROMISE)) &&
+        (quo_version_compare(view->version, early->base) <= 0 ||
+         QUO_MUTANT(EARLY_IGNORES_RECORD)) &&
+        (quo_version_compare(view->floor, early->floor) <= 0 || QUO_MUTANT(EARLY_IGNORES_FLOOR));
+
+    return holds ? quo_replica_acc(view, incoming, next)
+                 : (struct quo_replica_verdict){.status = QUO_NACK, .reply = *view};
+}

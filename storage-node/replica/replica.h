@@ -171,6 +171,16 @@ struct quo_replica_verdict quo_replica_acc(const struct quo_replica_view *view,
                                            const struct quo_replica_incoming *incoming,
                                            struct quo_version next);
 
+/* The condition of an EARLY_ACC: the newest record and the floor that its proposer has seen. */
+struct quo_replica_early {
+    struct quo_version base, floor;
+};
+/* EARLY_ACC (acc.c): as ACC, but QUO_NACK unless the condition holds [P8]. */
+struct quo_replica_verdict quo_replica_early_acc(const struct quo_replica_view *view,
+                                                 const struct quo_replica_incoming *incoming,
+                                                 struct quo_version next,
+                                                 const struct quo_replica_early *early);
+
 /* Dropping a delete (drop.c; api/protocol/deletes.md), which no message asks for:
  * `gone`, the version of a record that deletes its key, or had expired, at the moment of `cleared`.
  * Status: QUO_OK (drop it); QUO_SUPERSEDED (something else is held); QUO_NACK (it has to stay). */

@@ -16,7 +16,9 @@ static bool is_unwanted_intent(const struct quo_server *server, const struct quo
            quo_server_oldest_peer(server) < QUO_PROTOCOL_INTENTS;
 }
 
-void quo_handle_acc(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+/* `early` is NULL for a plain ACC. */
+static void start_acc(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body,
+                      const struct quo_replica_early *early)
 {
     quo_count(&server->stats.accepts, 1);
     struct quo_msg_acc message;
@@ -40,6 +42,8 @@ void quo_handle_acc(struct quo_server *server, uint64_t peer, uint64_t id, struc
         .sync = true,
         .version = record.version,
         .next = message.next,
+        .is_early = early != NULL,
+        .early = early != NULL ? *early : (struct quo_replica_early){0},
         .record = message.record,
     };
     uint8_t key[QUO_STORAGE_KEY_MAX];
@@ -47,4 +51,22 @@ void quo_handle_acc(struct quo_server *server, uint64_t peer, uint64_t id, struc
         quo_write_start(server, &request, record.value.len);
     else
         quo_reply_status(server, peer, id, QUO_MALFORMED);
+}
+
+void quo_handle_acc(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+{
+    start_acc(server, peer, id, body, NULL);
+}
+
+void quo_handle_early_acc(struct quo_server *server, uint64_t peer, uint64_t id,
+                          struct quo_slice body)
+{
+    struct quo_msg_early_acc message;
+    if (quo_msg_early_acc_decode(body, &message) != QUO_OK) {
+        quo_reply_status(server, peer, id, QUO_MALFORMED);
+        return;
+    }
+    /* The message is an ACC, followed by its condition. */
+    start_acc(server, peer, id, quo_slice(body.data, body.len - 2 * QUO_VERSION_SIZE),
+              &(struct quo_replica_early){message.base, message.floor});
 }

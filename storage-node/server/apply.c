@@ -42,6 +42,8 @@ static struct quo_replica_verdict judge(const struct quo_held *held,
         return quo_replica_heal(held->view, &incoming, (flags & QUO_RECORD_BLIND) != 0,
                                 request->next);
     }
+    if (request->is_early)
+        return quo_replica_early_acc(held->view, &incoming, request->next, &request->early);
     if (request->op == QUO_OP_ACC)
         return quo_replica_acc(held->view, &incoming, request->next);
     return quo_replica_store(held->view, &incoming);

@@ -53,8 +53,10 @@ struct quo_data_request {
     uint64_t now_ms;                /* SCAN_LIVE: keys gone by then may be left out; else 0 */
     bool sync;                      /* STORE: answered when on disk, as PREP and ACC always are */
     bool copy;                      /* STORE: of what some replica holds */
+    bool is_early;                  /* ACC: it came as EARLY_ACC, with the condition `early` */
     struct quo_version version;     /* STORE, ACC, DROP: of the record; PREP: the ballot */
     struct quo_version next;        /* ACC */
+    struct quo_replica_early early;
     struct quo_replica_addition addition; /* SLOT; clock and retention are ours to fill in */
     struct quo_slice record; /* STORE, ACC; SCAN: the user's key after which it begins */
 };
@@ -350,6 +352,7 @@ static inline void quo_view_add_promise(struct quo_replica_view *view, struct qu
 
 /* query.c, store.c, prep.c, acc.c: one file for each message. */
 quo_message_fn quo_handle_query, quo_handle_store, quo_handle_prep, quo_handle_acc;
+quo_message_fn quo_handle_early_acc;
 void quo_query_run(struct quo_server *server, const struct quo_data_request *request);
 
 /* slot.c */

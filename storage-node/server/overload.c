@@ -50,6 +50,7 @@ static enum quo_resource resource_of(uint8_t type)
     case QUO_MESSAGE_STORE:
     case QUO_MESSAGE_PREP:
     case QUO_MESSAGE_ACC:
+    case QUO_MESSAGE_EARLY_ACC:
     case QUO_MESSAGE_SLOT:
     case QUO_MESSAGE_HINT:
         return QUO_RESOURCE_COMMITS;

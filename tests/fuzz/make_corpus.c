@@ -189,6 +189,8 @@ static void fill_requests(void)
                               .value_max = QUO_INLINE_VALUE_MAX};
     sample.acc = (struct quo_msg_acc){ADDRESS, .kind = QUO_KIND_MIXED,
                                       .next = {0x010203040506070a, 9}, .record = part.record};
+    sample.early_acc = (struct quo_msg_early_acc){ADDRESS, .kind = QUO_KIND_MIXED,
+                                                  .record = part.record, .base = {7, 8}};
     sample.hint =
         (struct quo_msg_hint){ADDRESS, .target = 12, .kind = QUO_KIND_LWW, .record = part.record};
     sample.slot = (struct quo_msg_slot){ADDRESS,          .kind = QUO_KIND_CRDT,

@@ -109,7 +109,7 @@ void sim_lineage_sent(const struct sim_process *proxy, const struct sim_frame *f
     struct quo_msg_acc acc;
     if (frame->type == QUO_MESSAGE_PREP && quo_msg_prep_decode(body, &prep) == QUO_OK)
         judge_prep(sim, proxy, frame->id, &prep);
-    else if (frame->type == QUO_MESSAGE_ACC && quo_msg_acc_decode(body, &acc) == QUO_OK)
+    else if (sim_oracle_read_acc(frame, &acc))
         judge_acc(sim, proxy, frame->id, &acc);
 }
 

@@ -311,6 +311,9 @@ static void fault_promise(struct sim *sim)
 void sim_nemesis_sent(const struct sim_process *proxy, uint8_t type)
 {
     struct sim *sim = sim_world;
+    /* Half of those that are to die at an ACC survive the early one. */
+    if (type == QUO_MESSAGE_EARLY_ACC && sim->doomed != 0 && sim_chance(&sim->rng, 500))
+        type = QUO_MESSAGE_ACC;
     if (sim->doomed != proxy->number + 1 || type != sim->doomed_by)
         return;
     sim->doomed = 0;

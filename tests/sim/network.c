@@ -39,7 +39,8 @@ static uint32_t side_of(const struct sim_process *p, const struct sim_conn *conn
 static uint64_t latency(struct sim *sim)
 {
     const struct sim_swarm *s = &sim->swarm;
-    uint64_t us = sim_between(&sim->rng, s->latency_min_us, s->latency_max_us);
+    uint64_t us = sim_between(&sim->rng, s->latency_min_us,
+                              s->trips_us[0] != 0 ? SIM_PLACE_LATENCY_US : s->latency_max_us);
     if (s->tail_permille > 0 && sim_chance(&sim->rng, s->tail_permille))
         us *= 1 + sim_below(&sim->rng, s->tail_factor);
     return us;
@@ -47,13 +48,15 @@ static uint64_t latency(struct sim *sim)
 
 /* A RESUME may come so late that other nodes do much meanwhile, or that its node goes on by itself.
  */
-static uint64_t latency_of(struct sim *sim, const struct sim_frame *frame)
+static uint64_t latency_of(struct sim *sim, const struct sim_packet *packet)
 {
+    const struct sim_conn *conn = &sim->conns[packet->conn];
+    const struct sim_frame *frame = packet->frames;
     const uint64_t step_us = sim->swarm.latency_max_us + sim->swarm.sync_max_us;
 
     if (frame->type != QUO_MESSAGE_SNAPSHOT || frame->body[0] != QUO_SNAPSHOT_RESUME ||
         !sim->is_lagging || !sim_chance(&sim->rng, 400))
-        return latency(sim);
+        return sim_zone_way_us(sim, conn->from, conn->to) + latency(sim);
     return sim_below(&sim->rng, 30 * step_us) +
            (sim_chance(&sim->rng, 500) ? QUO_SNAPSHOT_PAUSE_MS * SIM_MS : 1);
 }
@@ -122,12 +125,13 @@ static void send_datagram(struct sim *sim, struct sim_packet *packet)
         return;
     }
     uint8_t type = packet->frames->type;
-    bool once = type == QUO_MESSAGE_STORE || type == QUO_MESSAGE_ACC || type == QUO_MESSAGE_SLOT ||
+    bool once = type == QUO_MESSAGE_STORE || type == QUO_MESSAGE_ACC ||
+                type == QUO_MESSAGE_EARLY_ACC || type == QUO_MESSAGE_SLOT ||
                 type == QUO_MESSAGE_SNAPSHOT || is_between_proxies(conn);
     while (!once && sim_chance(&sim->rng, sim->swarm.double_permille))
         post(sim, packet_new(packet->conn, packet->direction, frame_copy(packet->frames)),
-             sim->now + 4 * latency(sim));
-    post(sim, packet, sim->now + latency_of(sim, packet->frames));
+             sim->now + sim_zone_way_us(sim, conn->from, conn->to) + 4 * latency(sim));
+    post(sim, packet, sim->now + latency_of(sim, packet));
 }
 
 /* A stream keeps its order and loses nothing while it lasts; a partition holds it up. */
@@ -140,7 +144,7 @@ static void send_stream(struct sim *sim, struct sim_packet *packet)
         conn->stalled_end[d] = &packet->next;
         return;
     }
-    post(sim, packet, in_order(conn, d, sim->now + latency_of(sim, packet->frames)));
+    post(sim, packet, in_order(conn, d, sim->now + latency_of(sim, packet)));
     if (sim_chance(&sim->rng, sim->swarm.cut_permille))
         sim_network_cut(conn->from, conn->to);
 }

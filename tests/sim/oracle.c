@@ -31,6 +31,8 @@ static const char *type_name(uint8_t type)
         return "PREP";
     case QUO_MESSAGE_ACC:
         return "ACC";
+    case QUO_MESSAGE_EARLY_ACC:
+        return "EARLY_ACC";
     case QUO_MESSAGE_HINT: /* of no key's replica */
         return "HINT";
     case QUO_MESSAGE_FLOOR: /* of no key at all */
@@ -153,6 +155,7 @@ void sim_oracle_sent(const struct sim_process *proxy, const struct sim_frame *fr
 {
     struct sim *sim = sim_world;
     struct quo_slice body = quo_slice(frame->body, frame->len);
+    /* The record of an EARLY_ACC may be replaced if it is refused, so it counts once on a disk. */
     if (frame->type == QUO_MESSAGE_STORE)
         judge_store_sent(sim, body);
     else if (frame->type == QUO_MESSAGE_ACC)
@@ -234,6 +237,15 @@ static void address(struct sim_request *request, uint32_t ns, struct quo_slice k
     request->epoch = quo_get_u32(entry.data);
 }
 
+bool sim_oracle_read_acc(const struct sim_frame *frame, struct quo_msg_acc *ret)
+{
+    const bool is_early = frame->type == QUO_MESSAGE_EARLY_ACC;
+    const size_t len = frame->len - (is_early ? 2 * QUO_VERSION_SIZE : 0);
+
+    return (is_early || frame->type == QUO_MESSAGE_ACC) &&
+           quo_msg_acc_decode(quo_slice(frame->body, len), ret) == QUO_OK;
+}
+
 static struct sim_request request_of(struct sim_process *node, uint64_t conn,
                                      const struct sim_frame *frame)
 {
@@ -259,7 +271,7 @@ static struct sim_request request_of(struct sim_process *node, uint64_t conn,
     } else if (frame->type == QUO_MESSAGE_PREP && quo_msg_prep_decode(body, &prep) == QUO_OK) {
         address(&request, prep.ns, prep.key, prep.partition, prep.entry);
         request.version = prep.ballot;
-    } else if (frame->type == QUO_MESSAGE_ACC && quo_msg_acc_decode(body, &acc) == QUO_OK) {
+    } else if (sim_oracle_read_acc(frame, &acc)) {
         address(&request, acc.ns, acc.key, acc.partition, acc.entry);
         request.next = acc.next;
         (void)quo_record_peek(acc.record, &request.version, &flags);
@@ -499,7 +511,8 @@ static void judge_claim(struct sim_process *node, const struct sim_request *requ
 static void judge_damaged(struct sim_process *node, const struct sim_request *request,
                           const struct quo_msg_reply *reply)
 {
-    const bool writes = request->type == QUO_MESSAGE_STORE || request->type == QUO_MESSAGE_ACC;
+    const bool writes = request->type == QUO_MESSAGE_STORE || request->type == QUO_MESSAGE_ACC ||
+                        request->type == QUO_MESSAGE_EARLY_ACC;
     const struct quo_version newest =
         writes ? quo_version_max(request->version, reply->version) : reply->version;
     uint8_t key[QUO_STORAGE_KEY_MAX + 1] = {0};
@@ -548,7 +561,7 @@ void sim_oracle_reply(struct sim_process *node, uint64_t conn, const struct sim_
         judge_prep(node, &request, &reply, durable);
     else if (request.type == QUO_MESSAGE_QUERY)
         judge_query(node, &request, &reply);
-    else if (request.type == QUO_MESSAGE_ACC)
+    else if (request.type == QUO_MESSAGE_ACC || request.type == QUO_MESSAGE_EARLY_ACC)
         judge_acc(node, &request, &reply, durable);
     judge_claim(node, &request, &reply, durable);
     if ((reply.flags & QUO_REPLY_VALUE) != 0)

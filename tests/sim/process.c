@@ -171,6 +171,7 @@ static void start_proxy(struct sim_process *p)
                                           .ops_max = sim->swarm.ops_max,
                                           .keyed_max = sim->swarm.keyed_max,
                                           .hedge_percent = sim->swarm.hedge_percent,
+                                          .zone = sim_zone_of_proxy(sim, p->number),
                                           .asks_behind = sim->swarm.asks_behind,
                                           .seats = sim_seats_of(p),
                                           .audit = {.every = 1,

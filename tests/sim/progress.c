@@ -14,6 +14,8 @@
 #define FAILED_ROUNDS_MAX 4u
 #define NOTICE_US (2 * SIM_S) /* by then, all blocked connections are found dead */
 #define RECONNECT_US SIM_S
+#define REGIONS_US (30 * SIM_MS)
+#define OPS_LEFT 200u /* The later demands need room in the history for this many requests. */
 
 struct crowd {
     struct sim *sim;
@@ -136,13 +138,78 @@ static void silence_node(struct crowd *crowd, const struct quo_entry *entry)
     sim_process_thaw(node);
 }
 
+/* A client that sends one request after the other through its proxy. */
+struct regular {
+    const struct sim_op *op;
+    uint32_t writes, reads, failures;
+};
+
+/* Returns false if the history has no room for another request. */
+static bool keep_busy(struct crowd *crowd, uint32_t proxy, struct regular *client)
+{
+    const struct sim_op *op = client->op;
+
+    if (op != NULL && !op->answered)
+        return true;
+    if (op != NULL && op->verdict > QUO_VERDICT_WRITTEN)
+        client->failures++;
+    else if (op != NULL)
+        ++*(op->type == QUO_REQUEST_GET ? &client->reads : &client->writes);
+    if (client->failures > FAILED_ROUNDS_MAX)
+        sim_violate(crowd->sim, SIM_LIVENESS, crowd->key,
+                    "proxy%u reaches a quorum, but starves while other places write the key",
+                    proxy);
+    client->op = crowd->sim->op_count + OPS_LEFT < SIM_OPS_MAX
+                     ? send_request(crowd, proxy, client->writes == 2 && client->reads == 0)
+                     : NULL;
+    return client->op != NULL;
+}
+
+/* All places write one key without a pause, until each has got writes and a read through. Rounds
+ * would not show starvation, since the proxy that has won waits there for the others. */
+static void write_from_all_places(struct crowd *crowd)
+{
+    struct sim *sim = crowd->sim;
+    struct regular clients[SIM_PROXIES_MAX] = {{0}};
+    bool has_room = true, is_done = false;
+
+    sim_note(sim, "all places write one key");
+    while (has_room && !is_done && !sim_failed(sim)) {
+        is_done = true;
+        for (uint32_t p = 0; p < sim->swarm.proxies; p++) {
+            has_room &= keep_busy(crowd, p, &clients[p]);
+            is_done &= clients[p].reads > 0;
+        }
+        sim_advance(sim, sim->now + SIM_MS);
+    }
+    sim_advance(sim, sim->now + 2 * TIMEOUT_MS * SIM_MS);
+}
+
+/* A ballot that leads the clock wins only where clocks agree. A place with a quorum of its own does
+ * not count as distant, and gives the others no time. */
+static bool are_regions_fit(struct sim *sim, const struct quo_entry *entry)
+{
+    const struct sim_swarm *s = &sim->swarm;
+    uint32_t places = 0;
+
+    for (uint8_t i = 0; i < s->n; i++)
+        places |= 1u << (uint32_t)sim_node_of(sim, entry->replicas[i]) % SIM_PLACES;
+    if (places != (1u << SIM_PLACES) - 1)
+        return false;
+    for (uint32_t p = 0; p < s->proxies; p++)
+        if (sim_proxy(sim, p)->service->clock.corrected)
+            return false;
+    return s->trips_us[0] >= REGIONS_US && sim_seats_proxies(sim) > 1 && s->n == SIM_PLACES &&
+           s->rs == 2 && s->ws == 2;
+}
+
 /* Whether nothing but the fault can keep a contended write from succeeding within its timeout. */
 static bool is_fit(const struct sim *sim, const struct quo_entry *entry)
 {
     const struct sim_swarm *s = &sim->swarm;
 
-    if ((s->kind != QUO_KIND_CAS && s->kind != QUO_KIND_MIXED) || s->latency_max_us > 5 * SIM_MS ||
-        s->ops_max < SIM_CLIENTS_MAX || entry->n < s->n)
+    if ((s->kind != QUO_KIND_CAS && s->kind != QUO_KIND_MIXED) || s->ops_max < SIM_CLIENTS_MAX ||
+        entry->n < s->n)
         return false;
     /* A forwarded write needs its key's history back to the oldest promise that a proxy may hold.
      * Real nodes keep deletes for hours; only here can a floor be more recent than that. */
@@ -162,7 +229,11 @@ void sim_progress_demand(struct sim *sim)
     sim_rng_seed(&crowd.rng, sim->seed ^ 0x70726f67);
     crowd.key = s->counters > 0 ? SIM_KEY_COUNTER : 0;
     const struct quo_entry *entry = sim_map_entry(sim, sim_key_partition(sim, crowd.key));
-    if (sim_failed(sim) || !is_fit(sim, entry) || !sim_chance(&crowd.rng, PERMILLE))
+    if (sim_failed(sim) || !is_fit(sim, entry))
+        return;
+    if (are_regions_fit(sim, entry))
+        write_from_all_places(&crowd);
+    if (s->latency_max_us > 5 * SIM_MS || s->trips_us[0] != 0 || !sim_chance(&crowd.rng, PERMILLE))
         return;
     if (sim_seats_proxies(sim) > 1 && sim_chance(&crowd.rng, 700))
         cut_off_proxy(&crowd);

@@ -71,6 +71,8 @@
 #define SIM_COUNTERS_MAX 2u
 #define SIM_KEY_FORBIDDEN 6u /* a key of which proxies believe that it takes blind writes */
 #define SIM_PARTITIONS_MAX 4u
+#define SIM_PLACES 3u
+#define SIM_PLACE_LATENCY_US 400u /* A message within a place takes about this long at most. */
 #define SIM_CLIENTS_MAX 8u
 #define SIM_OPS_MAX 1200u
 #define SIM_CONNS_MAX 8192u
@@ -502,6 +504,9 @@ struct sim_swarm {
     uint32_t retention_s;
     /* network */
     uint32_t latency_min_us, latency_max_us, tail_permille, tail_factor;
+    /* If there are distant places, the round trips a-b, a-c and b-c; otherwise 0. `latency_max_us`
+     * then includes the longest way. */
+    uint32_t trips_us[SIM_PLACES];
     bool datagrams; /* frames travel alone and may be lost, doubled, reordered */
     bool batch;     /* all frames of a turn in one packet */
     uint32_t loss_permille, double_permille, cut_permille, busy_permille;
@@ -1117,6 +1122,10 @@ void sim_move_finish(struct sim *sim);
 void sim_namespaces_play(struct sim *sim);
 
 /* zones.c */
+/* Returns the zone of a proxy, or NULL if the seed has no distant places. */
+const char *sim_zone_of_proxy(const struct sim *sim, uint32_t proxy);
+/* Returns how long a message travels between the places of two processes, given by index. */
+uint64_t sim_zone_way_us(const struct sim *sim, uint32_t from, uint32_t to);
 /* Names the zone of a node, if the map is to have zones. */
 void sim_zone_name(const struct sim *sim, uint32_t node, bool has_zones,
                    struct quo_node_info *info);
@@ -1141,6 +1150,8 @@ void sim_oracle_applied(struct sim_disk *disk, const struct sim_cell *cell,
                         const struct sim_blob *before, const struct sim_blob *after);
 /* All of a commit is on disk. */
 void sim_oracle_committed(struct sim_disk *disk);
+/* Returns whether the frame is an ACC or an EARLY_ACC, whose condition is left out. */
+bool sim_oracle_read_acc(const struct sim_frame *frame, struct quo_msg_acc *ret);
 void sim_oracle_forget(struct sim *sim, uint32_t node);
 /* What it had said and promised is forgotten with its disk. */
 void sim_oracle_forgot(struct sim *sim, uint32_t node);

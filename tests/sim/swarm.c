@@ -70,11 +70,16 @@ static void draw_disks(struct sim_rng *rng, struct sim_swarm *s)
         s->memory_max = (uint32_t)sim_between(rng, 32 * 1024, 64 * 1024);
 }
 
-static void draw_clients(struct sim_rng *rng, struct sim_swarm *s)
+static void set_timeouts(struct sim_swarm *s)
 {
     uint32_t round = 4 * s->latency_max_us + 2 * s->sync_max_us;
     s->timeout_min_ms = QUO_MAX(20u, round / SIM_MS);
     s->timeout_max_ms = 4 * s->timeout_min_ms + 100;
+}
+
+static void draw_clients(struct sim_rng *rng, struct sim_swarm *s)
+{
+    set_timeouts(s);
     s->think_max_us = sim_chance(rng, 500) ? 2 * SIM_MS : 20 * SIM_MS;
     s->abandon_permille = sim_chance(rng, 300) ? (uint32_t)sim_below(rng, 100) : 0;
     s->large_permille = sim_chance(rng, 400) ? (uint32_t)sim_below(rng, 200) : 0;
@@ -159,6 +164,29 @@ static void draw_consensus(struct sim_rng *rng, struct sim_swarm *s)
         s->node_clocks = false;
         s->late_permille = sim_chance(rng, 500) ? 500 : 0;
     }
+}
+
+/* Proxies and nodes are in three zones or regions, so that early accepts are sent. This has a
+ * random stream of its own. */
+static void draw_places(uint64_t seed, struct sim_swarm *s)
+{
+    static const uint32_t trips_ms[][SIM_PLACES] = {{2, 2, 2}, {6, 7, 8}, {30, 60, 70}};
+    struct sim_rng rng;
+    sim_rng_seed(&rng, seed ^ 0x706c6163);
+    if (!has_consensus(s) || !sim_chance(&rng, 200))
+        return;
+    const uint32_t *trips = trips_ms[sim_below(&rng, QUO_COUNT(trips_ms))];
+    const uint32_t turn = (uint32_t)sim_below(&rng, SIM_PLACES);
+    for (uint32_t i = 0; i < SIM_PLACES; i++)
+        s->trips_us[i] = trips[(i + turn) % SIM_PLACES] * 1000;
+    s->zones = SIM_PLACES;
+    s->latency_min_us = 20;
+    s->latency_max_us = trips[SIM_PLACES - 1] * 1000 / 2 + SIM_PLACE_LATENCY_US;
+    s->fault_gap_us *= 1 + trips[0] / 10;
+    /* Clients that never pause would preempt almost every ballot before it is accepted. */
+    if (sim_chance(&rng, 500))
+        s->think_max_us = QUO_MAX(s->think_max_us, 8 * s->latency_max_us);
+    set_timeouts(s);
 }
 
 /* Whether nodes compare what they hold, and how often: as they are made, or so often that it gets
@@ -287,7 +315,8 @@ static void draw_zones(uint64_t seed, struct sim_swarm *s)
     sim_rng_seed(&rng, seed ^ 0x7a6f6e65);
     if (!s->move || !sim_chance(&rng, 500))
         return;
-    s->zones = (uint32_t)sim_between(&rng, 1, 4);
+    if (s->zones == 0)
+        s->zones = (uint32_t)sim_between(&rng, 1, 4);
     s->is_told_zones = sim_chance(&rng, 500);
     if (s->fault_gap_us > 0)
         s->weight_fault[SIM_FAULT_ZONE] = (uint32_t)sim_between(&rng, 1, 5);
@@ -491,6 +520,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
         draw_duel(&rng, &s);
     if (has_consensus(&s))
         draw_consensus(&rng, &s);
+    draw_places(seed, &s);
     draw_mesh(seed, &s);
     draw_cache(seed, &s);
     draw_notes(seed, &s);
@@ -577,6 +607,9 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
                 s->spares, s->plan_us);
     if (s->zones > 0)
         fprintf(out, ", %" PRIu32 " zones%s", s->zones, s->is_told_zones ? " later" : "");
+    if (s->trips_us[0] != 0)
+        fprintf(out, ", %" PRIu32 ", %" PRIu32 " and %" PRIu32 " us apart", s->trips_us[0],
+                s->trips_us[1], s->trips_us[2]);
     if (s->resizes)
         fprintf(out, ", plans for more or fewer replicas");
     fprintf(out, "\n");

@@ -16,6 +16,27 @@ void sim_zone_name(const struct sim *sim, uint32_t node, bool has_zones, struct 
         info->zone[0] = (char)('a' + node % sim->swarm.zones);
 }
 
+/* The loops of a proxy are in the same place. */
+static uint32_t place_of(const struct sim *sim, uint32_t process)
+{
+    return (process < SIM_NODES_MAX ? process : (process - SIM_NODES_MAX) / sim->swarm.loops) %
+           SIM_PLACES;
+}
+
+const char *sim_zone_of_proxy(const struct sim *sim, uint32_t proxy)
+{
+    static const char *const names[SIM_PLACES] = {"a", "b", "c"};
+
+    return sim->swarm.trips_us[0] != 0 ? names[place_of(sim, sim_proxy_index(proxy))] : NULL;
+}
+
+uint64_t sim_zone_way_us(const struct sim *sim, uint32_t from, uint32_t to)
+{
+    if (sim->swarm.trips_us[0] == 0 || place_of(sim, from) == place_of(sim, to))
+        return 0;
+    return sim->swarm.trips_us[place_of(sim, from) + place_of(sim, to) - 1] / 2;
+}
+
 static uint32_t count_pairs(const struct sim *sim, const uint64_t *replicas, uint8_t n)
 {
     uint32_t pairs = 0;

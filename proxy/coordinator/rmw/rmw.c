@@ -53,7 +53,9 @@ static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
     enum quo_decision decision = event->decision;
     bool is_same = decision == QUO_DECISION_KEEP || decision == QUO_DECISION_FOUND;
 
-    if (decision == QUO_DECISION_RECALL) {
+    if (rmw->early.state == QUO_EARLY_APPLYING) {
+        quo_rmw_send_early(rmw, decision, effects);
+    } else if (decision == QUO_DECISION_RECALL) {
         quo_rmw_begin_recall(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_NOTE) {
         quo_rmw_begin_note(rmw, event->notes, event->now_us, effects);
@@ -302,9 +304,17 @@ static void step(struct quo_rmw *rmw, const struct quo_event *event, struct quo_
 
 void quo_rmw_step(struct quo_rmw *rmw, const struct quo_event *event, struct quo_effects *effects)
 {
+    struct quo_event ack;
+
     effects->count = 0;
     effects->round = rmw->round;
-    if (!rmw->answered && quo_rmw_take_late(rmw, event, effects))
+    if (rmw->early.ack_round != 0 && event->round == rmw->early.round) {
+        ack = *event;
+        ack.round = rmw->early.ack_round;
+        event = &ack;
+    }
+    if (!rmw->answered &&
+        (quo_rmw_take_early(rmw, event, effects) || quo_rmw_take_late(rmw, event, effects)))
         return;
     if (quo_event_members(event) != 0 && event->round != rmw->round &&
         !quo_rmw_is_recalled(rmw, event) && !QUO_MUTANT(OLD_ROUND_COUNTS))

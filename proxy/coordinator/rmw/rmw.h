@@ -18,6 +18,9 @@
  * applied at once and goes to ACC. A record that Ws replicas accept is all that it can answer with;
  * everything else starts at TAG then, as if there had been no promise [T13].
  *
+ * If the promises from the proxy's zone lack only one more, the change is applied at once, and one
+ * replica elsewhere gets an early ACC while PREP goes on (rmw_early.c).
+ *
  * If a write of several keys holds the key, HELD reads it now and then, and begins again when the
  * record has changed.
  *
@@ -69,7 +72,9 @@ struct quo_rmw_options {
      * whether an ACC of it may have left. Ours are above it, a warm one too or it is not used. */
     struct quo_version first;
     bool sent;
-    bool may_forward;   /* emit FORWARD after QUO_FORWARD_AFTER preemptions, once */
+    /* Emit FORWARD, once, when the key is contended. A distant bundle gives up instead, so that its
+     * writes can be forwarded. */
+    bool may_forward;
     bool forward_first; /* emit FORWARD as soon as there is a ballot; if that fails, go on here */
     /* The promise of this ballot is held by a write quorum and a read quorum; the driver has the
      * record it was given with. None: start cold. Only in kind cas [T12]. */
@@ -91,6 +96,8 @@ enum quo_rmw_phase {
     QUO_RMW_DOUBT,
     QUO_RMW_HELD,
 };
+
+enum quo_early { QUO_EARLY_NONE = 0, QUO_EARLY_POSSIBLE, QUO_EARLY_APPLYING, QUO_EARLY_SENT };
 
 struct quo_rmw {
     struct quo_plan plan;
@@ -122,6 +129,13 @@ struct quo_rmw {
     quo_members awaiting;    /* of them, promised it to a proposer that has yet to use it */
     uint64_t split_until_us; /* PREP, ACC: when a split vote is given up; 0: it is not split */
     struct quo_clocks clocks;
+
+    struct {
+        enum quo_early state;
+        uint16_t round;
+        uint16_t ack_round; /* Once the others have got their ACC, its answer counts as theirs. */
+        struct quo_version base, floor;
+    } early;
 
     struct quo_notes notes;
     struct quo_tally noted;            /* RECALL, NOTE */
@@ -155,6 +169,8 @@ void quo_rmw_step(struct quo_rmw *rmw, const struct quo_event *event, struct quo
 uint64_t quo_rmw_deadline(const struct quo_rmw *rmw);
 /* Whether a write may have taken effect, or may yet. */
 bool quo_rmw_may_have_effect(const struct quo_rmw *rmw);
+/* Whether it has been preempted so often that the key's writes should go to its own proxy. */
+bool quo_rmw_is_contended(const struct quo_rmw *rmw);
 /* Whether it is answered and no reply is awaited. */
 bool quo_rmw_finished(const struct quo_rmw *rmw);
 /* Members whose reply in the current round is awaited. */

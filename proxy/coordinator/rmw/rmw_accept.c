@@ -1,21 +1,34 @@
 #include "proxy/coordinator/rmw/rmw_internal.h"
 
-void quo_rmw_begin_accept(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+void quo_rmw_open_accept(struct quo_rmw *rmw)
 {
-    if (quo_rmw_is_over(rmw, now_us, effects))
-        return;
-    rmw->phase = QUO_RMW_ACC;
-    quo_rmw_next_round(rmw, effects);
     if (!rmw->sent)
         quo_rmw_forget_accepts(rmw);
     quo_rmw_note_first(rmw, rmw->ballot);
     quo_tally_init(&rmw->acks, rmw->plan.sets, quo_rmw_need_acks(rmw));
-    rmw->asked = quo_plan_all(&rmw->plan);
     rmw->promised = 0;
     rmw->maybe = 0;
     rmw->chooses = false;
+}
+
+void quo_rmw_begin_accept(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+{
+    const quo_members early = rmw->early.state == QUO_EARLY_SENT ? rmw->asked : 0;
+
+    if (quo_rmw_is_over(rmw, now_us, effects))
+        return;
+    rmw->phase = QUO_RMW_ACC;
+    quo_rmw_next_round(rmw, effects);
+    if (early != 0)
+        rmw->early.ack_round = rmw->round;
+    else
+        quo_rmw_open_accept(rmw);
+    rmw->early.state = QUO_EARLY_NONE;
+    rmw->asked = quo_plan_all(&rmw->plan);
     quo_rmw_receipt(rmw)->repaired = rmw->options.purpose != QUO_RMW_WRITE;
     for (uint8_t i = 0; i < rmw->plan.count; i++) {
+        if (quo_members_has(early, rmw->plan.order[i]))
+            continue;
         struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_ACC);
         effect->member = rmw->plan.order[i];
         effect->version = rmw->next;
@@ -36,6 +49,10 @@ void quo_rmw_judge_acks(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects
         return;
     if (rmw->warm)
         QUO_PROBE(WARM_HIT);
+    if (rmw->early.ack_round == rmw->round && (rmw->acks.yes & rmw->plan.early) != 0) {
+        QUO_PROBE(EARLY_HIT);
+        quo_rmw_receipt(rmw)->round_trips--;
+    }
     if (rmw->chooses) {
         QUO_PROBE(RMW_CHOSEN_FIRST);
         rmw->chosen = rmw->ballot;

@@ -3,8 +3,9 @@
 bool quo_rmw_may_be_accepted(const struct quo_rmw *rmw)
 {
     quo_members silent = rmw->asked & (quo_members)~quo_tally_voted(&rmw->acks);
+    const bool is_early = rmw->early.state == QUO_EARLY_SENT && !QUO_MUTANT(EARLY_NOT_SENT);
 
-    return rmw->phase == QUO_RMW_ACC && (rmw->acks.yes | rmw->maybe | silent) != 0;
+    return (rmw->phase == QUO_RMW_ACC || is_early) && (rmw->acks.yes | rmw->maybe | silent) != 0;
 }
 
 /* Here, at an earlier ballot, or through another proposer. A record that was passed over has none,

@@ -3,6 +3,8 @@
 
 /* So often the backoff of an operation doubles that may be on some replica. */
 #define SENT_TIMES_MAX 3u
+/* So often it doubles if the quorum is far away, where a timeout lasts few round trips. */
+#define FAR_TIMES_MAX 2u
 /* A split vote waits for the remaining replicas for so many typical round trips. */
 #define SPLIT_ROUND_TRIPS 4u
 
@@ -24,6 +26,7 @@ bool quo_rmw_may_try_again(struct quo_rmw *rmw, struct quo_effects *effects)
         return false;
     }
     quo_rmw_leave_accept(rmw);
+    rmw->early.state = QUO_EARLY_NONE;
     quo_receipt_count(&rmw->outcome.restarts, 1);
     return true;
 }
@@ -31,7 +34,11 @@ bool quo_rmw_may_try_again(struct quo_rmw *rmw, struct quo_effects *effects)
 void quo_rmw_ask_for_tag(struct quo_rmw *rmw, struct quo_effects *effects)
 {
     rmw->phase = QUO_RMW_TAG;
-    quo_effects_add(effects, QUO_EFFECT_TAG)->version = rmw->seen;
+    struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_TAG);
+    effect->version = rmw->seen;
+    /* A ballot from afar would again arrive older than that of a writer near the quorum [P12]. */
+    if (rmw->preempted > 0 && !QUO_MUTANT(FAR_BALLOT_LAGS))
+        effect->clock_ms = rmw->plan.far_us / 1000;
 }
 
 void quo_rmw_begin(struct quo_rmw *rmw, struct quo_effects *effects)
@@ -78,16 +85,32 @@ void quo_rmw_forward(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *e
     effect->sent = rmw->sent;
 }
 
+static uint64_t round_trip_us(const struct quo_rmw *rmw)
+{
+    return rmw->plan.far_us != 0 ? rmw->plan.far_us : rmw->options.round_trip_us;
+}
+
+uint64_t quo_rmw_split_wait_us(const struct quo_rmw *rmw)
+{
+    return QUO_MAX(SPLIT_ROUND_TRIPS * round_trip_us(rmw), QUO_SLOW_MIN_US);
+}
+
 /* What is on some replica must not wait for long: the record tells of few operations, and others go
  * on. An accept that another proposer is about to send gets its time, or its next ballot would
  * refuse ours in turn. */
 static uint64_t backoff_us(struct quo_rmw *rmw)
 {
-    const uint32_t times = rmw->sent ? QUO_MIN(rmw->preempted, SENT_TIMES_MAX) : rmw->preempted;
-    const uint64_t round_trip_us = rmw->options.round_trip_us;
+    uint32_t times = rmw->sent ? QUO_MIN(rmw->preempted, SENT_TIMES_MAX) : rmw->preempted;
 
-    return quo_backoff_us(&rmw->chance, times, round_trip_us) +
-           (rmw->awaiting != 0 ? round_trip_us : 0);
+    if (rmw->plan.far_us != 0)
+        times = QUO_MIN(times, FAR_TIMES_MAX);
+    return quo_backoff_us(&rmw->chance, times, round_trip_us(rmw)) +
+           (rmw->awaiting != 0 ? round_trip_us(rmw) : 0);
+}
+
+bool quo_rmw_is_contended(const struct quo_rmw *rmw)
+{
+    return rmw->preempted >= (rmw->plan.far_us != 0 ? 1 : QUO_FORWARD_AFTER);
 }
 
 void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
@@ -96,12 +119,15 @@ void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
     if (!quo_rmw_may_try_again(rmw, effects))
         return;
     rmw->preempted++;
-    if (rmw->options.may_forward && !rmw->forwarded && rmw->preempted >= QUO_FORWARD_AFTER) {
+    const bool leaves = rmw->options.may_forward && !rmw->forwarded && quo_rmw_is_contended(rmw);
+    if (leaves && !rmw->options.is_bundle) {
         quo_rmw_forward(rmw, now_us, effects);
         return;
     }
     rmw->phase = QUO_RMW_BACKOFF;
     rmw->wake_us = now_us + backoff_us(rmw);
+    if (leaves && !quo_rmw_may_have_effect(rmw))
+        quo_rmw_refuse(rmw, QUO_BUSY, effects);
 }
 
 /* A warm start that only finds that somebody wrote the key since has met no contention yet. */
@@ -177,13 +203,11 @@ bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint
                         struct quo_effects *effects)
 {
     const enum quo_vote vote = quo_tally_vote(tally);
-    const uint64_t wait_us =
-        QUO_MAX(SPLIT_ROUND_TRIPS * rmw->options.round_trip_us, QUO_SLOW_MIN_US);
 
     if (vote != QUO_VOTE_OPEN)
         rmw->split_until_us = 0;
     else if (rmw->split_until_us == 0 && is_split(rmw, tally))
-        rmw->split_until_us = now_us + wait_us;
+        rmw->split_until_us = now_us + quo_rmw_split_wait_us(rmw);
     if (vote == QUO_VOTE_LOST)
         on_lost(rmw, tally, now_us, effects);
     else if (vote == QUO_VOTE_OPEN && (is_left_to_the_slow(rmw, tally) ||

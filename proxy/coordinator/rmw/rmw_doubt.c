@@ -20,7 +20,7 @@ void quo_rmw_leave_accept(struct quo_rmw *rmw)
 
     if (!quo_rmw_may_be_accepted(rmw))
         return;
-    rmw->doubt.round = rmw->round;
+    rmw->doubt.round = rmw->phase == QUO_RMW_ACC ? rmw->round : rmw->early.round;
     rmw->last = rmw->ballot;
     rmw->doubt.silent = rmw->sent || (rmw->acks.yes | rmw->maybe) != 0 ? 0 : silent;
     rmw->sent = true;

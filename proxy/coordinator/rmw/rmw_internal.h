@@ -3,6 +3,7 @@
  *   rmw.c          events, and what is decided about the record found
  *   rmw_ballot.c   a ballot begins, is lost, gives way
  *   rmw_prepare.c  phase one: promises, and the bytes of the newest record
+ *   rmw_early.c    phase two at one replica, before phase one has ended
  *   rmw_notes.c    between them, if operations of the key are noted: what is known of this one
  *   rmw_accept.c   phase two
  *   rmw_doubt.c    whether an ACC that was lost may be on some replica
@@ -77,6 +78,8 @@ void quo_rmw_on_preempted(struct quo_rmw *rmw, uint64_t now_us, struct quo_effec
  * for, the ballot is given up. May answer unless it is won. */
 bool quo_rmw_judge_vote(struct quo_rmw *rmw, const struct quo_tally *tally, uint64_t now_us,
                         struct quo_effects *effects);
+/* How long a vote that is split waits for the remaining replicas. */
+uint64_t quo_rmw_split_wait_us(const struct quo_rmw *rmw);
 /* A member refused: remembers why, for the case that the quorum is lost. */
 void quo_rmw_take_refusal(struct quo_rmw *rmw, uint8_t member, const struct quo_msg_reply *reply,
                           enum quo_status status);
@@ -90,6 +93,21 @@ void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_eff
 /* The change is to be applied: to what the promises showed, or of a warm start to what the driver
  * has. */
 void quo_rmw_apply(struct quo_rmw *rmw, struct quo_effects *effects);
+
+/* rmw_early.c */
+
+/* Decides whether this ballot may have an early ACC. Call it just before the round of PREP. */
+void quo_rmw_plan_early(struct quo_rmw *rmw);
+/* Whether the promises so far call for an early ACC [P7]. */
+bool quo_rmw_is_early_due(const struct quo_rmw *rmw);
+/* Sends the early ACC if the decision is to write. Any other decision waits for a quorum. */
+void quo_rmw_send_early(struct quo_rmw *rmw, enum quo_decision decision,
+                        struct quo_effects *effects);
+/* Judges the promises while an early ACC is out [P9] [P10]. May answer. */
+void quo_rmw_judge_early(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
+/* Returns whether the event was about the early ACC alone, and has been handled. May answer. */
+bool quo_rmw_take_early(struct quo_rmw *rmw, const struct quo_event *event,
+                        struct quo_effects *effects);
 
 /* rmw_held.c */
 
@@ -123,8 +141,10 @@ void quo_rmw_on_noted(struct quo_rmw *rmw, const struct quo_event *event,
                       struct quo_effects *effects);
 void quo_rmw_judge_noted(struct quo_rmw *rmw, struct quo_effects *effects);
 
-/* rmw_accept.c. All but quo_rmw_take_ack may answer. */
+/* rmw_accept.c. All but quo_rmw_open_accept and quo_rmw_take_ack may answer. */
 
+/* Prepares for the first ACC of this ballot. */
+void quo_rmw_open_accept(struct quo_rmw *rmw);
 void quo_rmw_begin_accept(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects);
 void quo_rmw_on_ack(struct quo_rmw *rmw, const struct quo_event *event,
                     struct quo_effects *effects);

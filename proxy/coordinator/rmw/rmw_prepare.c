@@ -7,6 +7,7 @@ void quo_rmw_apply(struct quo_rmw *rmw, struct quo_effects *effects)
     rmw->notes.is_chosen = quo_rmw_is_chosen(rmw) || QUO_MUTANT(NOTED_UNCHOSEN);
     effect->notes = &rmw->notes;
     rmw->phase = QUO_RMW_APPLY;
+    effect->is_early = rmw->early.state == QUO_EARLY_APPLYING;
     effect->version = rmw->ballot;
     effect->first = quo_version_is_none(rmw->first) ? rmw->ballot : rmw->first;
     effect->sent = rmw->sent;
@@ -37,14 +38,19 @@ static bool has_bytes(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *
     return false;
 }
 
+static bool is_ballot_stale(const struct quo_rmw *rmw)
+{
+    return rmw->options.dated && !QUO_MUTANT(STALE_BALLOT) &&
+           quo_version_ms(rmw->ballot) + QUO_SKEW_MAX_MS < rmw->promises.earliest_ms;
+}
+
 /* What is recorded under a ballot far below the clocks of all who promised it would look old, and
  * leave the ring before its time. A ballot that follows their clocks is no way out: they may be the
  * ones that are wrong, and then the key had a version in the future. Returns whether it has
  * answered. */
 static bool is_behind_time(struct quo_rmw *rmw, struct quo_effects *effects)
 {
-    if (!rmw->options.dated || QUO_MUTANT(STALE_BALLOT) ||
-        quo_version_ms(rmw->ballot) + QUO_SKEW_MAX_MS >= rmw->promises.earliest_ms)
+    if (!is_ballot_stale(rmw))
         return false;
     QUO_PROBE(RMW_BEHIND_TIME);
     quo_effects_add(effects, QUO_EFFECT_TRUST_CLOCK)->version = rmw->ballot;
@@ -54,9 +60,15 @@ static bool is_behind_time(struct quo_rmw *rmw, struct quo_effects *effects)
 
 void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
-    if (quo_rmw_judge_vote(rmw, &rmw->promises.replies, now_us, effects) &&
-        !is_behind_time(rmw, effects) && has_bytes(rmw, now_us, effects))
+    if (rmw->early.state == QUO_EARLY_SENT) {
+        quo_rmw_judge_early(rmw, now_us, effects);
+    } else if (quo_rmw_is_early_due(rmw) && !is_ballot_stale(rmw) && now_us < rmw->deadline_us) {
+        rmw->early.state = QUO_EARLY_APPLYING;
         quo_rmw_apply(rmw, effects);
+    } else if (quo_rmw_judge_vote(rmw, &rmw->promises.replies, now_us, effects) &&
+               !is_behind_time(rmw, effects) && has_bytes(rmw, now_us, effects)) {
+        quo_rmw_apply(rmw, effects);
+    }
 }
 
 void quo_rmw_begin_prepare(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
@@ -64,7 +76,9 @@ void quo_rmw_begin_prepare(struct quo_rmw *rmw, uint64_t now_us, struct quo_effe
     struct quo_query_options options = {
         .need = quo_rmw_need_promises(rmw),
         .value_max_first = UINT32_MAX,
-        .value_max = QUO_INLINE_VALUE_MAX,
+        /* Fetching a busy key's record from afar would give a rival time to preempt again. */
+        .value_max =
+            rmw->plan.far_us != 0 && rmw->preempted > 0 ? UINT32_MAX : QUO_INLINE_VALUE_MAX,
         .now_us = now_us,
         .deadline_us = rmw->deadline_us,
         .hedge_us = UINT64_MAX,
@@ -74,6 +88,7 @@ void quo_rmw_begin_prepare(struct quo_rmw *rmw, uint64_t now_us, struct quo_effe
     if (quo_rmw_is_over(rmw, now_us, effects))
         return;
     rmw->phase = QUO_RMW_PREP;
+    quo_rmw_plan_early(rmw);
     quo_rmw_next_round(rmw, effects);
     quo_fetch_reset(&rmw->fetch);
     /* What an earlier ballot was applied to, the driver need not have kept. */

@@ -145,7 +145,8 @@ struct replica_request {
     struct quo_slice entry, key, record;
     struct quo_version version, next;
     uint32_t value_max;
-    bool copy;
+    bool copy, is_early;
+    struct quo_replica_early early;
 };
 
 #define REPLICA_REQUEST(message, ...)                                                              \
@@ -161,6 +162,7 @@ static inline struct replica_request replica_read(const struct quo_frame *frame)
     struct quo_msg_query query;
     struct quo_msg_prep prep;
     struct quo_msg_acc acc;
+    struct quo_msg_early_acc early;
     struct quo_msg_store store;
     struct quo_record record;
 
@@ -178,6 +180,11 @@ static inline struct replica_request replica_read(const struct quo_frame *frame)
         assert_int_equal(quo_msg_acc_decode(frame->body, &acc), QUO_OK);
         request = REPLICA_REQUEST(acc, .op = QUO_OP_ACC, .key = acc.key, .record = acc.record,
                                   .next = acc.next);
+    } else if (frame->type == QUO_MESSAGE_EARLY_ACC) {
+        assert_int_equal(quo_msg_early_acc_decode(frame->body, &early), QUO_OK);
+        request = REPLICA_REQUEST(early, .op = QUO_OP_ACC, .key = early.key, .record = early.record,
+                                  .next = early.next, .is_early = true,
+                                  .early = {early.base, early.floor});
     } else {
         assert_int_equal(frame->type, QUO_MESSAGE_STORE);
         assert_int_equal(quo_msg_store_decode(frame->body, &store), QUO_OK);
@@ -253,6 +260,8 @@ static inline struct quo_replica_verdict replica_judge(const struct replica *r,
         return quo_replica_query(&view, request->value_max);
     if (request->op == QUO_OP_PREP)
         return quo_replica_prep(&view, request->version, request->value_max);
+    if (request->is_early)
+        return quo_replica_early_acc(&view, &incoming, request->next, &request->early);
     if (request->op == QUO_OP_ACC)
         return quo_replica_acc(&view, &incoming, request->next);
     return quo_replica_store(&view, &incoming);

@@ -1,0 +1,42 @@
+#include "proxy/coordinator/distance.h"
+
+/* Longer round trips count as this long, which also limits how far a ballot leads the clock. */
+#define TRIP_MAX_US 250000u
+/* An early accept must save at least this much to be worth its cost. */
+#define EARLY_GAIN_US 500u
+/* From this round trip on, a few lost ballots use up a noticeable part of a timeout. */
+#define FAR_US 5000u
+
+void quo_distance_observe(struct quo_distance *distance, uint64_t us)
+{
+    const uint32_t sample = (uint32_t)QUO_MAX(QUO_MIN(us, TRIP_MAX_US), 1u);
+
+    if (distance->least_us == 0)
+        *distance = (struct quo_distance){sample, sample};
+    distance->usual_us = (distance->usual_us * 7 + sample) / 8;
+    distance->least_us = QUO_MIN(sample, distance->least_us + distance->least_us / 16 + 1);
+}
+
+void quo_distance_plan(struct quo_plan *plan, const struct quo_distance *distances)
+{
+    uint32_t local_us = 0, farthest_us = 0;
+    uint8_t nearest = QUO_MEMBER_NONE, close = 0;
+
+    for (uint8_t i = 0; i < plan->count; i++) {
+        const struct quo_distance *its = &distances[i];
+        if (!quo_members_has(plan->up, i))
+            continue;
+        close += its->least_us < FAR_US;
+        farthest_us = QUO_MAX(farthest_us, its->least_us);
+        if (quo_members_has(plan->near, i))
+            local_us = QUO_MAX(local_us, its->usual_us);
+        else if (its->least_us != 0 &&
+                 (nearest == QUO_MEMBER_NONE || its->usual_us < distances[nearest].usual_us))
+            nearest = i;
+    }
+    /* When processors are the limit, the local replica takes longer than the way to the other. */
+    const bool gains = plan->near != 0 && nearest != QUO_MEMBER_NONE &&
+                       distances[nearest].least_us >= local_us + EARLY_GAIN_US;
+    plan->early = gains ? QUO_MEMBER(nearest) : 0;
+    plan->far_us = close < QUO_MAX(plan->rs, plan->ws) && farthest_us >= FAR_US ? farthest_us : 0;
+}
