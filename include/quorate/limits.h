@@ -113,8 +113,6 @@
 /* Partitions that move */
 #define QUO_MOVING_BYTES_MAX (64u * 1024) /* in one answer to who moves them */
 #define QUO_LEAVE_KEEP_US 3600000000u     /* for which who has left keeps its data */
-#define QUO_FILL_RATE (64u << 20)         /* bytes per second that a new replica takes in pages */
-#define QUO_FILL_OVERHEAD 131072          /* that each question counts for besides the answer */
 
 /* Boots of a node: whether it may have forgotten what it acknowledged */
 #define QUO_BOOTS_MAX 1024u /* of its own that a node remembers */

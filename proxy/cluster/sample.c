@@ -101,5 +101,5 @@ void quo_sample_estimate(const struct quo_sample *sample, uint32_t nodes,
     size->bytes = each * all;
     /* Partitions that move to a node at once take each step together, within a second. */
     size->seconds =
-        QUO_MAX(each * most_copies / QUO_FILL_RATE, most / QUO_MOVES_NODE_MAX) + LEAST_S;
+        QUO_MAX(each * most_copies / QUO_MEND_RATE, most / QUO_MOVES_NODE_MAX) + LEAST_S;
 }

@@ -17,7 +17,6 @@ enum quo_mesh_part {
     QUO_MESH_HEAL,          /* catch_up/heal.c */
     QUO_MESH_BOOTS,         /* catch_up/boots.c */
     QUO_MESH_FLOORS,        /* catch_up/told_floors.c */
-    QUO_MESH_FILLING,       /* moves/filling.c */
     QUO_MESH_MISSED,        /* catch_up/missed.c */
     QUO_MESH_NOTES,         /* slot_notes.c */
     QUO_MESH_REMOVED,       /* gc/removed.c, and to this node itself only */

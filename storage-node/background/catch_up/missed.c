@@ -1,15 +1,22 @@
-/* Fetches the writes that this node has missed. For each partition it asks the other replicas in
- * turn, and applies their records as copies, under the ordinary rules. */
+/* Fetches the records that this node lacks, after an outage or as a new replica [J2]. For each
+ * partition it asks the other replicas in turn, and applies their records as copies, under the
+ * ordinary rules. */
 #include <stdlib.h>
 
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
 #define ANSWER_US (QUO_EXCHANGE_TIMEOUT_MS * MS)
+/* An old replica refuses until it has the move's entry on disk, so a new replica asks each several
+ * times, with a pause. After that it leaves the copying to comparisons, and frees the lane. */
+#define FILL_ROUNDS 4u
+#define FILL_RETRY_US (200u * MS)
+/* Many small partitions begin to move at once. Clients would wait for the processor if all were
+ * copied in one burst, which the rate in bytes would allow. */
+#define FILL_SPACING_US (2u * MS)
 
 /* Partitions */
 
-/* Moving partitions are left out, because moves/filling.c copies the data for a new replica. */
 static bool is_held_steadily(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
@@ -17,14 +24,29 @@ static bool is_held_steadily(const struct quo_server *server, uint32_t partition
            quo_entry_has(&ours->entry, server->replica) && quo_pairs_may(server, partition);
 }
 
+/* During a move only the new replica fetches, and only once its leftovers are deleted [J1]. */
+static bool takes_records(const struct quo_server *server, uint32_t partition)
+{
+    const struct quo_partition *ours = &server->partitions[partition];
+    const bool fills =
+        quo_arrivals_fill(server, partition) && ours->adopting == NULL && !ours->has_leftovers;
+    return (fills || is_held_steadily(server, partition)) && quo_trees_ready(server, partition);
+}
+
+static bool is_source(const struct quo_server *server, const struct quo_entry *entry,
+                      uint64_t replica)
+{
+    uint64_t up_us;
+    return quo_entry_votes(entry, replica) && quo_exchanges_is_up(server, replica, &up_us);
+}
+
 static bool can_be_fetched(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
-    uint64_t up_us;
-    if (!is_held_steadily(server, partition) || !quo_trees_ready(server, partition))
+    if (!takes_records(server, partition))
         return false;
     for (uint8_t i = 0; i < entry->n; i++)
-        if (quo_exchanges_is_up(server, entry->replicas[i], &up_us))
+        if (is_source(server, entry, entry->replicas[i]))
             return true;
     return false;
 }
@@ -57,6 +79,11 @@ void quo_missed_wake(struct quo_server *server)
 
 /* Records */
 
+static bool is_filling(const struct quo_missed_lane *lane)
+{
+    return lane->entry.state != QUO_ENTRY_NORMAL;
+}
+
 static struct quo_slice user_key_of(struct quo_slice key)
 {
     return quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX);
@@ -74,7 +101,7 @@ static void free_slot(struct quo_server *server, struct quo_missed_slot *slot)
 static void skip_rest(struct quo_missed_lane *lane)
 {
     lane->at = lane->len;
-    lane->more = false;
+    lane->more = lane->is_served = false;
 }
 
 /* Every write that this node lacked at a crash is below its horizon, and only a proxy can settle
@@ -106,6 +133,8 @@ static void on_written(struct quo_server *server, struct quo_question *question,
     const struct quo_slice key = slot->item.key;
     if (reply == NULL || quo_hint_fate((enum quo_status)reply->status) == QUO_HINT_STOPPED) {
         skip_rest(slot->lane);
+    } else if (reply->status == QUO_OK && is_filling(slot->lane)) {
+        server->background->moves.arrivals[slot->lane->partition].records++;
     } else if (reply->status == QUO_OK) {
         quo_count(&server->stats.differences, 1);
         quo_count(&server->stats.mends_pulled, 1);
@@ -204,6 +233,7 @@ static void on_page(struct quo_server *server, struct quo_question *question,
     lane->after_len = quo_slice_copy(lane->after, page.upto).len;
     lane->differs = true;
     lane->more = page.more != 0;
+    lane->is_served = lane->is_served || !lane->more;
     lane->wake_us = quo_mono_us(server->env) + QUO_MIN(page.wait_ms * MS, ANSWER_US);
 }
 
@@ -225,6 +255,7 @@ static void ask_page(struct quo_server *server, struct quo_missed_lane *lane)
     const uint64_t theirs = server->background->exchanges->peers[lane->peer].replica;
     const uint8_t replicas = quo_pairs_replicas(&lane->entry, server->replica, theirs);
     uint8_t entry[QUO_ENTRY_SIZE_MAX], leaves[QUO_MISSED_LEAVES_SIZE];
+    uint8_t start[QUO_STORAGE_KEY_PREFIX] = {0};
     struct quo_msg_missed message = {
         .replica = server->replica,
         .partition = (uint16_t)lane->partition,
@@ -236,6 +267,12 @@ static void ask_page(struct quo_server *server, struct quo_missed_lane *lane)
     };
     if (lane->differs)
         message.leaves = put_leaves(server, lane->partition, replicas, leaves);
+    /* A new replica lacks nearly everything, so it wants pages, not a list of recent keys to fetch
+     * one by one. It gets them by naming a cursor, which sorts before all keys. */
+    if (is_filling(lane) && !lane->is_served && lane->after_len == 0) {
+        quo_put_u16(start, (uint16_t)lane->partition);
+        message.after = quo_slice(start, sizeof start);
+    }
     lane->more = false;
     const uint64_t id = quo_ask_begin(server, &lane->question, QUO_MESH_MISSED, on_page, ANSWER_US);
     if (!QUO_EXCHANGES_SEND(server, lane->peer, id, missed, &message))
@@ -260,22 +297,38 @@ static void end_lane(struct quo_server *server, struct quo_missed_lane *lane)
  * replicas are asked, their roots usually equal ours. */
 static void turn_to_next(struct quo_server *server, struct quo_missed_lane *lane)
 {
-    const uint8_t n = lane->entry.n;
+    const uint32_t n = lane->entry.n, others = is_filling(lane) ? n : n - 1;
+    const uint32_t rounds = is_filling(lane) && !lane->is_served ? FILL_ROUNDS : 1;
     const uint32_t place = (uint32_t)quo_pairs_place(&lane->entry, server->replica);
     drop_page(server, lane);
-    while (lane->asked < n - 1) {
-        const uint32_t step = 1 + (lane->partition + lane->asked++) % (n - 1u);
-        const int peer = quo_exchanges_peer(server, lane->entry.replicas[(place + step) % n]);
-        const struct quo_exchange_peer *peers = server->background->exchanges->peers;
-        if (peer < 0 || !peers[peer].up || peers[peer].is_older)
+    while (lane->asked < rounds * others) {
+        const uint32_t step = 1 + (lane->partition + lane->asked++) % others;
+        const uint64_t replica = lane->entry.replicas[(place + step) % n];
+        const int peer = quo_exchanges_peer(server, replica);
+        if (!is_source(server, &lane->entry, replica) ||
+            server->background->exchanges->peers[peer].is_older)
             continue;
         lane->peer = (uint32_t)peer;
         lane->differs = false;
         lane->more = true;
-        lane->wake_us = lane->after_len = 0;
+        lane->after_len = 0;
+        lane->wake_us = lane->asked > others ? quo_mono_us(server->env) + FILL_RETRY_US : 0;
         return;
     }
+    /* A new replica that has been cut off starts again when it reaches an old one. */
+    if (is_filling(lane) && can_be_fetched(server, lane->partition))
+        quo_arrivals_filled(server, lane->partition);
     end_lane(server, lane);
+}
+
+static void begin_lane(struct quo_server *server, struct quo_missed_lane *lane, uint32_t partition)
+{
+    lane->active = true;
+    lane->partition = partition;
+    lane->entry = server->partitions[partition].entry;
+    lane->asked = 0;
+    lane->is_served = false;
+    turn_to_next(server, lane);
 }
 
 static bool may_take_item(const struct quo_missed_lane *lane)
@@ -292,8 +345,7 @@ static bool is_page_done(const struct quo_missed_lane *lane)
 static void advance_lane(struct quo_server *server, struct quo_missed_lane *lane)
 {
     struct quo_missed_item item;
-    if (quo_tasks_rest(server) || !is_held_steadily(server, lane->partition) ||
-        !quo_trees_ready(server, lane->partition) ||
+    if (quo_tasks_rest(server) || !takes_records(server, lane->partition) ||
         !quo_entry_equal(&server->partitions[lane->partition].entry, &lane->entry)) {
         end_lane(server, lane);
         return;
@@ -329,12 +381,23 @@ static void start_lane(struct quo_server *server, struct quo_missed_lane *lane)
             has_lane(missed, partition))
             continue;
         missed->wanted[partition] = false;
-        lane->active = true;
-        lane->partition = partition;
-        lane->entry = server->partitions[partition].entry;
-        lane->asked = 0;
-        turn_to_next(server, lane);
+        begin_lane(server, lane, partition);
     }
+}
+
+/* Partitions that have to catch up go first, because they are not compared until then. */
+void quo_missed_fill(struct quo_server *server, uint32_t partition)
+{
+    struct quo_missed *missed = &server->background->missed;
+    size_t i = 0;
+    while (i < QUO_MISSED_LANES && missed->lanes[i].active)
+        i++;
+    if (i == QUO_MISSED_LANES || missed->next < server->partition_count ||
+        has_lane(missed, partition) || !can_be_fetched(server, partition))
+        return;
+    begin_lane(server, &missed->lanes[i], partition);
+    missed->fill_us = QUO_MAX(missed->fill_us + FILL_SPACING_US, quo_mono_us(server->env));
+    missed->lanes[i].wake_us = missed->fill_us;
 }
 
 /* The task */

@@ -1,5 +1,5 @@
-/* A node that was unreachable, or whose store was emptied, fetches the writes that it has missed
- * before it is compared with other replicas (api/protocol/repair.md, "Fetching what was missed").
+/* A node that was unreachable, whose store was emptied, or that is a new replica, fetches what it
+ * lacks before it is compared with others (api/protocol/repair.md, "Fetching what was missed").
  *
  *   missed.c          asks the other replicas, partition by partition, and takes their records
  *   missed_answers.c  answers such a question
@@ -46,6 +46,7 @@ struct quo_missed_lane {
     uint32_t peer;                /* The replica that is being asked. */
     bool differs;                 /* Its tree's root differs from ours. */
     bool more;                    /* it has to be asked again */
+    bool is_served;               /* A replica has sent its last page. */
     uint64_t wake_us;             /* The earliest time for the next request. */
     struct quo_question question; /* MISSED */
     uint8_t after[QUO_STORAGE_KEY_MAX];
@@ -63,6 +64,7 @@ struct quo_missed {
     bool *wanted;  /* by partition; NULL: there is no mesh */
     uint32_t next; /* Earlier partitions need no fetching, or cannot be fetched now. */
     struct quo_missed_lane lanes[QUO_MISSED_LANES];
+    uint64_t fill_us; /* When the partition that was last given to quo_missed_fill may begin. */
 
     struct quo_missed_answer *answers; /* under way */
     uint32_t answer_count;
@@ -77,6 +79,9 @@ struct quo_missed {
 extern const struct quo_node_task quo_missed_task;
 /* This node may have missed writes of the partition. */
 void quo_missed_want(struct quo_server *server, uint32_t partition);
+/* Starts fetching a partition in which this node is a new replica, if that is possible now. The
+ * caller keeps trying until quo_arrivals_filled is called. */
+void quo_missed_fill(struct quo_server *server, uint32_t partition);
 /* Called when a replica has come up or hash trees are ready, which partitions may have waited
  * for. */
 void quo_missed_wake(struct quo_server *server);

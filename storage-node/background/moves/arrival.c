@@ -18,6 +18,12 @@ bool quo_arrivals_fill(const struct quo_server *server, uint32_t partition)
            !server->background->moves.arrivals[partition].filled;
 }
 
+void quo_arrivals_filled(struct quo_server *server, uint32_t partition)
+{
+    server->background->moves.arrivals[partition].filled = true;
+    server->background->moves.arrive_us = 0;
+}
+
 void quo_arrivals_emptied(struct quo_server *server, uint32_t partition)
 {
     if (server->background->moves.arrivals != NULL)
@@ -102,6 +108,15 @@ static bool look_at_all(struct quo_server *server, uint32_t partition)
     return equal == count && (known == count || QUO_MUTANT(FILLED_ACROSS_EPOCHS));
 }
 
+/* After the loss of all old replicas there is nothing to copy. */
+static bool has_old_voter(const struct quo_entry *entry)
+{
+    for (uint8_t i = 0; i < entry->n; i++)
+        if (quo_entry_votes(entry, entry->replicas[i]))
+            return true;
+    return false;
+}
+
 /* Returns whether the partition must be checked again. */
 static bool advance_arrival(struct quo_server *server, uint32_t partition)
 {
@@ -111,8 +126,9 @@ static bool advance_arrival(struct quo_server *server, uint32_t partition)
     struct quo_arrival *arrival = arrival_of(server, partition);
     if (arrival->ready)
         return false;
+    arrival->filled = arrival->filled || !has_old_voter(&ours->entry);
     if (!arrival->filled)
-        quo_filling_start(server, partition);
+        quo_missed_fill(server, partition);
     else if (look_at_all(server, partition))
         take_gate(server, partition, arrival);
     return !arrival->ready;

@@ -90,7 +90,6 @@ static enum quo_status open_moves(struct quo_server *server,
 static void free_moves(struct quo_server *server)
 {
     server->store->ops->range_release(server->store, &server->background->moves.emptying.range);
-    quo_filling_free(server);
     quo_keyed_free(server);
     free(server->background->moves.arrivals);
     free(server->background->moves.leave_us);
@@ -188,7 +187,6 @@ static void end_turn(struct quo_server *server)
         look_for_leftovers(server, now_us);
     quo_emptying_go_on(server);
     quo_arrivals_end_turn(server);
-    quo_filling_end_turn(server);
 }
 
 static uint64_t next_deadline(const struct quo_server *server)
@@ -198,8 +196,7 @@ static uint64_t next_deadline(const struct quo_server *server)
     uint64_t deadline = server->background->moves.emptying.active
                             ? quo_emptying_deadline(server)
                             : server->background->moves.look_us;
-    deadline = QUO_MIN(deadline, quo_arrivals_deadline(server));
-    return QUO_MIN(deadline, quo_filling_deadline(server));
+    return QUO_MIN(deadline, quo_arrivals_deadline(server));
 }
 
 static bool is_idle(const struct quo_server *server)

@@ -3,9 +3,8 @@
  *
  *   emptying.c  a new replica deletes its leftovers before it serves the partition; a replica that
  *               has left deletes its data some time later
- *   filling.c   a new replica copies pages of records from one of the old replicas
- *   remaining.c tracks which namespaces have records to copy
- *   arrival.c   a new replica is compared with all old ones, adopts their gate, and is ready
+ *   arrival.c   a new replica fetches the records (catch_up/missed.h), is compared with all old
+ *               replicas, adopts their gate, and is ready
  *   keyed.c     checks whether a former replica has already applied an addition to a counter
  *   report.c    reports progress to the mover
  */
@@ -15,8 +14,6 @@
 #include "quorate/moving.h"
 #include "quorate/rpc.h"
 #include "quorate/store.h"
-#include "storage-node/background/ask.h"
-#include "storage-node/background/moves/remaining.h"
 #include "storage-node/server/server.h"
 #include "storage-node/server/tasks.h"
 
@@ -29,7 +26,6 @@ struct quo_slot_search;
 #define QUO_EMPTYING_PAUSE_US 2000u /* after a read that found something */
 #define QUO_EMPTIED_MAX 128u        /* emptied partitions that may wait for their commit */
 #define QUO_MOVES_REST_US 20000u    /* the pause while writes queue up */
-#define QUO_FILLINGS_MAX 4u         /* partitions that are copied at once */
 #define QUO_SLOT_SEARCHES_MAX 64u
 
 /* The partition being emptied. */
@@ -53,29 +49,9 @@ struct quo_emptied {
     uint64_t sequence; /* that group's sequence number */
 };
 
-/* A partition that is being copied from an old replica. */
-struct quo_filling {
-    bool active;
-    uint32_t partition;
-    uint32_t epoch;             /* the epoch of the entry under which it is copied */
-    uint32_t peer;              /* the old replica that is asked */
-    uint32_t tries;             /* the number of failed attempts */
-    bool compared;              /* the comparison of roots is done, or was skipped */
-    uint32_t ns;                /* the page's namespace, as in storage keys; 0 if not chosen yet */
-    uint8_t after[QUO_KEY_MAX]; /* the page begins after this key */
-    size_t after_len;
-    struct quo_question question; /* the request to the peer, or the writes to this node */
-    uint64_t wake_us;             /* when to continue, if no request is outstanding */
-    uint8_t *page; /* the items of SCANNED, or NULL if the next page must be fetched */
-    size_t len, at;
-    bool more;    /* pages of this namespace follow */
-    bool refused; /* a write failed, so the page must be applied again */
-    struct quo_remaining remaining;
-};
-
 /* The progress of a partition in which this node is a new replica. */
 struct quo_arrival {
-    bool filled;       /* all pages have been copied */
+    bool filled;       /* fetching is over, so comparisons may begin */
     uint64_t records;  /* the number of records copied */
     uint32_t epoch;    /* the epoch for which the members below are valid */
     uint64_t sequence; /* the group that stores the others' gate; 0 if none yet */
@@ -101,9 +77,6 @@ struct quo_moves {
     struct quo_arrival *arrivals; /* by partition; NULL: there are no other nodes */
     uint64_t arrive_us;           /* when to check the arrivals next; UINT64_MAX for never */
     uint32_t next;                /* the partition at which that check begins */
-    struct quo_filling fillings[QUO_FILLINGS_MAX];
-    int64_t budget; /* bytes that filling may spend; negative when overdrawn */
-    uint64_t budget_us;
 
     struct quo_former *formers;       /* by partition */
     struct quo_slot_search *searches; /* searches in progress */
@@ -143,18 +116,12 @@ bool quo_arrivals_is(const struct quo_server *server, uint32_t partition);
  * has, and that the two cannot become equal because the other's disk is full. */
 void quo_arrivals_cover(struct quo_server *server, uint32_t partition,
                         const struct quo_entry *entry, uint64_t replica);
+/* Called when fetching has ended, whether or not it has brought everything. */
+void quo_arrivals_filled(struct quo_server *server, uint32_t partition);
 /* Called when the partition's leftovers have been deleted. */
 void quo_arrivals_emptied(struct quo_server *server, uint32_t partition);
 void quo_arrivals_end_turn(struct quo_server *server);
 uint64_t quo_arrivals_deadline(const struct quo_server *server);
-
-/* filling.c */
-
-/* Starts copying the partition, unless it is being copied or QUO_FILLINGS_MAX others are. */
-void quo_filling_start(struct quo_server *server, uint32_t partition);
-void quo_filling_end_turn(struct quo_server *server);
-uint64_t quo_filling_deadline(const struct quo_server *server);
-void quo_filling_free(struct quo_server *server);
 
 /* keyed.c */
 

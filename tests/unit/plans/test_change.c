@@ -422,7 +422,7 @@ TEST(the_last_nodes_that_were_removed_are_kept_once_each)
 /* Nodes take their partitions side by side, so the one that gets most decides. */
 TEST(a_plan_takes_as_long_as_its_busiest_node)
 {
-    struct quo_sample sample = {.count = 2, .bytes = 2 * QUO_FILL_RATE / 8};
+    struct quo_sample sample = {.count = 2, .bytes = 2 * QUO_MEND_RATE / 8};
 
     memset(&size, 0, sizeof size);
     quo_sample_estimate(&sample, 3, &size);
@@ -430,9 +430,9 @@ TEST(a_plan_takes_as_long_as_its_busiest_node)
     size.gets[0] = size.copies[0] = 16;
     size.gets[2] = size.copies[2] = 80;
     quo_sample_estimate(&sample, 3, &size);
-    assert_int_equal(size.bytes, 96 * (QUO_FILL_RATE / 8));
+    assert_int_equal(size.bytes, 96 * (QUO_MEND_RATE / 8));
     assert_int_equal(size.seconds, least + 10);
-    size.each = QUO_FILL_RATE / 4; /* nodes have more than the sample shows */
+    size.each = QUO_MEND_RATE / 4; /* nodes have more than the sample shows */
     quo_sample_estimate(&sample, 3, &size);
     assert_int_equal(size.seconds, least + 20);
     size.each = 0;

@@ -55,8 +55,8 @@ struct cluster {
     bool is_older;    /* nodes answer MISSED as earlier releases do: only comparisons mend */
     uint32_t lost_in; /* each frame between nodes is lost with a chance of 1 in this; 0: none */
     uint32_t frames;
-    uint64_t bytes;          /* between nodes */
-    uint32_t filling_frames; /* of them, questions for what a new replica lacks, and answers */
+    uint64_t bytes;   /* between nodes */
+    uint32_t fetches; /* The requests that the last node has sent to fetch what it lacks. */
     uint64_t last_id, last_version;
     uint32_t refusals; /* answers to the client that are neither OK nor SUPERSEDED */
     uint32_t mends;    /* MEND frames that came to the client */
@@ -161,7 +161,8 @@ static inline void cluster_seal(struct cluster *c, uint8_t type, uint64_t id)
     if (packet->node < NODES) {
         c->frames++;
         c->bytes += QUO_FRAME_HEADER + packet->frame.body.len;
-        c->filling_frames += id >> QUO_MESH_PART_SHIFT == QUO_MESH_FILLING;
+        c->fetches +=
+            id >> QUO_MESH_PART_SHIFT == QUO_MESH_MISSED && packet->peer == NODE_PEER + NODES - 1;
         if (c->lost_in != 0 && below(c, c->lost_in) == 0) {
             free(packet);
             return;

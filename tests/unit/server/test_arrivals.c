@@ -27,6 +27,21 @@ static void write_at(struct cluster *c, uint32_t node, const char *key, uint64_t
     cluster_run(c, 10000);
 }
 
+enum { VALUE_LEN = 1000 };
+
+static void fill_old_replicas(struct cluster *c, uint32_t keys)
+{
+    static const uint8_t value[VALUE_LEN];
+    char key[24];
+    for (uint32_t i = 0; i < keys; i++) {
+        snprintf(key, sizeof key, "key%u", (unsigned)i);
+        for (uint32_t node = 0; node < COMER; node++)
+            client_put(c, node, MOVED, NS_LWW, key, i + 1, quo_slice(value, sizeof value));
+    }
+    cluster_run(c, SECOND_US);
+    assert_int_equal(c->refusals, 0);
+}
+
 TEST(test_it_gets_what_each_of_the_old_ones_has)
 {
     static uint8_t large[QUO_SCAN_BYTES_MAX + 1];
@@ -128,17 +143,8 @@ TEST(test_pages_bring_it_all)
     cluster_stop(&c);
 }
 
-/* Pages that the old ones were asked for. */
-static uint64_t count_scans(const struct cluster *c)
-{
-    uint64_t scans = 0;
-    for (uint32_t node = 0; node < COMER; node++)
-        scans += NODE_STAT(c, node, scans);
-    return scans;
-}
-
 /* The old ones need not even read to tell it: their disks could not. */
-TEST(test_it_asks_once_where_there_is_nothing)
+TEST(test_it_asks_each_once_where_there_is_nothing)
 {
     struct cluster c;
     cluster_start(&c, 9);
@@ -152,23 +158,124 @@ TEST(test_it_asks_once_where_there_is_nothing)
     }
     links_set(&c, true);
     assert_true(moves_reach(&c, QUO_MOVING_READY));
-    assert_int_equal(c.filling_frames, 2);
+    assert_int_equal(c.fetches, COMER);
     cluster_stop(&c);
 }
 
-/* Not of the other namespaces and their collections, nor of those of the other partitions. */
-TEST(test_it_asks_for_pages_of_what_has_records)
+/* The old replicas remember these keys as recent, but fetching them one by one would cost more. */
+TEST(test_even_a_small_partition_comes_as_one_page)
 {
     struct cluster c;
     cluster_start(&c, 12);
-    for (uint32_t node = 0; node < COMER; node++)
-        write_at(&c, node, "a", 1);
+    fill_old_replicas(&c, 20);
     moves_publish(&c, QUO_ENTRY_JOINT);
     moves_tell_all(&c);
     links_set(&c, true);
     assert_true(moves_reach(&c, QUO_MOVING_READY));
-    assert_int_equal(count_scans(&c), 1);
-    assert_int_equal(c.filling_frames, 4); /* which keys there are, and a page */
+    assert_int_equal(moves_report(&c, COMER).records, 20);
+    assert_int_equal(c.fetches, COMER + 1); /* the root of each, and the page */
+    cluster_stop(&c);
+}
+
+TEST(test_it_keeps_to_the_rate_of_repairs)
+{
+    enum { KEYS = 3000, RATE = 1 << 20 };
+    struct cluster c;
+    cluster_prepare(&c, 13);
+    c.options.mend_rate = RATE;
+    cluster_open(&c);
+    fill_old_replicas(&c, KEYS);
+    moves_publish(&c, QUO_ENTRY_JOINT);
+    moves_tell_all(&c);
+    links_set(&c, true);
+    cluster_run(&c, SECOND_US);
+    assert_in_range(moves_report(&c, COMER).records, 1, RATE / VALUE_LEN);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(moves_report(&c, COMER).records, KEYS);
+    cluster_stop(&c);
+}
+
+/* Releases that do not know MISSED send no pages, so comparisons copy everything. */
+TEST(test_it_is_filled_by_older_releases)
+{
+    enum { KEYS = 600 };
+    struct cluster c;
+    cluster_prepare(&c, 14);
+    c.is_older = true;
+    cluster_open(&c);
+    fill_old_replicas(&c, KEYS);
+    moves_publish(&c, QUO_ENTRY_JOINT);
+    moves_tell_all(&c);
+    links_set(&c, true);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), KEYS);
+    assert_int_equal(c.fetches, COMER);
+    cluster_stop(&c);
+}
+
+/* Each old replica hears of the move from the first request, which it refuses. */
+TEST(test_it_asks_again_when_the_old_ones_have_stored_the_entry)
+{
+    struct cluster c;
+    cluster_start(&c, 15);
+    fill_old_replicas(&c, 20);
+    moves_publish(&c, QUO_ENTRY_JOINT);
+    links_set(&c, true);
+    moves_follow(&c, COMER);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(moves_report(&c, COMER).records, 20);
+    cluster_stop(&c);
+}
+
+TEST(test_it_goes_on_with_pages_after_it_was_cut_off)
+{
+    enum { KEYS = 3000 };
+    struct cluster c;
+    cluster_prepare(&c, 16);
+    c.options.mend_rate = 1 << 20;
+    cluster_open(&c);
+    fill_old_replicas(&c, KEYS);
+    moves_publish(&c, QUO_ENTRY_JOINT);
+    moves_tell_all(&c);
+    links_set(&c, true);
+    cluster_run(&c, SECOND_US);
+    links_set(&c, false);
+    cluster_run(&c, MINUTE_US);
+    assert_in_range(moves_report(&c, COMER).records, 1, KEYS - 1);
+    links_set(&c, true);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), KEYS);
+    assert_int_equal(NODE_STAT(&c, COMER, mends_pulled), 0);
+    cluster_stop(&c);
+}
+
+/* The move goes on without the leaver, which then answers again. */
+TEST(test_it_takes_nothing_from_a_replica_without_a_vote)
+{
+    struct cluster c;
+    cluster_start(&c, 17);
+    write_at(&c, LEAVER, "a", 1);
+    moves_publish(&c, QUO_ENTRY_GONE);
+    moves_tell_all(&c);
+    links_set(&c, true);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(count_in(&c, COMER, QUO_FAMILY_DATA), 0);
+    assert_int_equal(c.fetches, COMER - 1);
+    cluster_stop(&c);
+}
+
+TEST(test_it_is_ready_at_once_when_all_old_replicas_are_lost)
+{
+    struct cluster c;
+    cluster_start(&c, 18);
+    moves_publish(&c, QUO_ENTRY_GONE);
+    struct quo_entry *entry = &c.map->entries[MOVED];
+    entry->next[0] = STRANGER;
+    entry->next[1] = STRANGER + 100;
+    entry->next[2] = STRANGER + 101;
+    c.map->entries_digest = quo_map_digest_entries(c.map);
+    moves_follow(&c, COMER);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
     cluster_stop(&c);
 }
 
@@ -190,9 +297,8 @@ static void leave_something(struct cluster *c)
 /* Clients of all nodes wait for the processor while a new replica asks for page after page. */
 TEST(test_it_asks_for_pages_at_an_even_pace)
 {
-    enum { WINDOW_MS = 10, USUAL = WINDOW_MS * (QUO_FILL_RATE / QUO_FILL_OVERHEAD) / 1000 };
     struct cluster c;
-    uint64_t before = 0, most = 0;
+    uint32_t before = 0, most = 0;
     cluster_start(&c, 10);
     for (uint32_t i = 0; i < c.map->partition_count; i++)
         client_put(&c, 0, (uint16_t)i, NS_LWW, "key", i + 1, quo_slice_of("v"));
@@ -203,14 +309,14 @@ TEST(test_it_asks_for_pages_at_an_even_pace)
     c.map->entries_digest = quo_map_digest_entries(c.map);
     moves_tell_all(&c);
     links_set(&c, true);
-    for (int i = 0; i < 1000 && moves_report(&c, COMER).stage < QUO_MOVING_READY; i++) {
-        cluster_run(&c, WINDOW_MS * 1000);
-        const uint64_t scans = count_scans(&c);
-        most = QUO_MAX(most, scans - before);
-        before = scans;
+    for (int i = 0; i < 1000; i++) {
+        cluster_run(&c, 1000);
+        const uint32_t records = contents_of(&c.nodes[COMER]).records;
+        most = QUO_MAX(most, records - before);
+        before = records;
     }
-    assert_int_equal(moves_report(&c, COMER).stage, QUO_MOVING_READY);
-    assert_in_range(most, 1, 3 * USUAL / 2);
+    assert_int_equal(before, c.map->partition_count);
+    assert_in_range(most, 1, 2); /* Without spacing, all lanes would end in one millisecond. */
     cluster_stop(&c);
 }
 
@@ -278,7 +384,7 @@ static void await_answer_for_pages(struct cluster *c)
         const struct packet *next = c->packets;
         c->mono_us = QUO_MAX(c->mono_us, cluster_next_us(c));
         if (next != NULL && next->at_us <= c->mono_us && next->node == COMER &&
-            next->frame.id >> QUO_MESH_PART_SHIFT == QUO_MESH_FILLING)
+            next->frame.id >> QUO_MESH_PART_SHIFT == QUO_MESH_MISSED)
             return;
         cluster_turn(c);
     }
