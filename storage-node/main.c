@@ -367,7 +367,7 @@ static void make_server(bool new_replicas)
         .forgotten_ms = (uint32_t)settings->vote_wait_ms,
         .delete_grace_ms = settings->delete_grace_ms,
         .collect_every_ms = settings->collect_every_ms,
-        .mend_rate = settings->mend_bytes_per_second,
+        .mend_rate = settings->repair_bytes_per_second,
         .limits = &node.limits,
         .memory_max = QUO_MIN(node.sizes.memory_bytes / 8, QUO_NODE_MEMORY_MAX),
     };
