@@ -41,6 +41,17 @@ ssize_t pread(int fd, void *bytes, size_t len, off_t offset)
     return syscall(SYS_pread64, fd, bytes, len, offset);
 }
 
+/* Whether the disk refuses to overwrite a block. RocksDB itself only appends to its files. */
+static _Atomic bool is_unwritable;
+
+ssize_t pwrite(int fd, const void *bytes, size_t len, off_t offset)
+{
+    if (!atomic_load(&is_unwritable))
+        return syscall(SYS_pwrite64, fd, bytes, len, offset);
+    errno = EIO;
+    return -1;
+}
+
 struct world {
     struct scratch scratch;
     struct pump pump;
@@ -144,6 +155,7 @@ static int teardown(void **state)
     struct world *w = *state;
 
     atomic_store(&unreadable, NOWHERE);
+    atomic_store(&is_unwritable, false);
     if (w->store != NULL)
         close_store(w);
     scratch_remove(&w->scratch);
@@ -633,6 +645,31 @@ TEST(a_table_that_cannot_be_mended_is_named)
     assert_non_null(strstr(advice, "remove the directory store/"));
     assert_int_equal(w->hole_count, 0);
     write_all_again(w);
+}
+
+TEST(a_block_that_could_not_be_replaced_is_tried_again_at_each_start)
+{
+    struct world *w = *state;
+    char tables[TABLES_MAX][512], advice[1024];
+    uint32_t found;
+
+    list_tables(w, tables);
+    flip(tables[1], size_of(tables[1]) / 2);
+    open_store(w);
+    first_unreadable(w);
+    close_store(w);
+    for (int start = 0; start < 2; start++) {
+        atomic_store(&is_unwritable, true);
+        open_store(w);
+        atomic_store(&is_unwritable, false);
+        quo_store_rocksdb_advice(w->store, advice, sizeof(advice));
+        assert_non_null(strstr(advice, "cannot be taken out"));
+        close_store(w);
+    }
+    open_and_watch(w);
+    assert_int_equal(w->hole_count, 1);
+    assert_int_equal(count_records(w, &found), QUO_OK);
+    expect_small_holes(w, RECORDS);
 }
 
 TEST(a_disk_that_does_not_read_is_named_and_takes_writes)

@@ -465,9 +465,11 @@ void quo_damage_mend(struct quo_damage *damage, bool all)
         struct quo_slice key = quo_slice(at->hole.hi.data, at->hole.hi.len - 1);
         enum quo_status status =
             quo_table_block_replace(damage->directory, &at->block, key, why, sizeof(why));
-        if (status != QUO_OK && status != QUO_NOT_FOUND)
+        /* After a failure the block is still in its table, so the next start must try again. */
+        if (status == QUO_OK || status == QUO_NOT_FOUND)
+            at->emptied = changed = true;
+        else
             give_up(damage, at->block.file, why);
-        at->emptied = changed = true;
     }
     forget_expendable(&damage->holes);
     if (changed)
