@@ -220,7 +220,8 @@ TEST(test_it_asks_again_when_the_old_ones_have_stored_the_entry)
     cluster_start(&c, 15);
     fill_old_replicas(&c, 20);
     moves_publish(&c, QUO_ENTRY_JOINT);
-    links_set(&c, true);
+    for (uint32_t node = 0; node < COMER; node++)
+        link_set(&c, COMER, node, true);
     moves_follow(&c, COMER);
     assert_true(moves_reach(&c, QUO_MOVING_READY));
     assert_int_equal(moves_report(&c, COMER).records, 20);
@@ -301,7 +302,8 @@ TEST(test_it_asks_for_pages_at_an_even_pace)
     uint32_t before = 0, most = 0;
     cluster_start(&c, 10);
     for (uint32_t i = 0; i < c.map->partition_count; i++)
-        client_put(&c, 0, (uint16_t)i, NS_LWW, "key", i + 1, quo_slice_of("v"));
+        for (uint32_t node = 0; node < COMER; node++)
+            client_put(&c, node, (uint16_t)i, NS_LWW, "key", i + 1, quo_slice_of("v"));
     cluster_run(&c, 10000);
     moves_publish(&c, QUO_ENTRY_JOINT);
     for (uint32_t i = 0; i < c.map->partition_count; i++)
@@ -316,7 +318,7 @@ TEST(test_it_asks_for_pages_at_an_even_pace)
         before = records;
     }
     assert_int_equal(before, c.map->partition_count);
-    assert_in_range(most, 1, 2); /* Without spacing, all lanes would end in one millisecond. */
+    assert_int_equal(most, 1); /* Without spacing, all lanes would end in one millisecond. */
     cluster_stop(&c);
 }
 
