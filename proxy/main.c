@@ -100,10 +100,10 @@ static void read_certificate(const struct quo_program *program)
             "everybody would be let in");
     if (settings->tls_certificate[0] == '\0') {
         if (settings->tls_key[0] != '\0')
-            quo_program_refuse_setting(program, "tls.key", "is of no use without tls.certificate");
+            quo_program_refuse_setting(program, "tls.key", "has no effect without tls.certificate");
         if (settings->tls_client_ca[0] != '\0')
             quo_program_refuse_setting(program, "tls.client_ca",
-                                       "is of no use without tls.certificate");
+                                       "has no effect without tls.certificate");
         if (!settings->listen_plain)
             quo_program_refuse_setting(program, "listen.plain",
                                        "is false, and without tls.certificate there is no HTTPS");
@@ -157,8 +157,8 @@ static void raise_descriptors(void)
     if (common.places.connections < settings->connections_max)
         quo_log(QUO_LOG_WARN, "connections.lowered",
                 "connections_max=%" PRIu64 " wanted=%" PRIu64
-                " why=\"the system allows no more descriptors\""
-                " do=\"allow it more (LimitNOFILE), or lower connections_max\"",
+                " why=\"the system allows no more descriptors\" do=\"raise the limit "
+                "(LimitNOFILE), or lower connections_max\"",
                 common.places.connections, settings->connections_max);
 }
 

@@ -22,8 +22,8 @@ struct quo_map_snapshot *quo_node_read_map(const char *path, const char *data, u
     if (why[0] != '\0' && (arguments->common.check || arguments->new_replicas))
         quo_fail("%s: %s", path, why);
     if (arguments->new_replicas)
-        quo_fail("%s: epoch %u is not above that of the newest map that this node has taken up, "
-                 "%u: --new-replicas needs a newer one",
+        quo_fail("%s: epoch %u is not above that of the newest map that this node has adopted, %u: "
+                 "--new-replicas needs a newer one",
                  path, (unsigned)file->map.epoch, (unsigned)kept->map.epoch);
     quo_program_log_other_map(path, &file->map, &kept->map, why);
     quo_map_snapshot_release(file);

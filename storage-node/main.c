@@ -260,7 +260,7 @@ _Noreturn static void accept_loss(const struct quo_node_arguments *arguments)
     if (quo_mark_accept_loss(settings->data, why, sizeof why) != QUO_OK)
         quo_fail("%s", why);
     printf("%s will vote as soon as it is started again, whatever it has forgotten: writes that "
-           "only this node and lost nodes have acknowledged may be lost\n",
+           "only this node and lost nodes acknowledged may be lost\n",
            node.info.name);
     exit(fflush(stdout) == 0 ? 0 : 1);
 }
@@ -280,8 +280,7 @@ static void read_mark(void)
     if (!node.mark.is_there &&
         quo_mark_write(settings->data, QUO_BOOT_NONE, why, sizeof why) != QUO_OK)
         quo_log(QUO_LOG_WARN, "mark.failed",
-                "why=%s"
-                " do=\"make room, and let this program write there\"",
+                "why=%s do=\"free disk space, and check the permissions\"",
                 quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
 }
 
@@ -447,14 +446,13 @@ static void write_mark(void)
     node.marked = true;
     if (quo_mark_write(settings->data, voting.boot, why, sizeof why) != QUO_OK)
         quo_log(QUO_LOG_WARN, "mark.failed",
-                "why=%s"
-                " do=\"make room, and let this program write there\"",
+                "why=%s do=\"free disk space, and check the permissions\"",
                 quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
     if (!quo_mark_accepts_loss(settings->data))
         return;
     quo_log(QUO_LOG_WARN, "loss.accepted",
-            "why=\"--accept-loss was given: the node votes with what it has\""
-            " do=\"nothing: it holds for this start only\"");
+            "why=\"--accept-loss was given: the node votes with what it has\" do=\"nothing: it "
+            "applies to this start only\"");
     if (!quo_mark_loss_accepted(settings->data))
         quo_log(QUO_LOG_ERROR, "mark.failed",
                 "why=\"cannot delete %s/ACCEPT-LOSS\""
@@ -489,7 +487,8 @@ static void tell_changes(void)
     }
     if (failed && !node.told_failed)
         quo_log(QUO_LOG_ERROR, "storage.failed",
-                "why=%s do=\"make room if the disk is full; else see to the disk, and restart\"",
+                "why=%s do=\"free space if the disk is full; otherwise check the disk, and "
+                "restart\"",
                 quo_log_quote(quo_slice_of(quo_node_engine_failure(NULL)), quoted, sizeof quoted));
     if (!failed && node.told_failed && !is_draining())
         quo_log(QUO_LOG_INFO, "storage.recovered", "name=%s", node.info.name);
@@ -602,7 +601,7 @@ static void tell_of_address(void)
     if ((info->port == node.info.port && strcmp(info->host, node.info.host) == 0))
         return;
     quo_log(QUO_LOG_WARN, "node.moved",
-            "host=%s port=%u do=\"restart this node to have it listen there\"",
+            "host=%s port=%u do=\"restart this node so that it listens there\"",
             quo_log_quote(quo_slice_of(info->host), host, sizeof host), (unsigned)info->port);
 }
 
@@ -614,8 +613,7 @@ static void write_map(void)
         quo_kept_map_write(settings->data, node.snapshot->text, why, sizeof why) == QUO_OK;
     if (!node.keeps_map)
         quo_log(QUO_LOG_WARN, "map.not_kept",
-                "why=%s"
-                " do=\"make room, and let this program write there\"",
+                "why=%s do=\"free disk space, and check the permissions\"",
                 quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
 }
 

@@ -57,18 +57,18 @@ void quo_node_parse_arguments(int argc, char **argv, struct quo_node_arguments *
         {"data", 'd', "DIR", 0, "Use the data directory DIR instead of the one in the settings", 0},
         {"init", 'i', NULL, 0,
          "Make a new replica in the empty directory --data, for the cluster --cluster. Prints the "
-         "replica id, which belongs into the cluster map",
+         "replica id, which goes into the cluster map",
          0},
         {"cluster", 'u', "HEX", 0, "The cluster's id, 16 hexadecimal digits; with --init", 0},
         {"accept-loss", 'L', NULL, 0,
-         "Let the node vote from its next start on although it has not caught up with all other "
-         "replicas. Only for when one of these is gone for good: writes that only this node and "
-         "the lost ones have acknowledged may be lost",
+         "Let the node vote from its next start, even though it has not caught up with all other "
+         "replicas. Use this only if one of them is gone for good: writes that only this node and "
+         "the lost ones acknowledged may be lost",
          0},
         {"new-replicas", 'R', NULL, 0,
          "Accept a map in which a new node replaces one that is gone for good. Stop all nodes, and "
-         "start all of them with this option. They vote when each is equal with all others, so "
-         "that no acknowledged strong write is missing",
+         "start all of them with this option. They vote once they all have the same data, so that "
+         "no acknowledged strong write is missing",
          0},
         {0},
     };

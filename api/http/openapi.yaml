@@ -5168,7 +5168,7 @@ components:
           schema: {$ref: '#/components/schemas/Problem'}
     SnapshotRefused:
       description: |
-        Too many nodes are of a release that knows no snapshots (`release-too-old`).
+        Too many nodes run a release without snapshots (`release-too-old`).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}
         Server-Timing: {$ref: '#/components/headers/Server-Timing'}

@@ -27,8 +27,8 @@ static enum quo_status check_counts(const struct quo_map *map, const struct quo_
                                     char *why, size_t why_size)
 {
     if (newer->cluster != map->cluster)
-        return REFUSE("cluster: the map is of another cluster than the one in force; give this "
-                      "process a map of its own cluster");
+        return REFUSE("cluster: the map is for a different cluster than the one in force; give "
+                      "this process a map of its own cluster");
     if (newer->epoch < map->epoch)
         return refuse_number(why, why_size, "epoch: the map is older than the one in force, ",
                              map->epoch,

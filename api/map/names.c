@@ -66,7 +66,7 @@ const char *quo_host_fault(const char *host)
         return "host must be an address without brackets";
     /* An IPv6 address has two colons at least. */
     if (colon != NULL && strchr(colon + 1, ':') == NULL)
-        return "host must be without its port, which belongs into \"port\"";
+        return "host must be without its port, which goes into \"port\"";
     return strpbrk(host, "/*\"'") != NULL ? any : NULL;
 }
 

@@ -123,7 +123,7 @@ static void log_end(struct quo_acceptor *acceptor, const struct connection *conn
         return;
     quo_log(QUO_LOG_WARN, "connection.dropped",
             "peer=%" PRIu64 " from=%s fate=%s status=%s why=%s suppressed=%" PRIu64
-            " do=\"see the log of the other side, which says why as well\"",
+            " do=\"check the other side's log, which also gives the reason\"",
             connection->peer, connection->from, quo_link_fate_name(end->fate),
             quo_status_name(end->status), quo_log_quote(end->text, quoted, sizeof quoted),
             acceptor->gate.suppressed);
@@ -189,8 +189,8 @@ static void count_refused(struct quo_acceptor *acceptor)
     quo_stat_add(&acceptor->stats.refused, 1);
     if (quo_link_gate_open(&acceptor->gate, now_us(acceptor)))
         quo_log(QUO_LOG_WARN, "connection.refused",
-                "why=\"too many connections\" limit=%u"
-                " do=\"look for programs that connect and should not; else spread the proxies\"",
+                "why=\"too many connections\" limit=%u do=\"look for programs that should not be "
+                "connecting; otherwise spread the proxies\"",
                 QUO_NODE_CONNS_MAX);
 }
 
@@ -230,8 +230,8 @@ static void pause_listeners(struct quo_acceptor *acceptor, int error)
     acceptor->paused = true;
     acceptor->resume_us = now_us(acceptor) + EXHAUSTED_PAUSE_US;
     quo_log(QUO_LOG_ERROR, "listener.paused",
-            "port=%u error=\"%s\""
-            " do=\"give this program more descriptors (LimitNOFILE), and memory\"",
+            "port=%u error=\"%s\" do=\"give this program more file descriptors (LimitNOFILE) and "
+            "memory\"",
             (unsigned)acceptor->port, strerror(error));
 }
 

@@ -93,7 +93,7 @@ void quo_tls_log_certificate(const char *file, const X509 *certificate, const X5
             quo_log_quote(quo_slice_of(file), path, sizeof path),
             quote_subject(certificate, subject), state, date, is_other ? " first=" : "",
             is_other ? quote_subject(first, ending) : "",
-            is_valid ? "" : " do=\"see to the clock, or renew the certificate, and send SIGHUP\"");
+            is_valid ? "" : " do=\"correct the clock, or renew the certificate, and send SIGHUP\"");
 }
 
 void quo_tls_remind_of_end(_Atomic int64_t *due, const struct quo_tls_ending *ending,

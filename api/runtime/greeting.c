@@ -54,7 +54,7 @@ static enum quo_status on_hello(struct quo_link *link, const struct quo_msg_hell
                  "; make an empty directory for %016" PRIx64 " with quorate-node --init",
                  hello->cluster, guest->cluster);
     else if (hello->replica == 0)
-        snprintf(guest->why, sizeof guest->why, "it is no storage node");
+        snprintf(guest->why, sizeof guest->why, "it is not a storage node");
     else
         guest->replica = hello->replica;
     return guest->replica != 0 ? QUO_OK : QUO_WRONG_CLUSTER;

@@ -50,8 +50,8 @@ static void tell(const char *message)
     if (fd < 0 || sendto(fd, message, strlen(message), MSG_NOSIGNAL, (struct sockaddr *)&address,
                          address_len) < 0)
         quo_log(QUO_LOG_WARN, "program.not_notified",
-                "socket=%s why=\"%s\""
-                " do=\"restart the service if systemd believes that it does not run\"",
+                "socket=%s why=\"%s\" do=\"restart the service if systemd reports that it is not "
+                "running\"",
                 quo_log_quote(quo_slice_of(name), quoted, sizeof quoted), strerror(errno));
     if (fd >= 0)
         close(fd);

@@ -25,7 +25,7 @@
 static const char start_it[] =
     "start it, or see its log; if it runs, look for a firewall, and for a wrong address in the map";
 static const char see_its_log[] =
-    "nothing if it is being restarted; else see its log, and start it";
+    "nothing if it is being restarted; otherwise check its log, and start it";
 
 /* Whom to connect to. Borrowed from the map. */
 struct target {

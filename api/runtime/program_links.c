@@ -15,7 +15,8 @@ static void demand(const struct quo_program *program, const struct quo_program_l
 
     if (is_off && path[0] != '\0')
         quo_program_refuse_setting(program, name,
-                                   "is of no use while cluster.tls is off: make that both or only");
+                                   "has no effect while cluster.tls is off: make that both or "
+                                   "only");
     if (!is_off && path[0] == '\0')
         quo_program_refuse_setting(program, "cluster.tls", "is \"%s\", which needs %s", links->tls,
                                    name);

@@ -105,8 +105,7 @@ static EVP_PKEY *read_key(const char *path, const struct quo_tls_complaint *comp
         return key;
     if (encrypted) {
         ERR_clear_error();
-        quo_tls_complain(complaint, "key", path,
-                         "it needs a passphrase, and nobody is asked for one");
+        quo_tls_complain(complaint, "key", path, "it needs a passphrase, which is not supported");
     } else {
         quo_tls_complain(complaint, "key", path,
                          quo_tls_failure_in_pem("there is no private key in PEM form in it"));

@@ -68,7 +68,8 @@ class Part:
                 os.fsync(file.fileno())
         except OSError as error:
             raise Failure(f"{self.path.parent} cannot take the backup: {error.strerror}; nothing "
-                          "is left of it\n  What to do: name a directory where there is more room."
+                          "is left of it\n"
+                          "  What to do: choose a directory with more free space."
                           ) from None
 
 
@@ -86,10 +87,10 @@ class NewArchive:
             names = sorted(entry.name for entry in self.folder.iterdir())
         except OSError as error:
             raise Misuse(f"the backup cannot be kept in {folder}: {error.strerror}") from None
-        # What a backup that was killed has left is worth nothing.
+        # The .part files of a backup that was killed are worthless, so they do not count.
         if any(not name.endswith(".part") for name in names):
-            raise Misuse(f"{folder} is not empty, it has {names[0]}\n"
-                         f"  What to do: name a directory that is empty or not there yet.")
+            raise Misuse(f"{folder} is not empty: it contains {names[0]}\n"
+                         "  What to do: choose a directory that is empty or does not exist yet.")
 
     def __enter__(self) -> "NewArchive":
         for left in self.folder.glob("*.part"):
@@ -144,20 +145,21 @@ class Archive:
             manifest = json.loads(path.read_text(encoding="utf-8"))
             name = manifest["format"]
         except FileNotFoundError:
-            raise Damaged(f"{path} is missing: the backup did not come to its end, or this is "
-                          "none\n  What to do: take another backup, or restore an older one."
+            raise Damaged(f"{path} is missing: the backup did not finish, or this is not a backup\n"
+                          "  What to do: take another backup, or restore an older one."
                           ) from None
         except (ValueError, TypeError, KeyError):
-            raise self._damaged(path, "is no manifest of a backup") from None
+            raise self._damaged(path, "is not a backup manifest") from None
         if name not in (FORMAT, INCREMENT):
-            raise Damaged(f"{path} is of the format {name}, which this program does not know\n"
-                          f"  What to do: restore with the release that made the backup.")
+            raise Damaged(f"{path} has format {name}, which this program does not know\n"
+                          "  What to do: restore with the release that made the backup.")
         return manifest
 
     @staticmethod
     def _damaged(path: pathlib.Path, why: str) -> Damaged:
-        return Damaged(f"{path} {why}\n  What to do: copy the backup again from where it came, "
-                       f"or restore an older one.")
+        return Damaged(f"{path} {why}\n"
+                       "  What to do: copy the backup again from its source, or restore an older "
+                       "one.")
 
     def check(self, namespaces: List[Dict[str, Any]]) -> None:
         """Reads their files and compares lengths and SHA-256."""
@@ -174,7 +176,7 @@ class Archive:
             except FileNotFoundError:
                 raise self._damaged(path, "is missing") from None
             if sha.hexdigest() != entry["sha256"]:
-                raise self._damaged(path, "is damaged: its SHA-256 is not that of the manifest")
+                raise self._damaged(path, "is damaged: its SHA-256 does not match the manifest")
 
     def chains(self, entries: List[Dict[str, Any]]) -> List[List[Tuple["Archive", Dict[str, Any]]]]:
         """Returns the files of each of these namespaces, from its last full copy up to this

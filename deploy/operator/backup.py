@@ -21,7 +21,7 @@ from ranges import Piece
 from records import Reader, in_pieces, moment, now
 
 ATTEMPTS = 5  # at a backup whose snapshot is lost
-# What a namespace is to have again, with what holds if a map says nothing of it.
+# A backup records these settings of a namespace. The values are their defaults.
 SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1000,
                             "max_stale_ms": None, "read_else": None, "read_within_ms": None,
                             "write_else": None, "write_within_ms": None,
@@ -32,8 +32,9 @@ SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
         "backup", help="back up the cluster into a directory",
-        description="Copies all namespaces as of one moment, while the cluster serves. Needs the "
-                    "right to read them all. Exit status: 0 if the backup is complete, else 1.")
+        description="Copies all namespaces as of one moment, while the cluster keeps serving. "
+                    "Needs the right to read them all. Exit status: 0 if the backup is complete, "
+                    "else 1.")
     parser.add_argument("directory", metavar="DIRECTORY", help="a new or empty directory")
     add_choice(parser)
     parser.add_argument("--chain", action="store_true",
@@ -43,7 +44,7 @@ def register(subparsers) -> None:
     add_no_snapshot(parser)
     parser.set_defaults(run=run_backup)
     parser = subparsers.add_parser(
-        "export", help="print a namespace as lines of JSON",
+        "export", help="print a namespace as JSON lines",
         description="Prints what a namespace holds at one moment, as lines that POST /v1/batch and "
                     "quorate import take.")
     parser.add_argument("namespace", metavar="NAMESPACE")
@@ -87,7 +88,7 @@ def list_namespaces(connections: Connections) -> Any:
 
 def choose(all_of_them: List[Dict[str, Any]], names: Optional[List[str]], where: str) \
         -> List[Dict[str, Any]]:
-    """Those with the names, or all."""
+    """Returns the named namespaces, or all if none is named."""
     known = {one["name"]: one for one in all_of_them}
     for name in names or []:
         if name not in known:
@@ -105,8 +106,8 @@ def check_rights(connections: Connections) -> None:
         if refused.status == 404:
             return
         if refused.kind == "forbidden":
-            raise Failure('the token may not read everything: for that the access file has to say '
-                          'read = "*" of it\n  What to do: use such a token, or name what to copy '
+            raise Failure('the token may not read everything: the access file has to give it '
+                          'read = "*"\n  What to do: use such a token, or name what to copy '
                           "with --namespace.") from None
         raise
 
@@ -148,7 +149,7 @@ def one_moment(connections: Connections, args: argparse.Namespace, names: Option
             raise
         snapshot = {}
         print(f"quorate: warning: {'the proxy' if refused.status == 404 else 'some nodes'} of an "
-              "earlier release cannot take a snapshot, so this copy is not of one moment",
+              "earlier release cannot take a snapshot, so this copy is not a point-in-time copy",
               file=sys.stderr)
     connections.snapshot_since = time.monotonic() if snapshot else None
     try:
@@ -165,12 +166,12 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
     if args.no_snapshot and (args.chain or args.since is not None):
         raise Misuse("a chain needs snapshots; leave out --no-snapshot")
     manifest, progress = back_up(client, args)
-    print(f"{args.directory}: {tell(manifest['namespaces'])}: {amount(progress.size)} as lines of "
-          f"JSON, in {progress.seconds():.1f} s")
+    print(f"{args.directory}: {tell(manifest['namespaces'])}: {amount(progress.size)} as JSON "
+          f"lines, in {progress.seconds():.1f} s")
     print("It has every strong write that was completed before "
           f"{manifest['contains_writes_before']}, by the clock of this machine.")
-    print("All of it is of one moment." if manifest["one_moment"] else
-          "It is not of one moment: it may have only a part of an atomic batch.")
+    print("It is a point-in-time copy." if manifest["one_moment"] else
+          "It is not a point-in-time copy: it may contain only part of an atomic batch.")
     if args.since is not None:
         print(f"To restore it, keep {args.since} and the backups that it needs."
               if "since" in manifest else "It is a full backup, and needs no earlier one.")
@@ -201,8 +202,9 @@ def back_up(client: Client, args: argparse.Namespace, may_start_over: bool = Tru
         except SnapshotLost as lost:
             print(f"quorate: attempt {attempt} of {ATTEMPTS} has lost its snapshot: {lost}",
                   file=sys.stderr)
-    raise Failure("no snapshot lasted until the backup was complete\n  What to do: try again when "
-                  "the nodes are stable, or do without one moment with --no-snapshot.")
+    raise Failure("no snapshot lasted until the backup was complete\n"
+                  "  What to do: try again when the nodes are stable, or use --no-snapshot if you "
+                  "need no point-in-time copy.")
 
 
 def prepare(connections: Connections, args: argparse.Namespace, earlier: Optional[Archive]) \
@@ -214,7 +216,8 @@ def prepare(connections: Connections, args: argparse.Namespace, earlier: Optiona
     listed = list_namespaces(connections)
     if earlier and earlier.manifest["cluster"] != listed["cluster"]:
         raise Misuse(f"{args.since} is a backup of the cluster {earlier.manifest['cluster']}, and "
-                     f"this is {listed['cluster']}\n  What to do: correct --url, or begin anew.")
+                     f"this is {listed['cluster']}\n"
+                     "  What to do: correct --url, or start a new chain.")
     return (choose(listed["namespaces"], args.namespace, "the cluster"),
             {"cluster": listed["cluster"]} if args.chain or earlier else {})
 
@@ -275,7 +278,7 @@ def tell(entries: List[Dict[str, Any]]) -> str:
 
 
 def run_export(client: Client, args: argparse.Namespace) -> int:
-    # What reads a pipe may write to the terminal as well.
+    # Progress is not shown with a pipe, because its reader may write to the terminal too.
     is_shown = sys.stderr.isatty() and stat.S_ISREG(os.fstat(sys.stdout.fileno()).st_mode)
     with connect(client, args) as connections, Progress(is_shown) as progress:
         namespace, = choose(list_namespaces(connections)["namespaces"], [args.namespace],
@@ -294,6 +297,7 @@ def print_lines(reader: Reader, is_unsorted: bool, progress: Progress) -> None:
         for lines in counted(chain(keys, in_pieces(reader.collections())), progress):
             sys.stdout.buffer.write(lines)
     except SnapshotLost as lost:
-        raise Failure(f"the export is incomplete, because it has lost its snapshot: {lost}\n  What "
-                      "to do: run it again, or do without one moment with --no-snapshot.") from None
+        raise Failure(f"the export is incomplete, because it has lost its snapshot: {lost}\n"
+                      "  What to do: run it again, or use --no-snapshot if you need no "
+                      "point-in-time copy.") from None
     sys.stdout.buffer.flush()

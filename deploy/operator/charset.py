@@ -9,7 +9,7 @@ from client import Failure, Misuse, printable
 BLOCK = 1 << 20
 # How files begin that say it themselves.
 MARKS = ((b"\xef\xbb\xbf", "utf-8"), (b"\xff\xfe", "utf-16-le"), (b"\xfe\xff", "utf-16-be"))
-# What spreadsheets write without saying so. Where two show the same, the first is offered.
+# Spreadsheets use these encodings without a mark. If two give the same text, the first is offered.
 USUAL = ("windows-1252", "windows-1250", "windows-1251", "windows-1253", "windows-1254",
          "macintosh", "cp850", "shift_jis", "gb18030", "big5", "euc-kr")
 WORDS_MAX = 6
@@ -85,7 +85,7 @@ def _ask_for_it(file: IO[bytes], where: str, line: int) -> NoReturn:
         readings.setdefault(printable("  ".join(words)), encoding)
     raise Failure("\n    ".join([
         f"{where}, line {line}: the text is not UTF-8, and the file does not say what it is\n"
-        "  What to do: add the option behind which these words are right. If none is, save the "
+        "  What to do: add the option for which these words look right. If there is none, save the "
         'table again as "CSV UTF-8".',
         *(f"--encoding {encoding:13} {text}" for text, encoding in readings.items())]))
 
@@ -100,8 +100,9 @@ def _check_said(file: IO[bytes], where: str, said: str, marked: Optional[str]) -
         raise Misuse(f"there is no encoding {printable(said)}; windows-1252 is one, for example") \
             from None
     if marked and family != marked[:5]:
-        raise Failure(f"{where} begins with the mark of {marked[:6].rstrip('-').upper()}, so it is "
-                      f"not {said}\n  What to do: leave out --encoding.")
+        raise Failure(f"{where} begins with the byte order mark of "
+                      f"{marked[:6].rstrip('-').upper()}, so it is not {said}\n"
+                      "  What to do: leave out --encoding.")
     try:
         if is_single and not marked and _check_text(file, "utf-8"):
             raise Failure(f"{where} is UTF-8, and would be read wrongly as {said}\n"
@@ -111,7 +112,7 @@ def _check_said(file: IO[bytes], where: str, said: str, marked: Optional[str]) -
 
 
 def _guess(file: IO[bytes], where: str) -> Tuple[str, bool]:
-    """Of a file without a mark; and whether there is no doubt."""
+    """Returns the likely encoding of a file without a byte order mark, and if it is certain."""
     start = file.tell()
     begin = file.read(BLOCK)
     file.seek(start)

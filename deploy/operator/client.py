@@ -14,7 +14,7 @@ from typing import Any, Dict, Iterable, List, Mapping, NoReturn, Optional, Union
 URL = "http://127.0.0.1:8080"
 TIMEOUT = 30.0
 CONNECT_SECONDS = 3.0  # after which another proxy is tried, if there is one
-# What to do about a certificate that is not accepted, by OpenSSL's number of the reason.
+# Remedies for a rejected certificate, by OpenSSL's error number.
 CLOCK = "check the clock of this machine; if it is right, renew the certificate"
 NAME = "use a host name or address that the certificate has"
 REMEDIES = {9: CLOCK, 10: CLOCK, 62: NAME, 64: NAME}
@@ -23,7 +23,7 @@ Body = Union[bytes, Iterable[bytes], None]
 
 
 class Failure(Exception):
-    """What a user is told instead of a result."""
+    """An error whose message is meant for the user."""
 
     exit_status = 1
 
@@ -48,8 +48,8 @@ class Document(Dict[str, Any]):
         return self if name in self else self.__missing__(name)
 
     def __missing__(self, name: str) -> NoReturn:
-        raise NoProxy(f'{self.where} answered without "{name}"; is a proxy of Quorate there, '
-                      "and of a release that knows this command?")
+        raise NoProxy(f'{self.where} answered without "{name}"; is that a Quorate proxy, '
+                      "of a release that supports this command?")
 
 
 class Refused(Failure):
@@ -79,7 +79,7 @@ def printable(text: str) -> str:
 
 
 def add_options(parser: argparse.ArgumentParser, default: Optional[str] = None) -> None:
-    """Those that all commands have."""
+    """Adds the options that all commands have."""
     group = parser.add_argument_group("connection")
     group.add_argument("--url", action="append", default=default,
                        help="the address of a proxy; with several, the next one is used when one "
@@ -104,7 +104,7 @@ def urls_of(args: argparse.Namespace) -> List[str]:
 
 
 def _read_lines(path: str) -> List[str]:
-    """Of a file of headers, as editors save it: without blank lines and comments."""
+    """Reads a file of headers as editors save it, and drops blank lines and comments."""
     with open(path, "rb") as file:
         data = file.read()
     if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
@@ -201,7 +201,7 @@ class Client:
                 return client
             failures.append(str(failure).split("\n", 1)[0])
         raise Failure("none of the proxies can be used\n  " + "\n  ".join(failures) +
-                      "\n  What to do: start one, or see whether this machine reaches them.")
+                      "\n  What to do: start one, or check that this machine can reach them.")
 
     def try_connect(self) -> Optional[Failure]:
         """Returns why it cannot be used."""
@@ -277,7 +277,7 @@ class Client:
         return document
 
     def no_proxy(self, path: str, what: str) -> NoProxy:
-        return NoProxy(f"{self.url}{path} answered {what}; is a proxy of Quorate there?")
+        return NoProxy(f"{self.url}{path} answered {what}; is that a Quorate proxy?")
 
     def _refusal(self, path: str, answer: http.client.HTTPResponse) -> Refused:
         kind, text, problem = answer.headers.get_content_type(), "", None
@@ -294,23 +294,23 @@ class Client:
         self._connection.close()
         if isinstance(error, ssl.SSLCertVerificationError):
             remedy = REMEDIES.get(error.verify_code,
-                                  "name the authority's certificate with --cacert FILE")
+                                  "give the CA certificate with --cacert FILE")
             return Failure(f"{self.url} is not trusted: {error.verify_message}\n"
                            f"  What to do: {remedy}.")
         if isinstance(error, ssl.SSLError) and error.reason == "WRONG_VERSION_NUMBER":
-            return Failure(f"{self.url} does not speak HTTPS; if it is HTTP, say http://")
+            return Failure(f"{self.url} does not speak HTTPS; if it is HTTP, use http://")
         if isinstance(error, ssl.SSLError):
             return Failure(f"{self.url}: TLS failed: {error.reason or error}")
         if isinstance(error, (TimeoutError, socket.timeout)):  # two classes before Python 3.10
             return Failure(f"{self.url} did not answer in time; --timeout allows longer")
         if isinstance(error, http.client.BadStatusLine) and \
                 not isinstance(error, http.client.RemoteDisconnected):
-            return Failure(f"{self.url} does not speak HTTP; if it is HTTPS, say https://")
+            return Failure(f"{self.url} does not speak HTTP; if it is HTTPS, use https://")
         if isinstance(error, http.client.RemoteDisconnected) and self._has_answered:
             return Failure(f"{self.url} closed the connection before it answered")
         if isinstance(error, http.client.RemoteDisconnected) and self.url.startswith("http:"):
-            return Failure(f"{self.url} closes the connection; if it is HTTPS, say https://")
+            return Failure(f"{self.url} closes the connection; if it is HTTPS, use https://")
         reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
         return Failure(f"no proxy answers at {self.url}: {printable(reason)}\n"
-                       "  What to do: start it, or say where another one is with --url or "
+                       "  What to do: start it, or give the address of another one with --url or "
                        "QUORATE_URL.")

@@ -13,7 +13,7 @@ from typing import Callable, List, Optional, TypeVar
 from client import Client, Failure, Misuse, NoProxy, Refused, printable
 
 PATIENCE = 60.0
-# What may be answered otherwise a moment later.
+# A retry may get past these statuses.
 PASSING = {429, 500, 503, 504}
 SNAPSHOT_PATIENCE_MIN = 2.0
 T = TypeVar("T")

@@ -1,4 +1,4 @@
-"""What a restore takes from one namespace of a backup.
+"""Reads the lines to restore from one namespace of a backup.
 
 The increments of a chain are merged into its full backup while that is read. So a restore writes
 only the last state of each key, and treats a chain like any other backup.

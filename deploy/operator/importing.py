@@ -15,10 +15,10 @@ from rules import Demands, check_file
 from sending import Sender
 from table import Table, Options
 
-AGAIN = "To go on import all of it again: that does them no harm."
-TWICE = ("To go on import only the others: lines without an idempotency-key that add, append or "
-         "have a condition mean more when they come twice, and so do deletions of timelines, sets "
-         "and counters.")
+AGAIN = "To continue, import the whole file again: repeating these lines is harmless."
+TWICE = ("To continue, import only the remaining lines: lines without an idempotency-key that add, "
+         "append or have a condition take effect again when they are repeated, and so do deletions "
+         "of timelines, sets and counters.")
 SHOWN_MAX = 500  # characters of a document
 # Compressed files and workbooks, about which lines.py knows what to do.
 PACKED = (b"\x1f\x8b", b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
@@ -27,7 +27,7 @@ JSON = re.compile(r'\s*(\{|\[\s*($|["{\[0-9]))')
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "import", help="write lines of JSON, or a table in a CSV file",
+        "import", help="import JSON lines or a CSV file",
         description="Imports the output of quorate export, or other lines for POST /v1/batch, "
                     "into NAMESPACE, whichever namespace the lines name. Lines that change the "
                     "same key are applied in order. From a CSV file, each row becomes a JSON "
@@ -124,12 +124,13 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
             copy.seek(0)
             return import_table(client, args, copy, where, options)
     if options != Options():
-        raise Misuse(f"{where} has lines of JSON, or nothing, and an option was given that is for "
-                     "tables\n  What to do: leave it out.")
+        raise Misuse(f"{where} has JSON lines or is empty, but one of the options is only for "
+                     "tables\n"
+                     "  What to do: leave it out.")
     items = read_lines(file if can_seek else chain(begin, file), where)
     if args.check:
-        print(f"{where}: {Demands(items, where).lines:,} lines of JSON, all of them writes. "
-              "Nothing was written.")
+        print(f"{where}: {Demands(items, where).lines:,} JSON lines, all of them writes. Nothing "
+              "was written.")
         return 0
     if not can_seek:  # a pipe can be read only once
         return write(client, args, items, where, "lines")
@@ -192,7 +193,7 @@ def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where
             sender = Sender(connections, namespace, progress, where)
             sender.send(items)
     except (Failure, KeyboardInterrupt) as end:
-        # What was under way has ended by now.
+        # The requests in flight have ended by now, so the count of lines is final.
         if sender is None or progress.lines == 0:
             raise
         so_far = (f"{progress.lines:,} {what} are written already. "

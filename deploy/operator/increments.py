@@ -1,4 +1,4 @@
-"""What has changed in a namespace between the snapshots of two backups.
+"""Finds what has changed in a namespace between the snapshots of two backups.
 
 The feed names the keys that may differ, and the new snapshot supplies their values. The feed is
 followed up to a position just before the snapshot. What the snapshot's nodes have stored after that
@@ -184,7 +184,7 @@ class ChangeReader(Reader):
                              {"Content-Type": "application/x-ndjson"}, is_safe=True)
         *answers, _ = stream.read().splitlines()
         if len(answers) != len(subjects):
-            raise ConnectionError("the answer to a batch was cut")
+            raise ConnectionError("the response to a batch was truncated")
         return b"".join(self._write(client, subject, json.loads(answer))
                         or deletion(self.name, subject)
                         for subject, answer in zip(subjects, answers))

@@ -1,4 +1,4 @@
-"""What the lines of a backup are about, and a table on disk that looks them up by that."""
+"""Identifies the record that each line of a backup is for, and indexes lines on disk by that."""
 import contextlib
 import json
 import sqlite3

@@ -23,7 +23,7 @@ def path_of(name: str) -> str:
     """`name`: NAMESPACE/KEY."""
     namespace, slash, key = name.partition("/")
     if not (namespace and slash and key):
-        raise Misuse(f"{printable(name)} is no NAMESPACE/KEY, such as default/colour")
+        raise Misuse(f"{printable(name)} is not of the form NAMESPACE/KEY, such as default/colour")
     return "/v1/kv/" + "/".join(urllib.parse.quote(os.fsencode(part), safe="")
                                 for part in (namespace, key))
 

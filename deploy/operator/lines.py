@@ -15,8 +15,8 @@ MOMENT = re.compile(r"[0-9]{4}-[0-9]{2}-[0-9]{2}T[0-9]{2}:[0-9]{2}:[0-9]{2}(\.[0
 EXAMPLE = '{"op":"put","ns":"default","key":"a","value":"b"}'
 UNPACK = "gunzip < FILE | quorate import NAMESPACE"
 RECODE = "iconv -f UTF-16 -t UTF-8 FILE | quorate import NAMESPACE"
-SAVE = 'save the table that it has as "CSV UTF-8", and import that file'
-# How files begin that have no lines as they are.
+SAVE = 'save its table as "CSV UTF-8", and import that file'
+# The first bytes of files that have to be converted before they can be read as lines.
 OTHERS = {b"\x1f\x8b": ("compressed with gzip", UNPACK), b"\xff\xfe": ("UTF-16, not UTF-8", RECODE),
           b"\xfe\xff": ("UTF-16, not UTF-8", RECODE), b"PK": ("a workbook, not text", SAVE),
           b"\xd0\xcf": ("a workbook, not text", SAVE)}
@@ -45,7 +45,7 @@ def body_of(item: Dict[str, Any]) -> bytes:
 
 
 def is_over(item: Dict[str, Any], at: str) -> bool:
-    """What is no moment is left to the proxy, which refuses it."""
+    """Whether the item has expired. An invalid time is left for the proxy to refuse."""
     return "expires" in item and item["expires"] <= at and bool(MOMENT.fullmatch(item["expires"]))
 
 
@@ -55,28 +55,28 @@ def _read_line(line: bytes) -> Item:
         document = json.loads(line)
     except ValueError as error:
         if not line.endswith(b"\n"):
-            raise ValueError("the file ends in the middle of it, as if it had been cut") from None
+            raise ValueError("the file ends in the middle of it, as if it were truncated") from None
         why = error.msg if isinstance(error, json.JSONDecodeError) else "it is not UTF-8"
-        raise ValueError(f"it is no JSON ({why}), and a write was expected such as\n  "
+        raise ValueError(f"it is not JSON ({why}), and a write was expected such as\n  "
                          + EXAMPLE) from None
     if not isinstance(document, dict) or str(document.get("op")) not in WRITES:
         raise ValueError("a write was expected as POST /v1/batch takes it, such as\n  " + EXAMPLE)
     for name in TEXTS:
         if not isinstance(document.get(name, ""), str):
-            raise ValueError(f'"{name}" is no text, which stands between quotation marks')
+            raise ValueError(f'"{name}" is not a string in quotation marks')
     # Proxies of earlier releases take false for 0, which deletes a whole timeline.
     if isinstance(document.get("keep"), bool):
-        raise ValueError('"keep" is no number; say how many entries stay, or leave it out')
+        raise ValueError('"keep" is not a number; give the number of entries, or leave it out')
     try:
         if not key_of(document):
             raise ValueError
     except (KeyError, ValueError, TypeError, AttributeError):
-        raise ValueError('it has no key: that is the text in "key", or, for one that is no UTF-8, '
+        raise ValueError('it has no key: that is the text in "key", or, if it is not UTF-8, '
                          'the base64 in "key-base64"') from None
     try:
         body_of(document)
     except (binascii.Error, UnicodeEncodeError):
-        raise ValueError("its value is no base64, or has half of a character") from None
+        raise ValueError("its value is not base64, or has an unpaired surrogate") from None
     return Item(document)
 
 

@@ -52,7 +52,7 @@ def register(subparsers) -> None:
         "mirror", help="keep a second cluster equal to this one",
         description="Copies this cluster into another one, and then its changes, until it is "
                     "stopped. Prints how far the copy is behind. Exit status: 0 if --once or "
-                    "--finish is done, 1 if it cannot go on.")
+                    "--finish is done, 1 if it cannot continue.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="for its state; it needs room for a full backup")
     parser.add_argument("--to", action="append", required=True, metavar="URL",
@@ -203,5 +203,5 @@ def run_mirror(client: Client, args: argparse.Namespace) -> int:
         if not mirror.applied.exists():
             raise Failure(f"the mirror in {args.directory} has never completed a copy")
         mirror.write_marker("finished")
-        print(f"The mirror is finished: {mirror.describe_lag()}. It is of one moment.")
+        print(f"The mirror is finished: {mirror.describe_lag()}. It is a point-in-time copy.")
     return 0

@@ -47,8 +47,8 @@ def register(subparsers) -> None:
     every.set_defaults(run=run_list)
     add = commands.add_parser(
         "add", help="add a namespace",
-        description="Adds a namespace. No data moves. Its kind, replicas and quorums "
-                    "can never change. Exit status: 0 if it is there, 1 if it was refused.")
+        description="Adds a namespace. No data moves. Its kind, replicas and quorums can never "
+                    "change. Exit status: 0 if it exists, 1 if it was refused.")
     add.add_argument("name", metavar="NAME")
     add.add_argument("--kind", required=True, metavar="KIND",
                      help="mixed: every operation; cas: every write through consensus; lww: the "
@@ -63,9 +63,9 @@ def register(subparsers) -> None:
     change.set_defaults(run=run_set)
     remove = commands.add_parser(
         "remove", help="remove a namespace, with all its data",
-        description="Removes a namespace for good, after asking. The nodes give its space back in "
-                    "the background. Exit status: 0 if it is removed; 1 if it is not, or if nodes "
-                    "that were not reached may still serve it.")
+        description="Removes a namespace for good, after asking. The nodes free its space in the "
+                    "background. Exit status: 0 if it is removed; 1 if it is not, or if nodes that "
+                    "were not reached may still serve it.")
     remove.add_argument("name", metavar="NAME")
     remove.add_argument("--yes", "-y", action="store_true", help="do not ask")
     remove.set_defaults(run=run_remove)
@@ -112,7 +112,7 @@ def _option(member: str) -> str:
 
 
 def adding_command(name: str, kind: str, settings: Dict[str, Any]) -> str:
-    """What to type for a namespace like this."""
+    """Returns the command that adds such a namespace."""
     words = ["quorate", "namespace", "add", name, "--kind", kind]
     for member, value in settings.items():
         words += [_option(member), {True: "yes", False: "no"}[value]
@@ -170,7 +170,7 @@ def run_remove(client: Client, args: argparse.Namespace) -> int:
             raise Misuse(f"this deletes all data of {args.name} for good, and there is no terminal "
                          "to ask\n  What to do: add --yes.")
         print(f"This deletes all data of {args.name} for good. Only a backup brings it back.")
-        print("To go on, type the namespace's name: ", end="", flush=True)
+        print("To confirm, type the namespace's name: ", end="", flush=True)
         if sys.stdin.readline().strip() != args.name:
             print("Nothing was changed.")
             return 1
@@ -180,8 +180,8 @@ def run_remove(client: Client, args: argparse.Namespace) -> int:
                       f"were not reached may still serve it: {_name_unreached(done)}\n"
                       "  What to do: bring them back or replace them, which completes the removal. "
                       "Until then no namespace can be added.")
-    print(f"Namespace {args.name} is removed. The nodes give its space back in the background."
-          f"{_describe_unreached(done)}")
+    print(f"Namespace {args.name} is removed. The nodes free its space in the "
+          f"background.{_describe_unreached(done)}")
     return 0
 
 
@@ -215,14 +215,15 @@ def _carry_out(client: Client, plan: Any) -> Any:
     except Refused:
         raise
     except Failure as failure:
-        raise Failure(f"{failure}\n  It may have been done. The same command once more does it, or "
-                      "says so.") from None
+        raise Failure(f"{failure}\n"
+                      "  It may have been done. Run the command again to do it, or to confirm that "
+                      "it was done.") from None
     until = time.monotonic() + PATIENCE_SECONDS
     while client.get("/v1/cluster/map")["epoch"] < done["id"]:
         if time.monotonic() > until:
             raise Failure(f"the cluster has been changed, and the proxy at {client.url} does not "
-                          "know it yet\n  What to do: see whether it reaches the nodes: quorate "
-                          "status")
+                          "know it yet\n"
+                          "  What to do: check that it can reach the nodes: quorate status")
         time.sleep(0.1)
     time.sleep(KNOWN_SECONDS)
     return done

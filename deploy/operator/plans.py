@@ -47,8 +47,8 @@ def register(subparsers) -> None:
     replicas.add_argument("number", metavar="NUMBER", help="up to 7, and at most one per node")
     recover = _parser(subparsers, "recover", run_recover,
                       "recover after a majority of nodes was lost for good",
-                      "New nodes take the place of those that do not answer. It says what is safe, "
-                      "and what may be gone, and goes no further without --accept-loss.")
+                      "New nodes take the place of those that do not answer. It reports what is "
+                      "safe and what may be lost, and stops there without --accept-loss.")
     recover.add_argument("new", metavar="NAME=HOST:PORT", nargs="*",
                          help="running nodes with empty data directories, as many as were lost")
     cancel = subparsers.add_parser(
@@ -136,7 +136,7 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
 
 
 def _expect_answers(client: Client, names: List[str]) -> None:
-    """Of nodes that were added before: one that has lost its data is not the one that was."""
+    """Fails if a node that is already in the map is silent: it may have lost its data."""
     silent = [node["name"] for node in client.get("/v1/cluster")["nodes"]
               if node["name"] in names and node["state"] == "silent"]
     if silent:
@@ -146,7 +146,7 @@ def _expect_answers(client: Client, names: List[str]) -> None:
 
 
 def _nodes_of_zone(client: Client, zone: str) -> List[str]:
-    """Those that were removed, too: then the same command once more says so."""
+    """Includes removed nodes, so that a repeated command can say that they are gone."""
     cluster = client.get("/v1/cluster/map")
     names = [node["name"] for node in cluster["nodes"] + cluster.get("removed", [])
              if node.get("zone") == zone]
@@ -220,7 +220,7 @@ def run_zones(client: Client, args: argparse.Namespace) -> int:
 
 def run_replicas(client: Client, args: argparse.Namespace) -> int:
     if not args.number.isdecimal() or int(args.number) == 0:
-        raise Misuse(f"{args.number} is no number of replicas, which is from 1 to 7")
+        raise Misuse(f"{args.number} is not a number of replicas from 1 to 7")
     number = int(args.number)
     spec, what = {"replicas": number}, f"namespaces can have up to {number} replicas"
     cluster = client.get("/v1/cluster/map")
@@ -268,7 +268,8 @@ def _weigh_loss(client: Client, args: argparse.Namespace, spec: Dict[str, Any], 
             raise
         print(f"{printable(refusal.problem['detail'])}\nWhat was written later may be gone.")
     else:
-        raise Failure(f"no majority is lost with {names}: quorate replace does it without a loss")
+        raise Failure(f"no majority is lost with {names}: quorate replace can do this without "
+                      "losing data")
 
 
 def _describe(plan: Dict[str, Any]) -> str:
@@ -293,7 +294,7 @@ def _describe(plan: Dict[str, Any]) -> str:
 
 
 def _describe_zones(plan: Dict[str, Any]) -> List[str]:
-    """What the loss of a zone means today, and afterwards."""
+    """Describes the effect of losing a zone, before and after the plan."""
     if "zone_loss" not in plan:
         return []
     lines, zones = [], [node.get("zone") for node in plan["nodes"]]
@@ -340,7 +341,7 @@ def _agrees(args: argparse.Namespace) -> bool:
     if args.yes:
         return True
     if not sys.stdin.isatty():
-        raise Misuse("nobody can be asked here; say --yes to begin")
+        raise Misuse("there is no terminal to ask for confirmation; add --yes to begin")
     try:
         agrees = input("Apply? [y/N] ").strip().lower() in ("y", "yes")
     except EOFError:  # Ctrl-D
@@ -365,13 +366,13 @@ def _carry_out(client: Client, args: argparse.Namespace, spec: Dict[str, Any], w
     try:
         if args.plan_file:
             args.plan_file.write_text(str(number))
-        print(f"Plan {number} is under way. Take back: quorate cancel {number}", flush=True)
+        print(f"Plan {number} is under way. To cancel it: quorate cancel {number}", flush=True)
         if args.no_wait:
             return 0
         end = _await_end([client.again(url) for url in urls_of(args)], number)
     except KeyboardInterrupt:
-        print(f"Plan {number} goes on; quorate status says how far it is, and the same command "
-              "once more waits for its end.", flush=True)
+        print(f"Plan {number} goes on; quorate status shows its progress. Run this command again "
+              "to wait for it.", flush=True)
         raise
     if end == "cancelled":
         raise Failure(f"plan {number} was cancelled; what had moved by then stays where it is")
@@ -385,8 +386,9 @@ def _begin(client: Client, plan: Dict[str, Any]) -> int:
     except Refused:
         raise
     except Failure as failure:  # nobody knows whether it has begun
-        raise Failure(f"{failure}\n  The plan may have begun. The same command once more joins it, "
-                      "or begins it.") from None
+        raise Failure(f"{failure}\n"
+                      "  The plan may have begun. Run the command again to join it or begin "
+                      "it.") from None
 
 
 def _await_end(clients: List[Client], number: int) -> str:
@@ -417,7 +419,7 @@ def _await_end(clients: List[Client], number: int) -> str:
 
 
 class Standstill:
-    """Of a plan that is looked at again and again."""
+    """Detects that a plan which is being polled makes no progress."""
 
     def __init__(self) -> None:
         self._seen: Any = None
@@ -431,7 +433,7 @@ class Standstill:
 
 
 class Silence:
-    """Of all proxies, while a plan is awaited that one of them has to carry out."""
+    """Tracks how long no proxy has answered, while the command waits for a plan."""
 
     def __init__(self, number: int) -> None:
         self._what = f"Plan {number} goes on as soon as a proxy runs"
@@ -445,7 +447,7 @@ class Silence:
         self._since = self._since or time.monotonic()
         seconds = time.monotonic() - self._since
         if seconds > PATIENCE_SECONDS:
-            raise Failure(f"{failure}\n  {self._what}. The same command once more waits for it.")
+            raise Failure(f"{failure}\n  {self._what}. Run the command again to wait for it.")
         if seconds > TOLD_SECONDS and not self._is_told:
             self._is_told = True
             print(f"No proxy answers. {self._what}.", flush=True)
@@ -453,7 +455,7 @@ class Silence:
 
 def run_cancel(client: Client, args: argparse.Namespace) -> int:
     if not args.id.isdecimal():
-        raise Misuse(f"{args.id} is no number of a plan")
+        raise Misuse(f"{args.id} is not a plan number")
     try:
         client.send("POST", f"{PLANS}/{args.id}:cancel").require("state")
     except Refused as refusal:

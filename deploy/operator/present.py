@@ -1,4 +1,4 @@
-"""What a namespace already has of a backup, and whether it has anything else.
+"""Finds out which parts of a backup a namespace already has, and whether it has other data.
 
 A restore that was interrupted leaves no notes: the next one reads what has arrived. The cluster and
 the backup may have their keys in any order, so those of the backup are looked up in an index.

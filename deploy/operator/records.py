@@ -1,4 +1,4 @@
-"""What a namespace holds, as lines that POST /v1/batch takes.
+"""Reads everything in a namespace, as lines that POST /v1/batch takes.
 
 Keys come first, as ranges.py reads them or in the order of their bytes; in kind crdt then
 timelines, sets and counters, by name. The entries of a timeline come oldest first, each under an

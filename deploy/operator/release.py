@@ -36,15 +36,17 @@ def run(client: Client, args: argparse.Namespace) -> int:
     state = client.send("POST", path)["state"]
     if state not in ("applied", "not-applied"):
         raise Failure(
-            f"nobody knows any more whether the atomic batch that has held {key} since "
-            f"{held['since']} took effect\n  It was decided at {decider(held)}. What to do: see "
-            "there, or in your books, whether it did. Then run the command again with --as applied "
-            "or --as not-applied.")
+            f"the cluster no longer knows whether the atomic batch that has held {key} since "
+            f"{held['since']} took effect\n"
+            f"  It was decided at {decider(held)}. What to do: check that key, or your own "
+            "records, to find out. Then run the command again with --as applied or --as "
+            "not-applied.")
     # If the key itself is asked, the proxy settles it at once.
     client.send("POST", path_of(args.name) + "/operations/" + path.split("/operations/")[1])
     if await_end(client, args, PATIENCE):
-        raise Failure(f"{key} is still held\n  What to do: see with quorate status whether its "
-                      "replicas can be reached, and run the command again.")
+        raise Failure(f"{key} is still held\n"
+                      "  What to do: check with quorate status that its replicas can be reached, "
+                      "and run the command again.")
     print(f"{key} is released. The batch "
           + ("took effect, and the key has its new value." if state == "applied"
              else "had no effect."))
@@ -62,7 +64,7 @@ def age_of(held: Dict[str, Any]) -> float:
 
 
 def await_end(client: Client, args: argparse.Namespace, seconds: float) -> Dict[str, Any]:
-    """What holds the key all that time; {}: nothing does."""
+    """Waits for the key to be released. Returns the batch that still holds it, or {}."""
     end = time.monotonic() + seconds
     while True:
         held: Dict[str, Any] = \

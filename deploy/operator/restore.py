@@ -20,9 +20,9 @@ from progress import Progress, amount
 from records import Reader
 from sending import CONDITIONAL, LINE_MAX, Sender
 
-AGAIN = "Restore again%s: it goes on where it has stopped."
-MERGE = ("restore into an empty namespace, or add --merge: then what the backup has wins, and "
-         "everything else stays. With --only-missing, what the cluster has wins.")
+AGAIN = "Restore again%s: it continues where it stopped."
+MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
+         "and all others stay. --only-missing overwrites nothing.")
 NOUNS = ("the key", "the timeline", "the set", "the counter")
 # With --merge, reading more keys than this for each line of the backup costs more than it can save.
 READ_MAX = 2
@@ -39,7 +39,8 @@ def register(subparsers) -> None:
                     "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
                     "is restored, 1 if not.")
     parser.add_argument("directory", metavar="DIRECTORY",
-                        help="made by quorate backup; an increment brings the earlier ones along")
+                        help="made by quorate backup; for an increment, the earlier backups are "
+                             "restored too")
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--merge", action="store_true",
                         help="restore over other data: the backup's keys are overwritten, all "
@@ -57,7 +58,7 @@ def register(subparsers) -> None:
 
 def find_namespaces(connections: Connections, entries: List[Dict[str, Any]]) \
         -> Dict[str, Dict[str, Any]]:
-    """Those of the cluster, by name. Raises Failure unless all that is to come has its place."""
+    """Returns the cluster's namespaces by name. Raises Failure unless the backup fits them."""
     there = {one["name"]: one for one in list_namespaces(connections)["namespaces"]}
     missing = [entry for entry in entries if entry["name"] not in there]
     if missing:
@@ -81,7 +82,7 @@ def find_namespaces(connections: Connections, entries: List[Dict[str, Any]]) \
     return there
 
 
-# What is there already
+# Data that the cluster already has
 
 def find_present(connections: Connections, contents: Contents, namespace: Dict[str, Any],
                  remedy: Optional[str]) -> Present:
@@ -203,7 +204,7 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
             print(f"\nquorate: {AGAIN % ''}", file=sys.stderr)
             raise
     print(f"restored {tell([contents.entry for _, contents, _ in plan])}: {amount(progress.size)} "
-          f"as lines of JSON, in {progress.seconds():.1f} s")
+          f"as JSON lines, in {progress.seconds():.1f} s")
     print("They are as they were at or after "
           f"{archive.manifest['contains_writes_before']}.")
     if count := sum(present.count for _, _, present in plan):

@@ -1,4 +1,4 @@
-"""What a cluster refuses of a line of a batch, so that a file can be refused before any is sent.
+"""Checks batch lines as a proxy would, so that a file can be refused before anything is sent.
 
 The proxy has the last word: it also knows the data, and which levels go with which numbers.
 """
@@ -24,7 +24,7 @@ Test = Callable[[Any], object]
 
 
 def _word(pattern: str) -> Test:
-    """Of a parameter, which may be a text, a number, true or false."""
+    """Returns a test for a parameter, which may be a string, a number, true or false."""
     return lambda value: isinstance(value, (str, int)) and re.fullmatch(
         pattern, value if isinstance(value, str) else str(int(value)))
 
@@ -121,7 +121,7 @@ def find_fault(item: Item) -> str:
 
 
 def find_kinds(item: Item) -> Tuple[str, ...]:
-    """Of the namespaces that take the line."""
+    """Returns the kinds of namespace that accept the line."""
     op = item["op"]
     if op in COLLECTIONS:
         return ("crdt",)
@@ -134,7 +134,7 @@ def find_kinds(item: Item) -> Tuple[str, ...]:
 
 
 class Demands:
-    """What the lines of a file ask of a namespace. Raises Failure if none could take one."""
+    """A file's demands on a namespace. Raises Failure if no namespace would accept some line."""
 
     def __init__(self, items: Iterable[Item], where: str) -> None:
         self.where, self.lines = where, 0
@@ -145,7 +145,7 @@ class Demands:
             try:
                 fault = find_fault(item)
             except UnicodeEncodeError:
-                fault = "it has half of a character"
+                fault = "it has an unpaired surrogate"
             if size > VALUE_MAX:
                 fault = f"its value is longer than {VALUE_MAX} bytes"
             if fault:
@@ -161,8 +161,9 @@ class Demands:
             if kinds and namespace["kind"] not in kinds:
                 raise Failure(f"{self.where}, line {line}: this write needs a namespace of kind "
                               f"{' or '.join(kinds)}, and {name} is of kind {namespace['kind']}\n"
-                              "  What to do: import the file into such a namespace, or take the "
-                              "line away.\n  Nothing was written.")
+                              "  What to do: import the file into such a namespace, or remove the "
+                              "line.\n"
+                              "  Nothing was written.")
         size, line = self._largest
         if size > namespace["value_max"]:
             raise Failure(f"{self.where}, line {line}: the value has {size} bytes, and {name} "

@@ -51,7 +51,7 @@ class Parcel:
         self.timeline, self.group = timeline, group
         self.items: List[Item] = []
         self.size = 0
-        # What is done to each key: an `op` of which the order does not matter, or "".
+        # For each key, this has the `op` of its lines if their order does not matter, or "".
         self.changes: Dict[bytes, str] = {}
 
     def is_full(self) -> bool:
@@ -168,8 +168,9 @@ class Sender:
             at = f"{self.where}, line {parcel.items[0].line}"
             if parcel.group and refused.kind == "idempotency-key-reused":
                 raise Failure(f"{at}: {printable(parcel.group)} was written before, with other "
-                              "rows, or an import has tried to\n  What to do: see what it has "
-                              "changed. Leave it out, and give what is missing another name."
+                              "rows, or an import tried to write it\n"
+                              "  What to do: check what it changed. Leave it out, and give what is "
+                              "missing another name."
                               ) from None
             raise Failure(f"{at}: {refused}") from None
 
@@ -238,7 +239,7 @@ class Sender:
                              {"Content-Type": "application/x-ndjson"}, is_safe=True)
         *answers, last = answer.read().rstrip().split(b"\n")
         if len(answers) != len(items) or not last.startswith(b'{"summary"'):
-            raise ConnectionError("the answer to a batch was cut")
+            raise ConnectionError("the response to a batch was truncated")
         return answers, json.loads(last)["summary"]["succeeded"] == len(items)
 
     def _send_batch(self, client: Client, parcel: Parcel) -> None:
@@ -267,8 +268,8 @@ class Sender:
         return True
 
     def _send_together(self, client: Client, parcel: Parcel) -> None:
-        """What is added to the same key is one line. The name of the group is its
-        Idempotency-Key, so that it counts once though the file is imported again."""
+        """Additions to the same key are merged into one line. The group's name is the
+        Idempotency-Key, so that it counts once even if the file is imported again."""
         lines: Dict[bytes, Item] = {}
         for item in parcel.items:
             key = key_of(item)
@@ -320,7 +321,7 @@ class Sender:
 
     def _send_body(self, client: Client, kind: str, item: Item,
                    headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
-        """What POST /v1/batch makes of a line with a value, as a request of its own."""
+        """Sends a line with a value as a request of its own, as POST /v1/batch would."""
         self._prepared(item)
         query = {name: int(value) if isinstance(value, bool) else value
                  for name, value in item.items() if name not in MEMBERS}

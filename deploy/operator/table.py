@@ -31,7 +31,7 @@ CODE = re.compile("[0-9@]")
 OTHER_QUOTES = re.compile("'.*'|`.*`|\u201c.*\u201d|\u201e.*\u201c|\u00ab.*\u00bb")
 THOUSANDS = re.compile(r"-?[1-9][0-9]{0,2}\.[0-9]{3}")
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f\u2028\u2029]")
-# What a cell shows in place of a long number, or of a result.
+# Spreadsheets show these in place of a long number, or of a formula's result.
 LOST = re.compile(r"[0-9]([.,][0-9]+)?E\+[0-9]+|#N/A|#[A-Z0-9/]+[!?]|##+")
 SUM = ("totals?|sum|summe|gesamt(summe|ergebnis)?|ergebnis|total g[eé]n[eé]ral|totale|suma|somme|"
        "totaal|итого|всего|合[计計]|総計|总计")
@@ -44,7 +44,7 @@ Row = Tuple[int, List[str]]  # with the number of its first line
 
 
 class Options(NamedTuple):
-    """What the user says about the table: the options of quorate import."""
+    """The options of quorate import that describe a table."""
 
     encoding: Optional[str] = None
     separator: Optional[str] = None
@@ -59,7 +59,7 @@ class Options(NamedTuple):
 
 
 class Content(NamedTuple):
-    """What a table holds. `largest`: the row with the longest document."""
+    """A summary of a table. `largest` is the row with the longest document."""
 
     rows: int
     first: Item
@@ -76,7 +76,7 @@ class Groups:
         self._keys: Set[str] = set()
 
     def find_fault(self, item: Item) -> Optional[Tuple[str, str]]:
-        """What is wrong with the next row, and what to do about it."""
+        """Returns the next row's error and its remedy, or None."""
         shown = f"{printable(self._name)} {printable(item.group)}"
         if item.group != self._group:
             if item.group in self._last:
@@ -86,8 +86,8 @@ class Groups:
         self._last[item.group] = item.line
         self._keys.add(item["key"])
         if len(self._keys) > TOGETHER_MAX:
-            return (f"{shown} has more than {TOGETHER_MAX} keys, which is as many as can be "
-                    "written together", "divide it, or leave out --together")
+            return (f"{shown} has more than {TOGETHER_MAX} keys, the most that can be written "
+                    "together", "divide it, or leave out --together")
         return None
 
 
@@ -180,11 +180,11 @@ class Table:
                 return
             except csv.Error as error:
                 if "end of data" in str(error):
-                    raise self._wrong(line, "a cell begins with a quotation mark, and no other one "
-                                      "ends it", "add the other one, or take away the first") \
+                    raise self._wrong(line, "a cell has an opening quotation mark but no closing "
+                                      "one", "add the closing one, or remove the opening one") \
                         from None
-                raise self._wrong(line, "behind the quotation mark that ends a cell there is more "
-                                  "text", "write quotation marks inside of cells twice") from None
+                raise self._wrong(line, "there is more text after a cell's closing quotation "
+                                  "mark", "double any quotation marks inside a cell") from None
             yield line, cells
             line = reader.line_num + 1
 
@@ -197,7 +197,7 @@ class Table:
                 yield line, cells
                 yield from rows
 
-    # What the table is like
+    # Detecting the table's format
 
     def _find_separator(self) -> str:
         begin = next(filter(str.strip, self._lines()), "")
@@ -223,21 +223,21 @@ class Table:
             raise self._no_table()
         raise Failure(f"{self.where}: the cells may be between "
                       + " or ".join(SEPARATORS[one] for one in best)
-                      + "\n  What to do: say which with --separator, for example --separator "
+                      + "\n  What to do: choose one with --separator, for example --separator "
                       + ("tab" if best[0] == "\t" else f"'{best[0]}'") + ".")
 
     def _no_table(self) -> Failure:
         if not any(line.strip() for line in self._lines()):
             return Failure(f"{self.where} is empty\n  What to do: save the table again.")
         line = self.options.names_line
-        return Failure(f"{self.where} has no table (nor lines of JSON): "
+        return Failure(f"{self.where} has no table (nor JSON lines): "
                        + (f"line {line} does not have" if line else "no line has")
                        + " several cells, between commas, semicolons or tabs\n  What to do: if "
                        "something else is between them, name it with --separator. A table needs a "
                        "column of keys and another one.")
 
     def _fitting_lines(self, separator: str) -> "set[int]":
-        """Those that have cells, and no more than there are columns."""
+        """Returns the lines that have cells, but no more than there are columns."""
         lines, columns = set(), 0
         try:
             for line, cells in takewhile(lambda row: row[0] <= SAMPLE_LINES,
@@ -267,8 +267,8 @@ class Table:
 
     def _doubt_names(self, line: int, names: List[str], rows: List[List[str]]) -> None:
         """`rows`: some that follow."""
-        remedy = (f"if they are the names of the columns, say --names-line {line}; else name the "
-                  "line that has them, or add one")
+        remedy = (f"if these are the column names, use --names-line {line}; otherwise give the "
+                  "number of the header line, or add one")
         below: List[str] = next(filter(filled, rows), [])
         for name, cell in zip_longest(names, below[:len(names)], fillvalue=""):
             if NUMBER.fullmatch(name.replace(",", ".")) or DATE.fullmatch(name) or \
@@ -280,7 +280,7 @@ class Table:
                                   "save the table with these, or replace them in the file")
         # Some have an empty row behind each, which means nothing.
         if [filled(cells) > 0 for cells in rows[:3]] == [False, True, True]:
-            raise self._wrong(line, "an empty row follows, as behind a title", remedy)
+            raise self._wrong(line, "an empty row follows, as after a title", remedy)
 
     def _place_of(self, name: str) -> int:
         known = [one for one in self.names if one]
@@ -322,7 +322,7 @@ class Table:
                 if not item.group:
                     raise self._wrong(line, "there is nothing in the column "
                                       f"{printable(self.names[self.together_place])}",
-                                      "say what the row belongs to, or take it away")
+                                      "fill in what the row belongs to, or remove it")
             item.line = line
             yield item
 
@@ -343,29 +343,29 @@ class Table:
         if len(texts) > len(self.names):
             raise self._wrong(line, f"it has {len(texts)} cells, and there are {len(self.names)} "
                               f"columns in line {self.names_line}",
-                              "put a cell that has the separator in it between quotation marks; "
-                              "if the names of the columns are in another line, name it with "
-                              "--names-line")
+                              "put a cell that has the separator in it between quotation marks; if "
+                              "the header is on another line, give its number with --names-line")
         for text, name in zip(texts, self.names):
             if text and not name:
                 raise self._wrong(line, f"the column of {quoted(text)} has no name in "
-                                  f"line {self.names_line}", "give it one; if the names of the "
-                                  "columns are in another line, name it with --names-line")
+                                  f"line {self.names_line}", "give it one; if the header is on "
+                                  "another line, give its number with --names-line")
         if len(texts) < len(self.names) and self._ends_open:
-            raise self._wrong(line, "the file ends in the middle of it, as if it had been cut",
-                              "save the table again; if it is whole, add an end of line")
+            raise self._wrong(line, "the file ends in the middle of it, as if it were truncated",
+                              "save the table again; if it is complete, add a line break at the "
+                              "end")
         # Where there is a single column beside the key, its cell may well be empty.
         if filled(texts) == 1 and (len(self._columns) > 1 or len(texts) == 1) and \
                 not self.options.all_rows:
             text = next(filter(None, texts))
             raise self._wrong(line, f"it has nothing but {quoted(text)}, like a heading "
-                              "or a note", "take it away, or say --all-rows if it belongs there")
+                              "or a note", "remove it, or add --all-rows if it belongs there")
 
     def _doubt_row(self, line: int, texts: List[str], above: str) -> None:
         """`above`: the key of the row before."""
         key = texts[self.key_place]
         of = TOTAL_OF.fullmatch(key)
-        remedy = "take it away, or say --all-rows if it belongs there"
+        remedy = "remove it, or add --all-rows if it belongs there"
         if TOTAL.fullmatch(key) or (of and (of["before"] or of["after"]) == above):
             raise self._wrong(line, f"{printable(key)} looks like the sum of other rows", remedy)
         if RULE.fullmatch(key) and all(map(RULE.fullmatch, texts)):
@@ -375,13 +375,13 @@ class Table:
         column = f"the column {printable(self.names[self.key_place])}"
         if not text:
             raise self._wrong(line, f"there is no key in {column}",
-                              "add it, take the row away, or name another column with --key-column")
+                              "add it, remove the row, or name another column with --key-column")
         if LOST.fullmatch(text):
             raise self._wrong(line, f"{text} in {column} is what a spreadsheet shows in place of "
-                              "the key", "have the column shown in full, and save the table again")
+                              "the key", "show the column in full, and save the table again")
         if CONTROL.search(text):
-            raise self._wrong(line, f"the key {quoted(text)} has an end of line or "
-                              "another control character", "take it out")
+            raise self._wrong(line, f"the key {quoted(text)} has a line break or another control "
+                              "character", "take it out")
         key = self.options.prefix + text
         if len(key.encode()) > KEY_MAX:
             raise self._wrong(line, f"the key in {column} is longer than {KEY_MAX} bytes",
@@ -402,22 +402,22 @@ class Table:
             number = text.replace(".", "?").replace(",", ".")
         if not NUMBER.fullmatch(number):
             raise self._wrong(line, f"{where} is not written as a number",
-                              "say --decimal , if it has a decimal comma"
+                              "add --decimal , if it has a decimal comma"
                               if "," in text and sign is None else
                               "write only digits and the decimal sign, or leave out --number for "
                               "this column")
         if sign is None and THOUSANDS.fullmatch(number):
             raise self._wrong(line, f"{where} may be a whole number or have decimals",
-                              "say --decimal . if these are decimals, else take the point out")
+                              "add --decimal . if these are decimals; otherwise remove the point")
         if not is_kept(number):
-            raise self._wrong(line, f"{where} has more digits than most programs read of a number",
+            raise self._wrong(line, f"{where} has more digits than most programs keep in a number",
                               "leave out --number for this column")
         return number
 
     def _amount(self, line: int, text: str) -> int:
         if not AMOUNT.fullmatch(text) or abs(int(text)) > AMOUNT_MAX:
-            raise self._wrong(line, f"{quoted(text)} is no whole number, and others cannot be "
-                              "added",
+            raise self._wrong(line, f"{quoted(text)} is not a whole number, and only whole numbers "
+                              "can be added",
                               "write amounts as digits in the smallest unit, such as cents, with - "
                               "before negative ones")
         return int(text)
@@ -435,13 +435,13 @@ class Table:
                 raise self._wrong(item.line, *fault)
             if key in lines and item["op"] == "put":
                 raise self._wrong(item.line, f"the key {printable(key)} is in line {lines[key]} "
-                                  "already", "take one of the rows away, or name a column with "
-                                  "--key-column in which no two are the same")
+                                  "already", "remove one of the rows, or choose a column of unique "
+                                  "values with --key-column")
             lines[key] = item.line
             first = first or item
             if largest is None or item.size > largest.size:
                 largest = item
         if not first or not largest:
-            raise self._wrong(self.names_line, "no rows follow on the names of the columns",
-                              "add a line with the names above, if these are values")
+            raise self._wrong(self.names_line, "there are no rows after the header",
+                              "if these are values, add a header line above them")
         return Content(rows, first, largest)

@@ -11,17 +11,17 @@ later start without them changes nothing.
                      curl; 0 for an open cluster (0)
   QUORATE_PORT       port of the first proxy; the others use the following ports (8080)
   QUORATE_PROXIES    number of proxies (2)
-  QUORATE_TLS_PORT   port of the first proxy for HTTPS, likewise; 0 for no HTTPS (0)
+  QUORATE_TLS_PORT   port of the first proxy for HTTPS; 0 for no HTTPS (0)
   QUORATE_NODES      number of storage nodes (3); fixed once there is data
   QUORATE_ZONES      number of zones that they are in: a, b, c and so on. No two replicas of a key
-                     are in one zone, if there are three or more; 0 for none (0); fixed likewise
+                     are in one zone, if there are three or more; 0 for none (0); also fixed
   QUORATE_NODE_PORT  where to begin looking for free ports for the nodes (7101)
   QUORATE_DATA       directory for data, settings, logs and pid files (~/.local/state/quorate/try;
                      in the sources build/quickstart)
   QUORATE_BIN        directory of quorate-node and quorate-proxy (that of quorate; in the sources
                      they are built first)
 """
-# What each does, and what its argument is if it has one.
+# The help text of each action, and that of its argument if it has one.
 ACTIONS = {
     "start": ("start a cluster, or its stopped processes, and leave it running", ""),
     "show": ("the same, with a demonstration of the levels and of a failure", ""),

@@ -95,7 +95,7 @@ def register(subparsers) -> None:
     add("ls", run_ls, "list keys, sorted", "Without an argument it lists the namespaces.",
         "--limit --json", metavar="NAMESPACE/PREFIX", nargs="?")
     add("watch", run_watch, "print a key, and again whenever it changes",
-        "It shows the newest state, not every step, and outlasts outages.",
+        "It shows the newest state, not every step, and continues after outages.",
         "--prefix --max-stale --limit --json")
 
 
@@ -104,7 +104,8 @@ def register(subparsers) -> None:
 def split_prefix(name: str) -> Tuple[str, bytes]:
     namespace, _, prefix = name.partition("/")
     if not namespace:
-        raise Misuse(f"{printable(name)!r} is no NAMESPACE/PREFIX, such as default/user/")
+        raise Misuse(f"{printable(name)!r} is not of the form NAMESPACE/PREFIX, such as "
+                     "default/user/")
     return namespace, os.fsencode(prefix)
 
 
@@ -467,8 +468,9 @@ class Watcher:
             if len(items) > PAGE_KEYS:
                 raise TooManyKeys(
                     f"more than {PAGE_KEYS} keys begin with {printable(self.args.name)}, and the "
-                    "feed of changes is switched off, of no use at level all, or missing in an "
-                    "older release\n  What to do: watch a longer prefix.")
+                    "feed of changes is switched off, unavailable at level all, or missing in an "
+                    "older release\n"
+                    "  What to do: watch a longer prefix.")
             if page["cursor"] is None:
                 return items
             page = read_page(client, self.args, cursor=page["cursor"], values=self._values)[0] or {}

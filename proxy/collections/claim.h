@@ -1,4 +1,4 @@
-/* What happens to the claim of a keyed append, and to the entries of its failed attempts, once they
+/* Cleans up the claim of a keyed append, and the entries of its failed attempts, once they
  * are no longer needed (api/protocol/collections.md, "Closing a claim"). */
 #ifndef QUORATE_COLLECTIONS_CLAIM_H
 #define QUORATE_COLLECTIONS_CLAIM_H

@@ -48,7 +48,7 @@ static const struct {
     {QUO_ROUTE_ADD, QUO_METHOD_GET | QUO_METHOD_HEAD, " To read it, leave out :add."},
     {QUO_ROUTE_SET, QUO_METHOD_POST, " To add to it, append :add to the path."},
     {QUO_ROUTE_SET, WRITES,
-     " Elements are added and removed with POST, and :add or :remove behind the path."},
+     " Elements are added and removed with POST, and :add or :remove after the path."},
     {QUO_ROUTE_ELEMENT, WRITES | QUO_METHOD_POST,
      " Elements are added and removed with POST to /v1/sets/{ns}/{name}:add or :remove. If "
      "/elements/ is a part of the name, write its slashes as %2F."},

@@ -57,8 +57,7 @@ void quo_proxy_keep_map(void)
         kept_epoch = newest->map.epoch;
         if (quo_kept_map_write(settings->state, newest->text, why, sizeof why) != QUO_OK)
             quo_log(QUO_LOG_WARN, "map.not_kept",
-                    "why=%s"
-                    " do=\"make room, and let this program write there\"",
+                    "why=%s do=\"free disk space, and check the permissions\"",
                     quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
     }
     quo_map_snapshot_release(newest);

@@ -114,7 +114,7 @@ static struct quo_proxy_settings *const settings = &quo_proxy_settings;
 static void refuse_useless(const struct quo_program *program, const char *name, const char *value)
 {
     if (value[0] != '\0')
-        quo_program_refuse_setting(program, name, "is of no use without etcd.endpoints");
+        quo_program_refuse_setting(program, name, "has no effect without etcd.endpoints");
 }
 
 static void refuse_half(const struct quo_program *program, const char *name, const char *value,

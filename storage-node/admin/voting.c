@@ -58,8 +58,8 @@ static void tell_twins(struct quo_voting_log *log, const struct quo_server_votin
         quo_log(
             QUO_LOG_ERROR, "identity.refused",
             "node=%s why=\"a second process with this identity has connected while the first is "
-            "still there; was its data directory copied?\""
-            " do=\"stop the copy, and make it an identity of its own with --init\"",
+            "still there; was its data directory copied?\" do=\"stop the copy, and give it its own "
+            "identity with --init\"",
             name_of(map, voting->last_twin));
     log->twins = voting->twins;
     log->last_twin = voting->last_twin;

@@ -165,12 +165,11 @@ static void explain_missing(const char *directory, char *why, size_t why_size)
 
     snprintf(store, sizeof store, "%s/store", directory);
     if (access(store, F_OK) == 0)
-        snprintf(
-            why, why_size,
-            "%s has data and no identity: the file IDENTITY is missing. Put back a copy, or make "
-            "it anew from what the cluster map says of this node: quorate-remake-identity "
-            "CLUSTER REPLICA > %s/" FILE_NAME,
-            directory, directory);
+        snprintf(why, why_size,
+                 "%s has data and no identity: the file IDENTITY is missing. Put back a copy, or "
+                 "recreate it from what the cluster map says of this node: quorate-remake-identity "
+                 "CLUSTER REPLICA > %s/" FILE_NAME,
+                 directory, directory);
     else
         snprintf(
             why, why_size,

@@ -166,7 +166,7 @@ class Backup(BackupTest):
                     self.run_it(source, "backup", "tuesday"))
             self.assertEqual(self.lines("tuesday"), self.lines("monday"))
             # Both count the same.
-            self.assertEqual(*(re.search(r": ([0-9.]+ MiB) as lines of JSON", text)[1]
+            self.assertEqual(*(re.search(r": ([0-9.]+ MiB) as JSON lines", text)[1]
                                for text in said))
         target = self.cluster(nodes=1, replicas=1, namespaces=NAMESPACES[:1])
 

@@ -317,7 +317,7 @@ class Mirror(ChainTest):
             process.kill()
         self.assertLess(balance(), 0)
         dead = url_of(self.source)
-        self.assertIn("of one moment", self.mirror("--finish", f"--url={dead},{dead}"))
+        self.assertIn("point-in-time copy", self.mirror("--finish", f"--url={dead},{dead}"))
         self.assertEqual(balance(), 0)
         self.assertIn("is finished", self.mirror("--once", status=2))
 

@@ -119,9 +119,9 @@ class Command(unittest.TestCase):
         for words in commands:
             if words[0] not in ("add", "replace", "mirror"):  # they need a node or a cluster more
                 run = self.run_it(*words, stdin=subprocess.DEVNULL, QUORATE_URL=url)
-                self.assertNotIn("is a proxy of Quorate there", run.stderr)
-        others = [((200, "application/json", b"{}"), "is a proxy of Quorate there"),
-                  ((200, "text/html", b"<p>"), "is a proxy of Quorate there"),
+                self.assertNotIn("is that a Quorate proxy", run.stderr)
+        others = [((200, "application/json", b"{}"), "is that a Quorate proxy"),
+                  ((200, "text/html", b"<p>"), "is that a Quorate proxy"),
                   ((301, "https://elsewhere/", b""), "(301) to https://elsewhere/")]
         for words in commands:
             words = ["backup", str(self.folder / "other")] if words[0] == "backup" else words
@@ -240,12 +240,12 @@ class Command(unittest.TestCase):
         self.server.answers = [*self.propose(), None]
         run = self.run_it("remove", "node-1", "--yes")
         self.assertEqual(run.returncode, 1)
-        self.assertIn("closed the connection before it answered\n  The plan may have begun. The "
-                      "same command once more joins it", run.stderr)
+        self.assertIn("closed the connection before it answered\n  The plan may have begun. Run "
+                      "the command again to join it", run.stderr)
 
     def test_https_and_http_are_told_apart(self):
-        for scheme, answer, said in (("https", b"HTTP/1.1 400 Bad Request\r\n\r\n", "say http://"),
-                                     ("http", b"", "say https://")):
+        for scheme, answer, said in (("https", b"HTTP/1.1 400 Bad Request\r\n\r\n", "use http://"),
+                                     ("http", b"", "use https://")):
             with socket.create_server(("127.0.0.1", 0)) as server:
                 def serve():
                     with server.accept()[0] as link:

@@ -119,7 +119,7 @@ class Import(unittest.TestCase):
                 (head + b"".join(b"3,a%d,1\n" % i for i in range(17)), "bank",
                  "line 18: booking 3 has more than 16 keys"),
                 (books + b"1,rent,1\n", "bank", "line 6: booking 1 has ended in line 4 already"),
-                (books + b"3,rent,1.5\n", "bank", "line 6: '1.5' is no whole number"),
+                (books + b"3,rent,1.5\n", "bank", "line 6: '1.5' is not a whole number"),
                 (books + b",rent,1\n", "bank", "line 6: there is nothing in the column booking")):
             told = self.take(data, namespace, status=1, options=options)
             self.assertIn(said, told)
@@ -227,13 +227,13 @@ class Import(unittest.TestCase):
             (GOOD.decode().encode("utf-16"), "iconv -f UTF-16"),
             (b"PK\3\4", "is a workbook"),
             (GOOD[:-9], "line 1: the file ends in the middle"),
-            (b"a;b;c\n", "line 1: it is no JSON"),
+            (b"a;b;c\n", "line 1: it is not JSON"),
             (b'{"op":"get","key":"a"}\n', "a write was expected"),
             (b'{"op":"put"}\n', "it has no key"),
-            (line("put", "x", value=5), '"value" is no text'),
-            (line("put", "x", value="x", expires=5), '"expires" is no text'),
-            (line("delete-timeline", "x", keep=False), '"keep" is no number'),
-            (line("append", "x", base64="%%"), "its value is no base64"))
+            (line("put", "x", value=5), '"value" is not a string'),
+            (line("put", "x", value="x", expires=5), '"expires" is not a string'),
+            (line("delete-timeline", "x", keep=False), '"keep" is not a number'),
+            (line("append", "x", base64="%%"), "its value is not base64"))
         run = subprocess.run([sys.executable, "-B", "-c", READ], cwd=ROOT / "deploy" / "operator",
                              input=repr([data for data, _ in cases]), text=True, check=True,
                              stdout=subprocess.PIPE)
@@ -251,8 +251,8 @@ class Import(unittest.TestCase):
 
     def test_a_refusal_names_the_line_and_what_is_written(self):
         bad = line("put", "b", value="x", level="most")
-        for first, what in ((GOOD, "To go on import all of it again"),
-                            (line("add", "count", by=1), "To go on import only the others")):
+        for first, what in ((GOOD, "To continue, import the whole file again"),
+                            (line("add", "count", by=1), "To continue, import only the remaining")):
             said = self.take(b"\n".join([first, b"", bad]), status=1, from_pipe=True)
             self.assertRegex(said, r"standard input, line 3: .*\(400 bad-consistency\)")
             self.assertIn(f"1 lines are written already. {what}", said)

@@ -298,7 +298,7 @@ class Only(unittest.TestCase):
                 ((f"{node.replica}.pem", "proxy.pem"), "does not belong to the certificate"),
                 ((node.replica, "proxy"), f'lacks the DNS name "{node.replica}"'),
                 (("authority = ", "#"), "needs cluster.authority"),
-                (('"only"', '"off"'), "is of no use while cluster.tls is off"),
+                (('"only"', '"off"'), "has no effect while cluster.tls is off"),
                 (('"only"', '"yes"'), "off, both, only")):
             wrong.write_text(text.replace(*change).replace("#", "};\n#"))
             run = subprocess.run([BIN / "quorate-node", "--config", wrong, "--check"],

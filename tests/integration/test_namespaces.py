@@ -99,7 +99,7 @@ class Removals(unittest.TestCase):
         client.put("tea", b"old", namespace="shop")
         snapshot = client.request("POST", "/v1/snapshots").json["id"]
         self.assertEqual(self.run_it("remove", "earlier", "--yes"), (
-            0, "Namespace earlier is removed. The nodes give its space back in the background."))
+            0, "Namespace earlier is removed. The nodes free its space in the background."))
         cluster.nodes[2].pause()
         status, said = self.run_it("remove", "shop", "--yes")
         self.assertEqual(status, 1, said)

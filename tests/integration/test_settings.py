@@ -64,7 +64,7 @@ class Settings(ClusterTest):
         proxy = self.cluster.proxies[0]
         self.assertIn("session_key: must be", self.with_line(proxy, 'session_key = "x";'))
         self.assertIn("name: the cluster map has no", self.with_line(proxy, 'name = "nobody";'))
-        self.assertIn("tls.key: is of no use", self.with_line(proxy, 'tls : { key = "x"; };'))
+        self.assertIn("tls.key: has no effect", self.with_line(proxy, 'tls : { key = "x"; };'))
 
     def test_an_error_of_the_map_names_it_once(self):
         path = self.cluster.folder / "broken.json"

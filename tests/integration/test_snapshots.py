@@ -163,7 +163,7 @@ class Snapshots(SnapshotTest):
             self.assertIn(node.name, answer.problem["detail"])
             self.assertEqual(self.listed(f"snapshot={self.take()}&values=1"), {self.prefix: "1"})
             folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-            self.assertIn("All of it is of one moment", self.command("backup", folder / "b"))
+            self.assertIn("It is a point-in-time copy", self.command("backup", folder / "b"))
             self.assertIs(json.loads((folder / "b/manifest.json").read_text())["one_moment"], True)
         finally:
             node.start()
@@ -231,7 +231,7 @@ class Copies(SnapshotTest):
         said, is_one_moment = self.back_up(lambda target: target.replace("snapshots", "nothing"))
         self.assertFalse(is_one_moment)
         self.assertIn("the proxy of an earlier release cannot take a snapshot", said)
-        self.assertIn("It is not of one moment", said)
+        self.assertIn("It is not a point-in-time copy", said)
 
 
 class Halfway(SnapshotTest):

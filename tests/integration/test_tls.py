@@ -842,7 +842,7 @@ class Settings(unittest.TestCase):
                 (self.complete(tls_client_ca=empty),
                  f"client CA {empty}: there is no certificate in PEM form in it"),
                 (self.complete(tls_key=""), "QUORATE_PROXY_TLS_CERTIFICATE: needs tls.key"),
-                (self.complete(tls_certificate=""), "of no use without tls.certificate"),
+                (self.complete(tls_certificate=""), "no effect without tls.certificate"),
                 ({"listen_plain": "false"}, "QUORATE_PROXY_LISTEN_PLAIN: is false, and without")):
             with self.subTest(said):
                 status, error = self.check(**settings)

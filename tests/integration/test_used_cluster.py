@@ -310,7 +310,7 @@ class Commands(UsedTest):
             words = ["mirror", folder / "mirror", "--namespace", "default", "--to",
                      f"http://127.0.0.1:{other.proxies[0].http_port}"]
             self.quorate(*words, "--once", "--overwrite", says="s behind")
-            self.quorate(*words, "--finish", says="of one moment")
+            self.quorate(*words, "--finish", says="point-in-time copy")
             self.assert_whole(other.client())
 
     def change_nodes(self) -> None:

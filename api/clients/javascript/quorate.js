@@ -145,7 +145,7 @@ export class Entry extends Value {
     }
 }
 
-/* What the requests of one call share. */
+/* The state that all requests of one call share. */
 class Call {
     isPatient = false; // of a follower, which tries for as long as it takes
     key; // the Idempotency-Key of its write
@@ -213,7 +213,7 @@ class Call {
             this.options.onReceipt?.(receipt);
     }
 
-    /* What is true of the whole write, if its last attempt has failed so, or it was cancelled. */
+    /* Returns the error for the whole write, given that of its last attempt or its cancellation. */
     verdict(last) {
         let error = last;
         if (!(last instanceof QuorateError)) {
@@ -1041,7 +1041,7 @@ export class Quorate {
         return false;
     }
 
-    /* What became of a write without an Idempotency-Key. With one, sending it again tells it. */
+    /* Looks up the outcome of a write without an Idempotency-Key; one with a key is resent. */
     async #lookUp({ namespace, ask }, { operation }, call) {
         if (call.key || !/^\/v1\/kv\/[!-~]+\/operations\/\w+$/.test(operation))
             return {};
@@ -1208,7 +1208,7 @@ function matching(name, value, pattern, expected) {
     return value;
 }
 
-/* Those that are given. */
+/* Checks the options, and returns those that were given. */
 function optionsOf(options, names) {
     need('the last argument', options, options === undefined || options === null ||
         (typeof options === 'object' && !(Symbol.iterator in options)), 'an object with options');
@@ -1455,7 +1455,7 @@ function attemptOf({ path, query, ask = {}, namespace, isTimed, wait = 0 }, left
     return { target: text ? `${path}?${text}` : path, patience: within + more + 1000 * wait };
 }
 
-/* Those that fit into one batch. */
+/* Splits the lines into groups that each fit into one batch. */
 function* portions(lines) {
     let portion = [], total = 0;
     for (const line of lines) {
@@ -1514,7 +1514,7 @@ function valueOf({ body, headers, receipt }) {
         ttl === null ? null : Math.max(1000 * Number(ttl), 1), receipt);
 }
 
-/* Of a page with values; null if it is too large to be there. */
+/* Returns the value in a listing's row, or null if it was too large to be included. */
 function valueOfRow(row, etag, receipt) {
     if (!row.encoding)
         return null;

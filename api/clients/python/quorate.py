@@ -73,12 +73,12 @@ BLIND_LEVELS = {"eventual", "session"}
 UNITS = {"ms": 1, "s": 1000, "m": 60000, "h": 3600000, "d": 86400000}
 # The longest of each, in milliseconds.
 DURATIONS = {"within": 59999, "timeout": 60000, "max-stale": UNITS["d"], "ttl": 3653 * UNITS["d"]}
-# What may follow the name of a level.
+# These parameters may follow the name of a level.
 PARAMETERS = {"r": "=[1-9][0-9]{0,2}", "w": "=[1-9][0-9]{0,2}", "dw": "=[0-9]{1,3}",
               "else": f"=({'|'.join(LEVELS)})", "sloppy": r"(=\??[01])?",
               "within": "=.+", "timeout": "=.+", "max-stale": "=.+"}
 
-# What may be answered otherwise a moment later; 0: no proxy has answered.
+# A retry may get past these statuses. 0 means that no proxy answered.
 PASSING = {0, 429, 500, 502, 503, 504}
 # Answers that decide a write with an Idempotency-Key for good, so earlier attempts did nothing.
 DECISIONS = {"precondition-failed", "counter-bound", "not-a-counter", "not-json", "value-too-large",
@@ -158,7 +158,7 @@ class LevelNotReached(QuorateError):
 
 @dataclasses.dataclass(frozen=True)
 class Receipt:
-    """What replicas have confirmed: the members of Consistency-Receipt in the HTTP reference.
+    """The replicas' confirmation, with the members of the header Consistency-Receipt.
     `level` is None if the level was not reached. `bound` is in seconds."""
 
     level: Optional[str] = None
@@ -191,7 +191,7 @@ class Receipt:
 
     @classmethod
     def parse(cls, text: str) -> Receipt:
-        """Of the header, or of the member "consistency-receipt" of a line's answer."""
+        """Parses the header, or the member "consistency-receipt" of a line's answer."""
         members: Dict[str, Any] = {}
         for name, value in re.findall(r'([a-z]+)(?:=(\([^)]*\)|[^,]*))?', text):
             if value.startswith("("):
@@ -352,7 +352,7 @@ class _Request:
 
 
 class _Call:
-    """What the requests of one call share.
+    """The state that all requests of one call share.
 
     stop     of a follower, which tries for as long as it takes
     key      the Idempotency-Key of its write
@@ -399,7 +399,7 @@ class _Call:
             self._on_receipt(receipt)
 
     def verdict(self, error: QuorateError) -> QuorateError:
-        """What is true of the whole write, if its last attempt has failed so."""
+        """Returns the error for the whole write, given that of its last attempt."""
         if self.key and error.slug in DECISIONS:
             pass
         elif self.doubt:
@@ -1373,8 +1373,8 @@ class Quorate:
 
     def _look_up(self, request: _Request, error: QuorateError, call: _Call) \
             -> Tuple[str, Optional[_Answer]]:
-        """What became of a write without an Idempotency-Key, and its answer if it was applied. With
-        one, sending it again tells as well."""
+        """Looks up the outcome of a write without an Idempotency-Key, and its answer if it was
+        applied. A write with a key needs no lookup, because resending it gives the outcome."""
         path = error.operation or ""
         if call.key or not re.fullmatch(r"/v1/kv/[!-~]+/operations/\w+", path):
             return error.outcome, None
@@ -1721,7 +1721,7 @@ def _new_key() -> str:
 
 
 def _portions(lines: List[_Line]) -> Iterator[List[_Line]]:
-    """Those that fit into one batch."""
+    """Splits the lines into groups that each fit into one batch."""
     portion: List[_Line] = []
     total = 0
     for line in lines:
@@ -1752,7 +1752,7 @@ def _key_of_row(row: Dict[str, Any]) -> str:
 
 
 def _value_of_row(row: Dict[str, Any], etag: str, receipt: Optional[Receipt]) -> Optional[Value]:
-    """Of a page with values; None if it is too large to be there."""
+    """Returns the value in a listing's row, or None if it was too large to be included."""
     if "encoding" not in row:
         return None
     text = row["value"]

@@ -156,7 +156,7 @@ class Bank:
             raise Refused(f"{name} has no account") from None
 
     def audit(self) -> List[str]:
-        """What is wrong with the books. Payments go on meanwhile."""
+        """Returns the errors in the books. Payments continue meanwhile."""
         def read(snapshot: str) -> List[str]:
             balances = {key.split("/")[1]: value.json()
                         for key, value in self.q.items(NAMESPACE, "account/", snapshot=snapshot)}

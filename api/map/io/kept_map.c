@@ -49,8 +49,7 @@ static void log_useless(const char *why)
     char quoted[WHY_MAX];
 
     quo_log(QUO_LOG_WARN, "map.not_kept",
-            "why=%s"
-            " do=\"nothing: the map file counts, and this one is written anew\"",
+            "why=%s do=\"nothing: the map file is used, and this file is rewritten\"",
             quo_log_quote(quo_slice_of(why), quoted, sizeof quoted));
 }
 

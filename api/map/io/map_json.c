@@ -310,7 +310,7 @@ static int on_map_key(void *context, const unsigned char *bytes, size_t len)
             continue;
         const uint32_t bit = UINT32_C(1) << i;
         if ((*seen_of(p) & bit) != 0)
-            return refuse(p, "'%s' is there twice", table.members[i].name);
+            return refuse(p, "'%s' appears twice", table.members[i].name);
         *seen_of(p) |= bit;
         p->field = &table.members[i];
         return 1;
@@ -382,9 +382,9 @@ static const yajl_callbacks callbacks = {
 static const char *explain_syntax_error(const char *text)
 {
     if (strstr(text, "invalid char in json") != NULL)
-        return " Names and texts stand between plain quotation marks: \"...\"";
+        return " Names and strings need plain quotation marks: \"...\"";
     if (strstr(text, "invalid object key") != NULL || strstr(text, "unallowed token") != NULL)
-        return "; is there a comma behind the last one of a list?";
+        return "; is there a comma after the last item of a list?";
     return "";
 }
 

@@ -109,11 +109,10 @@ static bool has_same(const struct quo_map_snapshot *own, struct quo_slice text, 
         return false;
     const bool same = theirs->map.epoch == own->map.epoch && says_the_same(&theirs->map, &own->map);
     if (theirs->map.epoch == own->map.epoch && !same)
-        quo_log(
-            QUO_LOG_ERROR, "map.differs",
-            "from=\"%s\" epoch=%u why=\"it has another map of the same epoch\" do=\"take the map "
-            "that is right, raise its epoch, and have one node read it again\"",
-            from, (unsigned)own->map.epoch);
+        quo_log(QUO_LOG_ERROR, "map.differs",
+                "from=\"%s\" epoch=%u why=\"it has another map of the same epoch\" do=\"take the "
+                "correct map, raise its epoch, and have one node read it again\"",
+                from, (unsigned)own->map.epoch);
     quo_map_snapshot_release(theirs);
     return same;
 }

@@ -69,7 +69,7 @@ void quo_program_log_other_map(const char *path, const struct quo_map *file,
     else
         quo_log(QUO_LOG_INFO, "map.outdated",
                 "epoch=%u newest=%u why=\"the map file is older than the newest map that this "
-                "process has taken up, and goes on with\"",
+                "process has adopted, which stays in force\"",
                 (unsigned)file->epoch, (unsigned)own->epoch);
 }
 

@@ -107,7 +107,7 @@ static const char *take_word(struct explainer *e)
     if (is_word(at, "yes") || is_word(at, "no") || is_word(at, "on") || is_word(at, "off"))
         return "write true or false";
     if (!is_word(at, "true") && !is_word(at, "false"))
-        return "text stands between plain quotation marks: \"...\"";
+        return "text needs plain quotation marks: \"...\"";
     e->next = SEPARATOR;
     return NULL;
 }
@@ -121,7 +121,7 @@ static const char *take_value(struct explainer *e, char c)
     if (is_one_of(c, "])") && e->before == innermost(e))
         return take_closing(e, c); /* The list is empty. */
     if (is_one_of(c, "])") && e->before == ',')
-        return "nothing stands behind the last comma";
+        return "nothing follows the last comma";
     if (is_letter(c))
         return take_word(e);
     if (c >= '0' && c <= '9' && is_letter(end[-1]) && end[-1] != 'L' && e->s.at[1] != 'x')
@@ -158,13 +158,13 @@ static const char *take_any(struct explainer *e)
     if (is_odd(c))
         return "quotes and spaces have to be the plain ones of ASCII";
     if (c == '\'')
-        return "text stands between plain quotation marks: \"...\"";
+        return "text needs plain quotation marks: \"...\"";
     switch (e->next) {
     case NAME:
         return take_name(e, c);
     case SIGN:
         if (c != '=' && c != ':')
-            return "a = is missing behind the name";
+            return "a = is missing after the name";
         e->next = VALUE;
         return NULL;
     case VALUE:

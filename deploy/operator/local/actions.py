@@ -42,7 +42,7 @@ def _take_turn(lock: IO[bytes], waits: bool) -> bool:
     except BlockingIOError:
         if not waits:
             return False
-        print("waiting for another call, which changes this cluster", file=sys.stderr)
+        print("waiting for another command that is changing this cluster", file=sys.stderr)
         fcntl.flock(lock, fcntl.LOCK_EX)
     return True
 
@@ -158,4 +158,4 @@ def _say_how_to_go_on(folder: Folder) -> None:
         print(f"  kill -9 $(cat {quoted(folder.path / f'{name}.pid')}); {command} restart {name}")
     print(f"  {command} status\n  {command} stop")
     if not folder.is_guarded():
-        print(f"For a cluster that asks who you are: QUORATE_GUARD=1 {command} start")
+        print(f"For a cluster with access control: QUORATE_GUARD=1 {command} start")

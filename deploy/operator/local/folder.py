@@ -40,7 +40,7 @@ class Folder:
         self.path = pathlib.Path(data).resolve() if data else default_path()
         self.programs = pathlib.Path(programs).resolve() if programs else PROGRAMS
         self.builds_programs = IN_SOURCES and not programs
-        # What reaches the same cluster again.
+        # The user can type this command to reach the same cluster again.
         self.command = command
         if programs:
             self.command = f"QUORATE_BIN={quoted(self.programs)} {self.command}"
@@ -70,7 +70,7 @@ class Folder:
             (self.path / file).unlink(missing_ok=True)
 
     def names(self, kind: str = "node|proxy") -> List[str]:
-        """Of the processes, running or not: nodes first, by their numbers."""
+        """Returns the names of the processes, running or not: nodes first, by number."""
         found = [file.stem for file in self.path.glob("*.conf")
                  if re.fullmatch(rf"({kind})-[0-9]+", file.stem)]
         return sorted(found, key=lambda name: (name.startswith("proxy"), number_of(name)))
@@ -82,7 +82,7 @@ class Folder:
         try:
             return json.loads(self.read("map.json"))
         except ValueError as error:
-            raise Failure(f"{self.path}/map.json is missing or no JSON: {error}") from None
+            raise Failure(f"{self.path}/map.json is missing or is not JSON: {error}") from None
 
     def zones(self) -> List[str]:
         """The zone of each node that has one."""

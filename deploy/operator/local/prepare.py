@@ -45,7 +45,7 @@ def check_place(folder: Folder) -> None:
 
 
 def _call(what: str, *command: object) -> str:
-    """What it prints; it tells its errors itself."""
+    """Runs a command and returns its output. The command prints its own errors."""
     run = subprocess.run(list(map(str, command)), stdout=subprocess.PIPE, check=False)
     if run.returncode != 0:
         raise Failure(f"{what} could not be made")
@@ -105,7 +105,7 @@ def _create_cluster(folder: Folder, spec: Spec, free: Iterator[int]) -> None:
     """The map comes last, so its presence says that the cluster is complete."""
     if any(folder.path.glob("node-[0-9]*.log")):
         raise Failure(f"{folder.path} has nodes that have run, but no map.json: put it back, or "
-                      "stop the cluster and remove the directory to begin anew")
+                      "stop the cluster and remove the directory to start over")
     names = [f"node-{number + 1}" for number in range(spec.nodes)]
     for name in {*folder.names("node"), *names}:  # what an interrupted first start has left
         shutil.rmtree(folder.path / name, ignore_errors=True)
@@ -130,7 +130,7 @@ def create_node(folder: Folder, name: str, port: int, admin: int) -> None:
     guard = folder.is_guarded()
     if guard and not folder.has("certificates/authority.key"):
         raise Failure(f"{folder.path}/certificates has no authority.key to sign other nodes with: "
-                      "stop the cluster, remove that folder, and the next start makes it anew")
+                      "stop the cluster, remove that folder, and the next start creates it again")
     replica = _init_node(folder, name, folder.map()["cluster"])
     if guard:
         _make_certificate("--member", replica, folder.path / "certificates")
@@ -185,8 +185,8 @@ def _make_https_certificate(processes: Processes) -> None:
 
 
 def _make_member_certificates(folder: Folder) -> None:
-    """That of the proxies comes last, so its presence says that all are there. The authority's
-    key stays, for nodes that come later; only the user can read it."""
+    """The proxies' certificate is made last, so it shows that all exist. The CA's key is kept for
+    nodes that are added later; only the user can read it."""
     place = folder.path / "certificates"
     if (place / "proxy.pem").exists():
         return
@@ -209,4 +209,4 @@ def _make_tokens(folder: Folder) -> None:
     for name in RIGHTS:
         if not folder.has(f"{name}.header"):
             raise Failure(f"{folder.path}/{name}.header is gone; remove {folder.path}/access.conf "
-                          "to have new tokens")
+                          "to get new tokens")

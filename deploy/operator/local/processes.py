@@ -23,7 +23,7 @@ MOMENT_SECONDS = 5
 
 
 class Answer(NamedTuple):
-    """Of status 0 if none came; the body says why then."""
+    """An HTTP response. If none came, the status is 0 and the body says why."""
 
     status: int
     reason: str
@@ -82,8 +82,8 @@ class Processes:
         return int(text) if text.isascii() and text.isdigit() else 0
 
     def pid(self, name: str) -> Optional[int]:
-        """Of one that runs. A pid file outlives its process, and the number may belong to somebody
-        else by now. A copy of the folder has the pid files of the original."""
+        """Returns None unless the process runs. The pid file is not enough: its number may have
+        been reused, and a copy of the folder has the pid files of the original."""
         child = self._children.get(name)
         if child and child.poll() is None:
             return child.pid  # its command line cannot be read while it loads a program

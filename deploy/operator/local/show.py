@@ -77,8 +77,8 @@ class Show:
             print(f"    {line}")
 
     def levels(self) -> None:
-        say("A value, written and read with strong consistency. The receipt says what was done "
-            "for it:")
+        say("A value, written and read with strong consistency. The receipt shows which replicas "
+            "took part:")
         self.show(204, f"{GREETING}?level=strong", put="hello, quorum")
         self.show(200, f"{GREETING}?level=strong")
         say("The same cluster, eventual consistency: one replica answers, nobody waits for the "
@@ -141,7 +141,7 @@ class Show:
         for name in victims:
             if not self.processes.await_end(name, MOMENT_SECONDS):
                 raise Failure(f"{name} does not die")
-        say("Two of three are a quorum: strong goes on, and so does eventual.")
+        say("Two of three are a quorum: strong requests still work, and so do eventual ones.")
         self.show(204, f"{GREETING}?level=strong", put="still here")
         self.show(200, f"{GREETING}?level=strong")
         self.show(200, f"{WALL}?level=eventual")

@@ -1,4 +1,4 @@
-"""What the cluster shall be like: as the environment says, else as it was, else the default."""
+"""Reads the wanted shape of the cluster from the environment, its folder or the defaults."""
 import os
 import re
 from typing import NamedTuple
@@ -55,7 +55,7 @@ def read(folder: Folder) -> Spec:
     if has_data and spec.nodes != nodes:
         raise Failure(f"the data in {folder.path} is of {nodes} nodes, QUORATE_NODES is "
                       f"{spec.nodes}; set it to {nodes}, or stop the cluster and remove the "
-                      "directory to begin anew")
+                      "directory to start over")
     if spec.zones > spec.nodes:
         raise Failure(f"{spec.nodes} nodes cannot be in {spec.zones} zones: set QUORATE_NODES")
     if spec.tls_port and abs(spec.tls_port - spec.port) < spec.proxies:

@@ -232,7 +232,7 @@ static bool check_lines(const struct quo_access_reader *r, const char *text)
         const struct quo_slice line = quo_slice(text, strcspn(text, "\n"));
 
         if (!quo_utf8_is_valid(line))
-            trouble = "there are bytes that are no UTF-8: save the file as UTF-8, and write other "
+            trouble = "there are bytes that are not UTF-8: save the file as UTF-8, and write other "
                       "bytes of a key as \\xHH";
         else if (has_zero(line))
             trouble = "\\x00 cannot be part of a text here";

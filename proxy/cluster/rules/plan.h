@@ -56,7 +56,7 @@ enum quo_plan_fault {
 enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_spec *spec,
                                    struct quo_map *next, char *why, size_t why_size);
 
-/* What a plan moves. */
+/* The amount of data that a plan moves. */
 struct quo_plan_size {
     uint32_t moving;              /* The number of partitions that move. */
     uint32_t lacking;             /* How many of those lack a strong quorum. */

@@ -1,4 +1,4 @@
-/* What a plan moves, and whether nodes have room for it. */
+/* Works out what a plan moves, and whether nodes have room for it. */
 #include <stdio.h>
 
 #include "proxy/cluster/rules/plan.h"

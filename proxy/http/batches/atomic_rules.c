@@ -20,13 +20,13 @@ static bool check_ask(const struct quo_ask *ask, struct quo_problem *problem)
     const bool is_strong = ask->level == QUO_LEVEL_STRONG || ask->level == QUO_LEVEL_ALL;
 
     if (ask->timeout_ms != 0)
-        return refuse(problem, "The time is one for all lines of an atomic batch: say timeout= in "
+        return refuse(problem, "All lines of an atomic batch share one timeout: put timeout= in "
                                "its query.");
     if (quo_ask_is_nothing(ask) || (ask->has_level && is_strong && ask->r < 0 && ask->w < 0 &&
                                     ask->dw < 0 && !ask->sloppy && ask->fallback == 0))
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
-                    "The lines of an atomic batch are of level strong or all; leave out the level, "
+                    "The lines of an atomic batch have level strong or all; leave out the level, "
                     "else and all numbers.");
 }
 
@@ -35,7 +35,8 @@ static bool check_headers(const struct quo_http_request *line, bool writes,
                           struct quo_problem *problem)
 {
     if (quo_request_header(line, "session-token") != NULL)
-        return refuse(problem, "An atomic batch is of no session: it sees every strong write.");
+        return refuse(problem, "An atomic batch cannot be part of a session: it sees every strong "
+                               "write.");
     if (!writes && (quo_request_header(line, "if-match") != NULL ||
                     quo_request_header(line, "if-none-match") != NULL))
         return refuse(problem, "The reads of an atomic batch have no conditions.");
@@ -54,7 +55,7 @@ bool quo_atomic_check_line(const struct quo_http_request *line, const struct quo
                         parsed->ns->name, quo_kind_name(parsed->ns->kind));
     if (!quo_version_is_none(parsed->ask.snapshot))
         return refuse(problem,
-                      "The reads of a snapshot are of one moment anyway: leave out atomic=1.");
+                      "Reads from a snapshot already show one point in time: leave out atomic=1.");
     if (parsed->wait_ms > 0)
         return refuse(problem, "The reads of an atomic batch do not wait for a change.");
     return check_ask(&parsed->ask, problem) && check_headers(line, is_write(parsed), problem);
@@ -83,8 +84,8 @@ bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, ui
             if (!is_same_key(requests[i], requests[j]))
                 continue;
             return QUO_FAIL(problem, QUO_PROBLEM_BAD_BODY,
-                            "Lines %zu and %zu are of the same key; an atomic batch has one line "
-                            "for each key.",
+                            "Lines %zu and %zu have the same key; an atomic batch has one line for "
+                            "each key.",
                             j + 1, i + 1);
         }
     }

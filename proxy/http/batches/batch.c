@@ -186,14 +186,14 @@ static bool parse_batch(struct quo_parsed *ret, struct quo_problem *problem)
     if (!quo_query_parse(ret->target.query, allowed, &query, problem))
         return QUO_FAIL(
             problem, QUO_PROBLEM_BAD_QUERY,
-            "A batch has the query parameter atomic and, with atomic=1, timeout. If you "
-            "mean others, say them in its lines.");
+            "A batch has the query parameter atomic and, with atomic=1, timeout. Put any other "
+            "parameters in its lines.");
     if (!quo_query_switch(&query, QUO_PARAMETER_ATOMIC, &ret->is_atomic, problem))
         return false;
     if (ret->is_atomic || !quo_query_has(&query, QUO_PARAMETER_TIMEOUT))
         return quo_ask_of_query(&query, &ret->ask, problem);
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
-                    "Only an atomic batch has a timeout; say it in the lines of others.");
+                    "Only an atomic batch has a timeout; in other batches, put it in each line.");
 }
 
 static bool is_long(struct quo_slice rest)

@@ -24,7 +24,7 @@ static bool is_for_lines(const struct quo_http_request *request, bool is_atomic,
         if (quo_request_header(request, others[i]) == NULL)
             continue;
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
-                        "%s is for single requests; say it in the lines of the batch.", others[i]);
+                        "%s is for single requests; put it in the lines of the batch.", others[i]);
     }
     return true;
 }

@@ -90,12 +90,14 @@ static bool check_member(const struct op *op, const struct quo_batch_member *mem
         (is_list && op->content != ELEMENTS))
         return REFUSE(problem, "%s has no member %s", op->name, quoted);
     if ((is_number && !is_number_of(member)) || (is_text && member->type != QUO_JSON_PART_TEXT))
-        return REFUSE(problem, "%s is no %s", quoted, is_number ? "number" : "text");
+        return REFUSE(problem, "%s is not a %s", quoted, is_number ? "number" : "string");
     if (is_list != (member->type == QUO_JSON_PART_LIST))
-        return REFUSE(problem, "%s is %s", quoted, is_list ? "no list of texts" : "a list");
+        return REFUSE(problem, "%s is %s", quoted, is_list ? "not a list of strings" : "a list");
     /* Elsewhere false stands for 0, but keep=0 deletes a whole timeline. */
     if (member->type == QUO_JSON_PART_BOOLEAN && quo_slice_is(member->name, "keep"))
-        return REFUSE(problem, "%s is no number; say how many entries stay, or leave it out",
+        return REFUSE(problem,
+                      "%s is not a number; give the number of entries to keep, or leave "
+                      "it out",
                       quoted);
     return true;
 }
@@ -146,7 +148,7 @@ static bool decode(const struct quo_batch_member *member, struct quo_slice *ret,
         *ret = quo_slice(out, len);
         return true;
     }
-    return REFUSE(problem, "%s is no base64 with padding", QUO_QUOTE(member->name));
+    return REFUSE(problem, "%s is not base64 with padding", QUO_QUOTE(member->name));
 }
 
 /* A text, or the bytes of its twin; empty when neither is there. */

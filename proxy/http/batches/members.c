@@ -80,7 +80,7 @@ static bool take_listed(struct reader *r, enum quo_json_part part, struct quo_sl
                           quo_slice(r->arena + r->list_at, r->used - r->list_at));
     }
     if (part != QUO_JSON_PART_TEXT)
-        return QUO_JSON_FAIL(&r->reader, "%s is a list with something else than texts",
+        return QUO_JSON_FAIL(&r->reader, "%s is a list with items that are not strings",
                              QUO_QUOTE(r->name));
     if (r->used > r->list_at + 1)
         keep(r, ",", 1);

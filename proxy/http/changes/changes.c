@@ -88,7 +88,7 @@ static bool set_own_problem(const struct quo_changes_answer *page, const char *n
         return true;
     case QUO_UNSUPPORTED:
         quo_problem_set(problem, QUO_PROBLEM_RELEASE_TOO_OLD,
-                        "%s is of a release that keeps no list of changes.", node);
+                        "%s runs a release that keeps no list of changes.", node);
         problem->title = "The release of a node does not support this request";
         return true;
     case QUO_UNAVAILABLE:
@@ -138,7 +138,7 @@ static bool check_query(const struct quo_query_string *query, const struct quo_p
 
     if (!quo_query_has(query, QUO_PARAMETER_SINCE))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
-                        "since is missing: begin with since=now, and go on with the position of "
+                        "since is missing: begin with since=now, and continue with the position of "
                         "each answer.");
     if (quo_query_has(query, QUO_PARAMETER_SNAPSHOT))
         return (!parsed->wants_values &&

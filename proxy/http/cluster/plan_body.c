@@ -57,7 +57,7 @@ static bool take_zone(struct reader *r, const char *text, char ret[QUO_NAME_MAX 
         memcpy(ret, text, strlen(text) + 1);
     return (strlen(text) <= QUO_NAME_MAX && quo_zone_valid(ret)) ||
            REFUSE(r,
-                  "%s is no name of a zone, which is at most %u of a-z, 0-9, _, . and -, first a "
+                  "%s is not a zone name, which is at most %u of a-z, 0-9, _, . and -, first a "
                   "letter or a digit.",
                   QUO_QUOTE(quo_slice_of(text)), QUO_NAME_MAX);
 }
@@ -377,7 +377,7 @@ bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
     text[json.len] = '\0';
     yajl_val document = yajl_tree_parse(text, why, sizeof why);
     if (document == NULL)
-        return REFUSE(&r, "The body is no JSON: %s.", QUO_QUOTE(quo_slice_of(why)));
+        return REFUSE(&r, "The body is not JSON: %s.", QUO_QUOTE(quo_slice_of(why)));
     const bool is_good = take_document(&r, document);
     yajl_tree_free(document);
     return is_good;

@@ -47,7 +47,8 @@ static bool read_if_match(struct reader *reader, struct quo_slice field,
         if (!quo_etag_take(&rest, &tag, &weak) || (rest.len > 0 && !is_blank(rest.data[0])))
             return refuse_if_match(
                 field,
-                "is no list of entity tags: send an ETag as it came, with its own quotation marks",
+                "is not a list of entity tags: send an ETag as it came, with its own quotation "
+                "marks",
                 problem);
         add_tag(reader, tag, weak);
     }

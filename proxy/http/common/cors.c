@@ -18,7 +18,7 @@ static const char *fault_of(const char *origin)
     if (strcmp(origin, "*") == 0 || strcmp(origin, "null") == 0)
         return "would let every page in; name the pages' own origins";
     if (host == NULL || scheme_len == 0 || origin + scheme_len != host)
-        return "is no origin; write it like https://app.example.com";
+        return "is not an origin; write it like https://app.example.com";
     host += 3;
     port = host + (*host == '[' ? strcspn(host, "]/") + 1 : strcspn(host, ":/"));
     if (port == host || host + strspn(host, LETTERS DIGITS "-._:[]") < port)
@@ -26,9 +26,9 @@ static const char *fault_of(const char *origin)
     if (*port == '\0')
         return NULL;
     if (*port != ':')
-        return "has something behind the host; leave out the path, and a last '/'";
+        return "has something after the host; leave out the path, and a last '/'";
     if (port[1] == '\0' || port[1] == '0' || strspn(port + 1, DIGITS) != strlen(port + 1))
-        return "has no port behind the ':'";
+        return "has no port after the ':'";
     if ((strncmp(origin, "https:", 6) == 0 && strcmp(port, ":443") == 0) ||
         (strncmp(origin, "http:", 5) == 0 && strcmp(port, ":80") == 0))
         return "has the port that browsers leave out; leave it out as well";

@@ -40,7 +40,7 @@ static bool parse_string(struct quo_slice field, struct quo_opid *ret, struct qu
     size_t at = 0, len;
 
     if (!quo_sf_parse_item(field, &item, &at, &why) || item.count > 0)
-        return refuse(field, "is no string alone", problem);
+        return refuse(field, "is not a single string", problem);
     if (item.value.text.len == 0)
         return refuse(field, "is empty", problem);
     if (item.value.text.len > sizeof key)

@@ -147,6 +147,6 @@ bool quo_collection_check_kind(const struct quo_parsed *parsed, struct quo_probl
     if (ns->kind == QUO_KIND_CRDT)
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_KIND_MISMATCH,
-                    "Namespace %s is of kind %s; %s are there in kind crdt only.", ns->name,
+                    "Namespace %s is of kind %s; %s exist only in kind crdt.", ns->name,
                     quo_kind_name(ns->kind), is_timeline ? "timelines" : "sets");
 }

@@ -267,7 +267,7 @@ static bool parse_content_type(struct quo_parsed *ret, struct quo_problem *probl
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER, "Content-Type holds a control character.");
     if (ret->route == QUO_ROUTE_TIMELINE && !quo_utf8_is_valid(type->value))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_HEADER,
-                        "Content-Type holds bytes that are no UTF-8, and pages of the timeline "
+                        "Content-Type holds bytes that are not UTF-8, and pages of the timeline "
                         "show it as text.");
     ret->write.content_type = type->value;
     return true;

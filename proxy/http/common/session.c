@@ -15,10 +15,10 @@ bool quo_session_add(struct quo_slice text, const struct quo_token_secret *secre
         return QUO_FAIL_FOR_MEMORY(problem);
     case QUO_WRONG_CLUSTER:
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_SESSION_TOKEN,
-                        "The session token %s is of another cluster.", QUO_QUOTE(text));
+                        "The session token %s belongs to another cluster.", QUO_QUOTE(text));
     default:
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_SESSION_TOKEN,
-                        "%s is no session token, or damaged, or signed with another key.",
+                        "%s is not a session token, or is damaged, or signed with another key.",
                         QUO_QUOTE(text));
     }
 }

@@ -35,7 +35,7 @@ struct quo_http_stats {
     struct quo_traffic_counters namespaces[QUO_NAMESPACES_MAX]; /* By index in the map. */
 };
 
-/* What anybody on another machine can do. Each member is named after its warning in the log. */
+/* The ways in which the proxy is exposed. Each member is named after its warning in the log. */
 struct quo_http_open {
     bool access_open;     /* Anybody can read and write over HTTP. */
     bool access_readable; /* Anybody can read tokens and data that others send unencrypted. */

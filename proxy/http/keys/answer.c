@@ -58,7 +58,7 @@ static void answer_counter(const struct quo_answer_case *of, struct quo_answer *
         return;
     }
     const bool is_number = quo_counter_parse(record->value, &value);
-    answer_number(of, is_number ? NULL : "The value of the key is no number.", value,
+    answer_number(of, is_number ? NULL : "The value of the key is not a number.", value,
                   record->changed, ret);
 }
 

@@ -33,8 +33,8 @@ static bool check_patch(const struct quo_parsed *parsed, struct quo_problem *pro
         if (is_said || is_object(parsed->request->body))
             return true;
         return QUO_FAIL(problem, QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
-                        "The patch is no JSON object, and would replace the whole value. If that "
-                        "is meant, say Content-Type: " QUO_PATCH_TYPE ", or use PUT.");
+                        "The patch is not a JSON object, and would replace the whole value. If you "
+                        "intend that, send Content-Type: " QUO_PATCH_TYPE ", or use PUT.");
     case QUO_NO_MEMORY:
         return QUO_FAIL_FOR_MEMORY(problem);
     default:
@@ -136,8 +136,8 @@ static bool parse_operation(struct quo_slice id, struct quo_parsed *ret,
                         QUO_QUOTE(id));
     if (ret->write.by != 0 && !quo_opid_is_atomic(&ret->operation.opid))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
-                        "This write is no atomic batch: only of these can be said what they came "
-                        "to. Leave out as.");
+                        "This write is not an atomic batch, and only their outcome can be stated. "
+                        "Leave out as.");
     if (!quo_kinds_check_operation(ret, problem) || !resolve_consistency(ret, true, problem))
         return false;
     if (!ret->consistency.strong || ret->consistency.fallback != 0)

@@ -19,7 +19,7 @@ static bool parse_prefix(const struct quo_query_string *query, struct quo_parsed
     ret->key_len = paging.prefix_len;
     return ret->key_len > 0 ||
            QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
-                    "Without a prefix this would delete all keys of the namespace: say ?prefix=P, "
+                    "Without a prefix this would delete all keys of the namespace: add ?prefix=P, "
                     "append one key to the path, or use quorate namespace remove.");
 }
 

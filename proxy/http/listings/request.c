@@ -157,10 +157,10 @@ static bool find_place(const struct quo_query_string *query, struct quo_parsed *
     if (!quo_list_cursor_parse(&scope, cursor, &ret->place))
         return refuse_cursor("The cursor is damaged, or of another namespace or prefix.", problem);
     if (ret->wants_order && !ret->place.is_sorted)
-        return refuse_cursor("The cursor is of a listing without order=key.", problem);
+        return refuse_cursor("The cursor belongs to a listing without order=key.", problem);
     if (range.end != 0 && (ret->place.is_sorted || ret->place.partition < range.first ||
                            ret->place.partition >= range.end))
-        return refuse_cursor("The cursor is of a listing of other partitions.", problem);
+        return refuse_cursor("The cursor belongs to a listing of other partitions.", problem);
     ret->wants_order = ret->place.is_sorted;
     return true;
 }

@@ -349,7 +349,8 @@ static void log_refusal(const struct quo_http_exchange *exchange,
         return;
     quo_log(QUO_LOG_WARN, "access.refused",
             "identity=%s from=%s method=%s namespace=%s why=%s suppressed=%" PRIu64
-            " do=\"nothing if that is right; else change the access file, and send SIGHUP\"",
+            " do=\"nothing if that is intended; otherwise change the access file, and send "
+            "SIGHUP\"",
             who != NULL ? who->name : "-", quo_connection_from(exchange->connection, from),
             quo_log_quote(input->method, method, sizeof method),
             want->access == QUO_ROUTE_IS_DATA ? quo_log_quote(want->ns, ns, sizeof ns) : "-",

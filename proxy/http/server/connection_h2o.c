@@ -77,8 +77,7 @@ void quo_connection_flooded(struct quo_connection *connection, enum quo_flood fl
     quo_count(&http->stats.floods[flood], 1);
     if (quo_log_gate_opens(&http->server->flood_log, quo_mono_us(http->env)))
         quo_log(QUO_LOG_WARN, "http.flood",
-                "kind=%s"
-                " do=\"see the access log for the client, and block it if it means harm\"",
+                "kind=%s do=\"find the client in the access log, and block it if it is malicious\"",
                 quo_flood_name(flood));
     quo_connection_cut(connection);
 }

@@ -30,7 +30,7 @@ static void log_failure(struct quo_connection *connection, const char *why)
         return;
     quo_log(QUO_LOG_WARN, "tls.handshake_failed",
             "from=%s why=%s suppressed=%" PRIu64
-            " do=\"nothing if it is a stranger; else give the client what the reason names\"",
+            " do=\"nothing if the client is not yours; otherwise correct what the reason names\"",
             quo_connection_from(connection, from),
             quo_log_quote(quo_slice_of(why), quoted, sizeof quoted),
             http->server->handshake_log.left_out);

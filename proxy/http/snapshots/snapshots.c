@@ -68,7 +68,7 @@ static void answer_failure(struct quo_http_exchange *exchange, enum quo_status s
 
     if (status == QUO_UNSUPPORTED) {
         quo_problem_set(&problem, QUO_PROBLEM_RELEASE_TOO_OLD,
-                        "Too many nodes are of a release that knows no snapshots.");
+                        "Too many nodes run a release without snapshots.");
         problem.title = "The release of some nodes does not support snapshots";
     } else if (status == QUO_TOO_LARGE) {
         quo_problem_set(&problem, QUO_PROBLEM_TOO_MANY_SNAPSHOTS,

@@ -156,7 +156,7 @@ static const char *read_host(struct quo_slice value, struct framing_fields *seen
     if (++seen->hosts > 1)
         return "There are two Host fields.";
     if (!is_host(value))
-        return "The Host field is no host with or without a port.";
+        return "The Host field is not a host with an optional port.";
     if (ret->host.data == NULL) /* The host in a full URL takes precedence. */
         ret->host = value;
     return fine;

@@ -5,7 +5,7 @@
 #define MARK "\xef\xbb\xbf"
 
 static const char half_pair[] = "half a surrogate pair, which is no character";
-static const char no_utf8[] = "a byte that is no UTF-8";
+static const char no_utf8[] = "a byte that is not UTF-8";
 static const char utf16[] = "UTF-16, and JSON is sent as UTF-8";
 static const char no_end[] = "a string that does not end";
 

@@ -10,7 +10,7 @@
 
 #include "quorate/base.h"
 
-/* What is wrong with a text. */
+/* A syntax error in a JSON text. */
 struct quo_json_fault {
     const char *what;      /* A static description: "half a surrogate pair, ...". */
     size_t at;             /* The byte offset in the text as it was received. */

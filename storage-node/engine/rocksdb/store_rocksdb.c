@@ -348,7 +348,7 @@ static const char *advise_on_corruption(const char *message)
     struct quo_table_block block;
 
     return quo_damage_parse(message, &block)
-               ? "; start the node: it mends this table if it can, and else says what to do"
+               ? "; start the node: it repairs this table if it can, and otherwise says what to do"
                : corrupt_advice;
 }
 

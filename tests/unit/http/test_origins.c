@@ -63,9 +63,9 @@ TEST(what_browsers_never_say_is_refused)
     } rows[] = {
         {"*", "'*' would let every page in"},
         {"https://a.example, null", "'null' would let every page in"},
-        {"app.example.com", "'app.example.com' is no origin; write it like https://"},
-        {"://app.example.com", "is no origin"},
-        {"https:app.example.com", "is no origin"},
+        {"app.example.com", "'app.example.com' is not an origin; write it like https://"},
+        {"://app.example.com", "is not an origin"},
+        {"https:app.example.com", "is not an origin"},
         {"https://", "has no host"},
         {"https://*.example.com", "has no host"},
         {"https://b\303\274cher.example", "in ASCII"},

@@ -43,12 +43,12 @@ TEST(what_is_no_zone_is_refused)
     expect_refused("{\"zones\": [\"a\"]}", "zones must be an object");
     expect_refused("{\"zones\": {\"a\": \"node-1\"}}", "A zone must be a list");
     expect_refused("{\"zones\": {\"a\": [1]}}", "A zone must be a list of names");
-    expect_refused("{\"zones\": {\"Room 2\": [\"node-1\"]}}", "\"Room 2\" is no name of a zone");
+    expect_refused("{\"zones\": {\"Room 2\": [\"node-1\"]}}", "\"Room 2\" is not a zone name");
     expect_refused("{\"zones\": {\"a\": [\"node-1\"], \"b\": [\"node-1\"]}}",
                    "\"node-1\" is named twice in zones");
     expect_refused("{\"zones\": {\"a\": []}}", "The plan changes no node");
     expect_refused("{\"add\": [{\"name\": \"n\", \"host\": \"h\", \"port\": 1, \"zone\": \"\"}]}",
-                   "is no name of a zone");
+                   "is not a zone name");
 }
 
 /* All nodes of the largest cluster in one plan: else their data would move several times. */

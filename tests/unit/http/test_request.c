@@ -101,7 +101,7 @@ TEST(parameters_without_a_meaning_are_refused)
         {"POST", "/v1/cluster/plans/1:apply?dry-run=1", "\"dry-run\" here"},
         {"POST", "/v1/cluster/plans/1:cancel?dry-run=1", "\"dry-run\" here"},
         {"GET", "/v1/cluster?x=1", "\"x\" here; there is timeout."},
-        {"POST", "/v1/batch?level=all", "say them in its lines"},
+        {"POST", "/v1/batch?level=all", "parameters in its lines"},
         {"GET", "/v1/namespaces?", NULL},
         {"GET", "/?utm_source=x", NULL},
         {"GET", "/livez?x=1&x=2", NULL},
@@ -525,7 +525,7 @@ TEST(an_outcome_is_taken_of_atomic_batches_only)
         {"/v1/kv/bank/k/operations/" ATOMIC ":resolve?as=applied", 1, NULL},
         {"/v1/kv/bank/k/operations/" ATOMIC ":resolve?as=not-applied", -1, NULL},
         {"/v1/kv/bank/k/operations/" ATOMIC ":resolve?as=", 0, "applied or not-applied"},
-        {"/v1/kv/bank/k/operations/" DECIDED ":resolve?as=applied", 0, "no atomic batch"},
+        {"/v1/kv/bank/k/operations/" DECIDED ":resolve?as=applied", 0, "not an atomic batch"},
         {"/v1/counters/bank/k:add?as=applied", 0, "as"},
     };
     struct quo_problem problem;
@@ -757,7 +757,8 @@ TEST(bodies_are_read)
         {"PATCH", "/v1/kv/mixed/k", "content-type: application/json-patch+json", "[]",
          QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED, "not \"application/json-patch+json\""},
         {"PATCH", "/v1/kv/mixed/k", "content-type: application/json", " [{\"op\":\"remove\"}]",
-         QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED, "no JSON object, and would replace the whole value"},
+         QUO_PROBLEM_PATCH_TYPE_UNSUPPORTED,
+         "not a JSON object, and would replace the whole value"},
         {"PATCH", "/v1/kv/mixed/k", NULL, "a=b", QUO_PROBLEM_BAD_BODY, "not JSON"},
         {"PATCH", "/v1/kv/mixed/k", NULL, "{\"a\":[{\"b\":\"x\\ud83d\"}]}", QUO_PROBLEM_BAD_BODY,
          "at byte 13, in the member \"b\", stands half a surrogate pair"},

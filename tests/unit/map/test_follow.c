@@ -44,7 +44,7 @@ static void follow(bool in_force)
 TEST(each_unsafe_change_is_refused)
 {
     newer.cluster++;
-    expect_refused("cluster: the map is of another cluster");
+    expect_refused("cluster: the map is for a different cluster");
     newer.epoch = 1;
     expect_refused("epoch: must be above that of the map in force, 1; raise it");
     map.epoch = 9;

@@ -140,10 +140,10 @@ TEST(unknown_members_are_errors)
 
 TEST(members_may_come_once)
 {
-    expect_refused("{\"epoch\": 1,\n\"epoch\": 1}", "line 2: 'epoch' is there twice");
-    expect_refused("{\"nodes\": [], \"nodes\": []}", "line 1: 'nodes' is there twice");
+    expect_refused("{\"epoch\": 1,\n\"epoch\": 1}", "line 2: 'epoch' appears twice");
+    expect_refused("{\"nodes\": [], \"nodes\": []}", "line 1: 'nodes' appears twice");
     expect_refused("{\"nodes\": [{\"port\": 1, \"port\": 2}]}",
-                   "line 1: nodes[0]: 'port' is there twice");
+                   "line 1: nodes[0]: 'port' appears twice");
 }
 
 TEST(missing_members_are_errors)

@@ -90,7 +90,7 @@ class Tables(unittest.TestCase):
         self.assertEqual(read(PLAIN.encode("utf-16-le"), encoding="utf-16"), HOLDS)
         self.refused(PLAIN, "line 1: it has a byte", encoding="utf-32")
         self.refused(PLAIN, "is UTF-8", "leave out --encoding", encoding="windows-1252")
-        self.refused(PLAIN.encode("utf-16"), "the mark of UTF-16", encoding="utf-8")
+        self.refused(PLAIN.encode("utf-16"), "byte order mark of UTF-16", encoding="utf-8")
         self.refused(PLAIN.encode("utf-8-sig") + b"b,\xfc,1\n", "line 4: it has a byte")
         self.refused(PLAIN.replace("Tea", "Tea\0"), "line 2: it has a byte")
         for name in "ansi", "hex":
@@ -109,7 +109,7 @@ class Tables(unittest.TestCase):
         self.refused("sep=;\na;b\n1;2\n", "leave out --separator", separator=",")
         wrong = 'id;name\n1;"x"y, z\n2;a, b\n3;c, d\n'
         self.refused(wrong, "between commas or semicolons")
-        self.refused(wrong, "line 2: behind the quotation mark", separator=";")
+        self.refused(wrong, "line 2: there is more text after", separator=";")
         # Far more lines than are looked at to find it.
         long = "id;price\n" + "".join(f"{number};1,5\n" for number in range(3000))
         self.assertEqual(len(read(long)), 3000)
@@ -128,7 +128,7 @@ class Tables(unittest.TestCase):
         self.refused(report, "line 1: an empty row follows", "--names-line")
         self.assertEqual(read(report, names_line=3), {"a": {"name": "Tea"}})
         self.refused(report, "line 9 does not have several cells", names_line=9)
-        self.refused("a,b\n", "line 1: no rows follow")
+        self.refused("a,b\n", "line 1: there are no rows")
         for empty in "", "\n \n", "\ufeff":
             self.refused(empty, "t.csv is empty")
 
@@ -140,14 +140,14 @@ class Tables(unittest.TestCase):
         self.refused(PLAIN + "\na-1 ,Coffee,3\n", "line 5: the key a-1 is in line 2 already")
         self.refused(PLAIN + ",Coffee,3\n", "line 4: there is no key in the column sku")
         self.refused("a,b\n4.00638E+12,Tea\n", "line 2: 4.00638E+12")
-        self.refused('a,b\n"x\ny",Tea\n', "line 2: the key 'x\\ny' has an end of line")
+        self.refused('a,b\n"x\ny",Tea\n', "line 2: the key 'x\\ny' has a line break")
         self.refused(f"a,b\n{2048 * 'ü'}x,Tea\n", "line 2: the key", "longer than 4096 bytes")
         self.assertEqual(len(read(f"a,b\n{2048 * 'ü'},Tea\n")), 1)
 
     def test_rows_that_cannot_be_right(self):
         self.refused("a,b\n1,2\n2,black, strong\n", "line 3: it has 3 cells", "2 columns in line 1")
-        self.refused('a,b\n1,"x\ny"\n2,"never\nends\n', "line 4: a cell begins with a quotation")
-        self.refused('a,b\n1,"x"y\n', "line 2: behind the quotation mark")
+        self.refused('a,b\n1,"x\ny"\n2,"never\nends\n', "line 4: a cell has an opening quotation")
+        self.refused('a,b\n1,"x"y\n', "line 2: there is more text after")
         self.refused("a,b,c\n1,2,3\n2,x", "line 3: the file ends in the middle")
         self.assertEqual(read("a,b,c\n1,2,3\n2,x\n")["2"], {"b": "x", "c": ""})
 
@@ -182,7 +182,7 @@ class Tables(unittest.TestCase):
         self.assertEqual(number("1,234", decimal=","), '{"n":1.234}')
         self.assertEqual(number("1.234", decimal="."), '{"n":1.234}')
         for text, said, options in (
-                ("007", "is not written as a number", {}), ("1,5", "say --decimal ,", {}),
+                ("007", "is not written as a number", {}), ("1,5", "add --decimal ,", {}),
                 ("1.234,5", "is not written", {"decimal": ","}), ("NaN", "is not written", {}),
                 ("1.234", "may be a whole number", {}), ("1.5", "is not", {"decimal": ","}),
                 ("9007199254740993", "more digits", {}), ("1e999999999999999999999", "digits", {})):

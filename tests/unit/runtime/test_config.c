@@ -268,14 +268,14 @@ TEST(syntax_errors_name_the_line)
 
 TEST(syntax_errors_are_explained)
 {
-    static const char quotes[] = "syntax error: text stands between plain quotation marks: \"...\"";
+    static const char quotes[] = "syntax error: text needs plain quotation marks: \"...\"";
     static const char ascii[] =
         "syntax error: quotes and spaces have to be the plain ones of ASCII";
     static const char unclosed[] =
         "syntax error: a text that begins here has no closing quotation mark";
     static const char name[] =
         "syntax error: a name is missing: name = value; or, for a group, name : { ... };";
-    static const char sign[] = "syntax error: a = is missing behind the name";
+    static const char sign[] = "syntax error: a = is missing after the name";
 
     expect_refused("name = \xe2\x80\x9c"
                    "a\xe2\x80\x9d;",
@@ -305,7 +305,7 @@ TEST(syntax_errors_are_explained)
     expect_refused("name = ( \"a\" ];", 1,
                    "syntax error: a bracket is closed by one of another kind");
 #if LIBCONFIG_VER_MAJOR == 1 && LIBCONFIG_VER_MINOR < 7 /* later releases allow such a comma */
-    expect_refused("name = ( \"a\", );", 1, "syntax error: nothing stands behind the last comma");
+    expect_refused("name = ( \"a\", );", 1, "syntax error: nothing follows the last comma");
 #endif
     expect_refused("name = [ {} ];", 1,
                    "syntax error: groups and lists stand in ( ... ), and [ ... ] has texts or "

@@ -116,5 +116,5 @@ TEST(who_stores_nothing_is_of_no_use)
 {
     greet(CLUSTER, 0);
     assert_int_equal(said.replica, 0);
-    assert_string_equal(said.why, "it is no storage node");
+    assert_string_equal(said.why, "it is not a storage node");
 }

@@ -189,8 +189,8 @@ static void note(struct quo_etcd *etcd, const struct quo_etcd_end *end)
         quo_log(QUO_LOG_INFO, "etcd.back", "endpoint=%s", quo_etcd_client_endpoint(etcd->client));
     else if (news != QUO_ETCD_NO_NEWS)
         quo_log(QUO_LOG_WARN, news == QUO_ETCD_IS_AWAY ? "etcd.away" : "etcd.takes_no_changes",
-                "why=%s wait=\"changes of the cluster\""
-                " do=\"see to etcd; reads and writes of data go on\"",
+                "why=%s wait=\"changes of the cluster\" do=\"check etcd; reads and writes of data "
+                "are not affected\"",
                 quo_log_quote(quo_slice_of(end->why), quoted, sizeof quoted));
 }
 
