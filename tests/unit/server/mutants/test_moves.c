@@ -114,6 +114,31 @@ static bool old_promises_are_over(void)
     return ret;
 }
 
+/* The leaver crashes after it has deleted its records, and before it has saved the empty trees. */
+static bool saved_trees_go_with_their_records(void)
+{
+    struct cluster c;
+    struct node *leaver = &c.nodes[LEAVER];
+    cluster_prepare(&c, 11);
+    c.options.leave_keep_us = SECOND_US;
+    cluster_open(&c);
+    write_at(&c, LEAVER, "a", 1);
+    node_close(leaver);
+    node_open(leaver);
+    moves_set_normal(&c, STRANGER);
+    moves_tell_all(&c);
+    for (int i = 0; i < 10000 && contents_of(leaver).records > 0; i++)
+        cluster_run(&c, TRIP_US);
+    assert_int_equal(contents_of(leaver).records, 0);
+    assert_null(leaver->tasks);
+    quo_server_free(leaver->server);
+    node_open(leaver);
+    const bool ret =
+        !quo_trees_ready(leaver->server, MOVED) || quo_trees_root(leaver->server, MOVED, 1) == 0;
+    cluster_stop(&c);
+    return ret;
+}
+
 static void hint_record(struct cluster *c, uint32_t keeper, uint64_t target, uint32_t ns,
                         struct quo_slice key, struct quo_slice record)
 {
@@ -405,6 +430,7 @@ static const struct {
     {QUO_MUTANT_FILLED_ACROSS_EPOCHS, equal_under_this_entry},
     {QUO_MUTANT_GATE_LEFT_BEHIND, old_writes_are_refused},
     {QUO_MUTANT_HORIZON_OUTLIVES_EMPTYING, old_promises_are_over},
+    {QUO_MUTANT_LOST_TREES_STAY, saved_trees_go_with_their_records},
     {QUO_MUTANT_LEAVERS_HINT_DROPPED, hints_for_leavers_arrive},
     {QUO_MUTANT_KEY_IN_OWN_SLOT_ONLY, a_key_is_found_in_another_slot},
     {QUO_MUTANT_SLOT_NOTED_ALONE, a_noted_key_outlasts_its_replica},
