@@ -88,6 +88,8 @@ static bool is_of_this_request(const struct quo_changing *a, const struct quo_ri
         return true;
     if (entry->code == QUO_CHANGE_FENCED && part != NULL)
         return entry->at.hlc > part->from;
+    if (quo_changing_is(a, QUO_PART_REFUSE) && entry->code != part->code)
+        return false;
     return context->sent && quo_version_compare(entry->at, context->first) >= 0 &&
            !QUO_MUTANT(OWN_BALLOT_REPLAYED) &&
            (context->sent_elsewhere ||

@@ -463,10 +463,11 @@ struct sim_transfer {
     uint32_t count, accounts[SIM_ACCOUNTS_MAX];
     int64_t by; /* that each but the first gets */
     uint32_t tries;
-    bool is_decided, is_done;        /* of the first attempt: what answers have said */
-    struct sim_statement statement;  /* likewise */
-    bool was_decided;                /* when this attempt was sent */
-    int64_t shown[SIM_ACCOUNTS_MAX]; /* by an audit, whose statement has the ETags */
+    bool is_decided, is_done;                 /* of the first attempt: what answers have said */
+    struct sim_statement statement;           /* likewise */
+    bool was_decided;                         /* when this attempt was sent */
+    uint64_t forwarded_at, forwarded_late_at; /* These are for its decision, as in struct sim_op. */
+    int64_t shown[SIM_ACCOUNTS_MAX];          /* by an audit, whose statement has the ETags */
     uint64_t call, ret; /* stamps; a transfer returns when it is first said to be done */
 };
 

@@ -9,12 +9,21 @@ static void accuse_transfer(struct sim *sim, const struct sim_transfer *op, cons
                 op->of, what);
 }
 
+/* As with a single write (again.c), the last proposer then cannot tell whose entry it finds. */
+static bool changed_proposers(const struct sim *sim, const struct sim_transfer *op)
+{
+    const struct sim_transfer *first = &sim->transfers[op->of];
+
+    return first->forwarded_late_at >= op->call ||
+           (first->forwarded_at >= op->call && sim->forward_failed_at >= op->call);
+}
+
 static void judge_repetition(struct sim *sim, const struct sim_transfer *op,
                              const struct quo_change_result *change)
 {
     if (change->replayed && sim->transfers[op->of].tries == 1)
         accuse_transfer(sim, op, "it was sent once, and is called a repetition");
-    if (!change->replayed && op->was_decided)
+    if (!change->replayed && op->was_decided && !changed_proposers(sim, op))
         accuse_transfer(sim, op, "it was decided before, and is not called a repetition");
 }
 

@@ -9,6 +9,7 @@ enum { BATCHES = 30 };
 
 struct batch {
     enum quo_atomic_ending ending; /* It is 0 until the batch is answered. */
+    bool is_replayed;
     uint64_t expires_ms[QUO_ATOMIC_MAX];
 };
 
@@ -46,6 +47,7 @@ static void keep_ending(void *context, const struct quo_atomic_answer *written)
     struct batch *batch = context;
 
     batch->ending = written->ending;
+    batch->is_replayed = written->responses[0]->change.replayed;
     for (uint8_t i = 0; i < written->count; i++)
         batch->expires_ms[i] = quo_record_expires_ms(&written->responses[i]->record);
 }
@@ -296,6 +298,22 @@ TEST(intents_stay_while_another_proxy_may_decide)
 {
     assert_true(survives_late_decision(QUO_MUTANT_NONE));
     assert_false(survives_late_decision(QUO_MUTANT_DECISION_FORGETS_FORWARD));
+}
+
+TEST(a_repeated_batch_says_so_although_its_forward_is_lost)
+{
+    begin_world(3, 1, QUO_MUTANT_NONE);
+    const int home = mark_contended(), sender = (home + 1) % 3;
+    struct quo_transport *seats = &w.services[sender].seats;
+    pay_keys(sender, 0, "az");
+    world_run(&w);
+    assert_false(batches[0].is_replayed);
+    pay_keys(sender, 0, "az");
+    world_run_but(&w, QUO_MESSAGE_FORWARD_PART);
+    assert_int_equal(world_lose(&w, QUO_MESSAGE_FORWARD_PART), 1);
+    seats->events->on_down(seats->receiver, 1 + (uint64_t)home);
+    world_pass(&w, 100);
+    assert_true(batches[0].ending == QUO_ATOMIC_WRITTEN && batches[0].is_replayed);
 }
 
 static bool is_older(struct quo_transport *transport, uint64_t peer, uint32_t version)
