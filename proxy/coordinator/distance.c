@@ -6,6 +6,8 @@
 #define EARLY_GAIN_US 500u
 /* From this round trip on, a few lost ballots use up a noticeable part of a timeout. */
 #define FAR_US 5000u
+/* The shortest trip rises by one such part with each reply, so a burst of late ones does little. */
+#define RISE_PARTS 2048u
 
 void quo_distance_observe(struct quo_distance *distance, uint64_t us)
 {
@@ -14,7 +16,7 @@ void quo_distance_observe(struct quo_distance *distance, uint64_t us)
     if (distance->least_us == 0)
         *distance = (struct quo_distance){sample, sample};
     distance->usual_us = (distance->usual_us * 7 + sample) / 8;
-    distance->least_us = QUO_MIN(sample, distance->least_us + distance->least_us / 16 + 1);
+    distance->least_us = QUO_MIN(sample, distance->least_us + distance->least_us / RISE_PARTS + 1);
 }
 
 void quo_distance_plan(struct quo_plan *plan, const struct quo_distance *distances)

@@ -111,9 +111,15 @@ static void admit_write(struct quo_service *service, struct quo_op *bundle, stru
 
 struct quo_op *quo_bundle_gather(struct quo_service *service, struct quo_op *first)
 {
+    struct quo_plan plan = {.far_us = 0};
+
     if (first->turn.first == NULL)
         return first;
-    const uint8_t count = count_writes(first, quo_mono_us(service->env));
+    /* A write that is about to time out would end the bundle for all others [P13]. */
+    if (quo_liveness_has_zone(&service->liveness))
+        quo_drive_plan_of(service, first, &plan);
+    const uint8_t count =
+        count_writes(first, quo_mono_us(service->env) + 2 * (uint64_t)plan.far_us);
     struct quo_op *bundle = count > 1 ? make_bundle(service, first) : NULL;
     if (bundle == NULL)
         return first;

@@ -252,7 +252,7 @@ enum quo_status quo_start(struct quo_service *service, struct quo_op *op)
     return QUO_OK;
 }
 
-/* A write that begins too late would fail, and take its whole bundle along [P13]. */
+/* A write that begins too late would fail, and make those behind it late too [P13]. */
 static bool is_too_late(struct quo_service *service, const struct quo_op *op)
 {
     const uint64_t now_us = quo_mono_us(service->env);

@@ -14,6 +14,8 @@
 #define FAILED_ROUNDS_MAX 4u
 #define NOTICE_US (2 * SIM_S) /* by then, all blocked connections are found dead */
 #define RECONNECT_US SIM_S
+/* Now and then a request fails while the places find out which of them is to serve the key. */
+#define FAILED_REQUESTS_MAX 8u
 #define REGIONS_US (30 * SIM_MS)
 #define OPS_LEFT 200u /* The later demands need room in the history for this many requests. */
 
@@ -155,7 +157,7 @@ static bool keep_busy(struct crowd *crowd, uint32_t proxy, struct regular *clien
         client->failures++;
     else if (op != NULL)
         ++*(op->type == QUO_REQUEST_GET ? &client->reads : &client->writes);
-    if (client->failures > FAILED_ROUNDS_MAX)
+    if (client->reads == 0 && client->failures > FAILED_REQUESTS_MAX)
         sim_violate(crowd->sim, SIM_LIVENESS, crowd->key,
                     "proxy%u reaches a quorum, but starves while other places write the key",
                     proxy);

@@ -120,6 +120,9 @@ enum quo_forwarding quo_forward(struct quo_service *service, struct quo_op *op,
         quo_count(&service->stats.forwards, 1);
         if (op->forward.route != QUO_PROPOSER_OWNER)
             quo_contended_mark(&service->contended, op->name.hash, quo_mono_us(service->env));
+        /* The writes behind it would otherwise wait for its long way there and back [P11]. */
+        if (quo_coordinator_plan(&op->coordinator)->far_us != 0)
+            quo_queue_leave(&service->queue, op);
         return QUO_FORWARDING_GOES_ON;
     }
     if (status == QUO_BUSY && op->forward.route == QUO_PROPOSER_OWNER)

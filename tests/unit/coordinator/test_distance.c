@@ -52,7 +52,7 @@ TEST(the_shortest_trip_ignores_a_stall_and_follows_a_longer_route)
     quo_distance_observe(&distance, UINT64_MAX);
     assert_in_range(distance.least_us, 100, 110);
     assert_true(distance.usual_us > 10000);
-    for (int i = 0; i < 100; i++)
+    for (int i = 0; i < 10000; i++)
         quo_distance_observe(&distance, 30000);
     assert_int_equal(distance.least_us, 30000);
     quo_distance_observe(&distance, 200);

@@ -294,15 +294,17 @@ static const char *key_of_proxy(uint32_t proxy)
     }
 }
 
-TEST(a_write_is_forwarded_after_its_first_preemption)
+TEST(a_write_is_forwarded_after_its_first_preemption_and_the_next_at_once)
 {
     const struct quo_request add = add_one(MIXED, key_of_proxy(1));
 
     w.services[0].nack_preps = WORLD_REPLICAS;
     submit_far(&add, &answer);
+    submit_far(&add, &others[0]);
+    world_run_but(&w, QUO_MESSAGE_FORWARD);
+    assert_int_equal(w.services[0].forwards, 2);
     world_run(&w);
     assert_int_equal(answer.response.verdict, QUO_VERDICT_WRITTEN);
-    assert_int_equal(w.services[0].forwards, 1);
 }
 
 /* Holds the key's turn with one write, and queues the others behind it. The first write's last
@@ -344,6 +346,17 @@ TEST(a_write_whose_turn_comes_too_late_is_not_begun)
         assert_int_equal(others[i].response.verdict, QUO_VERDICT_TIMEOUT);
         assert_int_equal(others[i].response.outcome, QUO_NOT_APPLIED);
     }
+}
+
+TEST(a_write_with_little_time_joins_no_bundle)
+{
+    struct quo_request add = add_one(MIXED, "n");
+
+    add.consistency.timeout_ms = FAR_MS;
+    queue_behind_one(&add, 0);
+    world_run(&w);
+    assert_int_equal(others[1].response.change.counter, 3);
+    assert_true(others[1].response.receipt.version.hlc > others[0].response.receipt.version.hlc);
 }
 
 /* Returns how far the ballot after a preemption is ahead of the clock. */
