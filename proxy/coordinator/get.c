@@ -427,12 +427,14 @@ static void query_failed(struct quo_get *get, uint8_t member, struct quo_effects
         quo_query_failed(&get->query, &get->plan, member, effects);
 }
 
-/* While the key keeps changing, a ballot would only hold its writers up [P14]. */
+/* While the key keeps changing, a ballot would only hold its writers up. Half the time is kept
+ * for one all the same [P14]. */
 static void end_refused_write_back(struct quo_get *get, uint64_t now_us,
                                    struct quo_effects *effects)
 {
     get->turned = quo_version_equal(get->refused, get->query.newest) ||
-                  get->outcome.restarts >= FAR_RESTARTS_MAX;
+                  get->outcome.restarts >= FAR_RESTARTS_MAX ||
+                  now_us >= get->deadline_us - get->options.want.timeout_ms * UINT64_C(500);
     get->refused = get->query.newest;
     if (!get->turned)
         restart(get, now_us, effects);

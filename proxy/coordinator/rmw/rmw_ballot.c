@@ -37,7 +37,7 @@ void quo_rmw_ask_for_tag(struct quo_rmw *rmw, struct quo_effects *effects)
     struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_TAG);
     effect->version = rmw->seen;
     /* A ballot from afar would again arrive older than that of a writer near the quorum [P12]. */
-    if (rmw->preempted > 0 && !QUO_MUTANT(FAR_BALLOT_LAGS))
+    if (quo_rmw_has_far_rival(rmw) && !QUO_MUTANT(FAR_BALLOT_LAGS))
         effect->clock_ms = rmw->plan.far_us / 1000;
 }
 

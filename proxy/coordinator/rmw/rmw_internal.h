@@ -40,6 +40,12 @@ static inline bool quo_rmw_may_warm(const struct quo_rmw *rmw)
     return rmw->plan.kind == QUO_KIND_CAS || QUO_MUTANT(WARM_IN_MIXED);
 }
 
+/* Whether it competes from afar with a known rival. A read becomes a proposer only for that. */
+static inline bool quo_rmw_has_far_rival(const struct quo_rmw *rmw)
+{
+    return rmw->plan.far_us != 0 && (rmw->preempted > 0 || rmw->options.purpose == QUO_RMW_READ);
+}
+
 static inline bool quo_rmw_awaits(const struct quo_rmw *rmw, uint8_t member)
 {
     return quo_members_has(quo_rmw_waiting(rmw), member);

@@ -77,8 +77,7 @@ void quo_rmw_begin_prepare(struct quo_rmw *rmw, uint64_t now_us, struct quo_effe
         .need = quo_rmw_need_promises(rmw),
         .value_max_first = UINT32_MAX,
         /* Fetching a busy key's record from afar would give a rival time to preempt again. */
-        .value_max =
-            rmw->plan.far_us != 0 && rmw->preempted > 0 ? UINT32_MAX : QUO_INLINE_VALUE_MAX,
+        .value_max = quo_rmw_has_far_rival(rmw) ? UINT32_MAX : QUO_INLINE_VALUE_MAX,
         .now_us = now_us,
         .deadline_us = rmw->deadline_us,
         .hedge_us = UINT64_MAX,
