@@ -43,9 +43,10 @@ static void start_acc(struct quo_server *server, uint64_t peer, uint64_t id, str
         .version = record.version,
         .next = message.next,
         .is_early = early != NULL,
-        .early = early != NULL ? *early : (struct quo_replica_early){0},
         .record = message.record,
     };
+    if (early != NULL)
+        request.early = *early;
     uint8_t key[QUO_STORAGE_KEY_MAX];
     if (quo_request_init(server, &request, message.entry, message.key, key) == QUO_OK)
         quo_write_start(server, &request, record.value.len);
