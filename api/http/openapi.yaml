@@ -47,11 +47,12 @@ info:
     it can send both, or merge them with `POST /v1/sessions:merge`.
 
     If no replica that answers has recent enough data, a read is answered with 503
-    (`session-unsatisfied`), never with older data. The token lists the eight newest versions with their
-    keys, and one upper limit for all other keys. A read of a key that is not listed and not newer than
-    this limit asks a read quorum, or all replicas if the session has seen data that may be on one replica
-    only. Data from strong reads, or from writes with `w` and `dw` at the write quorum, never makes a read
-    ask all replicas.
+    (`session-unsatisfied`), never with older data. The token lists the seven or eight newest versions
+    with their keys, and one upper limit for all other keys. A read of a key that is not listed and not
+    newer than this limit asks one replica if the proxy's zone is known to have all that the session has
+    seen. Otherwise it asks a read quorum, or all replicas if the session has seen data that may be on one
+    replica only. Data from strong reads, or from writes with `w` and `dw` at the write quorum, never makes
+    a read ask all replicas.
 
     ## Kinds
 

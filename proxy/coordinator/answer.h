@@ -78,7 +78,8 @@ struct quo_receipt {
         answered[QUO_MEMBERS_MAX];  /* replica ids, `replies` of them; who answered last is last */
     uint16_t peer[QUO_MEMBERS_MAX]; /* whose they are, as the plan says; nothing if another
                                        proxy ran the operation */
-    uint64_t took_us;               /* until then */
+    uint64_t placement; /* Under this placement the key's home is among `disk`; 0: it is not. */
+    uint64_t took_us;   /* until then */
     /* Of a failure, and of what was found before one: the nodes of the replicas that have not
      * answered, as peer[] has them. */
     uint8_t missing_count;

@@ -50,6 +50,9 @@ struct quo_freshness {
     /* Of a key without `least`: something up to here was seen. What is not above it proves to be as
      * new only by Rs replies, if that was firm: on a write quorum; or else by everybody's. */
     uint64_t low_firm, low_weak;
+    /* Under this placement, the key's home has all of that which is above `low_away`. */
+    uint64_t placement, low_away;
+    bool is_away_weak; /* Something that the home may lack is not firm. */
 };
 
 /* The arithmetic of levels and numbers, see api/protocol/records.md "Levels".

@@ -108,6 +108,7 @@ static void fill_receipt(struct quo_get *get)
     receipt->acks = QUO_MUTANT(RECEIPT_OVERCLAIMS) ? get->plan.n : quo_members_count(holders);
     receipt->disk = QUO_MUTANT(RECEIPT_OVERCLAIMS) ? get->plan.n : quo_members_count(disk);
     receipt->stable = quo_tally_would_win(get->plan.sets, disk, get->plan.ws) == QUO_VOTE_WON;
+    quo_plan_note_home(&get->plan, disk, receipt);
 }
 
 /* Whole milliseconds, none of them left out. */

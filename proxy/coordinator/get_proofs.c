@@ -80,6 +80,19 @@ static struct quo_version newest_change(const struct quo_get *get)
     return is_known ? get->fetch.kept_changed : get->query.newest;
 }
 
+/* Returns whether the home's reply, with the others, covers all that the session has seen. */
+static bool is_vouched_by_home(const struct quo_get *get)
+{
+    const struct quo_freshness *fresh = &get->options.fresh;
+    const quo_members heard = QUO_MUTANT(HOME_UNHEARD) ? get->plan.home : get->query.replies.yes;
+
+    if ((heard & get->plan.home) == 0 || fresh->placement != get->plan.placement)
+        return false;
+    if (fresh->low_away == 0 || get->query.newest.hlc > fresh->low_away)
+        return true;
+    return (!fresh->is_away_weak || QUO_MUTANT(AWAY_IS_FIRM)) && has_read_quorum(get);
+}
+
 bool quo_get_is_fresh(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
@@ -90,7 +103,7 @@ bool quo_get_is_fresh(const struct quo_get *get)
         return true;
     if (!quo_version_is_none(fresh->least))
         return quo_version_compare(newest_change(get), fresh->least) >= 0;
-    if (low == 0 || newest.hlc > low)
+    if (low == 0 || newest.hlc > low || is_vouched_by_home(get))
         return true;
     /* A version that is not on a write quorum may be on any single replica. */
     if (fresh->low_weak != 0 && newest.hlc <= fresh->low_weak)

@@ -39,8 +39,9 @@ void quo_plan_init(struct quo_plan *plan, const struct quo_entry *entry,
                         ? add_set(plan, entry, entry->next, QUO_MIN(entry->n_next, ns->n))
                         : 0;
     plan->up = plan->prompt = quo_plan_all(plan);
-    plan->behind = plan->near = plan->probed = plan->early = 0;
+    plan->behind = plan->near = plan->probed = plan->early = plan->home = 0;
     plan->far_us = 0;
+    plan->placement = 0;
     for (uint8_t i = 0; i < plan->count; i++)
         plan->order[i] = i;
 }
@@ -123,4 +124,19 @@ void quo_plan_order(struct quo_plan *plan, const struct quo_health *health, uint
             sort_by_latency(plan->order + begin, filled - begin, health);
     }
     QUO_INVARIANT(filled == plan->count);
+}
+
+void quo_plan_prefer(struct quo_plan *plan, uint8_t member)
+{
+    uint8_t at = 0;
+
+    while (plan->order[at] != member)
+        at++;
+    memmove(plan->order + 1, plan->order, at);
+    plan->order[0] = member;
+}
+
+void quo_plan_note_home(const struct quo_plan *plan, quo_members disk, struct quo_receipt *receipt)
+{
+    receipt->placement = (disk & plan->home) != 0 || QUO_MUTANT(HOME_ASSUMED) ? plan->placement : 0;
 }

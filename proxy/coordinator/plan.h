@@ -27,6 +27,8 @@ struct quo_plan {
     quo_members probed;  /* a slow one that is asked besides, to see whether it still is */
     quo_members early;   /* The member that may get an early accept, if any (distance.h). */
     uint32_t far_us;     /* If every quorum is far away, the longest round trip; otherwise 0. */
+    quo_members home;    /* The member that sessions rely on (api/protocol/tokens.md), if any, */
+    uint64_t placement;  /* and the placement under which it is the home; 0 without one. */
     uint64_t replica[QUO_MEMBERS_MAX]; /* [count] */
     uint8_t order[QUO_MEMBERS_MAX];    /* [count] members in order of contact */
     uint16_t peer[QUO_MEMBERS_MAX];    /* [count] what the driver's transport calls them */
@@ -60,6 +62,12 @@ static inline quo_members quo_plan_all(const struct quo_plan *plan)
 {
     return plan->sets[0] | plan->sets[1];
 }
+
+/* Moves a member to the front of the order of contact. */
+void quo_plan_prefer(struct quo_plan *plan, uint8_t member);
+
+/* Notes in a receipt whether the home is among these members, which have its version on disk. */
+void quo_plan_note_home(const struct quo_plan *plan, quo_members disk, struct quo_receipt *receipt);
 
 /* Notes in a receipt that a member has answered. */
 static inline void quo_plan_answered(const struct quo_plan *plan, uint8_t member,

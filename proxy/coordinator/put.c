@@ -201,11 +201,20 @@ static bool may_yet_be_certain(const struct quo_put *put)
            !quo_put_may_be_hinted(put) && quo_put_waiting(put) != 0;
 }
 
+/* A write that its home has not confirmed would send the session's reads to other zones. */
+static bool awaits_home(const struct quo_put *put)
+{
+    return put->options.home_until_us != 0 && !put->hurried && put->phase == QUO_PUT_STORE &&
+           is_done(put) && (quo_put_waiting(put) & put->plan.home) != 0;
+}
+
 static void judge_store(struct quo_put *put, struct quo_effects *effects)
 {
     enum quo_vote acks = quo_put_vote(put, &put->acks);
     enum quo_vote disk = quo_put_vote(put, &put->disk);
 
+    if (awaits_home(put))
+        return;
     if (acks == QUO_VOTE_WON && disk == QUO_VOTE_WON) {
         quo_put_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
         return;
@@ -424,6 +433,10 @@ static uint64_t patience_us(const struct quo_put *put)
 static void on_timer(struct quo_put *put, const struct quo_event *event,
                      struct quo_effects *effects)
 {
+    if (awaits_home(put) && event->now_us >= put->options.home_until_us) {
+        quo_put_answer(put, QUO_VERDICT_WRITTEN, QUO_APPLIED, effects);
+        return;
+    }
     if (event->now_us >= patience_us(put) && event->now_us < put->deadline_us) {
         hurry(put, effects);
         return;
@@ -521,6 +534,8 @@ uint64_t quo_put_deadline(const struct quo_put *put)
     if (put->answered)
         return put->deadline_us;
     const uint64_t deadline_us = QUO_MIN(put->deadline_us, patience_us(put));
+    if (awaits_home(put))
+        return QUO_MIN(deadline_us, put->options.home_until_us);
     if (put->phase == QUO_PUT_STORE)
         return QUO_MIN(deadline_us, quo_put_hint_deadline(put));
     if (put->phase == QUO_PUT_SLOT)

@@ -27,10 +27,11 @@
 struct quo_put_options {
     struct quo_consistency want;
     uint64_t now_us;
-    uint8_t fallbacks; /* of a sloppy write: nodes that can keep a hint */
-    uint64_t hedge_us; /* of the query phase; UINT64_MAX: never */
-    uint64_t above;    /* hlc: the highest that the session has met; the version is above it */
-    bool adds;         /* to a counter */
+    uint8_t fallbacks;      /* of a sloppy write: nodes that can keep a hint */
+    uint64_t hedge_us;      /* of the query phase; UINT64_MAX: never */
+    uint64_t above;         /* hlc: the highest that the session has met; the version is above it */
+    uint64_t home_until_us; /* Until then it also waits for the home's ack; 0: it does not. */
+    bool adds;              /* to a counter */
     /* Then: of its Idempotency-Key, 0 if it has none. With one it goes to the same slot however
      * often it is sent, since only that slot knows it again. */
     uint64_t key_hash;

@@ -51,6 +51,7 @@ static void fill_receipt(struct quo_put *put)
     receipt->superseded = put->superseded;
     receipt->stable =
         quo_tally_would_win(put->plan.sets, put->disk.yes, put->plan.ws) == QUO_VOTE_WON;
+    quo_plan_note_home(&put->plan, put->disk.yes, receipt);
     if (QUO_MUTANT(RECEIPT_OVERCLAIMS))
         receipt->replies = receipt->acks = receipt->disk = put->plan.n;
 }

@@ -225,6 +225,10 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
     if (is_failure(outcome->verdict) && op->is_started)
         quo_liveness_note_missing(&service->liveness, quo_coordinator_plan(&op->coordinator),
                                   &response.receipt);
+    if (op->is_consensus && service->liveness.placement != 0)
+        quo_liveness_note_home(&service->liveness, op->partition,
+                               quo_routes_entry(&service->routes, op->partition),
+                               &response.receipt);
     response.elapsed_us = quo_mono_us(service->env) - op->started_us;
     response.receipt.took_us = response.elapsed_us;
     memset(&response.record, 0, sizeof response.record);

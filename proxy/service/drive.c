@@ -59,10 +59,13 @@ void quo_drive_plan(struct quo_service *service, uint16_t partition, const struc
                     struct quo_plan *ret)
 {
     quo_plan_init(ret, quo_routes_entry(&service->routes, partition), ns);
+    const uint64_t home = quo_liveness_home(&service->liveness, partition, &ret->entry, ns->n);
+    ret->placement = home != 0 ? service->liveness.placement : 0;
     for (uint8_t i = 0; i < ret->count; i++) {
         int index = quo_liveness_find(&service->liveness, ret->replica[i]);
         QUO_INVARIANT(index >= 0);
         ret->peer[i] = (uint16_t)index;
+        ret->home |= ret->replica[i] == home ? QUO_MEMBER(i) : 0;
     }
     order_plan(service, ret);
     service->rotation++;

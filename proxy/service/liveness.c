@@ -1,5 +1,7 @@
 #include "proxy/service/liveness.h"
 
+#include "quorate/testpoints.h"
+
 _Static_assert(QUO_LIVENESS_TABLE >= 4 * QUO_NODES_MAX, "at most a quarter full");
 
 #define LATENCY_MAX_US 1000000u
@@ -8,7 +10,7 @@ _Static_assert(QUO_LIVENESS_TABLE >= 4 * QUO_NODES_MAX, "at most a quarter full"
 #define SLOW_PARTS 8u
 
 /* Replica ids are random already. */
-static uint32_t home(uint64_t replica)
+static uint32_t slot_of(uint64_t replica)
 {
     return (uint32_t)(replica ^ replica >> 32) % QUO_LIVENESS_TABLE;
 }
@@ -21,6 +23,33 @@ void quo_liveness_init(struct quo_liveness *liveness, const struct quo_map *map,
     quo_liveness_follow_map(liveness);
 }
 
+static bool is_near(const struct quo_liveness *liveness, uint64_t replica)
+{
+    const int index = quo_liveness_find(liveness, replica);
+
+    return index >= 0 && liveness->near[index];
+}
+
+/* Proxies of one zone must agree on this. Unless the map lists its entries, their epochs depend on
+ * when a process started, so the digest takes which replicas are near in their place. */
+static uint64_t digest_placement(const struct quo_liveness *liveness)
+{
+    const struct quo_map *map = liveness->map;
+    uint64_t digest = map->entries_digest;
+    bool has_near = false;
+
+    for (uint32_t p = 0; p < map->partition_count; p++) {
+        struct quo_entry entry = map->entries[p];
+        entry.epoch = 0;
+        for (uint8_t i = 0; i < entry.n; i++)
+            entry.epoch |= (uint32_t)is_near(liveness, entry.replicas[i]) << i;
+        has_near |= entry.epoch != 0;
+        entry.epoch = QUO_MUTANT(HOME_OF_ANY_ZONE) ? 0 : entry.epoch;
+        digest = quo_entry_digest(digest, (uint16_t)p, &entry);
+    }
+    return has_near ? digest | 1 : 0;
+}
+
 void quo_liveness_follow_map(struct quo_liveness *liveness)
 {
     const struct quo_map *map = liveness->map;
@@ -29,16 +58,17 @@ void quo_liveness_follow_map(struct quo_liveness *liveness)
     for (uint32_t i = 0; i < map->node_count; i++) {
         liveness->near[i] =
             quo_liveness_has_zone(liveness) && strcmp(map->nodes[i].zone, liveness->zone) == 0;
-        uint32_t at = home(map->nodes[i].replica);
+        uint32_t at = slot_of(map->nodes[i].replica);
         while (liveness->table[at] != 0)
             at = (at + 1) % QUO_LIVENESS_TABLE;
         liveness->table[at] = (uint16_t)(i + 1);
     }
+    liveness->placement = digest_placement(liveness);
 }
 
 int quo_liveness_find(const struct quo_liveness *liveness, uint64_t replica)
 {
-    uint32_t at = home(replica);
+    uint32_t at = slot_of(replica);
 
     while (liveness->table[at] != 0) {
         int index = liveness->table[at] - 1;
@@ -76,6 +106,30 @@ static bool has_answered(const struct quo_receipt *receipt, uint64_t replica)
             return true;
     }
     return false;
+}
+
+uint64_t quo_liveness_home(const struct quo_liveness *liveness, uint16_t partition,
+                           const struct quo_entry *entry, uint8_t n)
+{
+    const struct quo_entry *mapped = &liveness->map->entries[partition];
+
+    if (liveness->placement == 0 || entry->state != QUO_ENTRY_NORMAL ||
+        (!quo_entry_same_replicas(entry, mapped) && !QUO_MUTANT(HOME_OF_ANY_ENTRY)))
+        return 0;
+    for (uint8_t i = 0; i < QUO_MIN(entry->n, n); i++) {
+        if (is_near(liveness, entry->replicas[i]))
+            return entry->replicas[i];
+    }
+    return entry->replicas[0];
+}
+
+/* The receipt does not say which replicas have the version, unless all that answered do. */
+void quo_liveness_note_home(const struct quo_liveness *liveness, uint16_t partition,
+                            const struct quo_entry *entry, struct quo_receipt *receipt)
+{
+    if (receipt->disk == receipt->replies && receipt->epoch == entry->epoch &&
+        has_answered(receipt, quo_liveness_home(liveness, partition, entry, receipt->n)))
+        receipt->placement = liveness->placement;
 }
 
 void quo_liveness_note_missing(const struct quo_liveness *liveness, const struct quo_plan *plan,

@@ -19,7 +19,8 @@ struct quo_liveness {
     const char *zone;                     /* in which the proxy runs; NULL: nobody says */
     struct quo_peer peers[QUO_NODES_MAX]; /* by index in the map */
     bool near[QUO_NODES_MAX];             /* likewise: in the same zone */
-    uint16_t table[QUO_LIVENESS_TABLE];   /* index + 1 by replica id; 0: empty */
+    uint64_t placement; /* This digest determines the home of every key; 0: no node is near. */
+    uint16_t table[QUO_LIVENESS_TABLE]; /* index + 1 by replica id; 0: empty */
 };
 
 static inline bool quo_liveness_has_zone(const struct quo_liveness *liveness)
@@ -36,6 +37,15 @@ void quo_liveness_follow_map(struct quo_liveness *liveness);
 int quo_liveness_find(const struct quo_liveness *liveness, uint64_t replica);
 /* Whether this replica can be reached. False for an unknown one. */
 bool quo_liveness_is_up(const struct quo_liveness *liveness, uint64_t replica);
+
+/* Returns the home of a key that has the first `n` replicas of its partition's newest entry, or 0
+ * if it has none (api/protocol/tokens.md). */
+uint64_t quo_liveness_home(const struct quo_liveness *liveness, uint16_t partition,
+                           const struct quo_entry *entry, uint8_t n);
+/* Notes in the receipt of a consensus write, which another loop may have run, whether the home has
+ * its version. `entry` is the partition's newest. */
+void quo_liveness_note_home(const struct quo_liveness *liveness, uint16_t partition,
+                            const struct quo_entry *entry, struct quo_receipt *receipt);
 
 void quo_liveness_up(struct quo_liveness *liveness, uint64_t peer);
 void quo_liveness_down(struct quo_liveness *liveness, uint64_t peer);

@@ -15,13 +15,23 @@ static uint64_t hedge_us(const struct quo_service *service)
     return service->hedge.percent == 0 ? UINT64_MAX : quo_hedge_delay_us(&service->hedge);
 }
 
+/* Returns how long an operation at level session waits for its home alone: a twentieth of its time,
+ * or 0 if it has no home that is up, prompt and caught up. */
+static uint64_t home_wait_us(const struct quo_op *op, const struct quo_plan *plan)
+{
+    const quo_members ready = plan->home & plan->prompt & (quo_members)~plan->behind;
+
+    return op->want.level == QUO_LEVEL_SESSION && ready != 0 ? op->want.timeout_ms * UINT64_C(50)
+                                                             : 0;
+}
+
 static void init_get(struct quo_service *service, struct quo_op *op, const struct quo_plan *plan)
 {
     const uint64_t seed = quo_random(service->env);
     struct quo_get_options options = {
         .want = op->want,
         .now_us = op->started_us,
-        .hedge_us = hedge_us(service),
+        .hedge_us = QUO_MAX(hedge_us(service), home_wait_us(op, plan)),
         .spread_us = quo_hedge_typical_us(&service->hedge),
         .seed = seed,
         .settle = op->type == QUO_REQUEST_SETTLE,
@@ -41,6 +51,7 @@ static void init_get(struct quo_service *service, struct quo_op *op, const struc
 
 static void init_put(struct quo_service *service, struct quo_op *op, const struct quo_plan *plan)
 {
+    const uint64_t wait_us = home_wait_us(op, plan);
     struct quo_put_options options = {
         .want = op->want,
         .now_us = op->started_us,
@@ -48,6 +59,7 @@ static void init_put(struct quo_service *service, struct quo_op *op, const struc
             op->want.sloppy ? quo_hinter_fallbacks(service, op->partition)->count : (uint8_t)0,
         .hedge_us = hedge_us(service),
         .above = op->above,
+        .home_until_us = wait_us != 0 ? op->started_us + wait_us : 0,
         .adds = op->type == QUO_REQUEST_ADD,
         .key_hash = quo_addition_key_hash(op),
         .is_new = op->naming != QUO_NAMED_BY_KEY,
@@ -157,7 +169,9 @@ static void start(struct quo_service *service, struct quo_op *op)
     struct quo_plan plan;
 
     quo_drive_plan_of(service, op, &plan);
-    if (quo_op_queries(op))
+    if (home_wait_us(op, &plan) != 0)
+        quo_plan_prefer(&plan, quo_members_at(plan.home, 0));
+    else if (quo_op_queries(op))
         quo_drive_probe(service, &plan);
     if (quo_op_is_read(op))
         init_get(service, op, &plan);

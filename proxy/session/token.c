@@ -1,5 +1,7 @@
 #include "proxy/session/token.h"
 
+#include "quorate/testpoints.h"
+
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
@@ -37,6 +39,24 @@ static void evict(struct quo_token *token, const struct quo_token_entry *entry)
     uint64_t *low = entry->is_firm ? &token->low_firm : &token->low_weak;
 
     *low = QUO_MAX(*low, entry->seen.hlc);
+    if (entry->is_home || QUO_MUTANT(AWAY_FORGOTTEN))
+        return;
+    token->low_away = QUO_MAX(token->low_away, entry->seen.hlc);
+    token->is_away_weak |= !entry->is_firm;
+}
+
+/* The new homes are not known to have anything that the session has seen so far. */
+static void adopt_placement(struct quo_token *token, uint64_t placement)
+{
+    if (token->placement == placement && placement != 0)
+        return;
+    token->placement = placement;
+    if (QUO_MUTANT(HOME_TAKES_OVER))
+        return;
+    token->low_away = low_of(token);
+    token->is_away_weak = token->low_weak != 0;
+    for (uint8_t i = 0; i < token->count; i++)
+        token->entries[i].is_home = false;
 }
 
 /* Entries of up to two tokens, before it is decided which are listed. */
@@ -81,8 +101,10 @@ static void put(struct pool *pool, const struct quo_token_entry *entry)
         if (listed->key != entry->key)
             continue;
         int order = quo_version_compare(entry->seen, listed->seen);
-        if (order == 0)
+        if (order == 0) {
             listed->is_firm |= entry->is_firm;
+            listed->is_home |= entry->is_home;
+        }
         if (order <= 0)
             return;
         remove_at(pool, i);
@@ -95,7 +117,9 @@ static void put(struct pool *pool, const struct quo_token_entry *entry)
  * of that very key: it is not listed either. */
 static void list(struct quo_token *token, struct pool *pool)
 {
-    while (pool->count > QUO_TOKEN_ENTRIES_MAX ||
+    const uint8_t room = QUO_TOKEN_ENTRIES_MAX - (token->placement != 0 ? 1 : 0);
+
+    while (pool->count > room ||
            (pool->count > 0 && pool->entries[pool->count - 1].seen.hlc <= low_of(token)))
         evict(token, &pool->entries[--pool->count]);
     token->count = pool->count;
@@ -110,13 +134,17 @@ static struct pool pool_of(const struct quo_token *token)
     return pool;
 }
 
-void quo_token_add(struct quo_token *token, uint64_t key, struct quo_version version, bool is_firm)
+void quo_token_add(struct quo_token *token, uint64_t key, struct quo_version version, bool is_firm,
+                   uint64_t placement)
 {
-    const struct quo_token_entry entry = {key, {version.hlc, version.node & NODE_BITS}, is_firm};
-    struct pool pool = pool_of(token);
+    const struct quo_token_entry entry = {
+        key, {version.hlc, version.node & NODE_BITS}, is_firm, placement != 0};
 
     if (version.hlc == 0)
         return;
+    if (placement != 0)
+        adopt_placement(token, placement);
+    struct pool pool = pool_of(token);
     quo_token_raise(token, version.hlc);
     put(&pool, &entry);
     list(token, &pool);
@@ -124,10 +152,16 @@ void quo_token_add(struct quo_token *token, uint64_t key, struct quo_version ver
 
 void quo_token_merge(struct quo_token *token, const struct quo_token *other)
 {
-    struct pool pool = pool_of(token);
+    struct quo_token theirs = *other;
 
-    for (uint8_t i = 0; i < other->count; i++)
-        put(&pool, &other->entries[i]);
+    /* Either placement would be safe. Taking the higher one makes the order irrelevant. */
+    adopt_placement(token, QUO_MAX(token->placement, theirs.placement));
+    adopt_placement(&theirs, token->placement);
+    struct pool pool = pool_of(token);
+    for (uint8_t i = 0; i < theirs.count; i++)
+        put(&pool, &theirs.entries[i]);
+    token->low_away = QUO_MAX(token->low_away, theirs.low_away);
+    token->is_away_weak |= theirs.is_away_weak;
     quo_token_raise(token, other->max_hlc);
     token->low_firm = QUO_MAX(token->low_firm, other->low_firm);
     token->low_weak = QUO_MAX(token->low_weak, other->low_weak);

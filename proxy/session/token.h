@@ -9,6 +9,9 @@
  * read quorum shows it. Others, such as an eventual write with one ack, may be on a single replica.
  * There is a watermark for each.
  *
+ * For a proxy in a zone, one replica of each key is its home. A version that its home is not known
+ * to have is away, and a third watermark covers the evicted ones among those.
+ *
  * As bytes, integers big-endian; as text, base64url (RFC 4648 section 5) without padding:
  *
  *   u8  format (1)
@@ -16,6 +19,9 @@
  *   u64 max_hlc, u64 low_firm, u64 low_weak
  *   u8  a bit for each entry: firm
  *   then for each entry, newest first: u64 hash of the key, u64 hlc, u16 top bits of node
+ *   then, with a placement, in the shape of one more firm entry: u64 placement, u64 low_away,
+ *       u16 a bit for each entry: at home, and the top bit: is_away_weak. Its hlc is not above both
+ *       watermarks, which tells it from an entry and makes older releases drop it.
  *   16  HMAC-SHA256 of all before (RFC 2104), truncated
  *
  * Pure, but that the HMAC is libcrypto's.
@@ -39,6 +45,7 @@ struct quo_token_entry {
     uint64_t key;            /* quo_token_key */
     struct quo_version seen; /* of its node the top 16 bits, the others 0 */
     bool is_firm;
+    bool is_home; /* The key's home under the token's placement has it, or something newer. */
 };
 
 /* All zero: the token of a session that begins. */
@@ -46,6 +53,9 @@ struct quo_token {
     uint64_t max_hlc;  /* the highest met; a write of the session is above it */
     uint64_t low_firm; /* the highest of what was evicted; 0: nothing was */
     uint64_t low_weak;
+    uint64_t placement; /* This says which replicas are the homes; 0: there are none. */
+    uint64_t low_away;  /* With a placement: the highest evicted version that is away, */
+    bool is_away_weak;  /* and whether any of those is not firm. */
     uint8_t count;
     struct quo_token_entry entries[QUO_TOKEN_ENTRIES_MAX]; /* newest first, all above both lows */
 };
@@ -74,8 +84,10 @@ uint64_t quo_token_key(uint32_t namespace_id, struct quo_slice key);
  * the bits of its node that a token has no room for are 0. */
 bool quo_token_find(const struct quo_token *token, uint64_t key, struct quo_version *ret);
 
-/* The session met this version of the key, by a read or a write; none: nothing. */
-void quo_token_add(struct quo_token *token, uint64_t key, struct quo_version version, bool is_firm);
+/* The session met this version of the key, by a read or a write; none: nothing. `placement` is
+ * that under which the key's home has the version, or 0 if it is away. The token adopts it. */
+void quo_token_add(struct quo_token *token, uint64_t key, struct quo_version version, bool is_firm,
+                   uint64_t placement);
 
 /* A write of the session may have taken effect, or may yet, at this hlc: later ones are above. */
 void quo_token_raise(struct quo_token *token, uint64_t hlc);

@@ -10,6 +10,7 @@
 
 #define FORMAT 1u
 #define FIRM_AT 29u
+#define AWAY_WEAK 0x8000u
 #define MAC_WHOLE 32u /* bytes, before it is truncated */
 
 _Static_assert(QUO_TOKEN_ENTRIES_MAX == 8, "one bit for each entry, in one byte");
@@ -70,6 +71,7 @@ static enum quo_status sign(const uint8_t *raw, size_t size, const struct quo_to
 static size_t write_raw(const struct quo_token *token, uint32_t cluster, uint8_t *out)
 {
     uint8_t *at = out + QUO_TOKEN_HEAD;
+    unsigned homes = token->is_away_weak ? AWAY_WEAK : 0;
 
     out[0] = FORMAT;
     quo_put_u32(out + 1, cluster);
@@ -84,8 +86,16 @@ static size_t write_raw(const struct quo_token *token, uint32_t cluster, uint8_t
         quo_put_u64(at, entry->key);
         quo_put_u64(at + 8, entry->seen.hlc);
         quo_put_u16(at + 16, (uint16_t)(entry->seen.node >> 48));
+        homes |= (unsigned)entry->is_home << i;
     }
-    return (size_t)(at - out);
+    if (token->placement == 0)
+        return (size_t)(at - out);
+    QUO_INVARIANT(token->count < QUO_TOKEN_ENTRIES_MAX);
+    out[FIRM_AT] |= (uint8_t)(1u << token->count);
+    quo_put_u64(at, token->placement);
+    quo_put_u64(at + 8, token->low_away);
+    quo_put_u16(at + 16, (uint16_t)homes);
+    return (size_t)(at - out) + QUO_TOKEN_ENTRY;
 }
 
 enum quo_status quo_token_encode(const struct quo_token *token,
@@ -105,19 +115,29 @@ enum quo_status quo_token_encode(const struct quo_token *token,
  * is no reason to read beyond an end. */
 static void read_raw(const uint8_t *raw, size_t size, struct quo_token *ret)
 {
-    const size_t count = (size - QUO_TOKEN_HEAD) / QUO_TOKEN_ENTRY;
+    const uint8_t *last = raw + size - QUO_TOKEN_ENTRY;
+    size_t count = (size - QUO_TOKEN_HEAD) / QUO_TOKEN_ENTRY;
     struct quo_token lows = {
         .max_hlc = quo_get_u64(raw + 5),
         .low_firm = quo_get_u64(raw + 13),
         .low_weak = quo_get_u64(raw + 21),
     };
+    unsigned homes = 0;
 
+    if (count > 0 && quo_get_u64(last + 8) <= QUO_MAX(lows.low_firm, lows.low_weak)) {
+        count--;
+        homes = quo_get_u16(last + 16);
+        lows.placement = quo_get_u64(last);
+        lows.low_away = quo_get_u64(last + 8);
+        lows.is_away_weak = (homes & AWAY_WEAK) != 0;
+    }
     memset(ret, 0, sizeof *ret);
     for (size_t i = 0; i < count; i++) {
         const uint8_t *at = raw + QUO_TOKEN_HEAD + i * QUO_TOKEN_ENTRY;
         struct quo_version seen = {quo_get_u64(at + 8), (uint64_t)quo_get_u16(at + 16) << 48};
 
-        quo_token_add(ret, quo_get_u64(at), seen, (raw[FIRM_AT] >> i & 1) != 0);
+        quo_token_add(ret, quo_get_u64(at), seen, (raw[FIRM_AT] >> i & 1) != 0,
+                      (homes >> i & 1) != 0 ? lows.placement : 0);
     }
     quo_token_raise(ret, QUO_MAX(lows.low_firm, lows.low_weak));
     quo_token_merge(ret, &lows);

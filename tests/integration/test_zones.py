@@ -6,6 +6,8 @@ import subprocess
 import time
 import unittest
 
+import beat
+from client import target
 from cluster import PATIENCE, ROOT, Cluster, Threads, wait_until
 
 WRITERS, PARTITIONS = 4, 64
@@ -82,6 +84,64 @@ class Fire(ZonesTest):
         wait_until(lambda: self.load.problems or all(
             len(orders) >= count + MORE for orders, count in zip(self.orders, before)),
             60, "orders go on")
+
+
+class Sessions(ZonesTest):
+    """The first proxy is in zone a, and the second in none."""
+
+    KEYS = 40
+
+    def setUp(self):
+        self.start_cluster(3, has_zones=True)
+        proxy = self.cluster.proxies[0]
+        proxy.terminate()
+        with proxy.config.open("a") as config:
+            config.write('zone = "a";\n')
+        proxy.start()
+        self.client, self.token = self.cluster.client(), None
+        self.keys = [f"key-{number}" for number in range(self.KEYS)]
+
+    def ask(self, method, key, client=None, body=None):
+        headers = {"Session-Token": self.token} if self.token else {}
+        answer = (client or self.client).request(
+            method, target("default", key, "level=session&timeout=60s"), body=body, headers=headers)
+        self.token = answer.headers["Session-Token"]
+        return answer
+
+    def is_at_home(self):
+        """A proxy avoids a node until it knows that the node has caught up."""
+        with beat.standing():
+            answers = [self.ask("GET", "absent") for _ in range(6)]
+        return all('zones=("a")' in answer.headers["consistency-receipt"] for answer in answers)
+
+    def assert_reads_stay(self):
+        for key in self.keys:
+            answer = self.ask("GET", key)
+            self.assertEqual((answer.status, answer.body), (200, key.encode()), answer)
+            self.assertEqual((answer.receipt["replies"], answer.receipt["rtt"]), (1, 1), answer)
+            self.assertIn('zones=("a")', answer.headers["consistency-receipt"])
+
+    def test_reads_of_many_keys_stay_in_the_zone(self):
+        for key in self.keys[::2]:
+            self.assertEqual(self.client.put(key, key.encode(), "level=all").status, 204)
+        wait_until(self.is_at_home, 60, "the proxy reads from its own zone")
+        with beat.standing():
+            for key in self.keys[1::2]:
+                self.assertEqual(self.ask("PUT", key, body=key).status, 204)
+            self.assert_reads_stay()
+            self.assertEqual(self.ask("GET", "absent").receipt["replies"], 1)
+            # A proxy that knows of no homes takes the token, and needs all replicas.
+            answer = self.ask("GET", self.keys[0], self.cluster.client(1))
+            self.assertEqual((answer.status, answer.receipt["replies"]), (200, 3), answer)
+
+            self.token = None
+            self.zones["c"][0].kill()
+            self.assert_reads_stay()
+            self.assert_reads_stay()
+
+        # What the session has seen may be on the node of its own zone alone.
+        self.zones["a"][0].kill()
+        self.assertEqual(self.ask("GET", self.keys[0]).slug, "session-unsatisfied")
 
 
 class Names(ZonesTest):

@@ -88,6 +88,19 @@ static void judge_answered(const struct claim *c)
     }
 }
 
+/* Returns the first replica in the proxy's zone, or else the first of all. */
+static uint64_t home_of(const struct claim *c)
+{
+    const struct sim_process *p = sim_proxy(c->sim, c->op->proxy);
+    for (uint8_t i = 0; i < limit_n(c, c->entry.n); i++) {
+        const int node = quo_map_node(p->map, c->entry.replicas[i]);
+        if (node >= 0 &&
+            strcmp(p->map->nodes[node].zone, sim_zone_of_proxy(c->sim, c->op->proxy)) == 0)
+            return c->entry.replicas[i];
+    }
+    return c->entry.replicas[0];
+}
+
 static void judge_acks(const struct claim *c)
 {
     const struct quo_receipt *r = &c->response->receipt;
@@ -107,6 +120,8 @@ static void judge_acks(const struct claim *c)
         overclaims(c, "%u acks on disk, but %u disks hold the version", r->disk, disk);
     if (r->stable && !on_quorum(c, c->sim->swarm.ws))
         overclaims(c, "stable, but the version is on no write quorum");
+    if (r->placement != 0 && !at_least(c, home_of(c), true))
+        overclaims(c, "at home, but the home's disk lacks the version");
 }
 
 static void judge_write(const struct claim *c)

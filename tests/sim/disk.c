@@ -769,7 +769,7 @@ void sim_disk_forget(struct sim_disk *disk, bool to_copy)
     disk->forgot = disk->is_behind = true;
     disk->passed = 0;
     sim_oracle_forgot(sim_world, disk->node);
-    sim_session_forgot(sim_world, had);
+    sim_session_forgot(sim_world, had, 1);
 }
 
 bool sim_disk_is_damaged(const struct sim_disk *disk, uint32_t key)
@@ -841,7 +841,7 @@ void sim_disk_damage(struct sim_disk *disk, enum quo_family family, uint32_t key
     for (uint32_t i = 0; i < SIM_KEYS_MAX; i++)
         if ((lost & 1u << i) != 0)
             sim_oracle_lost(sim_world, disk, i);
-    sim_session_forgot(sim_world, had);
+    sim_session_forgot(sim_world, had, sim_world->swarm.ws - 1u);
     if (disk->watcher != NULL)
         tell_of_hole(disk, hole);
 }

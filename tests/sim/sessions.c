@@ -4,7 +4,8 @@
 #include "proxy/http/common/session.h"
 #include "sim.h"
 
-#define VISIT_PERMILLE 80u /* of operations, after which a session has met many other keys */
+#define VISIT_PERMILLE 80u        /* of operations, after which a session has met many other keys */
+#define VISIT_HOMES_PERMILLE 400u /* Homes matter only for keys that are no longer listed. */
 #define VISIT_KEYS QUO_TOKEN_ENTRIES_MAX
 
 bool sim_session_has(const struct sim *sim, const struct sim_op *op)
@@ -34,7 +35,8 @@ static void visit(struct sim *sim, struct quo_token *token)
 {
     struct quo_version version = {.hlc = token->max_hlc, .node = UINT64_C(1) << 48};
     for (uint32_t i = 0; i < VISIT_KEYS; i++)
-        quo_token_add(token, sim_random(&sim->rng), version, sim_chance(&sim->rng, 500));
+        quo_token_add(token, sim_random(&sim->rng), version, sim_chance(&sim->rng, 500),
+                      token->placement);
 }
 
 static struct quo_version newest_on_disks(const struct sim *sim, uint32_t key)
@@ -45,15 +47,28 @@ static struct quo_version newest_on_disks(const struct sim *sim, uint32_t key)
     return newest;
 }
 
-void sim_session_forgot(struct sim *sim, const struct quo_version *had)
+static uint32_t count_copies(const struct sim *sim, const struct sim_known_version *known)
+{
+    uint32_t count = 0;
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
+        count +=
+            quo_version_compare(sim_disk_version(&sim->disks[n], known->key), known->version) >= 0;
+    return count;
+}
+
+void sim_session_forgot(struct sim *sim, const struct quo_version *had, uint32_t copies)
 {
     struct quo_version left[SIM_KEYS_MAX];
     for (uint32_t key = 0; key < SIM_KEYS_MAX; key++)
         left[key] = newest_on_disks(sim, key);
     for (uint32_t i = 0; i < SIM_VERSIONS_MAX; i++) {
         struct sim_known_version *known = &sim->versions[i];
-        if (known->life == sim->life && known->key < SIM_KEYS_MAX &&
-            quo_version_compare(known->version, left[known->key]) > 0 &&
+        if (known->life != sim->life || known->key >= SIM_KEYS_MAX)
+            continue;
+        if (quo_version_compare(known->version, had[known->key]) <= 0 &&
+            count_copies(sim, known) < copies)
+            known->was_lost = true;
+        if (quo_version_compare(known->version, left[known->key]) > 0 &&
             quo_version_compare(known->version, had[known->key]) < 0)
             known->superseder = had[known->key];
     }
@@ -77,7 +92,8 @@ void sim_session_learn(struct sim *sim, const struct sim_op *op,
         clear_loss(sim, op->seen.key, response->receipt.version);
     struct quo_token *token = &sim->tokens[op->client];
     quo_session_learn(token, name_of(op->seen.key), response);
-    if (may_forget(sim) && !sim->healing && sim_chance(&sim->rng, VISIT_PERMILLE))
+    const uint32_t permille = token->placement != 0 ? VISIT_HOMES_PERMILLE : VISIT_PERMILLE;
+    if (may_forget(sim) && !sim->healing && sim_chance(&sim->rng, permille))
         visit(sim, token);
 }
 
@@ -91,9 +107,12 @@ bool sim_session_wants(const struct sim *sim, uint32_t client, uint32_t key,
  * fewer than a write quorum have taken leaves with them in a move, and with their disks. */
 static bool has_left(struct sim *sim, const struct quo_history_op *seen)
 {
-    if (quo_version_is_none(seen->version))
+    if (quo_version_is_none(seen->version) || seen->session == 0)
         return false;
     const struct sim_known_version *known = sim_oracle_know(sim, seen->key, seen->version);
+    /* A home that could not get it back shows less, even if it turns up elsewhere later. */
+    if (known->was_lost && sim->tokens[seen->session - 1].placement != 0)
+        return true;
     /* No disk ever had it, as one had something newer: where that went, both did. */
     if (known->holders == 0 && !quo_version_is_none(known->superseder))
         known = sim_oracle_know(sim, seen->key, known->superseder);

@@ -542,11 +542,13 @@ struct sim_swarm {
     uint32_t spares;  /* nodes that are not in the cluster at first */
     uint32_t plan_us, move_us, silent_us; /* between plans; a mover's steps; before it gives up */
     uint32_t cancel_permille, mover_dies_permille;
-    uint32_t zones;                      /* that nodes are in, by their number; 0: there are none */
-    bool is_told_zones;                  /* by some plan; else they are there from the beginning */
-    bool reuses_name;                    /* at the end a namespace is removed and added again */
-    bool resizes;                        /* plans change the number of replicas */
-    uint32_t sessions;                   /* of the clients, so many have one */
+    uint32_t zones;       /* that nodes are in, by their number; 0: there are none */
+    bool is_told_zones;   /* by some plan; else they are there from the beginning */
+    bool reuses_name;     /* at the end a namespace is removed and added again */
+    bool resizes;         /* plans change the number of replicas */
+    uint32_t fixed_zones; /* Nodes are in so many zones in a seed without plans; 0: in none. */
+    uint32_t home_zones;  /* Proxies are in so many zones, so keys have homes; 0: in none. */
+    uint32_t sessions;    /* of the clients, so many have one */
     uint32_t wait_permille, wait_max_ms; /* of reads, that wait for a change, and how long */
     uint32_t fallback_permille;          /* of requests, that take less than they ask for */
     uint32_t bounded_permille;           /* of reads, that may be old by some time */
@@ -622,6 +624,7 @@ struct sim_known_version {
     bool accepted; /* some node took it */
     bool hinted;   /* some node was asked to keep it for another one */
     bool chosen;   /* enough of them */
+    bool was_lost; /* A disk forgot it when too few others had it to be sure to give it back. */
     uint8_t key;
     uint8_t holders;         /* nodes on whose disk it is or was */
     uint8_t forgot;          /* of them, those whose disk was set back since, or emptied */
@@ -947,8 +950,9 @@ void sim_session_learn(struct sim *sim, const struct sim_op *op,
 /* Whether the token of the client lists the key, and with which version. */
 bool sim_session_wants(const struct sim *sim, uint32_t client, uint32_t key,
                        struct quo_version *ret);
-/* A disk was set back, or emptied; it had these versions, one for each key. */
-void sim_session_forgot(struct sim *sim, const struct quo_version *had);
+/* A disk was set back, or emptied; it had these versions, one for each key. It is sure to get
+ * back those that are on `copies` other disks. */
+void sim_session_forgot(struct sim *sim, const struct quo_version *had, uint32_t copies);
 void sim_session_verdict(struct sim *sim);
 
 /* waits.c */
@@ -1123,7 +1127,7 @@ void sim_move_finish(struct sim *sim);
 void sim_namespaces_play(struct sim *sim);
 
 /* zones.c */
-/* Returns the zone of a proxy, or NULL if the seed has no distant places. */
+/* Returns the zone of a proxy, or NULL if the seed has neither distant places nor homes. */
 const char *sim_zone_of_proxy(const struct sim *sim, uint32_t proxy);
 /* Returns how long a message travels between the places of two processes, given by index. */
 uint64_t sim_zone_way_us(const struct sim *sim, uint32_t from, uint32_t to);

@@ -322,6 +322,19 @@ static void draw_zones(uint64_t seed, struct sim_swarm *s)
         s->weight_fault[SIM_FAULT_ZONE] = (uint32_t)sim_between(&rng, 1, 5);
 }
 
+/* Proxies are in zones, so that sessions rely on the homes of their keys. Mostly all are in one,
+ * since a token starts anew in another. This has its own random numbers too. */
+static void draw_homes(uint64_t seed, struct sim_swarm *s)
+{
+    struct sim_rng rng;
+    sim_rng_seed(&rng, seed ^ 0x686f6d65);
+    if (s->sessions == 0 || s->trips_us[0] != 0 || (s->move && s->zones == 0) ||
+        !sim_chance(&rng, has_consensus(s) ? 200 : 600))
+        return;
+    s->home_zones = sim_chance(&rng, 600) ? 1 : 2;
+    s->fixed_zones = s->move ? 0 : (uint32_t)sim_between(&rng, 2, 4);
+}
+
 /* Plans that change how many replicas partitions have. Likewise. */
 static void draw_resizes(uint64_t seed, struct sim_swarm *s)
 {
@@ -528,6 +541,7 @@ struct sim_swarm sim_swarm_draw(uint64_t seed, enum quo_kind kind)
     draw_boots(seed, &s);
     draw_moves(seed, &s);
     draw_zones(seed, &s);
+    draw_homes(seed, &s);
     draw_resizes(seed, &s);
     draw_name_reuse(seed, &s);
     draw_waits(seed, &s);
@@ -582,7 +596,7 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
     if (s->keyed_max < QUO_RING_KEYED_WANTED)
         fprintf(out, ", notes beyond %" PRIu32 " keys", s->keyed_max);
     if (s->sessions > 0)
-        fprintf(out, ", %" PRIu32 " sessions", s->sessions);
+        fprintf(out, ", %" PRIu32 " sessions%s", s->sessions, s->home_zones > 0 ? " in zones" : "");
     if (s->wait_permille > 0)
         fprintf(out, ", %" PRIu32 "/1000 of reads wait, up to %" PRIu32 " ms", s->wait_permille,
                 s->wait_max_ms);

@@ -11,9 +11,11 @@ static uint32_t zone_of(const struct sim *sim, uint64_t replica)
 
 void sim_zone_name(const struct sim *sim, uint32_t node, bool has_zones, struct quo_node_info *info)
 {
+    const uint32_t zones = QUO_MAX(sim->swarm.zones, sim->swarm.fixed_zones);
+
     memset(info->zone, 0, sizeof info->zone);
-    if (sim->swarm.zones > 0 && has_zones)
-        info->zone[0] = (char)('a' + node % sim->swarm.zones);
+    if (zones > 0 && has_zones)
+        info->zone[0] = (char)('a' + node % zones);
 }
 
 /* The loops of a proxy are in the same place. */
@@ -27,6 +29,8 @@ const char *sim_zone_of_proxy(const struct sim *sim, uint32_t proxy)
 {
     static const char *const names[SIM_PLACES] = {"a", "b", "c"};
 
+    if (sim->swarm.home_zones > 0)
+        return names[proxy / sim->swarm.loops % sim->swarm.home_zones];
     return sim->swarm.trips_us[0] != 0 ? names[place_of(sim, sim_proxy_index(proxy))] : NULL;
 }
 

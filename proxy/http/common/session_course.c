@@ -21,6 +21,9 @@ void quo_session_ask(const struct quo_token *token, uint64_t key, struct quo_req
     } else if (is_session && !quo_token_find(token, key, &operation->fresh.least)) {
         operation->fresh.low_firm = token->low_firm;
         operation->fresh.low_weak = token->low_weak;
+        operation->fresh.placement = token->placement;
+        operation->fresh.low_away = token->low_away;
+        operation->fresh.is_away_weak = token->is_away_weak;
     }
 }
 
@@ -33,15 +36,15 @@ void quo_session_learn(struct quo_token *token, uint64_t key, const struct quo_r
     case QUO_VERDICT_WRITTEN:
         if (response->is_consensus)
             shown = response->change.changed;
-        quo_token_add(token, key, shown, receipt->stable);
+        quo_token_add(token, key, shown, receipt->stable, receipt->placement);
         break;
     case QUO_VERDICT_DECLINED:
         /* A write that its condition forbids has read the key. */
-        quo_token_add(token, key, response->record.changed, receipt->stable);
+        quo_token_add(token, key, response->record.changed, receipt->stable, receipt->placement);
         break;
     case QUO_VERDICT_FOUND:
     case QUO_VERDICT_ABSENT:
-        quo_token_add(token, key, shown, receipt->stable);
+        quo_token_add(token, key, shown, receipt->stable, receipt->placement);
         break;
     case QUO_VERDICT_TIMEOUT:
         /* It may be there, so what comes later must be above it. */

@@ -364,8 +364,9 @@ static void run_start(struct script *s, const struct words *w)
             .seed = number(w, "seed", 1),
             .settle = flag(w, "settle"),
             .look_further = flag(w, "look"),
-            .fresh = {version(number(w, "least", 0)), number(w, "low-firm", 0),
-                      number(w, "low-weak", 0)},
+            .fresh = {.least = version(number(w, "least", 0)),
+                      .low_firm = number(w, "low-firm", 0),
+                      .low_weak = number(w, "low-weak", 0)},
         };
         quo_coordinator_get(&s->c, &plan, &o);
     } else {

@@ -13,7 +13,7 @@ static int make_texts(void **state)
     for (uint64_t i = 0; i < 3; i++) {
         struct quo_token token = {0};
 
-        quo_token_add(&token, 100 + i, (struct quo_version){10 + i, 0}, true);
+        quo_token_add(&token, 100 + i, (struct quo_version){10 + i, 0}, true, 0);
         assert_int_equal(quo_token_encode(&token, &secret, texts[i]), QUO_OK);
     }
     return 0;
@@ -143,7 +143,7 @@ TEST(an_operation_heeds_the_token)
     struct quo_request put = {.type = QUO_REQUEST_PUT};
     struct quo_token token = {.low_firm = 5, .low_weak = 4};
 
-    quo_token_add(&token, 1, (struct quo_version){9, 0}, false);
+    quo_token_add(&token, 1, (struct quo_version){9, 0}, false, 0);
     get.consistency.level = QUO_LEVEL_STRONG;
     quo_session_ask(&token, 1, &get);
     assert_true(quo_version_is_none(get.fresh.least) && get.fresh.low_firm == 0);

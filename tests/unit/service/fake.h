@@ -25,6 +25,7 @@ struct fake {
     int first, count; /* frames[first..count) were not looked at yet */
     struct quo_map map;
     struct quo_service *service;
+    const char *zone;               /* The next service runs in this zone; NULL: in none. */
     struct quo_audit_options audit; /* of the next service */
 };
 
@@ -96,6 +97,7 @@ static inline void fake_start(struct fake *f, uint32_t ops_max, uint32_t hedge_p
                                           .map = &f->map,
                                           .ops_max = ops_max,
                                           .hedge_percent = hedge_percent,
+                                          .zone = f->zone,
                                           .audit = f->audit};
 
     f->service = quo_service_new(&options);

@@ -82,7 +82,7 @@ static void touch(struct quo_token *t, struct model *m, bool may_be_firm)
     struct quo_version v = some_version(key);
     bool is_firm = may_be_firm && chance(2) == 0;
 
-    quo_token_add(t, key, v, is_firm);
+    quo_token_add(t, key, v, is_firm, 0);
     model_add(m, key, v, is_firm);
 }
 
@@ -105,19 +105,19 @@ TEST(what_fits_is_listed)
     struct quo_version v;
 
     for (unsigned key = 0; key < QUO_TOKEN_ENTRIES_MAX; key++)
-        quo_token_add(&t, key, (struct quo_version){10 + key, NODE(1)}, true);
+        quo_token_add(&t, key, (struct quo_version){10 + key, NODE(1)}, true, 0);
     assert_int_equal(t.count, QUO_TOKEN_ENTRIES_MAX);
     assert_int_equal(t.low_firm + t.low_weak, 0);
-    quo_token_add(&t, 99, (struct quo_version){50, NODE(1)}, false);
+    quo_token_add(&t, 99, (struct quo_version){50, NODE(1)}, false, 0);
     assert_false(quo_token_find(&t, 0, &v));
     assert_true(quo_token_find(&t, 99, &v) && v.hlc == 50);
     assert_int_equal(t.low_firm, 10);
     assert_int_equal(t.low_weak, 0);
     /* Older than what was evicted: it could be of the key that was. */
-    quo_token_add(&t, 0, (struct quo_version){9, NODE(1)}, false);
+    quo_token_add(&t, 0, (struct quo_version){9, NODE(1)}, false, 0);
     assert_false(quo_token_find(&t, 0, &v));
     assert_int_equal(t.low_weak, 9);
-    quo_token_add(&t, 0, QUO_VERSION_NONE, false);
+    quo_token_add(&t, 0, QUO_VERSION_NONE, false, 0);
     quo_token_raise(&t, 70);
     assert_int_equal(t.max_hlc, 70);
     assert_int_equal(t.count, QUO_TOKEN_ENTRIES_MAX);
@@ -128,12 +128,12 @@ TEST(a_version_that_is_known_twice_is_as_firm_as_it_can_be)
     struct quo_token t = {0};
     const struct quo_version v = {10, NODE(1)}, newer = {10, NODE(2)};
 
-    quo_token_add(&t, 1, v, true);
-    quo_token_add(&t, 1, v, false);
+    quo_token_add(&t, 1, v, true, 0);
+    quo_token_add(&t, 1, v, false, 0);
     assert_true(t.count == 1 && t.entries[0].is_firm);
-    quo_token_add(&t, 1, newer, false);
+    quo_token_add(&t, 1, newer, false, 0);
     assert_true(t.count == 1 && !t.entries[0].is_firm);
-    quo_token_add(&t, 1, v, true);
+    quo_token_add(&t, 1, v, true, 0);
     assert_true(!t.entries[0].is_firm && quo_version_equal(t.entries[0].seen, newer));
 }
 
@@ -144,7 +144,7 @@ TEST(the_version_that_was_met_is_new_enough)
     const struct quo_version v = {77, UINT64_C(0x123456789abcdef0)};
     struct quo_version least;
 
-    quo_token_add(&t, 5, v, false);
+    quo_token_add(&t, 5, v, false, 0);
     assert_true(quo_token_find(&t, 5, &least));
     assert_true(quo_version_compare(v, least) >= 0);
     assert_true(quo_version_compare((struct quo_version){77, NODE(0x1233)}, least) < 0);
@@ -242,6 +242,61 @@ TEST(a_token_only_asks_for_more)
             t = (struct quo_token){0};
             m = (struct model){0};
         }
+    }
+}
+
+#define PLACEMENTS 3u
+
+/* For each placement, the newest version of each key that its home has confirmed. */
+static struct quo_version at_home[PLACEMENTS][KEYS];
+
+static struct quo_token token_with_homes(struct model *m)
+{
+    const uint64_t usual = 1 + chance(PLACEMENTS - 1);
+    struct quo_token t = {0};
+
+    memset(m, 0, sizeof *m);
+    for (uint64_t i = chance(40); i > 0; i--) {
+        const uint64_t placement = chance(10) == 0 ? chance(PLACEMENTS) : usual;
+        const unsigned key = (unsigned)chance(KEYS);
+        const struct quo_version v = some_version(key);
+        const bool is_firm = chance(2) == 0;
+
+        quo_token_add(&t, key, v, is_firm, placement);
+        model_add(m, key, v, is_firm);
+        at_home[placement][key] = quo_version_max(at_home[placement][key], v);
+    }
+    return t;
+}
+
+static void check_away(const struct quo_token *t, const struct model *m)
+{
+    struct quo_version listed;
+
+    check_covers(t, m);
+    for (unsigned key = 0; key < KEYS && t->placement != 0; key++) {
+        if (quo_token_find(t, key, &listed) ||
+            quo_version_compare(at_home[t->placement][key], m->seen[key]) >= 0)
+            continue;
+        assert_true(m->seen[key].hlc <= t->low_away);
+        assert_true(m->is_firm[key] || t->is_away_weak);
+    }
+}
+
+TEST(a_token_covers_what_the_homes_may_lack)
+{
+    for (int run = 0; run < 3000; run++) {
+        struct model ma, mb;
+
+        memset(at_home, 0, sizeof at_home);
+        const struct quo_token a = token_with_homes(&ma), b = token_with_homes(&mb);
+        const struct quo_token ab = merged(a, &b), ba = merged(b, &a);
+        check_away(&a, &ma);
+        model_merge(&ma, &mb);
+        check_away(&ab, &ma);
+        check_equal(&ab, &ba);
+        assert_int_equal(ab.placement, ba.placement);
+        assert_int_equal(ab.low_away, ba.low_away);
     }
 }
 

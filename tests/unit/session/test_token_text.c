@@ -1,5 +1,6 @@
 /* Tokens as text: never too long, signed, and refused when anything about them is wrong. */
 #include "proxy/session/token.h"
+#include "proxy/text/base64.h"
 #include "tests/support/seeds.h"
 #include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
@@ -31,10 +32,12 @@ static enum quo_status decode(const char *text, const struct quo_token_secret *s
 
 static struct quo_token some_token(unsigned touches)
 {
+    const uint64_t placement = chance() % 2 ? chance() : 0;
     struct quo_token t = {0};
 
     while (touches-- > 0)
-        quo_token_add(&t, chance(), (struct quo_version){chance() >> 1, chance()}, chance() % 2);
+        quo_token_add(&t, chance(), (struct quo_version){chance() >> 1, chance()}, chance() % 2,
+                      chance() % 8 ? placement : 0);
     return t;
 }
 
@@ -51,6 +54,17 @@ static void check_equal(const struct quo_token *a, const struct quo_token *b)
     }
 }
 
+static void check_homes_equal(const struct quo_token *a, const struct quo_token *b)
+{
+    assert_int_equal(a->placement, b->placement);
+    if (a->placement == 0)
+        return;
+    assert_int_equal(a->low_away, b->low_away);
+    assert_int_equal(a->is_away_weak, b->is_away_weak);
+    for (uint8_t i = 0; i < a->count; i++)
+        assert_int_equal(a->entries[i].is_home, b->entries[i].is_home);
+}
+
 TEST(a_token_comes_back_as_it_went)
 {
     struct quo_token_secret secret = secret_of(DIGITS, CLUSTER);
@@ -64,6 +78,46 @@ TEST(a_token_comes_back_as_it_went)
         assert_true(strlen(text) <= QUO_TOKEN_TEXT_MAX);
         assert_int_equal(quo_token_decode(quo_slice_of(text), &secret, &back), QUO_OK);
         check_equal(&t, &back);
+        check_homes_equal(&t, &back);
+    }
+}
+
+/* Older releases take everything between the head and the signature for entries. */
+static struct quo_token read_without_homes(const char *text)
+{
+    uint8_t raw[QUO_TOKEN_RAW_MAX];
+    struct quo_token t = {0};
+    size_t size;
+
+    assert_true(quo_base64url_decode(quo_slice_of(text), raw, &size));
+    assert_int_equal(raw[0], 1);
+    size -= QUO_TOKEN_HEAD + QUO_TOKEN_MAC;
+    assert_int_equal(size % QUO_TOKEN_ENTRY, 0);
+    for (size_t i = 0; i < size / QUO_TOKEN_ENTRY; i++) {
+        const uint8_t *at = raw + QUO_TOKEN_HEAD + i * QUO_TOKEN_ENTRY;
+        const struct quo_version seen = {quo_get_u64(at + 8), (uint64_t)quo_get_u16(at + 16) << 48};
+        quo_token_add(&t, quo_get_u64(at), seen, (raw[QUO_TOKEN_HEAD - 1] >> i & 1) != 0, 0);
+    }
+    quo_token_merge(&t, &(struct quo_token){.max_hlc = quo_get_u64(raw + 5),
+                                            .low_firm = quo_get_u64(raw + 13),
+                                            .low_weak = quo_get_u64(raw + 21)});
+    return t;
+}
+
+TEST(an_older_release_drops_the_homes_and_demands_the_same)
+{
+    struct quo_token_secret secret = secret_of(DIGITS, CLUSTER);
+    char text[QUO_TOKEN_TEXT_MAX + 1];
+
+    for (unsigned touches = 0; touches < 300; touches++) {
+        struct quo_token t = some_token(touches % 30);
+
+        assert_int_equal(quo_token_encode(&t, &secret, text), QUO_OK);
+        struct quo_token old = read_without_homes(text);
+        /* Below the weak watermark the firm one has no effect. */
+        t.low_firm = QUO_MAX(t.low_firm, t.low_weak);
+        old.low_firm = QUO_MAX(old.low_firm, old.low_weak);
+        check_equal(&t, &old);
     }
 }
 
@@ -74,7 +128,7 @@ TEST(a_million_keys_fit)
     char text[QUO_TOKEN_TEXT_MAX + 1];
 
     for (uint64_t i = 1; i <= 1000000; i++) {
-        quo_token_add(&t, chance(), (struct quo_version){i << 16, chance()}, i % 3 == 0);
+        quo_token_add(&t, chance(), (struct quo_version){i << 16, chance()}, i % 3 == 0, 0);
         if (i % 1000 == 0) {
             assert_int_equal(quo_token_encode(&t, &secret, text), QUO_OK);
             assert_true(strlen(text) <= QUO_TOKEN_TEXT_MAX);

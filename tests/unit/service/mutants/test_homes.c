@@ -1,0 +1,175 @@
+/* Sessions in a zone: when the home of a key is enough for a read, and how long it is waited for.
+ */
+#include "tests/unit/service/fake.h"
+
+#include "proxy/service/state.h"
+#include "quorate/testpoints.h"
+
+#define HOME 1u /* This node is in the proxy's zone. */
+#define SEEN 500u
+
+static struct fake f;
+static struct kept_answer a;
+
+static void start_in_zone(const char *zone)
+{
+    fake_init(&f);
+    for (uint32_t i = 0; i < f.map.node_count; i++)
+        f.map.nodes[i].zone[0] = (char)('a' + i);
+    f.zone = zone;
+    fake_start(&f, 0, 100);
+}
+
+static int setup(void **state)
+{
+    (void)state;
+    start_in_zone("b");
+    return 0;
+}
+
+static int teardown(void **state)
+{
+    (void)state;
+    quo_mutant_planted = QUO_MUTANT_NONE;
+    fake_stop(&f);
+    return 0;
+}
+
+AROUND_EACH_TEST(setup, teardown);
+
+static uint64_t own_placement(void)
+{
+    return f.service->liveness.placement;
+}
+
+/* Reads a key that the token no longer lists. All replicas have the same old version, and answer
+ * one by one. Returns how many replies the read needed. */
+static uint8_t count_replies(uint64_t token_placement, uint64_t low_away, bool is_away_weak)
+{
+    struct quo_request get = fake_request(&f, QUO_REQUEST_GET, "k", QUO_LEVEL_SESSION);
+
+    get.fresh = (struct quo_freshness){.low_weak = 2 * SEEN,
+                                       .placement = token_placement,
+                                       .low_away = low_away,
+                                       .is_away_weak = is_away_weak};
+    fake_submit(&f, &get, &a);
+    while (f.first < f.count) {
+        const struct fake_frame query = fake_next(&f, QUO_MESSAGE_QUERY);
+        fake_reply_query(&f, &query, SEEN, "value");
+    }
+    assert_int_equal(a.response.verdict, QUO_VERDICT_FOUND);
+    return a.response.receipt.replies;
+}
+
+TEST(the_home_is_enough_unless_something_as_new_is_away)
+{
+    assert_int_equal(count_replies(own_placement(), 0, false), 1);
+    assert_int_equal(a.response.receipt.peer[0], HOME);
+    assert_int_equal(a.response.receipt.placement, own_placement());
+    assert_int_equal(count_replies(own_placement(), SEEN - 1, true), 1);
+    assert_int_equal(count_replies(own_placement(), SEEN, false), 2);
+    assert_int_equal(count_replies(own_placement(), SEEN, true), 3);
+    assert_int_equal(count_replies(own_placement() + 2, 0, false), 3);
+    assert_int_equal(count_replies(0, 0, false), 3);
+    quo_mutant_planted = QUO_MUTANT_AWAY_IS_FIRM;
+    assert_int_equal(count_replies(own_placement(), SEEN, true), 2);
+}
+
+TEST(of_two_replicas_in_the_zone_the_first_is_asked)
+{
+    f.map.nodes[2].zone[0] = 'b';
+    quo_service_follow_map(f.service);
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(count_replies(own_placement(), 0, false), 1);
+        assert_int_equal(a.response.receipt.peer[0], HOME);
+    }
+}
+
+TEST(the_placement_changes_with_the_homes)
+{
+    const uint64_t before = own_placement();
+
+    f.map.entries[0].epoch = ++f.map.epoch;
+    quo_service_follow_map(f.service);
+    assert_int_equal(own_placement(), before);
+    f.map.entries[0].replicas[0] = 104;
+    quo_service_follow_map(f.service);
+    assert_int_not_equal(own_placement(), before);
+    fake_stop(&f);
+    start_in_zone("c");
+    assert_int_not_equal(own_placement(), before);
+    fake_stop(&f);
+    start_in_zone(NULL);
+    assert_int_equal(own_placement(), 0);
+}
+
+/* A proxy may learn of a move from the replicas before it has the map, and so the placement. */
+TEST(a_partition_that_has_moved_or_is_moving_has_no_home)
+{
+    const struct quo_liveness *liveness = &f.service->liveness;
+    struct quo_entry entry = f.map.entries[0];
+
+    assert_int_equal(quo_liveness_home(liveness, 0, &entry, 3), 102);
+    assert_int_equal(quo_liveness_home(liveness, 0, &entry, 1), 101);
+    entry.state = QUO_ENTRY_JOINT;
+    assert_int_equal(quo_liveness_home(liveness, 0, &entry, 3), 0);
+    entry.state = QUO_ENTRY_NORMAL;
+    entry.replicas[1] = 104;
+    assert_int_equal(quo_liveness_home(liveness, 0, &entry, 3), 0);
+    quo_mutant_planted = QUO_MUTANT_HOME_OF_ANY_ENTRY;
+    assert_int_equal(quo_liveness_home(liveness, 0, &entry, 3), 101);
+}
+
+TEST(a_consensus_write_is_at_home_if_the_home_has_accepted_it)
+{
+    struct quo_receipt receipt = {
+        .n = 3, .epoch = 1, .replies = 3, .disk = 2, .answered = {101, 103, 102}};
+
+    quo_liveness_note_home(&f.service->liveness, 0, &f.map.entries[0], &receipt);
+    assert_int_equal(receipt.placement, 0);
+    receipt.replies = 2;
+    quo_liveness_note_home(&f.service->liveness, 0, &f.map.entries[0], &receipt);
+    assert_int_equal(receipt.placement, 0);
+    receipt.answered[1] = 102;
+    quo_liveness_note_home(&f.service->liveness, 0, &f.map.entries[0], &receipt);
+    assert_int_equal(receipt.placement, own_placement());
+}
+
+/* Writes at level session, and lets the other replicas acknowledge. Returns the home's request. */
+static struct fake_frame write_elsewhere(void)
+{
+    const struct quo_request put = fake_request(&f, QUO_REQUEST_PUT, "k", QUO_LEVEL_SESSION);
+
+    fake_submit(&f, &put, &a);
+    const struct fake_frame home = fake_next(&f, QUO_MESSAGE_STORE);
+    assert_int_equal(home.peer, HOME);
+    for (int i = 0; i < 2; i++) {
+        const struct fake_frame store = fake_next(&f, QUO_MESSAGE_STORE);
+        fake_reply_store(&f, &store, QUO_OK);
+    }
+    assert_int_equal(a.response.verdict, 0);
+    return home;
+}
+
+TEST(a_write_waits_for_its_home)
+{
+    const struct fake_frame home = write_elsewhere();
+
+    fake_reply_store(&f, &home, QUO_OK);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(a.response.receipt.placement, own_placement());
+}
+
+TEST(a_write_does_not_depend_on_its_home)
+{
+    write_elsewhere();
+    f.mono_us += f.map.namespaces[0].timeout_ms * UINT64_C(1000) / 20;
+    quo_service_expire(f.service, f.mono_us);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(a.response.receipt.placement, 0);
+
+    write_elsewhere();
+    f.transport.events->on_down(f.transport.receiver, HOME);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_WRITTEN);
+    assert_int_equal(a.response.receipt.placement, 0);
+}
