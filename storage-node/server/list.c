@@ -249,10 +249,12 @@ static void start(struct quo_key_list *list, const struct quo_msg_list *message,
         .value_max = QUO_MAX(list->value_max, QUO_RECORD_OVERHEAD_MAX),
         .names = list->names.is_there != NULL ? &list->names : NULL,
     };
-    if (list->now_ms != 0)
+    if (list->now_ms != 0) {
         quo_passing_begin(server, &list->passing,
                           (struct quo_passing_place){list->ns, QUO_PASSING_EVERYWHERE},
                           &list->range, list->now_ms);
+        list->passing.is_first_page = message->after.len == 0;
+    }
     server->store->ops->range(server->store, &list->range);
 }
 

@@ -419,9 +419,11 @@ void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing
     struct span *span = span_at(index, at, place);
     if (span == NULL || span->heads != passing->heads || is_below(passing->lo, SLICE(&span->lo)) ||
         is_below(SLICE(&span->hi), SLICE(&end))) {
-        /* A full page without tombstones is not kept, or paging would fill the index. */
+        /* A full page without tombstones is not kept, or paging would fill the index. But a first
+         * page is often read again, and a short one takes fewer lookups than there are runs. */
+        const uint32_t if_full = passing->is_first_page ? range->head_count / 2 : 0;
         const uint64_t useful =
-            passing->skipped / SKIPS_PER_LOOKUP + (range->more ? 0 : range->head_count);
+            passing->skipped / SKIPS_PER_LOOKUP + (range->more ? if_full : range->head_count);
         if (range->count > useful + passing->filter.key_count ||
             (span = add_span(index, passing, SLICE(&end), &at)) == NULL)
             return;

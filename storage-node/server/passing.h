@@ -30,6 +30,7 @@ struct quo_passing {
     uint64_t log_start;     /* the position of the index's log when it began */
     uint64_t skipped;       /* deleted and expired records that it has read */
     uint64_t since_ms;      /* a reader whose clock is behind this may see keys that it left out */
+    bool is_first_page;     /* The caller sets this if the listing begins at its prefix. */
     uint8_t top[QUO_KEY_MAX + 1]; /* storage for `hi`, if the range has no upper bound */
 };
 

@@ -288,12 +288,24 @@ static void read_run(struct walk *walk, uint32_t run, const struct stop *stop)
         cut_among_marks(walk);
 }
 
+/* Looked-up keys may have filled the range below where the runs begin. Then the runs only tell
+ * whether there is more, and the first that has an entry settles that. */
+static bool is_settled(struct quo_merge *merge, uint32_t run)
+{
+    uint8_t first[QUO_STORAGE_KEY_MAX + 1];
+
+    return merge->more && merge->range->names == NULL &&
+           quo_merge_refuses(merge, quo_slice(first, quo_merge_first(merge, run, first)));
+}
+
 static void read_runs(struct walk *walk)
 {
     struct quo_merge *merge = &walk->reading->merge;
     const struct quo_cursor cursor = {walk, seek_key, next_key, read_pair};
 
     for (uint32_t run = 0; run < merge->range->head_count && !is_over(walk); run++) {
+        if (is_settled(merge, run))
+            break;
         set_end(walk, run);
         if (merge->range->names != NULL)
             quo_names_read(merge, run, &cursor);

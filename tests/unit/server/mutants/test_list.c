@@ -279,6 +279,34 @@ TEST(a_backlog_is_listed_completely)
     assert_int_equal(skipped_by_listing(3, START_MS), 0);
 }
 
+/* Returns how many keys of the index a listing of one key looks up. */
+static uint32_t count_lookups(const char *after, const char *expected)
+{
+    late.lazy = true;
+    ask(quo_slice_of(after), 1, START_MS, 1);
+    run_tasks(&h);
+    const uint32_t count = h.server->passings->filter.key_count;
+    late.lazy = false;
+    late_store_finish(&late, false);
+    settle(&h);
+    assert_string_equal(shown(), expected);
+    assert_int_equal(last_other(&h)->listed.more, 1);
+    return count;
+}
+
+TEST(a_short_first_page_is_kept_and_later_pages_are_not)
+{
+    store(quo_slice_of("b"), 1, 0, 0);
+    store(quo_slice_of("d"), 2, 0, 0);
+    store(quo_slice_of("f"), 3, 0, 0);
+    assert_int_equal(count_lookups("c", "d"), 0);
+    assert_int_equal(count_lookups("c", "d"), 0);
+    assert_int_equal(count_lookups("", "b"), 0);
+    assert_int_equal(count_lookups("", "b"), 1);
+    store(quo_slice_of("a"), 4, 0, 0);
+    assert_int_equal(count_lookups("", "a"), 2);
+}
+
 TEST(a_read_that_too_many_writes_overtake_teaches_nothing)
 {
     late.lazy = true;
