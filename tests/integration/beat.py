@@ -42,10 +42,15 @@ def _is_busy(process: "subprocess.Popen[typing.Any]") -> bool:
         return False  # it has just ended
 
 
+def is_any_busy() -> bool:
+    """Whether a program that was given to wait_for() works, or waits to do so."""
+    return any(map(_is_busy, _awaited))
+
+
 def _beat_on() -> None:
     while True:
         _may_beat.wait()
-        is_held_up = any(map(_is_busy, _awaited))
+        is_held_up = is_any_busy()
         # On a busy machine this thread may get here long after it was woken: time stands again.
         with _one_beat:
             if _may_beat.is_set() and not is_held_up:
