@@ -19,7 +19,8 @@ void quo_distance_observe(struct quo_distance *distance, uint64_t us)
     distance->least_us = QUO_MIN(sample, distance->least_us + distance->least_us / RISE_PARTS + 1);
 }
 
-void quo_distance_plan(struct quo_plan *plan, const struct quo_distance *distances)
+void quo_distance_plan(struct quo_plan *plan, const struct quo_distance *distances,
+                       quo_members local)
 {
     uint32_t local_us = 0, farthest_us = 0;
     uint8_t nearest = QUO_MEMBER_NONE, close = 0;
@@ -30,14 +31,14 @@ void quo_distance_plan(struct quo_plan *plan, const struct quo_distance *distanc
             continue;
         close += its->least_us < FAR_US;
         farthest_us = QUO_MAX(farthest_us, its->least_us);
-        if (quo_members_has(plan->near, i))
+        if (quo_members_has(local, i))
             local_us = QUO_MAX(local_us, its->usual_us);
         else if (its->least_us != 0 &&
                  (nearest == QUO_MEMBER_NONE || its->usual_us < distances[nearest].usual_us))
             nearest = i;
     }
     /* When processors are the limit, the local replica takes longer than the way to the other. */
-    const bool gains = plan->near != 0 && nearest != QUO_MEMBER_NONE &&
+    const bool gains = local != 0 && nearest != QUO_MEMBER_NONE &&
                        distances[nearest].least_us >= local_us + EARLY_GAIN_US;
     plan->early = gains ? QUO_MEMBER(nearest) : 0;
     plan->far_us = close < QUO_MAX(plan->rs, plan->ws) && farthest_us >= FAR_US ? farthest_us : 0;

@@ -16,7 +16,9 @@ struct quo_distance {
 
 void quo_distance_observe(struct quo_distance *distance, uint64_t us);
 
-/* Sets `early` and `far_us` of a plan that has been ordered. `distances` is indexed by member. */
-void quo_distance_plan(struct quo_plan *plan, const struct quo_distance *distances);
+/* Sets `early` and `far_us` of a plan that has been ordered. `distances` is indexed by member,
+ * and `local` has the reachable members in the proxy's zone. */
+void quo_distance_plan(struct quo_plan *plan, const struct quo_distance *distances,
+                       quo_members local);
 
 #endif

@@ -77,9 +77,13 @@ void quo_drive_judge_distance(struct quo_service *service, struct quo_plan *plan
 
     if (!quo_liveness_has_zone(&service->liveness))
         return;
-    for (uint8_t i = 0; i < plan->count; i++)
+    /* A local replica that reads avoid, as slow or behind, may still be the first to promise. */
+    quo_members local = 0;
+    for (uint8_t i = 0; i < plan->count; i++) {
         distances[i] = service->liveness.peers[plan->peer[i]].distance;
-    quo_distance_plan(plan, distances);
+        local |= service->liveness.near[plan->peer[i]] ? QUO_MEMBER(i) : 0;
+    }
+    quo_distance_plan(plan, distances, local & plan->up);
     if (plan->early != 0 &&
         !quo_send_takes_early(service, plan->peer[quo_members_at(plan->early, 0)]))
         plan->early = 0;

@@ -18,7 +18,7 @@
  * applied at once and goes to ACC. A record that Ws replicas accept is all that it can answer with;
  * everything else starts at TAG then, as if there had been no promise [T13].
  *
- * If the promises from the proxy's zone lack only one more, the change is applied at once, and one
+ * If the first, local promises lack only one more, the change is applied at once, and one
  * replica elsewhere gets an early ACC while PREP goes on (rmw_early.c).
  *
  * If a write of several keys holds the key, HELD reads it now and then, and begins again when the

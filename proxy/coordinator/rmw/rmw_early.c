@@ -25,8 +25,8 @@ bool quo_rmw_is_early_due(const struct quo_rmw *rmw)
     const struct quo_tally *replies = &rmw->promises.replies;
 
     return rmw->early.state == QUO_EARLY_POSSIBLE && quo_tally_vote(replies) == QUO_VOTE_OPEN &&
-           rmw->contending == 0 && (replies->yes & (quo_members)~rmw->plan.near) == 0 &&
-           (quo_query_waiting(&rmw->promises) & rmw->plan.early) != 0 && replies->yes != 0 &&
+           rmw->contending == 0 && (quo_query_waiting(&rmw->promises) & rmw->plan.early) != 0 &&
+           replies->yes != 0 &&
            quo_tally_would_win(replies->sets, replies->yes | rmw->plan.early, replies->need) ==
                QUO_VOTE_WON &&
            quo_fetch_is_done(&rmw->fetch, &rmw->promises);

@@ -106,6 +106,18 @@ TEST(a_write_waits_for_another_region_once)
     assert_int_equal(quo_service_in_flight(w.services[0].service), 0);
 }
 
+TEST(a_local_replica_that_reads_avoid_still_starts_it)
+{
+    const struct quo_request add = add_one(MIXED, "n"), other = add_one(MIXED, "m");
+
+    submit_far(&other, &others[0]);
+    w.services[0].service->liveness.peers[LOCAL].behind = true;
+    world_submit(&w, 0, &add, &answer);
+    exchange_with(LOCAL, QUO_MESSAGE_PREP);
+    exchange_with(LOCAL, QUO_MESSAGE_PREP);
+    assert_int_equal(w.sent[QUO_MESSAGE_EARLY_ACC], 2);
+}
+
 static bool knows_nothing_new(struct quo_transport *transport, uint64_t node, uint32_t version)
 {
     (void)transport;
