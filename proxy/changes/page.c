@@ -187,8 +187,9 @@ void quo_changes_on_read(struct quo_changes_page *page)
         page->position.complete_ms = page->now_ms;
     if (is_complete && quo_changes_is_tail(page))
         QUO_PROBE(TAIL_COMPLETE);
-    /* Until then, a node that is not in the map may be one that this proxy has yet to hear of. */
-    if (is_complete)
+    /* Until then, a node that is not in the map may be one that this proxy has yet to hear of. A
+     * tail keeps all cursors, since it needs the snapshot's nodes whatever the map says now. */
+    if (is_complete && !quo_changes_is_tail(page))
         quo_position_prune(&page->position, page->job.service->map);
     if (is_complete || count > 0 || mode != QUO_CHANGES_FOLLOW)
         answer_items(page, count, is_complete);
