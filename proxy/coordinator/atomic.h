@@ -26,8 +26,8 @@
 #include "quorate/version.h"
 
 enum quo_atomic_step {
-    QUO_ATOMIC_HOLD =
-        1, /* With the first key's `set`, if any, and `code` HELD if it must not wait. */
+    /* With the first key's `set`, if any, and `code` HELD if it must not wait. */
+    QUO_ATOMIC_HOLD = 1,
     QUO_ATOMIC_DECIDE, /* With `from` and the first key's `set`; its ballot exceeds `above`. */
     QUO_ATOMIC_REFUSE, /* With `code`, `line`, `from` and `above`. */
     QUO_ATOMIC_CARRY,  /* With `decided`. */
