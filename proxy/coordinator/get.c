@@ -252,21 +252,27 @@ static void begin_write_back(struct quo_get *get, struct quo_effects *effects)
 }
 
 /* Whether the other replicas' replies may still save the write-back: asks them, once, and waits,
- * unless all of them are known as slow. */
+ * unless all of them are known as slow. If this very version was superseded before, only they can
+ * show the newer one, so even slow ones get half of the remaining time [R5]. */
 static bool may_yet_agree(struct quo_get *get, uint64_t now_us, struct quo_effects *effects)
 {
+    const bool is_old = quo_version_equal(get->query.newest, get->superseded);
+    const quo_members awaited = is_old ? get->plan.up : get->plan.prompt;
     const quo_members silent =
         quo_plan_all(&get->plan) & (quo_members)~quo_tally_voted(&get->query.replies);
 
-    if ((silent & get->plan.prompt) == 0)
+    if ((silent & awaited) == 0)
         return false;
     if (!get->spread) {
+        const uint64_t left_us = get->deadline_us - QUO_MIN(now_us, get->deadline_us);
+
         get->spread = true;
-        get->spread_until = QUO_MIN(now_us + get->options.spread_us, get->deadline_us);
+        get->spread_until =
+            now_us + (is_old ? left_us / 2 : QUO_MIN(get->options.spread_us, left_us));
         if (quo_query_rest(&get->query, &get->plan, effects) > 0)
             count_trip(get);
     }
-    return now_us < get->spread_until && (quo_query_waiting(&get->query) & get->plan.prompt) != 0;
+    return now_us < get->spread_until && (quo_query_waiting(&get->query) & awaited) != 0;
 }
 
 /* Whether somebody lacks the newest record, and a floor that is above it keeps it from being passed
@@ -510,6 +516,8 @@ static void on_write_back_refused(struct quo_get *get, enum quo_status why,
         return;
     }
     QUO_PROBE(READ_RESTARTED);
+    if (why == QUO_SUPERSEDED)
+        get->superseded = get->query.newest;
     restart(get, event->now_us, effects);
 }
 
