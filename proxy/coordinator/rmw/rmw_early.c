@@ -40,6 +40,7 @@ void quo_rmw_send_early(struct quo_rmw *rmw, enum quo_decision decision,
     if (decision != QUO_DECISION_WRITE)
         return;
     quo_rmw_open_accept(rmw);
+    QUO_INVARIANT(rmw->plan.early != 0);
     rmw->asked = rmw->plan.early;
     struct quo_effect *effect = quo_effects_add(effects, QUO_EFFECT_ACC);
     effect->is_early = true;
