@@ -125,7 +125,8 @@ def run_flood(site: Site, name: str) -> bool:
     failed = count_failed(moved, read) / (2 * BANK_RATE * seconds)
     p99s = [f"{one['p99_us'] / 1000:.0f}" for one in (rest, moved, after[0], read)]
     print(f"| {name} | {failed:.2%} | {p99s[0]}, **{p99s[1]}**, {p99s[2]} | {p99s[3]}",
-          f"{alone / seconds:,.0f}, {best / seconds:,.0f}", f"{fed['succeeded'] / best:.0%}",
+          f"{alone / seconds:,.0f}, {best / seconds:,.0f}",
+          f"{(fed['succeeded'] + fed['refused']) / best:.0%}, {fed['succeeded'] / best:.0%}",
           f"{site.memory()} |", sep=" | ", flush=True)
     slowest = max(5 * rest["p99_us"], 100000)
     return (failed <= 0.001 and max(moved["p99_us"], read["p99_us"]) <= slowest
@@ -145,8 +146,8 @@ def main(words: list[str]) -> int:
     tempfile.tempdir = str(arguments.folder.resolve())
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     print("| flood | bank: failed | transfers' p99 in ms: before, during, after | reads' p99 "
-          "| feed's best rate: alone, beside the bank | of that, in the flood | MiB of a node |"
-          "\n|---" + "|--:" * 6 + "|")
+          "| feed's best rate: alone, beside the bank | of that, in the flood: sent, done "
+          "| MiB of a node |\n|---" + "|--:" * 6 + "|")
     met = []
     for name in arguments.only:
         with quorate_cluster.Cluster(namespaces=NAMESPACES,
