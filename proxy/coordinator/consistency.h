@@ -39,7 +39,7 @@ struct quo_consistency {
      * reach; 0: none but `level`. */
     enum quo_level fallback;
     uint32_t within_ms;
-    /* Of a read at level quorum: its read set says which replicas are asked. None: the present. */
+    /* A quorum read asks the replicas of this snapshot's read set. None means the present. */
     struct quo_version snapshot;
 };
 

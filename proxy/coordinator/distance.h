@@ -1,4 +1,4 @@
-/* What a proxy with a zone concludes from its round trips to the replicas: where to send an early
+/* A proxy with a zone decides from its round trips to the replicas where to send an early
  * accept, and whether a quorum is far away (api/protocol/distance.md).
  *
  * Pure.

@@ -107,7 +107,7 @@ struct quo_get {
 
     uint64_t refused_until; /* A write-back that got a NACK ends at this time; 0: it got none. */
     struct quo_version refused;    /* The version of the last write-back that ended so. */
-    struct quo_version superseded; /* That of the last one that met a newer version. */
+    struct quo_version superseded; /* A write-back of this version met a newer one. */
 
     bool hurried; /* what was asked for takes too long, or is out of reach: less will do */
     enum quo_level reached; /* then: the level of the answer; 0: that asked for */

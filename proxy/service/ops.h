@@ -98,7 +98,7 @@ struct quo_op {
     uint64_t prep_us;
     bool is_warm, has_prepared;
     bool is_part;            /* It is a step of an atomic batch. */
-    bool decides;            /* That step decides the batch, so it may be bundled and forwarded. */
+    bool decides;            /* It decides its batch, so it may be bundled and forwarded. */
     bool is_urgent;          /* it ends what others wait for, and does not wait for its turn */
     bool is_put_off;         /* its turn has come, and the key is held */
     struct quo_version held; /* the intent that it waits for */

@@ -185,7 +185,7 @@ struct quo_partition {
                            nobody gets answers */
 };
 
-/* Why the whole server has no vote for now, although its partitions do. */
+/* Each of these reasons suspends the whole server's vote, although its partitions have theirs. */
 struct quo_doubts {
     bool asks;        /* it may have forgotten something, and other nodes are being asked */
     bool has_twin;    /* another node says that somebody else uses our identity */

@@ -47,7 +47,7 @@ static bool is_sound(const struct quo_msg_forward *m, const struct quo_namespace
             quo_json_check(m->value, why, sizeof why) == QUO_OK);
 }
 
-/* Of the steps of an atomic batch, other proxies may forward only the decision. */
+/* The decision is the only step of an atomic batch that other proxies may forward. */
 static bool is_sound_decision(const struct quo_msg_forward *m, const struct quo_namespace *ns,
                               const struct quo_part *part)
 {

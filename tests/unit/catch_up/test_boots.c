@@ -1,4 +1,4 @@
-/* What a start finds out about what was forgotten, and when a partition may vote again. */
+/* These tests check how a starting node detects lost writes, and when it may vote again. */
 #include "storage-node/catch_up/boots.h"
 #include "tests/support/test.h"
 
