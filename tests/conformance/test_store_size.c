@@ -257,6 +257,8 @@ TEST(loads_of_one_turn_come_back_together)
 struct listing {
     struct quo_range range;
     struct quo_range_filter filter;
+    struct quo_slice known; /* If set, this key is looked up, and the runs begin at `lo`. */
+    struct quo_slice lo;
     sem_t reached, released;
     bool waits, wants, is_done;
     uint32_t looks;
@@ -278,9 +280,13 @@ static void start_listing(struct listing *listing, uint32_t count_max)
 {
     sem_init(&listing->reached, 0, 0);
     sem_init(&listing->released, 0, 0);
-    listing->filter = (struct quo_range_filter){.is_wanted = look_at, .passed_max = UINT32_MAX};
+    listing->filter = (struct quo_range_filter){.is_wanted = look_at,
+                                                .passed_max = UINT32_MAX,
+                                                .keys = &listing->known,
+                                                .key_count = listing->known.len > 0};
     listing->range = (struct quo_range){
         .load = {.done = load_done, .context = &listing->is_done},
+        .lo = listing->lo,
         .heads = w.heads[0],
         .head_count = PARTITIONS,
         .head_len = 2,
@@ -369,6 +375,27 @@ TEST(a_page_looks_at_few_entries_that_it_does_not_show)
     start_listing(&listing, PAGE);
     assert_int_equal(finish_listing(&listing), QUO_OK);
     assert_in_range(listing.looks, PAGE, 3 * PAGE / 2);
+}
+
+/* The budget applies because a second listing waits, and it is too small for a seek in each run. */
+TEST(a_page_that_lookups_have_filled_stops_at_the_first_run_with_more)
+{
+    uint8_t known[KEY], next[KEY];
+    struct listing page = {.waits = true, .wants = true}, second = {.wants = true};
+
+    w.value_len = 1;
+    w.options.range_steps_max = PARTITIONS / 8;
+    open_anew();
+    change_records(PUT, 0, 2 * PARTITIONS);
+    page.known = key_of(0, known);
+    page.lo = quo_slice(key_of(1, next).data + 2, KEY - 2);
+    start_listing(&page, 1);
+    start_listing(&second, 1);
+    const enum quo_status status = finish_listing(&page);
+    assert_int_equal(finish_listing(&second), QUO_OK);
+    assert_int_equal(status, QUO_OK);
+    assert_int_equal(page.looks, 1);
+    assert_true(page.range.more);
 }
 
 /* Leaves a table of deletion marks. */
