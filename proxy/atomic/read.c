@@ -2,11 +2,10 @@
  * again; each round is called a look. A key's version never repeats, so if none has changed, all
  * values existed together between the two rounds. If no key has an intent either, no atomic batch
  * was half done then. Otherwise the second round becomes the first of the next attempt. */
-#include <stdlib.h>
 
 #include "proxy/atomic/lines.h"
 #include "proxy/change/intent.h"
-#include "proxy/service/state.h"
+#include "proxy/service/intents/settle.h"
 #include "quorate/testpoints.h"
 
 /* The pause before the next round, if a key has an intent. */
@@ -17,28 +16,24 @@ struct reading {
     quo_atomic_fn *answer;
     void *context;
     struct quo_atomic_lines lines;
-    struct quo_sleeper sleeper;
     struct read {
         struct reading *reading;
         uint8_t line;
     } reads[QUO_ATOMIC_MAX];
     uint32_t looks;
     uint8_t waiting;
-    bool has_changed, is_held; /* In the current round. */
-    int failed;                /* the first line whose read failed; -1: none */
+    bool has_changed, is_held; /* Both describe the current round. */
+    int failed;                /* The first line whose read failed, or -1. */
 };
 
 static void release(struct quo_job *job)
 {
-    struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
-
-    quo_atomic_lines_free(&r->lines);
-    free(r);
+    quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct reading, job)->lines);
 }
 
 static void finish_reading(struct reading *r, enum quo_atomic_ending ending, uint8_t line)
 {
-    struct quo_service_stats *stats = &r->job.service->stats;
+    struct quo_service_stats *stats = r->job.stats;
     const struct quo_atomic_answer answer = {
         .ending = ending, .line = line, .count = r->lines.count, .responses = r->lines.responses};
 
@@ -53,13 +48,12 @@ static void look_at_keys(struct reading *r);
 
 static void wake_reading(struct quo_sleeper *sleeper)
 {
-    look_at_keys(QUO_CONTAINER_OF(sleeper, struct reading, sleeper));
+    look_at_keys(QUO_CONTAINER_OF(sleeper, struct reading, job.sleeper));
 }
 
 static void end_look(struct reading *r)
 {
-    struct quo_service *service = r->job.service;
-    const uint64_t now_us = quo_mono_us(service->env);
+    const uint64_t now_us = quo_mono_us(r->job.env);
     const bool is_compared = r->looks > 1 || QUO_MUTANT(COLLECTED_ONCE);
 
     if (r->failed >= 0)
@@ -69,8 +63,7 @@ static void end_look(struct reading *r)
     else if (now_us >= r->job.deadline_us)
         finish_reading(r, QUO_ATOMIC_LATE, 0);
     else if (r->is_held)
-        quo_sleeper_add(&service->sleepers, &r->sleeper,
-                        QUO_MIN(now_us + PAUSE_US, r->job.deadline_us), wake_reading);
+        quo_job_sleep(&r->job, QUO_MIN(now_us + PAUSE_US, r->job.deadline_us), wake_reading);
     else
         look_at_keys(r);
 }
@@ -80,7 +73,7 @@ static void meet_intent(struct reading *r, struct quo_atomic_line *line,
                         const struct quo_response *response)
 {
     struct quo_service *service = r->job.service;
-    const uint64_t now_us = quo_mono_us(service->env);
+    const uint64_t now_us = quo_mono_us(r->job.env);
     struct quo_intent intent;
 
     if (!quo_intent_of(&response->record, &intent) || QUO_MUTANT(INTENT_UNSEEN))

@@ -2,12 +2,10 @@
  * each step runs as an operation of the service. */
 #include "proxy/atomic/atomic.h"
 
-#include <stdlib.h>
-
 #include "proxy/atomic/lines.h"
 #include "proxy/change/intent.h"
 #include "proxy/service/intents/decided.h"
-#include "proxy/service/state.h"
+#include "proxy/service/intents/turns.h"
 #include "quorate/testpoints.h"
 
 /* The timeout of steps that run after the client has been answered. */
@@ -37,9 +35,8 @@ struct several {
     uint8_t order[QUO_ATOMIC_MAX]; /* The line numbers, sorted by key. */
     struct step steps[QUO_ATOMIC_MAX];
     struct quo_atomic_turn turn;
-    struct quo_sleeper sleeper; /* Fires if the deadline passes before its turn comes. */
-    uint32_t depth;             /* The nesting depth of perform_effects(). */
-    uint8_t ttls;               /* How many lines have a ttl. */
+    uint32_t depth; /* The nesting depth of perform_effects(). */
+    uint8_t ttls;   /* How many lines have a ttl. */
     bool is_answered;
 };
 
@@ -50,17 +47,14 @@ static struct quo_atomic_line *line_of(struct several *s, uint8_t key)
 
 static void release(struct quo_job *job)
 {
-    struct several *s = QUO_CONTAINER_OF(job, struct several, job);
-
-    quo_atomic_lines_free(&s->lines);
-    free(s);
+    quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct several, job)->lines);
 }
 
 /* ---- the answer ---- */
 
 static void count_ending(struct several *s, enum quo_atomic_ending ending)
 {
-    struct quo_service_stats *stats = &s->job.service->stats;
+    struct quo_service_stats *stats = s->job.stats;
 
     if (ending == QUO_ATOMIC_WRITTEN)
         quo_count(&stats->atomic_written, 1);
@@ -207,7 +201,7 @@ static void on_step(void *context, const struct quo_response *response)
         quo_atomic_keep(&s->job, line_of(s, step->key), response);
     /* No more steps run on the deciding key, so other batches may have it. */
     if (step->key == s->lines.count - 1)
-        quo_turns_free_last_key(&s->job.service->turns, &s->turn);
+        quo_turns_free_last_key(quo_service_turns(s->job.service), &s->turn);
     quo_atomic_step(&s->course, &event, &effects);
     perform_effects(s, &effects);
 }
@@ -266,9 +260,10 @@ static void submit_step(struct several *s, const struct quo_atomic_effect *effec
     request.write.digest = s->digest;
     request.write.part = &part;
     request.above = effect->above;
-    /* A ttl may count from this intent, which must then not use a promise from before now. */
+    /* The ttls of the batch may count from this intent's version, so its ballot must not be one
+     * that was promised in advance, which could be old. */
     if (is_change && s->ttls > 0 && quo_version_is_none(effect->set))
-        request.above = quo_now_ms(s->job.service) << 16;
+        request.above = quo_service_now_ms(s->job.service) << 16;
     if (is_change)
         request.above = QUO_MAX(request.above, s->above);
     request.consistency.timeout_ms = s->is_answered ? TIDY_TIMEOUT_MS : quo_job_left_ms(&s->job);
@@ -293,7 +288,7 @@ static void perform_effects(struct several *s, const struct quo_atomic_effects *
     s->depth--;
     if (s->depth > 0 || !quo_atomic_is_over(&s->course))
         return;
-    quo_turns_leave(&s->job.service->turns, &s->turn);
+    quo_turns_leave(quo_service_turns(s->job.service), &s->turn);
     if (s->is_answered)
         quo_job_end(&s->job);
     else
@@ -304,31 +299,30 @@ static void perform_effects(struct several *s, const struct quo_atomic_effects *
 
 static void give_up_waiting(struct quo_sleeper *sleeper)
 {
-    struct several *s = QUO_CONTAINER_OF(sleeper, struct several, sleeper);
+    struct several *s = QUO_CONTAINER_OF(sleeper, struct several, job.sleeper);
     const struct quo_atomic_effect effect = {.step = QUO_ATOMIC_ANSWER,
                                              .ending = QUO_ATOMIC_UNDONE};
 
     quo_atomic_keep_failure(&s->job, line_of(s, 0), QUO_VERDICT_TIMEOUT, QUO_OK);
     deliver_answer(s, &effect);
-    quo_turns_leave(&s->job.service->turns, &s->turn);
+    quo_turns_leave(quo_service_turns(s->job.service), &s->turn);
     quo_job_end(&s->job);
 }
 
 static void begin_course(struct quo_atomic_turn *turn)
 {
     struct several *s = QUO_CONTAINER_OF(turn, struct several, turn);
-    struct quo_service *service = s->job.service;
     struct quo_atomic_effects effects;
 
-    quo_sleep_end(&service->sleepers, &s->sleeper);
+    quo_job_cancel_sleep(&s->job);
     if (quo_atomic_is_too_late(quo_job_elapsed_us(&s->job),
                                quo_job_left_ms(&s->job) * UINT64_C(1000),
-                               quo_hedge_typical_us(&service->phases))) {
-        give_up_waiting(&s->sleeper);
+                               quo_job_phase_us(&s->job))) {
+        give_up_waiting(&s->job.sleeper);
         return;
     }
-    const uint64_t now = quo_tick(service, QUO_VERSION_NONE).hlc;
-    s->attempt = quo_opid_make(now, quo_random(service->env));
+    const uint64_t now = quo_job_tick(&s->job).hlc;
+    s->attempt = quo_opid_make(now, quo_random(s->job.env));
     s->attempt.bytes[0] |= QUO_ATTEMPT_HEEDS_CUTOFF;
     quo_atomic_start(&s->course, s->lines.count, s->ttls, QUO_MAX(now, s->above), &effects);
     perform_effects(s, &effects);
@@ -366,25 +360,23 @@ static void put_in_order(struct several *s)
 
 static void join_turns(struct several *s)
 {
-    struct quo_service *service = s->job.service;
-
     s->turn.count = s->lines.count;
     s->turn.come = begin_course;
     for (uint8_t i = 0; i < s->lines.count; i++) {
         const struct quo_request *request = &line_of(s, i)->request;
-        s->turn.keys[i] = quo_name_of(service->name_seed, request->ns->id, request->key).hash;
+        s->turn.keys[i] = quo_job_hash(&s->job, request->ns->id, request->key);
     }
-    quo_sleeper_add(&service->sleepers, &s->sleeper, s->job.deadline_us, give_up_waiting);
-    quo_turns_join(&service->turns, &s->turn);
+    quo_job_sleep(&s->job, s->job.deadline_us, give_up_waiting);
+    quo_turns_join(quo_service_turns(s->job.service), &s->turn);
 }
 
 static void retry_batch(struct several *s)
 {
     s->above = s->course.cutoff.hlc;
-    if (++s->attempts < ATTEMPTS_MAX && quo_mono_us(s->job.service->env) < s->job.deadline_us)
+    if (++s->attempts < ATTEMPTS_MAX && quo_mono_us(s->job.env) < s->job.deadline_us)
         join_turns(s);
     else
-        give_up_waiting(&s->sleeper);
+        give_up_waiting(&s->job.sleeper);
 }
 
 enum quo_status quo_service_write_atomic(struct quo_service *service,

@@ -43,7 +43,8 @@ static bool find_cutoff(const struct quo_changing *a, struct quo_ring_entry *ret
            ret->at.hlc > a->change->part->from;
 }
 
-/* A cutoff stays in the ring only as long as a fence, so an older attempt counts as cut off. */
+/* A cutoff leaves the ring after QUO_RING_FENCE_MS. An attempt older than that could have missed
+ * one, so it counts as cut off. */
 bool quo_part_is_cut_off(const struct quo_changing *a)
 {
     const uint64_t from_ms = quo_version_ms((struct quo_version){.hlc = a->change->part->from});
@@ -193,7 +194,8 @@ static enum quo_decision drop_intent(struct quo_record *made)
     return QUO_DECISION_WRITE;
 }
 
-/* Whether the intent is the one that is to be removed. */
+/* Returns whether this DROP may remove the intent: it names the intent's version, or its own
+ * attempt has set it, or a cutoff has made the intent useless. */
 static bool is_meant(const struct quo_write *change, const struct quo_intent *intent)
 {
     const struct quo_part *part = change->part;

@@ -15,7 +15,8 @@ bool quo_sent_line_next(struct quo_slice lines, size_t *at, struct quo_line *ret
     return true;
 }
 
-/* A claim has the version of the entry that it names. */
+/* Finds the timeline entry that a changed record stands for. The record is the entry itself, or a
+ * claim, whose key ends in the operation's id and whose version is that of the entry. */
 static bool name_entry(const struct quo_line *line, struct quo_changed *ret)
 {
     const size_t size = sizeof ret->entry.opid.bytes;

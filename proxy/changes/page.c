@@ -4,33 +4,32 @@
 
 #include <stdlib.h>
 
-#include "proxy/listing/nodes.h"
+#include "proxy/service/nodes/cover.h"
+#include "proxy/service/snapshots/known.h"
 #include "quorate/testpoints.h"
 
 #define LINES_PER_ITEM 16u /* A node is asked for more lines than items, since keys repeat. */
-#define LINES_MAX 12288u   /* from all nodes together */
-#define PAUSE_US 2000u     /* before the round after one without progress; it doubles */
+#define LINES_MAX 12288u   /* This limits the lines of all nodes together. */
+#define PAUSE_US 2000u     /* The pause after a round without progress, which doubles. */
 #define PAUSE_DOUBLINGS 6u
-#define PACE_MS 20u /* from a complete page to the next one, if the request waits */
+#define PACE_MS 20u /* A request that waits reads this long after a complete page. */
 
 static void release_page(struct quo_job *job)
 {
     struct quo_changes_page *page = QUO_CONTAINER_OF(job, struct quo_changes_page, job);
 
-    quo_sleep_end(&job->service->sleepers, &page->sleeper);
     quo_changes_forget_records(page);
     free(page->lines);
     free(page->records);
     free(page->slots);
     free(page->items);
-    free(page);
 }
 
 /* ---- answering ---- */
 
 static void finish_page(struct quo_changes_page *page, struct quo_changes_answer *answer)
 {
-    struct quo_service_stats *stats = &page->job.service->stats;
+    struct quo_service_stats *stats = page->job.stats;
 
     answer->receipt.level = quo_changes_is_tail(page) ? QUO_LEVEL_QUORUM : QUO_LEVEL_STRONG;
     answer->receipt.n = page->request.ns->n;
@@ -96,17 +95,20 @@ static uint32_t find_missing(const struct quo_changes_page *page, const bool *no
     return node;
 }
 
-/* The sum grows whenever this loop learns of a newer entry. */
-static uint64_t sum_epochs(const struct quo_service *service)
+/* Adds up the epochs of all partitions. The sum grows whenever this loop learns of a newer replica
+ * set, so a round can tell whether one has changed since it began. */
+static uint64_t sum_epochs(const struct quo_job *job)
 {
     uint64_t sum = 0;
 
-    for (uint32_t p = 0; p < service->map->partition_count; p++)
-        sum += quo_service_replicas(service, (uint16_t)p)->epoch;
+    for (uint32_t p = 0; p < job->map->partition_count; p++)
+        sum += quo_service_replicas(job->service, (uint16_t)p)->epoch;
     return sum;
 }
 
-/* [Y5] Quorums count only under the entries that the nodes have confirmed. */
+/* [Y5] Returns whether these nodes hold a read quorum of every partition, or are all the nodes that
+ * the request needs. A quorum counts only if no replica set has changed since the nodes were
+ * asked. */
 static bool is_enough(const struct quo_changes_page *page, const bool *nodes)
 {
     const struct quo_namespace *ns = page->request.ns;
@@ -115,12 +117,13 @@ static bool is_enough(const struct quo_changes_page *page, const bool *nodes)
         return false;
     if (needs_all(page) && quo_changes_is_tail(page))
         return true;
-    return page->epochs == sum_epochs(page->job.service) &&
-           quo_list_count_least(page->job.service, ns, QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs,
-                                nodes) > 0;
+    return page->epochs == sum_epochs(&page->job) &&
+           quo_cover_count_least(page->job.service, ns, QUO_MUTANT(COMPLETE_BY_ONE) ? 1 : ns->rs,
+                                 nodes) > 0;
 }
 
-/* Notes why these nodes are not enough: those that have answered, or else those that are up. */
+/* Prepares the failure that explains why `nodes` are not enough. With `have_answered` they are the
+ * nodes that answered, and otherwise those that can be reached. */
 static void note_shortage(struct quo_changes_page *page, const bool *nodes, bool have_answered)
 {
     const struct quo_namespace *ns = page->request.ns;
@@ -139,9 +142,9 @@ static void note_shortage(struct quo_changes_page *page, const bool *nodes, bool
     if (failure->refusal == QUO_OK && needs_all(page) && missing < page->node_count)
         *failure = (struct quo_changes_answer){
             .verdict = QUO_VERDICT_REFUSED, .refusal = QUO_UNAVAILABLE, .node = missing};
-    else if (quo_list_count_least(page->job.service, ns, ns->rs, nodes) == 0)
-        quo_list_note_shortage(page->job.service, ns, ns->rs, nodes, have_answered,
-                               &failure->receipt);
+    else if (quo_cover_count_least(page->job.service, ns, ns->rs, nodes) == 0)
+        quo_cover_note_shortage(page->job.service, ns, ns->rs, nodes, have_answered,
+                                &failure->receipt);
 }
 
 /* ---- between rounds ---- */
@@ -150,13 +153,12 @@ static void start_round(struct quo_changes_page *page);
 
 static void wake_page(struct quo_sleeper *sleeper)
 {
-    start_round(QUO_CONTAINER_OF(sleeper, struct quo_changes_page, sleeper));
+    start_round(QUO_CONTAINER_OF(sleeper, struct quo_changes_page, job.sleeper));
 }
 
 /* No round starts in the last third of the time, so that it can finish. */
 static void repeat_round(struct quo_changes_page *page, bool pauses)
 {
-    struct quo_service *service = page->job.service;
     const uint64_t pause_us = pauses ? (uint64_t)PAUSE_US << page->pauses : 0;
 
     page->pauses += pauses && page->pauses < PAUSE_DOUBLINGS;
@@ -164,8 +166,7 @@ static void repeat_round(struct quo_changes_page *page, bool pauses)
         quo_job_elapsed_us(&page->job) + pause_us > page->request.timeout_ms * UINT64_C(667))
         give_up_page(page);
     else if (pauses)
-        quo_sleeper_add(&service->sleepers, &page->sleeper, quo_mono_us(service->env) + pause_us,
-                        wake_page);
+        quo_job_sleep(&page->job, quo_mono_us(page->job.env) + pause_us, wake_page);
     else
         start_round(page);
 }
@@ -187,10 +188,10 @@ void quo_changes_on_read(struct quo_changes_page *page)
         page->position.complete_ms = page->now_ms;
     if (is_complete && quo_changes_is_tail(page))
         QUO_PROBE(TAIL_COMPLETE);
-    /* Until then, a node that is not in the map may be one that this proxy has yet to hear of. A
-     * tail keeps all cursors, since it needs the snapshot's nodes whatever the map says now. */
+    /* Only a complete page drops the cursors of unknown nodes, which this proxy may otherwise have
+     * yet to hear of. A snapshot's tail keeps all, since it needs the snapshot's nodes. */
     if (is_complete && !quo_changes_is_tail(page))
-        quo_position_prune(&page->position, page->job.service->map);
+        quo_position_prune(&page->position, page->job.map);
     if (is_complete || count > 0 || mode != QUO_CHANGES_FOLLOW)
         answer_items(page, count, is_complete);
     else
@@ -230,7 +231,7 @@ static size_t take_answer(struct quo_changes_page *page, const struct quo_survey
         return 0;
     source->status = (enum quo_status)message.status;
     if (message.status == QUO_WRONG_EPOCH)
-        quo_list_learn_entries(page->job.service, message.entries);
+        quo_cover_learn_entries(page->job.service, message.entries);
     if (message.status != QUO_OK)
         return 0;
     source->more = message.more != 0;
@@ -258,8 +259,8 @@ static bool take_answers(struct quo_changes_page *page, const struct quo_survey_
     return page->lines != NULL;
 }
 
-/* Returns a node that makes the request pointless, or node_count. A new position would soon be too
- * old if some node keeps no list. */
+/* Returns a node whose answer makes the request fail, or node_count. If some node keeps no list of
+ * changes, no new position is given out, because it would soon be too old. */
 static uint32_t find_obstacle(const struct quo_changes_page *page)
 {
     const uint32_t node = QUO_MIN(find_status(page, QUO_TOO_OLD), find_status(page, QUO_GONE));
@@ -304,15 +305,14 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
     struct quo_survey_question question = {.answer_type = QUO_MESSAGE_LISTED,
                                            .nodes = nodes,
                                            .timeout_ms = (quo_job_left_ms(&page->job) + 1) / 2};
-    quo_ticket ticket;
 
     for (uint32_t i = 0; i < page->node_count; i++) {
-        const uint64_t replica = service->map->nodes[i].replica;
+        const uint64_t replica = page->job.map->nodes[i].replica;
         if (!is_asked[i])
             continue;
         nodes[question.node_count++] = i;
         quo_put_u64(out, replica);
-        quo_put_u64(out + 8, quo_list_digest_entries(service, request->ns, i));
+        quo_put_u64(out + 8, quo_cover_digest_entries(service, request->ns, i));
         quo_line_cursor_put(out + 16, quo_position_find(&page->position, replica));
         out += QUO_CHANGES_NODE_SIZE;
     }
@@ -328,7 +328,7 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
         .prefix = request->prefix,
     };
     quo_receipt_count(&page->rounds, 1);
-    return quo_survey_changes(service, question, &message, on_lines, page, &ticket);
+    return quo_survey_changes(service, question, &message, on_lines, page, NULL);
 }
 
 static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
@@ -350,11 +350,11 @@ static void on_opened(void *context, const struct quo_survey_answer *answers, ui
 static enum quo_status choose_nodes(struct quo_changes_page *page,
                                     const struct quo_read_set_row *read_set)
 {
-    const struct quo_map *map = page->job.service->map;
+    const struct quo_map *map = page->job.map;
     struct quo_plan plan;
 
     page->node_count = map->node_count;
-    page->first_node = page->job.service->rotation++ % map->node_count;
+    page->first_node = quo_job_rotate(&page->job) % map->node_count;
     for (uint32_t i = 0; i < map->node_count; i++)
         page->sources[i] = (struct quo_changes_source){
             .status =
@@ -372,19 +372,17 @@ static enum quo_status choose_nodes(struct quo_changes_page *page,
 
 static enum quo_status ask_chosen(struct quo_changes_page *page)
 {
-    const struct quo_service *service = page->job.service;
     bool is_asked[QUO_NODES_MAX] = {false};
 
     for (uint32_t i = 0; i < page->node_count; i++) {
-        if (page->sources[i].status == QUO_NOT_FOUND || !service->liveness.peers[i].up ||
+        if (page->sources[i].status == QUO_NOT_FOUND || !page->job.liveness->peers[i].up ||
             (QUO_MUTANT(TAIL_OF_ANY_QUORUM) && quo_changes_is_tail(page) && i == page->first_node))
             continue;
-        is_asked[i] = service->node_knows == NULL ||
-                      service->node_knows(service->transport, i, QUO_PROTOCOL_CHANGES);
+        is_asked[i] = quo_service_node_knows(page->job.service, i, QUO_PROTOCOL_CHANGES);
         if (!is_asked[i])
             page->sources[i].status = QUO_UNSUPPORTED;
     }
-    page->epochs = sum_epochs(service);
+    page->epochs = sum_epochs(&page->job);
     if (is_enough(page, is_asked))
         return ask_nodes(page, is_asked);
     note_shortage(page, is_asked, false);
@@ -399,29 +397,28 @@ static void start_round(struct quo_changes_page *page)
     const struct quo_read_set_row *read_set =
         is_tail ? quo_snapshot_find(service, page->request.snapshot) : NULL;
     enum quo_status status;
-    quo_ticket ticket;
 
     if (is_tail && read_set == NULL)
         status = quo_snapshot_open(service, page->request.snapshot, quo_job_left_ms(&page->job),
-                                   on_opened, page, &ticket);
+                                   on_opened, page, NULL);
     else if ((status = choose_nodes(page, read_set)) == QUO_OK)
         status = ask_chosen(page);
     if (status != QUO_OK)
         refuse_page(page, status, 0);
 }
 
-/* Without a pause, the reads of a follower would take almost half of a busy key's rate. */
+/* A client that follows changes waits a little after a complete page. Otherwise its reads would
+ * take almost half of the writes a second that a busy key can have. */
 static void start_first_round(struct quo_changes_page *page)
 {
-    struct quo_service *service = page->job.service;
-    const uint64_t now_ms = quo_wall_ms(service->env),
+    const uint64_t now_ms = quo_wall_ms(page->job.env),
                    due_ms = page->position.complete_ms + PACE_MS;
     const uint64_t most_ms = QUO_MIN(PACE_MS, page->request.timeout_ms / 4);
 
     if (page->request.is_paced && page->request.mode == QUO_CHANGES_FOLLOW && now_ms < due_ms)
-        quo_sleeper_add(&service->sleepers, &page->sleeper,
-                        quo_mono_us(service->env) + QUO_MIN(due_ms - now_ms, most_ms) * 1000,
-                        wake_page);
+        quo_job_sleep(&page->job,
+                      quo_mono_us(page->job.env) + QUO_MIN(due_ms - now_ms, most_ms) * 1000,
+                      wake_page);
     else
         start_round(page);
 }

@@ -3,7 +3,6 @@
 #define QUORATE_CHANGES_PAGE_H
 
 #include "proxy/changes/lines.h"
-#include "proxy/service/state.h"
 
 /* This holds one node's answer in the current round. */
 struct quo_changes_source {
@@ -32,19 +31,18 @@ struct quo_changes_page {
     void *context;
     struct quo_changes_request request;
     struct quo_position position;
-    bool has_moved; /* A cursor has, in any round. */
+    bool has_moved; /* A cursor has moved in some round. */
     uint8_t rounds;
     uint32_t pauses;
-    struct quo_sleeper sleeper;
     struct quo_changes_answer failure; /* The answer if the time ends without progress. */
 
     /* The current round */
     uint32_t node_count, first_node;
     struct quo_changes_source sources[QUO_NODES_MAX]; /* By the node's index in the map. */
-    uint64_t epochs;                                  /* Their sum when the nodes were asked. */
+    uint64_t epochs;                                  /* sum_epochs() as the round began. */
     uint64_t now_ms;                                  /* The earliest of the nodes' clocks. */
     uint8_t *lines;                                   /* The memory of the sources' lines. */
-    size_t held_bytes;                                /* The most that these have taken. */
+    size_t held_bytes;                                /* The largest size of `lines` so far. */
     struct quo_changes_record *records;               /* [limit] */
     uint32_t record_count;
     uint16_t *slots; /* A hash table of the records' indices plus 1; [2 * limit]. */

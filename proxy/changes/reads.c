@@ -3,7 +3,7 @@
 
 #include "proxy/changes/page.h"
 #include "proxy/service/intents/decided.h"
-#include "proxy/service/name.h"
+#include "proxy/service/nodes/survey.h"
 #include "quorate/testpoints.h"
 
 #define READS_AT_ONCE 32u
@@ -16,7 +16,7 @@ static uint16_t *find_slot(const struct quo_changes_page *page, const struct quo
                            const struct quo_changed *item)
 {
     const uint32_t count = 2 * page->request.limit;
-    uint64_t at = quo_name_of(page->job.service->name_seed, line->ns, line->key).hash % count;
+    uint64_t at = quo_job_hash(&page->job, line->ns, line->key) % count;
 
     for (; page->slots[at] != 0; at = (at + 1) % count) {
         const struct quo_changes_record *record = &page->records[page->slots[at] - 1];
@@ -76,17 +76,17 @@ void quo_changes_forget_records(struct quo_changes_page *page)
 
 static const struct quo_entry *find_entry(const struct quo_changes_record *record)
 {
-    const struct quo_service *service = record->page->job.service;
+    const struct quo_job *job = &record->page->job;
 
-    return quo_service_replicas(service,
-                                quo_map_partition(service->map, record->line.ns, record->line.key));
+    return quo_service_replicas(job->service,
+                                quo_map_partition(job->map, record->line.ns, record->line.key));
 }
 
-/* Requires that the record was read. */
+/* Decides whether the node's cursor may pass a line. Requires that the line's record was read. */
 static enum quo_line_verdict judge_line(const struct quo_changes_record *record,
                                         const struct quo_line *line, uint32_t node)
 {
-    const uint64_t replica = record->page->job.service->map->nodes[node].replica;
+    const uint64_t replica = record->page->job.map->nodes[node].replica;
     const struct quo_entry *entry = find_entry(record);
     bool is_covered = !quo_entry_holds(entry, replica, record->page->request.ns->n) ||
                       !quo_entry_votes(entry, replica);
@@ -115,7 +115,7 @@ bool quo_changes_pass(struct quo_changes_page *page, uint32_t node)
     }
     if (end > 0)
         page->has_moved |=
-            quo_position_move(&page->position, page->job.service->map->nodes[node].replica, passed);
+            quo_position_move(&page->position, page->job.map->nodes[node].replica, passed);
     return end == source->lines.len;
 }
 
@@ -203,14 +203,13 @@ static void on_read(void *context, const struct quo_response *response)
 static uint8_t count_reachable(const struct quo_changes_record *record)
 {
     const struct quo_changes_page *page = record->page;
-    const struct quo_liveness *liveness = &page->job.service->liveness;
     quo_members members = 0;
     struct quo_plan plan;
     uint8_t count = page->request.ns->n;
 
     quo_plan_init(&plan, find_entry(record), page->request.ns);
     for (uint8_t i = 0; i < plan.count; i++) {
-        const int node = quo_liveness_find(liveness, plan.replica[i]);
+        const int node = quo_liveness_find(page->job.liveness, plan.replica[i]);
         if (node >= 0 && (uint32_t)node < page->node_count && page->sources[node].status == QUO_OK)
             members |= QUO_MEMBER(i);
     }
@@ -247,7 +246,8 @@ static void start_read(struct quo_changes_record *record)
         on_read(record, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED, .refusal = status});
 }
 
-/* Makes those records due whose reads have missed what some node has listed. */
+/* Marks for a second read each record of which some node has listed a newer version than the first
+ * read has found. */
 static void find_unseen(struct quo_changes_page *page)
 {
     struct quo_line_cursor cursor;

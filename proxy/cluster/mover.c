@@ -229,19 +229,13 @@ static void on_left(void *context, const struct quo_state_answer *answer)
 
 /* Without a plan */
 
-static bool change_nothing(void *context, const struct quo_map *map, struct quo_map *next)
-{
-    (void)context, (void)map, (void)next;
-    return false;
-}
-
 static void on_compared(void *context, enum quo_update_result result, uint32_t epoch)
 {
     (void)result, (void)epoch;
     rest(context, IDLE_US);
 }
 
-/* Whether the map says that something moves, or is to move. */
+/* Returns whether the map has a plan, a leaving node, or a moving partition. */
 static bool has_work(const struct quo_map *map)
 {
     if (map->plan.id != 0)
@@ -277,7 +271,7 @@ void quo_mover_expire(struct quo_mover *mover, uint64_t mono_us)
         write_name(mover, NOBODY, on_left);
     } else if (quo_updates_keep_map(mover->updates) && mono_us - mover->looked_us >= KEPT_US) {
         mover->looked_us = mono_us;
-        quo_update_begin(mover->updates, change_nothing, on_compared, mover);
+        quo_update_begin(mover->updates, quo_update_nothing, on_compared, mover);
     } else {
         rest(mover, IDLE_US);
     }

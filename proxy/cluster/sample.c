@@ -42,7 +42,6 @@ static void measure(struct quo_sample *sample, struct quo_service *service,
                                            .node_count = 1,
                                            .nodes = &node,
                                            .timeout_ms = TIMEOUT_MS};
-    quo_ticket ticket;
 
     for (uint8_t i = 0; i < held->n; i++) {
         const int at = quo_map_node(map, held->replicas[i]);
@@ -50,13 +49,14 @@ static void measure(struct quo_sample *sample, struct quo_service *service,
             continue;
         node = (uint32_t)at;
         sample->waiting++;
-        if (quo_survey_digest(service, question, &message, on_digested, sample, &ticket) != QUO_OK)
+        if (quo_survey_digest(service, question, &message, on_digested, sample, NULL) != QUO_OK)
             finish_one(sample);
         return;
     }
 }
 
-/* Whether keys of the partition are copied. */
+/* Returns whether the plan copies keys of the partition. Only its first `used` replicas hold
+ * any. */
 static bool is_copied(const struct quo_map *next, uint32_t partition, uint8_t used)
 {
     const struct quo_entry *entry = &next->entries[partition];

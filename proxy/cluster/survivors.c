@@ -39,9 +39,8 @@ static enum quo_status ask(struct call *call, const uint32_t *nodes, uint32_t co
                                                  .node_count = count,
                                                  .nodes = nodes,
                                                  .timeout_ms = TIMEOUT_MS};
-    quo_ticket ticket;
 
-    return quo_survey_map(call->survivors->service, question, &message, done, call, &ticket);
+    return quo_survey_map(call->survivors->service, question, &message, done, call, NULL);
 }
 
 /* Reading */

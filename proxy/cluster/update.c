@@ -75,9 +75,8 @@ static enum quo_status tell(struct quo_update *update, struct quo_slice text, qu
     const struct quo_msg_map message = {.epoch = update->epoch, .text = text};
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MAPPED,
                                                  .timeout_ms = TELL_MS};
-    quo_ticket ticket;
 
-    return quo_survey_map(update->updates->service, question, &message, done, update, &ticket);
+    return quo_survey_map(update->updates->service, question, &message, done, update, NULL);
 }
 
 static void publish(struct quo_update *update, enum quo_update_result result, struct quo_slice text)
@@ -345,6 +344,12 @@ static void begin(struct quo_updates *updates, bool is_alone, quo_update_decide_
         read_state(update);
     else
         prepare(update);
+}
+
+bool quo_update_nothing(void *context, const struct quo_map *map, struct quo_map *next)
+{
+    (void)context, (void)map, (void)next;
+    return false;
 }
 
 void quo_update_begin(struct quo_updates *updates, quo_update_decide_fn *decide_fn,

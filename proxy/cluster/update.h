@@ -39,6 +39,8 @@ enum quo_update_result {
  * with a higher epoch, is to replace the map. May be called again if other proxies change the
  * map. */
 typedef bool quo_update_decide_fn(void *context, const struct quo_map *map, struct quo_map *next);
+/* This decision changes nothing, so that the update only finds the newest map. */
+quo_update_decide_fn quo_update_nothing;
 /* `epoch` is that of the newest map known at the end. */
 typedef void quo_updated_fn(void *context, enum quo_update_result result, uint32_t epoch);
 

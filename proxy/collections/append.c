@@ -7,7 +7,6 @@
  * may have restored it under that key, with another id, or an import may have appended it. Only if
  * that entry still exists is there nothing to restore.
  */
-#include <stdlib.h>
 
 #include "proxy/collections/claim.h"
 #include "proxy/collections/timeline.h"
@@ -32,11 +31,6 @@ struct append {
 static struct quo_slice name_of(const struct append *a)
 {
     return quo_slice(a->bytes, a->name_len);
-}
-
-static void release(struct quo_job *job)
-{
-    free(job);
 }
 
 static void finish(struct append *a, struct quo_response *response, bool is_replayed)
@@ -367,18 +361,6 @@ static enum quo_status look_for_claim(struct append *a)
     return submit(a, &request, on_claim_read);
 }
 
-static void copy(struct append *a, const struct quo_append_request *request)
-{
-    uint8_t *out = a->bytes;
-
-    a->name_len = request->name.len;
-    a->type_len = request->content_type.len;
-    a->value_len = request->value.len;
-    memcpy(out, request->name.data, a->name_len);
-    quo_slice_copy(out + a->name_len, request->content_type);
-    quo_slice_copy(out + a->name_len + a->type_len, request->value);
-}
-
 enum quo_status quo_service_append(struct quo_service *service,
                                    const struct quo_append_request *request, quo_append_fn *answer,
                                    void *context, struct quo_job **ret_job)
@@ -391,7 +373,6 @@ enum quo_status quo_service_append(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct append *a = QUO_CONTAINER_OF(job, struct append, job);
-    job->release = release;
     a->answer = answer;
     a->context = context;
     a->ns = request->ns;
@@ -403,7 +384,9 @@ enum quo_status quo_service_append(struct quo_service *service,
     a->id.opid = request->opid;
     a->digest = request->digest;
     a->restored = request->id;
-    copy(a, request);
+    a->name_len = quo_slice_copy(a->bytes, request->name).len;
+    a->type_len = quo_slice_copy(a->bytes + a->name_len, request->content_type).len;
+    a->value_len = quo_slice_copy(a->bytes + a->name_len + a->type_len, request->value).len;
     quo_job_begin(job, ret_job);
     status = a->id.is_keyed ? look_for_claim(a) : store_entry(a);
     if (status != QUO_BAD_KIND)

@@ -7,8 +7,6 @@
  */
 #include "proxy/collections/claim.h"
 
-#include <stdlib.h>
-
 #include "proxy/collections/rules/set.h"
 #include "proxy/service/scan/scans.h"
 #include "quorate/testpoints.h"
@@ -50,7 +48,8 @@ static void on_claim_written(void *context, const struct quo_response *response)
 {
     struct quo_claim_closing *c = context;
 
-    /* The version was below the gate, which only a very short grace period allows. */
+    /* Replicas refused the version as too old, which needs a very short grace period for deletes.
+     * So the claim is closed again, with a version from the clock. */
     if (response->refusal == QUO_NACK && !c->is_by_clock) {
         c->is_by_clock = true;
         quo_claim_close(c);
@@ -141,7 +140,6 @@ struct leftover {
 static void release_leftover(struct quo_job *job)
 {
     quo_scan_count_repair(job->service, false);
-    free(job);
 }
 
 static void on_leftover_deleted(void *context, const struct quo_response *response)
@@ -175,13 +173,15 @@ static void on_leftover_claim(void *context, const struct quo_response *response
 
     (void)quo_claim_read(response, &claim);
     const struct quo_version shown = quo_claim_shown(&claim);
-    /* While a claim is above the seal, its own entry may be missing, and this one stands in. */
+    /* The entry stays if the read failed or the claim names it. It also stays while the claim is
+     * above the seal: the claimed entry may then be missing, and readers show this one instead. */
     if ((response->verdict != QUO_VERDICT_FOUND && response->verdict != QUO_VERDICT_ABSENT) ||
         quo_version_equal(shown, l->version) || quo_version_compare(shown, l->sealed) > 0) {
         quo_job_end(&l->job);
         return;
     }
-    /* The tombstone passes the gate, and is older than a restore of this id would be. */
+    /* The tombstone is new enough for replicas to accept, but older than a later restore of this
+     * id. */
     struct quo_request request = {
         .type = QUO_REQUEST_DELETE,
         .naming = QUO_NAMED_SO,

@@ -1,7 +1,6 @@
 /* One entry of a timeline. The id of one with a key may be that of any attempt: the claim of its
  * operation says which entry is there, unless the one of that very id was restored. A delete of the
  * claimed entry closes the claim afterwards. */
-#include <stdlib.h>
 
 #include "proxy/collections/claim.h"
 #include "proxy/collections/timeline.h"
@@ -23,11 +22,6 @@ struct entry {
     size_t name_len;
     uint8_t name[QUO_COLLECTION_NAME_MAX];
 };
-
-static void release(struct quo_job *job)
-{
-    free(job);
-}
 
 static void finish(struct entry *e, struct quo_response *response)
 {
@@ -243,7 +237,6 @@ enum quo_status quo_service_entry(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct entry *e = QUO_CONTAINER_OF(job, struct entry, job);
-    job->release = release;
     e->answer = answer;
     e->context = context;
     e->is_delete = request->is_delete;

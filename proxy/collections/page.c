@@ -82,7 +82,6 @@ static void release(struct quo_job *job)
     for (uint32_t i = 0; p->list != NULL && i < p->count; i++)
         drop(&p->list[i]);
     free(p->list);
-    free(p);
 }
 
 static void answer(struct page *p, const struct quo_page_entry *entries)
@@ -470,10 +469,9 @@ static enum quo_status scan(struct page *p)
         .value_max = QUO_PAGE_VALUE_MAX + QUO_RECORD_OVERHEAD_MAX,
         .consistency = p->want,
     };
-    quo_ticket ticket;
 
     request.consistency.timeout_ms = quo_job_left_ms(&p->job);
-    return quo_service_scan(p->job.service, &request, on_scan, p, &ticket);
+    return quo_service_scan(p->job.service, &request, on_scan, p);
 }
 
 enum quo_status quo_service_page(struct quo_service *service,

@@ -58,10 +58,7 @@ static struct quo_slice name_of(const struct change *c)
 
 static void release(struct quo_job *job)
 {
-    struct change *c = QUO_CONTAINER_OF(job, struct change, job);
-
-    free(c->elements);
-    free(c);
+    free(QUO_CONTAINER_OF(job, struct change, job)->elements);
 }
 
 static void finish(struct change *c)
@@ -305,14 +302,13 @@ static enum quo_status look(struct element *element)
         .acks = c->want.strong && !QUO_MUTANT(REMOVAL_LEFT_HALF) ? c->want.w : 0,
         .consistency = look_want(c),
     };
-    quo_ticket ticket;
 
     element->limit = QUO_MIN(2 * element->limit, QUO_DOTS_MAX);
     if (element->after_len > 0) {
         const struct quo_version dot = quo_version_decode(element->after);
         request.after = quo_slice(after, quo_dot_key(name_of(c), element->bytes, dot, after));
     }
-    return quo_service_scan(c->job.service, &request, on_dots, element, &ticket);
+    return quo_service_scan(c->job.service, &request, on_dots, element);
 }
 
 static void begin_elements(struct change *c)

@@ -26,10 +26,7 @@ struct list {
 
 static void release(struct quo_job *job)
 {
-    struct list *l = QUO_CONTAINER_OF(job, struct list, job);
-
-    free(l->found);
-    free(l);
+    free(QUO_CONTAINER_OF(job, struct list, job)->found);
 }
 
 static void finish(struct list *l)
@@ -159,10 +156,9 @@ static enum quo_status scan(struct list *l)
         .limit = l->limit - l->count,
         .consistency = l->want,
     };
-    quo_ticket ticket;
 
     request.consistency.timeout_ms = quo_job_left_ms(&l->job);
-    return quo_service_scan(l->job.service, &request, on_scan, l, &ticket);
+    return quo_service_scan(l->job.service, &request, on_scan, l);
 }
 
 enum quo_status quo_service_set_list(struct quo_service *service,

@@ -32,10 +32,7 @@ struct summing {
 
 static void release(struct quo_job *job)
 {
-    struct summing *s = QUO_CONTAINER_OF(job, struct summing, job);
-
-    free(s->marks);
-    free(s);
+    free(QUO_CONTAINER_OF(job, struct summing, job)->marks);
 }
 
 static void finish(struct summing *s, enum quo_verdict verdict, enum quo_status refusal)
@@ -141,10 +138,9 @@ static enum quo_status scan(struct summing *s)
         .value_max = QUO_SLOT_RECORD_MAX,
         .consistency = s->want,
     };
-    quo_ticket ticket;
 
     request.consistency.timeout_ms = quo_job_left_ms(&s->job);
-    return quo_service_scan(s->job.service, &request, on_scan, s, &ticket);
+    return quo_service_scan(s->job.service, &request, on_scan, s);
 }
 
 enum quo_status quo_service_sum(struct quo_service *service, const struct quo_sum_request *request,

@@ -5,7 +5,8 @@
 
 /* After giving way so often, a batch takes its remaining keys one by one. */
 #define GIVE_WAY_MAX 2u
-/* On busy keys, which have notes, the three steps take about so many phases of consensus. */
+/* On busy keys, a batch takes about this many phases of consensus to hold, decide and carry out,
+ * including the phases that read and write notes. */
 #define PHASES_NEEDED 8u
 
 static struct quo_atomic_effect *add_effect(struct quo_atomic *several, enum quo_atomic_step step,
@@ -123,7 +124,8 @@ static void give_way(struct quo_atomic *several, struct quo_atomic_effects *effe
         hold_keys(several, true, effects);
 }
 
-/* A DROP that has failed may still take effect, after a new HOLD has found the old intent. */
+/* The batch goes on only if all its DROPs have succeeded. One that failed may still take effect
+ * later, and remove an intent that a new HOLD relies on. */
 static void while_giving_way(struct quo_atomic *several, const struct quo_atomic_event *event,
                              struct quo_atomic_effects *effects)
 {
@@ -154,7 +156,8 @@ static void note_hold(struct quo_atomic *several, const struct quo_atomic_event 
     }
 }
 
-/* The first key without an intent says how to go on, whatever the order of the results [X1]. */
+/* Once all HOLDs have ended, the result at the first key that got no intent decides the next step,
+ * in whatever order the results have arrived [X1]. */
 static void while_holding(struct quo_atomic *several, const struct quo_atomic_event *event,
                           struct quo_atomic_effects *effects)
 {

@@ -24,6 +24,13 @@ struct quo_ask {
     struct quo_version snapshot; /* to read from; none: not said */
 };
 
+/* Returns what a client says who names only a level and a timeout. */
+static inline struct quo_ask quo_ask_of_level(enum quo_level level, uint32_t timeout_ms)
+{
+    return (struct quo_ask){
+        .has_level = true, .level = level, .r = -1, .w = -1, .dw = -1, .timeout_ms = timeout_ms};
+}
+
 /* What that means in a namespace. */
 struct quo_consistency {
     enum quo_level level; /* what the answer will claim */

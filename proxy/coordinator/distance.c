@@ -6,7 +6,8 @@
 #define EARLY_GAIN_US 500u
 /* From this round trip on, a few lost ballots use up a noticeable part of a timeout. */
 #define FAR_US 5000u
-/* The shortest trip rises by one such part with each reply, so a burst of late ones does little. */
+/* Each reply raises `least_us` by at most this fraction, so a burst of late ones hardly moves
+ * it. */
 #define RISE_PARTS 2048u
 
 void quo_distance_observe(struct quo_distance *distance, uint64_t us)
@@ -37,7 +38,8 @@ void quo_distance_plan(struct quo_plan *plan, const struct quo_distance *distanc
                  (nearest == QUO_MEMBER_NONE || its->usual_us < distances[nearest].usual_us))
             nearest = i;
     }
-    /* When processors are the limit, the local replica takes longer than the way to the other. */
+    /* An early accept gains time only if the nearest remote replica is slower than the local ones.
+     * On overloaded machines it may not be. */
     const bool gains = local != 0 && nearest != QUO_MEMBER_NONE &&
                        distances[nearest].least_us >= local_us + EARLY_GAIN_US;
     plan->early = gains ? QUO_MEMBER(nearest) : 0;

@@ -7,8 +7,6 @@
  */
 #include "proxy/deletion/deletion.h"
 
-#include <stdlib.h>
-
 #include "proxy/collections/claim.h"
 #include "proxy/collections/set.h"
 #include "proxy/collections/timeline.h"
@@ -16,7 +14,7 @@
 #include "quorate/slot.h"
 #include "quorate/testpoints.h"
 
-#define WINDOW 128u /* deletes under way; many share a sync */
+#define WINDOW 128u /* So many deletes run at once, and share syncs of the disk. */
 
 struct deletion;
 
@@ -35,26 +33,18 @@ struct deletion {
     struct quo_job job;
     quo_deletion_fn *answer;
     void *context;
-    struct quo_deletion_request request; /* `before` and `keep` follow the pages */
+    struct quo_deletion_request request; /* Each page updates `before` and `keep`. */
     uint64_t started_ms;
 
-    struct target *targets; /* with their keys behind them */
+    struct target *targets; /* Their keys follow them in the same memory. */
     uint8_t *keys_end;
     uint32_t count, next, pending, deleted;
     bool is_beginning, more, may_have_effect;
-    struct quo_response response; /* WRITTEN, until a step goes wrong */
+    struct quo_response response; /* Its verdict is WRITTEN until a step fails. */
     struct quo_receipt writes;
     size_t after_len;
     uint8_t after[QUO_KEY_MAX], name[QUO_KEY_MAX];
 };
-
-static void release_deletion(struct quo_job *job)
-{
-    struct deletion *d = QUO_CONTAINER_OF(job, struct deletion, job);
-
-    free(d->targets);
-    free(d);
-}
 
 static bool has_failed(const struct deletion *d)
 {
@@ -196,7 +186,8 @@ static void on_slot(void *context, const struct quo_response *response)
                 quo_version_max(target->version, response->record.version);
             target->mark = (struct quo_slot){.added = slot.added, .taken = slot.taken};
             target->version = quo_dot_removal(seen, d->started_ms);
-            /* Two marks with the same version have to be the same. */
+            /* Marks with the same version must have the same content, so the version depends on
+             * it. */
             target->version.node = slot.added + slot.taken;
         }
         write_target(target);
@@ -219,7 +210,8 @@ static void on_claim_closed(void *context, const struct quo_response *response)
     end_target(d);
 }
 
-/* The claim goes before its entry, because only the entry leads a repeated deletion to it. */
+/* The claim is closed before its entry is deleted. If the deletion is interrupted and repeated, it
+ * can find the claim only through the entry. */
 static void on_claim(void *context, const struct quo_response *response)
 {
     struct target *target = context;
@@ -286,7 +278,8 @@ static void begin_targets(struct deletion *d)
 
 static void find_targets(struct deletion *d);
 
-/* Returns false, having answered, if the step went wrong. */
+/* Adds a search's receipt to the response. If the search has failed, it ends the deletion and
+ * returns false. */
 static bool take_step(struct deletion *d, enum quo_verdict verdict, enum quo_status refusal,
                       const struct quo_receipt *receipt)
 {
@@ -305,7 +298,7 @@ static bool make_targets(struct deletion *d, uint32_t count, size_t key_bytes)
 
     if (count == 0)
         return false;
-    d->targets = quo_job_hold(&d->job, size) ? calloc(1, size) : NULL;
+    d->targets = quo_job_alloc(&d->job, size);
     if (d->targets == NULL) {
         fail_deletion(d, QUO_VERDICT_REFUSED, QUO_BUSY, NULL);
         return false;
@@ -318,10 +311,8 @@ static struct target *add_target(struct deletion *d, struct quo_slice key)
 {
     struct target *target = &d->targets[d->count++];
 
-    memcpy(d->keys_end, key.data, key.len);
     *target =
-        (struct target){.deletion = d, .key = quo_slice(d->keys_end, key.len), .counts = true};
-    d->keys_end += key.len;
+        (struct target){.deletion = d, .key = quo_slice_put(&d->keys_end, key), .counts = true};
     return target;
 }
 
@@ -357,7 +348,8 @@ static void take_records(struct deletion *d, const struct quo_scan_answer *page)
     }
 }
 
-/* A mark that too few replicas show is sent again as it is. */
+/* Makes a target of each slot of a counter, unless a mark on enough replicas already deletes it. A
+ * mark that too few replicas show is written again unchanged. */
 static void take_slots(struct deletion *d, const struct quo_scan_answer *page)
 {
     const size_t len = 2 + d->request.name.len + QUO_SLOT_KEY_SUFFIX;
@@ -452,7 +444,6 @@ static enum quo_status scan_records(struct deletion *d, const struct quo_consist
     const size_t len = of->collection == QUO_COLLECTION_TIMELINE
                            ? quo_entry_prefix(of->name, prefix)
                            : quo_collection_prefix(of->name, prefix);
-    quo_ticket ticket;
 
     if (d->after_len == 0 && !quo_version_is_none(of->before) && !QUO_MUTANT(TRIM_TAKES_NEWER))
         d->after_len = quo_entry_bound(of->name, of->before, d->after);
@@ -469,7 +460,7 @@ static enum quo_status scan_records(struct deletion *d, const struct quo_consist
         .is_long = true,
         .consistency = *want,
     };
-    return quo_service_scan(d->job.service, &request, on_scan, d, &ticket);
+    return quo_service_scan(d->job.service, &request, on_scan, d);
 }
 
 static enum quo_status begin_search(struct deletion *d, const struct quo_consistency *want)
@@ -507,8 +498,8 @@ static enum quo_status begin_search(struct deletion *d, const struct quo_consist
     return scan_records(d, want);
 }
 
-/* The search reads at least as many replicas as must acknowledge a delete, to see whether they
- * have. */
+/* The search reads at least as many replicas as must acknowledge a delete, so that it also finds
+ * earlier deletes that have reached too few of them. */
 static void find_targets(struct deletion *d)
 {
     const struct quo_consistency *writes = &d->request.consistency;
@@ -539,7 +530,6 @@ enum quo_status quo_service_delete(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct deletion *d = QUO_CONTAINER_OF(job, struct deletion, job);
-    job->release = release_deletion;
     d->answer = answer;
     d->context = context;
     d->request = *request;

@@ -1,13 +1,10 @@
 #include "proxy/listing/held.h"
 
-#include <stdlib.h>
-
 struct held;
 
 struct held_key {
     struct held *held;
     struct quo_listed_key *key;
-    uint8_t *record;
 };
 
 struct held {
@@ -17,15 +14,6 @@ struct held {
     bool is_asking;
     struct held_key keys[];
 };
-
-static void release_held(struct quo_job *job)
-{
-    struct held *h = QUO_CONTAINER_OF(job, struct held, job);
-
-    for (uint32_t i = 0; i < h->count; i++)
-        free(h->keys[i].record);
-    free(h);
-}
 
 static void answer_list(const struct quo_list_ending *ending)
 {
@@ -55,13 +43,13 @@ static void take_value(struct held_key *one, struct quo_record record)
     const size_t size = quo_record_size(&record);
     if (size > h->ending.value_max)
         return;
-    one->record = quo_job_hold(&h->job, size) ? malloc(size) : NULL;
-    if (one->record == NULL) {
+    uint8_t *bytes = quo_job_alloc(&h->job, size);
+    if (bytes == NULL) {
         refuse_list(&h->ending, QUO_NO_MEMORY);
         return;
     }
-    quo_record_encode(&record, one->record);
-    one->key->record = quo_slice(one->record, size);
+    quo_record_encode(&record, bytes);
+    one->key->record = quo_slice(bytes, size);
 }
 
 static void read_keys(struct held *h);
@@ -146,7 +134,6 @@ void quo_list_end(const struct quo_list_ending *ending)
         return;
     }
     struct held *h = QUO_CONTAINER_OF(job, struct held, job);
-    job->release = release_held;
     h->ending = *ending;
     for (uint32_t i = 0; i < ending->list.count; i++) {
         if (ending->keys[i].is_held)

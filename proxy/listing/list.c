@@ -7,7 +7,6 @@
 
 #include "api/list.h"
 #include "proxy/listing/held.h"
-#include "proxy/service/state.h"
 
 /* One partition's keys: encoded items (scan.h), as they came. */
 struct block {
@@ -56,21 +55,15 @@ struct list {
     uint8_t prefix[QUO_KEY_MAX], after[QUO_KEY_MAX];
 };
 
-static void free_blocks(struct block *block)
-{
-    QUO_CHAIN_FREE(block);
-}
-
 static void release(struct quo_job *job)
 {
     struct list *l = QUO_CONTAINER_OF(job, struct list, job);
 
     for (uint32_t i = 0; l->parts != NULL && i < QUO_LIST_WINDOW; i++)
-        free_blocks(l->parts[i].block);
-    free_blocks(l->blocks);
+        QUO_CHAIN_FREE(l->parts[i].block);
+    QUO_CHAIN_FREE(l->blocks);
     free(l->parts);
     free(l->keys);
-    free(l);
 }
 
 static void finish(struct list *l)
@@ -97,16 +90,12 @@ static void finish(struct list *l)
 /* Takes memory for what a job finds while it is under way. */
 static struct block *make_block(struct list *l, size_t len)
 {
-    struct quo_jobs *jobs = &l->job.service->jobs;
+    struct block *block = len <= quo_job_room(&l->job) ? malloc(sizeof *block + len) : NULL;
 
-    if (len > QUO_JOBS_BYTES_MAX - jobs->bytes)
-        return NULL;
-    struct block *block = malloc(sizeof *block + len);
     if (block == NULL)
         return NULL;
     *block = (struct block){.len = len};
-    l->job.bytes += len;
-    jobs->bytes += len;
+    (void)quo_job_hold(&l->job, len);
     return block;
 }
 
@@ -175,7 +164,7 @@ static uint32_t count_fitting(const struct list *l)
 static uint32_t next_window(const struct list *l)
 {
     const uint32_t left = QUO_MIN(l->end - l->partition, count_fitting(l));
-    const uint32_t room = QUO_SCANS_MAX - l->job.service->scans.count;
+    const uint32_t room = quo_scan_room(l->job.service);
 
     return QUO_MIN(QUO_MIN(l->window, left), QUO_MAX(room / QUO_LIST_WINDOW, 1u));
 }
@@ -197,12 +186,11 @@ static void ask(struct list *l)
     l->is_asking = true;
     for (uint32_t i = 0; i < count; i++) {
         struct part *part = &l->parts[i];
-        quo_ticket ticket;
         part->list = l;
         part->block = NULL;
         request.partition = (uint16_t)(l->partition + i);
         l->pending++;
-        part->refusal = quo_service_scan(l->job.service, &request, on_scan, part, &ticket);
+        part->refusal = quo_service_scan(l->job.service, &request, on_scan, part);
         if (part->refusal != QUO_OK) {
             part->verdict = QUO_VERDICT_REFUSED;
             part->receipt = (struct quo_receipt){.level = l->want.level, .n = l->want.n};
@@ -293,10 +281,8 @@ static void go_on(struct list *l)
 {
     while (l->pending == 0) {
         const bool is_whole = take_parts(l);
-        for (uint32_t i = 0; i < l->window; i++) {
-            free_blocks(l->parts[i].block);
-            l->parts[i].block = NULL;
-        }
+        for (uint32_t i = 0; i < l->window; i++)
+            QUO_CHAIN_FREE(l->parts[i].block);
         if (l->verdict != QUO_VERDICT_FOUND && l->has_begun)
             l->verdict = QUO_VERDICT_FOUND; /* what came before is an answer all the same */
         else if (l->verdict == QUO_VERDICT_FOUND && !has_done_enough(l)) {
@@ -329,7 +315,7 @@ enum quo_status quo_service_list(struct quo_service *service,
     l->verdict = QUO_VERDICT_FOUND;
     l->value_max = value_max;
     l->partition = l->first = request->partition;
-    l->end = request->end != 0 ? request->end : service->map->partition_count;
+    l->end = request->end != 0 ? request->end : job->map->partition_count;
     l->window = 1;
     l->prefix_len = quo_slice_copy(l->prefix, request->prefix).len;
     stand_after(l, request->after);

@@ -9,7 +9,6 @@
 
 #include <stdlib.h>
 
-#include "api/list.h"
 #include "proxy/change/counter.h"
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/listing/presence.h"
@@ -25,46 +24,38 @@ struct names;
 struct candidate {
     struct names *names;
     struct quo_slice name;
-    bool is_open;             /* whether it is there has to be looked up */
-    enum quo_verdict verdict; /* FOUND, ABSENT, or why it is not known */
+    bool is_open;             /* A read must decide whether it exists. */
+    enum quo_verdict verdict; /* FOUND, ABSENT, or the failure of that read. */
     enum quo_status refusal;
-};
-
-struct block {
-    struct block *next;
-    uint8_t bytes[];
 };
 
 struct names {
     struct quo_job job;
     quo_list_fn *answer;
     void *context;
-    struct quo_list_request request; /* of the next listing */
+    struct quo_list_request request; /* The request for the next listing. */
     uint32_t limit, count, rounds;
     struct quo_listed_key *keys; /* [limit] */
-    struct block *blocks;        /* the memory that holds the keys' bytes */
 
-    struct candidate *candidates; /* of the listing under way */
+    struct candidate *candidates; /* The names that the current listing has returned. */
     uint32_t candidate_count, next, pending;
     bool is_asking;
 
-    struct quo_receipt receipt, looks; /* for all steps so far; for the pending checks */
+    struct quo_receipt receipt, looks; /* `looks` covers the running checks. */
     struct quo_version newest;
     bool more;         /* there may be names after `after` */
     bool is_last_page; /* nothing follows the listing under way */
     size_t upto_len;
-    uint8_t prefix[QUO_KEY_MAX], after[QUO_KEY_MAX]; /* of the request */
-    uint8_t upto[QUO_KEY_MAX];                       /* where the listing under way ends */
+    uint8_t prefix[QUO_KEY_MAX], after[QUO_KEY_MAX]; /* `request` points to these. */
+    uint8_t upto[QUO_KEY_MAX];                       /* The current listing ends here. */
 };
 
 static void release(struct quo_job *job)
 {
     struct names *n = QUO_CONTAINER_OF(job, struct names, job);
 
-    QUO_CHAIN_FREE(n->blocks);
     free(n->candidates);
     free(n->keys);
-    free(n);
 }
 
 /* If a step fails after earlier ones have made progress, their results are returned as a page. */
@@ -94,14 +85,15 @@ static void stand_after(struct names *n, struct quo_slice name)
     n->request.after = quo_slice_copy(n->after, name);
 }
 
-/* Taking a listing */
+/* Taking in a listing */
 
 static bool is_plain(const struct names *n)
 {
     return n->request.collection == QUO_COLLECTION_NONE;
 }
 
-/* Returns false for a key whose value is no counter. */
+/* Returns false if the key's value is certainly not a counter. If the listing did not include the
+ * value, it sets *ret_is_open, so that the key is read. */
 static bool judge_value(const struct quo_listed_key *key, bool *ret_is_open)
 {
     struct quo_record record;
@@ -127,29 +119,24 @@ static void take_key(struct names *n, const struct quo_listed_key *key, uint8_t 
 
     if (is_plain(n) && !judge_value(key, &is_open))
         return;
-    memcpy(*out, key->key.data, key->key.len);
     n->candidates[n->candidate_count++] = (struct candidate){
         .names = n,
-        .name = quo_slice(*out, key->key.len),
+        .name = quo_slice_put(out, key->key),
         .is_open = is_open,
         .verdict = QUO_VERDICT_FOUND,
     };
-    *out += key->key.len;
 }
 
 /* Returns false when out of memory. */
 static bool take_list(struct names *n, const struct quo_list_answer *list)
 {
-    size_t size = sizeof(struct block);
+    size_t size = 0;
 
     for (uint32_t i = 0; i < list->count; i++)
         size += list->keys[i].key.len;
-    struct block *block = quo_job_hold(&n->job, size) ? malloc(size) : NULL;
-    if (block == NULL)
+    uint8_t *out = quo_job_alloc(&n->job, size);
+    if (out == NULL)
         return false;
-    block->next = n->blocks;
-    n->blocks = block;
-    uint8_t *out = block->bytes;
     n->candidate_count = n->next = 0;
     for (uint32_t i = 0; i < list->count; i++)
         take_key(n, &list->keys[i], &out);
@@ -159,7 +146,7 @@ static bool take_list(struct names *n, const struct quo_list_answer *list)
     return true;
 }
 
-/* Looking again */
+/* Checking names whose existence is uncertain */
 
 static void look(struct names *n);
 
@@ -214,7 +201,7 @@ static void look(struct names *n)
         judge(n);
 }
 
-/* Going on */
+/* Continuing with the next listing */
 
 static enum quo_status list(struct names *n);
 

@@ -1,8 +1,6 @@
 /* Reads a collection until it finds a live record or reaches the end. */
 #include "proxy/listing/presence.h"
 
-#include <stdlib.h>
-
 #include "proxy/change/counter.h"
 #include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
@@ -18,11 +16,6 @@ struct presence {
     uint8_t after[QUO_KEY_MAX];
     uint8_t name[QUO_KEY_MAX];
 };
-
-static void release(struct quo_job *job)
-{
-    free(QUO_CONTAINER_OF(job, struct presence, job));
-}
 
 static void finish(struct presence *p, enum quo_verdict verdict, enum quo_status refusal)
 {
@@ -125,7 +118,6 @@ static enum quo_status read_on(struct presence *p)
     const struct quo_presence_request *of = &p->request;
     uint8_t bytes[2 + QUO_COLLECTION_NAME_MAX];
     struct quo_consistency want = of->consistency;
-    quo_ticket ticket;
 
     want.timeout_ms = quo_job_left_ms(&p->job);
     if (of->collection == QUO_COLLECTION_NONE)
@@ -148,7 +140,7 @@ static enum quo_status read_on(struct presence *p)
         .limit = 1,
         .consistency = want,
     };
-    return quo_service_scan(p->job.service, &request, on_scan, p, &ticket);
+    return quo_service_scan(p->job.service, &request, on_scan, p);
 }
 
 enum quo_status quo_service_presence(struct quo_service *service,
@@ -163,7 +155,6 @@ enum quo_status quo_service_presence(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct presence *p = QUO_CONTAINER_OF(job, struct presence, job);
-    job->release = release;
     p->answer = answer;
     p->context = context;
     p->request = *request;

@@ -2,10 +2,6 @@
  * already have passed a write that it must see. So only one listing runs for identical requests. */
 #include "proxy/listing/shared.h"
 
-#include <stdlib.h>
-
-#include "proxy/service/state.h"
-
 struct quo_shared_list {
     struct quo_job job;
     struct quo_shared_list *next, **link; /* in the service's list of shared listings */
@@ -37,7 +33,8 @@ void quo_listener_leave(struct quo_listener *listener)
     listener->link = NULL;
 }
 
-/* A callback may make other listeners leave, or may join the next listing. */
+/* Answers the listeners of the finished listing. They are taken off the list one by one, because a
+ * callback may remove other listeners, or join the next listing. */
 static void tell(struct quo_shared_list *s, const struct quo_list_answer *list)
 {
     struct quo_listener *listener;
@@ -99,13 +96,12 @@ static void release(struct quo_job *job)
     *s->link = s->next;
     if (s->next != NULL)
         s->next->link = s->link;
-    free(s);
 }
 
 static enum quo_status make(struct quo_service *service, const struct quo_list_request *request,
                             uint32_t value_max, struct quo_shared_list **ret)
 {
-    struct quo_shared_list **first = &service->jobs.shared_lists;
+    struct quo_shared_list **first = quo_jobs_shared_lists(service);
     const size_t len = request->prefix.len + request->after.len;
     struct quo_job *job = NULL;
     const enum quo_status status = quo_job_new(service, sizeof(struct quo_shared_list) + len, 0,
@@ -147,7 +143,7 @@ enum quo_status quo_service_list_shared(struct quo_service *service,
                                         const struct quo_list_request *request, uint32_t value_max,
                                         struct quo_listener *listener)
 {
-    struct quo_shared_list *s = service->jobs.shared_lists;
+    struct quo_shared_list *s = *quo_jobs_shared_lists(service);
 
     while (s != NULL && !is_of(s, request, value_max))
         s = s->next;

@@ -2,7 +2,7 @@
  *
  * Each node that is asked returns the first keys of all its partitions (LIST), or the first names
  * of timelines, counters or sets (NAMES). Only enough nodes for a quorum of every partition are
- * asked (nodes.h); if one of them does not answer, all are. Their pages are merged as in a scan:
+ * asked (cover.h); if one of them does not answer, all are. Their pages are merged as in a scan:
  * the newest version of each key wins, and the result ends where the shortest page does.
  *
  * Nodes leave out deleted keys, so that these add nothing to a page. A key that only some replicas
@@ -16,34 +16,29 @@
  * In a snapshot the nodes are those of its read set, and all of them have to answer. */
 #include <stdlib.h>
 
-#include "api/list.h"
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/listing/held.h"
-#include "proxy/listing/nodes.h"
+#include "proxy/service/nodes/cover.h"
 #include "proxy/service/nodes/survey.h"
-#include "proxy/service/state.h"
+#include "proxy/service/scan/scans.h"
+#include "proxy/service/snapshots/known.h"
 #include "quorate/testpoints.h"
 
 /* The time limit for a page while nodes keep finding more deleted keys than one answer may skip. */
 #define SKIPPING_MAX_US 50000u
 
-struct block {
-    struct block *next;
-    uint8_t bytes[];
-};
-
 /* One node's answer in the current round. */
 struct page {
     struct quo_slice items;
-    struct quo_slice last; /* its last key, if `more` is set */
-    size_t at;             /* of the next item */
+    struct quo_slice last; /* The last key, if `more` is set. */
+    size_t at;             /* The offset of the next item. */
     bool is_there, more, has_item;
     struct quo_scan_item item;
 };
 
 struct sorted_list;
 
-/* A key that is read by itself. */
+/* A key that needs its own read, because only some replicas have returned it. */
 struct look {
     struct sorted_list *list;
     struct quo_listed_key *key;
@@ -54,7 +49,7 @@ struct stand {
     struct quo_receipt receipt;
     struct quo_version newest;
     uint32_t count;
-    bool has_moved; /* `after` is not the request's any more */
+    bool has_moved; /* `after` has advanced since the request began. */
     size_t after_len;
     uint8_t after[QUO_KEY_MAX];
 };
@@ -67,19 +62,18 @@ struct sorted_list {
     enum quo_collection collection;
     struct quo_consistency want;
     uint32_t limit, value_max, rounds;
-    uint8_t acks;             /* see struct quo_list_request */
-    bool is_first_try;        /* with `acks`: only this round shows deleted keys */
+    uint8_t acks;             /* As in struct quo_list_request. */
+    bool is_first_try;        /* With `acks`, only this round shows deletes. */
     struct stand now, before; /* the progress now, and before the current round */
-    bool is_wide;             /* it asks all nodes */
-    bool shows_deleted;       /* they show deleted keys, too */
-    bool is_sparse;           /* among the deleted keys, few have replicas that differ */
+    bool is_wide;             /* All nodes are asked. */
+    bool shows_deleted;       /* The nodes include deleted keys. */
+    bool is_sparse;           /* Many keys are deleted, but few differ. */
     bool more;
-    bool is_skipping; /* the round has ended at a deleted key, where a node stopped skipping */
-    enum quo_status refusal;                 /* a node's refusal in this round, or QUO_OK */
-    struct page *pages;                      /* by node of the map */
+    bool is_skipping;        /* The round ended where a node stopped skipping deleted keys. */
+    enum quo_status refusal; /* a node's refusal in this round, or QUO_OK */
+    struct page *pages;      /* By the node's index in the map. */
     const struct quo_read_set_row *read_set; /* the snapshot's read set, while a round is merged */
     struct quo_listed_key *keys;             /* [limit] */
-    struct block *blocks;                    /* the memory that holds the keys' bytes */
     struct look looks[QUO_LIST_READS_MAX];
     uint32_t look_count, looks_pending;
     bool is_looking, looks_failed;
@@ -92,10 +86,8 @@ static void release(struct quo_job *job)
 {
     struct sorted_list *l = QUO_CONTAINER_OF(job, struct sorted_list, job);
 
-    QUO_CHAIN_FREE(l->blocks);
     free(l->pages);
     free(l->keys);
-    free(l);
 }
 
 static bool is_of_snapshot(const struct sorted_list *l)
@@ -135,7 +127,7 @@ static void fail(struct sorted_list *l, const bool *nodes, bool have_answered)
         .epoch = l->now.receipt.epoch,
     };
 
-    quo_list_note_shortage(l->job.service, l->ns, l->want.r, nodes, have_answered, &failed);
+    quo_cover_note_shortage(l->job.service, l->ns, l->want.r, nodes, have_answered, &failed);
     if (l->now.has_moved)
         quo_receipt_miss(&l->now.receipt, &failed);
     else
@@ -178,8 +170,8 @@ static size_t put_digests(const struct sorted_list *l, const uint32_t *nodes, ui
         out += 16;
     }
     for (uint32_t i = 0; i < count; i++, out += 16) {
-        quo_put_u64(out, l->job.service->map->nodes[nodes[i]].replica);
-        quo_put_u64(out + 8, quo_list_digest_entries(l->job.service, l->ns, nodes[i]));
+        quo_put_u64(out, l->job.map->nodes[nodes[i]].replica);
+        quo_put_u64(out + 8, quo_cover_digest_entries(l->job.service, l->ns, nodes[i]));
     }
     return (count + !l->shows_deleted) * (size_t)16;
 }
@@ -235,14 +227,14 @@ static uint32_t within_left_ms(const struct sorted_list *l)
     return gone_ms < l->want.within_ms ? l->want.within_ms - (uint32_t)gone_ms : 0;
 }
 
-/* How long to wait for the nodes. */
+/* Returns how long to wait for the nodes in this round. */
 static uint32_t patience_ms(const struct sorted_list *l)
 {
     const uint32_t left_ms = quo_job_left_ms(&l->job), half_ms = (left_ms + 1) / 2;
 
     if (l->want.fallback != 0)
         return QUO_MIN(within_left_ms(l), half_ms);
-    /* Time is left to ask the others, or to delete what was found. */
+    /* Half of the time is saved if other nodes may have to be asked, or a deletion follows. */
     return l->is_wide && l->acks == 0 ? left_ms : half_ms;
 }
 
@@ -259,7 +251,6 @@ static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint
     }
     size_t len;
     uint8_t *body = is_of_keys ? ask_for_keys(l, entries, &len) : ask_for_names(l, entries, &len);
-    quo_ticket ticket;
 
     if (body == NULL)
         return QUO_NO_MEMORY;
@@ -272,9 +263,9 @@ static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint
         .timeout_ms = timeout_ms,
     };
     const enum quo_status status =
-        is_of_snapshot(l) ? quo_snapshot_survey(l->job.service, l->want.snapshot, &question,
-                                                on_survey, l, &ticket)
-                          : quo_service_survey(l->job.service, &question, on_survey, l, &ticket);
+        is_of_snapshot(l)
+            ? quo_snapshot_survey(l->job.service, l->want.snapshot, &question, on_survey, l, NULL)
+            : quo_service_survey(l->job.service, &question, on_survey, l, NULL);
     free(body);
     return status;
 }
@@ -298,7 +289,7 @@ static enum quo_status choose_counted(struct sorted_list *l, bool *nodes)
 {
     struct quo_plan plan;
 
-    for (uint32_t p = 0; p < l->job.service->map->partition_count; p++) {
+    for (uint32_t p = 0; p < l->job.map->partition_count; p++) {
         const enum quo_status status =
             quo_snapshot_plan(l->job.service, &l->read_set[p], l->ns, &plan);
         if (status != QUO_OK)
@@ -312,25 +303,24 @@ static enum quo_status choose_counted(struct sorted_list *l, bool *nodes)
 /* Begins a round. The job may be over afterwards, but not if this fails. */
 static enum quo_status ask(struct sorted_list *l)
 {
-    const uint32_t node_count = l->job.service->map->node_count;
+    const uint32_t node_count = l->job.map->node_count;
     bool is_asked[QUO_NODES_MAX] = {false};
     uint32_t nodes[QUO_NODES_MAX], count = 0;
 
-    l->more = true; /* if it fails */
+    l->more = true; /* This holds if the round fails. */
     if (is_of_snapshot(l)) {
-        quo_ticket ticket;
         l->read_set = quo_snapshot_find(l->job.service, l->want.snapshot);
         if (l->read_set == NULL)
             return quo_snapshot_open(l->job.service, l->want.snapshot, quo_job_left_ms(&l->job),
-                                     on_opened, l, &ticket);
+                                     on_opened, l, NULL);
         const enum quo_status status = choose_counted(l, is_asked);
         if (status != QUO_OK) {
             finish(l, QUO_VERDICT_REFUSED, status);
             return QUO_OK;
         }
-    } else if (!quo_list_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked) &&
+    } else if (!quo_cover_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked) &&
                (!fall_back(l) ||
-                !quo_list_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked))) {
+                !quo_cover_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked))) {
         fail(l, is_asked, false);
         return QUO_OK;
     }
@@ -338,7 +328,7 @@ static enum quo_status ask(struct sorted_list *l)
         if (is_asked[i])
             nodes[count++] = i;
     }
-    l->shows_deleted |= count == QUO_NODES_MAX; /* there is no room to say otherwise */
+    l->shows_deleted |= count == QUO_NODES_MAX; /* No room is left for the flag. */
     return survey(l, nodes, count);
 }
 
@@ -376,7 +366,7 @@ static void take_page(struct sorted_list *l, const struct quo_survey_answer *ans
     if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK)
         return;
     if (message.status == QUO_WRONG_EPOCH)
-        quo_list_learn_entries(l->job.service, message.entries);
+        quo_cover_learn_entries(l->job.service, message.entries);
     else if (quo_status_on_wire(message.status) && message.status != QUO_OK)
         l->refusal = (enum quo_status)message.status;
     if (message.status != QUO_OK || (message.more != 0 && message.items.len == 0) ||
@@ -398,7 +388,7 @@ static struct quo_slice find_end(const struct sorted_list *l)
 {
     struct quo_slice end = {NULL, 0};
 
-    for (uint32_t i = 0; i < l->job.service->map->node_count; i++) {
+    for (uint32_t i = 0; i < l->job.map->node_count; i++) {
         const struct page *page = &l->pages[i];
         if (page->is_there && page->more &&
             (end.len == 0 || quo_scan_key_compare(page->last, end) < 0))
@@ -407,12 +397,13 @@ static struct quo_slice find_end(const struct sorted_list *l)
     return end;
 }
 
-/* The newest item of the smallest key that any page shows next. Returns false at the end. */
+/* Finds the smallest key that any page shows next, in its newest version. Returns false when all
+ * pages are used up. */
 static bool find_next(const struct sorted_list *l, struct quo_scan_item *ret)
 {
     bool found = false;
 
-    for (uint32_t i = 0; i < l->job.service->map->node_count; i++) {
+    for (uint32_t i = 0; i < l->job.map->node_count; i++) {
         const struct page *page = &l->pages[i];
         const int order = !page->has_item ? 1
                           : !found        ? -1
@@ -424,7 +415,8 @@ static bool find_next(const struct sorted_list *l, struct quo_scan_item *ret)
     return found;
 }
 
-/* Which replicas of the key's partition answered, show the key, and show this item. */
+/* Among the replicas of a key's partition, `there` has those that answered, `showing` those that
+ * returned the key, and `holders` those that returned its newest version. */
 struct shown {
     struct quo_plan plan;
     uint16_t partition;
@@ -433,7 +425,7 @@ struct shown {
 
 static uint16_t partition_of(const struct sorted_list *l, struct quo_slice key)
 {
-    const struct quo_map *map = l->job.service->map;
+    const struct quo_map *map = l->job.map;
     uint8_t prefix[2 + QUO_COLLECTION_NAME_MAX];
 
     if (l->collection == QUO_COLLECTION_NONE)
@@ -442,7 +434,7 @@ static uint16_t partition_of(const struct sorted_list *l, struct quo_slice key)
                              quo_slice(prefix, quo_collection_prefix(key, prefix)));
 }
 
-/* Moves past the key on all pages. */
+/* Notes in *ret which replicas show the key, and then moves past it on all pages. */
 static void pass(struct sorted_list *l, const struct quo_scan_item *item, struct shown *ret)
 {
     struct quo_service *service = l->job.service;
@@ -450,10 +442,10 @@ static void pass(struct sorted_list *l, const struct quo_scan_item *item, struct
     ret->partition = partition_of(l, item->key);
     if (l->read_set == NULL ||
         quo_snapshot_plan(service, &l->read_set[ret->partition], l->ns, &ret->plan) != QUO_OK)
-        quo_plan_init(&ret->plan, quo_routes_entry(&service->routes, ret->partition), l->ns);
+        quo_plan_init(&ret->plan, quo_service_replicas(service, ret->partition), l->ns);
     ret->there = ret->showing = ret->holders = 0;
     for (uint8_t i = 0; i < ret->plan.count; i++) {
-        const int node = quo_liveness_find(&service->liveness, ret->plan.replica[i]);
+        const int node = quo_liveness_find(l->job.liveness, ret->plan.replica[i]);
         const struct page *page = node >= 0 ? &l->pages[node] : NULL;
         if (page == NULL || !page->is_there)
             continue;
@@ -465,7 +457,7 @@ static void pass(struct sorted_list *l, const struct quo_scan_item *item, struct
             ret->holders |= QUO_MEMBER(i);
     }
     const struct quo_slice key = item->key;
-    for (uint32_t i = 0; i < service->map->node_count; i++) {
+    for (uint32_t i = 0; i < l->job.map->node_count; i++) {
         if (l->pages[i].has_item && quo_slice_equal(l->pages[i].item.key, key))
             next_item(&l->pages[i]);
     }
@@ -481,15 +473,6 @@ static void note_holders(struct sorted_list *l, const struct shown *shown)
         quo_tally_would_win(shown->plan.sets, shown->holders, shown->plan.ws) == QUO_VOTE_WON;
 }
 
-static struct quo_slice copy(struct block *block, size_t *at, struct quo_slice bytes)
-{
-    uint8_t *out = block->bytes + *at;
-
-    quo_slice_copy(out, bytes);
-    *at += bytes.len;
-    return quo_slice(out, bytes.len);
-}
-
 static void stand_after(struct sorted_list *l, struct quo_slice key)
 {
     memcpy(l->now.after, key.data, key.len);
@@ -497,7 +480,8 @@ static void stand_after(struct sorted_list *l, struct quo_slice key)
     l->now.has_moved = true;
 }
 
-/* Whether the item says what a read of its key would. */
+/* Returns whether the item is sure to agree with a read of its key. It is not if some replica has
+ * left the key out, which may mean that it has a newer delete. */
 static bool is_certain(const struct sorted_list *l, const struct shown *shown, bool is_live)
 {
     if (l->collection != QUO_COLLECTION_NONE)
@@ -506,9 +490,9 @@ static bool is_certain(const struct sorted_list *l, const struct shown *shown, b
            QUO_MUTANT(KEY_OF_ONE_REPLICA);
 }
 
-/* Whether the item is a delete that too few replicas are known to have, and that was asked for. A
- * replica that leaves out deletes and does not show the key may have it. A made-up delete, with
- * which a node ends a page, has no time. */
+/* Returns whether the item is a delete that fewer than `acks` replicas are known to have. While
+ * nodes leave out deletes, only a replica that shows an older version proves that. The dummy delete
+ * with which a node may end a page has time 0, and never counts. */
 static bool is_half_deleted(const struct sorted_list *l, const struct shown *shown,
                             const struct quo_scan_item *item)
 {
@@ -521,23 +505,19 @@ static bool is_half_deleted(const struct sorted_list *l, const struct shown *sho
  * because a replica has dropped a delete. */
 static void repair(struct sorted_list *l, const struct shown *shown, struct quo_slice key)
 {
-    struct quo_service *service = l->job.service;
-
     if (l->collection != QUO_COLLECTION_NONE || shown->holders == shown->there || is_of_snapshot(l))
         return;
-    quo_count(&service->stats.scan_differences, 1);
-    quo_scan_repair_key(service, l->ns, QUO_COLLECTION_NONE, shown->partition, key);
+    quo_count(&l->job.stats->scan_differences, 1);
+    quo_scan_repair_key(l->job.service, l->ns, QUO_COLLECTION_NONE, shown->partition, key);
 }
 
-/* Takes the keys in the range that all pages cover, up to the limit. `block` has room for them. */
-static void merge(struct sorted_list *l, struct block *block)
+/* Takes the keys in the range that all pages cover, up to the limit. `out` has room for them. */
+static void merge(struct sorted_list *l, uint8_t *out)
 {
-    struct quo_service *service = l->job.service;
-    const uint64_t now_ms = quo_scan_now_ms(service, &l->want);
+    const uint64_t now_ms = quo_scan_now_ms(l->job.service, &l->want);
     const struct quo_slice end = find_end(l);
     struct quo_scan_item item = {.flags = 0};
     struct shown shown;
-    size_t at = 0;
     uint32_t open = 0, differing = 0, deleted = 0;
 
     l->more = end.len > 0;
@@ -548,7 +528,7 @@ static void merge(struct sorted_list *l, struct block *block)
             return;
         }
         pass(l, &item, &shown);
-        quo_hlc_observe(&service->clock, item.version.hlc, quo_wall_ms(service->env));
+        quo_job_observe(&l->job, item.version);
         l->now.newest = quo_version_max(l->now.newest, item.version);
         stand_after(l, item.key);
         const bool is_held = (item.flags & QUO_RECORD_INTENT) != 0;
@@ -572,25 +552,20 @@ static void merge(struct sorted_list *l, struct block *block)
             .is_held = is_held,
             .is_deleted = !is_live && !is_open,
         };
-        key->key = copy(block, &at, item.key);
-        key->record = copy(block, &at, item.record);
+        key->key = quo_slice_put(&out, item.key);
+        key->record = quo_slice_put(&out, item.record);
     }
     if (l->shows_deleted && l->collection == QUO_COLLECTION_NONE && l->acks == 0)
         l->is_sparse = differing < QUO_LIST_READS_MAX && deleted > differing;
 }
 
-static struct block *make_block(struct sorted_list *l)
+static uint8_t *make_block(struct sorted_list *l)
 {
-    size_t size = sizeof(struct block);
+    size_t size = 0;
 
-    for (uint32_t i = 0; i < l->job.service->map->node_count; i++)
+    for (uint32_t i = 0; i < l->job.map->node_count; i++)
         size += l->pages[i].is_there ? l->pages[i].items.len : 0;
-    struct block *block = quo_job_hold(&l->job, size) ? malloc(size) : NULL;
-    if (block != NULL) {
-        block->next = l->blocks;
-        l->blocks = block;
-    }
-    return block;
+    return quo_job_alloc(&l->job, size);
 }
 
 /* Rounds */
@@ -615,7 +590,6 @@ static const struct quo_survey_answer *find_last(const struct sorted_list *l,
 static void name_nodes(struct sorted_list *l, const struct quo_survey_answer *answers,
                        uint32_t count)
 {
-    const struct quo_service *service = l->job.service;
     struct quo_receipt *receipt = &l->now.receipt;
     const struct quo_survey_answer *last;
     uint8_t left = receipt->replies, missing = 0;
@@ -623,12 +597,12 @@ static void name_nodes(struct sorted_list *l, const struct quo_survey_answer *an
     for (uint32_t turn = UINT32_MAX;
          left > 0 && (last = find_last(l, answers, count, turn)) != NULL; turn = last->turn) {
         receipt->peer[--left] = (uint16_t)last->node;
-        receipt->answered[left] = service->map->nodes[last->node].replica;
+        receipt->answered[left] = l->job.map->nodes[last->node].replica;
     }
     for (uint32_t i = 0; i < count && missing < QUO_MEMBERS_MAX; i++) {
         if (answers[i].is_there)
             continue;
-        receipt->is_down[missing] = !service->liveness.peers[answers[i].node].up;
+        receipt->is_down[missing] = !l->job.liveness->peers[answers[i].node].up;
         receipt->missing[missing++] = (uint16_t)answers[i].node;
         receipt->missing_count = missing;
     }
@@ -639,14 +613,13 @@ static void name_nodes(struct sorted_list *l, const struct quo_survey_answer *an
 static bool note_round(struct sorted_list *l, const struct quo_survey_answer *answers,
                        uint32_t count, bool *nodes)
 {
-    const struct quo_service *service = l->job.service;
     struct quo_receipt *receipt = &l->now.receipt;
     uint32_t there = 0;
 
-    for (uint32_t i = 0; i < service->map->node_count; i++)
+    for (uint32_t i = 0; i < l->job.map->node_count; i++)
         there += nodes[i] = l->pages[i].is_there;
     const uint8_t least = !is_of_snapshot(l)
-                              ? quo_list_count_least(service, l->ns, l->want.r, nodes)
+                              ? quo_cover_count_least(l->job.service, l->ns, l->want.r, nodes)
                           : there == count ? (uint8_t)QUO_MIN(l->want.r, count)
                                            : 0;
     quo_receipt_count(&receipt->round_trips, 1);
@@ -679,7 +652,7 @@ static void go_on(struct sorted_list *l)
 
 /* Keys that not all replicas show */
 
-/* Leaves out those that were found to be deleted. */
+/* Removes the keys of this round that their own reads have found to be deleted. */
 static void drop_deleted(struct sorted_list *l)
 {
     uint32_t kept = l->before.count;
@@ -691,8 +664,9 @@ static void drop_deleted(struct sorted_list *l)
     l->now.count = kept;
 }
 
-/* Whether the round has found many half-written deletes, which the other nodes may have. If one
- * node took no writes, a deletion would otherwise send the same deletes forever. */
+/* Returns whether the round has found many deletes on too few replicas, which the nodes that were
+ * not asked may have. Otherwise a deletion would send the same deletes for ever while one node
+ * takes no writes. */
 static bool must_ask_all(const struct sorted_list *l)
 {
     uint32_t count = 0;
@@ -754,7 +728,7 @@ static void look_at(struct sorted_list *l, struct look *look)
     };
     quo_ticket ticket;
 
-    /* Time is left to ask the nodes again. */
+    /* Half of the time is saved, in case the nodes must be asked again. */
     request.consistency.timeout_ms =
         QUO_MAX((quo_job_left_ms(&l->job) + 1) / 2, QUO_TIMEOUT_MIN_MS);
     l->looks_pending++;
@@ -798,7 +772,7 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
     l->refusal = QUO_OK;
     /* The map may have gained nodes since the last round. */
     free(l->pages);
-    if ((l->pages = calloc(l->job.service->map->node_count, sizeof *l->pages)) == NULL) {
+    if ((l->pages = calloc(l->job.map->node_count, sizeof *l->pages)) == NULL) {
         finish(l, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
         return;
     }
@@ -806,7 +780,7 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
         take_page(l, &answers[i]);
     bool is_enough = note_round(l, answers, count, nodes);
     if (!is_enough && (l->is_wide || within_left_ms(l) == 0) && fall_back(l)) {
-        l->now.receipt.round_trips--; /* it is the same round */
+        l->now.receipt.round_trips--; /* The round was already counted. */
         is_enough = note_round(l, answers, count, nodes);
     }
     if (!is_enough) {
@@ -819,7 +793,7 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
         ask_again(l);
         return;
     }
-    struct block *block = make_block(l);
+    uint8_t *block = make_block(l);
     if (block == NULL) {
         l->more = true;
         finish(l, QUO_VERDICT_REFUSED, QUO_BUSY);
@@ -865,7 +839,7 @@ enum quo_status quo_service_list_sorted(struct quo_service *service,
         .need = l->want.r,
         .acks = l->want.r,
         .disk = l->want.r,
-        .epoch = service->map->epoch,
+        .epoch = job->map->epoch,
         .stable = l->want.r >= l->ns->ws,
     };
     l->prefix_len = quo_slice_copy(l->prefix, request->prefix).len;

@@ -27,7 +27,7 @@ static void on_list(void *context, const struct quo_list_answer *list)
 {
     struct list_wait *w = context;
 
-    if (list == NULL) { /* there was no room, and a waiting request can retry later */
+    if (list == NULL) { /* There was no room for the listing, so it is retried later. */
         quo_wait_retry(&w->wait);
         return;
     }

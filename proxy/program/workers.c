@@ -10,7 +10,6 @@
 #include "proxy/program/settings.h"
 #include "proxy/proposers/seats.h"
 #include "quorate/map_keeper.h"
-#include "quorate/program.h"
 
 #define DRAIN_CHECK_US 20000u
 
@@ -73,6 +72,14 @@ static struct quo_map_snapshot *map_in_force;
 static struct quo_mover mover;       /* Used only by the first loop. */
 static struct quo_map_keeper keeper; /* The first loop learns of new maps for all. */
 static struct quo_twice_told told;   /* Suppresses duplicate log lines about unreachable peers. */
+
+static void count_progress(uint32_t *counter)
+{
+    pthread_mutex_lock(&progress.mutex);
+    ++*counter;
+    pthread_cond_broadcast(&progress.changed);
+    pthread_mutex_unlock(&progress.mutex);
+}
 
 /* A loop calls this when its work for the stage is done or has failed. */
 static void arrive(bool well)
@@ -151,10 +158,7 @@ static void drain_expire(struct quo_timed *timed, uint64_t mono_us)
     if (!is_drained(worker))
         return;
     worker->drain_check_us = UINT64_MAX;
-    pthread_mutex_lock(&progress.mutex);
-    progress.drained++;
-    pthread_cond_broadcast(&progress.changed);
-    pthread_mutex_unlock(&progress.mutex);
+    count_progress(&progress.drained);
 }
 
 static void drain(struct quo_task *task)
@@ -401,10 +405,7 @@ static void hand_out_map(void *context, struct quo_map_snapshot *newer)
 static void on_file_judged(void *context)
 {
     (void)context;
-    pthread_mutex_lock(&progress.mutex);
-    progress.judged++;
-    pthread_cond_broadcast(&progress.changed);
-    pthread_mutex_unlock(&progress.mutex);
+    count_progress(&progress.judged);
 }
 
 /* Called when the nodes are known to have the first loop's map. */
@@ -524,10 +525,7 @@ void quo_workers_start(struct quo_proxy_common *of_all)
 static void take_access(struct quo_task *task)
 {
     quo_http_set_access(QUO_CONTAINER_OF(task, struct worker, take_access)->http, common->access);
-    pthread_mutex_lock(&progress.mutex);
-    progress.judging++;
-    pthread_cond_broadcast(&progress.changed);
-    pthread_mutex_unlock(&progress.mutex);
+    count_progress(&progress.judging);
 }
 
 void quo_workers_set_access(struct quo_access *access)

@@ -3,7 +3,6 @@
 #include "proxy/service/apply.h"
 #include "proxy/service/deliver.h"
 #include "proxy/service/drive.h"
-#include "proxy/service/forward/forward.h"
 #include "quorate/testpoints.h"
 
 /*
@@ -143,7 +142,8 @@ struct deciding {
     size_t bytes;
 };
 
-/* Any other result is left to the write's own coordinator. */
+/* Returns whether the write can be answered with this result. With any other, it leaves the bundle
+ * and runs by itself. */
 static bool is_final(enum quo_decision decision, const struct quo_change_result *result)
 {
     return (decision == QUO_DECISION_WRITE || decision == QUO_DECISION_KEEP ||
@@ -151,9 +151,9 @@ static bool is_final(enum quo_decision decision, const struct quo_change_result 
            result->code < QUO_CHANGE_STORED_COUNT;
 }
 
-/* The base is known not to follow from an earlier ballot of the bundle, so the write counts as
- * never sent. No entry becomes a note yet, because a later write of the bundle may repeat it
- * [Z5]. */
+/* Returns the context in which one write of the bundle is applied. No earlier ballot of the bundle
+ * has taken effect, so the write counts as never sent. No operation leaves the key's ring yet,
+ * because a later write of the bundle may be a retry of it [Z5]. */
 static struct quo_change_context context_of(const struct deciding *d, const struct quo_op *write)
 {
     const struct quo_op *bundle = d->bundle;
@@ -225,7 +225,8 @@ static bool decide_writes(struct deciding *d)
     return true;
 }
 
-/* The bundle's own entry comes last [Z4]. Only now do entries that have notes leave the ring. */
+/* Makes the final record, by adding the bundle's own operation to the key's ring after its writes
+ * [Z4]. Only now are old operations dropped from the ring, if they were stored as notes. */
 static bool finish_record(struct deciding *d, struct quo_record *ret)
 {
     struct quo_change_context context = d->context;
@@ -273,7 +274,7 @@ static bool has_versions(const struct deciding *d)
                                                     d->found->version) > 0);
 }
 
-/* *ret is set with WRITE only. */
+/* Decides all writes of the bundle on the record found. *ret is set only if it returns WRITE. */
 static enum quo_decision decide_bundle(struct deciding *d, struct quo_record *ret)
 {
     struct quo_op *bundle = d->bundle;
@@ -350,10 +351,8 @@ static void answer_first(struct quo_service *service, struct quo_op *bundle)
     struct quo_version own;
     uint8_t flags;
 
-    /*
-     * Use the write's own version. A refusal at a key that never had a value reports it, and must
-     * come before later writes.
-     */
+    /* The receipt gets the write's own version, not the bundle's. A write that is refused at a key
+     * without any value shows that version, which must be older than those of later writes. */
     QUO_INVARIANT(quo_record_peek(write->part[QUO_OP_RECORD], &own, &flags) == QUO_OK);
     if (quo_version_compare(own, outcome.receipt.version) < 0)
         outcome.receipt.version = own;
@@ -368,7 +367,8 @@ static void answer_first(struct quo_service *service, struct quo_op *bundle)
     quo_drive_end(service, write);
 }
 
-/* A bundle is never forwarded, so the key is marked as contended for the writes behind it. */
+/* A bundle is never forwarded to another proxy. If it met a competing proposer, the key is marked
+ * as contended, so that the writes behind it can be. */
 static void note_contention(struct quo_service *service, const struct quo_op *bundle)
 {
     const struct quo_rmw *rmw = &bundle->coordinator.rmw;

@@ -5,9 +5,50 @@
 #include "api/list.h"
 #include "proxy/service/state.h"
 
+struct quo_job_block {
+    struct quo_job_block *next;
+    uint64_t words[];
+};
+
 struct quo_version quo_job_tick(const struct quo_job *job)
 {
     return quo_tick(job->service, QUO_VERSION_NONE);
+}
+
+void quo_job_observe(const struct quo_job *job, struct quo_version seen)
+{
+    quo_hlc_observe(&job->service->clock, seen.hlc, quo_wall_ms(job->env));
+}
+
+uint64_t quo_job_hash(const struct quo_job *job, uint32_t ns, struct quo_slice key)
+{
+    return quo_name_of(job->service->name_seed, ns, key).hash;
+}
+
+uint32_t quo_job_rotate(const struct quo_job *job)
+{
+    return job->service->rotation++;
+}
+
+uint64_t quo_job_phase_us(const struct quo_job *job)
+{
+    return quo_hedge_typical_us(&job->service->phases);
+}
+
+struct quo_shared_list **quo_jobs_shared_lists(struct quo_service *service)
+{
+    return &service->jobs.shared_lists;
+}
+
+void quo_job_sleep(struct quo_job *job, uint64_t until_us,
+                   void (*wake)(struct quo_sleeper *sleeper))
+{
+    quo_sleeper_add(&job->service->sleepers, &job->sleeper, until_us, wake);
+}
+
+void quo_job_cancel_sleep(struct quo_job *job)
+{
+    quo_sleep_end(&job->service->sleepers, &job->sleeper);
 }
 
 enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t bytes,
@@ -27,6 +68,7 @@ enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t byt
     job->map = service->map;
     job->env = service->env;
     job->stats = &service->stats;
+    job->liveness = &service->liveness;
     job->bytes = bytes;
     job->started_us = quo_mono_us(service->env);
     job->deadline_us = job->started_us + timeout_ms * UINT64_C(1000);
@@ -38,17 +80,32 @@ enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t byt
     return QUO_OK;
 }
 
+size_t quo_job_room(const struct quo_job *job)
+{
+    return QUO_JOBS_BYTES_MAX - job->service->jobs.bytes;
+}
+
 bool quo_job_hold(struct quo_job *job, size_t bytes)
 {
-    struct quo_jobs *jobs = &job->service->jobs;
-
-    if (bytes > QUO_JOBS_BYTES_MAX - jobs->bytes) {
+    if (bytes > quo_job_room(job)) {
         quo_count(&job->stats->overloads, 1);
         return false;
     }
-    jobs->bytes += bytes;
+    job->service->jobs.bytes += bytes;
     job->bytes += bytes;
     return true;
+}
+
+void *quo_job_alloc(struct quo_job *job, size_t size)
+{
+    const size_t all = sizeof(struct quo_job_block) + size;
+    struct quo_job_block *block = quo_job_hold(job, all) ? malloc(all) : NULL;
+
+    if (block == NULL)
+        return NULL;
+    block->next = job->blocks;
+    job->blocks = block;
+    return block->words;
 }
 
 void quo_job_end(struct quo_job *job)
@@ -58,7 +115,11 @@ void quo_job_end(struct quo_job *job)
     QUO_LIST_REMOVE(jobs->first, job);
     jobs->count--;
     jobs->bytes -= job->bytes;
-    job->release(job);
+    quo_job_cancel_sleep(job);
+    if (job->release != NULL)
+        job->release(job);
+    QUO_CHAIN_FREE(job->blocks);
+    free(job);
 }
 
 void quo_jobs_free(struct quo_jobs *jobs)

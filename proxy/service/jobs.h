@@ -6,16 +6,21 @@
 #ifndef QUORATE_SERVICE_JOBS_H
 #define QUORATE_SERVICE_JOBS_H
 
+#include "proxy/service/liveness.h"
 #include "proxy/service/scan/scan.h"
+#include "proxy/service/timers/sleep.h"
 
 struct quo_job {
     struct quo_service *service;
-    /* These three are the service's, so that a job need not include state.h. */
+    /* These four are the service's, so that a job need not include state.h. */
     const struct quo_map *map;
     struct quo_env *env;
     struct quo_service_stats *stats;
+    const struct quo_liveness *liveness;
     struct quo_job *next, *previous;      /* among those of the service */
-    void (*release)(struct quo_job *job); /* frees it with all that it holds */
+    void (*release)(struct quo_job *job); /* frees what it points to; may be NULL */
+    struct quo_job_block *blocks;         /* from quo_job_alloc */
+    struct quo_sleeper sleeper;
     size_t bytes;
     uint64_t started_us, deadline_us;
     bool is_wanted;       /* somebody waits for the answer */
@@ -31,6 +36,22 @@ struct quo_jobs {
 
 /* Returns a new version from this loop's clock. */
 struct quo_version quo_job_tick(const struct quo_job *job);
+/* Advances that clock to a version that a node has shown. */
+void quo_job_observe(const struct quo_job *job, struct quo_version seen);
+/* Returns this loop's hash of a key. Its seed is secret, so clients cannot cause collisions. */
+uint64_t quo_job_hash(const struct quo_job *job, uint32_t ns, struct quo_slice key);
+/* Returns another number at each call, with which jobs take turns among the nodes. */
+uint32_t quo_job_rotate(const struct quo_job *job);
+/* Returns how long a phase of consensus has typically taken on this loop. */
+uint64_t quo_job_phase_us(const struct quo_job *job);
+/* Returns the head of the loop's list of shared listings. */
+struct quo_shared_list **quo_jobs_shared_lists(struct quo_service *service);
+
+/* Calls `wake` with the job's sleeper at this monotonic time, unless the job ends or cancels that
+ * first. Requires a job that is not asleep. */
+void quo_job_sleep(struct quo_job *job, uint64_t until_us,
+                   void (*wake)(struct quo_sleeper *sleeper));
+void quo_job_cancel_sleep(struct quo_job *job);
 
 /* Makes a job of `size` bytes, zero after struct quo_job, which comes first. `bytes`: that it holds
  * or will hold besides. QUO_OK; QUO_BUSY: a limit is reached; QUO_NO_MEMORY. */
@@ -38,6 +59,10 @@ enum quo_status quo_job_new(struct quo_service *service, size_t size, size_t byt
                             uint32_t timeout_ms, struct quo_job **ret);
 /* The job holds so many bytes more, until it ends. Returns false, nothing changed, at the limit. */
 bool quo_job_hold(struct quo_job *job, size_t bytes);
+/* Returns how many more bytes the loop's jobs may hold. */
+size_t quo_job_room(const struct quo_job *job);
+/* Returns memory that is freed when the job ends, or NULL at the limit or when out of memory. */
+void *quo_job_alloc(struct quo_job *job, size_t size);
 /* Ends a job: it has no operation under way. */
 void quo_job_end(struct quo_job *job);
 void quo_jobs_free(struct quo_jobs *jobs);

@@ -9,11 +9,15 @@
     .kind = quo_send_kind(service, op, peer, (plan)->kind),                                        \
     .entry = quo_entry_bytes(&(plan)->entry, entry_)
 
+bool quo_service_node_knows(const struct quo_service *service, uint32_t node, uint32_t version)
+{
+    return service->node_knows == NULL || service->node_knows(service->transport, node, version);
+}
+
 /* A node of an older release would refuse the mark, and serves removed namespaces without it. */
 uint8_t quo_send_mark_removed(struct quo_service *service, uint32_t node, enum quo_kind kind)
 {
-    const bool knows_mark = service->node_knows == NULL ||
-                            service->node_knows(service->transport, node, QUO_PROTOCOL_REMOVALS);
+    const bool knows_mark = quo_service_node_knows(service, node, QUO_PROTOCOL_REMOVALS);
 
     return (uint8_t)(kind | (knows_mark ? QUO_KIND_SETTLES_REMOVED : 0));
 }
@@ -22,8 +26,7 @@ uint8_t quo_send_mark_removed(struct quo_service *service, uint32_t node, enum q
 static uint8_t mark_reserve(struct quo_service *service, const struct quo_op *op, uint32_t node)
 {
     const bool is_marked = op->uses_reserve && !op->is_repair &&
-                           (service->node_knows == NULL ||
-                            service->node_knows(service->transport, node, QUO_PROTOCOL_QUOTAS));
+                           quo_service_node_knows(service, node, QUO_PROTOCOL_QUOTAS);
 
     return is_marked ? QUO_KIND_USES_RESERVE : 0;
 }
@@ -103,8 +106,7 @@ static bool send_acc(struct quo_service *service, struct quo_op *op,
 
 bool quo_send_takes_early(struct quo_service *service, uint32_t node)
 {
-    return service->node_knows == NULL ||
-           service->node_knows(service->transport, node, QUO_PROTOCOL_EARLY);
+    return quo_service_node_knows(service, node, QUO_PROTOCOL_EARLY);
 }
 
 static bool send_early_acc(struct quo_service *service, struct quo_op *op,

@@ -216,6 +216,9 @@ void quo_service_abandon(struct quo_service *service, quo_ticket ticket);
 uint64_t quo_service_deadline(const struct quo_service *service);
 void quo_service_expire(struct quo_service *service, uint64_t mono_us);
 
+/* Returns whether the node, by its index in the map, knows this QUO_PROTOCOL_... version. */
+bool quo_service_node_knows(const struct quo_service *service, uint32_t node, uint32_t version);
+
 /* Whether all nodes that are connected know writes of several keys. */
 bool quo_service_writes_atomic(const struct quo_service *service);
 

@@ -1,5 +1,4 @@
-/* What one service holds.
- */
+/* The state of one service. Only files in proxy/service/ may see it; jobs use jobs.h. */
 #ifndef QUORATE_SERVICE_STATE_H
 #define QUORATE_SERVICE_STATE_H
 

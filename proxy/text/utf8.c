@@ -1,7 +1,7 @@
 #include "proxy/text/utf8.h"
 
-/* How many bytes follow a first one, and the range of the second: the table of RFC 3629, section 4.
- */
+/* A character's first byte determines how many bytes follow, and the valid range of the second (RFC
+ * 3629 section 4). */
 struct form {
     uint8_t more, low, high;
 };

@@ -69,6 +69,10 @@ FILE_SYSTEM = {"api/check.c": {"stdlib.h", "unistd.h"},
                 # The one place that signs.
                 "proxy/session/token_text.c": {"openssl/crypto.h", "openssl/evp.h",
                                                "openssl/hmac.h"}}
+# The service's state.h, and the headers that include it.
+SERVICE_PRIVATE = {f"proxy/service/{name}.h" for name in (
+    "state", "addition", "apply", "bundle", "deliver", "drive", "forward/forward", "send", "start",
+    "submit")}
 
 
 def check(tree):
@@ -142,6 +146,8 @@ def _judge_folder(layers, path, name):
             return f'"{name}": {one} and {other} never include each other'
     if name.startswith("tests/"):
         return f'"{name}": programs do not include tests'
+    if name in SERVICE_PRIVATE and not path.startswith("proxy/service/"):
+        return f'"{name}" shows the service\'s state: use service.h or jobs.h'
     layer, owner = layers.of_file(path), layers.of_file(name)
     if layer is None or owner is None or owner.name in layers.closure(layer.name):
         return None

@@ -113,6 +113,11 @@ class LayersTest(Planted):
         self.assert_found(layers, "proxy/coordinator/up.c",
                           '#include "proxy/service/service.c"\n', "does not build on")
 
+    def test_state_of_the_service(self):
+        self.plant("proxy/service/state.h", "")
+        self.assert_found(layers, "proxy/main.c", '#include "proxy/service/state.h"\n',
+                          "the service's state")
+
     def test_runtime_in_pure(self):
         self.assert_found(layers, "storage-node/replica/up.c", '#include "quorate/loop.h"\n',
                           "does not build on")

@@ -54,7 +54,7 @@ static struct quo_move_node node_of(const struct quo_map *map,
     return node >= 0 ? reports->nodes[node] : (struct quo_move_node){.silent = true};
 }
 
-/* Whether it is time to go on without the replica. */
+/* Returns whether the replica has been unreachable for so long that moves go on without it. */
 static bool is_silent(const struct quo_map *map, const struct quo_move_reports *reports,
                       uint64_t replica)
 {
@@ -83,7 +83,7 @@ static const struct quo_move_item *item_of(const struct quo_move_heard *heard, u
     return NULL;
 }
 
-/* Whether the member has this entry on its disk, or one that came after it. */
+/* Returns whether the replica has reported that this entry, or a later one, is on its disk. */
 static bool has_adopted(const struct quo_move_heard *heard, const struct quo_entry *entry,
                         uint64_t replica)
 {
@@ -233,7 +233,7 @@ static bool begin(const struct quo_map *map, const struct quo_move_reports *repo
 
 /* ---- continuing a move ---- */
 
-/* Whether every change that the entry makes is still wanted. */
+/* Returns whether the running plan still wants every change that the partition's move makes. */
 static bool is_wanted(const struct quo_map *map, uint32_t partition)
 {
     const struct quo_entry *entry = &map->entries[partition];

@@ -72,9 +72,10 @@ static const struct news {
      has_changed_replicas},
 };
 
-/* Whether every node has confirmed the feature before, so that a silent one can be excused. The
- * first removal proves that, for all older features too. Zones and fallbacks may come from a map
- * file that no node was asked about, so they prove it only once a plan has begun. */
+/* Returns whether all nodes have confirmed earlier that they support the feature, so that an
+ * unreachable one need not do so now. Removing a namespace needed that confirmation, which covers
+ * all older features too. Zones and fallbacks may come from a map file that no node was asked
+ * about, so they prove it only once a plan has begun. */
 static bool was_confirmed(const struct news *one, const struct quo_map *map)
 {
     if (has_removed(map) && one->protocol <= QUO_PROTOCOL_DELETIONS)

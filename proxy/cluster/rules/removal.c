@@ -27,8 +27,8 @@ static bool is_uninformed_quorum(const struct quo_map *map, const struct quo_nam
     return uninformed >= QUO_MIN(ns->rs, ns->ws);
 }
 
-/* Either side of a joint entry is enough, because a proxy may still use the entry before it, or
- * later hear of the one after it. */
+/* While a partition moves, a quorum of its old or of its new replicas is enough to serve the
+ * namespace, because an outdated proxy may use either list alone. */
 bool quo_removal_is_open(const struct quo_map *map, const struct quo_namespace *ns,
                          const bool *informed)
 {

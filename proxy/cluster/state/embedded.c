@@ -99,12 +99,7 @@ static void submit(struct quo_cluster_state *state, enum quo_state_key key,
 {
     static const char *const names[] = {[QUO_STATE_MAP] = "map", [QUO_STATE_MOVER] = "mover"};
     struct quo_embedded_state *embedded = QUO_CONTAINER_OF(state, struct quo_embedded_state, state);
-    const struct quo_ask ask = {.has_level = true,
-                                .level = QUO_LEVEL_STRONG,
-                                .r = -1,
-                                .w = -1,
-                                .dw = -1,
-                                .timeout_ms = TIMEOUT_MS};
+    const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_STRONG, TIMEOUT_MS);
     const struct quo_state_answer away = {.result = QUO_STATE_AWAY};
     const bool is_write = request->type != QUO_REQUEST_GET;
     struct call *call = malloc(sizeof *call);

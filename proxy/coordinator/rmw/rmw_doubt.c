@@ -26,7 +26,8 @@ void quo_rmw_leave_accept(struct quo_rmw *rmw)
     rmw->sent = true;
 }
 
-/* Returns whether the event settles the doubt, one way or the other. */
+/* Takes a late result of an ACC that had got no answer. Returns true if nothing more is awaited:
+ * either all replicas have now refused that ACC, or this one may have accepted it. */
 static bool settles_doubt(struct quo_rmw *rmw, const struct quo_event *event)
 {
     const bool is_refusal =

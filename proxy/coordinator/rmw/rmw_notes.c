@@ -87,7 +87,8 @@ void quo_rmw_judge_noted(struct quo_rmw *rmw, struct quo_effects *effects)
     quo_rmw_apply(rmw, effects);
 }
 
-/* A note never changes, so one reply that has it is enough. The driver knows its operation. */
+/* A note never changes, so one reply that has it is enough. It is decoded without its operation's
+ * id, which only the driver knows. */
 static enum quo_status take_note(struct quo_rmw *rmw, uint16_t question,
                                  const struct quo_msg_reply *reply)
 {

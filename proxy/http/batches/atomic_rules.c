@@ -95,14 +95,8 @@ bool quo_atomic_check(const struct quo_parsed *const *requests, size_t count, ui
 struct quo_consistency quo_atomic_request_consistency(const struct quo_parsed *parsed,
                                                       uint32_t timeout_ms)
 {
-    const struct quo_ask ask = {
-        .has_level = true,
-        .level = parsed->ask.has_level ? parsed->ask.level : QUO_LEVEL_STRONG,
-        .r = -1,
-        .w = -1,
-        .dw = -1,
-        .timeout_ms = timeout_ms,
-    };
+    const struct quo_ask ask =
+        quo_ask_of_level(parsed->ask.has_level ? parsed->ask.level : QUO_LEVEL_STRONG, timeout_ms);
     struct quo_consistency ret;
     char why[256];
 

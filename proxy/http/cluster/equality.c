@@ -1,5 +1,4 @@
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "proxy/http/cluster/cluster.h"
 #include "proxy/http/common/write_json.h"

@@ -24,8 +24,7 @@ struct work {
     char name[QUO_PLAN_NAME_MAX];
     struct quo_plan_spec spec;
     uint32_t greeted; /* The changes whose new nodes have been identified. */
-    struct quo_plan_disk guests[QUO_PLAN_CHANGES_MAX]; /* The disks of those nodes. */
-    uint64_t guests_know[QUO_PLAN_CHANGES_MAX];        /* What their peers support (releases.h). */
+    uint64_t guests[QUO_PLAN_CHANGES_MAX][QUO_GAUGE_COUNT]; /* The gauges of those nodes. */
     struct quo_inquiry inquiry;
     struct quo_map *next; /* The map with which the plan begins. */
     struct quo_plan_size size;
@@ -198,8 +197,8 @@ static void refuse_unkept(struct work *work, enum quo_update_result result)
     refuse(work, &problem);
 }
 
-/* [C9] A node that has confirmed an older map knows enough, unless a namespace was removed since.
- */
+/* [C9] Before a namespace is added, checks that enough nodes know of all earlier removals. A node
+ * that has confirmed an older map does, unless a namespace was removed since. */
 static enum quo_plan_fault check_removals(struct work *work, const struct quo_map *map)
 {
     const bool is_announced =
@@ -369,36 +368,20 @@ static void note_who_answers(const struct work *work, bool up[QUO_NODES_MAX])
     }
 }
 
-static struct quo_plan_disk find_disk(const struct work *work, uint64_t replica)
+/* A new node has reported its gauges in the greeting. Those of the others are in the cache. */
+static uint64_t find_gauge(const struct work *work, uint32_t node, enum quo_gauge gauge)
 {
-    const struct quo_node_gauges *gauges = &work->http->options.shared->gauges;
+    const uint64_t replica = work->next->nodes[node].replica;
     const int own = quo_map_node(work->http->options.map, replica);
 
     for (uint32_t i = 0; i < work->spec.count; i++) {
         if (quo_plan_brings_node(&work->spec.changes[i]) &&
             work->spec.changes[i].node.replica == replica)
-            return work->guests[i];
+            return work->guests[i][gauge];
     }
     if (own < 0)
-        return (struct quo_plan_disk){QUO_GAUGE_UNKNOWN, QUO_GAUGE_UNKNOWN};
-    return (struct quo_plan_disk){quo_node_gauge(gauges, (uint32_t)own, QUO_GAUGE_DISK_ROOM),
-                                  quo_node_gauge(gauges, (uint32_t)own, QUO_GAUGE_DISK_HELD)};
-}
-
-static uint64_t find_release(const struct work *work, uint64_t replica)
-{
-    const struct quo_node_gauges *gauges = &work->http->options.shared->gauges;
-    const int own = quo_map_node(work->http->options.map, replica);
-
-    for (uint32_t i = 0; i < work->spec.count; i++) {
-        if (quo_plan_brings_node(&work->spec.changes[i]) &&
-            work->spec.changes[i].node.replica == replica)
-            return work->guests_know[i];
-    }
-    return own < 0
-               ? QUO_GAUGE_UNKNOWN
-               : quo_release_known(quo_node_gauge(gauges, (uint32_t)own, QUO_GAUGE_OLDEST_PEER),
-                                   quo_node_gauge(gauges, (uint32_t)own, QUO_GAUGE_TAKES_WRITES));
+        return QUO_GAUGE_UNKNOWN;
+    return quo_node_gauge(&work->http->options.shared->gauges, (uint32_t)own, gauge);
 }
 
 static void check_releases(struct work *work)
@@ -406,7 +389,8 @@ static void check_releases(struct work *work)
     uint64_t known[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < work->next->node_count; i++)
-        known[i] = find_release(work, work->next->nodes[i].replica);
+        known[i] = quo_release_known(find_gauge(work, i, QUO_GAUGE_OLDEST_PEER),
+                                     find_gauge(work, i, QUO_GAUGE_TAKES_WRITES));
     const enum quo_plan_fault fault = quo_releases_check(
         &(*work->http->options.snapshot)->map, work->next, known, work->why, sizeof work->why);
     if (fault != QUO_PLAN_FINE)
@@ -418,7 +402,8 @@ static void check_room(struct work *work, struct quo_plan_size *size)
     struct quo_plan_disk disks[QUO_NODES_MAX];
 
     for (uint32_t i = 0; i < work->next->node_count; i++)
-        disks[i] = find_disk(work, work->next->nodes[i].replica);
+        disks[i] = (struct quo_plan_disk){find_gauge(work, i, QUO_GAUGE_DISK_ROOM),
+                                          find_gauge(work, i, QUO_GAUGE_DISK_HELD)};
     work->fault = quo_plan_check_room(work->next, size, disks, work->why, sizeof work->why);
 }
 
@@ -469,12 +454,6 @@ static void on_safety(void *context)
     refuse_plan(work);
 }
 
-static bool change_nothing(void *context, const struct quo_map *map, struct quo_map *next)
-{
-    (void)context, (void)map, (void)next;
-    return false;
-}
-
 /* The first change of a cluster creates its stored state, which also needs a quorum. If a service
  * keeps the state, the nodes need one too, to name that service (handover.h). */
 static void start(struct work *work)
@@ -485,7 +464,7 @@ static void start(struct work *work)
         start_alone(work);
     else if (quo_updates_keep_map(options->updates) &&
              !quo_updates_keep_map(options->nodes_updates))
-        quo_update_begin(options->nodes_updates, change_nothing, on_prepared, work);
+        quo_update_begin(options->nodes_updates, quo_update_nothing, on_prepared, work);
     else
         on_prepared(work, QUO_UPDATE_NOTHING, 0);
 }
@@ -538,10 +517,9 @@ static void on_gauges(void *context, const struct quo_survey_answer *answers, ui
 static void ask_nodes(struct work *work)
 {
     const struct quo_http_options *options = &work->http->options;
-    quo_ticket ticket;
 
     if (work->number != 0 ||
-        quo_gauges_ask(options->service, NULL, 0, GAUGES_MS, on_gauges, work, &ticket) != QUO_OK)
+        quo_gauges_ask(options->service, NULL, 0, GAUGES_MS, on_gauges, work, NULL) != QUO_OK)
         ask_for_moves(work);
 }
 
@@ -569,10 +547,7 @@ static void on_greeted(void *context, const struct quo_greeted *greeted)
         return;
     }
     node->replica = greeted->replica;
-    work->guests_know[work->greeted] = quo_release_known(greeted->gauges[QUO_GAUGE_OLDEST_PEER],
-                                                         greeted->gauges[QUO_GAUGE_TAKES_WRITES]);
-    work->guests[work->greeted++] = (struct quo_plan_disk){greeted->gauges[QUO_GAUGE_DISK_ROOM],
-                                                           greeted->gauges[QUO_GAUGE_DISK_HELD]};
+    memcpy(work->guests[work->greeted++], greeted->gauges, sizeof greeted->gauges);
     greet_next(work);
 }
 
@@ -658,7 +633,7 @@ static void show_plan(struct work *work)
     struct quo_updates *updates = work->http->options.updates;
 
     if (work->number > (*work->http->options.snapshot)->map.epoch && quo_updates_keep_map(updates))
-        quo_update_begin(updates, change_nothing, on_newest_known, work);
+        quo_update_begin(updates, quo_update_nothing, on_newest_known, work);
     else
         ask_nodes(work);
 }

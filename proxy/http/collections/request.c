@@ -1,4 +1,3 @@
-#include "proxy/coordinator/scan.h"
 #include "proxy/http/collections/collections.h"
 #include "proxy/http/common/read_json.h"
 #include "proxy/text/percent.h"

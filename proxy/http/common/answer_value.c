@@ -1,6 +1,5 @@
 /* This file answers reads and writes of a single value: a key, or an entry of a timeline. */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "proxy/http/common/answer.h"
 #include "proxy/http/syntax/etag.h"

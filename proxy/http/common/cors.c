@@ -1,6 +1,5 @@
 #include "proxy/http/common/cors.h"
 
-#include <stdarg.h>
 #include <stdio.h>
 #include <strings.h>
 

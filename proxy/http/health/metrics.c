@@ -421,12 +421,8 @@ static void add_refusals(const struct quo_http_sources *sources, struct quo_text
     quo_metric_head(text, name, "counter",
                     "Requests, and lines of batches, that were refused for who sent them.");
     for (int why = QUO_REFUSAL_NONE + 1; why < QUO_REFUSAL_COUNT; why++) {
-        uint64_t count = 0;
-
-        for (uint32_t i = 0; i < sources->loops; i++)
-            count += quo_counted(&sources->at[i].http->refusals[why]);
         snprintf(labels, sizeof labels, "why=\"%s\"", quo_refusal_name((enum quo_refusal)why));
-        quo_metric_value(text, name, labels, count);
+        quo_metric_value(text, name, labels, sum(sources, HTTP(refusals), (size_t)why));
     }
 }
 

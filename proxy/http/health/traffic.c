@@ -106,7 +106,7 @@ static void put_row(struct quo_text *out, uint32_t ns, const uint64_t *counts, u
     quo_text_append(out, text.data, text.len);
 }
 
-/* A key that was sampled only once says nothing, because some key has to be. */
+/* Keys that were sampled only once are left out, because any key can be hit once by chance. */
 static void put_keys(struct quo_text *out, const struct quo_hot_keys *hot, uint64_t span_ms)
 {
     for (size_t i = 0; i < QUO_TRAFFIC_KEYS_MAX; i++) {

@@ -1,6 +1,5 @@
 /* The answers for keys, counters, and the operations of keys. Pure. */
 #include <inttypes.h>
-#include <stdio.h>
 
 #include "proxy/change/counter.h"
 #include "proxy/http/common/write_json.h"
@@ -120,9 +119,10 @@ static struct story tell_blind(const struct quo_record *record, struct quo_versi
     return ret;
 }
 
-/* Returns whether a write that the record does not show can no longer be under way. If its id was
- * issued with its decision, it may have vanished with its record, or be a batch that another key
- * refused. An old write stays open only while the key has an intent. */
+/* Returns whether a write that the record does not show is certainly no longer running. An id with
+ * QUO_SINCE_EVER was given out after the write was decided: its record may have been collected
+ * since, or it is a batch that another key refused. Any other write is over once it is old, unless
+ * the key still has an intent. */
 static bool is_long_over(const struct quo_operation_id *id, const struct quo_record *record)
 {
     if (id->since == QUO_SINCE_EVER)

@@ -1,6 +1,5 @@
 /* Parses what is special about counters. Pure, but that the JSON library allocates. */
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "proxy/change/counter.h"

@@ -1,6 +1,5 @@
 #include <stdio.h>
 
-#include "proxy/coordinator/scan.h"
 #include "proxy/http/listings/listings.h"
 #include "proxy/text/percent.h"
 

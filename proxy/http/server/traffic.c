@@ -5,12 +5,12 @@
 
 #include "quorate/log.h"
 
-/* Proxies use the first nodes that they reach, so they meet at one even if their views differ. */
+/* Each proxy leaves its report with the first BOARDS nodes that it reaches, so two proxies share a
+ * node even if they do not reach quite the same ones. */
 #define BOARDS 3u
 #define POST_TIMEOUT_MS 1000u
-#define DELAYED_US                                                                                 \
-    100000u /* A request that has waited this long for its turn counts as delayed.                 \
-             */
+/* A request that has waited this long for its turn counts as delayed. */
+#define DELAYED_US 100000u
 #define LOG_EVERY_US UINT64_C(30000000)
 
 _Static_assert(QUO_NAMESPACES_MAX <= UINT8_MAX + 1, "an exchange notes a namespace in one byte");

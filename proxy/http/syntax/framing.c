@@ -178,7 +178,7 @@ static const char *read_length(struct quo_slice value, struct framing_fields *se
             return "Content-Length is not one decimal number.";
         if (__builtin_mul_overflow(ret->length, 10, &ret->length) ||
             __builtin_add_overflow(ret->length, c - '0', &ret->length))
-            ret->length = UINT64_MAX / 10 + 1; /* Another digit overflows again. */
+            ret->length = UINT64_MAX / 10 + 1; /* A further digit will overflow too. */
     }
     return fine;
 }

@@ -8,7 +8,8 @@ static struct quo_atomic_event event_of_undecided(const struct quo_response *res
                                                                                 : QUO_ATOMIC_OPEN};
 }
 
-/* If the Idempotency-Key belongs to another request, this one can never take effect. */
+/* Returns whether this refusal ends the batch for good. That includes an Idempotency-Key that
+ * belongs to another request, since this one can then never take effect. */
 static bool is_final(enum quo_change_code code)
 {
     return code < QUO_CHANGE_STORED_COUNT || code == QUO_CHANGE_KEY_REUSED;

@@ -1,6 +1,7 @@
 #include "proxy/service/intents/turns.h"
 
 #include "api/list.h"
+#include "proxy/service/state.h"
 
 #define BITS 4096u
 
@@ -80,6 +81,11 @@ static void begin_others(struct quo_atomic_turns *turns)
         turn->come(turn);
     }
     turns->is_passing = false;
+}
+
+struct quo_atomic_turns *quo_service_turns(struct quo_service *service)
+{
+    return &service->turns;
 }
 
 void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn)

@@ -29,6 +29,9 @@ struct quo_atomic_turns {
     bool is_passing;
 };
 
+struct quo_service;
+struct quo_atomic_turns *quo_service_turns(struct quo_service *service);
+
 /* Queues the batch. `come` is called when its turn comes, perhaps before this returns. */
 void quo_turns_join(struct quo_atomic_turns *turns, struct quo_atomic_turn *turn);
 /* Releases the batch's last key to other batches. Requires that its turn has come. */

@@ -38,7 +38,6 @@ static void on_gauges(void *context, const struct quo_survey_answer *answers, ui
 static void ask_nodes(struct quo_service *service)
 {
     uint32_t nodes[QUO_NODES_MAX], count = 0;
-    quo_ticket ticket;
 
     for (uint32_t i = 0; i < service->map->node_count; i++) {
         struct quo_peer *peer = &service->liveness.peers[i];
@@ -52,7 +51,7 @@ static void ask_nodes(struct quo_service *service)
         return;
     /* The answers may come before the return, if no node can be reached. */
     service->behind.is_asking = true;
-    if (quo_gauges_ask(service, nodes, count, TIMEOUT_MS, on_gauges, service, &ticket) != QUO_OK)
+    if (quo_gauges_ask(service, nodes, count, TIMEOUT_MS, on_gauges, service, NULL) != QUO_OK)
         service->behind.is_asking = false;
 }
 

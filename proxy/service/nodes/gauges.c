@@ -37,14 +37,12 @@ bool quo_usage_ask(struct quo_service *service, uint32_t timeout_ms, quo_survey_
     uint32_t nodes[QUO_NODES_MAX];
     struct quo_survey_question question = {
         .answer_type = QUO_MESSAGE_USED, .nodes = nodes, .timeout_ms = timeout_ms};
-    quo_ticket ticket;
 
     for (uint32_t i = 0; i < service->map->node_count; i++) {
         if (service->liveness.peers[i].up &&
-            (service->node_knows == NULL ||
-             service->node_knows(service->transport, i, QUO_PROTOCOL_QUOTAS)))
+            quo_service_node_knows(service, i, QUO_PROTOCOL_QUOTAS))
             nodes[question.node_count++] = i;
     }
     return question.node_count > 0 &&
-           quo_survey_usage(service, question, &message, done, context, &ticket) == QUO_OK;
+           quo_survey_usage(service, question, &message, done, context, NULL) == QUO_OK;
 }

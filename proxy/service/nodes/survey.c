@@ -17,7 +17,7 @@ struct quo_survey {
     uint32_t waiting;
     uint32_t turn; /* how many have answered */
     uint32_t count;
-    bool *awaited; /* by place among the answers */
+    bool awaited[QUO_NODES_MAX]; /* by place among the answers */
     struct quo_survey_answer answers[];
 };
 
@@ -25,7 +25,6 @@ static void free_survey(struct quo_survey *survey)
 {
     for (uint32_t i = 0; i < survey->count; i++)
         free((void *)(uintptr_t)survey->answers[i].body.data);
-    free(survey->awaited);
     free(survey);
 }
 
@@ -80,21 +79,6 @@ static bool ask(struct quo_service *service, const struct quo_survey *survey, ui
     return true;
 }
 
-static struct quo_survey *make(const struct quo_survey_question *question)
-{
-    struct quo_survey *survey =
-        calloc(1, sizeof *survey + question->node_count * sizeof survey->answers[0]);
-
-    if (survey == NULL)
-        return NULL;
-    survey->awaited = calloc(question->node_count, sizeof *survey->awaited);
-    if (survey->awaited == NULL) {
-        free(survey);
-        return NULL;
-    }
-    return survey;
-}
-
 enum quo_status quo_service_survey(struct quo_service *service,
                                    const struct quo_survey_question *question, quo_survey_fn *done,
                                    void *context, quo_ticket *ret_ticket)
@@ -114,7 +98,8 @@ enum quo_status quo_service_survey(struct quo_service *service,
     QUO_REQUIRE(question->node_count >= 1 && question->node_count <= QUO_NODES_MAX);
     if (surveys->count >= QUO_SURVEYS_MAX)
         return QUO_BUSY;
-    struct quo_survey *survey = make(question);
+    struct quo_survey *survey =
+        calloc(1, sizeof *survey + question->node_count * sizeof survey->answers[0]);
     if (survey == NULL)
         return QUO_NO_MEMORY;
     survey->id = quo_asker_id(QUO_ASKER_SURVEY, ++surveys->last_id);
@@ -133,7 +118,8 @@ enum quo_status quo_service_survey(struct quo_service *service,
         survey->awaited[i] = ask(service, survey, question->nodes[i], question);
         survey->waiting += survey->awaited[i];
     }
-    *ret_ticket = survey->waiting > 0 ? survey->id : 0;
+    if (ret_ticket != NULL)
+        *ret_ticket = survey->waiting > 0 ? survey->id : 0;
     if (survey->waiting == 0)
         finish(service, survey);
     return QUO_OK;

@@ -33,7 +33,7 @@ typedef void quo_survey_fn(void *context, const struct quo_survey_answer *answer
 
 /* Starts a survey. Unreachable nodes are not awaited. Returns QUO_OK if `done` will be called once
  * (unless abandoned), or already has been, in which case *ret_ticket is 0. Returns QUO_BUSY if
- * QUO_SURVEYS_MAX are running, or QUO_NO_MEMORY. */
+ * QUO_SURVEYS_MAX are running, or QUO_NO_MEMORY. `ret_ticket` may be NULL. */
 enum quo_status quo_service_survey(struct quo_service *service,
                                    const struct quo_survey_question *question, quo_survey_fn *done,
                                    void *context, quo_ticket *ret_ticket);

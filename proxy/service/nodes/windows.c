@@ -4,8 +4,8 @@
 
 /* All windows of a loop share at most this. One namespace of weight 1 gets half of it. */
 #define SHARED_MAX (UINT64_C(4096) * QUO_COST_REQUEST)
-/* The heaviest namespace always has room for this much. The shared size is at least twice as much,
- * and that again for each FLOOR_PER_US of distance. */
+/* The namespace with the highest weight always has room for FLOOR. All windows together get at
+ * least twice that, and as much again for each FLOOR_PER_US of the round trip to the nodes. */
 #define FLOOR (UINT64_C(64) * QUO_COST_REQUEST)
 #define FLOOR_PER_US 2000u
 #define ACTIVE_US 1000000u /* A namespace counts as active for this long after a request. */
@@ -72,7 +72,8 @@ bool quo_windows_want_probe(const struct quo_windows *windows, uint64_t now_us)
            now_us - windows->adjusted_us >= PROBE_EVERY_US + windows->distance_us;
 }
 
-/* The size does not grow far beyond what is used, since nothing has shown that more would fit. */
+/* The shared size shrinks while the nodes are delayed, and otherwise grows. It never grows far
+ * beyond what is in use, since nothing has shown that the nodes could take more. */
 void quo_windows_adjust(struct quo_windows *windows, bool is_delayed, uint32_t distance_us,
                         uint64_t now_us)
 {

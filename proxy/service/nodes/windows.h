@@ -11,7 +11,7 @@ struct quo_service;
 struct quo_op;
 
 struct quo_window {
-    uint64_t used[2];         /* Indexed by is_large, like the next. */
+    uint64_t used[2];         /* Both arrays are indexed by is_large. */
     uint32_t answer_bytes[2]; /* The moving average of the size of its answers. */
     uint64_t size;            /* It applies only for a while after `shrunk_us`. */
     uint64_t shrunk_us;       /* 0 if it never has. */

@@ -6,12 +6,7 @@ struct quo_request quo_note_lookup_begin(struct quo_note_lookup *lookup, struct 
                                          const struct quo_response *of_key, uint32_t timeout_ms,
                                          uint8_t *note_key)
 {
-    const struct quo_ask ask = {.has_level = true,
-                                .level = QUO_LEVEL_QUORUM,
-                                .r = -1,
-                                .w = -1,
-                                .dw = -1,
-                                .timeout_ms = timeout_ms};
+    const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_QUORUM, timeout_ms);
     struct quo_request request = {
         .type = QUO_REQUEST_GET, .ns = lookup->ns, .collection = QUO_COLLECTION_NOTES};
     struct quo_record *record = &lookup->response.record;

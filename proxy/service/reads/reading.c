@@ -27,7 +27,6 @@ struct reading {
     struct quo_version decided; /* When the batch took effect. */
     uint32_t looks;
     uint8_t round_trips;
-    struct quo_sleeper sleeper;
     struct quo_snapshot_fetch fetch;
     uint8_t note_key[QUO_NOTE_KEY_SIZE];
     uint8_t key[];
@@ -36,7 +35,6 @@ struct reading {
 static void release_reading(struct quo_job *job)
 {
     free(QUO_CONTAINER_OF(job, struct reading, job)->kept);
-    free(job);
 }
 
 static bool is_of_snapshot(const struct reading *r)
@@ -170,7 +168,7 @@ static void on_looked(void *context, const struct quo_response *response);
 
 static void reread_key(struct quo_sleeper *sleeper)
 {
-    struct reading *r = QUO_CONTAINER_OF(sleeper, struct reading, sleeper);
+    struct reading *r = QUO_CONTAINER_OF(sleeper, struct reading, job.sleeper);
     struct quo_request request = r->request;
 
     r->looks++;
@@ -183,8 +181,7 @@ static void pause_reading(struct reading *r)
     const uint64_t pause_us = QUO_MAX(quo_hedge_typical_us(&service->phases), QUO_HELD_UNIT_US);
     const uint64_t until_us = quo_mono_us(service->env) + pause_us;
 
-    quo_sleeper_add(&service->sleepers, &r->sleeper, QUO_MIN(until_us, r->job.deadline_us),
-                    reread_key);
+    quo_job_sleep(&r->job, QUO_MIN(until_us, r->job.deadline_us), reread_key);
 }
 
 static void on_carried(void *context, const struct quo_response *response)
@@ -193,7 +190,7 @@ static void on_carried(void *context, const struct quo_response *response)
 
     quo_receipt_count(&r->round_trips, response->receipt.round_trips);
     if (response->verdict == QUO_VERDICT_WRITTEN)
-        reread_key(&r->sleeper);
+        reread_key(&r->job.sleeper);
     else
         pause_reading(r);
 }
@@ -217,7 +214,8 @@ static void carry_intent(struct reading *r)
     submit_step(r, &request, on_carried);
 }
 
-/* Any other intent was set after this read began, so the value beside it is a valid answer. */
+/* The key was read again. If the intent is gone, that read is the answer. So it is if there is a
+ * different intent, because that one was set after this request began. */
 static void on_looked(void *context, const struct quo_response *response)
 {
     struct reading *r = context;
@@ -247,7 +245,7 @@ static void follow_decision(struct reading *r, const struct quo_ring_entry *deci
         finish_reading(r, &r->met);
     } else {
         r->decided = decision->at;
-        reread_key(&r->sleeper);
+        reread_key(&r->job.sleeper);
     }
 }
 
@@ -287,8 +285,8 @@ static void read_decision(struct reading *r, enum quo_collection collection, quo
     submit_step(r, &request, answer);
 }
 
-/* A decision that counts is newer than the intent. So it is in the ring, unless entries newer than
- * the intent have become notes. */
+/* The deciding key was read. A decision that applies to the intent is newer than the intent, so it
+ * is in that key's ring, unless operations that new have already been moved out into notes. */
 static void on_deciding_key(void *context, const struct quo_response *response)
 {
     struct reading *r = context;

@@ -15,7 +15,7 @@ _Static_assert(QUO_SCANS_MAX <= 1u << SLOT_BITS, "every slot fits in an id");
 _Static_assert(QUO_SCAN_ROUNDS_MAX + EPOCHS_MAX + 1 < 1u << ROUND_BITS,
                "every round fits in an id");
 
-/* Names: the id of a frame has the round, a ticket has none. */
+/* The id of a frame names the scan and its round. */
 
 static uint64_t name_of(const struct quo_scanning *scanning)
 {
@@ -133,12 +133,11 @@ static struct quo_msg_scan make_question(const struct quo_scanning *scanning,
 {
     const struct quo_plan *plan = &scanning->scan.plan;
 
-    quo_entry_encode(&plan->entry, entry);
     return (struct quo_msg_scan){
         .partition = scanning->partition,
         .ns = quo_collection_ns(scanning->ns->id, scanning->collection),
         .kind = (uint8_t)plan->kind,
-        .entry = quo_slice(entry, quo_entry_size(&plan->entry)),
+        .entry = quo_entry_bytes(&plan->entry, entry),
         .value_max = scanning->value_max,
         .count_max = count_wanted(scanning),
         .prefix = quo_slice(scanning->prefix, scanning->prefix_len),
@@ -503,9 +502,14 @@ static void begin_scan(struct quo_service *service, struct quo_scanning *scannin
     }
 }
 
+uint32_t quo_scan_room(const struct quo_service *service)
+{
+    return QUO_SCANS_MAX - service->scans.count;
+}
+
 enum quo_status quo_service_scan(struct quo_service *service,
                                  const struct quo_scan_request *request, quo_scan_answer_fn *answer,
-                                 void *context, quo_ticket *ret_ticket)
+                                 void *context)
 {
     check_request(service, request);
     if (service->scans.count == QUO_SCANS_MAX || service->scans.memory >= QUO_SCAN_MEMORY_MAX) {
@@ -520,19 +524,6 @@ enum quo_status quo_service_scan(struct quo_service *service,
     scanning->answer = answer;
     scanning->context = context;
     enter(&service->scans, scanning);
-    const quo_ticket ticket = name_of(scanning);
     begin_scan(service, scanning);
-    *ret_ticket = find(service, ticket) != NULL ? ticket : 0;
     return QUO_OK;
-}
-
-void quo_service_scan_abandon(struct quo_service *service, quo_ticket ticket)
-{
-    struct quo_scanning *scanning = quo_scans_own(ticket) ? find(service, ticket) : NULL;
-
-    if (scanning == NULL)
-        return;
-    quo_count(&service->stats.abandoned, 1);
-    leave(&service->scans, scanning);
-    quo_scan_free(service, scanning);
 }

@@ -50,15 +50,14 @@ struct quo_scan_answer {
 
 typedef void quo_scan_answer_fn(void *context, const struct quo_scan_answer *answer);
 
+/* Returns how many more scans the loop may run at once. */
+uint32_t quo_scan_room(const struct quo_service *service);
+
 /* Starts a scan. Requires what struct quo_scan_request says.
- * QUO_OK: `answer` will be called once, unless abandoned; or was (then *ret_ticket is 0).
+ * QUO_OK: `answer` will be called once, or was.
  * QUO_BUSY: a limit is reached; QUO_NO_MEMORY. Nothing was sent, `answer` is not called. */
 enum quo_status quo_service_scan(struct quo_service *service,
                                  const struct quo_scan_request *request, quo_scan_answer_fn *answer,
-                                 void *context, quo_ticket *ret_ticket);
-
-/* The requester is gone: `answer` will not be called, and the scan ends. Tickets of
- * quo_service_submit and of scans are never mixed up; one that is over changes nothing. */
-void quo_service_scan_abandon(struct quo_service *service, quo_ticket ticket);
+                                 void *context);
 
 #endif

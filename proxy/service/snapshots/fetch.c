@@ -83,19 +83,17 @@ static enum quo_status ask_replicas(struct quo_snapshot_fetch *fetch,
     const uint64_t now_us = QUO_MIN(quo_mono_us(service->env), fetch->deadline_us);
     uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_KEY_MAX + QUO_ENTRY_SIZE_MAX + 32];
     uint32_t nodes[QUO_MEMBERS_MAX];
-    quo_ticket ticket;
     const enum quo_status status =
         quo_snapshot_plan(service, &rows[partition], request->ns, &fetch->plan);
 
     if (status != QUO_OK)
         return status;
-    quo_entry_encode(&fetch->plan.entry, entry);
     const struct quo_msg_query query = {
         .partition = partition,
         .ns = ns,
         /* In a snapshot, older nodes do not look at the kind. */
         .kind = quo_request_settles_removed(request) ? QUO_KIND_SETTLES_REMOVED : 0,
-        .entry = quo_slice(entry, quo_entry_size(&fetch->plan.entry)),
+        .entry = quo_entry_bytes(&fetch->plan.entry, entry),
         .key = request->key,
     };
     quo_msg_query_encode(&query, body);
@@ -110,7 +108,7 @@ static enum quo_status ask_replicas(struct quo_snapshot_fetch *fetch,
         .timeout_ms = (uint32_t)((fetch->deadline_us - now_us) / 1000 + 1),
     };
     return quo_snapshot_survey(service, request->consistency.snapshot, &question, on_replies, fetch,
-                               &ticket);
+                               NULL);
 }
 
 static void on_opened(void *context, const struct quo_survey_answer *answers, uint32_t count)
@@ -129,13 +127,12 @@ void quo_snapshot_fetch(struct quo_snapshot_fetch *fetch)
 {
     const struct quo_consistency *want = &fetch->request.consistency;
     const struct quo_read_set_row *rows = quo_snapshot_find(fetch->service, want->snapshot);
-    quo_ticket ticket;
 
     fetch->deadline_us = quo_mono_us(fetch->service->env) + want->timeout_ms * UINT64_C(1000);
     const enum quo_status status =
         rows != NULL ? ask_replicas(fetch, rows)
                      : quo_snapshot_open(fetch->service, want->snapshot, want->timeout_ms,
-                                         on_opened, fetch, &ticket);
+                                         on_opened, fetch, NULL);
     if (status != QUO_OK)
         fail_fetch(fetch, status);
 }

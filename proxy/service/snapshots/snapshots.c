@@ -16,16 +16,10 @@ struct snapshot_job {
     void *context;
     struct quo_snapshot_request request; /* When taking one, has this attempt's id. */
     struct quo_snapshot_answer found;
-    struct quo_sleeper sleeper; /* between attempts */
     uint32_t attempts, patience_ms;
     enum quo_status blame;     /* The error to report if this attempt fails. */
     bool nodes[QUO_NODES_MAX]; /* The nodes that still take part in the attempt. */
 };
-
-static void release_job(struct quo_job *job)
-{
-    free(job);
-}
 
 static void finish_job(struct snapshot_job *s, enum quo_status status)
 {
@@ -51,12 +45,11 @@ static void ask_nodes(struct snapshot_job *s, enum quo_snapshot_step step,
 {
     const struct quo_msg_snapshot message = {(uint8_t)step, s->request.id, read_set};
     const bool *nodes = step == QUO_SNAPSHOT_RESUME || step == QUO_SNAPSHOT_KEEP ? s->nodes : NULL;
-    quo_ticket ticket;
 
     if (nodes != NULL)
         quo_snapshot_tell(s->job.service, QUO_SNAPSHOT_END, s->request.id, nodes);
     const enum quo_status status =
-        quo_snapshot_ask(s->job.service, &message, nodes, timeout_ms, done, s, &ticket);
+        quo_snapshot_ask(s->job.service, &message, nodes, timeout_ms, done, s, NULL);
     if (status != QUO_OK)
         finish_job(s, status);
 }
@@ -77,7 +70,7 @@ static void retry_snapshot(struct snapshot_job *s)
     }
     quo_snapshot_tell(service, QUO_SNAPSHOT_END, s->request.id, NULL);
     s->patience_ms = QUO_MIN(2 * s->patience_ms, PATIENCE_MAX_MS);
-    quo_sleeper_add(&service->sleepers, &s->sleeper, at_us, begin_attempt);
+    quo_job_sleep(&s->job, at_us, begin_attempt);
 }
 
 /* Keeps only the nodes that have completed the step, and returns their number. */
@@ -206,7 +199,7 @@ static void on_paused(void *context, const struct quo_survey_answer *answers, ui
 
 static void begin_attempt(struct quo_sleeper *sleeper)
 {
-    struct snapshot_job *s = QUO_CONTAINER_OF(sleeper, struct snapshot_job, sleeper);
+    struct snapshot_job *s = QUO_CONTAINER_OF(sleeper, struct snapshot_job, job.sleeper);
     struct quo_service *service = s->job.service;
 
     s->attempts++;
@@ -265,14 +258,13 @@ enum quo_status quo_service_snapshot(struct quo_service *service,
     if (status != QUO_OK)
         return status;
     struct snapshot_job *s = QUO_CONTAINER_OF(job, struct snapshot_job, job);
-    job->release = release_job;
     s->answer = answer;
     s->context = context;
     s->request = *request;
     s->patience_ms = (uint32_t)QUO_MIN(QUO_MAX(usual_ms, PATIENCE_MIN_MS), PATIENCE_MAX_MS);
     quo_job_begin(job, ret_job);
     if (request->step == QUO_SNAPSHOT_PAUSE)
-        begin_attempt(&s->sleeper);
+        begin_attempt(&s->job.sleeper);
     else
         ask_nodes(s, request->step, quo_slice(NULL, 0), request->timeout_ms, on_answered);
     return quo_job_begun(ret_job, QUO_OK);

@@ -172,15 +172,12 @@ static inline struct quo_scan_request scan_request(struct scan_world *w, const c
     return request;
 }
 
-static inline quo_ticket scan_start(struct scan_world *w, const struct quo_scan_request *request,
-                                    struct scan_result *result)
+static inline void scan_start(struct scan_world *w, const struct quo_scan_request *request,
+                              struct scan_result *result)
 {
-    quo_ticket ticket = 99;
 
     memset(result, 0, sizeof *result);
-    assert_int_equal(quo_service_scan(w->f.service, request, scan_on_answer, result, &ticket),
-                     QUO_OK);
-    return ticket;
+    assert_int_equal(quo_service_scan(w->f.service, request, scan_on_answer, result), QUO_OK);
 }
 
 static inline void scan_do(struct scan_world *w, const struct quo_scan_request *request,

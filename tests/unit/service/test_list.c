@@ -309,15 +309,13 @@ TEST(scans_that_cannot_be_begun_are_a_refusal)
 {
     struct quo_scan_request scan = scan_request(&w, "", 1);
     static struct scan_result results[QUO_SCANS_MAX];
-    quo_ticket tickets[QUO_SCANS_MAX];
     for (uint32_t i = 0; i < QUO_SCANS_MAX; i++)
-        tickets[i] = scan_start(&w, &scan, &results[i]);
+        scan_start(&w, &scan, &results[i]);
     struct quo_list_request request = request_of("", 200);
     assert_null(start(&request));
     assert_int_equal(got.verdict, QUO_VERDICT_REFUSED);
     assert_int_equal(got.refusal, QUO_BUSY);
-    for (uint32_t i = 0; i < QUO_SCANS_MAX; i++)
-        quo_service_scan_abandon(w.f.service, tickets[i]);
+    scan_serve(&w);
 }
 
 TEST(many_at_once_share_the_room_for_scans)

@@ -72,9 +72,8 @@ static void fail_each(uint32_t partitions, enum quo_status (*begin)(void), void 
 static enum quo_status begin_scan(void)
 {
     const struct quo_scan_request request = scan_request(&w, "", LIMIT);
-    quo_ticket ticket;
 
-    return quo_service_scan(w.f.service, &request, scan_on_answer, &result, &ticket);
+    return quo_service_scan(w.f.service, &request, scan_on_answer, &result);
 }
 
 /* Without a gap from the first key to where it ends. */

@@ -372,13 +372,10 @@ TEST(more_without_a_key_is_a_lie)
 
 TEST(nobody_there_is_unavailable)
 {
-    quo_ticket ticket = 99;
     w.f.refuse[0] = w.f.refuse[2] = QUO_UNAVAILABLE;
     struct quo_scan_request request = scan_request(&w, "", 10);
     memset(&result, 0, sizeof result);
-    assert_int_equal(quo_service_scan(w.f.service, &request, scan_on_answer, &result, &ticket),
-                     QUO_OK);
-    assert_int_equal(ticket, 0);
+    assert_int_equal(quo_service_scan(w.f.service, &request, scan_on_answer, &result), QUO_OK);
     assert_int_equal(result.calls, 1);
     assert_int_equal(result.verdict, QUO_VERDICT_UNAVAILABLE);
     assert_int_equal(result.receipt.need, 2);
@@ -522,22 +519,6 @@ TEST(connections_that_break_are_noticed)
     expect_keys("a");
 }
 
-TEST(abandoned_scans_end)
-{
-    everywhere("a", 10, "x");
-    struct quo_scan_request request = scan_request(&w, "", 10);
-    quo_ticket ticket = scan_start(&w, &request, &result);
-    assert_int_not_equal(ticket, 0);
-    assert_int_equal(quo_service_in_flight(w.f.service), 1);
-    quo_service_scan_abandon(w.f.service, ticket);
-    assert_int_equal(quo_service_in_flight(w.f.service), 0);
-    scan_serve(&w);
-    assert_int_equal(result.calls, 0);
-    quo_service_scan_abandon(w.f.service, ticket);
-    quo_service_scan_abandon(w.f.service, 0);
-    quo_service_scan_abandon(w.f.service, 1 << 12);
-}
-
 TEST(late_and_foreign_frames_change_nothing)
 {
     everywhere("a", 10, "x");
@@ -564,13 +545,11 @@ TEST(only_so_many_at_once)
 {
     struct quo_scan_request request = scan_request(&w, "", 10);
     static struct scan_result results[QUO_SCANS_MAX];
-    quo_ticket tickets[QUO_SCANS_MAX], ticket;
     request.consistency.r = 1;
     for (uint32_t i = 0; i < QUO_SCANS_MAX; i++)
-        tickets[i] = scan_start(&w, &request, &results[i]);
-    assert_int_equal(quo_service_scan(w.f.service, &request, scan_on_answer, &result, &ticket),
-                     QUO_BUSY);
-    quo_service_scan_abandon(w.f.service, tickets[7]);
+        scan_start(&w, &request, &results[i]);
+    assert_int_equal(quo_service_scan(w.f.service, &request, scan_on_answer, &result), QUO_BUSY);
+    scan_serve(&w);
     scan_start(&w, &request, &results[7]);
     scan_serve(&w);
     for (uint32_t i = 0; i < QUO_SCANS_MAX; i++)
@@ -581,20 +560,16 @@ static struct scan_result chained;
 
 static void scan_again(void *context, const struct quo_scan_answer *answer)
 {
-    quo_ticket ticket;
     (void)answer;
-    assert_int_equal(quo_service_scan(w.f.service, context, scan_on_answer, &chained, &ticket),
-                     QUO_OK);
+    assert_int_equal(quo_service_scan(w.f.service, context, scan_on_answer, &chained), QUO_OK);
 }
 
 TEST(an_answer_may_start_the_next_scan)
 {
-    quo_ticket ticket;
     everywhere("a", 10, "x");
     struct quo_scan_request request = scan_request(&w, "", 10);
     memset(&chained, 0, sizeof chained);
-    assert_int_equal(quo_service_scan(w.f.service, &request, scan_again, &request, &ticket),
-                     QUO_OK);
+    assert_int_equal(quo_service_scan(w.f.service, &request, scan_again, &request), QUO_OK);
     scan_serve(&w);
     assert_int_equal(chained.calls, 1);
     assert_int_equal(chained.count, 1);

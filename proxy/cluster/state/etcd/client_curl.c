@@ -233,11 +233,6 @@ static enum quo_etcd_reply log_in(struct quo_etcd_client *client)
     return reply == QUO_ETCD_GOOD || reply == QUO_ETCD_REFUSED ? reply : QUO_ETCD_NONE;
 }
 
-static void forget_token(struct quo_etcd_client *client)
-{
-    client->token[0] = '\0';
-}
-
 /* A token becomes invalid when etcd restarts or its users change, so a refused request is retried
  * once after a new login. A token is also dropped if there is no response: after a restore from a
  * snapshot, etcd does not answer older tokens until it has seen as many changes as before. */
@@ -251,10 +246,10 @@ enum quo_etcd_reply quo_etcd_client_ask(struct quo_etcd_client *client, const ch
             return reply;
         reply = post(client, path, question, answer);
         if (reply == QUO_ETCD_LOST && !client->was_answered)
-            forget_token(client);
+            client->token[0] = '\0';
         if (reply != QUO_ETCD_REFUSED || is_fresh || is_again || client->token[0] == '\0')
             return reply;
-        forget_token(client);
+        client->token[0] = '\0';
         quo_text_free(answer);
         *answer = (struct quo_text){0};
     }

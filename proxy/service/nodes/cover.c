@@ -1,4 +1,4 @@
-#include "proxy/listing/nodes.h"
+#include "proxy/service/nodes/cover.h"
 
 #include "proxy/service/drive.h"
 #include "quorate/testpoints.h"
@@ -6,7 +6,7 @@
 /* With more nodes than this, all are asked, because finding those to leave out would cost more. */
 #define CHOOSE_NODES_MAX 8u
 
-/* The replicas of a partition that are among the nodes. */
+/* Returns those replicas of a partition that are marked in `nodes`. */
 static quo_members members_among(const struct quo_service *service, const struct quo_plan *plan,
                                  const bool *nodes)
 {
@@ -20,8 +20,8 @@ static quo_members members_among(const struct quo_service *service, const struct
     return ret;
 }
 
-uint8_t quo_list_count_least(const struct quo_service *service, const struct quo_namespace *ns,
-                             uint8_t r, const bool *nodes)
+uint8_t quo_cover_count_least(const struct quo_service *service, const struct quo_namespace *ns,
+                              uint8_t r, const bool *nodes)
 {
     uint8_t least = UINT8_MAX;
     struct quo_plan plan;
@@ -37,8 +37,8 @@ uint8_t quo_list_count_least(const struct quo_service *service, const struct quo
     return least;
 }
 
-void quo_list_note_shortage(struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
-                            const bool *nodes, bool have_answered, struct quo_receipt *receipt)
+void quo_cover_note_shortage(struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
+                             const bool *nodes, bool have_answered, struct quo_receipt *receipt)
 {
     struct quo_plan plan;
     quo_members members;
@@ -57,7 +57,7 @@ void quo_list_note_shortage(struct quo_service *service, const struct quo_namesp
     quo_liveness_note_missing(&service->liveness, &plan, receipt);
 }
 
-/* Whether a listing should leave out `node` rather than `other`. */
+/* Returns whether a listing should leave out `node` rather than `other`. */
 static bool is_worse(const struct quo_liveness *liveness, uint32_t node, uint32_t other)
 {
     const struct quo_peer *peers = liveness->peers;
@@ -86,7 +86,7 @@ static void leave_out(const struct quo_service *service, const struct quo_namesp
         if (worst == QUO_NODES_MAX)
             return;
         nodes[worst] = false;
-        is_needed[worst] = quo_list_count_least(service, ns, r, nodes) == 0;
+        is_needed[worst] = quo_cover_count_least(service, ns, r, nodes) == 0;
         nodes[worst] = is_needed[worst];
     }
 }
@@ -104,26 +104,26 @@ static uint32_t keep_near(const struct quo_service *service, const struct quo_na
         near[i] = nodes[i] && liveness->near[i] && !liveness->peers[i].behind;
         count += near[i];
     }
-    if (count == 0 || quo_list_count_least(service, ns, r, near) == 0)
+    if (count == 0 || quo_cover_count_least(service, ns, r, near) == 0)
         return service->map->node_count;
     memcpy(nodes, near, sizeof near);
     return count;
 }
 
-bool quo_list_choose_nodes(const struct quo_service *service, const struct quo_namespace *ns,
-                           uint8_t r, bool is_wide, bool *nodes)
+bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_namespace *ns,
+                            uint8_t r, bool is_wide, bool *nodes)
 {
     for (uint32_t i = 0; i < service->map->node_count; i++)
         nodes[i] = service->liveness.peers[i].up;
-    if (quo_list_count_least(service, ns, r, nodes) == 0)
+    if (quo_cover_count_least(service, ns, r, nodes) == 0)
         return false;
     if (!is_wide && keep_near(service, ns, r, nodes) <= CHOOSE_NODES_MAX)
         leave_out(service, ns, r, nodes);
     return true;
 }
 
-uint64_t quo_list_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
-                                 uint32_t node)
+uint64_t quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
+                                  uint32_t node)
 {
     const uint64_t replica = service->map->nodes[node].replica;
     uint64_t digest = 0;
@@ -136,7 +136,7 @@ uint64_t quo_list_digest_entries(const struct quo_service *service, const struct
     return digest;
 }
 
-void quo_list_learn_entries(struct quo_service *service, struct quo_slice entries)
+void quo_cover_learn_entries(struct quo_service *service, struct quo_slice entries)
 {
 
     for (size_t at = 0; at < entries.len;) {

@@ -1,0 +1,34 @@
+/* Sorted listings and pages of changes read all partitions at once. These functions choose a cover,
+ * which is a set of nodes that holds a quorum of every partition, and compare the nodes' replica
+ * sets (entries) with ours. */
+#ifndef QUORATE_SERVICE_NODES_COVER_H
+#define QUORATE_SERVICE_NODES_COVER_H
+
+#include "proxy/service/service.h"
+
+/* Marks in `nodes`, by index in the map, a small set of nodes that includes a quorum of r for every
+ * partition, preferring near and fast ones. If `is_wide`, it marks all reachable nodes. Returns
+ * false if the reachable nodes are not enough. */
+bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_namespace *ns,
+                            uint8_t r, bool is_wide, bool *nodes);
+
+/* Returns the smallest number of replicas that any partition has among the nodes, or 0 if some
+ * partition has no quorum of r. */
+uint8_t quo_cover_count_least(const struct quo_service *service, const struct quo_namespace *ns,
+                              uint8_t r, const bool *nodes);
+
+/* Describes in the receipt the first partition that has no quorum of r among the nodes: which
+ * replicas answered (if `have_answered`), and which are missing. Requires that there is such a
+ * partition. */
+void quo_cover_note_shortage(struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
+                             const bool *nodes, bool have_answered, struct quo_receipt *receipt);
+
+/* Returns a digest of the entries in which the node holds the namespace. */
+uint64_t quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
+                                  uint32_t node);
+
+/* Adopts any newer replica sets from a node whose digest differed from ours. If ours are newer, the
+ * node learns them later, when a listing scans its partitions one by one. */
+void quo_cover_learn_entries(struct quo_service *service, struct quo_slice entries);
+
+#endif
