@@ -1,4 +1,4 @@
-"""A backup on disk: a directory with a file for each namespace, and a manifest that comes last.
+"""Reads and writes a backup: a directory with a file for each namespace, and a manifest.
 
     manifest.json        what there is, with lengths and SHA-256
     NAME.ndjson.gz       the namespace NAME, a JSON object a line
@@ -40,27 +40,28 @@ def sync_folder(folder: pathlib.Path) -> None:
 
 
 def pack(block: bytes) -> bytes:
-    """One member of a gzip file; a file is several, one behind the other. In what hardly gets
-    shorter, such as base64, the search for repetitions costs four times all else."""
+    """Compresses a block into one gzip member; a file is a sequence of such members. Data that
+    hardly shrinks, such as base64, is not searched for repetitions, because that takes four times
+    as long as all other work."""
     sample = block[:SAMPLE]
     is_dense = len(zlib.compress(sample, 1)) > 0.7 * len(sample)
-    packer = zlib.compressobj(1, zlib.DEFLATED, 31,  # 31: as gzip does
+    packer = zlib.compressobj(1, zlib.DEFLATED, 31,  # 31 selects the gzip format
                               strategy=zlib.Z_HUFFMAN_ONLY if is_dense else zlib.Z_DEFAULT_STRATEGY)
     return packer.compress(block) + packer.flush()
 
 
 class Part:
-    """A file of lines that is being written."""
+    """A file of the backup that is being written, under a temporary name."""
 
     def __init__(self, path: pathlib.Path) -> None:
         self.path = path
         self.size, self.sha = 0, hashlib.sha256()
 
     def write(self, members: Iterable[bytes]) -> None:
-        """Takes what pack() has made. Returns when all is on disk."""
+        """Writes blocks that pack() has compressed, and returns when they are on disk."""
         try:
             with open(self.path, "wb") as file:
-                for packed in chain(members, [pack(b"")]):  # an empty file would be no gzip
+                for packed in chain(members, [pack(b"")]):  # an empty file is not valid gzip
                     file.write(packed)
                     self.sha.update(packed)
                     self.size += len(packed)
@@ -74,7 +75,7 @@ class Part:
 
 
 class NewArchive:
-    """A backup that is being made. Without finish() nothing of it is left."""
+    """A backup that is being written. Its files are removed unless finish() is called."""
 
     def __init__(self, folder: str) -> None:
         self.folder = pathlib.Path(folder)
@@ -98,7 +99,7 @@ class NewArchive:
         return self
 
     def write(self, name: str, members: Iterable[bytes]) -> Dict[str, Any]:
-        """Writes a file of what pack() has made. Returns what the manifest says of it."""
+        """Writes blocks from pack() to a file. Returns the file's members for the manifest."""
         part = self.parts[name] = Part(self.folder / f"{name}.part")
         part.write(members)
         return {"file": name, "bytes": part.size, "sha256": part.sha.hexdigest()}
@@ -130,7 +131,7 @@ class NewArchive:
 
 
 class Archive:
-    """A backup that is whole; anything else raises Damaged."""
+    """A finished backup. Raises Damaged if it is incomplete or corrupt."""
 
     def __init__(self, folder: str) -> None:
         self.folder = pathlib.Path(folder)
@@ -162,7 +163,7 @@ class Archive:
                        "one.")
 
     def check(self, namespaces: List[Dict[str, Any]]) -> None:
-        """Reads their files and compares lengths and SHA-256."""
+        """Compares the length and SHA-256 of each namespace's file with the manifest."""
         for entry in namespaces:
             path = self.folder / entry["file"]
             sha = hashlib.sha256()

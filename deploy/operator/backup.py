@@ -1,4 +1,4 @@
-"""quorate backup and quorate export: what the cluster holds, as files or as lines."""
+"""quorate backup and quorate export: copy the cluster's data to files or to standard output."""
 import argparse
 import contextlib
 import email.utils
@@ -20,7 +20,7 @@ from progress import Progress, amount
 from ranges import Piece
 from records import Reader, in_pieces, moment, now
 
-ATTEMPTS = 5  # at a backup whose snapshot is lost
+ATTEMPTS = 5  # a backup starts over if its snapshot is lost
 # A backup records these settings of a namespace. The values are their defaults.
 SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1000,
                             "max_stale_ms": None, "read_else": None, "read_within_ms": None,
@@ -66,7 +66,7 @@ def add_choice(parser: argparse.ArgumentParser) -> None:
 
 
 def connect(client: Client, args: argparse.Namespace) -> Connections:
-    """Fails at once if no proxy answers: only those that were there are waited for."""
+    """Fails at once if no proxy answers. Requests are retried only after one has answered."""
     clients = [client.again(url) for url in urls_of(args)]
     failures = []
     for one in clients:
@@ -98,8 +98,8 @@ def choose(all_of_them: List[Dict[str, Any]], names: Optional[List[str]], where:
 
 
 def check_rights(connections: Connections) -> None:
-    """Only namespaces that one may read are listed, so a backup could lack others silently. Whoever
-    may read all is told that there is none of a name; others are not even told that."""
+    """Fails unless the token may read all namespaces, because the list silently omits the others.
+    The test asks for a namespace that does not exist: only a token that may read all gets 404."""
     try:
         connections.call(lambda client: client.get(f"/v1/kv/no-{secrets.token_hex(8)}?limit=1"))
     except Refused as refused:
@@ -113,7 +113,8 @@ def check_rights(connections: Connections) -> None:
 
 
 def warn_of_clocks(connections: Connections) -> None:
-    """Moments are of this machine's clock, ends of values of the proxies'."""
+    """Warns if the clocks differ, because a backup's times come from this machine's clock, and the
+    expiry times of values from the proxies' clocks."""
     def ask(client: Client) -> Optional[str]:
         answer = client.open("GET", "/livez")
         answer.read()
@@ -139,7 +140,8 @@ def counted(pieces: Iterable[Piece], progress: Progress) -> Iterator[bytes]:
 @contextlib.contextmanager
 def one_moment(connections: Connections, args: argparse.Namespace, names: Optional[List[str]]) \
         -> Iterator[Dict[str, Any]]:
-    """Gives a snapshot's `id` and `time`, and ends it afterwards; {} if there is to be none."""
+    """Takes a snapshot, yields its `id` and `time`, and ends it afterwards. Yields {} if no
+    snapshot is wanted, or if the cluster is too old to take one."""
     path = "/v1/snapshots" + (f"?namespaces={','.join(names)}" if names else "")
     try:
         snapshot = {} if args.no_snapshot else \
@@ -155,7 +157,7 @@ def one_moment(connections: Connections, args: argparse.Namespace, names: Option
     try:
         yield snapshot
     finally:
-        # Otherwise it ends by itself, some minutes later.
+        # If no proxy can end the snapshot, it expires a few minutes later.
         for client in connections.clients if snapshot else []:
             with contextlib.suppress(Failure):
                 client.open("DELETE", f"/v1/snapshots/{snapshot['id']}?timeout=1s").read()
@@ -180,8 +182,8 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
 
 def back_up(client: Client, args: argparse.Namespace, may_start_over: bool = True) \
         -> Tuple[Dict[str, Any], Progress]:
-    """Returns the manifest. `may_start_over`: a namespace whose changes are not known is copied in
-    full, instead of raising ChainBroken."""
+    """Makes a backup and returns its manifest. If a namespace's changes are not known, it is copied
+    in full with `may_start_over`; otherwise ChainBroken is raised."""
     earlier = None if args.since is None else Archive(args.since)
     if earlier and "cluster" not in earlier.manifest:
         raise Misuse(f"{args.since} is not part of a chain\n  What to do: begin one with --chain.")
@@ -229,7 +231,7 @@ def copy_all(connections: Connections, args: argparse.Namespace, namespaces: Lis
     with one_moment(connections, args, args.namespace) as snapshot:
         if trackers and not snapshot:
             raise Failure("a chain needs snapshots\n  What to do: upgrade all proxies and nodes.")
-        # The tails come first, because the nodes' lists may turn over during a long copy.
+        # The tails are saved first, because nodes may drop old changes during a long copy.
         links = {name: tracker.save(snapshot["id"], archive) for name, tracker in trackers.items()}
         entries = []
         for namespace in namespaces:
@@ -267,7 +269,7 @@ def describe(namespace: Dict[str, Any]) -> Dict[str, Any]:
 
 
 def tell(entries: List[Dict[str, Any]]) -> str:
-    """How much there is of everything."""
+    """Returns a summary such as "2 namespaces, 1,000 keys"."""
     texts = [f"{len(entries)} namespaces"]
     always = "changes" if any("changes" in entry for entry in entries) else "keys"
     for kind in ("changes", "keys", "timelines", "sets", "counters"):
@@ -285,7 +287,8 @@ def run_export(client: Client, args: argparse.Namespace) -> int:
                             "the cluster")
         progress.begin(args.namespace)
         with one_moment(connections, args, [args.namespace]) as snapshot:
-            if snapshot:  # what is printed cannot be taken back, so waiting is always better
+            # printed lines cannot be taken back, so wait for a node as long as allowed
+            if snapshot:
                 connections.snapshot_since = -math.inf
             print_lines(Reader(connections, namespace, snapshot.get("id")), args.unsorted, progress)
     return 0

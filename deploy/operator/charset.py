@@ -1,4 +1,4 @@
-"""In which encoding a text file is: found out where only one can be right, else asked for."""
+"""Detects the encoding of a text file. If several could be right, the user has to name one."""
 import codecs
 import io
 import re
@@ -7,7 +7,7 @@ from typing import IO, Dict, Iterator, List, NoReturn, Optional, Set, Tuple
 from client import Failure, Misuse, printable
 
 BLOCK = 1 << 20
-# How files begin that say it themselves.
+# These byte order marks identify the encoding of a file that begins with one.
 MARKS = ((b"\xef\xbb\xbf", "utf-8"), (b"\xff\xfe", "utf-16-le"), (b"\xfe\xff", "utf-16-be"))
 # Spreadsheets use these encodings without a mark. If two give the same text, the first is offered.
 USUAL = ("windows-1252", "windows-1250", "windows-1251", "windows-1253", "windows-1254",
@@ -19,7 +19,7 @@ LINE_END = re.compile("\r\n|\r|\n")
 
 
 class _Wrong(Exception):
-    """`line`: the first that is not in an encoding."""
+    """The file is not in the expected encoding. `line` is the first line that shows it."""
 
     def __init__(self, line: int) -> None:
         super().__init__()
@@ -27,7 +27,7 @@ class _Wrong(Exception):
 
 
 def _blocks(file: IO[bytes]) -> Iterator[bytes]:
-    """From where the file stands, which it does again at the end."""
+    """Yields the rest of the file in blocks, then an empty one, and restores the position."""
     start = file.tell()
     try:
         while True:
@@ -40,7 +40,7 @@ def _blocks(file: IO[bytes]) -> Iterator[bytes]:
 
 
 def _check_text(file: IO[bytes], encoding: str) -> bool:
-    """Raises _Wrong unless all of it is text. Returns whether some of it is not ASCII."""
+    """Raises _Wrong unless the file is text in this encoding. Returns False for pure ASCII."""
     decoder = io.IncrementalNewlineDecoder(codecs.getincrementaldecoder(encoding)(), translate=True)
     line, is_ascii = 1, True
     for block in _blocks(file):
@@ -49,7 +49,7 @@ def _check_text(file: IO[bytes], encoding: str) -> bool:
         except UnicodeDecodeError as error:
             before = error.object[:error.start].decode(encoding, "replace")
             raise _Wrong(line + len(LINE_END.findall(before))) from None
-        except UnicodeError:  # such as a mark that has to be there
+        except UnicodeError:  # for example, the encoding requires a byte order mark
             raise _Wrong(line) from None
         if "\0" in text:
             raise _Wrong(line + text.count("\n", 0, text.index("\0")))
@@ -59,7 +59,7 @@ def _check_text(file: IO[bytes], encoding: str) -> bool:
 
 
 def _foreign_cells(file: IO[bytes]) -> List[bytes]:
-    """Some in which bytes occur that encodings read differently, each with another one."""
+    """Returns a few cells with non-ASCII bytes. Each has a byte that the earlier ones lack."""
     known: Set[int] = set()
     cells: List[bytes] = []
     for block in _blocks(file):
@@ -91,9 +91,9 @@ def _ask_for_it(file: IO[bytes], where: str, line: int) -> NoReturn:
 
 
 def _check_said(file: IO[bytes], where: str, said: str, marked: Optional[str]) -> None:
-    """Whether the file can be in the encoding that the user names."""
+    """Raises an error if the encoding that the user named is unknown or contradicts the file."""
     try:
-        b"a".decode(said, "replace")  # else it is no encoding of text
+        b"a".decode(said, "replace")  # this fails for codecs that are not text encodings
         family = codecs.lookup(said).name[:5]
         is_single = len(bytes(range(256)).decode(said, "replace")) == 256
     except (LookupError, UnicodeError):
@@ -108,7 +108,7 @@ def _check_said(file: IO[bytes], where: str, said: str, marked: Optional[str]) -
             raise Failure(f"{where} is UTF-8, and would be read wrongly as {said}\n"
                           "  What to do: leave out --encoding.")
     except _Wrong:
-        pass  # as it should be
+        pass  # the file is not UTF-8, which agrees with what the user said
 
 
 def _guess(file: IO[bytes], where: str) -> Tuple[str, bool]:
@@ -118,15 +118,15 @@ def _guess(file: IO[bytes], where: str) -> Tuple[str, bool]:
     file.seek(start)
     if b"\0" not in begin:
         return "utf-8", False
-    # Only one order of the bytes has ends of lines.
+    # The file is probably UTF-16, and line breaks appear only in the right byte order.
     found = [name for name in ("utf-16-le", "utf-16-be")
              if LINE_END.search(begin.decode(name, "replace"))]
     return (found[0], True) if len(found) == 1 else ("utf-8", True)
 
 
 def find_encoding(file: IO[bytes], where: str, said: Optional[str] = None) -> str:
-    """Python's name of it. All that follows in the file, which has to be seekable, is such text, or
-    Failure is raised. `said`: what the user says it is."""
+    """Returns Python's name for the encoding of a seekable file, or raises Failure if the rest of
+    the file is not valid text. `said` is the encoding that the user named."""
     start = file.tell()
     begin = file.read(3)
     file.seek(start)
@@ -134,7 +134,7 @@ def find_encoding(file: IO[bytes], where: str, said: Optional[str] = None) -> st
     is_certain = True
     if said:
         _check_said(file, where, said, marked)
-        # Without a mark it is what Windows writes.
+        # UTF-16 without a byte order mark is taken as little-endian, as Windows writes it.
         encoding = marked or ("utf-16-le" if codecs.lookup(said).name == "utf-16" else said)
     elif not marked:
         encoding, is_certain = _guess(file, where)

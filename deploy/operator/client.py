@@ -1,4 +1,4 @@
-"""HTTP as the commands speak it: where the proxy is, who asks, and refusals that say what to do."""
+"""The HTTP client of the commands: connection options, credentials, and errors with remedies."""
 import argparse
 import codecs
 import http.client
@@ -13,7 +13,7 @@ from typing import Any, Dict, Iterable, List, Mapping, NoReturn, Optional, Union
 
 URL = "http://127.0.0.1:8080"
 TIMEOUT = 30.0
-CONNECT_SECONDS = 3.0  # after which another proxy is tried, if there is one
+CONNECT_SECONDS = 3.0  # after this time the next proxy is tried, if there is one
 # Remedies for a rejected certificate, by OpenSSL's error number.
 CLOCK = "check the clock of this machine; if it is right, renew the certificate"
 NAME = "use a host name or address that the certificate has"
@@ -29,7 +29,7 @@ class Failure(Exception):
 
 
 class Misuse(Failure):
-    """The command line, or a variable in its place, is wrong."""
+    """The command line, or an environment variable that replaces an option, is wrong."""
 
     exit_status = 2
 
@@ -44,7 +44,8 @@ class Document(Dict[str, Any]):
     where = ""
 
     def require(self, name: str) -> "Document":
-        """For callers that read no member, and would take any answer for success."""
+        """Raises NoProxy if the member is missing. A caller that reads no member would otherwise
+        take any server's response for success."""
         return self if name in self else self.__missing__(name)
 
     def __missing__(self, name: str) -> NoReturn:
@@ -53,12 +54,12 @@ class Document(Dict[str, Any]):
 
 
 class Refused(Failure):
-    """An answer of class 4xx or 5xx. `problem`: its RFC 9457 document, or {} if it has none;
-    `text`: what it says otherwise."""
+    """A 4xx or 5xx response. `problem` is its RFC 9457 document, or {} if it has none. `text` is
+    its body, if that is plain text."""
 
     def __init__(self, where: str, status: int, problem: Dict[str, Any], text: str = "") -> None:
         self.status, self.problem, self.text = status, problem, text
-        # A path such as /problems/forbidden; its last part names the kind.
+        # The type is a path such as /problems/forbidden, whose last part names the kind.
         self.kind = str(problem.get("type", "")).rsplit("/", 1)[-1]
         if not problem:
             reason = http.client.responses.get(status, "")
@@ -74,7 +75,7 @@ class Refused(Failure):
 
 
 def printable(text: str) -> str:
-    """For a terminal: what steers one, or cannot be seen, is shown as an escape."""
+    """Escapes control characters and invisible ones, so that the text is safe for a terminal."""
     return "".join(c if c.isprintable() else c.encode("unicode_escape").decode() for c in text)
 
 
@@ -98,7 +99,7 @@ def add_options(parser: argparse.ArgumentParser, default: Optional[str] = None) 
 
 
 def urls_of(args: argparse.Namespace) -> List[str]:
-    """Where the proxies are: at least one."""
+    """Returns the URLs of the proxies. There is at least one."""
     given = args.url or [os.environ.get("QUORATE_URL") or ""]
     return [url for text in given for url in re.split(r"[\s,]+", text) if url] or [URL]
 
@@ -126,7 +127,7 @@ def _read_headers(lines: List[str]) -> Dict[str, str]:
         for text in found:
             match = HEADER.fullmatch(text.rstrip())
             if not match:
-                # It may hold a secret, so it is not repeated.
+                # The line may contain a secret, so the message does not quote it.
                 raise Misuse("a header is not of the form 'Name: value'"
                              + (f", in {printable(line[1:])}" if line.startswith("@") else ""))
             headers[match[1]] = match[2]
@@ -144,7 +145,7 @@ def _read_timeout(text: Optional[str]) -> float:
 
 
 class Client:
-    """One proxy. Not for several threads at once."""
+    """A connection to one proxy. It is not thread-safe."""
 
     def __init__(self, url: str = URL, headers: Optional[Dict[str, str]] = None,
                  tls: Optional[ssl.SSLContext] = None, timeout: float = TIMEOUT) -> None:
@@ -170,13 +171,14 @@ class Client:
             self._connection = http.client.HTTPConnection(parts.hostname, port, timeout=timeout)
 
     def again(self, url: Optional[str] = None) -> "Client":
-        """Another connection, to the same proxy or to another one."""
+        """Returns a new client with the same settings, for the same proxy or for `url`."""
         return Client(url or self.url, self.headers, self._tls, self.timeout)
 
     @classmethod
     def of(cls, args: argparse.Namespace, environment: Mapping[str, str] = os.environ) -> "Client":
-        """As the options say, and the environment where they are silent; of several proxies one
-        that can be reached, unless the command `outlasts_proxies`."""
+        """Creates a client from the options, with the environment as a fallback. It takes the first
+        proxy that can be reached, unless the command sets `outlasts_proxies` because it switches
+        between proxies by itself."""
         def value(name: str) -> Optional[str]:
             return getattr(args, name) or environment.get(f"QUORATE_{name.upper()}") or None
         lines = args.header or [line for line in [environment.get("QUORATE_HEADER")] if line]
@@ -186,7 +188,7 @@ class Client:
             try:
                 tls = ssl.create_default_context(cafile=value("cacert"))
                 if value("cert"):
-                    # Without a password a key that wants one is an error, not a question.
+                    # The empty password makes an encrypted key fail instead of prompting.
                     tls.load_cert_chain(value("cert") or "", value("key"), password="")
             except (OSError, ValueError) as error:  # ssl.SSLError is an OSError
                 files = [name for name in map(value, ("cacert", "cert", "key")) if name]
@@ -204,7 +206,7 @@ class Client:
                       "\n  What to do: start one, or check that this machine can reach them.")
 
     def try_connect(self) -> Optional[Failure]:
-        """Returns why it cannot be used."""
+        """Returns None if the proxy accepts a connection, and otherwise the reason."""
         self._connection.timeout = min(self.timeout, CONNECT_SECONDS)
         try:
             self._connection.connect()
@@ -218,11 +220,12 @@ class Client:
     def open(self, method: str, path: str, body: Body = None,
              headers: Optional[Dict[str, str]] = None,
              is_safe: bool = False) -> http.client.HTTPResponse:
-        """Sends a request; the answer is still to be read, to its end before the next request.
-        Raises Refused for 4xx and 5xx. `is_safe`: the change may be done twice."""
+        """Sends a request, and raises Refused for 4xx and 5xx. The caller must read the response to
+        its end before the next request. `is_safe` says that a write may be repeated."""
         may_repeat = (is_safe or method in ("GET", "HEAD")) and self._connection.sock is not None
         if not may_repeat:
-            # On a connection that the proxy has just closed nobody knows what became of a change.
+            # A write gets a new connection: if the proxy had just closed the old one, we could not
+            # tell whether the write took effect.
             self._connection.close()
         try:
             answer = self._send(method, path, body, headers)
@@ -236,7 +239,7 @@ class Client:
         if answer.status >= 400:
             raise self._refusal(path, answer)
         if answer.status >= 300 and answer.status != 304:
-            # It is not followed: the token would go to wherever the server says.
+            # Redirects are not followed, because the token would go wherever the server says.
             self._connection.close()
             place = answer.headers.get("Location")
             raise NoProxy(f"{self.url}{path} answered with a redirect ({answer.status})"
@@ -246,11 +249,11 @@ class Client:
         return answer
 
     def get(self, path: str) -> Any:
-        """The JSON document at a path."""
+        """Returns the JSON document at a path."""
         return self.document(path, self.open("GET", path))
 
     def send(self, method: str, path: str, document: Any = None) -> Any:
-        """Sends a JSON document, or nothing, and returns the one that answers it."""
+        """Sends a JSON document, or an empty body, and returns the response's document."""
         if document is None:
             return self.document(path, self.open(method, path, b""))
         return self.document(path, self.open(method, path, json.dumps(document).encode(),
@@ -285,7 +288,7 @@ class Client:
             text = answer.read(65536).decode(errors="replace")
             problem = json.loads(text) if kind == "application/problem+json" else None
         except (OSError, http.client.HTTPException, ValueError):
-            pass  # the status has come, and says enough
+            pass  # the status alone is enough to report the error
         self._connection.close()
         return Refused(self.url + path, answer.status, problem if isinstance(problem, dict) else {},
                        text if kind == "text/plain" else "")
@@ -301,7 +304,7 @@ class Client:
             return Failure(f"{self.url} does not speak HTTPS; if it is HTTP, use http://")
         if isinstance(error, ssl.SSLError):
             return Failure(f"{self.url}: TLS failed: {error.reason or error}")
-        if isinstance(error, (TimeoutError, socket.timeout)):  # two classes before Python 3.10
+        if isinstance(error, (TimeoutError, socket.timeout)):  # these differ before Python 3.10
             return Failure(f"{self.url} did not answer in time; --timeout allows longer")
         if isinstance(error, http.client.BadStatusLine) and \
                 not isinstance(error, http.client.RemoteDisconnected):

@@ -1,4 +1,4 @@
-"""Several connections to one cluster, through any of its proxies.
+"""A pool of connections to one cluster, through any of its proxies.
 
 Each thread has a connection of its own. When a proxy is gone, or says that the cluster cannot
 answer now, the request is sent again, to the next proxy if there are several.
@@ -24,8 +24,8 @@ class SnapshotLost(Failure):
 
 
 class Connections:
-    """`clients`: one for each proxy. `patience`: for how many seconds a request is tried.
-    `snapshot_since`: since when all requests read from a snapshot, by time.monotonic()."""
+    """`clients` has one client for each proxy. A request is retried for `patience` seconds. While
+    requests read from a snapshot, `snapshot_since` is when they began, by time.monotonic()."""
 
     def __init__(self, clients: List[Client], count: int = 8, patience: float = PATIENCE) -> None:
         self.clients, self.patience = clients, patience
@@ -45,7 +45,7 @@ class Connections:
 
     def submit(self, step: Callable[[Client], T], after: "Optional[Future[None]]" = None) \
             -> "Future[T]":
-        """Does so on a thread of its own; `after`: when that has succeeded."""
+        """Runs a step in the thread pool. If `after` is given, that has to succeed first."""
         def go() -> T:
             if after:
                 after.result()
@@ -53,7 +53,7 @@ class Connections:
         return self._pool.submit(go)
 
     def call(self, step: Callable[[Client], T]) -> T:
-        """Runs a step, which has to be one that can be done twice."""
+        """Runs a step and retries it after temporary failures, so it must be safe to repeat."""
         start = time.monotonic()
         end = start + self.patience
         pause = 0.05
@@ -77,7 +77,8 @@ class Connections:
             pause = min(2 * pause, 2.0)
 
     def _may_pass(self, refused: Refused, start: float) -> bool:
-        """A node of a snapshot is waited for as long as it would take to read everything again."""
+        """Returns whether a retry may succeed. If a node of the snapshot is down, this waits only
+        as long as the reading has taken so far; after that, starting over is cheaper."""
         if self.snapshot_since is None:
             return refused.status in PASSING
         patience = min(max(start - self.snapshot_since, SNAPSHOT_PATIENCE_MIN), self.patience)

@@ -15,8 +15,8 @@ COUNTED = {KEY: "keys", TIMELINE: "timelines", SET: "sets", COUNTER: "counters"}
 
 
 class Contents:
-    """`chain`: the namespace's files, from the full copy to the last increment. `entry` describes
-    the result like an entry of a manifest; its counts are right after count()."""
+    """`chain` has the namespace's files, from the full copy to the last increment. `entry`
+    describes the merged result like an entry of a manifest; its counts are right after count()."""
 
     def __init__(self, chain: List[Tuple[Archive, Dict[str, Any]]], prefix: bytes,
                  database: sqlite3.Connection) -> None:
@@ -24,7 +24,8 @@ class Contents:
         self.entry = {**self._full, "settings": chain[-1][1]["settings"],
                       "largest_value": max(entry["largest_value"] for _, entry in chain)}
         self._is_plain = len(chain) == 1 and not prefix
-        # This overrules the full copy. A subject without a line is left out.
+        # Lines in this index replace those of the full copy. A subject that is in it without a line
+        # is left out.
         self._newer = Index(database)
         for archive, entry in chain[1:]:
             for line in archive.lines(entry):
@@ -48,7 +49,7 @@ class Contents:
             last = subject[:2]
 
     def lines(self) -> Iterator[bytes]:
-        """They come in the order of a full backup, and in the same order each time."""
+        """Returns the lines in the order of a full backup, which is the same on every call."""
         if self._is_plain:
             return self._archive.lines(self._full)
         return (line for _, line in self._merged())

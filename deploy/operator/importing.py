@@ -1,4 +1,4 @@
-"""quorate import: lines of JSON, or a table that a spreadsheet has saved, into a namespace."""
+"""quorate import: writes JSON lines, or a table saved by a spreadsheet, into a namespace."""
 import argparse
 import re
 import shutil
@@ -19,8 +19,8 @@ AGAIN = "To continue, import the whole file again: repeating these lines is harm
 TWICE = ("To continue, import only the remaining lines: lines without an idempotency-key that add, "
          "append or have a condition take effect again when they are repeated, and so do deletions "
          "of timelines, sets and counters.")
-SHOWN_MAX = 500  # characters of a document
-# Compressed files and workbooks, about which lines.py knows what to do.
+SHOWN_MAX = 500  # --check shows this many characters of a document
+# Compressed files and workbooks begin with these bytes. lines.py tells the user what to do.
 PACKED = (b"\x1f\x8b", b"PK\x03\x04", b"\xd0\xcf\x11\xe0")
 JSON = re.compile(r'\s*(\{|\[\s*($|["{\[0-9]))')
 
@@ -87,7 +87,7 @@ def run_import(client: Client, args: argparse.Namespace) -> int:
 
 
 def read_begin(file: BinaryIO) -> List[bytes]:
-    """The lines up to the first with a text."""
+    """Reads up to and including the first line that is not blank."""
     lines = []
     for line in file:
         lines.append(line)
@@ -97,7 +97,7 @@ def read_begin(file: BinaryIO) -> List[bytes]:
 
 
 def is_table(begin: List[bytes], name: str) -> bool:
-    """Whether a file that begins so is one, and not lines of JSON."""
+    """Returns whether a file with these first lines is a table, rather than JSON lines."""
     if not begin or not begin[-1].strip():
         return name.lower().endswith((".csv", ".tsv"))
     line = begin[-1]
@@ -117,7 +117,7 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
     if is_table(begin, where):
         if can_seek:
             return import_table(client, args, file, where, options)
-        # It is read several times.
+        # A table is read several times, so input from a pipe is copied to a file first.
         with tempfile.TemporaryFile() as copy:
             copy.writelines(begin)
             shutil.copyfileobj(file, copy)
@@ -181,8 +181,8 @@ def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], wher
 
 def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where: str, what: str,
           total: int = 0, check: Callable[[Dict[str, Any]], None] = lambda _: None) -> int:
-    """`what` there are, lines or rows; `total`: how many, if that is known; `check`: whether the
-    namespace can take them."""
+    """Sends the items to the namespace. Messages call them `what`: "lines" or "rows". `total` is
+    their number, if known. `check` raises Failure if the namespace cannot take them."""
     progress, sender = Progress(), None
     progress.begin(args.namespace, total)
     try:

@@ -24,9 +24,10 @@ from progress import Progress
 from records import (AHEAD_BYTES, ANY_TYPE, Coming, Reader, dump, in_pieces, moment, parse_moment,
                      short_hash)
 
-BATCH_LINES, BATCH_BYTES = 256, 32 << 20  # the bytes, if all values were as long as they may be
+# the limit in bytes assumes that every value is as long as the namespace allows
+BATCH_LINES, BATCH_BYTES = 256, 32 << 20
 BATCHES_AHEAD = 4
-# For each kind of subject, the members of the feed's item that name it.
+# These members of an item of the feed name its subject, for each kind of subject.
 MEMBERS = {KEY: ("key", ""), TIMELINE: ("timeline", "entry"), SET: ("set", "element"),
            COUNTER: ("counter", "")}
 Document = Dict[str, Any]
@@ -94,7 +95,7 @@ class Tracker:
             self.position = page["position"]
 
     def save(self, snapshot: str, archive: NewArchive) -> Document:
-        """Writes the tail. Returns the members of the manifest's entry that resume() needs."""
+        """Writes the tail, and returns the members for the manifest that resume() needs."""
         pieces = in_pieces(self._tail(snapshot), pack)
         return {"position": self.position,
                 "tail": archive.write(f"{self.name}.tail.gz", (piece.data for piece in pieces))}
@@ -205,7 +206,7 @@ class ChangeReader(Reader):
         members = {name: answer[name] for name in ("value", "base64") if name in answer}
         if answer.get("content-type", ANY_TYPE) != ANY_TYPE:
             members["content-type"] = answer["content-type"]
-        if "quorate-ttl" in answer:  # it counts from the snapshot's time
+        if "quorate-ttl" in answer:  # the ttl counts from the snapshot's time
             left = datetime.timedelta(seconds=float(answer["quorate-ttl"]))
             members["expires"] = moment(self._time + left)
         self._note_size(len(body_of(members)))

@@ -55,7 +55,7 @@ def select(lines: Iterable[bytes], is_wanted: Callable[[Subject], bool]) \
 @contextlib.contextmanager
 def temporary_database() -> Iterator[sqlite3.Connection]:
     try:
-        # Without a name it is a temporary file, once it has outgrown its cache.
+        # With an empty name, SQLite moves the database to a temporary file when its cache is full.
         with contextlib.closing(sqlite3.connect("")) as database:
             database.executescript(f"PRAGMA cache_size = -{CACHE_KIB}; PRAGMA journal_mode = OFF")
             yield database
@@ -74,7 +74,7 @@ class Index:
                          "(kind, name, member, line, PRIMARY KEY (kind, name, member))")
 
     def add(self, subjects: Iterable[Subject], line: Optional[bytes] = None) -> None:
-        """Replaces the lines of those that are there."""
+        """Adds the subjects with this line, which replaces any line that they had before."""
         self._database.executemany(f"REPLACE INTO {self._table} VALUES (?, ?, ?, ?)",
                                    ((*subject, line) for subject in subjects))
 

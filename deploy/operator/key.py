@@ -1,4 +1,4 @@
-"""quorate key: what each replica has of one key."""
+"""quorate key: shows each replica's version of one key."""
 import argparse
 import os
 import urllib.parse
@@ -20,7 +20,7 @@ def register(subparsers) -> None:
 
 
 def path_of(name: str) -> str:
-    """`name`: NAMESPACE/KEY."""
+    """Returns the URL path for a name of the form NAMESPACE/KEY."""
     namespace, slash, key = name.partition("/")
     if not (namespace and slash and key):
         raise Misuse(f"{printable(name)} is not of the form NAMESPACE/KEY, such as default/colour")

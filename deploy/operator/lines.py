@@ -1,4 +1,4 @@
-"""Lines of a batch as files have them, one write each, and what is wrong with a line."""
+"""Parses a file of batch lines, each of which is one write, and explains malformed ones."""
 import binascii
 import json
 import re
@@ -23,9 +23,9 @@ OTHERS = {b"\x1f\x8b": ("compressed with gzip", UNPACK), b"\xff\xfe": ("UTF-16, 
 
 
 class Item(Dict[str, Any]):
-    """A write. `line`: the number of its line; `size`: how many bytes it has there; `group`: what
-    those have in common that are written all or none, "" for one that stands alone. `rest`:
-    further members as text, with the closing brace, of a line that is passed on unread."""
+    """A write. `line` is its line number, and `size` its length in the file. Items with the same
+    non-empty `group` are written atomically. If a line is passed on without being parsed, `rest`
+    has its remaining members as JSON text, with the closing brace."""
 
     line = size = 0
     group = ""
@@ -45,12 +45,12 @@ def body_of(item: Dict[str, Any]) -> bytes:
 
 
 def is_over(item: Dict[str, Any], at: str) -> bool:
-    """Whether the item has expired. An invalid time is left for the proxy to refuse."""
+    """Returns whether the item has expired. An invalid time is left for the proxy to refuse."""
     return "expires" in item and item["expires"] <= at and bool(MOMENT.fullmatch(item["expires"]))
 
 
 def _read_line(line: bytes) -> Item:
-    """Raises ValueError with what is wrong."""
+    """Parses one line, or raises ValueError with a message for the user."""
     try:
         document = json.loads(line)
     except ValueError as error:
@@ -81,7 +81,7 @@ def _read_line(line: bytes) -> Item:
 
 
 def read_lines(lines: Iterable[bytes], where: str, first: int = 1) -> Iterator[Item]:
-    """`first`: the number of the first one."""
+    """Yields the write of each line that is not blank. Line numbers begin at `first`."""
     for number, line in enumerate(lines, first):
         kind, remedy = OTHERS.get(line[:2], ("", "")) if number == 1 else ("", "")
         if kind:

@@ -76,14 +76,15 @@ def register(subparsers) -> None:
 
 class Mirror:
     def __init__(self, source: Client, args: argparse.Namespace) -> None:
-        if not all(url.strip(", \t\n") for url in args.to):  # or the default URL would be used
+        # an empty URL would mean the default one
+        if not all(url.strip(", \t\n") for url in args.to):
             raise Misuse("--to is empty; it should be the URL of a proxy of the second cluster")
         self.source, self.args, self.folder = source, args, pathlib.Path(args.directory)
         self.applied, self.next = self.folder / "applied", self.folder / "next"
         self._to = argparse.Namespace(url=args.to, header=args.to_header, cacert=args.to_cacert,
                                       cert=args.to_cert, key=args.to_key, timeout=args.timeout,
                                       outlasts_proxies=True)
-        # The variables hold the source's token, which the second cluster must not see.
+        # The environment holds the source's token, which the second cluster must not see.
         self._target = Client.of(self._to, environment={})
 
     def lock(self) -> None:

@@ -1,4 +1,4 @@
-"""quorate namespace: the namespaces of the cluster are listed, added, changed and removed."""
+"""quorate namespace: lists, adds, changes and removes namespaces."""
 import argparse
 import re
 import shlex
@@ -17,7 +17,7 @@ SWITCH = {"yes": True, "no": False}
 # date (QUO_MAP_LEASE_US).
 KNOWN_SECONDS = 2.0
 PATIENCE_SECONDS = 30.0
-# Members as a map file has them, with what the help says.
+# These are the numeric members of a namespace in the map, each with its help text.
 NUMBERS = {
     "n": "replicas of each key; default: the cluster's number; fixed once set",
     "rs": "replicas that a strong read needs; default: a majority; fixed once set",
@@ -59,7 +59,8 @@ def register(subparsers) -> None:
         description="Changes the defaults and limits of a namespace. Exit status: 0 if they are in "
                     "force, 1 if the change was refused.")
     change.add_argument("name", metavar="NAME")
-    change.add_argument("--kind", metavar="KIND", help=argparse.SUPPRESS)  # the refusal says why
+    # the proxy's refusal explains why the kind cannot change
+    change.add_argument("--kind", metavar="KIND", help=argparse.SUPPRESS)
     change.set_defaults(run=run_set)
     remove = commands.add_parser(
         "remove", help="remove a namespace, with all its data",
@@ -136,8 +137,8 @@ def run_list(client: Client, _: argparse.Namespace) -> int:
 
 
 def _namespaces(client: Client) -> Any:
-    """Without the cluster's own ones, whose names begin so. They are taken from the map, which
-    shows an operator all of them, but may leave out what is as usual."""
+    """Returns the namespaces, except internal ones, whose names begin with "_". They are read from
+    the map, which shows an operator all of them but omits default values."""
     cluster = client.get("/v1/cluster/map")
 
     def filled_in(one: Dict[str, Any]) -> Dict[str, Any]:
@@ -150,7 +151,7 @@ def _namespaces(client: Client) -> Any:
 def run_add(client: Client, args: argparse.Namespace) -> int:
     was_there = any(one["name"] == args.name for one in _namespaces(client))
     done = _carry_out(client, _draft(client, add_namespace=_spec(args)))
-    if was_there:  # and it is as requested, or the proxy would have refused
+    if was_there:  # its settings are as requested, or the proxy would have refused
         print(f"There is a namespace {args.name} like this: this was done before.")
         return 0
     print(f"Namespace {args.name} is there.{_describe_unreached(done)}")

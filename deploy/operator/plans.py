@@ -1,4 +1,4 @@
-"""quorate replace, add, remove and their like: changes of the cluster, shown before they begin."""
+"""quorate replace, add, remove and similar commands: show a plan, and then carry it out."""
 import argparse
 import datetime
 import pathlib
@@ -11,9 +11,9 @@ from client import Client, Failure, Misuse, Refused, printable, urls_of
 from status import describe_plan, duration, size
 
 POLL_SECONDS = 0.5
-# For so long no proxy may answer until that is said, and until the command gives up.
+# When no proxy answers, the command warns after the first time and gives up after the second.
 TOLD_SECONDS, PATIENCE_SECONDS = 5, 60
-# A plan of which nothing has changed for so long is stuck, until it goes on.
+# A plan counts as stuck when it has made no progress for this long.
 STUCK_SECONDS = 10
 PLANS = "/v1/cluster/plans"
 
@@ -108,7 +108,7 @@ def _members(client: Client) -> Dict[str, Any]:
 
 
 def _removed(client: Client) -> Dict[str, str]:
-    """When nodes were removed that are not in the cluster: the last ones are known."""
+    """Returns the time of removal for each former node that the map still remembers."""
     cluster = client.get("/v1/cluster/map")
     here = [node["name"] for node in cluster["nodes"]]
     return {node["name"]: datetime.datetime.fromtimestamp(
@@ -250,7 +250,8 @@ def run_recover(client: Client, args: argparse.Namespace) -> int:
                       "  What to do: bring one of them back, then nothing is lost. Only if they "
                       f"are gone for good, start new nodes, at least {needed}, and name them here.")
     spec: Dict[str, Any] = {"replace": dict(zip(lost, new)), "remove": lost[len(new):]}
-    if not cluster["plan"]:  # else this is the same once more, and was agreed to
+    # a running plan means that this is a repeat, and the loss was accepted before
+    if not cluster["plan"]:
         _weigh_loss(client, args, spec, names)
     args.destroyed = True
     return _carry_out(client, args, spec,
@@ -260,7 +261,7 @@ def run_recover(client: Client, args: argparse.Namespace) -> int:
 
 
 def _weigh_loss(client: Client, args: argparse.Namespace, spec: Dict[str, Any], names: str) -> None:
-    """Says what may be gone. Raises a failure unless that is accepted, and necessary."""
+    """Prints what may be lost. Fails without --accept-loss, or if no majority is lost at all."""
     try:
         client.send("POST", PLANS, spec)
     except Refused as refusal:
@@ -319,14 +320,14 @@ def _describe_zones(plan: Dict[str, Any]) -> List[str]:
 
 
 def _warn_of_silence(client: Client, plan: Dict[str, Any]) -> None:
-    """A plan waits for members that do not answer, unless it removes them. One in which nobody gets
-    anything waits for nobody."""
+    """Warns of unreachable nodes that the plan will wait for. It does not wait for nodes that it
+    removes, nor for any node if no data moves."""
     if not any(node["gets"] for node in plan["nodes"]):
         return
     leaving = [node["name"] for node in plan["nodes"] if node["leaves"]]
     try:
         nodes = client.get("/v1/cluster")["nodes"]
-    except Failure:  # the token may change the cluster, and not watch it
+    except Failure:  # the token may have the right `operate` without the right `watch`
         return
     for node in nodes:
         if node["state"] == "silent" and node["name"] not in leaving:
@@ -385,15 +386,15 @@ def _begin(client: Client, plan: Dict[str, Any]) -> int:
         return client.send("POST", f"{PLANS}/{urllib.parse.quote(str(plan['id']))}:apply")["id"]
     except Refused:
         raise
-    except Failure as failure:  # nobody knows whether it has begun
+    except Failure as failure:  # the request may have reached the proxy
         raise Failure(f"{failure}\n"
                       "  The plan may have begun. Run the command again to join it or begin "
                       "it.") from None
 
 
 def _await_end(clients: List[Client], number: int) -> str:
-    """Returns how it ended. Any proxy may be restarted meanwhile: the plan goes on. A line is
-    printed for each tenth that is done, and when it waits for somebody else."""
+    """Polls the plan until it is over, and returns its last state. The plan survives restarts of
+    proxies. Prints a line for each tenth that is done, and when the reason for waiting changes."""
     said, silence, standstill = (-1, ""), Silence(number), Standstill()
     while True:
         plan = None
@@ -443,7 +444,7 @@ class Silence:
         self._since, self._is_told = 0.0, False
 
     def go_on(self, failure: Failure) -> None:
-        """Says it after a while, and gives up after a longer one."""
+        """Records a failed poll. Warns after TOLD_SECONDS, and fails after PATIENCE_SECONDS."""
         self._since = self._since or time.monotonic()
         seconds = time.monotonic() - self._since
         if seconds > PATIENCE_SECONDS:

@@ -17,7 +17,7 @@ Place = Tuple[int, bytes]
 
 
 class Present:
-    """Numbers of the lines of a backup that need not be sent, a bit for each."""
+    """A bitmap of the backup's lines that the cluster already has, and that need not be sent."""
 
     def __init__(self) -> None:
         self.count = 0
@@ -33,15 +33,15 @@ class Present:
 
 
 def content(item: Item) -> str:
-    """Tells keys and values from each other."""
+    """Returns a hash of a write's key and value, by which equal writes are recognised."""
     return short_hash(key_of(item).hex(), item.get("content-type"),
                       hashlib.sha256(body_of(item)).hexdigest(), item.get("by"))
 
 
 def find_other_keys(there: Iterator[Piece], kept: Callable[[], Iterable[Item]], present: Present) \
         -> Iterator[Place]:
-    """The keys of the cluster that are not as in the backup. Notes in `present` those that are,
-    unless they may be on too few replicas, as after a write that was cut."""
+    """Yields the keys that differ from the backup. Equal keys are added to `present`, unless they
+    may be on too few replicas, as after an interrupted write."""
     first = next(there, None)
     if first is None:
         return
@@ -69,7 +69,7 @@ def by_place(items: Iterable[Item]) -> Iterator[Tuple[Place, Iterator[Item]]]:
 
 
 def is_part(place: Place, there: Iterator[Item], kept: Iterator[Item]) -> bool:
-    """Whether what the cluster has at a place came from the backup, maybe not all of it yet."""
+    """Returns whether all that the cluster has of a collection or counter came from the backup."""
     if place[0] == SET:
         return {element for item in there for element in item["elements"]} <= \
             {element for item in kept for element in item["elements"]}
@@ -81,8 +81,8 @@ def is_part(place: Place, there: Iterator[Item], kept: Iterator[Item]) -> bool:
 
 
 def find_other_collection(there: Iterable[Item], kept: Iterable[Item]) -> Optional[Place]:
-    """The first timeline, set or counter in the cluster that is not from the backup. Both have them
-    in the same order."""
+    """Returns the first timeline, set or counter in the cluster that is not from the backup. Both
+    inputs must be in the same order."""
     rest = by_place(kept)
     last: Tuple[Place, Iterator[Item]] = ((-1, b""), iter(()))
     for place, items in by_place(there):

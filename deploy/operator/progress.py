@@ -1,4 +1,4 @@
-"""How far a long command has come: one line that changes on a terminal, one a minute elsewhere."""
+"""Shows the progress of a long command: in place on a terminal, and otherwise once a minute."""
 import math
 import os
 import sys
@@ -45,17 +45,17 @@ class Progress:
         return time.monotonic() - self._start
 
     def begin(self, what: str, total: int = 0) -> None:
-        """The next stage. `total`: the lines that it will have, if that is known."""
+        """Starts the next stage. `total` is its number of lines, if that is known."""
         self._what, self._total, self._share = what, total, 0.0
         self._before = time.monotonic(), self.size, self.lines
 
     def reach(self, share: float) -> None:
-        """Says how much of a stage is done whose lines are not known."""
+        """Sets the share that is done, for a stage whose number of lines is not known."""
         self._share = share
         self.add(0, 0)
 
     def skip(self, size: int) -> None:
-        """Counts the bytes of a line that took no work, and so says nothing of the pace."""
+        """Counts the bytes of a skipped line, without letting them raise the rate shown."""
         with self._lock:
             self.size += size
             self._before = self._before[0], self._before[1] + size, self._before[2]
@@ -69,7 +69,7 @@ class Progress:
                 return
             self._next = now + self._pause
             if self._is_terminal:
-                # A line that wraps could not be written over.
+                # The line is cut to the terminal's width, or it could not be overwritten.
                 columns = os.get_terminal_size(sys.stderr.fileno()).columns or 80
                 print(f"\r\x1b[K{self.describe(now)[:columns - 1]}", end="", file=sys.stderr,
                       flush=True)

@@ -1,4 +1,4 @@
-"""The keys of a namespace in the order in which nodes store them, which is the cheapest to read.
+"""Reads the keys of a namespace in the order in which nodes store them, which is the cheapest.
 
 Several ranges of partitions are read at once. The proxy sends their keys as lines of a batch, and
 these are passed on without being parsed, so threads are enough to keep all processors busy.
@@ -12,17 +12,17 @@ from typing import Any, Callable, Deque, Dict, Iterator, List, NamedTuple, Optio
 from client import Client, Failure, Refused
 from connections import Connections
 
-AT_ONCE = 4  # ranges
+AT_ONCE = 4  # this many ranges are read in parallel
 HELD_MAX = 8 << 20  # bytes that a range reads ahead
 # A range is chosen so that it is likely to fit on one page.
 RANGE_KEYS, RANGE_BYTES, RANGES_MIN = 800, 2 << 20, 16
-LONG = b'{"key":'  # begins the line of a key whose value the page does not show
+LONG = b'{"key":'  # a line begins like this if its value was too long for the page
 STABLE = re.compile(r"\bstable(,|$)")
 
 
 class Piece(NamedTuple):
-    """Some lines. `size`: their bytes before they were packed into `data`. `is_stable`: a quorum is
-    known to have them on disk."""
+    """A block of lines. `size` is their length before they were packed into `data`. `is_stable`
+    says that a quorum is known to have them on disk."""
 
     data: bytes
     size: int
@@ -32,7 +32,8 @@ class Piece(NamedTuple):
 
 
 class Source(NamedTuple):
-    """`listing`: path and query. `read_long`: the line of a listed key; None if it is gone."""
+    """`listing` is the path and query to read. `read_long` fetches the line of a key whose value
+    was too long for its page, and returns None if the key is gone."""
 
     listing: str
     read_long: Callable[[Client, Dict[str, Any]], Optional[bytes]]
@@ -40,12 +41,12 @@ class Source(NamedTuple):
 
 
 class Range:
-    """The partitions from `first` to before `end`."""
+    """Reads the partitions from `first` up to, but not including, `end`."""
 
     def __init__(self, source: Source, first: int, end: int) -> None:
         self.source, self.first, self.end = source, first, end
-        self._cursor: Optional[str] = ""  # None: there is no further page
-        self._left: Deque[bytes] = deque()  # of the last page
+        self._cursor: Optional[str] = ""  # None after the last page
+        self._left: Deque[bytes] = deque()  # the unprocessed part of the last page
         self._largest, self._is_stable = 0, False
         self._pieces: List[Piece] = []
         self._held = 0
@@ -54,7 +55,7 @@ class Range:
         return self._cursor is None and not self._left
 
     def read(self, client: Client) -> List[Piece]:
-        """The next pieces. After a failure it goes on where it was."""
+        """Returns the next pieces. After a failure, another call continues at the same place."""
         while self._held < HELD_MAX and not self.is_over():
             if not self._left:
                 self._read_page(client)
@@ -78,7 +79,7 @@ class Range:
         except Refused as refused:
             if refused.kind != "bad-query":
                 raise
-            # During an upgrade; another proxy is tried.
+            # This happens during an upgrade. Failure makes the caller try another proxy.
             raise Failure(f"the proxy at {client.url} is of an earlier release than the one that "
                           "was asked first\n  What to do: name only one of them with --url.") \
                 from None
@@ -95,8 +96,8 @@ class Range:
 
 def read_ranges(connections: Connections, source: Source, partitions: int,
                 reach: Callable[[float], None]) -> Iterator[Piece]:
-    """In the order of the partitions, so that the same data makes the same lines. `reach` is told
-    what share of them is done."""
+    """Yields the pieces in the order of the partitions, so that the same data gives the same
+    output. Calls `reach` with the share of the partitions that is done."""
     coming: Deque[Tuple[Range, "Future[List[Piece]]"]] = deque()
     first, width, keys, size = 0, 1, 0, 0
     while coming or first < partitions:

@@ -21,23 +21,24 @@ from connections import Connections
 from ranges import Piece, Source, read_ranges
 
 PAGE_BYTES = 4 << 20
-PAGE_VALUE = 64 << 10  # a page shows no longer ones
+PAGE_VALUE = 64 << 10  # a page does not include values that are longer than this
 # Nodes look into all partitions for each page in the order of keys. Values longer than this would
 # make for many short pages, and are cheaper to read one by one.
 ALONE = 8 << 10
 AHEAD_BYTES, AHEAD_ITEMS, AHEAD_NAMES = 64 << 20, 256, 16
 SPOOL_BYTES, PIECE_BYTES = 8 << 20, 1 << 20
-ELEMENTS_MAX = 256  # in one line
+ELEMENTS_MAX = 256  # a batch line holds at most this many elements of a set
 ANY_TYPE = "application/octet-stream"
 
 dump: Callable[[Any], str] = json.JSONEncoder(ensure_ascii=False, separators=(",", ":")).encode
 Page = Dict[str, Any]
-# A line, or the one that comes of a request under way; None: what it was about has been deleted.
+# This is a line, or the future of a request that fetches one. The future's result is None if the
+# record has been deleted.
 Coming = Union[bytes, "Future[Optional[bytes]]"]
 
 
 def moment(when: datetime.datetime) -> str:
-    """As the API writes it; of a time in UTC."""
+    """Formats a UTC time as the API does."""
     return when.strftime("%Y-%m-%dT%H:%M:%S.") + f"{when.microsecond // 1000:03d}Z"
 
 
@@ -70,9 +71,9 @@ def in_pieces(lines: Iterable[bytes], pack: Callable[[bytes], bytes] = bytes) ->
 
 
 class Reader:
-    """Reads one namespace, from a snapshot if one is given. `counts` says of what there was how
-    much, `largest` how many bytes the longest value had. `prefix` limits it to the keys and
-    collections whose names begin with that."""
+    """Reads one namespace, from a snapshot if one is given. `counts` has the number of keys,
+    timelines and so on that were read, and `largest` the size of the longest value. `prefix` limits
+    it to the keys and collections whose names begin with that."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any],
                  snapshot: Optional[str] = None, prefix: bytes = b"") -> None:
@@ -80,7 +81,8 @@ class Reader:
         self._ask = (f"snapshot={snapshot}" if snapshot else "level=quorum") + "&timeout=20s"
         self.connections, self.name = connections, str(namespace["name"])
         self.is_crdt = namespace["kind"] == "crdt"
-        self.partitions = namespace.get("partitions")  # which earlier releases cannot list by
+        # earlier releases cannot list by partition, and omit this
+        self.partitions = namespace.get("partitions")
         self.counts: Dict[str, int] = {"keys": 0}
         self.largest = 0
         self._run = secrets.token_hex(8)
@@ -90,8 +92,8 @@ class Reader:
 
     def keys(self, reach: Callable[[float], None], pack: Callable[[bytes], bytes] = bytes) \
             -> Iterator[Piece]:
-        """In the cheapest order that the proxy has. `reach` is told what share is done, if that is
-        known."""
+        """Yields the keys in the cheapest order that the proxy offers. Calls `reach` with the share
+        that is done, if that is known."""
         source = Source(f"/v1/kv/{self.name}?{self._ask}{self._prefix}", self._long_key, pack)
         for piece in read_ranges(self.connections, source, self.partitions, reach) \
                 if self.partitions else in_pieces(self.sorted_keys(), pack):
@@ -114,11 +116,11 @@ class Reader:
         line = {"op": op, "ns": self.name, **text_or_base64(key, "key", "key-base64"), **members}
         return dump(line).encode() + b"\n"
 
-    # Pages, and requests that are under way while others are worked on
+    # Paging and reading ahead
 
     def _pages(self, path: str, query: str, list_name: str, next_name: str = "cursor") \
             -> Iterator[Page]:
-        """The first one is asked for at once."""
+        """Iterates over a listing's pages, and reads one ahead. The first is requested at once."""
         limit, values = 100, "order=key"
 
         def ask(place: Optional[str]) -> "Future[Page]":
@@ -143,7 +145,7 @@ class Reader:
         return follow(ask(None))
 
     def _names(self, kind: str) -> Iterator[str]:
-        """As they stand in paths."""
+        """Yields the names of all timelines, sets or counters, percent-encoded."""
         try:
             for page in self._pages(f"/v1/{kind}/{self.name}", "limit=1000" + self._prefix, kind):
                 for item in page[kind]:
@@ -165,7 +167,8 @@ class Reader:
         yield from coming
 
     def _in_order(self, items: Iterator[Tuple[int, Coming]]) -> Iterator[bytes]:
-        """Takes sizes with what comes; the lines that there are."""
+        """Yields the items' lines in order. Each item comes with its size, which limits how far
+        requests may run ahead."""
         waiting: Deque[Tuple[int, Coming]] = deque()
         held = 0
         for size, item in items:
@@ -190,7 +193,7 @@ class Reader:
     # Values
 
     def _value(self, item: Dict[str, Any]) -> Dict[str, str]:
-        """The members of a line that say what an item of a page holds."""
+        """Converts the value of a listed item into the members of a batch line."""
         members = {}
         if item["content-type"] != ANY_TYPE:
             members["content-type"] = item["content-type"]
@@ -201,7 +204,8 @@ class Reader:
 
     def _long_value(self, client: Client, path: str, item: Dict[str, Any]) \
             -> Optional[Dict[str, str]]:
-        """Likewise, of one that the page does not show. None: it is gone."""
+        """Fetches a value that was too long for its page, and returns it as _value() does. Returns
+        None if it has been deleted."""
         start = now()
         try:
             answer = client.open("GET", f"{path}?{self._ask}")
@@ -215,7 +219,7 @@ class Reader:
             members["content-type"] = answer.headers["Content-Type"]
         left = answer.headers.get("Quorate-Ttl")
         if left:
-            # It may be another value by now than the one that was listed.
+            # The value may have been replaced since it was listed.
             is_listed = item.get("etag") in (None, answer.headers["ETag"])
             members["expires"] = (is_listed and item.get("expires")) or moment(
                 start + datetime.timedelta(seconds=float(left)))
@@ -247,7 +251,7 @@ class Reader:
     # Timelines, sets, counters
 
     def _timeline(self, name: str, pages: Iterator[Page]) -> Iterator[bytes]:
-        """Pages come newest first: they are kept until the last one is there."""
+        """Yields the entries oldest first. Pages arrive newest first, so they are spooled."""
         places: List[Tuple[int, int]] = []
         with tempfile.SpooledTemporaryFile(SPOOL_BYTES) as spool:
             for page in pages:

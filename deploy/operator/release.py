@@ -1,4 +1,4 @@
-"""quorate release: ends what keeps a key from being written."""
+"""quorate release: frees a key that an unfinished atomic batch still holds."""
 import argparse
 import calendar
 import time
@@ -8,7 +8,7 @@ from client import Client, Failure, printable
 from key import path_of
 
 PATIENCE = 30.0
-YOUNG = 10.0  # seconds in which a batch that is under way ends by itself
+YOUNG = 10.0  # a running batch ends by itself within this many seconds
 
 
 def register(subparsers) -> None:
@@ -41,7 +41,7 @@ def run(client: Client, args: argparse.Namespace) -> int:
             f"  It was decided at {decider(held)}. What to do: check that key, or your own "
             "records, to find out. Then run the command again with --as applied or --as "
             "not-applied.")
-    # If the key itself is asked, the proxy settles it at once.
+    # Sending the same request to the held key makes the proxy release it at once.
     client.send("POST", path_of(args.name) + "/operations/" + path.split("/operations/")[1])
     if await_end(client, args, PATIENCE):
         raise Failure(f"{key} is still held\n"
@@ -54,12 +54,12 @@ def run(client: Client, args: argparse.Namespace) -> int:
 
 
 def decider(held: Dict[str, Any]) -> str:
-    """The key, as it stands in the path of the operation."""
+    """Returns the key at which the batch was decided, from the path of its operation."""
     return printable(held["operation"].removeprefix("/v1/kv/").split("/operations/")[0])
 
 
 def age_of(held: Dict[str, Any]) -> float:
-    """Seconds, by the clock of this machine."""
+    """Returns for how many seconds the key has been held, by this machine's clock."""
     return time.time() - calendar.timegm(time.strptime(held["since"][:19], "%Y-%m-%dT%H:%M:%S"))
 
 

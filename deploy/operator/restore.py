@@ -1,4 +1,4 @@
-"""quorate restore: what a backup has kept, back into a cluster."""
+"""quorate restore: writes a backup into a cluster."""
 import argparse
 import json
 import os
@@ -24,7 +24,8 @@ AGAIN = "Restore again%s: it continues where it stopped."
 MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
          "and all others stay. --only-missing overwrites nothing.")
 NOUNS = ("the key", "the timeline", "the set", "the counter")
-# With --merge, reading more keys than this for each line of the backup costs more than it can save.
+# With --merge, the comparison stops after this many keys for each line of the backup, because
+# reading more would cost more than it can save.
 READ_MAX = 2
 
 
@@ -54,7 +55,7 @@ def register(subparsers) -> None:
     parser.set_defaults(run=run_restore)
 
 
-# Whether the namespaces are there
+# Checking the namespaces
 
 def find_namespaces(connections: Connections, entries: List[Dict[str, Any]]) \
         -> Dict[str, Dict[str, Any]]:
@@ -86,7 +87,8 @@ def find_namespaces(connections: Connections, entries: List[Dict[str, Any]]) \
 
 def find_present(connections: Connections, contents: Contents, namespace: Dict[str, Any],
                  remedy: Optional[str]) -> Present:
-    """Raises Failure with the remedy if the namespace has something else; without one it may."""
+    """Returns the lines that the namespace already has. If it has other data, this raises NotEmpty
+    with the `remedy`. Without a remedy, other data is allowed."""
     name, entry = namespace["name"], contents.entry
 
     def kept() -> Iterator[Item]:
@@ -116,7 +118,8 @@ def find_present(connections: Connections, contents: Contents, namespace: Dict[s
 
 def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: bytes,
                   may_be_unstable: bool) -> Iterator[bytes]:
-    """Yields what the namespace has. A key that is not stable may be on too few replicas."""
+    """Yields the namespace's lines. Keys that may be on too few replicas are left out, unless
+    `may_be_unstable` is set."""
     reader = Reader(connections, namespace, prefix=prefix)
     with Progress() as progress:
         progress.begin(f"{namespace['name']}, comparing")
@@ -130,7 +133,8 @@ def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: b
 
 def read_missing(lines: Iterable[bytes], entry: Dict[str, Any], present: Present,
                  progress: Progress) -> Iterator[Item]:
-    """The file is as it was written, so most lines need not be parsed."""
+    """Yields the lines that are not in `present`. Most need not be parsed, because the checksum has
+    shown that the file is as the backup wrote it."""
     head = b'{"op":"put","ns":"%s",' % entry["name"].encode()
     for number, line in enumerate(lines, 1):
         if present.count and number in present:
@@ -139,7 +143,8 @@ def read_missing(lines: Iterable[bytes], entry: Dict[str, Any], present: Present
             item = Item(op="put")
             item.line, item.size, item.rest = number, len(line), line[len(head):].rstrip()
             yield item
-        elif line.startswith(b'{"op":"delete-entry"'):  # batches and imports have no such line
+        # only increments have this op, so read_lines() would refuse it
+        elif line.startswith(b'{"op":"delete-entry"'):
             item = Item(json.loads(line))
             item.line, item.size = number, len(line)
             yield item
@@ -175,7 +180,8 @@ def plan_restore(connections: Connections, archive: Archive, args: argparse.Name
     for contents in parts:
         namespace, present = there[args.into or contents.entry["name"]], Present()
         if args.only_missing:
-            # Where a write can have a condition, that decides the doubtful cases.
+            # Keys that may be on too few replicas are sent with If-None-Match, if the namespace
+            # supports conditions.
             contents.leave_out(read_existing(connections, namespace, contents.prefix,
                                              namespace["kind"] not in CONDITIONAL))
             contents.count()

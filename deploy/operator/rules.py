@@ -63,7 +63,8 @@ def _are_elements(value: Any) -> object:
 AMOUNT = (_is_amount, "a whole number of 64 bits")
 COUNT = (_word("0*[1-7]"), "a number of replicas")
 WAIT = (_duration("|ms|s", 60_000), "a duration of up to 60s, such as 250ms")
-# For each member of a line: whether a value will do, and what is expected. None: lines.py knows.
+# Each member of a line has a test for its value, and a description for the error message. Members
+# with None are checked in lines.py.
 MEMBERS: Dict[str, Optional[Tuple[Test, str]]] = {
     **dict.fromkeys(("op", "ns", "key", "key-base64", "value", "base64")),
     "by": AMOUNT, "min": AMOUNT, "max": AMOUNT, "numbers": (_text("text"), '"text"'),
@@ -100,7 +101,7 @@ RIVALS = (("key", "key-base64"), ("value", "base64"), ("ttl", "expires"), ("keep
 
 
 def find_fault(item: Item) -> str:
-    """Why no cluster takes the line; "" if one may."""
+    """Returns why every cluster would refuse the line, or "" if it may be accepted."""
     op = item["op"]
     for name, value in item.items():
         if name not in MEMBERS or op not in OWNERS.get(name, (op,)):
@@ -121,7 +122,7 @@ def find_fault(item: Item) -> str:
 
 
 def find_kinds(item: Item) -> Tuple[str, ...]:
-    """Returns the kinds of namespace that accept the line."""
+    """Returns the kinds of namespace that accept the line, or () if all do."""
     op = item["op"]
     if op in COLLECTIONS:
         return ("crdt",)
@@ -138,8 +139,9 @@ class Demands:
 
     def __init__(self, items: Iterable[Item], where: str) -> None:
         self.where, self.lines = where, 0
-        self._kinds: Dict[Tuple[str, ...], int] = {}  # with the first line that needs one of them
-        self._largest = (0, 0)  # bytes of a value, and its line
+        # each maps to the first line that needs one of these kinds
+        self._kinds: Dict[Tuple[str, ...], int] = {}
+        self._largest = (0, 0)  # the size of the largest value, and its line
         for item in items:
             size = len(body_of(item))
             try:
@@ -173,7 +175,7 @@ class Demands:
 
 
 def check_file(file: BinaryIO, where: str) -> Demands:
-    """Reads all lines, and goes back to the first."""
+    """Checks all lines, and rewinds the file."""
     start = file.tell()
     try:
         demands = Demands(read_lines(file, where), where)

@@ -1,8 +1,8 @@
 """Sends lines of a batch, as records.py makes them, to one namespace.
 
-Most go in batches, several at once; what two lines do to the same key happens in their order.
-Entries of a timeline that get new ids go one after the other, in one session, so that they stand in
-the order of the lines. All can be sent again: what is there already is not there twice.
+Most lines go in batches, several at once, but lines for the same key are applied in order. Timeline
+entries that get new ids are sent one by one, in one session, so that they keep their order. Every
+request is safe to retry.
 """
 import http.client
 import itertools
@@ -24,19 +24,20 @@ from records import ANY_TYPE, dump, moment, now, short_hash
 from rules import KEY_MAX
 
 PARCEL_BYTES, PARCEL_LINES = 1 << 20, 1000
-LINE_MAX = (2 << 20) - 1024  # of a batch, with what is added here; a longer one goes by itself
-TIMELINES_MAX = 100_000  # whose last entry is remembered
+# a batch line may be this long, which leaves room for the members that _prepared() adds
+LINE_MAX = (2 << 20) - 1024
+TIMELINES_MAX = 100_000  # the sender remembers the last append to this many timelines
 CONDITIONAL = ("cas", "mixed")  # the kinds of namespace that take conditions
 ASK = "level=quorum&timeout=20s"
 HEADERS = ("content-type", "if-match", "if-none-match", "prefer", "idempotency-key")
-# All others are parameters of the query.
+# A single request carries all members except these as query parameters.
 MEMBERS = {"op", "ns", "key", "key-base64", "value", "base64", "session-token", *HEADERS}
-NO_ETAG = f'"{1:016x}{1:016x}"'  # of a write in 1970
+NO_ETAG = f'"{1:016x}{1:016x}"'  # this ETag is from 1970, so it never matches
 ENTRY_ID = re.compile("[0-9a-f]{32}([0-9a-f]{32})?")
 
 
 class Timeline:
-    """Appends to one timeline. Its parcels follow each other."""
+    """Keeps the appends to one timeline in order: each parcel waits for the `last` one."""
 
     def __init__(self) -> None:
         self.token = ""
@@ -44,14 +45,14 @@ class Timeline:
 
 
 class Parcel:
-    """Lines that go together. `items`: those that are not done yet. `group`: what those have in
-    common that are written all or none."""
+    """Lines that are sent together. `items` are those that are not done yet. If `group` is set,
+    they are written atomically."""
 
     def __init__(self, timeline: Optional[Timeline] = None, group: str = "") -> None:
         self.timeline, self.group = timeline, group
         self.items: List[Item] = []
         self.size = 0
-        # For each key, this has the `op` of its lines if their order does not matter, or "".
+        # This maps each key to the `op` of its lines if their order does not matter, else to "".
         self.changes: Dict[bytes, str] = {}
 
     def is_full(self) -> bool:
@@ -74,18 +75,19 @@ def change_of(item: Item) -> str:
 
 
 class Sender:
-    """`where`: what the lines are read from. `restores`: what a line adds to a counter of kind crdt
-    is the sum that it is to have, and the Idempotency-Key of an entry is its id. `counts_twice`:
-    whether there was a line that would do more if another sender sent it again. `only_missing`:
-    keys and counters that exist stay as they are, and `existing` counts the keys. `sends_expired`:
-    a value that has expired is sent all the same, so that it replaces an older one."""
+    """Sends writes to one namespace. `where` names their source in messages. With `restores`, a
+    line that adds to a crdt counter gives the sum that it should have, and an entry's
+    Idempotency-Key is its id. With `only_missing`, existing keys and counters are left alone, and
+    `existing` counts those keys. With `sends_expired`, expired values are sent too, so that they
+    replace older ones. `counts_twice` is set once a line was sent that a second run would apply
+    again."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
                  where: str, restores: bool = False, only_missing: bool = False) -> None:
         self.connections, self.progress, self.where = connections, progress, where
         self.name = str(namespace["name"])
         self.sets_counters = restores and namespace["kind"] == "crdt"
-        self._keeps_ids = None if restores else False  # None: not known yet
+        self._keeps_ids = None if restores else False  # None until the cluster has been tried
         self._overrides_ttl = restores and "ttl" in namespace
         self.needs_key = bool(namespace["require_idempotency_key"])
         self.counts_twice = self.sends_expired = False
@@ -98,10 +100,11 @@ class Sender:
         self._timelines: Dict[bytes, Timeline] = {}
 
     def send(self, items: Iterable[Item]) -> None:
-        """Returns when all have been taken; raises Failure at the first that is refused."""
+        """Returns when all items are written. Raises Failure at the first that is refused."""
         parcel = Parcel()
         for item in items:
-            if item.rest:  # a put of a backup, which has each key once and before all else
+            # a backup has each key once, before all other lines, so order is no concern
+            if item.rest:
                 if parcel.is_full():
                     self._send_parcel(parcel)
                     parcel = Parcel()
@@ -131,7 +134,7 @@ class Sender:
             self._take_first()
 
     def _may_keep_id(self, item: Item) -> bool:
-        """The first entry shows whether the cluster can."""
+        """Returns whether the cluster lets entries keep their ids. The first entry tests that."""
         if self._keeps_ids is None:
             first = Item({**item, "id": item["idempotency-key"]})
             try:
@@ -219,7 +222,7 @@ class Sender:
         # A restored value that did not expire must not get the namespace's default ttl.
         if self._overrides_ttl and item["op"] in ("put", "append") and "expires" not in item:
             item.setdefault("ttl", "none")
-        # Without a key some writes would not mean the same when they are sent again.
+        # These writes need an Idempotency-Key, or a retry could change their result.
         means_more = item["op"] in ("add", "append") or "if-match" in item or \
             ("if-none-match" in item and not self._is_conditional)
         if self._is_conditional:
@@ -228,13 +231,14 @@ class Sender:
                 (means_more or (self.needs_key and item["op"] in ("put", "delete", "patch"))):
             self.counts_twice |= means_more
             item["idempotency-key"] = f"{self._run}-{next(self._numbers)}"
-        # A second run would delete what later lines have written, and skip those that have a key.
+        # A second run would delete what later lines have written, and would not write it again if
+        # those lines have an Idempotency-Key.
         self.counts_twice |= item["op"] in DELETIONS
         text = dump(item).encode()
         return b"%s,%s" % (text[:-1], item.rest) if item.rest else text
 
     def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
-        """The answer to each line, and whether all have succeeded."""
+        """Returns the response to each line, and whether all have succeeded."""
         answer = client.open("POST", "/v1/batch", b"\n".join(map(self._prepared, items)),
                              {"Content-Type": "application/x-ndjson"}, is_safe=True)
         *answers, last = answer.read().rstrip().split(b"\n")
@@ -243,7 +247,7 @@ class Sender:
         return answers, json.loads(last)["summary"]["succeeded"] == len(items)
 
     def _send_batch(self, client: Client, parcel: Parcel) -> None:
-        """Takes out of the parcel what is done, so that the next attempt sends only the rest."""
+        """Removes finished lines from the parcel, so that a retry sends only the rest."""
         while parcel.items:
             answers, is_done = self._post_batch(client, parcel.items)
             if is_done and not any(item["op"] in DELETIONS for item in parcel.items):
@@ -251,7 +255,7 @@ class Sender:
             left = [(item, answer) for item, answer in zip(parcel.items, map(json.loads, answers))
                     if (not self._finds_existing(answer["status"]) if answer["status"] >= 400
                         else item["op"] in DELETIONS and answer["document"]["more"])]
-            # One that fails for good ends the whole.
+            # A permanent failure is sorted first, because it ends the whole run.
             left.sort(key=lambda pair: (pair[1]["status"] < 400, pair[1]["status"] in PASSING))
             parcel.items = [item for item, _ in left]
             if left and left[0][1]["status"] >= 400:
@@ -260,7 +264,7 @@ class Sender:
                               problem["status"], problem["problem"])
 
     def _finds_existing(self, status: int) -> bool:
-        """Whether a refusal only says that the key is not missing. Such keys are counted."""
+        """Returns whether a refusal only means that the key exists, and counts such keys."""
         if not (self._is_conditional and status == 412):
             return False
         with self._lock:
@@ -299,7 +303,8 @@ class Sender:
                 if answer["status"] != 412:
                     raise Refused("delete", answer["status"], answer["problem"])
             return
-        # A batch needs two keys. No table has this one, and a right to the first covers it.
+        # An atomic batch needs two keys. The second cannot occur in a table, and a right to a
+        # prefix of the first covers it too.
         beside = keys[0] + "\0" if len(keys[0].encode()) < KEY_MAX else "\0"
         try:
             self._send_atomic(client, name, [never(keys[0]), never(beside)])
@@ -343,12 +348,13 @@ class Sender:
                 raise
 
     def _set_counter(self, client: Client, item: Item) -> None:
-        """Adds what is missing. The key is made of both sums, so that an addition whose answer was
-        lost is not made twice, not even by the next run. If it was made and is missing all the
-        same, the counter was deleted or changed back since: then it takes the next key."""
+        """Adds the difference between the wanted and the current sum. The Idempotency-Key is
+        derived from both, so an addition whose response was lost is not repeated, even by the next
+        run. If it is replayed although the sum is wrong, the counter has changed since, and a new
+        key is used."""
         name = item["idempotency-key"]
         while True:
-            there = None  # no counter, which is not the same as one that is 0
+            there = None  # a missing counter is not the same as one that is 0
             try:
                 path = self._path("counters", key_of(item)) + "&numbers=text"
                 there = int(client.get(path)["value"])
@@ -367,8 +373,8 @@ class Sender:
                 return
 
     def _find_entries(self, client: Client, items: List[Item]) -> Set[str]:
-        """The ids that lines name as their keys, of entries that are still there: those of a backup
-        that comes back to the cluster that it is of."""
+        """Returns the ids of existing entries in the range that the items name. This finds
+        duplicates when a backup is restored into the cluster that it came from."""
         named = [item["idempotency-key"] for item in items
                  if ENTRY_ID.fullmatch(item.get("idempotency-key", ""))]
         found: Set[str] = set()

@@ -1,4 +1,4 @@
-"""quorate status: whether the cluster is well, and each of its nodes."""
+"""quorate status: shows the health of the cluster and of each node."""
 import argparse
 import contextlib
 import json
@@ -25,7 +25,7 @@ def run(client: Client, args: argparse.Namespace) -> int:
         if cluster["plan"]:
             plan = client.get(cluster["plan"])
             print(printable(plan["summary"]) if "summary" in plan else describe_plan(plan, True))
-        with contextlib.suppress(Failure):  # of an older proxy, or because no node answers
+        with contextlib.suppress(Failure):  # the proxy may be too old, or no node may answer
             for one in client.get("/v1/cluster/snapshots?timeout=300ms")["snapshots"]:
                 print(printable(f"snapshot {one['id']} of {one['time']}, kept until "
                                 f"{one['expires']} unless it is used"))
@@ -42,15 +42,15 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
         rows = [[*row[:2], f"zone {printable(node.get('zone', '-'))}", *row[2:]]
                 for row, node in zip(rows, cluster["nodes"])]
     lines += table(rows)
-    # An older proxy says less.
+    # An older proxy sends neither of these members.
     return lines + [printable(text)
                     for text in (cluster.get("repair"), cluster.get("promises")) if text]
 
 
 def describe_plan(plan: Dict[str, Any], since: bool = False, is_stuck: bool = True) -> str:
-    """How far a plan is that is under way, and what it waits for; `since`: also for how long that
-    node has been silent. While partitions move, each of them waits for something now and then: that
-    is told only if the plan is stuck, or if it will be because a node does not answer."""
+    """Describes a plan's progress and what it waits for. With `since`, it adds how long that node
+    has been silent. Short waits are normal while partitions move, so a wait is mentioned only if
+    the plan is stuck, or a node does not answer."""
     if plan["state"] == "ended":
         return f"plan {plan['id']} is over"
     if plan["state"] == "cancelled":
@@ -71,7 +71,7 @@ def describe_node(node: Dict[str, Any]) -> List[str]:
     state = node["state"]
     if state == "silent":
         state += f" for {duration(node['silent_seconds'])}"
-    remarks = ", ".join(node.get("remarks", []))  # an older proxy makes none
+    remarks = ", ".join(node.get("remarks", []))  # an older proxy sends none
     return [printable(node["name"]), printable(node["address"]), state,
             f"{node['partitions']} partitions", disk(node), printable(remarks)]
 
@@ -90,7 +90,7 @@ def duration(seconds: int) -> str:
 
 
 def size(count: float) -> str:
-    """Bytes as people read them: 41 GB."""
+    """Formats a number of bytes for people, such as 41 GB."""
     for unit in ("B", "kB", "MB", "GB"):
         if count < 1000:
             return f"{count:.0f} {unit}"

@@ -1,7 +1,7 @@
-"""A table as spreadsheets save it, in a text file: each row is a write of a JSON document.
+"""Reads a CSV table, and turns each row into a write of a JSON document.
 
-How the file is made up is found out where only one way makes sense. Where several do, or none, the
-user is asked: after a wrong guess there would be keys that nobody meant.
+The file's format is detected if only one reading makes sense. Otherwise the user has to name it,
+because a wrong guess would write keys that nobody meant.
 """
 import csv
 import decimal
@@ -16,14 +16,15 @@ from lines import Item
 from records import dump
 from rules import AMOUNT_MAX, KEY_MAX
 
-TOGETHER_MAX = 16  # keys that are written all or none
+TOGETHER_MAX = 16  # an atomic batch may have this many keys
 SEPARATORS = {",": "commas", ";": "semicolons", "\t": "tabs", "|": "vertical bars"}
-SAMPLE_LINES = 1000  # that tell the separator
-# Cells are as long as values may be, not as Python thinks that they are.
+SAMPLE_LINES = 1000  # the separator is detected from this many lines
+# Python's default limit for a cell is far below the size of the largest value.
 csv.field_size_limit(1 << 30)
 
 SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[,;\t]*[\r\n]*', re.I)
-AS_TEXT = re.compile('="([^"]*)"')  # how some programs keep spreadsheets from reading a number
+# some programs write ="007" to keep spreadsheets from reading a number
+AS_TEXT = re.compile('="([^"]*)"')
 AMOUNT = re.compile("[-+]?[0-9]+")
 NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")
 DATE = re.compile(r"[0-9]{1,4}([-/.])[0-9]{1,2}\1[0-9]{1,4}")
@@ -37,10 +38,10 @@ SUM = ("totals?|sum|summe|gesamt(summe|ergebnis)?|ergebnis|total g[eé]n[eé]ral
        "totaal|итого|всего|合[计計]|総計|总计")
 PART_SUM = "(grand|sub|sous)[- ]?tota(ls?|le|al)|zwischensumme|小[计計]"
 TOTAL = re.compile(f"(({SUM})( (of|for) .+)?|({PART_SUM})([ :].*)?) ?:?", re.I)
-# As spreadsheets and reports name the sum of the rows with one key: "alice Total", "Total alice".
+# This matches the labels that reports give to a key's subtotal: "alice Total", "Total alice".
 TOTAL_OF = re.compile(f"(?P<before>.+) ({SUM}|{PART_SUM}):?|({SUM}):? (?P<after>.+)", re.I)
 RULE = re.compile("[-=_:+*~ \u2013\u2014\u2500]*")  # the dashes under a header, or above a sum
-Row = Tuple[int, List[str]]  # with the number of its first line
+Row = Tuple[int, List[str]]  # the number of its first line, and its cells
 
 
 class Options(NamedTuple):
@@ -67,11 +68,11 @@ class Content(NamedTuple):
 
 
 class Groups:
-    """Rows that are written together. They have to stand one after the other."""
+    """Checks the groups of rows that are written atomically. A group's rows must be adjacent."""
 
     def __init__(self, name: str) -> None:
-        self._name = name  # of the column that says so
-        self._last: Dict[str, int] = {}  # the line of the last row of each
+        self._name = name  # the column that --together names
+        self._last: Dict[str, int] = {}  # the line of each group's last row
         self._group = ""
         self._keys: Set[str] = set()
 
@@ -92,7 +93,7 @@ class Groups:
 
 
 def clean(cell: str) -> str:
-    """The text that a cell shows, without the blanks around it."""
+    """Returns the text that a cell shows, without the blanks around it."""
     text = cell.strip()
     if "\r" in text:
         text = text.replace("\r\n", "\n").replace("\r", "\n")
@@ -101,20 +102,20 @@ def clean(cell: str) -> str:
 
 
 def is_kept(number: str) -> bool:
-    """Whether programs that read it as a float, as most do, have all of its digits."""
+    """Returns whether the number keeps all its digits when it is read as a float."""
     try:
         return decimal.Decimal(number) == decimal.Decimal(repr(float(number)))
-    except decimal.InvalidOperation:  # too large or small even for that
+    except decimal.InvalidOperation:  # the exponent is out of range even for Decimal
         return False
 
 
 def shape(text: str) -> str:
-    """The same for all codes that are made alike: a-1 and b-22."""
+    """Reduces a code to its pattern of letters and digits, so that a-1 and b-22 are equal."""
     return re.sub("[0-9]+", "0", re.sub(r"[^\W0-9_]+", "a", text))
 
 
 def quoted(text: str) -> str:
-    """The beginning of a cell, for a message."""
+    """Returns the beginning of a cell, quoted for a message."""
     return f"'{printable(text[:40])}'"
 
 
@@ -128,7 +129,7 @@ class Table:
     def __init__(self, file: IO[bytes], where: str, options: Options = Options()) -> None:
         self.where, self.options = where, options
         self._start = file.tell()
-        self._ends_open = False  # the line that was read last has no end
+        self._ends_open = False  # whether the line read last lacks a line break
         self.encoding = find_encoding(file, where, options.encoding)
         self._source = io.TextIOWrapper(file, self.encoding, newline="")
         self.separator = self._find_separator()
@@ -159,15 +160,15 @@ class Table:
     # Lines and cells
 
     def _lines(self) -> Iterator[str]:
-        """From the first one. Ends what an earlier call has begun."""
+        """Yields all lines from the start. This invalidates the iterator of an earlier call."""
         self._source.seek(self._start)
         for line in self._source:
             self._ends_open = not line.endswith(("\n", "\r"))
-            # A mark stands before each of several files that were put together.
+            # If several files were concatenated, each may begin with a byte order mark.
             yield line.removeprefix("\ufeff")
 
     def _rows(self, separator: str) -> Iterator[Row]:
-        """All, also empty ones."""
+        """Yields all rows, including empty ones."""
         lines = self._lines()
         first = next(lines, "")
         reader = csv.reader(chain(["\n" if SEP_LINE.fullmatch(first) else first], lines),
@@ -189,7 +190,7 @@ class Table:
             line = reader.line_num + 1
 
     def _from_header(self, separator: str) -> Iterator[Row]:
-        """The row with the names of the columns, and all behind it. Titles have a single cell."""
+        """Yields the header and all rows after it. Rows above it with one cell are titles."""
         rows = self._rows(separator)
         for line, cells in rows:
             if line == self.options.names_line or \
@@ -214,7 +215,7 @@ class Table:
         fitting = {separator: self._fitting_lines(separator) for separator in SEPARATORS}
         if any(len(lines) > 1 for lines in fitting.values()):
             fitting = {separator: lines for separator, lines in fitting.items() if len(lines) > 1}
-        # One that makes sense of more lines, and of all that another one does, is better.
+        # A separator loses if another one fits all of its lines and more.
         best = [separator for separator, lines in fitting.items()
                 if lines and not any(lines < others for others in fitting.values())]
         if len(best) == 1:
@@ -246,8 +247,8 @@ class Table:
                 if 1 < len(cells) <= columns:
                     lines.add(line)
         except Failure:
-            # Either the quotation marks belong to another separator, or this is it and a row is
-            # wrong: then the user shall be told so.
+            # Either the quotation marks belong to another separator, or this one is right and a row
+            # is malformed. The row counts as fitting, so that its error is reported later.
             if lines:
                 lines.add(max(lines) + 1)
         return lines
@@ -266,7 +267,7 @@ class Table:
         return line, names
 
     def _doubt_names(self, line: int, names: List[str], rows: List[List[str]]) -> None:
-        """`rows`: some that follow."""
+        """Raises Failure if the header looks like data or a title. `rows` are the next few."""
         remedy = (f"if these are the column names, use --names-line {line}; otherwise give the "
                   "number of the header line, or add one")
         below: List[str] = next(filter(filled, rows), [])
@@ -278,7 +279,7 @@ class Table:
             if OTHER_QUOTES.fullmatch(name):
                 raise self._wrong(line, f'{printable(name)} is between other marks than "',
                                   "save the table with these, or replace them in the file")
-        # Some have an empty row behind each, which means nothing.
+        # One empty row suggests a title, unless every row is followed by an empty one.
         if [filled(cells) > 0 for cells in rows[:3]] == [False, True, True]:
             raise self._wrong(line, "an empty row follows, as after a title", remedy)
 
@@ -301,7 +302,7 @@ class Table:
     # Rows
 
     def items(self) -> Iterator[Item]:
-        """The writes, in the order of the rows."""
+        """Yields the writes, in the order of the rows."""
         rows = self._from_header(self.separator)
         next(rows)
         above = ""
@@ -310,7 +311,7 @@ class Table:
                 continue
             texts = [clean(cell) for cell in cells]
             if texts == self.names:
-                continue  # as on each page of a report
+                continue  # reports repeat the header on each page
             self._check_row(line, texts)
             texts += [""] * (len(self.names) - len(texts))
             if not self.options.all_rows:
@@ -362,7 +363,7 @@ class Table:
                               "or a note", "remove it, or add --all-rows if it belongs there")
 
     def _doubt_row(self, line: int, texts: List[str], above: str) -> None:
-        """`above`: the key of the row before."""
+        """Raises Failure for a row of sums or dashes. `above` is the previous row's key."""
         key = texts[self.key_place]
         of = TOTAL_OF.fullmatch(key)
         remedy = "remove it, or add --all-rows if it belongs there"
@@ -393,7 +394,7 @@ class Table:
         return dump(text)
 
     def _number(self, line: int, place: int, text: str) -> str:
-        """With the digits that it has in the table."""
+        """Returns the cell as a JSON number, with exactly the digits that it has in the table."""
         if not text:
             return "null"
         sign, where = self.options.decimal, f"{printable(text)} in the column {self.names[place]}"
@@ -423,7 +424,7 @@ class Table:
         return int(text)
 
     def check(self) -> Content:
-        """Reads all rows."""
+        """Reads all rows, raises Failure at the first mistake, and returns a summary."""
         lines: Dict[str, int] = {}
         groups = Groups(self.options.together or "")
         first = largest = None

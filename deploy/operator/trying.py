@@ -40,7 +40,7 @@ def register(subparsers) -> None:
         description="Runs three nodes and two proxies on this machine, on loopback only. Without "
                     "an action,\nquorate try does start, and deploy/quickstart does show.",
         formatter_class=argparse.RawDescriptionHelpFormatter)
-    # For deploy/quickstart, whose users go on with that name.
+    # deploy/quickstart passes its own name, so that the printed commands use it.
     parser.add_argument("--called-as", help=argparse.SUPPRESS)
     actions = parser.add_subparsers(dest="action", metavar="ACTION")
     for name, (text, argument) in ACTIONS.items():
@@ -51,8 +51,8 @@ def register(subparsers) -> None:
 
 
 def run(_: None, args: argparse.Namespace) -> int:
-    from local import actions  # not at the top: other commands would start more slowly
-    # The programs that it calls write between its lines.
+    from local import actions  # imported late, so that other commands start faster
+    # Line buffering keeps our output in order with that of the programs we run.
     getattr(sys.stdout, "reconfigure")(line_buffering=True, errors="surrogateescape")
     command = shlex.quote(args.called_as) if args.called_as else f"{shlex.quote(sys.argv[0])} try"
     return actions.perform(args.action or "start", getattr(args, "name", ""), command)

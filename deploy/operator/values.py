@@ -1,4 +1,4 @@
-"""quorate get, put, del, ls and watch: keys and their values, from the terminal."""
+"""quorate get, put, del, ls and watch: read and write keys from the terminal."""
 import argparse
 import base64
 import datetime
@@ -23,13 +23,13 @@ from records import dump, moment, now, parse_moment, text_or_base64
 from rules import VALUE_MAX
 
 PAGE_KEYS = 1000
-WAIT_SECONDS = 50  # less than load balancers allow
-POLL_SECONDS = 1  # between two looks at keys that no single request can wait for
+WAIT_SECONDS = 50  # this is below the usual idle timeout of load balancers
+POLL_SECONDS = 1  # keys are polled at this interval if no single request can wait for them
 T = TypeVar("T")
 
 
 def read_status(text: str) -> int:
-    """1 and 2 mean other things here, and so does all above 125 in a shell."""
+    """Parses an exit status. This command uses 1 and 2 itself, and shells use those above 125."""
     if not (text.isascii() and text.isdigit()) or int(text) in (1, 2) or int(text) > 125:
         raise argparse.ArgumentTypeError("it should be 0, or 3 to 125")
     return int(text)
@@ -49,13 +49,14 @@ OPTIONS: Dict[str, Dict[str, Any]] = {
     "--unmet-status": {"metavar": "NUMBER", "type": read_status, "dest": "own_status",
                        "help": "if the condition is false, exit silently with this status"},
 }
-# Options of del: the route, and what is counted.
+# Each option of del has a route, and a noun for what it deletes, in singular and plural.
 DELETIONS = {"prefix": ("kv", "key", "keys"), "timeline": ("timelines", "entry", "entries"),
              "set": ("sets", "element", "elements"), "counter": ("counters", "counter", "counters")}
 
 
 class Key(NamedTuple):
-    """`facts`: members for --json; none if the key was deleted. `value`: None if not read."""
+    """`facts` has the members for --json, and is empty if the key was deleted. `value` is None if
+    it was not read."""
 
     name: bytes
     facts: Dict[str, Any]
@@ -112,7 +113,7 @@ def split_prefix(name: str) -> Tuple[str, bytes]:
 def ask(client: Client, args: argparse.Namespace, method: str, path: str,
         body: Optional[bytes] = None, headers: Optional[Dict[str, str]] = None,
         **query: Any) -> http.client.HTTPResponse:
-    """With what the options say of the level."""
+    """Sends a request at the level that the options name, and prints the receipt if asked to."""
     query.update({"level": args.level, "max-stale": getattr(args, "max_stale", None)})
     text = urllib.parse.urlencode({name: one for name, one in query.items() if one is not None})
     answer = client.open(method, f"{path}?{text}", body, headers)
@@ -137,7 +138,7 @@ def key_of_answer(name: bytes, answer: http.client.HTTPResponse) -> Key:
 
 def read_key(client: Client, args: argparse.Namespace, name: bytes, tag: Optional[str] = None,
              wait: Optional[str] = None) -> Optional[Key]:
-    """None: it still has the tag."""
+    """Reads a key. Returns None if its ETag is still `tag`."""
     path = path_of(f"{split_prefix(args.name)[0]}/{os.fsdecode(name)}")
     try:
         answer = ask(client, args, "GET", path, None, {"If-None-Match": tag} if tag else {},
@@ -152,7 +153,7 @@ def read_key(client: Client, args: argparse.Namespace, name: bytes, tag: Optiona
 
 def read_page(client: Client, args: argparse.Namespace, tag: Optional[str] = None, **query: Any) \
         -> Tuple[Optional[Dict[str, Any]], str]:
-    """And its ETag. None: it still has the tag."""
+    """Returns a page of the listing and its ETag. The page is None if the ETag is still `tag`."""
     namespace, prefix = split_prefix(args.name)
     path = f"/v1/kv/{urllib.parse.quote(os.fsencode(namespace), safe='')}"
     answer = ask(client, args, "GET", path, None, {"If-None-Match": tag} if tag else {},
@@ -164,7 +165,7 @@ def read_page(client: Client, args: argparse.Namespace, tag: Optional[str] = Non
 def key_of_item(client: Client, args: argparse.Namespace, item: Dict[str, Any],
                 needs_value: bool) -> Key:
     name = base64.b64decode(item["key-base64"])
-    if needs_value and "value" not in item:  # too long for a page
+    if needs_value and "value" not in item:  # the value was too long for the page
         return read_key(client, args, name) or Key(name, {})
     facts = {one: item[one] for one in ("etag", "size", "content-type", "expires") if one in item}
     decode: Callable[[str], bytes] = str.encode
@@ -210,7 +211,7 @@ def escaped(raw: bytes) -> str:
 
 
 def show(args: argparse.Namespace, key: Key, op: str = "") -> None:
-    """In one line. Only JSON tells an escape from the text of one."""
+    """Prints a key in one line. Only --json is unambiguous if the value contains backslashes."""
     namespace = split_prefix(args.name)[0]
     if args.json:
         value = {} if key.value is None else text_or_base64(key.value, "value", "base64")
@@ -233,7 +234,7 @@ def read_limit(args: argparse.Namespace) -> Optional[int]:
 
 def run_with_own_status(run: Callable[[Client, argparse.Namespace], int], client: Client,
                         args: argparse.Namespace) -> int:
-    """Lets a script tell an answer about the key from a failure, which both have status 1."""
+    """Lets scripts tell a missing key or a false condition from a failure, by the exit status."""
     try:
         return run(client, args)
     except Refused as refused:
@@ -254,7 +255,7 @@ def run_get(client: Client, args: argparse.Namespace) -> int:
     value = key.value or b""
     if args.json:
         show(args, key)
-    elif sys.stdout.isatty():  # which a value must not steer
+    elif sys.stdout.isatty():  # control characters in a value must not reach the terminal
         for line in value.removesuffix(b"\n").split(b"\n"):
             print("\t".join(map(escaped, line.split(b"\t"))))
     else:
@@ -277,7 +278,7 @@ def read_value(args: argparse.Namespace) -> bytes:
 
 
 def run_put(client: Client, args: argparse.Namespace) -> int:
-    path_of(args.name)  # before standard input is waited for
+    path_of(args.name)  # reject a bad name before waiting for standard input
     headers = {"If-None-Match": "*"} if args.if_absent else {}
     if args.content_type is not None:
         if not (args.content_type and args.content_type.isascii()
@@ -348,7 +349,8 @@ class PrefixFeed:
         self._ends: Dict[bytes, str] = {}  # the feed does not report that a value has expired
 
     def follow(self, known: Set[bytes]) -> Iterator[Key]:
-        """`known`: the keys that were shown before, some of which may be gone."""
+        """Yields each state of each key. Keys in `known` were shown before; they are reported as
+        deleted if the listing lacks them."""
         self._call(self._read_changes)
         while True:
             is_listing = self._cursor is not None
@@ -386,12 +388,13 @@ class PrefixFeed:
 
 
 class TooManyKeys(Misuse):
-    """A listing cannot follow so many."""
+    """There are too many keys to watch through a listing."""
 
 
 class Watcher:
-    """Knows the ETags of what was shown, so any proxy can answer the next request. It waits on a
-    listing, which a proxy reads once for all who watch it. With more keys it follows the feed."""
+    """Follows a key or a prefix. It keeps the ETags of what it has shown, so any proxy can answer
+    the next request. It waits on a listing, which a proxy reads once for all watchers, and switches
+    to the feed of changes if there are too many keys."""
 
     def __init__(self, args: argparse.Namespace) -> None:
         self.args = args
@@ -453,7 +456,7 @@ class Watcher:
         changed = [key_of_item(client, self.args, item, True) for name, item in items.items()
                    if item["etag"] != self._tags.get(name)]
         if page["cursor"] is not None:
-            self._values = None  # from now on only those that have changed are read
+            self._values = None  # from now on, values are read only for keys that have changed
         # A write that is still under way may be listed before it can be read.
         self._is_polling = page["cursor"] is not None or \
             any(key.facts.get("etag", "") < items[key.name]["etag"] for key in changed)

@@ -1,17 +1,17 @@
 /** Text, or bytes that need not be text. */
 export type Key = string | Uint8Array;
 
-/** As in the HTTP reference, with its parameters or only those: "quorum", "w=2;dw=1",
- * "bounded;max-stale=2s", "strong;else=eventual;within=50ms", "eventual;w=2;sloppy". */
+/** A level as in the HTTP reference, with its parameters, or the parameters alone: "quorum",
+ * "w=2;dw=1", "bounded;max-stale=2s", "strong;else=eventual;within=50ms", "eventual;w=2;sloppy". */
 export type Level = 'eventual' | 'session' | 'bounded' | 'quorum' | 'strong' | 'all' |
     (string & {});
 
 export interface QuorateOptions {
-    /** For proxies with an access file: sent as "Authorization: Bearer TOKEN". */
+    /** A token for proxies with an access file. It is sent as "Authorization: Bearer TOKEN". */
     token?: string;
     /** For how long a call is tried, in milliseconds (10,000). */
     timeout?: number;
-    /** Instead of the global one, for example with certificates of your own. */
+    /** Replaces the global fetch(), for example to use certificates of your own. */
     fetch?: typeof fetch;
 }
 
@@ -19,7 +19,7 @@ export interface FollowOptions {
     /** Ends the call or the loop, which throws the reason. A write that may have been sent throws
      * OutcomeUnknown instead, and a batch returns what is known of each line. */
     signal?: AbortSignal;
-    /** Is given the receipt of the answer; of each, if there are several. */
+    /** Receives the receipt of each answer. */
     onReceipt?: (receipt: Receipt) => void;
 }
 
@@ -33,14 +33,14 @@ export interface ReadOptions extends CallOptions {
 }
 
 export interface SnapshotOptions extends ReadOptions {
-    /** Instead of a level: an id from takeSnapshot(). */
+    /** Reads from this snapshot, an id from takeSnapshot(), instead of at a level. */
     snapshot?: string;
 }
 
 export interface WriteOptions extends ReadOptions {
     /** Writes only if the current value has this ETag, else throws ConditionFailed. */
     ifMatch?: string;
-    /** To continue a call that threw OutcomeUnknown, also from another process. */
+    /** Pass an error's key to continue a call that threw OutcomeUnknown, from any process. */
     idempotencyKey?: string;
 }
 
@@ -57,7 +57,7 @@ export interface PutOptions extends PatchOptions {
 }
 
 export interface AppendOptions extends Omit<PutOptions, 'ifMatch' | 'onlyNew'> {
-    /** That of an entry which is copied or restored, so that it keeps its time and place. */
+    /** To copy or restore an entry, pass its id, so that it keeps its time and place. */
     entryId?: string;
 }
 
@@ -66,7 +66,7 @@ export interface EntriesOptions extends SnapshotOptions {
     before?: string;
     /** Only entries that are newer. */
     after?: string;
-    /** At most so many. */
+    /** Yields at most this many entries. */
     limit?: number;
 }
 
@@ -84,7 +84,7 @@ export interface AddOptions extends ReadOptions {
 /** What replicas have confirmed: the members of Consistency-Receipt in the HTTP reference. */
 export class Receipt {
     protected constructor();
-    /** Of the header, or of the member "consistency-receipt" of a line's answer. */
+    /** Parses the header, or the member "consistency-receipt" of a line's answer. */
     static parse(text: string): Receipt;
     /** Null if the level was not reached. */
     readonly level: Level | null;
@@ -118,9 +118,9 @@ export class Value {
     readonly bytes: Uint8Array;
     readonly etag: string;
     readonly contentType: string | null;
-    /** For how many more milliseconds the key has the value; null: for good. */
+    /** The milliseconds until the value expires, or null if it never does. */
     readonly ttl: number | null;
-    /** Of the read, or of the page that had the value. */
+    /** The receipt of the read, or of the listing's page that had the value. */
     readonly receipt?: Receipt;
     text(): string;
     json(): any;
@@ -175,20 +175,20 @@ export type Outcome = 'applied' | 'not-applied' | 'unknown';
 export class Quorate {
     constructor(urls: string | readonly string[], options?: QuorateOptions);
 
-    /** Throws NotFound if there is no value. */
+    /** Returns a key's value, or throws NotFound if it has none. */
     get(namespace: string, key: Key, options?: SnapshotOptions): Promise<Value>;
     /** Writes a value, and returns its ETag. */
     put(namespace: string, key: Key, value: string | ArrayBuffer | ArrayBufferView,
         options?: PutOptions): Promise<string>;
-    /** Succeeds also if there is no value, unless `ifMatch` is given. */
+    /** Deletes a key. This also succeeds if it has no value, unless `ifMatch` is given. */
     delete(namespace: string, key: Key, options?: WriteOptions): Promise<void>;
     /** Changes a JSON value by a merge patch (RFC 7396), and returns the new ETag. */
     patch(namespace: string, key: Key, document: unknown, options?: PatchOptions): Promise<string>;
 
-    /** The keys that begin with the prefix; those that are no text are bytes. The timeout is for
-     * each page. */
+    /** Yields the keys that begin with the prefix, as bytes if they are not UTF-8. The timeout is
+     * for each page. */
     keys(namespace: string, prefix?: Key, options?: SnapshotOptions): AsyncGenerator<Key, void>;
-    /** The same with their values, sorted. */
+    /** Yields the keys that begin with the prefix, sorted, with their values. */
     items(namespace: string, prefix?: Key, options?: SnapshotOptions):
         AsyncGenerator<[Key, Value], void>;
     /** Deletes the keys that begin with the prefix, up to 1,000 with each request, at level "quorum"
@@ -218,7 +218,7 @@ export class Quorate {
         Promise<number | null>;
     /** The value of a counter; 0 if nothing was added yet. Beyond 2^53 it is a bigint. */
     counter(namespace: string, name: Key, options?: SnapshotOptions): Promise<number>;
-    /** Returns 1, or 0 if there was none. Later additions begin at 0. */
+    /** Deletes a counter, so that it restarts at 0. Returns 1, or 0 if there was none. */
     deleteCounter(namespace: string, name: Key, options?: ReadOptions): Promise<number>;
 
     /** Appends an entry to a timeline once, and returns its id. Timelines and sets need a namespace
@@ -227,7 +227,7 @@ export class Quorate {
         options?: AppendOptions): Promise<string>;
     /** The entries of a timeline, the newest first. The timeout is for each page. */
     entries(namespace: string, name: Key, options?: EntriesOptions): AsyncGenerator<Entry, void>;
-    /** Succeeds also if there is no such entry. */
+    /** Deletes an entry of a timeline. This also succeeds if there is no such entry. */
     deleteEntry(namespace: string, name: Key, id: string, options?: ReadOptions): Promise<void>;
     /** Deletes all entries, those older than the entry with the id `before`, or all but the newest
      * `keep`. Otherwise like deletePrefix(). */
@@ -256,13 +256,13 @@ export class Quorate {
      * until endSnapshot(), five minutes after its last use, or the restart of one of its nodes;
      * then reads throw NotApplied with the slug "snapshot-gone". */
     takeSnapshot(options?: CallOptions): Promise<string>;
-    /** Succeeds also if it has ended before. */
+    /** Ends a snapshot. This also succeeds if it has already ended. */
     endSnapshot(snapshot: string, options?: CallOptions): Promise<void>;
 
-    /** Many requests in few. Lines that fail for a moment are sent again, and take effect once.
-     * Throws nothing for a line: its answer has `status`, `outcome` and `problem`. If the outcome
-     * is unknown, the same line with the answer's `idempotency-key` continues it. Sums beyond 2^53
-     * are bigints. */
+    /** Sends many operations in a few requests. Lines that fail for a moment are sent again, and
+     * take effect once. A failed line throws nothing: its answer has `status`, `outcome` and
+     * `problem`. If the outcome is unknown, the same line with the answer's `idempotency-key`
+     * continues it. Sums beyond 2^53 are bigints. */
     batch(lines: Iterable<Line>, options?: CallOptions): Promise<LineAnswer[]>;
     /** Changes 2 to 16 keys of kind cas: all lines take effect, or none. If a condition or bound
      * does not hold, throws ConditionFailed, whose `line` says which. A `check` line has a
@@ -293,13 +293,13 @@ export class QuorateError extends Error {
     readonly remedy: string;
     /** What the replicas have confirmed, if any were asked. */
     readonly receipt?: Receipt;
-    /** Of the current value, if a condition was not met. */
+    /** The ETag of the current value, if a condition was not met. */
     readonly etag?: string;
     /** The line, counted from 1, for which a transaction was refused. */
     readonly line?: number;
-    /** Where a proxy tells what became of the write, if it is unknown. */
+    /** The path at which a proxy reports the outcome of the write, if it is unknown. */
     readonly operation?: string;
-    /** Of the write: give it to the same call to continue it, also in another process. */
+    /** Pass this key to the same call to continue the write, also in another process. */
     readonly idempotencyKey?: string;
 }
 

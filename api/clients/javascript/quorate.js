@@ -16,56 +16,56 @@
  * In a project whose package.json does not say "type": "module", name this file quorate.mjs. */
 
 const TIMEOUT = 10000; // for one call, with all attempts
-const ATTEMPT = 30000; // for one attempt at most; else half of the time that is left
-// No further attempt begins with less time than this, or than a tenth of all. It would run out of
-// time, and turn a call that is known to have done nothing into one of which nobody knows.
+const ATTEMPT = 30000; // an attempt gets half of the time that is left, but at most this
+// No attempt begins with less time than this, or than a tenth of the timeout if that is less. It
+// would time out, and turn a call that is known to have failed into one whose outcome is unknown.
 const ATTEMPT_MIN = 100;
-const TIMER_MAX = 2 ** 31 - 1; // setTimeout() takes anything longer for 1
-const WAIT_SECONDS = 50; // shorter than the patience of load balancers
-const PAUSE_MIN = 50, PAUSE_MAX = 1000; // between attempts, where no Retry-After says more
-const CALLS_MAX = 64; // under way at once; further ones wait for their turn
+const TIMER_MAX = 2 ** 31 - 1; // setTimeout() treats anything longer as 1 ms
+const WAIT_SECONDS = 50; // this is below the usual idle timeout of load balancers
+const PAUSE_MIN = 50, PAUSE_MAX = 1000; // between attempts, in addition to any Retry-After
+const CALLS_MAX = 64; // this many calls run at once; further ones wait for their turn
 const WAITING_MAX = 100000;
 const TOKENS_MAX = 64; // session tokens in one request; more are merged first
 const ANSWER_MAX = 256 * 1024 * 1024; // bytes
-const NAMESPACES_AGE = 300000; // after which their kinds and default levels are asked for again
+const NAMESPACES_AGE = 300000; // the namespaces' kinds and default levels are cached this long
 // These refusals may mean that the namespace was changed or removed, so the client asks sooner.
 const OUTDATED = new Set(['kind-mismatch', 'idempotency-key-required', 'namespace-not-found']);
-const FOLLOWED_MAX = 10000; // keys with one prefix; new entries of a timeline
-// A follower of a timeline looks for late entries among so many, and so far back.
+const FOLLOWED_MAX = 10000; // a follower handles this many keys, or new entries of a timeline
+// A follower of a timeline looks this many entries, and this long, back for entries that are late.
 const LATE_ENTRIES = 50, LATE_TIME = 10000;
 const PAGE = 1000; // keys, entries or elements
-const BATCH_LINES = 256, BATCH_LENGTH = 2 * 1024 * 1024; // of one request
+const BATCH_LINES = 256, BATCH_LENGTH = 2 * 1024 * 1024; // the limits of one batch request
 const TRANSACTION_LINES = 16;
 const READS = ['get', 'entries', 'elements', 'counter']; // lines of a batch that change nothing
-const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // of one request; of one element
+const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // elements in one request, and bytes in one element
 
 const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all']; // the weakest first
 const UNITS = { ms: 1, s: 1000, m: 60000, h: 3600000, d: 86400000 };
-// The longest of each.
+// These are the longest durations allowed.
 const DURATIONS = { within: 59999, timeout: 60000, 'max-stale': UNITS.d, ttl: 3653 * UNITS.d };
-// What may follow the name of a level.
+// These parameters may follow the name of a level.
 const PARAMETERS = new Map(Object.entries({ r: '=[1-9]\\d{0,2}', w: '=[1-9]\\d{0,2}',
     dw: '=\\d{1,3}', else: `=(${LEVELS.join('|')})`, sloppy: '(=\\??[01])?', within: '=.+',
     timeout: '=.+', 'max-stale': '=.+' }));
-// Names of options. All calls take signal and onReceipt as well.
+// These are the options of each kind of call. All calls also take signal and onReceipt.
 const READ = ['level', 'timeout'];
 const READ_AS_OF = [...READ, 'snapshot'];
 const WRITE = [...READ, 'ifMatch', 'onlyNew', 'idempotencyKey'];
 
-// What may be answered otherwise a moment later; 0: no proxy has answered.
+// A retry may get past these statuses. 0 means that no proxy answered.
 const PASSING = new Set([0, 429, 500, 502, 503, 504]);
-// Answers that decide a write with an Idempotency-Key for good, so earlier attempts did nothing.
+// These answers are final for a write with an Idempotency-Key, so earlier attempts did nothing.
 const DECISIONS = new Set(['precondition-failed', 'counter-bound', 'not-a-counter', 'not-json',
     'value-too-large', 'operation-fenced', 'idempotency-key-reused']);
-// Faults of the request itself: the same call was refused before, too.
+// These errors are in the request itself, so any earlier attempt was refused too.
 const MISTAKES = new Set(['bad-query', 'bad-key', 'bad-consistency', 'bad-header', 'bad-body',
     'kind-mismatch', 'key-too-long']);
-// Codes of Node.js when there was no connection, so that nothing was sent.
+// Node.js reports these codes when no connection could be made, so nothing was sent.
 const NOT_CONNECTED = new Set(['ECONNREFUSED', 'ENOTFOUND', 'EAI_AGAIN', 'EHOSTUNREACH',
     'ENETUNREACH', 'UND_ERR_CONNECT_TIMEOUT']);
 const NOT_TRUSTED = /CERT|UNABLE_TO_VERIFY/;
-const REQUEST_ID = 'quorate-'; // what the ids of this library's requests begin with
-// Browsers send a request again by themselves if its connection breaks, and do not tell.
+const REQUEST_ID = 'quorate-'; // every Request-Id that this library sends begins with this
+// Browsers silently resend a request if its connection breaks.
 const IS_BROWSER = 'document' in globalThis || 'WorkerNavigator' in globalThis;
 
 export class QuorateError extends Error {
@@ -147,14 +147,14 @@ export class Entry extends Value {
 
 /* The state that all requests of one call share. */
 class Call {
-    isPatient = false; // of a follower, which tries for as long as it takes
+    isPatient = false; // set for a follower, which retries without a time limit
     key; // the Idempotency-Key of its write
     isKeyGiven; // the caller has chosen it, and may have sent the write before
-    isKeyOptional = false; // the write may go on without it
+    isKeyOptional = false; // the write may go on without its Idempotency-Key
     isOnce = false; // the write must not be sent again if an attempt may have taken effect
-    doubt = null; // the failure of such an attempt
+    doubt = null; // the error of an earlier attempt that may have taken effect
 
-    /* `names`: of the options that its method takes. Null is as good as undefined for each. */
+    /* `names` lists the options that the method takes. A null option counts as not given. */
     constructor(options, names, timeout) {
         this.options = optionsOf(options, [...names, 'signal', 'onReceipt']);
         const { signal, onReceipt, idempotencyKey } = this.options;
@@ -186,7 +186,7 @@ class Call {
         return this.isPatient || this.left() - pause > Math.min(ATTEMPT_MIN, this.timeout / 10);
     }
 
-    /* Calls `action` when the time is over or the call is cancelled. Returns what undoes that. */
+    /* Calls `action` after `time`, or on cancellation. Returns a function that stops watching. */
     watch(time, action) {
         const timer = setTimeout(action, Math.min(Math.max(time, 0), TIMER_MAX));
         this.options.signal?.addEventListener('abort', action);
@@ -231,7 +231,7 @@ class Call {
     }
 }
 
-/* A line of a batch on its way. */
+/* One line of a batch, across all attempts to send it. */
 class Line {
     isOnce = false;
     doubt = null; // the outcome of an attempt that may have taken effect
@@ -262,7 +262,7 @@ class Line {
         this.doubt ??= isSentTwice ? 'unknown' : null;
         const hasKey = 'idempotency-key' in this.members;
         if (hasKey && !this.doubt && !this.isKeyGiven) {
-            // As for a single write, in #adapt().
+            // These two cases are handled as #adapt() handles them for a single write.
             if (failure.slug === 'history-lost') {
                 delete this.members['idempotency-key'];
                 this.isOnce = true;
@@ -288,7 +288,7 @@ export class Quorate {
     #timeout;
     #fetch;
     #headers;
-    #tokens = []; // of the session; those of parallel requests stand beside each other
+    #tokens = []; // the session's tokens; parallel requests each add one
     #lostSession = null;
     #namespaces = new Map();
     #namespacesEnd = 0;
@@ -301,7 +301,8 @@ export class Quorate {
         this.#urls = Array.from(isOne ? [urls] : several('urls', urls), urlOf);
         if (this.#urls.length === 0)
             throw new TypeError('there must be the URL of at least one proxy');
-        this.#current = Math.floor(Math.random() * this.#urls.length); // so clients share them
+        // this spreads clients over the proxies
+        this.#current = Math.floor(Math.random() * this.#urls.length);
         this.#timeout = timeoutOf(given.timeout ?? TIMEOUT);
         this.#headers = authorizationOf(given.token);
         const fetch = given.fetch ?? globalThis.fetch;
@@ -382,13 +383,14 @@ export class Quorate {
             this.#find(about('GET', 'kv', namespace, keyOf(row.key), ask), call);
     }
 
-    /* A value that is too large for a page. */
+    /* Fetches a value that was too large for its page. Returns null if it is gone. */
     async #find(request, call) {
         call.restart();
         return this.#read(request, call).then(valueOf, unlessNotFound(null));
     }
 
-    /* `cursor`: the member of a page, and the parameter, that says where the next begins. */
+    /* Yields each page of a listing. `cursor` names the page's member, and the query parameter,
+     * that says where the next page begins. */
     async *#pages(first, call, cursor = 'cursor') {
         for (let request = first; ;) {
             call.restart();
@@ -423,7 +425,7 @@ export class Quorate {
     async *followPrefix(namespace, prefix = '', options = {}) {
         const call = this.#beginFollowing(options);
         const first = listing(namespace, prefix, askOfFollower(call), { values: 'bytes' });
-        const known = new Map(); // the ETag of each key, which is percent-encoded
+        const known = new Map(); // maps each percent-encoded key to its ETag
         for (;;) {
             const tags = [], rows = new Map();
             for await (const { request, answer, page } of this.#pages(first, call)) {
@@ -448,7 +450,7 @@ export class Quorate {
                     yield [keyOf(row.key), value];
                     call.check();
                 }
-                // A write that is still under way may be listed and not be read yet.
+                // A write that is still under way may be listed before it can be read.
                 isComplete &&= value !== null && value.etag >= row.etag;
             }
             if (!isComplete)
@@ -487,7 +489,8 @@ export class Quorate {
         }
     }
 
-    /* Yields what exists as pages of changes would name it. `found` saves a further read. */
+    /* Lists all that exists, in the form of rows of the feed of changes. A row's `found` has the
+     * entry or element itself, which saves reading it. */
     async *#existing(namespace, prefix, call) {
         const ask = { level: 'quorum' }, values = 'bytes';
         for await (const { page } of this.#pages(listing(namespace, prefix, ask, { values }), call))
@@ -644,9 +647,10 @@ export class Quorate {
         const call = this.#beginFollowing(options, 'after');
         const timeline = { ...about('GET', 'timelines', namespace, name, askOfFollower(call)),
             query: { limit: 2 * LATE_ENTRIES, values: 'bytes' } };
-        // No entry at or below it is looked for.
+        // Entries with this id or a lower one are no longer looked for.
         let floor = 'after' in call.options ? entryIdOf('after', call.options.after) : '';
-        // The ids above it. Attempts of one append have different ones, with the same end.
+        // These are the ids above the floor, by their second half, which all attempts of one append
+        // share.
         const seen = new Map();
         for (;;) {
             const rows = [];
@@ -779,7 +783,7 @@ export class Quorate {
         }
     }
 
-    /* Returns those that should be sent again. */
+    /* Sends the lines as one batch, and returns those that should be sent again. */
     async #sendLines(lines, call) {
         call.isOnce = lines.some((line) => line.isOnce);
         call.doubt = null;
@@ -822,7 +826,7 @@ export class Quorate {
         const ready = [];
         for (const line of several('lines', lines))
             if (ready.push(packed(line)) > TRANSACTION_LINES)
-                break; // with one line too many the proxy refuses all
+                break; // one line beyond the limit is enough to make the proxy refuse it
         const request = { method: 'POST', path: '/v1/batch', query: { atomic: 1 }, isTimed: true,
             isWrite: ready.some((line) => line.op !== 'get'),
             headers: { 'Content-Type': 'application/x-ndjson' },
@@ -833,7 +837,7 @@ export class Quorate {
                     this.#read(request, call));
                 return told(linesOf(answer, ready.length), call);
             } catch (error) {
-                // A proxy of an earlier release has given it up, and that is final for its key.
+                // A proxy of an earlier release has aborted it, so a retry needs a new key.
                 if (error?.slug !== 'operation-fenced' || call.isKeyGiven ||
                     !call.hasTimeAfter(PAUSE_MIN))
                     throw error;
@@ -844,18 +848,18 @@ export class Quorate {
         }
     }
 
-    /* How a request is carried out. Its members, besides those of HTTP:
-     *   namespace  of a request that takes a level and session tokens
+    /* The methods below carry out requests. Besides the members for HTTP, a request has these:
+     *   namespace  is set if it takes a level and session tokens
      *   ask        the level and its parameters, as in a query
      *   isTimed    it takes a timeout, although it has no namespace
-     *   isForToken any answer with a session token will do
-     *   wait       for a change, in seconds */
+     *   isForToken any answer that carries a session token counts as success
+     *   wait       how many seconds it waits for a change */
 
     #begin(options, names) {
         return new Call(options, names, this.#timeout);
     }
 
-    /* `key`: of a read that is a part of the session. */
+    /* Runs a read, and reports its receipt. A read of a `key` joins the session first. */
     async #read(request, call, key) {
         const answer = await this.#inTurn(key, call, async () => {
             if (key)
@@ -903,7 +907,7 @@ export class Quorate {
         return answer;
     }
 
-    /* Thousands of calls about single keys at once would otherwise open as many connections. */
+    /* Limits how many calls for single keys run at once, since each opens a connection. */
     async #inTurn(key, call, work) {
         if (!key)
             return work();
@@ -942,8 +946,8 @@ export class Quorate {
         }, 0, 'not-applied');
     }
 
-    /* Whether the write gets an Idempotency-Key. Where the last writer wins none is remembered, and
-     * a write that has one cannot fall back to a weaker level. */
+    /* Returns whether the write gets an Idempotency-Key. Last-writer-wins writes do not, since the
+     * cluster would not remember it. Nor do writes that may fall back to a weaker level. */
     async #needsKey(operation, { namespace, ask = {} }, hasCondition, call) {
         if (ask.else || !['put', 'delete', 'append'].includes(operation))
             return !ask.else && ['patch', 'add', 'transaction'].includes(operation);
@@ -961,7 +965,7 @@ export class Quorate {
         return !['eventual', 'session'].includes(ask.level ?? known.write);
     }
 
-    /* Its kind and default levels; empty if there is none, or none for this client. */
+    /* Returns a namespace's settings, or {} if it does not exist or may not be read. */
     async #namespace(name, call) {
         if (performance.now() > this.#namespacesEnd || !this.#namespaces.has(name)) {
             const answer = await this.#run({ method: 'GET', path: '/v1/namespaces' }, call);
@@ -1026,14 +1030,15 @@ export class Quorate {
         }
         if (!request.isWrite || !call.key || call.isKeyGiven || call.doubt)
             return false;
-        // An eventual write has erased what the key remembers, or a counter has no room for more.
+        // An eventual write has erased the record's idempotency history, or a counter has no room
+        // for more keys. The write is sent once without a key.
         if (error.slug === 'history-lost' ||
             (call.isKeyOptional && error.slug === 'too-many-idempotency-keys')) {
             call.key = undefined;
             call.isOnce = true;
             return true;
         }
-        // In kind crdt the key picks the replica that has to count.
+        // In kind crdt the Idempotency-Key picks the replica, so a new one may reach another.
         if (error.slug === 'quorum-unavailable' && request.path.endsWith(':add') &&
             (!IS_BROWSER || (call.isKeyOptional &&
                 (await this.#namespace(request.namespace, call)).kind === 'crdt')))
@@ -1046,7 +1051,7 @@ export class Quorate {
         if (call.key || !/^\/v1\/kv\/[!-~]+\/operations\/\w+$/.test(operation))
             return {};
         try {
-            // An operation tells only of the write quorum.
+            // The lookup only shows whether a write quorum has it, so it cannot confirm more.
             const { write, ws = 0 } = await this.#namespace(namespace, call);
             if ((ask.level ?? write) === 'all' || ask.w > ws || ask.dw > ws)
                 return {};
@@ -1060,7 +1065,7 @@ export class Quorate {
         }
     }
 
-    /* One attempt, at the current proxy; after a failure another one is the current. */
+    /* Makes one attempt at the current proxy, and moves on to the next if it is in trouble. */
     async #try(request, call) {
         const tokens = request.namespace ? await this.#session(call) : [];
         const id = REQUEST_ID + newKey().slice(16);
@@ -1081,7 +1086,7 @@ export class Quorate {
         try {
             const answer = await this.#exchange(url + target, { method: request.method, headers,
                 body: request.body, cache: 'no-store', redirect: 'manual' }, patience, call);
-            // A server in between may have put an id of its own there.
+            // A load balancer may replace the id, so only one from this library shows a mix-up.
             const itsId = answer.headers.get('Request-Id');
             if (itsId !== id && itsId?.startsWith(REQUEST_ID))
                 throw new Error('the answer belongs to another request');
@@ -1100,7 +1105,7 @@ export class Quorate {
         throw error;
     }
 
-    /* `patience`: how long the proxy may be silent. */
+    /* Sends a request and reads the answer. It gives up if nothing arrives for `patience`. */
     async #exchange(target, options, patience, call) {
         const controller = new AbortController();
         let forget = () => {};
@@ -1113,7 +1118,7 @@ export class Quorate {
             waitOn();
             const response = await this.#fetch(target, { ...options, signal: controller.signal });
             const body = await bodyOf(response, waitOn);
-            // Without TLS, Chromium takes the end of the connection for the end of the head.
+            // Without TLS, Chromium mistakes a closed connection for the end of the headers.
             if (IS_BROWSER && target.startsWith('http:') && response.ok && body.length === 0 &&
                 response.status !== 204 && !response.headers.has('Content-Length'))
                 throw new Error('the answer ends within its head');
@@ -1131,7 +1136,8 @@ export class Quorate {
 
     // The session
 
-    /* The tokens to send: together they stand for everything that the session has seen. */
+    /* Returns the tokens to send, which together cover all that the session has seen. If there are
+     * more than `countMax`, a proxy merges them first. */
     async #session(call, countMax = TOKENS_MAX) {
         let tokens = this.#tokens;
         while (tokens.length > countMax) {
@@ -1145,15 +1151,15 @@ export class Quorate {
         return tokens;
     }
 
-    /* An answer's token covers those that were sent. */
+    /* Replaces the tokens that were sent by those of the answer, which cover them. */
     #learn(sent, got) {
         if (got.length > 0)
             this.#tokens = [...new Set(this.#tokens.filter((one) => !sent.includes(one))
                 .concat(got))];
     }
 
-    /* Only with a token do answers bring the next one, so the first request is preceded by a read
-     * that begins the session, and brings no value. It need not reach a replica. */
+    /* Begins the session if it has no token yet, since only requests with a token get the next one.
+     * The read that does so transfers no value, and need not reach a replica. */
     async #joinSession(namespace, key, parts, call) {
         if (this.#lostSession)
             await this.#namespace(namespace, call);
@@ -1180,8 +1186,8 @@ export class Quorate {
         return [ask.level ?? known[way], ask.else ?? known[`${way}_else`]].includes('session');
     }
 
-    /* The proxies do not accept its tokens any more, since they have another session_key than
-     * before. Returns whether one of these relies on the session; else the next request that does
+    /* Drops tokens that the proxies refuse because their session_key has changed. Returns whether
+     * one of the `parts` relies on the session. If none does, the next request that relies on it
      * will fail, once. */
     #endSession(error, parts) {
         const relies = parts.some((part) => this.#reliesOnSession(part));
@@ -1229,7 +1235,8 @@ function urlOf(given) {
     return url.href.replace(/\/+$/, '');
 }
 
-/* Its errors do not show the token. One that was read from a file has a line end. */
+/* Returns the header for a token, which errors never show. It is trimmed, because a token from a
+ * file ends with a line break. */
 function authorizationOf(token = '') {
     if (token === '')
         return {};
@@ -1248,7 +1255,7 @@ function flagOf(name, value) {
     return value === undefined ? undefined : Boolean(value);
 }
 
-/* As text, since JSON would round it above 2^53. */
+/* Returns a counter's amount as text, since JSON numbers are rounded above 2^53. */
 function amountOf(name, value) {
     need(name, value, Number.isSafeInteger(value) || typeof value === 'bigint' ||
         (typeof value === 'string' && /^-?\d{1,19}$/.test(value)),
@@ -1257,7 +1264,7 @@ function amountOf(name, value) {
     return String(BigInt(value));
 }
 
-/* In milliseconds. */
+/* Converts a duration such as "30s" to milliseconds, and checks its range. */
 function durationOf(name, text) {
     const [, count, unit] = /^(\d{1,18})(ms|s|m|h|d)?$/.exec(text) ?? [];
     const time = Number(count) * (UNITS[unit] ?? (name === 'ttl' ? 0 : 1));
@@ -1277,7 +1284,7 @@ function ttlOf(ttl) {
     return { ttl: `${milliseconds(time)}ms` };
 }
 
-/* Whether the level suits the namespace and the request is for the proxy to judge. */
+/* Parses a level with its parameters. The proxy checks whether it suits the request. */
 function askOf(level, timeout) {
     if (level === undefined)
         return {};
@@ -1325,7 +1332,7 @@ function elementOf(element) {
     return element;
 }
 
-/* A text would be taken for its characters. */
+/* Refuses a string in place of an array, because it would yield its characters. */
 function several(name, values) {
     need(name, values, typeof values === 'object' && values?.[Symbol.iterator], 'an array');
     return values;
@@ -1335,7 +1342,7 @@ function isBytes(value) {
     return value instanceof ArrayBuffer || ArrayBuffer.isView(value);
 }
 
-/* A copy, which stays as it is while the request is sent again. */
+/* Returns a copy of the bytes, so that the caller cannot change them between retries. */
 function bytesOf(name, value) {
     if (typeof value === 'string') {
         need(name, value, !/\p{Surrogate}/u.test(value), 'text without half a character');
@@ -1347,7 +1354,7 @@ function bytesOf(name, value) {
         .slice();
 }
 
-/* Text or bytes, for a path or a query. */
+/* Percent-encodes text or bytes for a path or a query. */
 function encode(value) {
     const bytes = value instanceof Uint8Array ? value : new TextEncoder().encode(String(value));
     return binaryOf(bytes).replace(/[^\w.~-]/g, (sign) =>
@@ -1363,7 +1370,7 @@ function pathOf(kind, namespace) {
         'the name of one'))}`;
 }
 
-/* A request about one key, counter, timeline or set. `rest`: of the path. */
+/* Builds a request for one key, counter, timeline or set. `rest` ends the path. */
 function about(method, kind, namespace, key, ask, rest = '') {
     const text = encode(bytesOf('the key', key));
     if (text === '')
@@ -1379,7 +1386,7 @@ function listing(namespace, prefix, ask, query = {}) {
         query: { prefix: bytesOf('the prefix', prefix), limit: PAGE, ...query } };
 }
 
-/* The body and the headers for a value. */
+/* Returns the body and the headers for a value. */
 function contentOf(value, type = typeof value === 'string' ? 'text/plain; charset=utf-8' : '') {
     matching('contentType', type, /^[\t -~\x80-\xff]{0,255}$/, 'like "application/json"');
     return { body: bytesOf('the value', value), headers: type ? { 'Content-Type': type } : {} };
@@ -1395,7 +1402,8 @@ function conditionOf({ ifMatch, onlyNew }) {
         'an ETag with its quotes, or left out for no condition') };
 }
 
-/* JSON.stringify() would make null of NaN, which removes a member, and {} of a Map. */
+/* Refuses what JSON.stringify() would silently change: NaN becomes null, which removes a member in
+ * a patch, and a Map becomes {}. */
 function stringify(document) {
     return JSON.stringify(document, function check(name, value) {
         const isLost = (typeof value === 'number' && !Number.isFinite(value)) ||
@@ -1406,13 +1414,13 @@ function stringify(document) {
     });
 }
 
-/* A line of a batch with its bytes and numbers as JSON can have them. */
+/* Returns a copy of a batch line, with bytes encoded as base64 and amounts as text. */
 function packed(line) {
     need('a line', line, typeof line === 'object' && line && !line[Symbol.iterator], 'an object');
     const ready = {};
     for (const [name, value] of Object.entries(line)) {
         const twin = { value: 'base64', key: 'key-base64' }[name];
-        // Left out, it would mean an empty value.
+        // JSON would drop an undefined value, and the proxy would store an empty one.
         if (name === 'value' && ['put', 'append'].includes(line.op) && line.base64 === undefined)
             need('the value of a line', value, value !== undefined, 'a string or bytes');
         if (typeof twin === 'string' && isBytes(value)) {
@@ -1432,15 +1440,16 @@ function milliseconds(time) {
     return Math.max(Math.floor(time), 1);
 }
 
-/* Different from all others; nobody need be kept from guessing it. Node.js 18 has no `crypto`. */
+/* The key has to be unique but not secret, so Math.random() will do in Node.js 18, which has no
+ * global `crypto`. */
 function newKey() {
     const parts = globalThis.crypto?.getRandomValues(new Uint32Array(4)) ??
         Array.from({ length: 4 }, () => Math.floor(Math.random() * 2 ** 32));
     return Array.from(parts, (part) => part.toString(16).padStart(8, '0')).join('');
 }
 
-/* The target of an attempt, and how long the proxy may be silent, if the call has so much time
- * `left`. Half of it is kept for another proxy, but `within` is not cut short. */
+/* Returns the path and query for one attempt, and how long to wait for the proxy. Half of the time
+ * `left` is kept for another proxy, but `within` is not cut short. */
 function attemptOf({ path, query, ask = {}, namespace, isTimed, wait = 0 }, left) {
     const all = { ...query, ...ask };
     if (all.within >= left) // earlier attempts have waited already
@@ -1474,7 +1483,7 @@ function* portions(lines) {
 
 // Answers
 
-/* Calls `waitOn` before it waits for a piece. */
+/* Reads the body, and calls `waitOn` before each piece to restart the timeout. */
 async function bodyOf(response, waitOn) {
     const reader = response.body?.getReader?.();
     waitOn();
@@ -1493,7 +1502,7 @@ async function bodyOf(response, waitOn) {
     return body;
 }
 
-/** Exact: numbers have 53 bits, and counters 64.
+/** Returns a bigint if a number's 53 bits cannot hold the counter's value.
  *  @returns {any} */
 function numberOf(text) {
     const number = Number(text);
@@ -1525,7 +1534,7 @@ function valueOfRow(row, etag, receipt) {
     return new Value(bytes, etag, row['content-type'] ?? null, ttl, receipt);
 }
 
-/* Text, or the bytes if they are none. */
+/* Decodes a percent-encoded key to text, or to bytes if it is not UTF-8. */
 function keyOf(encoded) {
     try {
         return decodeURIComponent(encoded);
@@ -1542,7 +1551,8 @@ function timeOfId(id) {
 function linesOf(answer, count) {
     return new TextDecoder().decode(answer.body).split('\n').slice(0, count).map((line) => {
         const members = JSON.parse(line);
-        // JSON.parse() has rounded a sum. In a text these quotes would be escaped.
+        // JSON.parse() may have rounded a counter's sum, so it is read again from the line. The
+        // pattern cannot match inside a string, where the quotes would be escaped.
         const sum = /"value":(-?\d+)[,}]/.exec(line);
         if (sum && !members.document?.entries)
             (members.document ?? members.problem).value = numberOf(sum[1]);
@@ -1555,7 +1565,8 @@ function told(answers, call) {
     return answers;
 }
 
-/* For catch(), of a call that takes several writes: after the first, a failure is no NotApplied. */
+/* Returns a catch() handler for a call that makes several writes. Once one has succeeded, a failure
+ * becomes OutcomeUnknown. */
 function halfDone(hasBegun, detail, call) {
     return (error) => {
         const known = error === call.options.signal?.reason ? cancelled(error) : error;
@@ -1563,7 +1574,7 @@ function halfDone(hasBegun, detail, call) {
     };
 }
 
-/* For catch(). */
+/* Returns a catch() handler that turns NotFound into the value `instead`. */
 function unlessNotFound(instead) {
     return (error) => {
         if (error instanceof NotFound)
@@ -1572,7 +1583,7 @@ function unlessNotFound(instead) {
     };
 }
 
-/* Whether a proxy has done what was asked. Another server at that URL may say so as well. */
+/* Returns whether a proxy reports success. The Request-Id rules out some other server. */
 function isDone(answer) {
     return (answer.status === 304 || Math.floor(answer.status / 100) === 2) &&
         answer.headers.has('Request-Id');
@@ -1582,8 +1593,8 @@ function isPassing({ status, slug }) {
     return PASSING.has(status) || slug === 'contention';
 }
 
-/* Whether a write that was refused so may have taken effect before, unseen by this call: the
- * caller or the browser may have sent it already. */
+/* Returns whether a refused write may have taken effect earlier, unseen by this call, because the
+ * caller or the browser may have sent it before. */
 function isOpen(failure, isKeyGiven) {
     return isKeyGiven ? !MISTAKES.has(failure.slug) :
         IS_BROWSER && failure.status > 0 && isPassing(failure);
@@ -1607,7 +1618,7 @@ function errorOf(problem, status, outcome, facts = {}) {
         { slug, status, outcome, title, detail, remedy, line, operation, ...facts });
 }
 
-/* The same failure with another outcome, and more detail. */
+/* Returns a copy of the error with another outcome, and with more detail. */
 function recast(error, outcome, more = '') {
     return new (classOf(outcome, error.slug))({ ...error, outcome, detail: error.detail + more,
         cause: error.cause, retryAfter: error.retryAfter });
@@ -1619,7 +1630,7 @@ function cancelled(cause) {
         do: 'Repeat the call, with its idempotencyKey if it has one.' }, 0, 'unknown', { cause });
 }
 
-/* The error for a request without an answer. */
+/* Returns the error for a request that got no answer. */
 function unreachable(url, request, cause) {
     const inner = cause?.cause ?? cause ?? {};
     const code = String(inner.code);
@@ -1637,7 +1648,7 @@ function unreachable(url, request, cause) {
     }, 0, isSent && request.isWrite ? 'unknown' : 'not-applied', { cause });
 }
 
-/* The error for an answer that is not done. */
+/* Returns the error for an answer that is not a success. */
 function failureOf(request, answer) {
     let problem = { title: 'No proxy has answered',
         detail: `The answer to ${request.method} ${request.path} is not from a proxy of Quorate.`,
@@ -1647,7 +1658,7 @@ function failureOf(request, answer) {
         if (sent.type.startsWith('/problems/') && sent.title)
             problem = sent;
     } catch {
-        // It is from another server, which says nothing of the outcome either.
+        // The body is not a problem document, so it comes from some other server.
     }
     const isRefused = answer.status >= 300 && answer.status < 500;
     const outcome = !request.isWrite ? 'not-applied' :

@@ -44,34 +44,34 @@ __all__ = ["Change", "Changes", "ConditionFailed", "Entry", "Follower", "LevelNo
            "Receipt", "Value"]
 
 TIMEOUT = 10.0  # seconds for one call, with all attempts
-CONNECT_SECONDS = 2.0  # after which another proxy is tried
-ATTEMPT_SECONDS = 30.0  # for one attempt at most; else half of the time that is left
-# No further attempt begins with less time than this, or than a tenth of all. It would run out of
-# time, and turn a call that is known to have done nothing into one of which nobody knows.
+CONNECT_SECONDS = 2.0  # after this time another proxy is tried
+ATTEMPT_SECONDS = 30.0  # an attempt gets half of the time that is left, but at most this
+# No attempt begins with less time than this, or than a tenth of the timeout if that is less. It
+# would time out, and turn a call that is known to have failed into one whose outcome is unknown.
 ATTEMPT_MIN_SECONDS = 0.1
-WAIT_SECONDS = 50  # shorter than the patience of load balancers
+WAIT_SECONDS = 50  # this is below the usual idle timeout of load balancers
 STOP_SECONDS = 0.2  # how often a follower that waits checks whether it was closed
-PAUSE_MIN, PAUSE_MAX = 0.05, 1.0  # seconds between attempts, where no Retry-After says more
+PAUSE_MIN, PAUSE_MAX = 0.05, 1.0  # seconds between attempts, in addition to any Retry-After
 IDLE_SECONDS = 50.0  # proxies close connections that were idle for a minute
 IDLE_MAX = 16  # connections that are kept for each proxy
 TOKENS_MAX = 64  # session tokens in one request; more are merged first
 ANSWER_MAX = 256 * 1024 * 1024  # bytes
-NAMESPACES_SECONDS = 300.0  # after which their kinds and default levels are asked for again
+NAMESPACES_SECONDS = 300.0  # the namespaces' kinds and default levels are cached this long
 # These refusals may mean that the namespace was changed or removed, so the client asks sooner.
 OUTDATED = {"kind-mismatch", "idempotency-key-required", "namespace-not-found"}
-FOLLOWED_MAX = 10000  # keys with one prefix; new entries of a timeline
-# A follower of a timeline looks for late entries among so many, and so many seconds back.
+FOLLOWED_MAX = 10000  # a follower handles this many keys, or new entries of a timeline
+# A follower of a timeline looks this many entries, and seconds, back for entries that arrive late.
 LATE_ENTRIES, LATE_SECONDS = 50, 10
 PAGE = 1000  # keys, entries or elements
-BATCH_LINES, BATCH_BYTES = 256, 4 * 1024 * 1024  # of one request
+BATCH_LINES, BATCH_BYTES = 256, 4 * 1024 * 1024  # the limits of one batch request
 TRANSACTION_LINES = 16
-ELEMENTS_MAX, ELEMENT_BYTES = 256, 1024  # of one request; of one element
+ELEMENTS_MAX, ELEMENT_BYTES = 256, 1024  # elements in one request, and bytes in one element
 PIECE = 65536
 
 LEVELS = ("eventual", "session", "bounded", "quorum", "strong", "all")  # the weakest first
 BLIND_LEVELS = {"eventual", "session"}
 UNITS = {"ms": 1, "s": 1000, "m": 60000, "h": 3600000, "d": 86400000}
-# The longest of each, in milliseconds.
+# These are the longest durations allowed, in milliseconds.
 DURATIONS = {"within": 59999, "timeout": 60000, "max-stale": UNITS["d"], "ttl": 3653 * UNITS["d"]}
 # These parameters may follow the name of a level.
 PARAMETERS = {"r": "=[1-9][0-9]{0,2}", "w": "=[1-9][0-9]{0,2}", "dw": "=[0-9]{1,3}",
@@ -80,14 +80,14 @@ PARAMETERS = {"r": "=[1-9][0-9]{0,2}", "w": "=[1-9][0-9]{0,2}", "dw": "=[0-9]{1,
 
 # A retry may get past these statuses. 0 means that no proxy answered.
 PASSING = {0, 429, 500, 502, 503, 504}
-# Answers that decide a write with an Idempotency-Key for good, so earlier attempts did nothing.
+# These answers are final for a write with an Idempotency-Key, so earlier attempts did nothing.
 DECISIONS = {"precondition-failed", "counter-bound", "not-a-counter", "not-json", "value-too-large",
              "operation-fenced", "idempotency-key-reused"}
-# Faults of the request itself: the same call was refused before, too.
+# These errors are in the request itself, so any earlier attempt was refused too.
 MISTAKES = {"bad-query", "bad-key", "bad-consistency", "bad-header", "bad-body", "kind-mismatch",
             "key-too-long"}
 READS = {"get", "entries", "elements", "counter"}  # lines of a batch that change nothing
-REQUEST_ID = "quorate-"  # what the ids of this library's requests begin with
+REQUEST_ID = "quorate-"  # every Request-Id that this library sends begins with this
 
 Key = Union[str, bytes]
 OnReceipt = Optional[Callable[["Receipt"], object]]
@@ -106,10 +106,10 @@ class QuorateError(Exception):
     detail       what was wrong with this request
     remedy       what to do
     receipt      what the replicas have confirmed, if any were asked
-    etag         of the current value, if a condition was not met
+    etag         the ETag of the current value, if a condition was not met
     line         the line, counted from 1, for which a transaction was refused
-    operation    where a proxy tells what became of the write, if it is unknown
-    idempotency_key  of the write: give it to the same call to continue it, also in another process
+    operation    the path at which a proxy reports the outcome of the write, if it is unknown
+    idempotency_key  pass it to the same call to continue the write, also in another process
     """
 
     def __init__(self, slug: str, status: int, outcome: str, title: str, detail: str,
@@ -186,7 +186,7 @@ class Receipt:
 
     @property
     def fell_back(self) -> bool:
-        """Whether the answer has a weaker level than was asked for, as `else` allows."""
+        """Returns whether the answer has a weaker level than was asked for, as `else` allows."""
         return self.asked in LEVELS and self.level in LEVELS[:LEVELS.index(self.asked)]
 
     @classmethod
@@ -207,8 +207,8 @@ class Receipt:
 
 @dataclasses.dataclass(frozen=True)
 class Value:
-    """`ttl`: for how many more seconds the key has it; None: for good. `receipt`: of the read, or
-    of the page that had it."""
+    """A key's value. `ttl` is the number of seconds until it expires, or None if it never does.
+    `receipt` belongs to the read, or to the page of the listing that had the value."""
 
     value: bytes
     etag: str
@@ -232,7 +232,7 @@ class Entry(Value):
 
     @property
     def time(self) -> datetime.datetime:
-        """When it was appended, by the clock of the proxy."""
+        """Returns when the entry was appended, by the clock of the proxy."""
         return datetime.datetime.fromtimestamp(_seconds_of_id(self.id), datetime.timezone.utc)
 
 
@@ -255,7 +255,7 @@ class Change:
 @dataclasses.dataclass(frozen=True)
 class Changes:
     """A page of changes. Save `position` after handling them; it is None during the first listing.
-    `complete`: you have now seen every write that was on a quorum before the page was asked for."""
+    If it is `complete`, you have seen every write that was on a quorum before it was requested."""
 
     changes: List[Change]
     position: Optional[str]
@@ -263,8 +263,8 @@ class Changes:
 
 
 class Follower(Generator[_T, None, None]):
-    """Changes, for `for` and for `async for`. close() ends the loop, also from another thread, and
-    so does cancelling the task of an `async for`."""
+    """An iterator over changes, for both `for` and `async for`. close() ends the loop, also from
+    another thread, and so does cancelling the task of an `async for`."""
 
     def __init__(self, changes: Generator[_T, None, None], stop: threading.Event) -> None:
         self._changes, self._stop = changes, stop
@@ -284,7 +284,7 @@ class Follower(Generator[_T, None, None]):
         self._stop.set()
 
     async def __aiter__(self) -> AsyncIterator[_T]:
-        import asyncio  # slow to load, and most programs never get here
+        import asyncio  # imported late, because it is slow to load and rarely needed
         try:
             while True:
                 step = _in_thread(lambda: list(itertools.islice(self, 1)))
@@ -301,7 +301,7 @@ class _Stopped(Exception):
 
 
 class _NotSent(Exception):
-    """There was no connection. The cause is an OSError."""
+    """No connection could be made, so the request was not sent. The cause is an OSError."""
 
 
 @dataclasses.dataclass(frozen=True)
@@ -317,9 +317,9 @@ class _Answer:
 
 @dataclasses.dataclass(frozen=True)
 class _Request:
-    """`namespace`: of a request that takes a level and session tokens. `is_timed`: it takes a
-    timeout all the same. `wait`: for a change, in seconds. `is_for_token`: any answer with a
-    session token will do."""
+    """An HTTP request. `namespace` is set if it takes a level and session tokens, and `is_timed` if
+    it has no namespace but takes a timeout. It waits up to `wait` seconds for a change. With
+    `is_for_token`, any answer that carries a session token counts as success."""
 
     method: str
     path: str
@@ -334,8 +334,8 @@ class _Request:
     is_for_token: bool = False
 
     def attempt(self, left: float) -> Tuple[str, float]:
-        """The target of an attempt, and how long the proxy may be silent, if the call has `left`
-        seconds. Half of them are kept for another proxy, but `within` is not cut short."""
+        """Returns the path and query for one attempt, and how long to wait for the proxy. Half of
+        the `left` seconds are kept for another proxy, but `within` is not cut short."""
         query: Dict[str, Key] = {**self.query, **self.ask}
         within = int(self.ask.get("within", 0)) / 1000
         if within >= left:  # earlier attempts have waited already
@@ -354,11 +354,11 @@ class _Request:
 class _Call:
     """The state that all requests of one call share.
 
-    stop     of a follower, which tries for as long as it takes
+    stop     set to close a follower; a call that has this event retries without a time limit
     key      the Idempotency-Key of its write
     is_key_given  the caller has chosen it, and may have sent the write before
     is_once  the write must not be sent again if an attempt may have taken effect
-    doubt    the failure of such an attempt
+    doubt    the error of an earlier attempt that may have taken effect
     """
 
     def __init__(self, timeout: float, on_receipt: OnReceipt, key: object = None) -> None:
@@ -389,7 +389,7 @@ class _Call:
             raise _Stopped()
 
     def slices(self, seconds: float) -> Iterator[float]:
-        """The timeouts of waits that together take so long, and let a follower be closed."""
+        """Splits a wait into timeouts that are short enough to notice a follower's close()."""
         end = time.monotonic() + seconds
         while (left := min(end - time.monotonic(), self.left())) > 0:
             yield min(left, STOP_SECONDS) if self.stop else left
@@ -412,7 +412,8 @@ class _Call:
 
 
 class _Reader(io.RawIOBase):
-    """A socket for http.client, whose own timeout begins anew with every byte."""
+    """Wraps a socket for http.client, and enforces the call's deadline. A plain socket's timeout
+    would start again with every byte."""
 
     def __init__(self, sock: socket.socket, seconds: float, call: _Call) -> None:
         self._sock, self._seconds, self._call = sock, seconds, call
@@ -457,7 +458,8 @@ class _Proxy:
             return None
 
     def _addresses(self, seconds: float, call: _Call) -> Any:
-        """getaddrinfo() has no timeout, so it runs in a thread; one at a time."""
+        """Resolves the host name. getaddrinfo() has no timeout, so it runs in a thread, and
+        concurrent calls share one lookup."""
         place = (self._parts.hostname, self._parts.port or (443 if self._context else 80), 0,
                  socket.SOCK_STREAM)
         try:
@@ -504,7 +506,7 @@ class _Proxy:
 
     def exchange(self, request: _Request, left: float, headers: Dict[str, str],
                  call: _Call) -> _Answer:
-        """Raises _NotSent, OSError or HTTPException."""
+        """Sends a request and reads the answer. Raises _NotSent, OSError or HTTPException."""
         target, seconds = request.attempt(left)
         own_id = REQUEST_ID + os.urandom(8).hex()
         headers = {"Host": self._parts.netloc.encode("idna").decode(), "Request-Id": own_id,
@@ -513,8 +515,8 @@ class _Proxy:
             headers["Content-Length"] = str(len(request.body or b""))
         head = "".join([f"{request.method} {self._parts.path.rstrip('/')}{target} HTTP/1.1\r\n",
                         *(f"{name}: {value}\r\n" for name, value in headers.items()), "\r\n"])
-        # A connection that was idle may be closed at this moment. Then nobody can tell whether the
-        # request has arrived.
+        # A write that must not be repeated gets a new connection: the proxy may be closing an idle
+        # one right now, and then we could not tell whether the request arrived.
         sock = self._connection(request.is_write and call.is_once, seconds, call)
         is_kept = False
         try:
@@ -522,14 +524,15 @@ class _Proxy:
             try:
                 sock.sendall(head.encode("latin-1") + (request.body or b""))
             except (ConnectionError, ssl.SSLEOFError):
-                pass  # what is too large is refused before its end: the answer says so
+                pass  # the proxy refuses a large body before its end, and its answer says so
             reader: Any = _Reader(sock, seconds, call)
             with http.client.HTTPResponse(reader, method=request.method) as response:
                 response.begin()
-                if reader.has_ended:  # http.client takes that for the end of the head
+                # http.client mistakes a closed connection for the end of the headers
+                if reader.has_ended:
                     raise http.client.HTTPException("the answer ends within its head")
                 body = _read_body(response)
-            # A server in between may have put an id of its own there.
+            # A load balancer may replace the id, so only one from this library shows a mix-up.
             its_id = response.headers.get("Request-Id", "")
             if its_id != own_id and its_id.startswith(REQUEST_ID):
                 raise http.client.HTTPException("the answer belongs to another request")
@@ -544,7 +547,7 @@ class _Proxy:
 
 
 def _is_open(sock: socket.socket) -> bool:
-    """False if the proxy has ended an idle connection: a request on it would never arrive."""
+    """Returns False if the proxy has closed this idle connection."""
     try:
         sock.setblocking(False)
         sock.recv(1)
@@ -566,7 +569,7 @@ def _read_body(response: http.client.HTTPResponse) -> bytes:
 
 
 def _in_thread(function: Callable[..., _T], *arguments: Any) -> concurrent.futures.Future[_T]:
-    """In a thread of its own: a program would wait for those of a pool when it ends."""
+    """Runs a function in a daemon thread. A pool's threads would delay the program's exit."""
     future: concurrent.futures.Future[_T] = concurrent.futures.Future()
     future.set_running_or_notify_cancel()
 
@@ -580,8 +583,8 @@ def _in_thread(function: Callable[..., _T], *arguments: Any) -> concurrent.futur
 
 
 class _Line:
-    """A line of a batch on its way. `doubt`: the outcome of an attempt that may have taken
-    effect."""
+    """One line of a batch, across all attempts to send it. `doubt` is the outcome of an earlier
+    attempt that may have taken effect."""
 
     def __init__(self, line: Mapping[str, Any]) -> None:
         self.members = _packed(line)
@@ -604,7 +607,7 @@ class _Line:
             return _is_passing(answer["status"], slug)
         self.doubt = self.doubt or ("unknown" if is_sent_twice else None)
         if "idempotency-key" in self.members and not self.doubt and not self.is_key_given:
-            # As for a single write, in _run().
+            # These two cases are handled as _run() handles them for a single write.
             if slug == "history-lost":
                 del self.members["idempotency-key"]
                 self.is_once = True
@@ -622,7 +625,7 @@ class _Line:
 
 
 class Quorate:
-    """A cluster.
+    """A client of one cluster.
 
     urls     where proxies serve the API. Calls go to any one of them, and to the next if it fails
     token    for proxies with an access file: sent as "Authorization: Bearer TOKEN"
@@ -634,8 +637,8 @@ class Quorate:
 
     level       as in the HTTP reference, with its parameters or only those: "quorum", "w=2;dw=1",
                 "bounded;max-stale=2s", "strong;else=eventual;within=50ms", "eventual;w=2;sloppy"
-    snapshot    of a read, instead of a level: an id from take_snapshot()
-    timeout     instead of that of the object
+    snapshot    for a read, instead of a level: an id from take_snapshot()
+    timeout     overrides the client's timeout for this call
     on_receipt  a function that is given the Receipt of the answer; of each, if there are several
     """
 
@@ -654,7 +657,7 @@ class Quorate:
                 self._context.load_cert_chain(*cert)
         self._headers = _authorization(token)
         self._timeout = TIMEOUT if timeout is None else _timeout(timeout)
-        self._tokens: List[str] = []  # of the session; those of parallel requests stand beside
+        self._tokens: List[str] = []  # the session's tokens; parallel requests each add one
         self._lost_session: Optional[QuorateError] = None
         self._namespaces: Dict[str, Dict[str, Any]] = {}
         self._namespaces_end = 0.0
@@ -663,12 +666,13 @@ class Quorate:
         self._enter_process()
 
     def _enter_process(self) -> None:
-        """After fork() the connections are also those of the parent, and the lock may be held by a
-        thread that does not exist here."""
+        """Starts afresh after fork(): the connections are shared with the parent, and the lock may
+        be held by a thread that does not exist in the child."""
         if self._pid != os.getpid():
             self.close()
             self._proxies = [_Proxy(url, self._context) for url in self._urls]
-            self._current = random.randrange(len(self._urls))  # so that clients share the proxies
+            # this spreads clients over the proxies
+            self._current = random.randrange(len(self._urls))
             self._lock = threading.Lock()
             self._pid = os.getpid()
 
@@ -688,7 +692,7 @@ class Quorate:
     def get(self, namespace: str, key: Key, *, level: Optional[str] = None,
             snapshot: Optional[str] = None, timeout: Optional[float] = None,
             on_receipt: OnReceipt = None) -> Value:
-        """Raises NotFound if there is no value."""
+        """Returns a key's value, or raises NotFound if it has none."""
         request = _as_of(snapshot, _about("GET", "kv", namespace, key, level))
         return _value(self._read(request, self._begin(timeout, on_receipt), key))
 
@@ -697,9 +701,9 @@ class Quorate:
             if_match: Optional[str] = None, only_new: bool = False, level: Optional[str] = None,
             idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
             on_receipt: OnReceipt = None) -> str:
-        """Writes a value, and returns its ETag. `ttl`: after how many seconds it expires.
-        `if_match`: writes only if the current value has this ETag; `only_new`: only if there is no
-        value. Otherwise raises ConditionFailed."""
+        """Writes a value, and returns its ETag. The value expires after `ttl` seconds. With
+        `if_match` it is written only if the current value has this ETag, and with `only_new` only
+        if there is no value. Otherwise this raises ConditionFailed."""
         body, headers = _content(value, content_type)
         request = _about("PUT", "kv", namespace, key, level, query=_ttl(ttl), body=body,
                          headers={**headers, **_condition(if_match, only_new)})
@@ -709,7 +713,7 @@ class Quorate:
     def delete(self, namespace: str, key: Key, *, if_match: Optional[str] = None,
                level: Optional[str] = None, idempotency_key: Optional[str] = None,
                timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> None:
-        """Succeeds also if there is no value, unless `if_match` is given."""
+        """Deletes a key. This also succeeds if it has no value, unless `if_match` is given."""
         request = _about("DELETE", "kv", namespace, key, level, headers=_condition(if_match, False))
         self._write("delete", request, self._begin(timeout, on_receipt, idempotency_key), key)
 
@@ -730,8 +734,8 @@ class Quorate:
     def keys(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
              snapshot: Optional[str] = None, timeout: Optional[float] = None,
              on_receipt: OnReceipt = None) -> Iterator[str]:
-        """The keys that begin with the prefix. The timeout is for each page. Bytes that are not
-        UTF-8 become surrogates, as in names of files, and such a key can be used as it is."""
+        """Yields the keys that begin with the prefix. The timeout is for each page. Bytes that are
+        not UTF-8 become surrogates, as in file names, and such a key can be used as it is."""
         for _, _, page in self._pages(_as_of(snapshot, _listing(namespace, prefix, level)),
                                       self._begin(timeout, on_receipt)):
             yield from map(_key_of_row, page["keys"])
@@ -739,7 +743,7 @@ class Quorate:
     def items(self, namespace: str, prefix: Key = "", *, level: Optional[str] = None,
               snapshot: Optional[str] = None, timeout: Optional[float] = None,
               on_receipt: OnReceipt = None) -> Iterator[Tuple[str, Value]]:
-        """Keys that begin with the prefix, with their values, sorted. Otherwise like keys()."""
+        """Yields the keys that begin with the prefix, sorted, with their values. See keys()."""
         call = self._begin(timeout, on_receipt)
         listing = _as_of(snapshot, _listing(namespace, prefix, level, values="bytes"))
         for _, answer, page in self._pages(listing, call):
@@ -776,7 +780,7 @@ class Quorate:
             call.restart()
 
     def _find(self, request: _Request, call: _Call) -> Optional[Value]:
-        """A value that is too large for a page."""
+        """Fetches a value that was too large for its page. Returns None if it is gone."""
         call.restart()
         try:
             return _value(self._read(request, call))
@@ -785,7 +789,8 @@ class Quorate:
 
     def _pages(self, request: _Request, call: _Call, cursor: str = "cursor") \
             -> Iterator[Tuple[_Request, _Answer, Dict[str, Any]]]:
-        """`cursor`: the member of a page, and the parameter, that says where the next begins."""
+        """Yields each page of a listing. `cursor` names the page's member, and the query parameter,
+        that says where the next page begins."""
         while True:
             call.restart()
             answer = self._read(request, call)
@@ -849,7 +854,7 @@ class Quorate:
                     if value:
                         known[key] = value.etag
                         yield key, value
-                    # A write that is still under way may be listed and not be read yet.
+                    # A write that is still under way may be listed before it can be read.
                     is_complete = is_complete and value is not None and value.etag >= row["etag"]
                 if not is_complete:
                     call.sleep(PAUSE_MAX)
@@ -889,7 +894,8 @@ class Quorate:
         return self._follower(pages, on_receipt)
 
     def _existing(self, namespace: str, prefix: Key, call: _Call) -> Iterator[List[Dict[str, Any]]]:
-        """Yields what exists as pages of changes would name it. `found` saves a further read."""
+        """Lists all that exists, in the form of rows of the feed of changes. A row's `found` has
+        the entry or element itself, which saves reading it."""
         listing = _listing(namespace, prefix, "quorum")
         for _, _, page in self._pages(_listing(namespace, prefix, "quorum", values="bytes"), call):
             yield page["keys"]
@@ -968,7 +974,7 @@ class Quorate:
     def counter(self, namespace: str, name: Key, *, level: Optional[str] = None,
                 snapshot: Optional[str] = None, timeout: Optional[float] = None,
                 on_receipt: OnReceipt = None) -> int:
-        """The value of a counter; 0 if nothing was added yet."""
+        """Returns the value of a counter, or 0 if nothing was added yet."""
         request = _as_of(snapshot, _about("GET", "counters", namespace, name, level))
         try:
             return int(self._read(request, self._begin(timeout, on_receipt), name).json()["value"])
@@ -977,7 +983,7 @@ class Quorate:
 
     def delete_counter(self, namespace: str, name: Key, *, level: Optional[str] = None,
                        timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> int:
-        """Returns 1, or 0 if there was none. Later additions begin at 0."""
+        """Deletes a counter, so that it restarts at 0. Returns 1, or 0 if there was none."""
         return self._delete_all(_about("DELETE", "counters", namespace, name, level), name,
                                 self._begin(timeout, on_receipt))
 
@@ -988,8 +994,8 @@ class Quorate:
                entry_id: Optional[str] = None, level: Optional[str] = None,
                idempotency_key: Optional[str] = None, timeout: Optional[float] = None,
                on_receipt: OnReceipt = None) -> str:
-        """Appends an entry to a timeline once, and returns its id. `entry_id`: that of an entry
-        which is copied or restored, so that it keeps its time and place."""
+        """Appends an entry to a timeline once, and returns its id. To copy or restore an entry,
+        pass its `entry_id`, so that it keeps its time and place."""
         body, headers = _content(value, content_type)
         query = {} if entry_id is None else {"id": _entry_id("entry_id", entry_id)}
         request = _about("POST", "timelines", namespace, name, level,
@@ -1001,8 +1007,8 @@ class Quorate:
                 after: Optional[str] = None, limit: Optional[int] = None,
                 level: Optional[str] = None, snapshot: Optional[str] = None,
                 timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> Iterator[Entry]:
-        """The entries of a timeline, the newest first: all, or at most `limit`. `before`: only
-        those older than the entry with this id; `after`: newer. The timeout is for each page."""
+        """Yields a timeline's entries, the newest first, up to `limit`. `before` and `after` take
+        an entry's id, and select older or newer entries. The timeout is for each page."""
         query = {"limit": str(min(_limit(limit) or PAGE, PAGE)), "values": "bytes",
                  **_entry_ids(before=before, after=after)}
         request = _as_of(snapshot, _about("GET", "timelines", namespace, name, level, query=query))
@@ -1021,7 +1027,7 @@ class Quorate:
 
     def delete_entry(self, namespace: str, name: Key, id: str, *, level: Optional[str] = None,
                      timeout: Optional[float] = None, on_receipt: OnReceipt = None) -> None:
-        """Succeeds also if there is no such entry."""
+        """Deletes an entry of a timeline. This also succeeds if there is no such entry."""
         request = _about("DELETE", "timelines", namespace, name, level,
                          "/entries/" + _entry_id("id", id))
         self._write("delete-entry", request, self._begin(timeout, on_receipt), name)
@@ -1050,8 +1056,9 @@ class Quorate:
         first = "" if after is None else _entry_id("after", after)
 
         def changes(call: _Call) -> Generator[Entry, None, None]:
-            floor = first  # no entry at or below it is looked for
-            # The ids above it. Attempts of one append have different ones, with the same end.
+            floor = first  # entries with this id or a lower one are no longer looked for
+            # These are the ids above the floor, by their second half, which all attempts of one
+            # append share.
             seen: Dict[str, str] = {}
             while True:
                 tag, rows = "", []
@@ -1111,7 +1118,7 @@ class Quorate:
     def elements(self, namespace: str, name: Key, *, level: Optional[str] = None,
                  snapshot: Optional[str] = None, timeout: Optional[float] = None,
                  on_receipt: OnReceipt = None) -> Iterator[str]:
-        """The elements of a set. The timeout is for each page."""
+        """Yields the elements of a set. The timeout is for each page."""
         request = _about("GET", "sets", namespace, name, level, query={"limit": str(PAGE)})
         for _, _, page in self._pages(_as_of(snapshot, request), self._begin(timeout, on_receipt)):
             yield from page["elements"]
@@ -1132,7 +1139,7 @@ class Quorate:
         return str(self._read(request, self._begin(timeout, None)).json()["id"])
 
     def end_snapshot(self, snapshot_id: str, *, timeout: Optional[float] = None) -> None:
-        """Succeeds also if it has ended before."""
+        """Ends a snapshot. This also succeeds if it has already ended."""
         request = _Request("DELETE", "/v1/snapshots/" + _snapshot_id(snapshot_id), is_timed=True)
         self._read(request, self._begin(timeout, None))
 
@@ -1140,10 +1147,11 @@ class Quorate:
 
     def batch(self, lines: Iterable[Mapping[str, Any]], *, timeout: Optional[float] = None,
               on_receipt: OnReceipt = None) -> List[Dict[str, Any]]:
-        """Many requests in few: each line and each answer is an object as in the HTTP reference. A
-        `value` may also be bytes. Lines that fail for a moment are sent again, and take effect
-        once. Raises nothing for a line: its answer has `status`, `outcome` and `problem`. If the
-        outcome is unknown, the same line with the answer's `idempotency-key` continues it."""
+        """Sends many operations in a few requests. Lines and answers are objects as in the HTTP
+        reference; a `value` may also be bytes. Lines that fail for a moment are sent again, and
+        take effect once. A failed line raises nothing: its answer has `status`, `outcome` and
+        `problem`. If the outcome is unknown, the same line with the answer's `idempotency-key`
+        continues it."""
         all_lines = [_Line(line) for line in _several("lines", lines)]
         call = self._begin(timeout, on_receipt)
         call.is_key_given = any(line.is_key_given for line in all_lines)
@@ -1187,7 +1195,7 @@ class Quorate:
             pause = min(2 * pause, PAUSE_MAX)
 
     def _send_lines(self, lines: List[_Line], call: _Call) -> List[_Line]:
-        """Returns those that should be sent again."""
+        """Sends the lines as one batch, and returns those that should be sent again."""
         call.is_once, call.doubt = any(line.is_once for line in lines), None
         try:
             self._join_session(lines[0].namespace, lines[0].key, lines, call)
@@ -1221,7 +1229,7 @@ class Quorate:
         `get`, they show the values as of one moment.
 
         Sessions do not track transactions: to see one at once, read at level "strong"."""
-        # With one line too many the proxy refuses all.
+        # One line beyond the limit is enough to make the proxy refuse the transaction.
         ready = [_packed(line)
                  for line in itertools.islice(_several("lines", lines), TRANSACTION_LINES + 1)]
         request = _Request("POST", "/v1/batch", {"atomic": "1"},
@@ -1235,7 +1243,7 @@ class Quorate:
             try:
                 return _told(_lines_of(self._write("transaction", request, call), len(ready)), call)
             except NotApplied as error:
-                # A proxy of an earlier release has given it up, and that is final for its key.
+                # A proxy of an earlier release has aborted it, so a retry needs a new key.
                 if error.slug != "operation-fenced" or call.is_key_given or \
                         not call.has_time_after(PAUSE_MIN):
                     raise
@@ -1251,7 +1259,7 @@ class Quorate:
         return _Call(self._timeout if timeout is None else _timeout(timeout), on_receipt, key)
 
     def _read(self, request: _Request, call: _Call, key: Optional[Key] = None) -> _Answer:
-        """`key`: of a read that is a part of the session."""
+        """Runs a read, and reports its receipt. A read of a `key` joins the session first."""
         _check_within(request, call)
         try:
             if key:
@@ -1300,8 +1308,8 @@ class Quorate:
 
     def _needs_key(self, operation: str, namespace: str, ask: _Ask, has_condition: bool,
                    call: _Call) -> bool:
-        """Whether the write gets an Idempotency-Key. Where the last writer wins none is remembered,
-        and a write that has one cannot fall back to a weaker level."""
+        """Returns whether the write gets an Idempotency-Key. Last-writer-wins writes do not, since
+        the cluster would not remember it. Nor do writes that may fall back to a weaker level."""
         if "else" in ask or operation not in ("put", "delete", "append"):
             return "else" not in ask and operation in ("patch", "add", "transaction")
         known = self._namespace(namespace, call)
@@ -1318,7 +1326,7 @@ class Quorate:
         return ask.get("level", known["write"]) not in BLIND_LEVELS
 
     def _namespace(self, name: str, call: _Call) -> Dict[str, Any]:
-        """Its kind and default levels; empty if there is none, or none for this client."""
+        """Returns a namespace's settings, or {} if it does not exist or may not be read."""
         if time.monotonic() > self._namespaces_end or name not in self._namespaces:
             answer = self._run(_Request("GET", "/v1/namespaces"), call)
             self._namespaces = {one["name"]: one for one in answer.json()["namespaces"]}
@@ -1345,11 +1353,12 @@ class Quorate:
                 continue
             if request.is_write and call.key and not call.is_key_given and not call.doubt:
                 if error.slug == "history-lost" and request.namespace:
-                    # An eventual write has erased what the key remembers; nothing was sent before.
+                    # An eventual write has erased the record's idempotency history. No earlier
+                    # attempt took effect, so the write is sent once without a key.
                     call.key, call.is_once = None, True
                     continue
                 if error.slug == "quorum-unavailable" and request.path.endswith(":add"):
-                    call.key = _new_key()  # in kind crdt it picks the replica that has to count
+                    call.key = _new_key()  # in kind crdt, a new key may pick another replica
             if request.is_write and error.outcome != "not-applied":
                 state, answer = self._look_up(request, error, call)
                 if answer:
@@ -1380,7 +1389,7 @@ class Quorate:
             return error.outcome, None
         is_blind = path.rsplit("/", 1)[1].startswith("v")
         try:
-            # An operation tells only of the write quorum.
+            # The lookup only shows whether a write quorum has it, so it cannot confirm more.
             known = self._namespace(request.namespace, call)
             if request.ask.get("level", known.get("write")) == "all" or \
                     any(int(request.ask.get(name, 0)) > known.get("ws", 0) for name in ("w", "dw")):
@@ -1398,7 +1407,7 @@ class Quorate:
         return "applied", _Answer(204, headers, b"", answer.receipt)
 
     def _try(self, request: _Request, call: _Call) -> _Answer:
-        """One attempt, at the current proxy; after a failure another one is the current."""
+        """Makes one attempt at the current proxy, and moves on to the next if it is in trouble."""
         self._enter_process()
         tokens = self._session(call) if request.namespace else []
         headers = {**self._headers, **request.headers}
@@ -1432,7 +1441,8 @@ class Quorate:
     # The session
 
     def _session(self, call: _Call, count_max: int = TOKENS_MAX) -> List[str]:
-        """The tokens to send: together they stand for everything that the session has seen."""
+        """Returns the tokens to send, which together cover all that the session has seen. If there
+        are more than `count_max`, a proxy merges them first."""
         tokens = self._tokens
         while len(tokens) > count_max:
             some = tokens[:TOKENS_MAX]
@@ -1444,7 +1454,7 @@ class Quorate:
         return tokens
 
     def _learn(self, sent: List[str], got: List[str]) -> None:
-        """An answer's token covers those that were sent."""
+        """Replaces the tokens that were sent by those of the answer, which cover them."""
         if got:
             with self._lock:
                 kept = [one for one in self._tokens if one not in sent]
@@ -1452,8 +1462,8 @@ class Quorate:
 
     def _join_session(self, namespace: str, key: object, parts: Iterable[Union[_Request, _Line]],
                       call: _Call) -> None:
-        """Only with a token do answers bring the next one, so the first request is preceded by a
-        read that begins the session, and brings no value. It need not reach a replica."""
+        """Begins the session if it has no token yet, since only requests with a token get the next
+        one. The read that does so transfers no value, and need not reach a replica."""
         lost = self._lost_session
         if lost:
             self._namespace(namespace, call)
@@ -1479,9 +1489,9 @@ class Quorate:
                              part.ask.get("else", default.get(way + "_else")))
 
     def _end_session(self, error: QuorateError, parts: Iterable[Union[_Request, _Line]]) -> bool:
-        """The proxies do not accept its tokens any more, since they have another session_key than
-        before. Returns whether one of these relies on the session; else the next request that does
-        will fail, once."""
+        """Drops tokens that the proxies refuse because their session_key has changed. Returns
+        whether one of the `parts` relies on the session. If none does, the next request that relies
+        on it will fail, once."""
         self._tokens = []
         relies = any(map(self._relies_on_session, parts))
         self._lost_session = None if relies else error
@@ -1514,7 +1524,8 @@ def _url(url: object) -> urllib.parse.SplitResult:
 
 
 def _authorization(token: object) -> Dict[str, str]:
-    """Its errors do not show the token. One that was read from a file has a line end."""
+    """Returns the header for a token, which errors never show. It is stripped, because a token from
+    a file ends with a line break."""
     if token is None or token == "":
         return {}
     if not isinstance(token, str) or not re.fullmatch(r"[\w.~+/=-]+", token.strip(), re.ASCII):
@@ -1555,7 +1566,7 @@ def _limit(limit: object) -> Optional[int]:
 
 
 def _duration(name: str, text: str) -> str:
-    """In milliseconds."""
+    """Converts a duration such as "30s" to milliseconds, and checks its range."""
     match = re.fullmatch("([0-9]{1,18})(ms|s|m|h|d)" + ("" if name == "ttl" else "?"), text)
     milliseconds = int(match[1]) * UNITS[match[2] or "ms"] if match else 0
     if not 0 < milliseconds <= DURATIONS[name]:
@@ -1577,7 +1588,7 @@ def _ttl(ttl: Any) -> Dict[str, str]:
 
 
 def _ask(level: Optional[str]) -> _Ask:
-    """Whether the level suits the namespace and the request is for the proxy to judge."""
+    """Parses a level with its parameters. The proxy checks whether it suits the request."""
     if level is None:
         return {}
     parts = [part.strip() for part in _matching("level", level, "(?s).*", "a text").split(";")]
@@ -1616,7 +1627,7 @@ def _snapshot_id(value: object) -> str:
 
 
 def _as_of(snapshot: Optional[str], request: _Request) -> _Request:
-    """Whether it can have a level, too, is for the proxy to judge."""
+    """Adds the snapshot to a request. The proxy checks whether it conflicts with a level."""
     return request if snapshot is None else dataclasses.replace(
         request, ask={**request.ask, "snapshot": _snapshot_id(snapshot)})
 
@@ -1633,7 +1644,7 @@ def _element(element: object) -> str:
 
 
 def _several(name: str, values: Iterable[_T]) -> Iterable[_T]:
-    """A text would be taken for its characters, and a dict for its keys."""
+    """Refuses a text or a dict in place of a list: it would yield its characters or keys."""
     if isinstance(values, (str, bytes, Mapping)) or not isinstance(values, Iterable):
         raise TypeError(f"{name} is {_shown(values)}, it should be a list")
     return values
@@ -1643,7 +1654,8 @@ def _bytes(name: str, value: Any, errors: str = "surrogateescape") -> bytes:
     if isinstance(value, str):
         return value.encode("utf-8", errors)
     try:
-        return memoryview(value).tobytes()  # bytes() would make zeros of a number
+        # bytes(3) would give three zero bytes instead of an error
+        return memoryview(value).tobytes()
     except TypeError:
         raise TypeError(f"{name} is of type {type(value).__name__}, it should be text or "
                         "bytes") from None
@@ -1660,7 +1672,7 @@ def _path(kind: str, namespace: str) -> str:
 
 def _about(method: str, kind: str, namespace: str, key: Key, level: Optional[str], rest: str = "",
            **members: Any) -> _Request:
-    """A request about one key, counter, timeline or set. `rest`: of the path."""
+    """Builds a request for one key, counter, timeline or set. `rest` ends the path."""
     if not _quoted(key):
         raise ValueError("a key has at least one byte")
     return _Request(method, f"{_path(kind, namespace)}/{_quoted(key)}{rest}", namespace=namespace,
@@ -1674,7 +1686,7 @@ def _listing(namespace: str, prefix: Key, level: Optional[str], **query: str) ->
 
 
 def _content(value: object, content_type: Optional[str]) -> Tuple[bytes, Dict[str, str]]:
-    """The body and the headers for a value."""
+    """Returns the body and the headers for a value."""
     if content_type is None:
         content_type = "text/plain; charset=utf-8" if isinstance(value, str) else ""
     _matching("content_type", content_type, "[\t -~\x80-\xff]{0,255}", "like 'application/json'")
@@ -1693,7 +1705,7 @@ def _condition(if_match: Optional[str], only_new: object) -> Dict[str, str]:
 
 
 def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
-    """A line of a batch with its bytes as JSON can have them."""
+    """Returns a copy of a batch line in which bytes are encoded as base64."""
     if not isinstance(line, Mapping):
         raise TypeError(f"a line is {_shown(line)}, it should be a dict")
     ready = dict(line)
@@ -1704,7 +1716,7 @@ def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
             if twin in ready:
                 raise ValueError(f"a line has both {name} and {twin}")
             ready[twin] = base64.b64encode(ready.pop(name)).decode()
-    _json(ready)  # so that it fails before the lines in front of it are sent
+    _json(ready)  # an invalid line has to fail now, before earlier lines are sent
     return ready
 
 
@@ -1779,7 +1791,7 @@ def _told(answers: List[Dict[str, Any]], call: _Call) -> List[Dict[str, Any]]:
 
 
 def _is_done(answer: _Answer) -> bool:
-    """Whether a proxy has done what was asked. Another server at that URL may say so as well."""
+    """Returns whether a proxy reports success. The Request-Id rules out some other server."""
     return (answer.status == 304 or answer.status // 100 == 2) and "Request-Id" in answer.headers
 
 
@@ -1808,7 +1820,7 @@ def _error(problem: Mapping[str, Any], status: int, outcome: str) -> QuorateErro
 
 
 def _recast(error: QuorateError, outcome: str, more: str = "") -> QuorateError:
-    """The same failure with another outcome, and more detail."""
+    """Returns a copy of the error with another outcome, and with more detail."""
     other = _kind(outcome, error.slug)(error.slug, error.status, outcome, error.title,
                                        error.detail + more, error.remedy)
     vars(other).update(vars(error), outcome=outcome, detail=other.detail)
@@ -1828,7 +1840,7 @@ def _unreachable(url: str, error: Optional[BaseException], outcome: str) -> Quor
 
 
 def _failure(request: _Request, answer: _Answer) -> QuorateError:
-    """The exception for an answer that is not done."""
+    """Returns the exception for an answer that is not a success."""
     try:
         problem = answer.json()
         is_ours = problem["type"].startswith("/problems/") and "title" in problem

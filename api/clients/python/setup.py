@@ -1,4 +1,4 @@
-"""Installs the one file quorate.py as a package: type checkers heed the types of packages only."""
+"""Installs the one file quorate.py as a package, because type checkers only use packages' types."""
 import pathlib
 
 import setuptools

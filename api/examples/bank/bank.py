@@ -31,7 +31,7 @@ T = TypeVar("T")
 
 
 class Refused(Exception):
-    """The bank does not do this, and nothing has changed."""
+    """The bank has refused the request, and nothing has changed."""
 
 
 def insist(step: Callable[[], T]) -> T:
@@ -62,7 +62,7 @@ def check_name(name: str) -> str:
 
 
 def idempotency_key(payment: str) -> str:
-    """A key is short and ASCII, so other names are hashed. No name has the slash of a hash."""
+    """Keys should be short and ASCII, so other names are hashed. Only a hash has a slash."""
     if payment.isascii() and payment.isprintable() and len(payment) <= 255:
         return payment
     return "sha256/" + hashlib.sha256(payment.encode()).hexdigest()
@@ -139,13 +139,13 @@ class Bank:
         return insist(attempt)
 
     def _entries(self, prefix: str, snapshot: str) -> Iterator[Tuple[str, int, Document]]:
-        """The account of each, what it has added to it, and the payment."""
+        """Yields each statement line as its account, the amount added, and the payment."""
         for key, value in self.q.items(NAMESPACE, prefix, snapshot=snapshot):
             name, record = key.split("/")[1], value.json()
             yield name, record["amount"] * (1 if record["payee"] == name else -1), record
 
     def statement(self, name: str) -> Tuple[List[Tuple[str, int]], int]:
-        """The payments of an account with what each has added, and the balance that they make."""
+        """Returns an account's payments with their amounts, and the balance that they add up to."""
         def read(snapshot: str) -> Tuple[List[Tuple[str, int]], int]:
             balance = self.q.get(NAMESPACE, f"account/{name}", snapshot=snapshot).json()
             entries = self._entries(f"entry/{name}/", snapshot)

@@ -30,7 +30,7 @@ export class Feed {
         }
     }
 
-    // A post must outlast the loss of a node. The news of it need not, and soon nobody wants it.
+    // A post must survive the loss of a node. Its notification need not, and is soon stale.
     async post(user, text) {
         const id = await this.q.append(this.ns, `posts/${user}`, text, { level: 'quorum' });
         await this.q.append(this.ns, 'news', user, { level: 'quorum;else=eventual', ttl: '1m' });
@@ -113,7 +113,7 @@ export class Feed {
         return all;
     }
 
-    /* The document of each answer; none for a counter that nobody has added to. */
+    /* Returns the document of each answer. A counter that nobody has added to has none. */
     async #batch(lines) {
         const answers = await this.q.batch(lines.map((line) => ({ ns: this.ns, ...line })));
         const failed = answers.find(({ problem }) => problem && !/key-not-found$/.test(problem.type));

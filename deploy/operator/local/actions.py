@@ -13,12 +13,12 @@ from local.show import Show
 
 
 def perform(action: str, name: str, command: str) -> int:
-    """Returns the exit status. `command`: what the user has typed to call this program."""
+    """Returns the exit status. `command` is what the user typed to call this program."""
     spec.check_variables()
     folder = Folder(command)
     processes = Processes(folder)
     if action in ("start", "show"):
-        spec.read(folder)  # wrong settings leave no folder behind
+        spec.read(folder)  # check first, so that wrong settings leave no folder behind
         try:
             folder.path.mkdir(parents=True, exist_ok=True)
         except OSError as error:
@@ -36,7 +36,7 @@ def perform(action: str, name: str, command: str) -> int:
 
 
 def _take_turn(lock: IO[bytes], waits: bool) -> bool:
-    """One call at a time changes a cluster. Returns whether this is the one."""
+    """Takes the lock that lets only one command change the cluster. Returns whether it got it."""
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
     except BlockingIOError:
@@ -92,7 +92,7 @@ def _start(processes: Processes) -> None:
     for name in folder.names():
         processes.start(name)
     try:
-        processes.check_for_copies()  # one may have been started at the same time
+        processes.check_for_copies()  # a copy may have been started at the same time
     except Failure:
         for name in reversed(folder.names()):
             processes.stop(name)
@@ -107,7 +107,7 @@ def _stop(processes: Processes) -> None:
         processes.follow_map()
     except Failure:
         pass  # a map that cannot be read must not keep a cluster running
-    # Proxies first: they refuse nobody for want of nodes.
+    # Proxies stop first, so that no client is refused because the nodes are gone.
     for name in reversed(processes.folder.names()):
         processes.stop(name)
     print("stopped")
@@ -127,7 +127,8 @@ def _restart(processes: Processes, name: str) -> None:
     processes.stop(name)
     ports.check_stopped(processes, [name])
     processes.start(name)
-    # The others do without one that catches up, and it may wait for one that is stopped.
+    # A node that has to catch up is not waited for: the cluster works without it, and it may need a
+    # node that is stopped.
     lack = processes.await_start(name)
     if not lack:
         processes.await_links()
@@ -135,7 +136,7 @@ def _restart(processes: Processes, name: str) -> None:
 
 
 def _is_diverted() -> bool:
-    """Whether a plain curl would ask a proxy for the web for an address of this machine."""
+    """Returns whether the environment would make curl send local requests to a web proxy."""
     spared = (os.environ.get("no_proxy") or os.environ.get("NO_PROXY") or "").split(",")
     return any(map(os.environ.get, ("http_proxy", "all_proxy", "ALL_PROXY"))) and \
         spared != ["*"] and "127.0.0.1" not in spared

@@ -9,7 +9,7 @@ from typing import Any, Dict, List, Optional
 
 from client import Failure
 
-# deploy/ in the sources, and PREFIX/lib/quorate where it is installed or unpacked.
+# This is deploy/ in the sources, and PREFIX/lib/quorate in an installation.
 HOME = pathlib.Path(__file__).resolve().parents[2]
 IN_SOURCES = (HOME / "build-programs").exists()
 PROGRAMS = HOME.parent / "build/programs" if IN_SOURCES else HOME.parents[1] / "bin"
@@ -25,7 +25,7 @@ def default_path() -> pathlib.Path:
 
 
 def quoted(word: object) -> str:
-    """As a shell reads it back."""
+    """Quotes a word for a shell."""
     return shlex.quote(str(word))
 
 
@@ -35,7 +35,7 @@ def number_of(name: str) -> int:
 
 class Folder:
     def __init__(self, command: str) -> None:
-        """`command`: what the user has typed to call this program."""
+        """`command` is what the user typed to call this program."""
         data, programs = os.environ.get("QUORATE_DATA"), os.environ.get("QUORATE_BIN")
         self.path = pathlib.Path(data).resolve() if data else default_path()
         self.programs = pathlib.Path(programs).resolve() if programs else PROGRAMS
@@ -58,7 +58,7 @@ class Folder:
             return ""
 
     def write(self, file: str, text: str, mode: int = 0o666) -> None:
-        """All of it or nothing."""
+        """Replaces a file atomically."""
         new = self.path / f"{file}.new"
         new.unlink(missing_ok=True)
         with open(os.open(new, os.O_WRONLY | os.O_CREAT, mode), "wb") as stream:
@@ -85,11 +85,11 @@ class Folder:
             raise Failure(f"{self.path}/map.json is missing or is not JSON: {error}") from None
 
     def zones(self) -> List[str]:
-        """The zone of each node that has one."""
+        """Returns the zone of each node that has one."""
         return [node["zone"] for node in self.map()["nodes"] if node.get("zone")]
 
     def replica_of(self, name: str) -> str:
-        """By the map if the node's directory is lost."""
+        """Returns a node's replica id from its data directory or, if that is lost, the map."""
         found = re.findall(r"(?m)^replica (\w+)", self.read(f"{name}/IDENTITY"))
         found += [node["replica"] for node in self.map()["nodes"] if node["name"] == name]
         return found[0] if found else ""
@@ -102,7 +102,7 @@ class Folder:
         return bool(re.search(r"(?m)^access = ", self.read(f"{proxy}.conf")))
 
     def served_port(self, name: str) -> Optional[int]:
-        """A node's port for administration, a proxy's for clients."""
+        """Returns a node's admin port, or a proxy's port for clients."""
         if name.startswith("node"):
             return self.port(name, "admin")
         return self.port(name, "tls" if self.is_guarded(name) else "listen")
@@ -111,7 +111,7 @@ class Folder:
         return f"http{'s' if self.is_guarded() else ''}://127.0.0.1:{self.served_port(name)}"
 
     def curl(self, identity: str) -> str:
-        """How a command begins that asks as app or admin."""
+        """Returns the start of a curl command that authenticates as "app" or "admin"."""
         if not self.is_guarded():
             return "curl"
         return (f"curl --cacert {quoted(self.path / 'certificates/authority.pem')} "

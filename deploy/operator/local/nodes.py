@@ -29,7 +29,8 @@ def remove(processes: Processes, name: str) -> int:
 
 
 def _find_proxy(processes: Processes) -> str:
-    """One that is ready if possible. One that lacks nodes knows which, and says it."""
+    """Returns a running proxy, and prefers one that is ready. A proxy that is not ready can still
+    tell the user which nodes it lacks."""
     running = processes.running("proxy")
     if not running:
         raise Failure(f"no proxy is ready: {processes.folder.command} start")
@@ -37,7 +38,8 @@ def _find_proxy(processes: Processes) -> str:
 
 
 def _with_new_node(processes: Processes, arguments: Callable[[str], List[str]]) -> int:
-    """`arguments` gets NAME=ADDRESS of a node that runs, and waits to be added."""
+    """Starts a new node and runs the plan that adds it. `arguments` gets the node's NAME=ADDRESS,
+    and returns the command line of the plan."""
     folder, proxy, free = processes.folder, _find_proxy(processes), ports.free(processes)
     number = max(map(number_of, folder.names("node")), default=0) + 1
     while folder.has(f"node-{number}"):
@@ -54,7 +56,8 @@ def _with_new_node(processes: Processes, arguments: Callable[[str], List[str]]) 
         status = _operate(processes, proxy, arguments(f"{name}=127.0.0.1:{port}"))
         return status
     finally:
-        # A plan that has begun goes on, and may have given the node the only copy of something.
+        # A plan that has begun goes on, and the new node may already hold the only copy of some
+        # data.
         if status != 0 and folder.has(f"{name}.conf"):
             print(f"{name} stays: its plan may go on without this command", file=sys.stderr)
         elif status != 0:
@@ -62,13 +65,13 @@ def _with_new_node(processes: Processes, arguments: Callable[[str], List[str]]) 
 
 
 def _operate(processes: Processes, proxy: str, arguments: List[str]) -> int:
-    """Runs the command of a plan, and follows the map if it is certain what became of the plan."""
+    """Runs a command that changes the cluster, and updates map.json if the outcome is known."""
     folder, printed = processes.folder, False
     command = [sys.executable, str(HOME / "quorate"), "--url", folder.url(proxy)]
     if folder.is_guarded():
         command += ["--cacert", f"{folder.path}/certificates/authority.pem",
                     "--header", f"@{folder.path}/admin.header"]
-    # Ctrl-C is for that command alone, whose last words matter.
+    # Ctrl-C is left to the child, whose last message says what became of the plan.
     handler = signal.signal(signal.SIGINT, lambda *_: None)
     with tempfile.NamedTemporaryFile("r", dir=folder.path) as number:
         command += [arguments[0], "--plan-file", number.name, *arguments[1:]]

@@ -1,4 +1,4 @@
-"""Which ports a local cluster can have."""
+"""Finds free ports for a local cluster, and checks that its own are not taken."""
 import re
 import socket
 from typing import Dict, Iterator, List, Optional
@@ -9,7 +9,7 @@ from local.spec import Spec, variable
 
 
 def _is_taken(port: int) -> bool:
-    """By a listener, or by a connection that goes out from it: the kernel picks such ports."""
+    """A port can be taken by a listener, or as the local port of an outgoing connection."""
     with socket.socket() as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
@@ -22,14 +22,15 @@ def _is_taken(port: int) -> bool:
 
 
 def _of_proxies(spec: Spec) -> Dict[int, str]:
-    """With the variable that sets each."""
+    """Returns the proxies' ports, each with the environment variable that sets it."""
     firsts = {"QUORATE_PORT": spec.port, "QUORATE_TLS_PORT": spec.tls_port}
     return {first + number: name for name, first in firsts.items() if first
             for number in range(spec.proxies)}
 
 
 def check_proxies(processes: Processes, spec: Spec) -> None:
-    # A proxy that runs is stopped before its port is used for another.
+    # The ports of our own proxies count as free, because a proxy is stopped before its port is
+    # reused.
     ours = {processes.folder.port(name, setting) for name in processes.running("proxy")
             for setting in ("listen", "tls")}
     for port, name in _of_proxies(spec).items():
@@ -38,8 +39,8 @@ def check_proxies(processes: Processes, spec: Spec) -> None:
 
 
 def check_stopped(processes: Processes, names: List[str]) -> None:
-    """Checks the ports of those that are about to start. Another program on such a port would
-    answer in their place."""
+    """Checks the ports of the processes that are about to start. Another program on such a port
+    would answer in their place."""
     folder = processes.folder
     mapped = {node["name"]: node["port"] for node in folder.map()["nodes"]}
     for name in (name for name in names if not processes.pid(name)):
@@ -51,7 +52,7 @@ def check_stopped(processes: Processes, names: List[str]) -> None:
 
 
 def free(processes: Processes, spec: Optional[Spec] = None) -> Iterator[int]:
-    """For nodes. A port of a process that does not run now is not free."""
+    """Yields free ports for nodes. The ports of stopped processes stay reserved."""
     folder, first = processes.folder, variable("NODE_PORT", 7101)
     text = "".join(map(folder.read, ["map.json", *(f"{name}.conf" for name in folder.names())]))
     promised = {int(port) for port in re.findall(r'port"?(?: =|:) *([0-9]+)', text)}

@@ -15,7 +15,7 @@ from local.processes import Processes
 from local.spec import Spec
 
 NAMESPACES = {"default": "mixed", "bank": "cas", "social": "crdt"}
-TIMEOUT_MS = 5000  # a busy machine, or one with a slow disk, is no reason for a try to fail
+TIMEOUT_MS = 5000  # a busy machine or a slow disk should not make a trial fail
 CERTIFICATE_SECONDS_LEFT = 86400
 RIGHTS = {"admin": 'write = "*"; watch = true; operate = true;',
           "app": f"write = {json.dumps(list(NAMESPACES))};"}
@@ -36,7 +36,8 @@ def write_all(processes: Processes, spec: Spec) -> None:
 
 
 def check_place(folder: Folder) -> None:
-    """The settings of a copy name the files of the original until write_all() has run."""
+    """Fails if the folder was moved or copied, because its settings still name the original's files
+    until write_all() has run."""
     for name in folder.names():
         if not re.search(rf"(?m)^(data|map) = {re.escape(_path(folder, '')[:-1])}/",
                          folder.read(f"{name}.conf")):
@@ -53,12 +54,12 @@ def _call(what: str, *command: object) -> str:
 
 
 def _path(folder: Folder, file: str) -> str:
-    """As a file of settings has it."""
+    """Returns the path of a file in the folder, quoted for a settings file."""
     return '"' + str(folder.path / file).replace("\\", "\\\\").replace('"', '\\"') + '"'
 
 
 def _membership(folder: Folder, member: str) -> str:
-    """How a process of a guarded cluster proves to the others who it is."""
+    """Returns the setting with the certificate by which a process identifies itself to others."""
     certificate, key, authority = (_path(folder, f"certificates/{file}") for file in (
         f"{member}.pem", f"{member}.key", "authority.pem"))
     return (f'cluster : {{ tls = "only"; certificate = {certificate}; key = {key}; '
@@ -67,7 +68,7 @@ def _membership(folder: Folder, member: str) -> str:
 
 def _node_lines(folder: Folder, name: str, guard: bool, admin: Optional[int],
                 port: Optional[int] = None) -> List[str]:
-    """`port`: where it waits until the map names it."""
+    """Returns a node's settings. A node that is not in the map yet listens on `port`."""
     lines = [f"data = {_path(folder, name)};", f"map = {_path(folder, 'map.json')};",
              f'admin : {{ host = "127.0.0.1"; port = {admin}; }};']
     if port:
@@ -76,7 +77,7 @@ def _node_lines(folder: Folder, name: str, guard: bool, admin: Optional[int],
 
 
 def _proxy_lines(folder: Folder, name: str, spec: Spec) -> List[str]:
-    """A guarded proxy serves HTTPS alone, on the port that is HTTP's otherwise."""
+    """Returns a proxy's settings. With access control, HTTPS replaces HTTP on the same port."""
     lines, offset = [f"map = {_path(folder, 'map.json')};"], number_of(name) - 1
     if spec.guard:
         lines += ['listen : { host = "127.0.0.1"; plain = false; };',
@@ -96,7 +97,7 @@ def _write_settings(folder: Folder, name: str, lines: List[str]) -> None:
 
 
 def _init_node(folder: Folder, name: str, cluster: str) -> str:
-    """Returns its replica id."""
+    """Creates a node's data directory, and returns its replica id."""
     return _call(f"the data directory of {name}", folder.program(name), "--init", "--data",
                  folder.path / name, "--cluster", cluster)
 
@@ -107,10 +108,10 @@ def _create_cluster(folder: Folder, spec: Spec, free: Iterator[int]) -> None:
         raise Failure(f"{folder.path} has nodes that have run, but no map.json: put it back, or "
                       "stop the cluster and remove the directory to start over")
     names = [f"node-{number + 1}" for number in range(spec.nodes)]
-    for name in {*folder.names("node"), *names}:  # what an interrupted first start has left
+    for name in {*folder.names("node"), *names}:  # an interrupted first start may have left these
         shutil.rmtree(folder.path / name, ignore_errors=True)
         folder.remove(f"{name}.conf")
-    cluster, nodes = "a" + secrets.token_hex(8)[1:], []  # never 0
+    cluster, nodes = "a" + secrets.token_hex(8)[1:], []  # the "a" keeps the id from being 0
     for number, name in enumerate(names):
         zone = {"zone": string.ascii_lowercase[number % spec.zones]} if spec.zones else {}
         nodes.append({"name": name, "replica": _init_node(folder, name, cluster),
@@ -126,7 +127,7 @@ def _create_cluster(folder: Folder, spec: Spec, free: Iterator[int]) -> None:
 
 
 def create_node(folder: Folder, name: str, port: int, admin: int) -> None:
-    """One that the map does not have yet."""
+    """Creates the data directory and settings of a node that is not in the map yet."""
     guard = folder.is_guarded()
     if guard and not folder.has("certificates/authority.key"):
         raise Failure(f"{folder.path}/certificates has no authority.key to sign other nodes with: "
@@ -138,7 +139,7 @@ def create_node(folder: Folder, name: str, port: int, admin: int) -> None:
 
 
 def _update_nodes(processes: Processes, guard: bool) -> None:
-    """Their files name the folder, which may have been moved, and say whether links are guarded."""
+    """Rewrites the nodes' settings if the folder has moved, or TLS was turned on or off."""
     folder = processes.folder
     for name in folder.names("node"):
         has = folder.read(f"{name}.conf")
@@ -152,14 +153,14 @@ def _update_nodes(processes: Processes, guard: bool) -> None:
 
 
 def _update_proxies(processes: Processes, spec: Spec) -> None:
-    """Lines that a user has added stay as long as the others are right."""
+    """Rewrites a proxy's settings only if they are wrong, so that a user's additions are kept."""
     folder = processes.folder
     for name in (f"proxy-{number + 1}" for number in range(spec.proxies)):
         lines = _proxy_lines(folder, name, spec)
         if not set(lines) <= set(folder.read(f"{name}.conf").split("\n")) or \
                 (folder.port(name, "tls") and not spec.guard and not spec.tls_port):
             processes.stop(name)
-            # One loop each: proxies, nodes and clients share the cores of this machine.
+            # One event loop is enough, since all processes share the cores of this machine.
             _write_settings(folder, name, [lines[0], "loops = 1;", *lines[1:]])
     for name in folder.names("proxy"):
         if number_of(name) > spec.proxies:
@@ -197,7 +198,8 @@ def _make_member_certificates(folder: Folder) -> None:
 
 
 def _make_tokens(folder: Folder) -> None:
-    """A token goes into NAME.header, and nowhere else. The access file comes last."""
+    """Writes each token to NAME.header only. The access file comes last, so its presence shows that
+    all tokens exist."""
     if not folder.has("access.conf"):
         entries = []
         for name, rights in RIGHTS.items():

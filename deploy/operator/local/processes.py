@@ -1,4 +1,4 @@
-"""Starts and stops the processes of a local cluster, asks them, and waits for them."""
+"""Starts and stops the processes of a local cluster, sends them requests, and waits for them."""
 import contextlib
 import functools
 import http.client
@@ -17,7 +17,7 @@ from client import Failure
 from local.folder import Folder
 
 READY_SECONDS = 30
-CATCH_UP_SECONDS = 150  # of nodes whose data went back in time
+CATCH_UP_SECONDS = 150  # a node whose data was rolled back needs this long to catch up
 STOP_SECONDS = 20
 MOMENT_SECONDS = 5
 
@@ -32,7 +32,7 @@ class Answer(NamedTuple):
 
 
 def wait_until(condition: Callable[[], object], seconds: float) -> bool:
-    """Whether it came true in time."""
+    """Polls the condition, and returns whether it became true in time."""
     end = time.monotonic() + seconds
     while not condition():
         if time.monotonic() >= end:
@@ -63,7 +63,8 @@ def _folder_of(pid: int, name: str) -> Optional[pathlib.Path]:
 
 
 def _is_ending(pid: int) -> bool:
-    """A process loses its arguments before its last thread gives up ports and locks."""
+    """Returns whether a process is still exiting. Its command line disappears before its last
+    thread releases ports and locks."""
     try:
         state = pathlib.Path(f"/proc/{pid}/stat").read_bytes().rpartition(b")")[2].split()[0]
         threads = len(os.listdir(f"/proc/{pid}/task"))
@@ -116,15 +117,15 @@ class Processes:
         return [name for name in self.folder.names(kind) if self.pid(name)]
 
     def start(self, name: str) -> None:
-        """Leaves it alone if it runs, unless a build has replaced its program since."""
+        """Starts a process. One that runs is restarted only if its program has been replaced."""
         program, pid = self.folder.program(name), self.pid(name)
         with contextlib.suppress(OSError):
             if pid and program.samefile(f"/proc/{pid}/exe"):
                 return
         self.stop(name)
-        # Nodes would take it for a misspelt setting.
+        # A node would reject QUORATE_NODE_PORT as a misspelt setting.
         environment = {key: text for key, text in os.environ.items() if key != "QUORATE_NODE_PORT"}
-        # A proxy would take our questions for those of a load balancer, and wait for it to notice.
+        # A proxy would take our readiness checks for a load balancer's, and delay its shutdown.
         if name.startswith("proxy") and "stop_delay" not in self.folder.read(f"{name}.conf"):
             environment.setdefault("QUORATE_PROXY_STOP_DELAY", "0")
         # Each node would size its caches as if it had the machine to itself.
@@ -163,7 +164,7 @@ class Processes:
 
     def ask(self, name: str, path: str, method: str = "GET", body: Optional[str] = None,
             headers: Optional[Dict[str, str]] = None, timeout: float = 10) -> Answer:
-        """As the identity admin, whose token goes to the API alone."""
+        """Sends a request to a process. The admin's token is sent only to paths under /v1/."""
         headers, port = dict(headers or {}), self.folder.served_port(name)
         connection = http.client.HTTPConnection("127.0.0.1", port, timeout)
         try:
@@ -222,8 +223,8 @@ class Processes:
                     raise self.failure(name, "is not ready")
 
     def await_links(self) -> None:
-        """Proxies reach a node again a moment after it is back. With too few nodes they never do,
-        so this is no failure."""
+        """Gives the proxies a moment to reconnect to restarted nodes. With too few nodes they never
+        succeed, so a timeout is not an error."""
         level = "all" if self.running("node") == self.folder.names("node") else "strong"
         paths = [f"/v1/kv/default/quickstart-{number}?level={level}" for number in range(1, 9)]
         wait_until(lambda: all(self.ask(proxy, path, timeout=2).status // 100 in (2, 4)
@@ -235,10 +236,10 @@ class Processes:
         return Failure(f"{name} {what}\n--- the end of {self.folder.path}/{name}.log:\n{log}")
 
     def follow_map(self, epoch: int = 0) -> bool:
-        """Keeps the map that is in force, and forgets the nodes that it does not have: some were
-        not added, others were removed while nobody waited. A proxy that is slow or has just started
-        may have an old map, which lacks nodes that run: one counts only if it is as new as the kept
-        map and as `epoch`. Returns whether a proxy had such a map."""
+        """Saves the cluster's current map, and stops and forgets the nodes that are not in it,
+        because they were never added or have been removed. A proxy's map counts only if it is at
+        least as new as the saved one and as `epoch`, since an old map may lack running nodes.
+        Returns whether a proxy had such a map."""
         for proxy in self.running("proxy") if self.folder.has("map.json") else []:
             answer = self.ask(proxy, "/v1/cluster/map", timeout=5)
             found = json.loads(answer.body) if answer.status == 200 else None

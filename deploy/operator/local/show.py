@@ -1,5 +1,5 @@
-"""The demonstration: requests at several levels, a bank, and a node that is killed. Each request
-is printed as the command of curl that sends it, and each answer is checked."""
+"""Demonstrates requests at several levels, a bank, and the death of a node. Each request is printed
+as a curl command, and each response is checked."""
 import concurrent.futures
 import re
 import signal
@@ -56,7 +56,8 @@ class Show:
         return answer
 
     def show(self, status: int, path: str, put: str = "", post: str = "", key: str = "") -> None:
-        """A read, or a write of the value `put`, or of the document `post` with `key`."""
+        """Prints, sends and checks a request: a PUT of `put`, a POST of `post`, or else a GET.
+        `key` is its Idempotency-Key."""
         words, headers = [], {}
         if key:
             headers["Idempotency-Key"] = f'"{key}"'
@@ -88,7 +89,8 @@ class Show:
         self.show(200, f"{WALL}?level=eventual")
 
     def withdrawals(self, victims: List[str]) -> None:
-        """Two that have read the same balance. One must win, also if nodes die in between."""
+        """Runs two withdrawals that have read the same balance. Exactly one must succeed, even if
+        the `victims` are killed meanwhile."""
         self.expect(204, self.ask(ALICE, "PUT", "100"))
         tag = self.expect(200, self.ask(ALICE)).headers["etag"]
         proxies = dict(zip(("30", "40"), self.folder.names("proxy") * 2))
@@ -113,7 +115,7 @@ class Show:
     def counter(self) -> None:
         say("A counter needs no reading first: take 50, not below 0, and once however often it is "
             "sent.")
-        # Bob begins anew in each show, and writes a new cheque.
+        # Bob's account and the Idempotency-Key are new in each run, so that the results repeat.
         self.ask("/v1/kv/bank/bob", "DELETE")
         path, cheque = "/v1/counters/bank/bob:add", f"cheque-{time.time_ns() // 1000000}"
         self.show(200, path, post='{"by":100}')
@@ -122,8 +124,8 @@ class Show:
         self.show(412, path, post='{"by":-60,"min":0}')
 
     def choose_victims(self) -> List[str]:
-        """All of zone b if each key has its other replicas elsewhere. Otherwise the second node, or
-        another one if that does not have the greeting: more than three nodes share the keys."""
+        """Returns the nodes to kill: all of zone b if there are three or more zones. Otherwise it
+        is one node that has a replica of the greeting, preferably the second."""
         names = self.folder.names("node")
         zone = [node["name"] for node in self.folder.map()["nodes"]
                 if node.get("zone") == "b" and node["name"] in names]

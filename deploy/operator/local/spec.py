@@ -16,11 +16,11 @@ class Spec(NamedTuple):
     zones: int
     proxies: int
     port: int
-    tls_port: int  # 0: none
+    tls_port: int  # 0 means no HTTPS
 
 
 def variable(name: str, otherwise: int) -> int:
-    """A blank variable says nothing."""
+    """Returns the number in QUORATE_`name`, or `otherwise` if that is unset or empty."""
     text = os.environ.get(f"QUORATE_{name}")
     if not text:
         return otherwise
