@@ -3,8 +3,8 @@
 #include "quorate/base.h"
 
 #define MIB (UINT64_C(1) << 20)
-/* With its smallest caches a node needs this much. Of what it may use beyond that, the caches get a
- * quarter: the kernel keeps the tables in the rest, and three nodes on one machine still fit. */
+/* A node needs this much memory with its smallest caches. The caches get a quarter of any memory
+ * beyond that. The kernel caches tables in the rest, and three nodes still fit on one machine. */
 #define MEMORY_LEAST (512 * MIB)
 #define CACHE_LEAST (64 * MIB)
 #define RECORD_CACHE_SHARE 6u

@@ -20,7 +20,7 @@ struct quo_load {
     bool is_vacancy; /* This is not a real node: it stands in for a new position in the lists. */
     /* The rest is for quo_balance. It sets `held` to the number of replicas that the node should
      * have, and `least` and `most` to the range that counts as its share. */
-    uint64_t share; /* In fractions of a partition (PARTS in shares.c). */
+    uint64_t share; /* Its unit is a fraction of a partition (PARTS in shares.c). */
     uint64_t size;  /* Proportional to the share; used to compare nodes. */
     uint32_t held, least, most;
     uint32_t gives, takes;

@@ -19,7 +19,7 @@ uint64_t quo_server_unequal_us(const struct quo_server *server);
  * not been compared since both nodes came up. */
 uint32_t quo_server_differing(const struct quo_server *server);
 
-/* In how many partitions this node may lack what it missed while it was away
+/* Returns in how many partitions this node may still lack writes that it missed while it was away
  * (antientropy/behind.h). */
 uint32_t quo_server_behind(const struct quo_server *server);
 

@@ -121,10 +121,10 @@ struct quo_replica_verdict {
 struct quo_replica_verdict quo_replica_query(const struct quo_replica_view *view,
                                              uint32_t value_max);
 
-/* What binds a replica that does not vote (api/protocol/catching-up.md, "Boots"): only other nodes
- * write to it, copies of what some replica holds, and no promise counts any more when it votes
- * again. So promises are no reason to refuse one, nor is a gate, and a record that others have
- * dropped can go. */
+/* Returns the view by which a replica that does not vote judges writes
+ * (api/protocol/catching-up.md, "Boots"). It only receives copies from other nodes, and its
+ * promises will no longer count when it votes again. So neither a promise nor a gate refuses a
+ * write, and any record that the others have dropped may be dropped here. */
 struct quo_replica_view quo_replica_unbound(const struct quo_replica_view *view);
 
 /* Whether a STORE may bring this record: made by a blind write, with no past of its own. What a

@@ -44,7 +44,7 @@ bool quo_horizon_is_far(const struct quo_server *server)
     return quo_version_ms(horizon) > quo_wall_ms(server->env) + QUO_SKEW_MAX_MS;
 }
 
-/* What is promised */
+/* Promising */
 
 static struct quo_version horizon_version(uint64_t hlc)
 {

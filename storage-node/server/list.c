@@ -307,7 +307,7 @@ static bool begin_list(struct quo_server *server, uint64_t peer, uint64_t id,
     list->snapshot = snapshot;
     list->expires_us =
         quo_mono_us(server->env) + find_patience_ms(message->entries) * UINT64_C(1000);
-    list->judged_at = UINT64_MAX; /* never */
+    list->judged_at = UINT64_MAX; /* not checked yet */
     list->entries = find_beside(message->entries, server->replica);
     list->ns = message->ns;
     list->kind = message->kind;

@@ -9,12 +9,12 @@
 #include "storage-node/server/internal.h"
 
 #define SPANS_MAX 256u
-#define BYTES_MAX (8u << 20)      /* for the keys of all spans */
-#define SPAN_BYTES_MAX (2u << 20) /* for those of one */
+#define BYTES_MAX (8u << 20)      /* the memory for the keys of all spans */
+#define SPAN_BYTES_MAX (2u << 20) /* the memory for the keys of one span */
 #define PLACE_HASHES 1021u
 #define LOG_MAX 4096u       /* a read learns nothing if more writes than this overtake it */
 #define SKIPS_PER_LOOKUP 4u /* looking a key up costs about as much as skipping this many */
-#define SPARE_KEYS 64u      /* a read gets these too, in case some of its keys are gone */
+#define SPARE_KEYS 64u      /* a read gets this many extra keys, in case some are gone */
 
 struct key {
     uint64_t gone_ms; /* the key is not live for a reader whose clock has reached this */

@@ -23,7 +23,8 @@ void quo_overload_init(struct quo_server *server, const struct quo_server_option
 bool quo_overload_defers(struct quo_server *server, uint64_t peer, const struct quo_frame *frame);
 /* Handles the requests whose turn has come, and refuses those that have waited too long. */
 void quo_overload_run(struct quo_server *server);
-/* Drops the reads and scans of a peer that has gone. Its writes still spare a repair. */
+/* Drops the reads and scans of a peer that has disconnected. Its writes stay, because applying them
+ * saves a repair later. */
 void quo_overload_abandon(struct quo_server *server, uint64_t peer);
 uint64_t quo_overload_deadline(const struct quo_server *server);
 void quo_overload_free(struct quo_server *server);

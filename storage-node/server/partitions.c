@@ -7,7 +7,7 @@ bool quo_partition_votes(const struct quo_server *server, const struct quo_data_
     const struct quo_doubts *doubts = &server->doubts;
     if (partition->has_leftovers)
         return false;
-    /* An addition on top of an older slot would replace the newer copies of it for good. */
+    /* An addition to an outdated slot would overwrite its newer copies on other replicas. */
     const bool knows_slot = request->op != QUO_OP_SLOT || !doubts->has_unheard;
     const bool votes =
         !doubts->asks && !doubts->has_twin && knows_slot && !partition->has_forgotten;

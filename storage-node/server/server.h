@@ -59,12 +59,12 @@ struct quo_server_options {
     uint32_t heal_after_ms;     /* 0: QUO_HEAL_AFTER_MS */
     uint64_t delete_grace_ms;   /* 0: QUO_DELETE_GRACE_MS */
     uint64_t collect_every_ms;  /* 0: QUO_COLLECT_EVERY_MS */
-    /* What stands beside the store; borrowed for the call. NULL, or no mesh: boots are not
-     * numbered, and the store is taken to hold all that was ever acknowledged. */
+    /* The mark that was found beside the store, borrowed for the call. Without it, or without a
+     * mesh, boots are not numbered, and the store is assumed to hold every acknowledged write. */
     const struct quo_mark *mark;
-    bool accepts_loss;  /* what was forgotten need not be got back: the operator's word */
-    bool keeps_changes; /* It keeps a list of changes. */
-    /* Whether a connection of the transport was made by a node. NULL: none was. */
+    bool accepts_loss;  /* the operator lets the node vote without recovering what it forgot */
+    bool keeps_changes; /* the node keeps a list of changes */
+    /* Returns whether a connection was opened by a node. If this is NULL, none was. */
     bool (*is_node)(struct quo_transport *transport, uint64_t peer);
     /* The newest QUO_PROTOCOL_... that all connected proxies and nodes know (net.h). NULL: they
      * know all. */

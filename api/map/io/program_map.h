@@ -22,7 +22,7 @@ struct quo_map_offer {
     const struct quo_map_snapshot *map;
     const char *from;      /* The source, for the log. */
     const char *objection; /* This program's reason to refuse it, or NULL. */
-    bool in_force;         /* As for quo_map_may_follow. */
+    bool in_force;         /* This is passed on to quo_map_may_follow. */
 };
 /* Returns whether an event loop with the map `own`, whose newest snapshot is `current`, adopts the
  * offered map. If not, the reason is logged, unless the two maps are equal. */

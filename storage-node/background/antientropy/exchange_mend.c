@@ -60,7 +60,8 @@ bool quo_mend_await_proxy(struct quo_server *server, struct quo_question *questi
     return false;
 }
 
-/* An answer that was meant for this node before a restart must end no other kind of question. */
+/* A late answer to this node's previous process may have the id of a new question. It is ignored
+ * unless that id belongs to a MEND. */
 void quo_handle_mended(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
 {
     (void)peer;
@@ -182,7 +183,7 @@ static bool send_acc(struct quo_copying *copying, const struct quo_namespace *ns
                               &message);
 }
 
-/* Whether the other node may be of a release that does not know such a record. */
+/* Returns whether the other node may run a release that does not know such a record. */
 static bool may_be_unknown(const struct quo_server *server, struct quo_slice record)
 {
     struct quo_version version;

@@ -7,7 +7,8 @@
 #define SUMS_IN_A_ROUND 4u
 /* A partition that was found equal is skipped for a round divided by this. */
 #define ROUND_PART 2u
-/* With fewer shared partitions, sums cost more than they save, and are tried again much later. */
+/* Sums do not pay off for peers that share fewer partitions than SHARED_MIN. Such a peer is looked
+ * at again only after MUCH_LATER times the usual interval. */
 #define SHARED_MIN 4u
 #define MUCH_LATER 60u
 
@@ -15,9 +16,9 @@ _Static_assert(QUO_SUMS_SIZE == 8 * 64, "one bit of a word for each sum");
 
 struct sums {
     uint64_t of[64]; /* partition i is in sum i % 64 */
-    uint64_t known;  /* bit i: sum i is that of trees that can be compared */
+    uint64_t known;  /* bit i is set if all trees in sum i can be compared */
     uint64_t entries;
-    uint32_t shared; /* partitions */
+    uint32_t shared; /* the number of partitions that both nodes hold */
 };
 
 static bool is_comparable(const struct quo_server *server, uint32_t partition)
@@ -128,7 +129,7 @@ static void on_sums(struct quo_server *server, struct quo_question *question,
     if (equal == 0)
         return;
     note_equal(server, peer->replica, equal, peer->sums_us);
-    /* The peer has no other way to know. */
+    /* Only this node has compared the sums, so it tells the peer which were equal. */
     const struct quo_msg_alike message = {.replica = server->replica,
                                           .entries = ours.entries,
                                           .equal = equal,
@@ -156,7 +157,7 @@ void quo_handle_sums(struct quo_server *server, uint64_t peer, uint64_t id, stru
     uint8_t bytes[QUO_SUMS_SIZE];
     if (server->background->exchanges == NULL || !server->serving ||
         quo_msg_sums_decode(body, &asked) != QUO_OK)
-        return; /* nobody waits */
+        return; /* the asker does not wait for an answer */
     const uint64_t now_us = quo_mono_us(server->env);
     const struct sums sums = add_up(server, asked.replica);
     for (uint32_t i = 0; i < 64; i++)
@@ -175,7 +176,7 @@ void quo_handle_alike(struct quo_server *server, uint64_t peer, uint64_t id, str
         quo_msg_alike_decode(body, &told) != QUO_OK || told.replica == server->replica ||
         quo_exchanges_peer(server, told.replica) < 0 || told.since_us > quo_mono_us(server->env))
         return;
-    /* Entries may have changed since. */
+    /* The result counts only if no partition's entry has changed since the sums were taken. */
     if (add_up(server, told.replica).entries == told.entries)
         note_equal(server, told.replica, told.equal, told.since_us);
 }

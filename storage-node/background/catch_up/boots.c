@@ -3,7 +3,7 @@
 #include "storage-node/background/internal.h"
 
 #define MS UINT64_C(1000)
-#define AGAIN_US (500u * MS) /* after an answer that settles nothing */
+#define AGAIN_US (500u * MS) /* the pause before asking again after an inconclusive answer */
 #define ANSWER_US (5000u * MS)
 
 static bool is_self(const struct quo_server *server, uint32_t peer)

@@ -15,8 +15,8 @@
 #include "storage-node/server/server.h"
 #include "storage-node/server/tasks.h"
 
-#define QUO_HEAL_AFTER_MS 65000u   /* from finding damage to asking others what was lost */
-#define QUO_HEAL_PAUSE_US 2000000u /* before a postponed hole is tried again */
+#define QUO_HEAL_AFTER_MS 65000u   /* the time between finding damage and healing it */
+#define QUO_HEAL_PAUSE_US 2000000u /* the pause before a postponed hole is tried again */
 
 _Static_assert(QUO_HEAL_AFTER_MS >= QUO_TIMEOUT_MAX_MS + QUO_SKEW_MAX_MS,
                "no operation outlives the wait");
@@ -24,8 +24,8 @@ _Static_assert(QUO_HEAL_AFTER_MS >= QUO_TIMEOUT_MAX_MS + QUO_SKEW_MAX_MS,
 struct quo_healing {
     struct quo_server *server;
     struct quo_hole_watcher watcher;
-    uint64_t after_us;   /* from finding a hole to healing it */
-    struct quo_lost *of; /* being healed; NULL: none */
+    uint64_t after_us;   /* the time between finding a hole and healing it */
+    struct quo_lost *of; /* the hole that is being healed, or NULL */
     struct quo_copy copy;
     bool incomplete; /* some of the page has to be done again */
 };

@@ -17,15 +17,15 @@
 #define QUO_MISSED_WINDOW 64u            /* records in flight for each partition */
 #define QUO_MISSED_WINDOW_BYTES 262144u  /* their bytes; the first may be larger */
 #define QUO_MISSED_ANSWERS_MAX 16u       /* answers that a node prepares at once */
-#define QUO_RECENT_BYTES (8u << 20)      /* for recent keys, in all partitions... */
-#define QUO_RECENT_PARTITION_BYTES 8192u /* ...and in one */
+#define QUO_RECENT_BYTES (8u << 20)      /* memory for the recent keys of all partitions */
+#define QUO_RECENT_PARTITION_BYTES 8192u /* the most that one partition gets of it */
 
 /* A key in the answer to MISSED, or among the recent ones:
  * be16 length | storage key | be32 bytes of the record | u8 1 and the record, or u8 0 */
 struct quo_missed_item {
     struct quo_slice key;
     uint32_t size;
-    struct quo_slice record; /* empty: it has to be asked for */
+    struct quo_slice record; /* empty if the record has to be fetched separately */
 };
 #define QUO_MISSED_ITEM_OVERHEAD 7u
 
@@ -33,7 +33,7 @@ struct quo_missed_item {
 struct quo_missed_slot {
     struct quo_question question; /* QUERY, MEND, or a write of this node to itself */
     struct quo_missed_lane *lane;
-    struct quo_missed_item item; /* in the lane's page */
+    struct quo_missed_item item; /* points into the lane's page */
     struct quo_version version;  /* The version that is being written. */
 };
 
@@ -45,16 +45,16 @@ struct quo_missed_lane {
     uint8_t asked;                /* Replicas asked, including the current one. */
     uint32_t peer;                /* The replica that is being asked. */
     bool differs;                 /* Its tree's root differs from ours. */
-    bool more;                    /* it has to be asked again */
+    bool more;                    /* The replica has more pages. */
     bool is_served;               /* A replica has sent its last page. */
     uint64_t wake_us;             /* The earliest time for the next request. */
     struct quo_question question; /* MISSED */
     uint8_t after[QUO_STORAGE_KEY_MAX];
     size_t after_len;
-    uint8_t *page; /* items */
+    uint8_t *page; /* the encoded items of the current answer */
     size_t len, at;
     struct quo_missed_slot slots[QUO_MISSED_WINDOW];
-    uint32_t slot_count; /* under way */
+    uint32_t slot_count; /* the number of slots in use */
     size_t slot_bytes;
 };
 
@@ -66,7 +66,7 @@ struct quo_missed {
     struct quo_missed_lane lanes[QUO_MISSED_LANES];
     uint64_t fill_us; /* When the partition that was last given to quo_missed_fill may begin. */
 
-    struct quo_missed_answer *answers; /* under way */
+    struct quo_missed_answer *answers; /* the answers that are being prepared */
     uint32_t answer_count;
 
     uint8_t *recent;       /* for each partition `recent_room` bytes of items, the oldest first */

@@ -58,7 +58,7 @@ static void note_key(struct quo_missed *missed, const struct quo_missed_item *it
     struct quo_missed_item oldest;
     if (size > room / 2)
         return;
-    /* One busy key does not push all others out. */
+    /* A key that repeats the last one is not added, so that a busy key cannot evict all others. */
     if (len >= size && quo_get_u16(keys + len - size) == item->key.len &&
         memcmp(keys + len - size + 2, item->key.data, item->key.len) == 0)
         return;

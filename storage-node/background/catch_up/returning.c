@@ -4,7 +4,7 @@
 
 #define MS UINT64_C(1000)
 #define LOOK_US (100u * MS)
-#define IDLE_US (1000u * MS) /* when nothing could be done */
+#define IDLE_US (1000u * MS) /* the pause after a check that could do nothing */
 
 bool quo_returning_is_due(const struct quo_server *server, uint32_t partition)
 {
@@ -58,7 +58,7 @@ void quo_returning_forget(struct quo_server *server, uint32_t partition)
         v->store_us = 0;
 }
 
-/* Votes if nothing is missing any more. */
+/* Lets the partition vote again if it has caught up with all other replicas. */
 static void vote(struct quo_server *server, uint32_t partition)
 {
     if (!quo_return_is_over(&server->background->voting->returning[partition].caught,
@@ -90,7 +90,8 @@ void quo_returning_caught_up(struct quo_server *server, uint32_t partition,
 
 /* Looking for what is missing */
 
-/* Returns whether something was asked for. */
+/* Requests the comparisons and floors that the partition still needs. Returns whether it made any
+ * request. */
 static bool compare_with_all(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;

@@ -7,12 +7,14 @@
 
 #define NOTE "changes"
 #define ENTRY_MAX (64u * 1024)
-#define NOTE_EVERY 65536u            /* lines; a start reads the list from the noted one on */
-#define LOST_MAX (UINT64_C(1) << 20) /* more lines than can follow the noted one */
+/* the interval, in lines, at which META records the end of the list; a start reads from there */
+#define NOTE_EVERY 65536u
+/* more lines than this cannot follow the one that META records */
+#define LOST_MAX (UINT64_C(1) << 20)
 #define CLAIM_TAIL (1u + sizeof(struct quo_opid)) /* bytes of a claim's key after the name */
 #define CLAIM_MARK 2u
 
-/* The due mark will be the next line, and a snapshot's tail has to include it. */
+/* A pending mark counts as the next line, because a snapshot's tail has to include it. */
 static void publish_end(struct quo_server *server)
 {
     const struct quo_changes *changes = &server->background->changes;
@@ -250,7 +252,8 @@ static enum quo_status open_changes(struct quo_server *server,
         return QUO_NO_MEMORY;
     changes->boot = (uint32_t)quo_random(server->env);
     changes->must_note = true;
-    (void)quo_tasks_read(server, NOTE, visit_note, &note); /* Without the note there is a break. */
+    /* If META cannot be read, the list gets a break. */
+    (void)quo_tasks_read(server, NOTE, visit_note, &note);
     if (!find_end(server, note.line) || !was_kept(server, &note) || options->accepts_loss)
         quo_changes_mark(server, QUO_LINE_BREAK);
     changes->committed = changes->stored.number;

@@ -23,7 +23,7 @@ struct quo_slot_search;
 
 #define QUO_EMPTYING_ENTRIES_MAX 1024u /* entries read and deleted per page */
 #define QUO_EMPTYING_BYTES_MAX (256u * 1024)
-#define QUO_EMPTYING_PAUSE_US 2000u /* after a read that found something */
+#define QUO_EMPTYING_PAUSE_US 2000u /* the pause after a read that found something */
 #define QUO_EMPTIED_MAX 128u        /* emptied partitions that may wait for their commit */
 #define QUO_MOVES_REST_US 20000u    /* the pause while writes queue up */
 #define QUO_SLOT_SEARCHES_MAX 64u

@@ -87,7 +87,7 @@ bool quo_damage_parse(const char *message, struct quo_table_block *ret)
            sscanf(end, ".sst offset %" SCNu64 " size %" SCNu64, &ret->offset, &ret->size) == 2;
 }
 
-/* Which keys the block covered */
+/* Finding the keys that a damaged block covered */
 
 /* The key range of a table or of a hole. */
 struct bounds {

@@ -22,7 +22,7 @@ const char *const quo_database_family_names[QUO_FAMILY_COUNT] = {
     [QUO_FAMILY_DATA] = "data", [QUO_FAMILY_PROMISE] = "promise", [QUO_FAMILY_HINTS] = "hints",
     [QUO_FAMILY_META] = "meta", [QUO_FAMILY_CHANGES] = "default",
 };
-/* What share of the write buffer one family's table may fill, as a divisor. */
+/* Each family's memtable may fill the write buffer's size divided by this number. */
 static const unsigned family_share[QUO_FAMILY_COUNT] = {
     [QUO_FAMILY_DATA] = 2, [QUO_FAMILY_PROMISE] = 8,  [QUO_FAMILY_HINTS] = 8,
     [QUO_FAMILY_META] = 8, [QUO_FAMILY_CHANGES] = 16,

@@ -9,7 +9,8 @@
 
 #define SHARE_EXTRA 3u /* entries of a run in the first pass, beyond the average */
 #define ASK_EVERY 256u /* iterator moves between two checks of the budget */
-/* With a stand-in: how many entries RocksDB may skip in a row, in total and at least per run. */
+/* A read with a stand-in may skip this many entries in a row: the first limit is for all runs
+ * together, and the second is the least that one run gets. */
 #define SKIPPED_MAX 131072u
 #define SKIPPED_LEAST 128u
 #define HALVINGS_MAX 256u
@@ -156,7 +157,8 @@ static bool find_key(void *context, struct quo_slice key, struct quo_slice *ret)
     return read_pair(walk, &found, ret);
 }
 
-/* Too many deletion marks. RocksDB does not say where it gave up, so that is found by halving. */
+/* Reads that meet too many deletion marks. RocksDB does not say where it gave up, so a binary
+ * search finds the place. */
 
 struct tail {
     size_t len;

@@ -4,7 +4,7 @@
 
 #include "storage-node/engine/rocksdb/state_rocksdb.h"
 
-/* As in struct quo_store_ops. */
+/* These functions implement the members of struct quo_store_ops with the same names. */
 enum quo_status quo_rocks_get(struct quo_store *store, enum quo_family family, struct quo_slice key,
                               struct quo_pinned *ret);
 void quo_rocks_release(struct quo_store *store, struct quo_pinned *pinned);

@@ -43,7 +43,8 @@ struct rocks_store {
     pthread_rwlock_t gate;
     struct quo_database database; /* stays closed if reopening failed */
     _Atomic size_t pins;
-    _Atomic(struct quo_store_snapshot *) snapshots; /* the loop's; others only test for NULL */
+    /* Only the loop changes this list; other threads only test it for NULL. */
+    _Atomic(struct quo_store_snapshot *) snapshots;
     struct quo_promise_filter promised;
 
     /* The writer. */
@@ -51,12 +52,12 @@ struct rocks_store {
     bool writer_runs;
     sem_t commit_came;        /* a condition variable would cost two more system calls per commit */
     uint64_t unchecked_bytes; /* written since check_backlog() last asked RocksDB */
-    bool is_behind;           /* what it found */
+    bool is_behind;           /* the result of that check */
     uint64_t allowance;       /* bytes that it may write before it looks at the disk again */
     enum quo_attempt attempt; /* the writer's result, handed over with the task */
     char attempt_message[MESSAGE_MAX];
     struct quo_task commit_task;
-    /* The loop's own from here on; the writer only reads `commit`, after commit_came. */
+    /* Only the loop uses the rest, except that the writer reads `commit` after commit_came. */
     struct quo_commit *commit; /* the commit in progress */
     bool log_broken;           /* an append failed, so this log accepts no more writes */
     struct quo_damage damage;

@@ -125,7 +125,7 @@ static uint8_t *read_block(int fd, const struct quo_table_block *block)
     return NULL;
 }
 
-/* As read_block(), and NULL too if it is damaged. */
+/* Works like read_block(), but also returns NULL if the block is damaged. */
 static uint8_t *read_sound_block(int fd, const struct quo_table_block *block)
 {
     uint8_t *bytes = read_block(fd, block);

@@ -8,8 +8,8 @@
 /* Used by the writer's thread alone. */
 struct quo_trim {
     uint64_t bytes_max;   /* as changes_bytes in the options */
-    uint64_t every_bytes; /* of writes between two looks at the tables */
-    uint64_t left_bytes;  /* until the next look; 0 at first */
+    uint64_t every_bytes; /* the tables are checked whenever this many bytes have been written */
+    uint64_t left_bytes;  /* the bytes left until the next check; 0 at first */
 };
 
 /* Call before each write of `bytes`, with the database open. `directory` is that of the store. */

@@ -129,7 +129,7 @@ void *quo_rocks_run_writer(void *store)
     count_nothing();
     for (;;) {
         while (sem_wait(&s->commit_came) != 0)
-            continue; /* a signal came */
+            continue; /* a signal interrupted the wait */
         /* Only stop_threads() wakes it without a commit. */
         if (s->commit == NULL)
             return NULL;

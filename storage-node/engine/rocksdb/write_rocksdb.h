@@ -4,7 +4,7 @@
 
 #include "storage-node/engine/rocksdb/state_rocksdb.h"
 
-/* As in struct quo_store_ops. */
+/* These functions implement the members of struct quo_store_ops with the same names. */
 struct quo_batch *quo_rocks_batch_new(struct quo_store *store);
 void quo_rocks_batch_free(struct quo_store *store, struct quo_batch *batch);
 void quo_rocks_batch_clear(struct quo_store *store, struct quo_batch *batch);

@@ -1,4 +1,4 @@
-/* A node whose disk may have forgotten something: it does not vote until it has caught up. */
+/* A node whose disk may have forgotten writes must not vote until it has caught up. */
 #include "tests/unit/server/cluster.h"
 
 #include "quorate/collection.h"
@@ -8,11 +8,11 @@
 #define S UINT64_C(1000000)
 #define FORGOTTEN_MS 5000u
 
-/* What stands beside the store of each node, as its program keeps it. */
+/* A cluster, and the mark that each node's program keeps in a file beside its store. */
 struct world {
     struct cluster c;
     struct quo_mark marks[NODES];
-    enum quo_status last; /* of the last answer to the client */
+    enum quo_status last; /* the status of the last answer to the client */
     struct quo_version version;
     struct quo_slot slot;
     uint32_t answers;
@@ -37,7 +37,7 @@ static bool is_node(struct quo_transport *transport, uint64_t peer)
     return peer != CLIENT;
 }
 
-/* As a program does when a boot is on disk. */
+/* Updates the node's mark, as quorate-node does once a boot is on disk. */
 static void mark(struct world *w, uint32_t node)
 {
     struct quo_server_voting voting;
@@ -103,7 +103,7 @@ static void copied(struct quo_commit *commit)
 {
     assert_int_equal(commit->status, QUO_OK);
 }
-/* A copy of what the node's store holds now. */
+/* Returns a copy of what the node's store holds now. */
 static struct quo_store *copy_store(struct node *node)
 {
     static const enum quo_family families[] = {QUO_FAMILY_META, QUO_FAMILY_DATA, QUO_FAMILY_PROMISE,
@@ -135,7 +135,7 @@ static void restart(struct world *w, uint32_t node)
     open_node(w, node);
     join(w, node);
 }
-/* Starts it with another store, whose mark is this one. */
+/* Restarts the node with another store, and with the mark that belongs to that store. */
 static void restart_with(struct world *w, uint32_t node, struct quo_store *store,
                          struct quo_mark beside)
 {
@@ -222,7 +222,7 @@ static void expect_back(struct world *w, uint32_t node)
 TEST(test_a_new_cluster_votes_at_once)
 {
     struct world *w = world_new(1);
-    /* Nobody has met anybody yet. */
+    /* No node remembers a boot of another one yet. */
     run(w, 3000);
     assert_int_equal(put_at(w, 0, "a", 5), QUO_OK);
     links_set(&w->c, true);
@@ -244,7 +244,7 @@ TEST(test_a_restart_hears_the_others_first)
     assert_false(voting_of(w, 1).asks);
     assert_int_equal(voting_of(w, 1).boot.number, 2);
     assert_int_equal(ask_version(w, 1, "a"), QUO_OK);
-    /* One of them is away: it does not wait for long. */
+    /* If another node is down, the restarted one waits only briefly for its answer. */
     stop(w, 2);
     restart(w, 1);
     run(w, QUO_BOOT_ASK_MS * 1000 / 2);
@@ -269,7 +269,7 @@ TEST(test_a_copy_votes_when_it_has_caught_up)
     run(w, 100000);
     expect_silent(w, 1, QUO_LOSS_COPIED);
     run(w, FORGOTTEN_MS * 1000 / 2);
-    assert_true(all_equal(&w->c)); /* but operations from before may still be under way */
+    assert_true(all_equal(&w->c)); /* equal, but earlier operations may still be running */
     expect_silent(w, 1, QUO_LOSS_COPIED);
     expect_back(w, 1);
     assert_int_equal(ask_version(w, 1, "b"), QUO_OK);
@@ -286,7 +286,7 @@ TEST(test_an_emptied_store_is_missed)
     restart_with(w, 0, quo_store_memory_new(&w->c.nodes[0].mailbox), w->marks[0]);
     run(w, 100000);
     expect_silent(w, 0, QUO_LOSS_EMPTIED);
-    /* Whatever happens to it meanwhile. */
+    /* A restart does not shorten the wait. */
     restart(w, 0);
     run(w, FORGOTTEN_MS * 1000 - S);
     expect_silent(w, 0, QUO_LOSS_EMPTIED);
@@ -306,7 +306,7 @@ static enum quo_status prepare_at(struct world *w, uint32_t node, const char *ke
     return w->last;
 }
 
-/* As if its clock and that of a proxy had been an hour ahead when it crashed. */
+/* Stores a horizon an hour ahead, as if the node and a proxy had wrong clocks before a crash. */
 static void promise_an_hour(struct node *node)
 {
     struct quo_store *store = node->store;
@@ -338,7 +338,7 @@ TEST(test_a_horizon_far_ahead_is_given_up)
     expect_silent(w, 1, QUO_LOSS_CLOCK);
     expect_back(w, 1);
     assert_int_equal(prepare_at(w, 1, "a", 7), QUO_OK);
-    /* After a normal stop nothing is left of it. */
+    /* After a normal stop, nothing is left of that horizon. */
     restart(w, 1);
     run(w, S);
     assert_int_equal(prepare_at(w, 1, "b", 7), QUO_OK);
@@ -347,7 +347,7 @@ TEST(test_a_horizon_far_ahead_is_given_up)
     world_free(w);
 }
 
-/* The first partition rests with two nodes, or moves from the first of them to the third one. */
+/* Sets the first partition's entry: it stays on two nodes, or moves from the first to the third. */
 static void follow_entry(struct world *w, uint32_t epoch, enum quo_entry_state state)
 {
     struct quo_map *map = w->c.map;
@@ -370,11 +370,12 @@ static enum quo_status moves_status(const struct world *w, uint32_t node)
     uint8_t items[QUO_MOVING_BYTES_MAX];
     struct quo_msg_moving report;
     quo_server_moving(w->c.nodes[node].server, 0, items, &report);
-    assert_int_not_equal(report.epoch, 0); /* it does serve, unlike one that starts */
+    assert_int_not_equal(report.epoch, 0); /* the node serves; one that is starting reports 0 */
     return (enum quo_status)report.status;
 }
 
-/* The partition moves from the second node to the third one meanwhile: it does not have to wait. */
+/* A partition moves from the second node to the third while the first one's store is empty. The
+ * move does not have to wait for the first node. */
 TEST(test_an_emptied_store_does_not_hold_up_a_move)
 {
     struct world *w = world_new(23);
@@ -405,7 +406,7 @@ TEST(test_an_emptied_store_does_not_hold_up_a_move)
     quo_server_moving(w->c.nodes[2].server, 0, items, &report);
     assert_true(quo_moving_next(report.items, &at, &item));
     assert_int_equal(item.stage, QUO_MOVING_READY);
-    /* And then it returns. */
+    /* After the move has ended, the first node votes again. */
     *entry = (struct quo_entry){
         .epoch = 5, .state = QUO_ENTRY_NORMAL, .n = 2, .replicas = {SELF, THIRD}};
     w->c.map->epoch = 5;
@@ -417,8 +418,8 @@ TEST(test_an_emptied_store_does_not_hold_up_a_move)
     world_free(w);
 }
 
-/* A copy is compared with others only while nothing moves: whoever moves partitions is told to take
- * that back, or each would wait for the other for ever. */
+/* A restored copy is compared with others only while nothing moves. So the mover is told to take
+ * the move back, or each would wait for the other for ever. */
 TEST(test_a_copy_has_moves_taken_back)
 {
     struct world *w = world_new(24);
@@ -432,7 +433,7 @@ TEST(test_a_copy_has_moves_taken_back)
     follow_entry(w, 5, QUO_ENTRY_JOINT);
     run(w, 2 * FORGOTTEN_MS * 1000);
     assert_int_equal(moves_status(w, 1), QUO_BUSY);
-    assert_true(voting_of(w, 1).moves); /* which its probes say */
+    assert_true(voting_of(w, 1).moves); /* its health checks report this */
     follow_entry(w, 6, QUO_ENTRY_NORMAL);
     expect_back(w, 1);
     assert_int_equal(moves_status(w, 1), QUO_OK);
@@ -440,7 +441,7 @@ TEST(test_a_copy_has_moves_taken_back)
     world_free(w);
 }
 
-/* All of a machine was: nothing in the directory shows it. */
+/* The whole machine was rolled back, so only the other nodes can tell that a boot is missing. */
 TEST(test_others_remember_a_later_boot)
 {
     struct world *w = world_new(5);
@@ -462,7 +463,7 @@ TEST(test_others_remember_a_later_boot)
     world_free(w);
 }
 
-/* A snapshot of a volume, taken while the node ran, comes back: no boot is missing in it. */
+/* A volume snapshot from the running node is restored, so its store lacks no whole boot. */
 TEST(test_others_remember_a_later_moment_of_a_boot)
 {
     struct world *w = world_new(12);
@@ -479,7 +480,7 @@ TEST(test_others_remember_a_later_moment_of_a_boot)
     expect_back(w, 2);
     assert_int_equal(ask_version(w, 2, "a"), QUO_OK);
     assert_int_equal(w->version.hlc, HLC(6));
-    /* And a restart is one as any other. */
+    /* A later, ordinary restart is not mistaken for a rollback. */
     run(w, QUO_BOOT_RENEW_MS * 1000);
     restart(w, 2);
     run(w, 10000);
@@ -487,7 +488,8 @@ TEST(test_others_remember_a_later_moment_of_a_boot)
     world_free(w);
 }
 
-/* That one remembers a boot of which another node has long got back all that it had forgotten. */
+/* The older copy remembers an outdated boot of another node, which has caught up since. That node
+ * must keep voting. */
 TEST(test_an_older_copy_silences_nobody_else)
 {
     struct world *w = world_new(14);
@@ -541,7 +543,7 @@ TEST(test_the_operator_may_accept_the_loss)
     links_set(&w->c, true);
     run(w, S);
     put_everywhere(w, "a", 5);
-    stop(w, 2); /* for good */
+    stop(w, 2); /* this node never comes back */
     restart_with(w, 0, quo_store_memory_new(&w->c.nodes[0].mailbox), w->marks[0]);
     run(w, 3 * FORGOTTEN_MS * 1000);
     expect_silent(w, 0, QUO_LOSS_EMPTIED);
@@ -550,7 +552,7 @@ TEST(test_the_operator_may_accept_the_loss)
     w->c.options.accepts_loss = false;
     run(w, 10000);
     assert_int_equal(ask_version(w, 0, "a"), QUO_OK);
-    /* It holds for what was lost then, and was written down. */
+    /* The acceptance was stored, so the next start votes without it. */
     restart(w, 0);
     run(w, 2 * S);
     assert_int_equal(ask_version(w, 0, "a"), QUO_OK);
@@ -603,7 +605,8 @@ TEST(test_of_two_with_one_identity_the_second_is_refused)
     assert_int_equal(w->last, QUO_BUSY);
     assert_int_equal(voting_of(w, 0).twins, 1);
     assert_int_equal(voting_of(w, 0).last_twin, SECOND);
-    /* When the first has gone the other one is heard; it has to know of the first. */
+    /* Once the first process has gone, the twin gets an answer, which names the first one's
+     * boot. */
     stop(w, 1);
     send_boot(w, CLIENT, SECOND, (struct quo_boot){2, 77});
     assert_int_equal(w->last, QUO_NACK);
@@ -642,7 +645,7 @@ TEST(test_releases_without_boots_are_remembered)
     links_set(&w->c, true);
     run(w, S);
     put_everywhere(w, "a", 5);
-    /* Its store is lost when it gets the new release: others know that it has lived. */
+    /* The node loses its store during the upgrade, but the others know that it has served. */
     restart_with(w, 2, quo_store_memory_new(&w->c.nodes[2].mailbox),
                  (struct quo_mark){.is_there = false});
     run(w, 100000);
@@ -734,8 +737,8 @@ static void raise_floor(struct world *w, uint32_t node, enum quo_floor_stage sta
     assert_int_equal(w->last, QUO_OK);
 }
 
-/* The first replica collects. Its disk goes back when the others have sealed, and have not been
- * told to drop anything. */
+/* The first replica collects deletes. Its disk is rolled back after the others have sealed, but
+ * before they were told to drop anything. */
 TEST(test_a_collection_is_ended_by_an_older_copy_of_who_began_it)
 {
     struct world *w = world_that_collects(13, 3600000);
