@@ -2,16 +2,6 @@
 
 #include "quorate/testpoints.h"
 
-static struct quo_load *load_of(const struct quo_balance *b, uint32_t number)
-{
-    return &b->nodes[number - 1];
-}
-
-static struct quo_zone *zone_of(const struct quo_balance *b, uint32_t number)
-{
-    return &b->spread.zones[load_of(b, number)->zone - 1];
-}
-
 static bool holds(const struct quo_balance *b, uint32_t partition, uint32_t number)
 {
     for (uint8_t i = 0; i < b->spread.replicas; i++) {

@@ -43,6 +43,16 @@ struct quo_balance {
     uint64_t seed; /* Breaks ties between partitions. */
 };
 
+static inline struct quo_load *load_of(const struct quo_balance *b, uint32_t number)
+{
+    return &b->nodes[number - 1];
+}
+
+static inline struct quo_zone *zone_of(const struct quo_balance *b, uint32_t number)
+{
+    return &b->spread.zones[load_of(b, number)->zone - 1];
+}
+
 /* Whether some zone has several nodes. */
 static inline bool quo_balance_has_zones(const struct quo_balance *balance)
 {

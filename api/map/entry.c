@@ -92,6 +92,12 @@ bool quo_entry_has(const struct quo_entry *entry, uint64_t replica)
            list_has(entry->next, entry->n_next, replica);
 }
 
+bool quo_entry_holds(const struct quo_entry *entry, uint64_t replica, uint8_t n)
+{
+    return list_has(entry->replicas, QUO_MIN(entry->n, n), replica) ||
+           list_has(entry->next, QUO_MIN(entry->n_next, n), replica);
+}
+
 uint8_t quo_entry_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX])
 {
     uint8_t count = entry->n;

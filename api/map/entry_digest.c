@@ -4,21 +4,6 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
-static bool is_among(const uint64_t *replicas, uint8_t count, uint64_t replica)
-{
-    for (uint8_t i = 0; i < count; i++) {
-        if (replicas[i] == replica)
-            return true;
-    }
-    return false;
-}
-
-bool quo_entry_holds(const struct quo_entry *entry, uint64_t replica, uint8_t n)
-{
-    return is_among(entry->replicas, QUO_MIN(entry->n, n), replica) ||
-           is_among(entry->next, QUO_MIN(entry->n_next, n), replica);
-}
-
 uint64_t quo_map_digest_entries(const struct quo_map *map)
 {
     uint64_t digest = 0;

@@ -7,17 +7,7 @@
 
 #define DIGITS 16u
 
-/* Returns a number above 15 if `c` is not a hexadecimal digit. DNS names are case-insensitive. */
-static uint8_t digit_of(uint8_t c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    if (c >= 'a' && c <= 'f')
-        return c - 'a' + 10;
-    return c >= 'A' && c <= 'F' ? c - 'A' + 10 : UINT8_MAX;
-}
-
-/* Returns 0 if the name is not a replica id. */
+/* Returns 0 if the name is not a replica id. DNS names are case-insensitive. */
 static uint64_t replica_of(struct quo_slice name)
 {
     uint64_t replica = 0;
@@ -25,10 +15,10 @@ static uint64_t replica_of(struct quo_slice name)
     if (name.len != DIGITS)
         return 0;
     for (size_t i = 0; i < DIGITS; i++) {
-        const uint8_t digit = digit_of(name.data[i]);
-        if (digit > 15)
+        const int digit = quo_hex_digit(name.data[i]);
+        if (digit < 0)
             return 0;
-        replica = replica << 4 | digit;
+        replica = replica << 4 | (uint64_t)digit;
     }
     return replica;
 }

@@ -3,16 +3,6 @@
 
 #define PARTS (UINT64_C(1) << 20) /* One partition, in the units of a share. */
 
-static struct quo_load *load_of(const struct quo_balance *b, uint32_t number)
-{
-    return &b->nodes[number - 1];
-}
-
-static struct quo_zone *zone_of(const struct quo_balance *b, uint32_t number)
-{
-    return &b->spread.zones[load_of(b, number)->zone - 1];
-}
-
 /* Returns whether the node stays and is in this zone. Zone 0 means any unsettled zone. */
 static bool takes_part(const struct quo_balance *b, uint32_t number, uint32_t zone)
 {

@@ -47,7 +47,5 @@ enum quo_status quo_map_read(const char *path, char **ret_text, size_t *ret_len,
                              size_t why_size);
 /* Appends the map as a text that quo_map_parse takes. */
 void quo_map_write(const struct quo_map *map, struct quo_text *text);
-/* Reads and parses. */
-enum quo_status quo_map_load(const char *path, struct quo_map *map, char *why, size_t why_size);
 
 #endif

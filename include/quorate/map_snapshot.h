@@ -18,7 +18,7 @@ struct quo_map_snapshot {
     struct quo_map map;
 };
 
-/* These read a map file, or parse and copy its text. They return the statuses of quo_map_load and
+/* These read a map file, or parse and copy its text. They return the statuses of quo_map_read and
  * quo_map_parse, or QUO_NO_MEMORY, with a sentence in `why`. The caller must release *ret. */
 enum quo_status quo_map_snapshot_read(const char *path, struct quo_map_snapshot **ret, char *why,
                                       size_t why_size);

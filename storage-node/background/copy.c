@@ -271,7 +271,7 @@ bool quo_copy_query(struct quo_server *server, uint32_t peer, uint64_t id,
         .kind = ns != NULL ? (uint8_t)ns->kind : 0,
         .entry = quo_entry_bytes(entry, carried),
         .value_max = QUO_RECORD_MAX,
-        .key = quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX),
+        .key = quo_user_key(key),
     };
     return ns != NULL && QUO_EXCHANGES_SEND(server, peer, id, query, &message);
 }

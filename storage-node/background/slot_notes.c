@@ -94,7 +94,7 @@ static void store_record(struct quo_server *server, struct side *side, struct qu
         .kind = request.kind,
         .entry = quo_entry_bytes(&request.entry, entry),
         .flags = QUO_STORE_SYNC | (side->noting->step == COPY ? QUO_STORE_WRITEBACK : 0),
-        .key = quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX),
+        .key = quo_user_key(key),
         .record = record,
     };
     const int peer = quo_exchanges_peer(server, side->replica);

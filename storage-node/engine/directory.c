@@ -24,10 +24,21 @@ static bool lock_after_readers(int directory)
     return true;
 }
 
+bool quo_directory_sync_parent(int directory)
+{
+    int parent = openat(directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool synced;
+
+    if (parent < 0)
+        return false;
+    synced = fsync(parent) == 0;
+    close(parent);
+    return synced;
+}
+
 /* We lock the directory ourselves, because the logs are checked before RocksDB takes its lock. */
 enum quo_status quo_directory_hold(const char *path, int *ret_directory, char *why, size_t why_size)
 {
-    int parent;
     bool made = mkdir(path, 0700) == 0;
 
     *ret_directory = -1;
@@ -42,16 +53,8 @@ enum quo_status quo_directory_hold(const char *path, int *ret_directory, char *w
         snprintf(why, why_size, "another process uses %s", path);
         return QUO_IO_ERROR;
     }
-    if (made) {
-        parent = openat(*ret_directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        if (parent < 0)
-            goto failed;
-        if (fsync(parent) != 0) {
-            close(parent);
-            goto failed;
-        }
-        close(parent);
-    }
+    if (made && !quo_directory_sync_parent(*ret_directory))
+        goto failed;
     return QUO_OK;
 
 failed:

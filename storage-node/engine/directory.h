@@ -17,4 +17,7 @@ enum quo_status quo_directory_hold(const char *path, int *ret_directory, char *w
 enum quo_status quo_directory_share(const char *path, int *ret_directory, char *why,
                                     size_t why_size);
 
+/* Makes a newly created directory survive a crash. Returns false with errno. */
+bool quo_directory_sync_parent(int directory);
+
 #endif

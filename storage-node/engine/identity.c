@@ -11,6 +11,7 @@
 #include <unistd.h>
 
 #include "storage-node/engine/crc32c.h"
+#include "storage-node/engine/directory.h"
 
 #define FILE_NAME "IDENTITY"
 #define NEW_NAME "IDENTITY.new"
@@ -81,19 +82,6 @@ static bool write_file(int directory, const struct quo_identity *identity)
     return renameat(directory, NEW_NAME, directory, FILE_NAME) == 0 && fsync(directory) == 0;
 }
 
-/* Returns false with errno. */
-static bool sync_parent(int directory)
-{
-    int parent = openat(directory, "..", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool synced;
-
-    if (parent < 0)
-        return false;
-    synced = fsync(parent) == 0;
-    close(parent);
-    return synced;
-}
-
 /* Returns -1 with errno when it cannot be read. */
 static int count_entries(const char *directory)
 {
@@ -144,7 +132,7 @@ enum quo_status quo_identity_create(const char *directory, uint64_t cluster,
         status = QUO_INVALID;
         goto out;
     }
-    if (!write_file(fd, &identity) || !sync_parent(fd))
+    if (!write_file(fd, &identity) || !quo_directory_sync_parent(fd))
         goto failed;
     *ret = identity;
     status = QUO_OK;

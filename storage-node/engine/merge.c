@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "storage-node/engine/ordered.h"
 #include "storage-node/engine/range.h"
 
 struct quo_merge_entry {
@@ -35,13 +36,6 @@ size_t quo_merge_first(struct quo_merge *merge, uint32_t run, uint8_t *out)
     return head.len + lo.len;
 }
 
-static int compare(struct quo_slice a, struct quo_slice b)
-{
-    const size_t len = QUO_MIN(a.len, b.len);
-    const int order = len == 0 ? 0 : memcmp(a.data, b.data, len);
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 static struct quo_slice tail(const struct quo_merge *merge, struct quo_slice key)
 {
     return quo_slice(key.data + merge->range->head_len, key.len - merge->range->head_len);
@@ -52,7 +46,7 @@ bool quo_merge_is_within(const struct quo_merge *merge, struct quo_slice head, s
     const struct quo_slice hi = merge->range->hi;
 
     return key.len >= head.len && memcmp(key.data, head.data, head.len) == 0 &&
-           (hi.len == 0 || compare(tail(merge, key), hi) < 0);
+           (hi.len == 0 || quo_key_compare(tail(merge, key), hi) < 0);
 }
 
 size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *out)
@@ -60,8 +54,8 @@ size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *ou
     const struct quo_range_filter *filter = merge->range->filter;
     const uint32_t head_len = merge->range->head_len;
 
-    if (filter == NULL || compare(tail(merge, key), filter->gap_hi) >= 0 ||
-        compare(tail(merge, key), filter->gap_lo) < 0)
+    if (filter == NULL || quo_key_compare(tail(merge, key), filter->gap_hi) >= 0 ||
+        quo_key_compare(tail(merge, key), filter->gap_lo) < 0)
         return 0;
     const struct quo_slice hi = filter->gap_hi;
     QUO_REQUIRE(head_len + hi.len <= QUO_STORAGE_KEY_MAX + 1u);
@@ -75,8 +69,8 @@ size_t quo_merge_jump(struct quo_merge *merge, struct quo_slice key, uint8_t *ou
 static int order(const struct quo_merge *merge, const struct quo_merge_entry *a,
                  const struct quo_merge_entry *b)
 {
-    return compare(tail(merge, quo_slice(a->bytes, a->key_len)),
-                   tail(merge, quo_slice(b->bytes, b->key_len)));
+    return quo_key_compare(tail(merge, quo_slice(a->bytes, a->key_len)),
+                           tail(merge, quo_slice(b->bytes, b->key_len)));
 }
 
 static void swap(struct quo_merge *merge, uint32_t a, uint32_t b)
@@ -149,8 +143,8 @@ static bool is_past_all(const struct quo_merge *merge, struct quo_slice key)
 {
     const struct quo_merge_entry *greatest = merge->heap[0];
 
-    return compare(tail(merge, key), tail(merge, quo_slice(greatest->bytes, greatest->key_len))) >
-           0;
+    return quo_key_compare(tail(merge, key),
+                           tail(merge, quo_slice(greatest->bytes, greatest->key_len))) > 0;
 }
 
 /* Returns false when out of memory. */
@@ -175,8 +169,8 @@ static bool take(struct quo_merge *merge, struct quo_slice key, struct quo_slice
 /* Ends the range at this key: the run was read no further, so greater keys may be missing. */
 static void cut(struct quo_merge *merge, struct quo_slice key)
 {
-    while (compare(tail(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len)),
-                   tail(merge, key)) > 0)
+    while (quo_key_compare(tail(merge, quo_slice(merge->heap[0]->bytes, merge->heap[0]->key_len)),
+                           tail(merge, key)) > 0)
         drop_greatest(merge);
     merge->is_cut = merge->more = true;
 }
@@ -220,9 +214,9 @@ bool quo_merge_look_up(struct quo_merge *merge,
     for (uint32_t i = 0; filter != NULL && i < filter->key_count; i++) {
         if (find(context, filter->keys[i], &value) && !quo_merge_add(merge, filter->keys[i], value))
             return range->load.status == QUO_OK &&
-                   compare(range->lo, tail(merge, filter->keys[i])) <= 0;
+                   quo_key_compare(range->lo, tail(merge, filter->keys[i])) <= 0;
     }
-    return range->hi.len == 0 || compare(range->lo, range->hi) < 0;
+    return range->hi.len == 0 || quo_key_compare(range->lo, range->hi) < 0;
 }
 
 struct quo_slice quo_merge_cut_at(const struct quo_merge *merge)

@@ -1,6 +1,7 @@
 #include "storage-node/engine/names.h"
 
 #include "quorate/collection.h"
+#include "storage-node/engine/ordered.h"
 
 /* How much of a record is returned. It covers all fields that precede the record's value. */
 #define HEAD_MAX 512u
@@ -11,13 +12,6 @@ struct reading {
     struct quo_slice head;
     uint8_t at[QUO_STORAGE_KEY_PREFIX + 2 + QUO_COLLECTION_NAME_MAX];
 };
-
-static int compare(struct quo_slice a, struct quo_slice b)
-{
-    const size_t len = QUO_MIN(a.len, b.len);
-    const int order = len == 0 ? 0 : memcmp(a.data, b.data, len);
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
 
 /* Seeks to the first name of this length that is not below `from`, or else to a longer name. */
 static void seek_name(struct reading *r, size_t length, struct quo_slice from)
@@ -78,7 +72,7 @@ static bool find_record(const struct reading *r, struct quo_slice name, struct p
     const struct quo_range_names *names = r->merge->range->names;
     uint32_t looks = 0;
 
-    while (read_place(r, place) && is_name(place) && compare(place->name, name) == 0) {
+    while (read_place(r, place) && is_name(place) && quo_key_compare(place->name, name) == 0) {
         const uint8_t mark = place->tail.len > 0 ? place->tail.data[0] : 0;
         if (names->mark != 0 && mark > names->mark)
             return false;
@@ -118,9 +112,9 @@ static void take(struct reading *r, struct quo_slice found)
         return;
     }
     /* Most names have few records, so try one step first, which is cheaper than a seek. */
-    if (read_place(r, &place) && compare(place.name, name) == 0)
+    if (read_place(r, &place) && quo_key_compare(place.name, name) == 0)
         r->cursor->next(r->cursor->context);
-    if (read_place(r, &place) && compare(place.name, name) == 0)
+    if (read_place(r, &place) && quo_key_compare(place.name, name) == 0)
         seek_past(r, name.len, name);
 }
 
@@ -137,11 +131,11 @@ void quo_names_read(struct quo_merge *merge, uint32_t run, const struct quo_curs
         const size_t length = place.name.len;
         if (!is_name(&place))
             cursor->next(cursor->context);
-        else if (compare(place.name, lo) < 0 && lo.len <= length)
+        else if (quo_key_compare(place.name, lo) < 0 && lo.len <= length)
             seek_name(&r, length, lo);
-        else if (compare(place.name, lo) < 0)
+        else if (quo_key_compare(place.name, lo) < 0)
             seek_past(&r, length, quo_slice(lo.data, length));
-        else if (hi.len > 0 && compare(place.name, hi) >= 0)
+        else if (hi.len > 0 && quo_key_compare(place.name, hi) >= 0)
             seek_past(&r, length, quo_slice(NULL, 0));
         else
             take(&r, place.name);

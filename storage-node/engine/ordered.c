@@ -34,15 +34,6 @@ void quo_shared_drop(struct quo_shared *shared)
         free(shared);
 }
 
-int quo_key_compare(struct quo_slice a, struct quo_slice b)
-{
-    size_t common = QUO_MIN(a.len, b.len);
-    int order = common == 0 ? 0 : memcmp(a.data, b.data, common);
-    if (order != 0)
-        return order;
-    return a.len == b.len ? 0 : a.len < b.len ? -1 : 1;
-}
-
 /* One more level with a chance of 1/4. Heights come from a generator with a fixed seed of its own,
  * so that a run can be repeated. */
 static unsigned draw_height(void)

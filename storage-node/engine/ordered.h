@@ -49,6 +49,12 @@ struct quo_ordered_pair *quo_ordered_seek(const struct quo_ordered *map, struct 
 struct quo_ordered_pair *quo_pair_next(const struct quo_ordered_pair *pair);
 
 /* Returns <0, 0 or >0 as a sorts before, with or after b: bytes first, then length. */
-int quo_key_compare(struct quo_slice a, struct quo_slice b);
+static inline int quo_key_compare(struct quo_slice a, struct quo_slice b)
+{
+    const size_t len = QUO_MIN(a.len, b.len);
+    const int order = len == 0 ? 0 : memcmp(a.data, b.data, len);
+
+    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
+}
 
 #endif

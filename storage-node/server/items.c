@@ -1,6 +1,7 @@
 #include "storage-node/server/items.h"
 
 #include "quorate/record.h"
+#include "storage-node/server/storage_key.h"
 
 /* Makes the item for a name from the record that shows whether the name exists. */
 static bool read_name(const struct quo_range_entry *entry, struct quo_slice name,
@@ -23,8 +24,7 @@ static bool read_name(const struct quo_range_entry *entry, struct quo_slice name
 static bool read_item(const struct quo_range *range, const struct quo_range_entry *entry,
                       uint32_t value_max, struct quo_scan_item *ret)
 {
-    const struct quo_slice key = quo_slice(entry->key.data + QUO_STORAGE_KEY_PREFIX,
-                                           entry->key.len - QUO_STORAGE_KEY_PREFIX);
+    const struct quo_slice key = quo_user_key(entry->key);
     struct quo_record record;
     uint32_t value_len;
 

@@ -54,11 +54,6 @@ static uint64_t number_of(struct quo_passing_place place)
     return (uint64_t)place.ns << 32 | place.partition;
 }
 
-static struct quo_slice name_of(struct quo_slice stored)
-{
-    return quo_slice(stored.data + QUO_STORAGE_KEY_PREFIX, stored.len - QUO_STORAGE_KEY_PREFIX);
-}
-
 #define SLICE(of) quo_slice((of)->bytes, (of)->len)
 
 static bool is_below(struct quo_slice a, struct quo_slice b)
@@ -91,7 +86,7 @@ static uint32_t find_key(const struct span *span, struct quo_slice name, uint16_
 
     while (lo < hi) {
         const uint32_t at = (lo + hi) / 2;
-        const int order = quo_scan_key_compare(name_of(SLICE(span->keys[at])), name);
+        const int order = quo_scan_key_compare(quo_user_key(SLICE(span->keys[at])), name);
         if (order < 0 || (order == 0 && quo_get_u16(span->keys[at]->bytes) < partition))
             lo = at + 1;
         else
@@ -156,7 +151,7 @@ static bool reserve_keys(struct span *span, uint32_t more)
 static void apply_write(struct quo_live_index *index, struct span *span,
                         const struct quo_live_write *write)
 {
-    const struct quo_slice name = name_of(write->key);
+    const struct quo_slice name = quo_user_key(write->key);
 
     if (!is_below(name, SLICE(&span->hi)))
         return;
@@ -248,7 +243,7 @@ static void enforce_limits(struct quo_live_index *index, uint32_t at, uint64_t n
     if (is_filled(span, 8)) {
         remove_expired(index, span, 0, span->count, now_ms);
         while (is_filled(span, 7))
-            end_span_at(index, span, name_of(SLICE(span->keys[span->count - 1])));
+            end_span_at(index, span, quo_user_key(SLICE(span->keys[span->count - 1])));
     }
     if (!is_below(SLICE(&span->lo), SLICE(&span->hi)))
         drop_span(index, at);
@@ -358,9 +353,10 @@ void quo_live_index_plan(struct quo_live_index *index, struct quo_passing *passi
     filter->keys = passing->keys;
     filter->gap_lo = quo_slice_put(&out, SLICE(&span->lo));
     filter->gap_hi =
-        quo_slice_put(&out, to < last ? name_of(SLICE(span->keys[to])) : SLICE(&span->hi));
+        quo_slice_put(&out, to < last ? quo_user_key(SLICE(span->keys[to])) : SLICE(&span->hi));
     passing->since_ms = span->since_ms;
-    for (uint32_t i = from; i < to && is_below(name_of(SLICE(span->keys[i])), filter->gap_hi); i++)
+    for (uint32_t i = from; i < to && is_below(quo_user_key(SLICE(span->keys[i])), filter->gap_hi);
+         i++)
         if (is_needed(passing, span->keys[i]))
             passing->keys[filter->key_count++] = quo_slice_put(&out, SLICE(span->keys[i]));
         else if (span->keys[i]->gone_ms <= filter->now_ms)
@@ -373,7 +369,8 @@ static bool is_in_read(const struct quo_passing *passing, struct quo_slice store
     return passing->place.ns == quo_get_u32(stored.data + 2) &&
            (passing->place.partition == QUO_PASSING_EVERYWHERE ||
             passing->place.partition == quo_get_u16(stored.data)) &&
-           !is_below(name_of(stored), passing->lo) && is_below(name_of(stored), passing->hi);
+           !is_below(quo_user_key(stored), passing->lo) &&
+           is_below(quo_user_key(stored), passing->hi);
 }
 
 /* Replaces the span's keys below `hi` with those that were read. The read may or may not have seen
@@ -408,7 +405,7 @@ void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing
 
     set_bound(&end, range->more ? passing->lo : passing->hi);
     for (size_t at = 0; range->more && quo_range_next(range, &at, &entry);) {
-        set_bound(&end, name_of(entry.key));
+        set_bound(&end, quo_user_key(entry.key));
         end.bytes[end.len++] = 0;
     }
     /* A reader whose clock is far ahead would make the span useless for all others. */
@@ -440,10 +437,10 @@ void quo_live_index_learn(struct quo_live_index *index, const struct quo_passing
 static void note_in_place(struct quo_live_index *index, uint64_t place,
                           const struct quo_live_write *write, uint64_t wall_ms)
 {
-    const uint32_t at = find_span(index, place, name_of(write->key));
+    const uint32_t at = find_span(index, place, quo_user_key(write->key));
     struct span *span = span_at(index, at, place);
 
-    if (span == NULL || is_below(name_of(write->key), SLICE(&span->lo)))
+    if (span == NULL || is_below(quo_user_key(write->key), SLICE(&span->lo)))
         return;
     span->saved += write->gone_ms == 0;
     span->credit += write->gone_ms == 0;

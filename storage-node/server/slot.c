@@ -222,8 +222,7 @@ struct quo_slice quo_slot_note_key(struct quo_slice slot_key, const struct quo_o
                                    uint8_t out[QUO_SLOT_NOTE_KEY_SIZE])
 {
     const uint32_t id = quo_get_u32(slot_key.data + 2);
-    const struct quo_slice name = quo_collection_name(
-        quo_slice(slot_key.data + QUO_STORAGE_KEY_PREFIX, slot_key.len - QUO_STORAGE_KEY_PREFIX));
+    const struct quo_slice name = quo_collection_name(quo_user_key(slot_key));
     memcpy(out, slot_key.data, 2);
     quo_put_u32(out + 2, quo_collection_ns(quo_collection_base(id), QUO_COLLECTION_NOTES));
     quo_note_key(id, name, opid, out + QUO_STORAGE_KEY_PREFIX);

@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "storage-node/server/internal.h"
 
 #define MS UINT64_C(1000)
@@ -71,11 +72,7 @@ static void free_unread(struct quo_server *server, struct quo_snapshot *snapshot
 
 static void end_snapshot(struct quo_server *server, struct quo_snapshot *snapshot)
 {
-    struct quo_snapshot **link = &server->snapshots.first;
-
-    while (*link != snapshot)
-        link = &(*link)->next;
-    *link = snapshot->next;
+    QUO_CHAIN_REMOVE(server->snapshots.first, snapshot);
     snapshot->state = QUO_SNAPSHOT_ENDED;
     free_unread(server, snapshot);
 }

@@ -5,7 +5,12 @@
 #include "quorate/base.h"
 #include "quorate/limits.h"
 
-/* Order of storage keys: below 0, 0, above 0. */
+static inline struct quo_slice quo_user_key(struct quo_slice key)
+{
+    return quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX);
+}
+
+/* Returns a number below, at or above 0 as `a` sorts before, with or after `b`. */
 int quo_storage_key_compare(struct quo_slice a, struct quo_slice b);
 /* Writes the first key past a partition, at most QUO_STORAGE_KEY_MAX + 1 bytes; returns its length.
  */

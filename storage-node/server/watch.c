@@ -66,15 +66,13 @@ static void add(struct quo_server *server, uint64_t peer, struct quo_slice key)
     memcpy(watch + 1, key.data, key.len);
     *watch = (struct quo_watch){
         .in_bucket = *bucket_of(watches, hash),
-        .previous = watches->newest,
         .hash = hash,
         .peer = peer,
         .expires_us = quo_mono_us(server->env) + QUO_WATCH_MS * UINT64_C(1000),
         .key = quo_slice(watch + 1, key.len),
     };
     *bucket_of(watches, hash) = watch;
-    *(watches->newest != NULL ? &watches->newest->next : &watches->oldest) = watch;
-    watches->newest = watch;
+    QUO_QUEUE_APPEND(watches->oldest, watches->newest, watch);
     watches->count++;
 }
 
@@ -168,16 +166,11 @@ static void wake(struct quo_server *server, uint64_t peer, uint32_t ns, struct q
         quo_count(&server->stats.woken, 1);
 }
 
-static struct quo_slice user_key_of(struct quo_slice key)
-{
-    return quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX);
-}
-
 static void wake_prefixes(struct quo_server *server, struct quo_slice changed)
 {
     struct quo_watches *watches = &server->watches;
     const uint32_t ns = quo_get_u32(changed.data + 2);
-    const struct quo_slice key = user_key_of(changed);
+    const struct quo_slice key = quo_user_key(changed);
     for (struct quo_prefix_watch **link = &watches->prefixes; *link != NULL;) {
         const struct quo_prefix_watch *at = *link;
         if ((at->ns != ns && !at->has_collections) ||
@@ -198,14 +191,14 @@ static void wake_key(struct quo_server *server, uint64_t hash, struct quo_slice 
         next = at->in_bucket;
         if (!is_of(at, hash, key))
             continue;
-        wake(server, at->peer, quo_get_u32(at->key.data + 2), user_key_of(at->key));
+        wake(server, at->peer, quo_get_u32(at->key.data + 2), quo_user_key(at->key));
         forget(watches, at);
     }
 }
 
 static void wake_collection(struct quo_server *server, struct quo_slice changed)
 {
-    const struct quo_slice name = quo_collection_name(user_key_of(changed));
+    const struct quo_slice name = quo_collection_name(quo_user_key(changed));
     const struct quo_slice key =
         quo_slice(changed.data, (size_t)(name.data + name.len - changed.data));
     wake_key(server, quo_overlay_digest(key), key);
@@ -235,13 +228,7 @@ void quo_watches_committed(struct quo_group *group)
 
 void quo_watches_free(struct quo_server *server)
 {
-    for (struct quo_watch *watch = server->watches.oldest, *next; watch != NULL; watch = next) {
-        next = watch->next;
-        free(watch);
-    }
-    for (struct quo_prefix_watch *at = server->watches.prefixes, *next; at != NULL; at = next) {
-        next = at->next;
-        free(at);
-    }
+    QUO_CHAIN_FREE(server->watches.oldest);
+    QUO_CHAIN_FREE(server->watches.prefixes);
     free(server->watches.buckets);
 }

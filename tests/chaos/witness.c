@@ -22,7 +22,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#include "quorate/map_file.h"
+#include "quorate/map_snapshot.h"
 #include "quorate/rpc.h"
 
 #define KEYS 32u
@@ -284,16 +284,16 @@ static const struct quo_node_info *find_node(const struct quo_map *map, const ch
 
 int main(int argc, char **argv)
 {
-    static struct quo_map map;
+    struct quo_map_snapshot *snapshot;
     static struct witness w = {.socket = -1};
     char why[256];
-    if (argc != 3 || quo_map_load(argv[1], &map, why, sizeof why) != QUO_OK) {
+    if (argc != 3 || quo_map_snapshot_read(argv[1], &snapshot, why, sizeof why) != QUO_OK) {
         fprintf(stderr, "chaos-witness MAP NODE: %s\n", argc != 3 ? "two arguments" : why);
         return 2;
     }
-    w.map = &map;
-    w.ns = quo_map_namespace(&map, quo_slice_of(NAMESPACE));
-    w.node = find_node(&map, argv[2]);
+    w.map = &snapshot->map;
+    w.ns = quo_map_namespace(w.map, quo_slice_of(NAMESPACE));
+    w.node = find_node(w.map, argv[2]);
     w.chance = (uint64_t)getpid() << 32 | 1;
     if (w.ns == NULL || w.node == NULL) {
         fprintf(stderr, "chaos-witness: no such node or namespace\n");

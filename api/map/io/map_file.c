@@ -157,18 +157,3 @@ enum quo_status quo_map_read(const char *path, char **ret_text, size_t *ret_len,
     snprintf(why, why_size, "%s: %s", path, strerror(errno));
     return status == QUO_NOT_FOUND ? QUO_NOT_FOUND : QUO_IO_ERROR;
 }
-
-enum quo_status quo_map_load(const char *path, struct quo_map *map, char *why, size_t why_size)
-{
-    char *json = NULL, reason[512];
-    size_t len = 0;
-
-    enum quo_status status = quo_map_read(path, &json, &len, why, why_size);
-    if (status != QUO_OK)
-        return status;
-    status = quo_map_parse(quo_slice(json, len), map, reason, sizeof reason);
-    if (status != QUO_OK)
-        snprintf(why, why_size, "%s: %s", path, reason);
-    free(json);
-    return status;
-}

@@ -84,11 +84,6 @@ static bool is_filling(const struct quo_missed_lane *lane)
     return lane->entry.state != QUO_ENTRY_NORMAL;
 }
 
-static struct quo_slice user_key_of(struct quo_slice key)
-{
-    return quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX);
-}
-
 static void free_slot(struct quo_server *server, struct quo_missed_slot *slot)
 {
     quo_ask_end(server, &slot->question);
@@ -141,7 +136,7 @@ static void on_written(struct quo_server *server, struct quo_question *question,
     } else if (reply->status == QUO_NACK && is_below_horizon(server, slot, reply)) {
         quo_count(&server->stats.differences, 1);
         if (quo_mend_await_proxy(server, question, on_settled, quo_get_u32(key.data + 2),
-                                 user_key_of(key)))
+                                 quo_user_key(key)))
             return;
     }
     free_slot(server, slot);

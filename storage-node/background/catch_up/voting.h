@@ -27,16 +27,16 @@ struct quo_group;
 /* This node's knowledge of another node's boots, and that node's knowledge of ours. */
 struct quo_acquaintance {
     uint64_t replica;
-    struct quo_boot boot;  /* Its last announced boot; on disk, or being written. */
-    bool unsure;           /* A write has failed, which may have been that of `boot`. */
-    uint64_t conn;         /* The connection that announced it; 0 once closed. */
-    bool up;               /* we can reach it */
-    bool heard;            /* it remembers this boot, and no boot that our store lacks */
-    bool met_twin;         /* it says that another process uses our identity */
-    uint64_t met_twin_us;  /* since when it has said so */
-    uint64_t refused_conn; /* the last connection on which a twin claimed its identity */
-    uint64_t refused_us;   /* when that connection was first refused */
-    struct quo_boot knows; /* the last boot of ours that it named */
+    struct quo_boot boot;         /* Its last announced boot; on disk, or being written. */
+    bool unsure;                  /* A write has failed, which may have been that of `boot`. */
+    uint64_t conn;                /* The connection that announced it; 0 once closed. */
+    bool up;                      /* we can reach it */
+    bool heard;                   /* it remembers this boot, and no boot that our store lacks */
+    bool met_twin;                /* it says that another process uses our identity */
+    uint64_t met_twin_us;         /* since when it has said so */
+    uint64_t refused_conn;        /* the last connection on which a twin claimed its identity */
+    uint64_t refused_us;          /* when that connection was first refused */
+    struct quo_boot knows;        /* the last boot of ours that it named */
     struct quo_question question; /* BOOT */
     uint64_t ask_us;              /* When to ask next, or to give up the pending question. */
 };

@@ -78,7 +78,7 @@ static void add_record(struct writer *w, const struct quo_unsynced *record)
         .flags = record->has_intent ? QUO_LINE_INTENT : 0,
         .ns = quo_get_u32(key.data + 2),
         .version = is_dropped ? record->replaced : record->view.version,
-        .key = quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX),
+        .key = quo_user_key(key),
     };
     add_line(w, &line);
     if (is_dropped || !is_claim(&line) || quo_version_is_none(record->replaced) ||

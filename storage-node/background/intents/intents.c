@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "quorate/testpoints.h"
 #include "storage-node/background/internal.h"
 
@@ -13,7 +14,7 @@
 
 struct quo_intent_note {
     struct quo_overlay_entry entry; /* its key is the storage key, in `bytes` */
-    struct quo_intent_note *older, *newer;
+    struct quo_intent_note *previous, *next;
     uint64_t ask_us;    /* when to ask a proxy to settle it, by the monotonic clock */
     uint64_t stored_us; /* when its newest record reached the disk; 0 if that is unknown */
     uint8_t bytes[];
@@ -30,25 +31,7 @@ static struct quo_intent_note *find_note(const struct quo_intents *intents, stru
 static void add_newest(struct quo_intents *intents, struct quo_intent_note *note, uint64_t ask_us)
 {
     note->ask_us = ask_us;
-    note->newer = NULL;
-    note->older = intents->newest;
-    if (intents->newest != NULL)
-        intents->newest->newer = note;
-    else
-        intents->oldest = note;
-    intents->newest = note;
-}
-
-static void unlink_note(struct quo_intents *intents, struct quo_intent_note *note)
-{
-    if (note->newer != NULL)
-        note->newer->older = note->older;
-    else
-        intents->newest = note->older;
-    if (note->older != NULL)
-        note->older->newer = note->newer;
-    else
-        intents->oldest = note->newer;
+    QUO_QUEUE_APPEND(intents->oldest, intents->newest, note);
 }
 
 /* If there is no room, the key is left to other replicas, or to a proxy that needs it. */
@@ -58,7 +41,7 @@ static void remember_key(struct quo_server *server, struct quo_slice key)
     const uint64_t ask_us = quo_mono_us(server->env) + ASK_AFTER_US;
     struct quo_intent_note *note = find_note(intents, key);
     if (note != NULL) {
-        unlink_note(intents, note);
+        QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
         add_newest(intents, note, ask_us);
         return;
     }
@@ -78,7 +61,7 @@ static void forget_note(struct quo_server *server, struct quo_intent_note *note)
 {
     struct quo_intents *intents = &server->background->intents;
     quo_overlay_remove(&intents->table, &note->entry);
-    unlink_note(intents, note);
+    QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
     free(note);
 }
 
@@ -125,7 +108,7 @@ static void forget_released(struct quo_group *group)
 bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us)
 {
     const struct quo_intents *intents = &server->background->intents;
-    for (const struct quo_intent_note *note = intents->oldest; note != NULL; note = note->newer) {
+    for (const struct quo_intent_note *note = intents->oldest; note != NULL; note = note->next) {
         const uint16_t partition = quo_get_u16(note->bytes);
         if (note->stored_us <= mono_us && partition < server->partition_count &&
             quo_entry_votes(&server->partitions[partition].entry, server->replica))
@@ -172,12 +155,8 @@ static enum quo_status open_intents(struct quo_server *server,
 static void free_intents(struct quo_server *server)
 {
     struct quo_intents *intents = &server->background->intents;
-    struct quo_intent_note *newer;
-    for (struct quo_intent_note *note = intents->oldest; note != NULL; note = newer) {
-        newer = note->newer;
-        free(note);
-    }
-    intents->oldest = intents->newest = NULL;
+    QUO_CHAIN_FREE(intents->oldest);
+    intents->newest = NULL;
     quo_overlay_free(&intents->table);
 }
 
@@ -215,9 +194,7 @@ static void ask_proxy(struct quo_server *server, const struct quo_intent_note *n
     const struct quo_slice key = note->entry.key;
     if (QUO_MUTANT(INTENT_LEFT))
         return;
-    quo_mend_ask_proxy(
-        server, quo_get_u32(key.data + 2),
-        quo_slice(key.data + QUO_STORAGE_KEY_PREFIX, key.len - QUO_STORAGE_KEY_PREFIX));
+    quo_mend_ask_proxy(server, quo_get_u32(key.data + 2), quo_user_key(key));
 }
 
 static void ask_in_turn(struct quo_server *server)
@@ -228,11 +205,11 @@ static void ask_in_turn(struct quo_server *server)
         struct quo_intent_note *note = intents->oldest;
         if (note == NULL || note->ask_us > now_us)
             return;
-        QUO_INVARIANT(note->older == NULL);
+        QUO_INVARIANT(note->previous == NULL);
         const bool has_ended = is_over(server, note);
         if (has_ended && quo_request_may_write(server, 0) == QUO_OK && delete_note(server, note))
             return; /* the next turn comes at once */
-        unlink_note(intents, note);
+        QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
         add_newest(intents, note, now_us + ASK_AFTER_US);
         if (!has_ended)
             ask_proxy(server, note);

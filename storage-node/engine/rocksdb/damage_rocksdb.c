@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "storage-node/engine/ordered.h"
+
 #define OTHERS_MAX 3u /* how many overlapping damaged tables are followed */
 
 static const char remedy[] =
@@ -109,16 +111,10 @@ struct probe {
     size_t hidden_len;
 };
 
-static int compare(struct quo_slice a, struct quo_slice b)
-{
-    int order = a.len == 0 || b.len == 0 ? 0 : memcmp(a.data, b.data, QUO_MIN(a.len, b.len));
-    return order != 0 ? order : (a.len > b.len) - (a.len < b.len);
-}
-
 static bool is_in_table(const struct probe *probe, struct quo_slice key)
 {
-    return compare(key, quo_slice(probe->table.lo, probe->table.lo_len)) >= 0 &&
-           compare(key, quo_slice(probe->table.hi, probe->table.hi_len)) <= 0;
+    return quo_key_compare(key, quo_slice(probe->table.lo, probe->table.lo_len)) >= 0 &&
+           quo_key_compare(key, quo_slice(probe->table.hi, probe->table.hi_len)) <= 0;
 }
 
 /* Returns the table's index in the database's list of files, or -1. */
@@ -181,12 +177,13 @@ static bool meets_block(struct probe *probe, struct quo_slice key)
 
 static bool is_before(struct probe *probe, struct quo_slice key)
 {
-    return compare(key, probe->from) < 0 && !meets_block(probe, key);
+    return quo_key_compare(key, probe->from) < 0 && !meets_block(probe, key);
 }
 
 static bool is_not_behind(struct probe *probe, struct quo_slice key)
 {
-    return compare(key, probe->from) <= 0 || (is_in_table(probe, key) && meets_block(probe, key));
+    return quo_key_compare(key, probe->from) <= 0 ||
+           (is_in_table(probe, key) && meets_block(probe, key));
 }
 
 /* Writes the highest key for which `holds` is true, and returns its length. `holds` must be true
@@ -243,7 +240,7 @@ static bool measure(struct probe *probe, struct bounds *ret)
         return false;
     /* A scan reads the first block of a table before it comes to the table's keys. */
     const struct quo_slice first = quo_slice(probe->table.lo, probe->table.lo_len);
-    if (compare(probe->from, first) < 0)
+    if (quo_key_compare(probe->from, first) < 0)
         probe->from = first;
     probe->options = rocksdb_readoptions_create();
     rocksdb_readoptions_set_fill_cache(probe->options, 0);
@@ -256,7 +253,7 @@ static bool measure(struct probe *probe, struct bounds *ret)
     }
     /* Scans that start below the table also fail at its first block, which cannot hold their
      * keys. */
-    if (compare(quo_slice(ret->lo, ret->lo_len), first) < 0) {
+    if (quo_key_compare(quo_slice(ret->lo, ret->lo_len), first) < 0) {
         ret->lo_len = first.len;
         memcpy(ret->lo, first.data, first.len);
     }
@@ -391,7 +388,7 @@ static char *read_through(const struct quo_database *database, int family, struc
     for (rocksdb_iter_seek(iterator, quo_database_chars(first), first.len);
          rocksdb_iter_valid(iterator); rocksdb_iter_next(iterator)) {
         const char *key = rocksdb_iter_key(iterator, &len);
-        if (len + 1 >= QUO_DATABASE_KEY_MAX || compare(quo_slice(key, len), last) > 0)
+        if (len + 1 >= QUO_DATABASE_KEY_MAX || quo_key_compare(quo_slice(key, len), last) > 0)
             break;
         memcpy(at, key, len);
         at[len++] = 0; /* the next key */

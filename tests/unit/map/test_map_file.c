@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "quorate/map_file.h"
+#include "quorate/map_snapshot.h"
 #include "tests/support/test.h"
 
 #define NODE(i)                                                                                    \
@@ -399,17 +400,18 @@ TEST(every_beginning_is_refused)
 TEST(files_are_loaded)
 {
     static const char good[] = HEAD NODES NAMESPACES, bad[] = HEAD "\"x\": 1}";
+    struct quo_map_snapshot *loaded;
     char path[64], expected[128];
     int fd = memfd_create("map", MFD_CLOEXEC);
     assert_int_equal(write(fd, good, strlen(good)), strlen(good));
     snprintf(path, sizeof path, "/proc/self/fd/%d", fd);
-    assert_int_equal(quo_map_load(path, map, why, sizeof why), QUO_OK);
-    assert_int_equal(map->epoch, 4);
+    assert_int_equal(quo_map_snapshot_read(path, &loaded, why, sizeof why), QUO_OK);
+    assert_int_equal(loaded->map.epoch, 4);
+    quo_map_snapshot_release(loaded);
 
-    fresh(NULL);
     assert_int_equal(ftruncate(fd, 0), 0);
     assert_int_equal(pwrite(fd, bad, strlen(bad), 0), strlen(bad));
-    assert_int_equal(quo_map_load(path, map, why, sizeof why), QUO_INVALID);
+    assert_int_equal(quo_map_snapshot_read(path, &loaded, why, sizeof why), QUO_INVALID);
     snprintf(expected, sizeof expected, "%s: line 2: unknown member 'x'", path);
     assert_string_equal(why, expected);
     close(fd);
@@ -417,11 +419,13 @@ TEST(files_are_loaded)
 
 TEST(unreadable_files_are_errors)
 {
-    assert_int_equal(quo_map_load("/nonexistent/map", map, why, sizeof why), QUO_NOT_FOUND);
+    struct quo_map_snapshot *loaded;
+    assert_int_equal(quo_map_snapshot_read("/nonexistent/map", &loaded, why, sizeof why),
+                     QUO_NOT_FOUND);
     assert_string_equal(why, "/nonexistent/map: No such file or directory");
-    assert_int_equal(quo_map_load("/tmp", map, why, sizeof why), QUO_IO_ERROR);
+    assert_int_equal(quo_map_snapshot_read("/tmp", &loaded, why, sizeof why), QUO_IO_ERROR);
     assert_string_equal(why, "/tmp: Is a directory");
-    assert_int_equal(quo_map_load("/dev/zero", map, why, sizeof why), QUO_TOO_LARGE);
+    assert_int_equal(quo_map_snapshot_read("/dev/zero", &loaded, why, sizeof why), QUO_TOO_LARGE);
     assert_string_equal(why, "/dev/zero: larger than 4194304 bytes");
 }
 
