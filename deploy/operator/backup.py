@@ -287,7 +287,7 @@ def run_export(client: Client, args: argparse.Namespace) -> int:
                             "the cluster")
         progress.begin(args.namespace)
         with one_moment(connections, args, [args.namespace]) as snapshot:
-            # printed lines cannot be taken back, so wait for a node as long as allowed
+            # Printed lines cannot be taken back, so wait for a node as long as allowed.
             if snapshot:
                 connections.snapshot_since = -math.inf
             print_lines(Reader(connections, namespace, snapshot.get("id")), args.unsorted, progress)

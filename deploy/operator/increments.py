@@ -24,7 +24,7 @@ from progress import Progress
 from records import (AHEAD_BYTES, ANY_TYPE, Coming, Reader, dump, in_pieces, moment, parse_moment,
                      short_hash)
 
-# the limit in bytes assumes that every value is as long as the namespace allows
+# The limit in bytes assumes that every value is as long as the namespace allows.
 BATCH_LINES, BATCH_BYTES = 256, 32 << 20
 BATCHES_AHEAD = 4
 # These members of an item of the feed name its subject, for each kind of subject.

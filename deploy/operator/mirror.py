@@ -76,7 +76,7 @@ def register(subparsers) -> None:
 
 class Mirror:
     def __init__(self, source: Client, args: argparse.Namespace) -> None:
-        # an empty URL would mean the default one
+        # An empty URL would mean the default one.
         if not all(url.strip(", \t\n") for url in args.to):
             raise Misuse("--to is empty; it should be the URL of a proxy of the second cluster")
         self.source, self.args, self.folder = source, args, pathlib.Path(args.directory)

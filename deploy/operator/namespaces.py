@@ -59,7 +59,7 @@ def register(subparsers) -> None:
         description="Changes the defaults and limits of a namespace. Exit status: 0 if they are in "
                     "force, 1 if the change was refused.")
     change.add_argument("name", metavar="NAME")
-    # the proxy's refusal explains why the kind cannot change
+    # The proxy's refusal explains why the kind cannot change.
     change.add_argument("--kind", metavar="KIND", help=argparse.SUPPRESS)
     change.set_defaults(run=run_set)
     remove = commands.add_parser(

@@ -250,7 +250,7 @@ def run_recover(client: Client, args: argparse.Namespace) -> int:
                       "  What to do: bring one of them back, then nothing is lost. Only if they "
                       f"are gone for good, start new nodes, at least {needed}, and name them here.")
     spec: Dict[str, Any] = {"replace": dict(zip(lost, new)), "remove": lost[len(new):]}
-    # a running plan means that this is a repeat, and the loss was accepted before
+    # A running plan means that this is a repeat, and the loss was accepted before.
     if not cluster["plan"]:
         _weigh_loss(client, args, spec, names)
     args.destroyed = True

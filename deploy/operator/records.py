@@ -81,7 +81,7 @@ class Reader:
         self._ask = (f"snapshot={snapshot}" if snapshot else "level=quorum") + "&timeout=20s"
         self.connections, self.name = connections, str(namespace["name"])
         self.is_crdt = namespace["kind"] == "crdt"
-        # earlier releases cannot list by partition, and omit this
+        # Earlier releases cannot list by partition, and omit this.
         self.partitions = namespace.get("partitions")
         self.counts: Dict[str, int] = {"keys": 0}
         self.largest = 0

@@ -143,7 +143,7 @@ def read_missing(lines: Iterable[bytes], entry: Dict[str, Any], present: Present
             item = Item(op="put")
             item.line, item.size, item.rest = number, len(line), line[len(head):].rstrip()
             yield item
-        # only increments have this op, so read_lines() would refuse it
+        # Only increments have this op, so read_lines() would refuse it.
         elif line.startswith(b'{"op":"delete-entry"'):
             item = Item(json.loads(line))
             item.line, item.size = number, len(line)

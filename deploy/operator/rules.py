@@ -139,7 +139,7 @@ class Demands:
 
     def __init__(self, items: Iterable[Item], where: str) -> None:
         self.where, self.lines = where, 0
-        # each maps to the first line that needs one of these kinds
+        # Each maps to the first line that needs one of these kinds.
         self._kinds: Dict[Tuple[str, ...], int] = {}
         self._largest = (0, 0)  # the size of the largest value, and its line
         for item in items:

@@ -24,7 +24,7 @@ from records import ANY_TYPE, dump, moment, now, short_hash
 from rules import KEY_MAX
 
 PARCEL_BYTES, PARCEL_LINES = 1 << 20, 1000
-# a batch line may be this long, which leaves room for the members that _prepared() adds
+# A batch line may be this long, which leaves room for the members that _prepared() adds.
 LINE_MAX = (2 << 20) - 1024
 TIMELINES_MAX = 100_000  # the sender remembers the last append to this many timelines
 CONDITIONAL = ("cas", "mixed")  # the kinds of namespace that take conditions
@@ -103,7 +103,7 @@ class Sender:
         """Returns when all items are written. Raises Failure at the first that is refused."""
         parcel = Parcel()
         for item in items:
-            # a backup has each key once, before all other lines, so order is no concern
+            # A backup has each key once, before all other lines, so order is no concern.
             if item.rest:
                 if parcel.is_full():
                     self._send_parcel(parcel)

@@ -23,7 +23,7 @@ SAMPLE_LINES = 1000  # the separator is detected from this many lines
 csv.field_size_limit(1 << 30)
 
 SEP_LINE = re.compile(r'"?sep=([^"\r\n])"?[,;\t]*[\r\n]*', re.I)
-# some programs write ="007" to keep spreadsheets from reading a number
+# Some programs write ="007" to keep spreadsheets from reading a number.
 AS_TEXT = re.compile('="([^"]*)"')
 AMOUNT = re.compile("[-+]?[0-9]+")
 NUMBER = re.compile(r"-?(0|[1-9][0-9]*)(\.[0-9]+)?([eE][+-]?[0-9]+)?")

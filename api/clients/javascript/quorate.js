@@ -301,7 +301,7 @@ export class Quorate {
         this.#urls = Array.from(isOne ? [urls] : several('urls', urls), urlOf);
         if (this.#urls.length === 0)
             throw new TypeError('there must be the URL of at least one proxy');
-        // this spreads clients over the proxies
+        // This spreads clients over the proxies.
         this.#current = Math.floor(Math.random() * this.#urls.length);
         this.#timeout = timeoutOf(given.timeout ?? TIMEOUT);
         this.#headers = authorizationOf(given.token);

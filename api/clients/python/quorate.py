@@ -528,7 +528,7 @@ class _Proxy:
             reader: Any = _Reader(sock, seconds, call)
             with http.client.HTTPResponse(reader, method=request.method) as response:
                 response.begin()
-                # http.client mistakes a closed connection for the end of the headers
+                # http.client mistakes a closed connection for the end of the headers.
                 if reader.has_ended:
                     raise http.client.HTTPException("the answer ends within its head")
                 body = _read_body(response)
@@ -671,7 +671,7 @@ class Quorate:
         if self._pid != os.getpid():
             self.close()
             self._proxies = [_Proxy(url, self._context) for url in self._urls]
-            # this spreads clients over the proxies
+            # This spreads clients over the proxies.
             self._current = random.randrange(len(self._urls))
             self._lock = threading.Lock()
             self._pid = os.getpid()
@@ -1654,7 +1654,7 @@ def _bytes(name: str, value: Any, errors: str = "surrogateescape") -> bytes:
     if isinstance(value, str):
         return value.encode("utf-8", errors)
     try:
-        # bytes(3) would give three zero bytes instead of an error
+        # bytes(3) would give three zero bytes instead of an error.
         return memoryview(value).tobytes()
     except TypeError:
         raise TypeError(f"{name} is of type {type(value).__name__}, it should be text or "

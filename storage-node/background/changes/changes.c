@@ -7,9 +7,9 @@
 
 #define NOTE "changes"
 #define ENTRY_MAX (64u * 1024)
-/* the interval, in lines, at which META records the end of the list; a start reads from there */
+/* META records the end of the list once per this many lines, and a start reads on from there. */
 #define NOTE_EVERY 65536u
-/* more lines than this cannot follow the one that META records */
+/* Fewer lines than this can follow the one that META records. */
 #define LOST_MAX (UINT64_C(1) << 20)
 #define CLAIM_TAIL (1u + sizeof(struct quo_opid)) /* bytes of a claim's key after the name */
 #define CLAIM_MARK 2u
