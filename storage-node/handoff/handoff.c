@@ -7,6 +7,12 @@ void quo_handoff_init(struct quo_handoff *handoff, uint64_t now_us)
 {
     memset(handoff, 0, sizeof *handoff);
     handoff->slice = now_us / SLICE_US;
+    handoff->ttl_ms = QUO_HINT_TTL_MS;
+}
+
+void quo_handoff_set_grace(struct quo_handoff *handoff, uint64_t grace_ms)
+{
+    handoff->ttl_ms = QUO_MIN(grace_ms, QUO_HINT_TTL_MS);
 }
 
 void quo_handoff_add(struct quo_handoff *handoff, uint64_t replica)
@@ -41,22 +47,24 @@ void quo_handoff_down(struct quo_handoff_target *target)
 
 /* What is kept */
 
-static bool is_old(uint64_t written_ms, uint64_t now_ms)
+static bool is_old(const struct quo_handoff *handoff, uint64_t written_ms, uint64_t now_ms)
 {
-    return now_ms > written_ms && now_ms - written_ms > QUO_HINT_TTL_MS;
+    return now_ms > written_ms && now_ms - written_ms > handoff->ttl_ms;
 }
 
-bool quo_handoff_is_expired(struct quo_version version, uint64_t now_ms)
+bool quo_handoff_is_expired(const struct quo_handoff *handoff, struct quo_version version,
+                            uint64_t now_ms)
 {
-    return is_old(quo_version_ms(version), now_ms);
+    return is_old(handoff, quo_version_ms(version), now_ms);
 }
 
-enum quo_status quo_handoff_admit(struct quo_handoff_target *target, size_t bytes,
+enum quo_status quo_handoff_admit(const struct quo_handoff *handoff,
+                                  struct quo_handoff_target *target, size_t bytes,
                                   struct quo_version version, uint64_t now_ms)
 {
     enum quo_status status = QUO_OK;
 
-    if (quo_handoff_is_expired(version, now_ms))
+    if (quo_handoff_is_expired(handoff, version, now_ms))
         status = QUO_NACK;
     else if (target->count >= QUO_HINTS_MAX || target->bytes + bytes > QUO_HINT_BYTES_MAX)
         status = QUO_BUSY;
@@ -82,10 +90,11 @@ void quo_handoff_removed(struct quo_handoff_target *target, size_t bytes)
 
 /* Turns */
 
-static bool is_due(const struct quo_handoff_target *target, uint64_t now_us, uint64_t now_ms)
+static bool is_due(const struct quo_handoff *handoff, const struct quo_handoff_target *target,
+                   uint64_t now_us, uint64_t now_ms)
 {
     return target->count > 0 && !target->busy && now_us >= target->due_us &&
-           (target->up || target->left || is_old(target->oldest_ms, now_ms));
+           (target->up || target->left || is_old(handoff, target->oldest_ms, now_ms));
 }
 
 struct quo_handoff_target *quo_handoff_next(struct quo_handoff *handoff, uint64_t now_us,
@@ -95,7 +104,7 @@ struct quo_handoff_target *quo_handoff_next(struct quo_handoff *handoff, uint64_
 
     for (uint32_t i = 0; i < handoff->target_count; i++) {
         struct quo_handoff_target *target = &handoff->targets[i];
-        if (is_due(target, now_us, now_ms) && (best == NULL || target->turn < best->turn))
+        if (is_due(handoff, target, now_us, now_ms) && (best == NULL || target->turn < best->turn))
             best = target;
     }
     if (best == NULL)
@@ -173,10 +182,10 @@ uint64_t quo_handoff_deadline(const struct quo_handoff *handoff, uint64_t now_us
         uint64_t at_us = target->due_us;
         if (target->count == 0 || target->busy)
             continue;
-        if (!target->up && !target->left && !is_old(target->oldest_ms, now_ms)) {
+        if (!target->up && !target->left && !is_old(handoff, target->oldest_ms, now_ms)) {
             /* Until the oldest is too old. A clock that is set does not wake anybody. */
             uint64_t age_ms = now_ms > target->oldest_ms ? now_ms - target->oldest_ms : 0;
-            at_us = QUO_MAX(at_us, now_us + (QUO_HINT_TTL_MS - age_ms + 1) * MS);
+            at_us = QUO_MAX(at_us, now_us + (handoff->ttl_ms - age_ms + 1) * MS);
         }
         deadline = QUO_MIN(deadline, at_us);
     }

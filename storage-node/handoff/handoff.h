@@ -56,12 +56,16 @@ struct quo_handoff_target {
 struct quo_handoff {
     uint32_t target_count;
     struct quo_handoff_target targets[QUO_NODES_MAX]; /* by the peer's number */
+    uint64_t ttl_ms; /* A hint expires this long after its write. */
     uint64_t turns;
     uint64_t slices[QUO_HANDOFF_SLICES]; /* hints delivered in each */
     uint64_t slice;                      /* number of the one under way */
 };
 
 void quo_handoff_init(struct quo_handoff *handoff, uint64_t now_us);
+/* Lets hints expire no later than the grace period of deletes ends. An older hint could bring a
+ * deleted key back on a new replica, which has no gate yet to refuse it. */
+void quo_handoff_set_grace(struct quo_handoff *handoff, uint64_t grace_ms);
 /* Adds a node. Requires less than QUO_NODES_MAX of them. */
 void quo_handoff_add(struct quo_handoff *handoff, uint64_t replica);
 /* Returns NULL for one that was not added. */
@@ -71,10 +75,12 @@ void quo_handoff_up(struct quo_handoff_target *target, uint64_t now_us);
 void quo_handoff_down(struct quo_handoff_target *target);
 
 /* Whether a hint of this age is of no use any more. */
-bool quo_handoff_is_expired(struct quo_version version, uint64_t now_ms);
+bool quo_handoff_is_expired(const struct quo_handoff *handoff, struct quo_version version,
+                            uint64_t now_ms);
 /* Whether one more hint of `bytes` may be kept: QUO_OK; QUO_NACK: it is expired; QUO_BUSY: there
  * are too many. Counts what it refuses. */
-enum quo_status quo_handoff_admit(struct quo_handoff_target *target, size_t bytes,
+enum quo_status quo_handoff_admit(const struct quo_handoff *handoff,
+                                  struct quo_handoff_target *target, size_t bytes,
                                   struct quo_version version, uint64_t now_ms);
 /* One more is kept, or was found in the store; and one less. */
 void quo_handoff_added(struct quo_handoff_target *target, size_t bytes, struct quo_version version);

@@ -150,7 +150,8 @@ static bool go_through(struct quo_server *server, struct quo_hint_lane *lane,
     const struct quo_partition *partition =
         number < server->partition_count ? &server->partitions[number] : NULL;
     const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(hint.key.data + 2));
-    if (quo_handoff_is_expired(hint.version, quo_wall_ms(server->env))) {
+    if (quo_handoff_is_expired(&server->background->hints->handoff, hint.version,
+                               quo_wall_ms(server->env))) {
         drop(server, lane, entry, &lane->target->expired);
     } else if (partition == NULL || ns == NULL || quo_keyed_has_left(&partition->entry, hint.key)) {
         drop(server, lane, entry, &lane->target->useless);

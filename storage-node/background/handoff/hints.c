@@ -9,19 +9,19 @@
 #define COUNT_BYTES_MAX (1024u * 1024)
 #define COUNT_RETRY_US 1000000u /* after a read that failed */
 
-/* Adds the map's new nodes. */
-static void add_targets(struct quo_server *server, const struct quo_map *map)
+static void configure(struct quo_server *server, const struct quo_map *map, uint64_t grace_ms)
 {
     if (server->background->hints == NULL)
         return;
     struct quo_handoff *handoff = &server->background->hints->handoff;
+    quo_handoff_set_grace(handoff, grace_ms != 0 ? grace_ms : QUO_DELETE_GRACE_MS);
     while (handoff->target_count < map->node_count)
         quo_handoff_add(handoff, map->nodes[handoff->target_count].replica);
 }
 
 static void follow_map(struct quo_server *server, const struct quo_map_change *change)
 {
-    add_targets(server, change->map);
+    configure(server, change->map, change->delete_grace_ms);
 }
 
 static enum quo_status open_hints(struct quo_server *server,
@@ -37,7 +37,7 @@ static enum quo_status open_hints(struct quo_server *server,
         return QUO_NO_MEMORY;
     server->background->hints = hints;
     quo_handoff_init(&hints->handoff, quo_mono_us(server->env));
-    add_targets(server, options->map);
+    configure(server, options->map, options->delete_grace_ms);
     for (size_t i = 0; i < QUO_HINT_LANES; i++)
         hints->lanes[i].server = server;
     return QUO_OK;
@@ -101,7 +101,8 @@ static enum quo_status keep(struct quo_server *server, const struct quo_data_req
     if (status == QUO_OK)
         status = quo_request_take_room(server, bytes, false);
     if (status == QUO_OK)
-        status = quo_handoff_admit(target, bytes, request->version, quo_wall_ms(server->env));
+        status = quo_handoff_admit(&hints->handoff, target, bytes, request->version,
+                                   quo_wall_ms(server->env));
     if (status != QUO_OK)
         return status;
     struct quo_group *group = quo_group_gather(server, bytes);

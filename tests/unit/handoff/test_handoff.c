@@ -87,18 +87,18 @@ TEST(there_are_limits)
     struct quo_handoff_target *target = quo_handoff_find(&h, 2);
 
     assert_null(quo_handoff_find(&h, 4));
-    assert_int_equal(quo_handoff_admit(target, 100, at_ms(NOW_MS, 1), NOW_MS), QUO_OK);
+    assert_int_equal(quo_handoff_admit(&h, target, 100, at_ms(NOW_MS, 1), NOW_MS), QUO_OK);
     target->count = QUO_HINTS_MAX - 1;
-    assert_int_equal(quo_handoff_admit(target, 100, at_ms(NOW_MS, 1), NOW_MS), QUO_OK);
+    assert_int_equal(quo_handoff_admit(&h, target, 100, at_ms(NOW_MS, 1), NOW_MS), QUO_OK);
     target->count = QUO_HINTS_MAX;
-    assert_int_equal(quo_handoff_admit(target, 100, at_ms(NOW_MS, 1), NOW_MS), QUO_BUSY);
+    assert_int_equal(quo_handoff_admit(&h, target, 100, at_ms(NOW_MS, 1), NOW_MS), QUO_BUSY);
     target->count = 1;
     target->bytes = QUO_HINT_BYTES_MAX - 100;
-    assert_int_equal(quo_handoff_admit(target, 100, at_ms(NOW_MS, 1), NOW_MS), QUO_OK);
-    assert_int_equal(quo_handoff_admit(target, 101, at_ms(NOW_MS, 1), NOW_MS), QUO_BUSY);
+    assert_int_equal(quo_handoff_admit(&h, target, 100, at_ms(NOW_MS, 1), NOW_MS), QUO_OK);
+    assert_int_equal(quo_handoff_admit(&h, target, 101, at_ms(NOW_MS, 1), NOW_MS), QUO_BUSY);
     assert_int_equal(target->refused, 2);
     /* Others have their own. */
-    assert_int_equal(quo_handoff_admit(quo_handoff_find(&h, 1), 101, at_ms(NOW_MS, 1), NOW_MS),
+    assert_int_equal(quo_handoff_admit(&h, quo_handoff_find(&h, 1), 101, at_ms(NOW_MS, 1), NOW_MS),
                      QUO_OK);
 }
 
@@ -107,10 +107,10 @@ TEST(hints_expire_by_the_time_of_their_write)
     struct quo_handoff_target *target = quo_handoff_find(&h, 1);
     const uint64_t oldest = NOW_MS - QUO_HINT_TTL_MS;
 
-    assert_false(quo_handoff_is_expired(at_ms(oldest, 1), NOW_MS));
-    assert_true(quo_handoff_is_expired(at_ms(oldest - 1, 1), NOW_MS));
-    assert_false(quo_handoff_is_expired(at_ms(NOW_MS + 5000, 1), NOW_MS));
-    assert_int_equal(quo_handoff_admit(target, 1, at_ms(oldest - 1, 1), NOW_MS), QUO_NACK);
+    assert_false(quo_handoff_is_expired(&h, at_ms(oldest, 1), NOW_MS));
+    assert_true(quo_handoff_is_expired(&h, at_ms(oldest - 1, 1), NOW_MS));
+    assert_false(quo_handoff_is_expired(&h, at_ms(NOW_MS + 5000, 1), NOW_MS));
+    assert_int_equal(quo_handoff_admit(&h, target, 1, at_ms(oldest - 1, 1), NOW_MS), QUO_NACK);
     /* What is expired is gone through although its target is away, and nothing else is. */
     add(target, oldest);
     assert_null(next(NOW_US));

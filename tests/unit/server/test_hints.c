@@ -342,6 +342,22 @@ TEST(they_expire)
     hinted_expect(&s, PEER_THIRD, "k", UINT64_C(1) * QUO_HINT_TTL_MS / 2 << 16, &id);
 }
 
+TEST(none_is_delivered_after_a_short_grace_period)
+{
+    const uint64_t grace_ms = 2000;
+    uint64_t id;
+    quo_server_follow_map(s.h.server, s.h.map, grace_ms);
+    hinted_keep(&s, THIRD, "old", 1);
+    hinted_keep(&s, THIRD, "new", grace_ms << 16);
+    hinted_pass(&s, (grace_ms + 1000) * 1000);
+    hinted_up(&s, PEER_THIRD);
+    hinted_pass(&s, 600000);
+    hinted_expect(&s, PEER_THIRD, "new", grace_ms << 16, &id);
+    assert_null(hinted_next(&s));
+    assert_int_equal(hinted_of(&s, THIRD).expired, 1);
+    expect(&s.h, hinted_try(&s, THIRD, "old", 2), QUO_NACK);
+}
+
 TEST(a_failed_commit_takes_them_back)
 {
     hinted_keep(&s, THIRD, "k", 1);
