@@ -47,8 +47,8 @@ GOALS = [
     *(Goal(f"a node is {how}: writes pause for", "<=", 50,
            measured(f"quorate: a member is {how}", "pause_us", 1000), " ms")
       for how in ("killed", "stopped")),
-    *(Goal(f"strong {method}, uniform keys, to d9a1bc9", ">=", 1,
-           ratio(f"quorate: strong {method}", f"d9a1bc9: strong {method}"))
+    *(Goal(f"strong {method}, uniform keys, to 91574d1", ">=", 1,
+           ratio(f"quorate: strong {method}", f"91574d1: strong {method}"))
       for method in ("PUT", "GET")),
     Goal("strong PUT, to etcd put over gRPC", ">=", 3, ratio(PUT, "etcd: gRPC, put")),
     Goal("strong PUT over HTTP/2, to etcd put over gRPC", ">=", 3,

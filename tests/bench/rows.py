@@ -39,7 +39,7 @@ IDLE_CONNECTIONS = 10000
 QUORATE = "quorate"
 SYSTEMS = {
     QUORATE: lambda name: Quorate(name, memory="auto"),
-    "d9a1bc9": EarlierRelease,
+    "91574d1": EarlierRelease,
     "null engine": lambda name: Quorate(name, engine="null"),
     "etcd": Etcd,
     "redis": Redis,
@@ -59,7 +59,7 @@ SYSTEMS = {
        for count in NODE_COUNTS},
     **{f"{count:,} keys": lambda name: Quorate(name) for count in KEY_COUNTS},
 }
-PEERS = ("etcd", "mongodb", "redis", "d9a1bc9")
+PEERS = ("etcd", "mongodb", "redis", "91574d1")
 
 
 def closed(name, requests, connections=CONNECTIONS, expect=2, tls=False):
@@ -159,7 +159,7 @@ def level_rows(data):
         yield simple("levels", blind, level, method, name=f"{level} {method}, kind lww",
                      goal=level == "strong")
     for method in ("GET", "PUT"):
-        yield simple("levels", data, "strong", method, "d9a1bc9", goal=True)
+        yield simple("levels", data, "strong", method, "91574d1", goal=True)
     gone = ("gone", data[1], VALUE_BYTES)
     for level in ("eventual", "strong"):
         yield simple("levels", gone, level, "DELETE")
