@@ -12,7 +12,7 @@ import test_first_release
 from cluster import BIN, ROOT
 from first_release import PROGRAMS, call, compile_in
 
-SUITES = r"conformance\.\w+|unit\.engine\.\w+"
+SUITES = r"conformance\.\w+|unit\.engine\.[\w.]+"
 WHOLE_PROGRAMS = r"integration\.(first_release|main_job|damage|archive)"
 BUILD = BIN / "released-rocksdb"
 
