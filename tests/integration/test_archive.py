@@ -5,6 +5,7 @@ test_debian_13.py runs it on a system that has nothing else."""
 import os
 import pathlib
 import re
+import socket
 import subprocess
 import tempfile
 import unittest
@@ -85,6 +86,13 @@ class Archive(unittest.TestCase):
         self.assertEqual(client.put("key", b"value", "level=all").status, 204)
         self.assertEqual(self.quorate("try", "stop"), (0, "stopped\n"))
         self.assertEqual(sorted(self.top.rglob("*")), before)
+
+    def test_the_load_for_a_profile_guided_build_succeeds_and_stops_its_cluster(self):
+        call(ROOT / "deploy" / "train-programs", self.top / "bin", "50", TMPDIR=str(self.home),
+             QUORATE_PORT=str(self.port), QUORATE_NODE_PORT=str(self.port + 2))
+        self.assertEqual(list(self.home.iterdir()), [])
+        with self.assertRaises(ConnectionRefusedError):
+            socket.create_connection(("127.0.0.1", self.port))
 
     def test_certificates_are_made_by_the_tool_that_it_has(self):
         status, said = self.quorate("try", QUORATE_GUARD="1", QUORATE_NODES="1",
