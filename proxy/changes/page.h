@@ -41,7 +41,7 @@ struct quo_changes_page {
     struct quo_changes_source sources[QUO_NODES_MAX]; /* By the node's index in the map. */
     uint64_t epochs;                                  /* sum_epochs() as the round began. */
     uint64_t now_ms;                                  /* The earliest of the nodes' clocks. */
-    uint8_t *lines;                                   /* The memory of the sources' lines. */
+    uint8_t *lines;                                   /* Holds the changes that the nodes sent. */
     size_t held_bytes;                                /* The largest size of `lines` so far. */
     struct quo_changes_record *records;               /* [limit] */
     uint32_t record_count;

@@ -72,7 +72,7 @@ void quo_changes_forget_records(struct quo_changes_page *page)
     page->value_bytes = 0;
 }
 
-/* ---- passing lines ---- */
+/* ---- moving the cursors past the changes that were read [Y4] ---- */
 
 static const struct quo_entry *find_entry(const struct quo_changes_record *record)
 {

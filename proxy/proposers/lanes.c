@@ -1,6 +1,6 @@
-/* A lane leads from one loop to one other. Its frames stand in chunks that the sender fills and the
- * receiver reads in place; a stack of chunks is all that both touch, and whoever finds it empty
- * posts the lane's task. No lock, and no frame is copied or moved.
+/* A lane carries frames from one event loop to another, without locks or copies. The sender fills
+ * chunks and pushes them on a shared stack, and the receiver reads them in place. If the stack was
+ * empty, the sender also posts a task that wakes the receiver.
  */
 #include <stdatomic.h>
 #include <stdlib.h>
@@ -43,7 +43,7 @@ struct lane {
     _Alignas(CACHE_LINE) _Atomic(struct chunk *) handed; /* newest first */
     _Atomic(struct chunk *) spare;                       /* an empty chunk of the usual capacity */
     struct tally taken;                                  /* the receiver adds */
-    struct quo_task task; /* posted by who finds `handed` empty, so never twice */
+    struct quo_task task; /* The sender posts it only if `handed` was empty, so never twice. */
     struct end *receiver;
     uint32_t sender;
 };

@@ -13,14 +13,14 @@ enum quo_mesh_part {
     QUO_MESH_EXCHANGES = 1, /* antientropy/ */
     QUO_MESH_HINTS,         /* handoff/ */
     QUO_MESH_COLLECTOR,     /* gc/collector.c */
-    QUO_MESH_SWEEP,         /* gc/sweep.c, and to this node itself only */
+    QUO_MESH_SWEEP,         /* gc/sweep.c, which sends only to this node */
     QUO_MESH_HEAL,          /* catch_up/heal.c */
     QUO_MESH_BOOTS,         /* catch_up/boots.c */
     QUO_MESH_FLOORS,        /* catch_up/told_floors.c */
     QUO_MESH_MISSED,        /* catch_up/missed.c */
     QUO_MESH_NOTES,         /* slot_notes.c */
-    QUO_MESH_REMOVED,       /* gc/removed.c, and to this node itself only */
-    QUO_MESH_MENDS,         /* antientropy/exchange_mend.c, and to proxies only */
+    QUO_MESH_REMOVED,       /* gc/removed.c, which sends only to this node */
+    QUO_MESH_MENDS,         /* antientropy/exchange_mend.c, which sends only to proxies */
     QUO_MESH_MAPS = 255,    /* map_sharing.h, which takes the answers */
 };
 

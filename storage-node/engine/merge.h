@@ -22,8 +22,8 @@ struct quo_merge {
 
 /* Returns false when out of memory, with the range's status set. */
 bool quo_merge_begin(struct quo_merge *merge, struct quo_range *range);
-/* Looks up the filter's keys with `find`, which returns false if one is absent. This must come
- * before the runs. Returns whether they still have to be read. */
+/* Looks up the filter's keys with `find`, which returns false if one is absent. Call this before
+ * reading any run. Returns whether the runs still have to be read. */
 bool quo_merge_look_up(struct quo_merge *merge,
                        bool (*find)(void *context, struct quo_slice key, struct quo_slice *ret),
                        void *context);

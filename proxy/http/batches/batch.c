@@ -77,7 +77,7 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
                   "A check guards the other lines only in an atomic batch: add atomic=1."))) {
         batch->exchange->http->ops->serve(line->exchange, &parsed.request);
     } else {
-        line->exchange->operation.method = QUO_METHOD_POST; /* A write's answer has an outcome. */
+        line->exchange->operation.method = QUO_METHOD_POST; /* Only writes say "not applied". */
         quo_http_refuse(line->exchange, &problem);
     }
     quo_batch_line_free(&parsed);

@@ -84,7 +84,7 @@ struct quo_guard {
     uint32_t control;   /* in it */
     uint32_t requests;  /* less an eighth every second */
     uint32_t cancelled; /* the same */
-    uint32_t deaf;      /* frames since the last write was finished */
+    uint32_t deaf;      /* Counts frames received in a row while the client reads nothing. */
 
     uint32_t late;    /* frames of refused bodies that may still come */
     uint32_t highest; /* stream that was opened */

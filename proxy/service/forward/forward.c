@@ -264,7 +264,7 @@ static void take_result(struct quo_op *op, const struct quo_msg_forwarded *m)
     };
 }
 
-/* Replicas have taken a version made just now. */
+/* Reads the replicas' time from a write that they just accepted. A replayed one may be old. */
 static void note_clock(struct quo_service *service, const struct quo_msg_forwarded *m)
 {
     const bool is_old = m->code != QUO_CHANGE_DONE || (m->flags & QUO_FORWARD_REPLAYED) != 0;

@@ -26,7 +26,7 @@ struct quo_confirming {
 
 struct quo_collecting;
 
-/* A FLOOR to one replica. */
+/* Tracks one FLOOR message, which asks a replica for a step of collecting deletes. */
 struct quo_collect_question {
     struct quo_question question;
     struct quo_collecting *of;

@@ -73,7 +73,7 @@ struct quo_touched {
     struct quo_overlay_entry entry;
     struct quo_touched *next;
     uint64_t sequence;      /* the group that wrote it; 0 until that is on disk */
-    struct quo_share share; /* the share of the record on disk */
+    struct quo_share share; /* What the record on disk adds to the hash tree. */
     bool met;
     uint8_t key[];
 };
