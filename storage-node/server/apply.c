@@ -305,6 +305,11 @@ void quo_apply(struct quo_server *server, const struct quo_data_request *request
     }
     struct quo_unsynced *holder = held->older;
     if (verdict.write || verdict.drop || verdict.promise != QUO_PROMISE_LEAVE) {
+        /* An entry with only a promise says that the record is on disk, so it must wait for it. */
+        if (!verdict.write && !verdict.drop && holder != NULL && holder->brings_record) {
+            hold(server, request, holder->group);
+            return;
+        }
         holder = quo_apply_append(server, request, &verdict, held);
         if (holder == NULL) {
             quo_reply_refusal(server, request, QUO_BUSY);
