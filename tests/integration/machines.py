@@ -27,9 +27,10 @@ done
 
 
 def _hierarchies():
-    """Where systemd sorts its processes: one tree of control groups, or an old and a new one."""
+    """Where systemd sorts its processes: one tree of control groups, or several old ones. Machines
+    that shared the tree `devices` would deny /dev/null to each other's services as they start."""
     root = pathlib.Path("/sys/fs/cgroup")
-    found = [tree for tree in (root, root / "systemd", root / "unified")
+    found = [tree for tree in (root, root / "systemd", root / "unified", root / "devices")
              if (tree / "cgroup.procs").exists()]
     return found[:1] if root in found else found
 
