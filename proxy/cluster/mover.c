@@ -28,6 +28,8 @@ static void rest(struct quo_mover *mover, uint64_t us)
 
 /* Steps */
 
+/* A node that is not yet in this proxy's own map has not been asked, so it is not silent. Otherwise
+ * this mover would take back every move to it that another mover begins. */
 static void report_silence(struct quo_mover *mover, const struct quo_map *newest)
 {
     const uint64_t now_us = now(mover);
@@ -36,7 +38,7 @@ static void report_silence(struct quo_mover *mover, const struct quo_map *newest
         const int own = quo_map_node(mover->updates->map, newest->nodes[i].replica);
         const uint64_t heard_us = own >= 0 ? mover->heard_us[own] : 0;
         mover->reports.nodes[i].silent =
-            !mover->reports.nodes[i].answers &&
+            own >= 0 && !mover->reports.nodes[i].answers &&
             (heard_us != 0 ? now_us - heard_us >= QUO_MOVE_SILENT_MS * UINT64_C(1000)
                            : now_us - mover->began_us >= AWAY_US);
     }

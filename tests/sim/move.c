@@ -105,8 +105,9 @@ static bool owes(const struct sim_process *node)
     return false;
 }
 
-/* What nodes have said, for a step from the map that was read. */
-static void report(struct sim *sim, struct sim_mover *mover)
+/* Reports what nodes have said, for a step from the map that was read. As in proxy/cluster/mover.c,
+ * only a node in the proxy's own map has been asked, and so only such a node can be silent. */
+static void report(struct sim *sim, const struct sim_process *p, struct sim_mover *mover)
 {
     for (uint32_t i = 0; i < mover->map->node_count; i++) {
         uint64_t replica = mover->map->nodes[i].replica;
@@ -115,7 +116,8 @@ static void report(struct sim *sim, struct sim_mover *mover)
         uint64_t silence = sim->now - QUO_MAX(answer->at, mover->since);
         struct quo_move_node *its = &mover->reports->nodes[i];
         its->answers = answer->at != 0 && silence < ANSWER_US;
-        its->silent = silence > ANSWER_US + sim->swarm.silent_us;
+        its->silent =
+            quo_map_node(p->map, replica) >= 0 && silence > ANSWER_US + sim->swarm.silent_us;
         its->owes = mover->map->nodes[i].leaving && owes(sim_node(sim, (uint32_t)node));
         enum quo_status status = quo_move_hear(mover->reports, mover->map, replica, answer->epoch,
                                                quo_slice(answer->items, answer->len));
@@ -169,7 +171,7 @@ void sim_mover_tick(struct sim_process *p)
         sim_map_get(sim, sim->map_count, mover->map);
     sim_share_offer(p, mover->map->epoch);
     ask_all(p);
-    report(sim, mover);
+    report(sim, p, mover);
     enum quo_move_step step = quo_move_step(mover->map, mover->reports, mover->next);
     if (step == QUO_MOVE_PUBLISH) {
         sim_zone_judge_step(sim, mover->map, mover->next);

@@ -31,7 +31,7 @@ struct quo_move_reports {
     /* Indexed like the map of the next call. The caller first sets all members but `epoch`. */
     struct quo_move_node {
         bool answers;   /* It has just answered. */
-        bool silent;    /* It has not answered for QUO_MOVE_SILENT_MS, or never has. */
+        bool silent;    /* It was asked, and has not answered for QUO_MOVE_SILENT_MS, or ever. */
         bool owes;      /* It holds hints for other nodes. */
         uint32_t epoch; /* The newest map whose entries it has on disk. */
     } nodes[QUO_NODES_MAX];

@@ -212,6 +212,29 @@ TEST(a_plan_goes_on_when_nobody_can_say_who_drives)
     assert_int_equal(movers[0].drives + movers[1].drives, 1);
 }
 
+static bool add_node(void *context, const struct quo_map *newest, struct quo_map *next)
+{
+    raise_epoch(context, newest, next);
+    struct quo_node_info *node = &next->nodes[next->node_count++];
+    *node = newest->nodes[0];
+    strcpy(node->name, "d");
+    node->replica = 68;
+    node->port = 4;
+    next->plan.id = next->epoch;
+    return true;
+}
+
+TEST(a_node_that_the_proxy_cannot_ask_yet_is_not_silent)
+{
+    quo_update_begin(&updates, add_node, on_done, NULL);
+    world_pass(&w, 1500);
+    assert_int_equal(done.result, QUO_UPDATE_DONE);
+    map->plan.id = done.epoch; /* The proxy's own map still has three nodes. */
+    pass(8000, 0, 0);
+    assert_true(movers[0].reports.nodes[0].silent);
+    assert_false(movers[0].reports.nodes[3].silent);
+}
+
 TEST(the_next_plan_need_not_wait_for_the_last_ones_mover)
 {
     map->plan.id = 1;
