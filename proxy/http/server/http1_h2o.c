@@ -9,11 +9,11 @@
  * A request stays in the socket's buffer until it is dispatched, and no longer. While it is being
  * answered, reading continues so that a disconnect is noticed; further requests wait.
  */
-#include <stdio.h>
 #include <stdlib.h>
 
 #include "proxy/http/server/server_h2o.h"
 #include "proxy/http/syntax/framing.h"
+#include "proxy/text/digits.h"
 
 #define HEAD_FIXED_MAX 160u /* The bytes of a response's first lines, without the reason. */
 #define PIECES_MAX 8u       /* The buffers of one write; the library's filters add at most three. */
@@ -85,6 +85,26 @@ static char *put(char *out, const char *text, size_t len)
     return out + len;
 }
 
+/* With snprintf(), these lines would take a tenth of the instructions of a read. */
+static char *put_first_lines(char *out, const h2o_req_t *request, const char *date)
+{
+    const h2o_res_t *res = &request->res;
+
+    out = put(out, H2O_STRLIT("HTTP/1.1 "));
+    out += quo_put_decimal(out, (uint64_t)res->status);
+    out = put(out, H2O_STRLIT(" "));
+    out = put(out, res->reason, strlen(res->reason));
+    out = put(out, H2O_STRLIT("\r\nDate: "));
+    out = put(out, date, H2O_TIMESTR_RFC1123_LEN);
+    out = request->http1_is_persistent ? put(out, H2O_STRLIT("\r\nConnection: keep-alive\r\n"))
+                                       : put(out, H2O_STRLIT("\r\nConnection: close\r\n"));
+    if (res->content_length == SIZE_MAX)
+        return out;
+    out = put(out, H2O_STRLIT("Content-Length: "));
+    out += quo_put_decimal(out, res->content_length);
+    return put(out, H2O_STRLIT("\r\n"));
+}
+
 static h2o_iovec_t make_head(struct quo_http1 *self)
 {
     h2o_req_t *request = &self->request;
@@ -98,12 +118,7 @@ static h2o_iovec_t make_head(struct quo_http1 *self)
         size += at->name->len + at->value.len + 4;
     h2o_get_timestamp(context, NULL, NULL);
     base = out = h2o_mem_alloc_pool(&request->pool, size);
-    out += snprintf(out, size, "HTTP/1.1 %d %s\r\nDate: %s\r\nConnection: %s\r\n", res->status,
-                    res->reason, context->_timestamp_cache.value->rfc1123,
-                    request->http1_is_persistent ? "keep-alive" : "close");
-    if (res->content_length != SIZE_MAX)
-        out += snprintf(out, size - (size_t)(out - base), "Content-Length: %zu\r\n",
-                        res->content_length);
+    out = put_first_lines(out, request, context->_timestamp_cache.value->rfc1123);
     for (const h2o_header_t *at = res->headers.entries; at < end; at++) {
         out = put(out, at->name->base, at->name->len);
         out = put(out, ": ", 2);
