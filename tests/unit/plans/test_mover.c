@@ -217,7 +217,7 @@ static bool add_node(void *context, const struct quo_map *newest, struct quo_map
     raise_epoch(context, newest, next);
     struct quo_node_info *node = &next->nodes[next->node_count++];
     *node = newest->nodes[0];
-    strcpy(node->name, "d");
+    node->name[0] = 'd';
     node->replica = 68;
     node->port = 4;
     next->plan.id = next->epoch;
