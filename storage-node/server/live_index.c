@@ -381,7 +381,9 @@ static void take_result(struct quo_live_index *index, struct span *span,
     struct quo_range_entry entry;
     size_t at = 0;
 
-    for (uint32_t i = find_key(span, passing->lo, 0), to = find_key(span, hi, 0); i < to; i++)
+    const uint32_t to = find_key(span, hi, 0);
+    QUO_INVARIANT(to == 0 || span->keys != NULL);
+    for (uint32_t i = find_key(span, passing->lo, 0); i < to; i++)
         span->keys[i]->gone_ms = QUO_MIN(span->keys[i]->gone_ms, passing->filter.now_ms);
     while (quo_range_next(passing->range, &at, &entry))
         apply_write(index, span,

@@ -11,8 +11,8 @@
 
 struct quo_mend {
     struct quo_mend *next, *previous;
-    struct quo_service *service;
-    uint64_t peer, id; /* The sender and frame id of the MEND. */
+    struct quo_service *service; /* It is NULL while the mend waits for its turn. */
+    uint64_t peer, id;           /* The sender and frame id of the MEND. */
     uint32_t ns;
     size_t key_len;
     uint8_t key[];
@@ -136,6 +136,7 @@ static void start_waiting(struct quo_service *service)
         QUO_QUEUE_REMOVE(mends->oldest, mends->newest, mend);
         QUO_INVARIANT(mends->oldest != mend);
         mends->waiting--;
+        mend->service = service;
         QUO_LIST_PUSH(mends->first, mend);
         mends->under_way++;
         submit_read(mend, QUO_REQUEST_SETTLE, ended);
@@ -173,11 +174,8 @@ void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_
         answer_node(service, peer, frame->id, QUO_BUSY);
         return;
     }
-    *mend = (struct quo_mend){.service = service,
-                              .peer = peer,
-                              .id = frame->id,
-                              .ns = message.ns,
-                              .key_len = message.key.len};
+    *mend = (struct quo_mend){
+        .peer = peer, .id = frame->id, .ns = message.ns, .key_len = message.key.len};
     memcpy(mend->key, message.key.data, message.key.len);
     QUO_QUEUE_APPEND(mends->oldest, mends->newest, mend);
     mends->waiting++;
