@@ -233,6 +233,7 @@ TEST(a_node_that_the_proxy_cannot_ask_yet_is_not_silent)
     pass(8000, 0, 0);
     assert_true(movers[0].reports.nodes[0].silent);
     assert_false(movers[0].reports.nodes[3].silent);
+    world_pass(&w, 3000); /* The mover's last update ends and is freed. */
 }
 
 TEST(the_next_plan_need_not_wait_for_the_last_ones_mover)
