@@ -270,7 +270,11 @@ class Halfway(SnapshotTest):
                 self.assertEqual(books.get(a, 0) + books.get(b, 0), 0, books)
                 then = self.client.get(a, f"snapshot={snapshot}")
                 self.assertEqual(int(then.body) if then.status == 200 else None, books.get(a))
-                self.assertEqual(self.counter(b) + self.counter(a), 0)
+                # If the proxy's decision reached only one replica, any read may complete it.
+                # From then on, every read of either key must show the payment.
+                paid = [self.counter(b), -self.counter(a), self.counter(b)]
+                self.assertEqual(paid, sorted(paid))
+                self.assertLessEqual(set(paid), {sent[number] - 1, sent[number]})
                 self.assertEqual(self.client.add(a, 0).status, 200)  # which gives up the batch
                 self.assertEqual(send(number).status, 200)
                 self.assertEqual((self.counter(a), self.counter(b)), (-sent[number], sent[number]))
