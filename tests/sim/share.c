@@ -77,19 +77,23 @@ static bool is_in_force(const struct sim_process *p, const struct quo_map *newer
     return count > QUO_MIN(known, newer->node_count) / 2;
 }
 
-/* Whether of each partition that it has begun to move an old replica has it: from then on no
- * deletes are collected under the old entry, which takes all of those. */
+/* Whether each partition that begins to move has an old replica with the newer map. From then on no
+ * deletes are collected under the old entry, because that takes all old replicas. If the proxy
+ * knows none of them, it cannot ask, and defers the move instead. */
 static bool holders_know(const struct sim_process *p, const struct quo_map *newer)
 {
     bool all = true;
     for (uint32_t i = 0; i < newer->partition_count && all; i++) {
         const struct quo_entry *entry = &newer->entries[i];
+        bool can_ask = false;
         bool is_known =
             entry->state == QUO_ENTRY_NORMAL || entry->epoch <= p->map->entries[i].epoch;
-        for (uint8_t k = 0; k < entry->n && !is_known; k++)
+        for (uint8_t k = 0; k < entry->n && !is_known; k++) {
+            can_ask |= quo_map_node(p->map, entry->replicas[k]) >= 0;
             is_known = quo_entry_votes(entry, entry->replicas[k]) &&
                        has(p, entry->replicas[k], newer->epoch);
-        all &= is_known;
+        }
+        all &= is_known || !can_ask;
     }
     return all;
 }
