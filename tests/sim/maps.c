@@ -147,5 +147,10 @@ const struct quo_entry *sim_map_entry_of(const struct sim *sim, uint32_t partiti
     for (uint32_t i = sim->map_count; i-- > 0;)
         if (sim->maps[i].entries[partition].epoch == epoch)
             return &sim->maps[i].entries[partition];
-    return NULL;
+    /* A proxy that defers a move uses the old replicas, under the epoch just before the move's. */
+    if (epoch == 0 || epoch >= sim->map_count)
+        return NULL;
+    const struct quo_entry *next = &sim->maps[epoch].entries[partition];
+    const bool is_deferred = next->state == QUO_ENTRY_JOINT && next->epoch == epoch + 1;
+    return is_deferred ? &sim->maps[epoch - 1].entries[partition] : NULL;
 }
