@@ -1,5 +1,6 @@
 #include "proxy/coordinator/coordinator.h"
 
+#include "quorate/record.h"
 #include "quorate/testpoints.h"
 
 void quo_coordinator_get(struct quo_coordinator *c, const struct quo_plan *plan,
@@ -23,6 +24,15 @@ void quo_coordinator_rmw(struct quo_coordinator *c, const struct quo_plan *plan,
     quo_rmw_init(&c->rmw, plan, options);
 }
 
+/* Whether the newest record that the read found may be an eventual write. Any other record is on a
+ * write quorum before it is acknowledged, so Rs promises show it if it matters. */
+static bool may_be_eventual(const struct quo_get *get)
+{
+    return get->plan.kind == QUO_KIND_MIXED && !QUO_MUTANT(HOLDER_NOT_AWAITED) &&
+           (!quo_fetch_is_done(&get->fetch, &get->query) ||
+            (get->fetch.kept_flags & QUO_RECORD_BLIND) != 0);
+}
+
 /* The read goes on as a read-modify-write, under the same deadline. What the step had to do so far
  * belongs to a round that is over. */
 static void turn(struct quo_coordinator *c, uint64_t now_us, struct quo_effects *effects)
@@ -41,6 +51,7 @@ static void turn(struct quo_coordinator *c, uint64_t now_us, struct quo_effects 
         .restarts = get->outcome.restarts,
         .fresh = get->options.fresh,
         .seen = get->query.seen,
+        .found = may_be_eventual(get) ? get->query.newest : QUO_VERSION_NONE,
     };
 
     QUO_PROBE(READ_BECAME_RMW);

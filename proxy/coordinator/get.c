@@ -307,6 +307,18 @@ static bool must_settle(const struct quo_get *get)
                                                      !QUO_MUTANT(SETTLE_IGNORES_PROMISE)));
 }
 
+/* [V6] If all replicas that answer are equal, the difference that a node asked about is on one that
+ * does not answer. That may be an eventual write, which rewriting the older record would hide. A
+ * move cannot wait for that replica, since it may never come back. */
+static bool must_leave_unsettled(const struct quo_get *get)
+{
+    const struct quo_tally *replies = &get->query.replies;
+
+    return get->plan.kind == QUO_KIND_MIXED && !quo_plan_is_moving(&get->plan) &&
+           replies->yes != quo_plan_all(&get->plan) && replies->refused == 0 &&
+           quo_query_behind(&get->query) == 0 && !QUO_MUTANT(HOLDER_NOT_REACHED);
+}
+
 /* Who was asked has not got it: asks everybody else, once. */
 static void widen(struct quo_get *get, uint64_t now_us, struct quo_effects *effects)
 {
@@ -377,7 +389,10 @@ static void decide(struct quo_get *get, uint64_t now_us, struct quo_effects *eff
     if (vote != QUO_VOTE_WON || may_hear_more(get))
         return;
     if (must_settle(get)) {
-        get->turned = true;
+        if (must_leave_unsettled(get))
+            fail(get, &get->query.replies, effects);
+        else
+            get->turned = true;
         return;
     }
     if (lacks_session(get)) {

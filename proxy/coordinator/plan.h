@@ -63,6 +63,11 @@ static inline quo_members quo_plan_all(const struct quo_plan *plan)
     return plan->sets[0] | plan->sets[1];
 }
 
+static inline bool quo_plan_is_moving(const struct quo_plan *plan)
+{
+    return plan->sets[1] != 0;
+}
+
 /* Moves a member to the front of the order of contact. */
 void quo_plan_prefer(struct quo_plan *plan, uint8_t member);
 

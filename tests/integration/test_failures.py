@@ -4,6 +4,7 @@
 import time
 import unittest
 
+import beat
 from cluster import TIMEOUT_MS, Cluster, ClusterTest, Threads, repeats, wait_until
 
 # What an answer may take beyond the timeout it was given, on a busy machine: less than without one.
@@ -166,6 +167,47 @@ class TwoOfThree(ClusterTest):
 @repeats
 class TwoOfThreeBlindly(TwoOfThree):
     namespace = "cache"
+
+
+class RepairAfterCrashes(unittest.TestCase):
+    """Two nodes that crash under load refuse copies of the writes that came just after, so a proxy
+    has to settle those keys."""
+
+    def write_to_one_node(self, cluster, client, prefix):
+        self.assertEqual(client.put(f"{prefix}-0", b"older", "level=all").status, 204)
+        keys = [f"{prefix}-{number}" for number in range(100)]
+        with beat.standing():
+            self.assertEqual(client.put(prefix, b"raises the horizons", "level=all").status, 204)
+            for node in cluster.nodes[1:]:
+                node.kill()
+            for key in keys:
+                self.assertEqual(client.put(key, b"alone", "level=eventual").status, 204)
+        return keys
+
+    def check_after_repair(self, cluster, client, keys):
+        wait_until(cluster.reaches_all, 30, "all three answer again")
+        wait_until(cluster.owes_nothing, 120, "the replicas are equal")
+        self.assertEqual([key for key in keys if client.get(key, "level=all").body != b"alone"], [])
+
+    def test_eventual_writes_on_one_node_survive(self):
+        with Cluster(proxies=1) as cluster:
+            client = cluster.client()
+            keys = self.write_to_one_node(cluster, client, "stays")
+            for node in cluster.nodes[1:]:
+                node.start()
+            self.check_after_repair(cluster, client, keys)
+
+    def test_they_survive_if_that_node_comes_back_last(self):
+        """The other nodes reach it before the proxy does."""
+        with Cluster(proxies=1) as cluster:
+            client = cluster.client()
+            keys = self.write_to_one_node(cluster, client, "leaves")
+            self.assertEqual(cluster.nodes[0].terminate(), 0)
+            for node in cluster.nodes[1:]:
+                node.start()
+            wait_until(cluster.proxies[0].is_ready, 30, "two nodes are a quorum")
+            cluster.nodes[0].start()
+            self.check_after_repair(cluster, client, keys)
 
 
 class AllOfThree(unittest.TestCase):

@@ -114,6 +114,14 @@ struct sim_op *script_call(struct script *script, uint32_t proxy, enum quo_histo
     return call(script, op, proxy, level);
 }
 
+struct sim_op *script_settle(struct script *script, uint32_t proxy)
+{
+    struct sim_op *op = sim_op_new(script->sim, SIM_CLIENTS_MAX, QUO_HISTORY_GET, SCRIPT_KEY);
+    QUO_REQUIRE(op != NULL);
+    op->type = QUO_REQUEST_SETTLE;
+    return call(script, op, proxy, QUO_LEVEL_STRONG);
+}
+
 static struct sim_op *make_cas(struct script *script, const struct sim_sight *expected)
 {
     struct sim_op *op = sim_op_new(script->sim, SIM_CLIENTS_MAX, QUO_HISTORY_CAS, SCRIPT_KEY);

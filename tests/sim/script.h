@@ -33,6 +33,8 @@ void script_name(struct script *script, uint32_t proxy);
 /* Starts an operation; its first messages wait. */
 struct sim_op *script_call(struct script *script, uint32_t proxy, enum quo_history_type type,
                            enum quo_level level);
+/* Likewise, the strong read by which a proxy settles the key at a node's request. */
+struct sim_op *script_settle(struct script *script, uint32_t proxy);
 /* Likewise, a strong put on the condition that this is still there; NULL: that nothing is. */
 struct sim_op *script_cas(struct script *script, uint32_t proxy, const struct sim_sight *expected);
 /* Likewise, with an Idempotency-Key; the second or third such write of a key has the ones before it

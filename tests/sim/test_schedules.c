@@ -453,6 +453,45 @@ TEST(t16_only_what_is_chosen_is_noted)
     assert_true(is_told_done);
 }
 
+/* Only A has an eventual write, and B and C have promised a higher ballot. The key is settled, with
+ * A either last to promise or cut off from that proxy. Returns whether the write survives. */
+static bool survives_repair(bool is_cut_off)
+{
+    struct script s = script_begin(world, QUO_KIND_MIXED, 2, 2);
+    write_all(&s, 0);
+    const struct sim_op *blind = script_call(&s, 0, QUO_HISTORY_PUT, QUO_LEVEL_EVENTUAL);
+    assert_true(script_exchange(&s, 0, SCRIPT_A, STORE));
+    assert_int_equal(blind->verdict, QUO_VERDICT_WRITTEN);
+    script_call(&s, 1, QUO_HISTORY_PUT, QUO_LEVEL_STRONG);
+    assert_true(script_request(&s, 1, SCRIPT_B, PREP));
+    assert_true(script_request(&s, 1, SCRIPT_C, PREP));
+
+    if (is_cut_off)
+        script_disconnect(&s, 2, SCRIPT_A);
+    const struct sim_op *settle = script_settle(&s, 2);
+    exchange_all(&s, 2, QUERY);
+    script_flush_with(&s, 2, BC);
+    script_flush(&s, 2);
+    assert_true(settle->answered);
+
+    const struct sim_op *get = script_call(&s, 3, QUO_HISTORY_GET, QUO_LEVEL_ALL);
+    go_on(&s, 3, SCRIPT_ALL);
+    assert_int_equal(get->verdict, QUO_VERDICT_FOUND);
+    const bool has_survived = get->seen.value == blind->seen.value;
+    assert_int_equal(script_end(&s), SIM_HELD);
+    return has_survived;
+}
+
+TEST(t17_repair_keeps_an_eventual_write)
+{
+    assert_true(survives_repair(false));
+    assert_true(survives_repair(true));
+    quo_mutant_planted = QUO_MUTANT_HOLDER_NOT_AWAITED;
+    assert_false(survives_repair(false));
+    quo_mutant_planted = QUO_MUTANT_HOLDER_NOT_REACHED;
+    assert_false(survives_repair(true));
+}
+
 TEST(a_blind_write_takes_no_promise_back)
 {
     assert_int_equal(blind_write_over_a_promise(), SIM_HELD);

@@ -161,6 +161,8 @@ static void on_timer(struct quo_rmw *rmw, const struct quo_event *event,
     } else if (rmw->phase == QUO_RMW_HELD && event->now_us >= rmw->wake_us) {
         quo_rmw_look_at_held(rmw, event->now_us, effects);
     } else if (rmw->phase == QUO_RMW_PREP) {
+        if (event->now_us >= rmw->found_until_us)
+            rmw->found_until_us = 0;
         quo_fetch_timer(&rmw->fetch, event->now_us);
         quo_rmw_judge_promises(rmw, event->now_us, effects);
     } else if (rmw->phase == QUO_RMW_ACC && rmw->split_until_us != 0) {
@@ -241,6 +243,8 @@ static void start(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effe
     if (quo_rmw_is_over(rmw, now_us, effects) ||
         (!rmw->options.forward_first && is_hopeless(rmw, effects)))
         return;
+    if (!quo_version_is_none(rmw->options.found))
+        rmw->found_until_us = now_us + (rmw->deadline_us - QUO_MIN(now_us, rmw->deadline_us)) / 2;
     rmw->warm =
         quo_rmw_may_warm(rmw) && quo_version_compare(rmw->options.warm, rmw->options.first) > 0;
     if (rmw->warm)
@@ -335,9 +339,10 @@ uint64_t quo_rmw_deadline(const struct quo_rmw *rmw)
         return QUO_MIN(rmw->deadline_us, rmw->wake_us);
     if (rmw->split_until_us != 0)
         return QUO_MIN(rmw->deadline_us, rmw->split_until_us);
-    if (rmw->phase == QUO_RMW_PREP)
-        return QUO_MIN(rmw->deadline_us, quo_fetch_deadline(&rmw->fetch));
-    return rmw->deadline_us;
+    if (rmw->phase != QUO_RMW_PREP)
+        return rmw->deadline_us;
+    return QUO_MIN(rmw->found_until_us != 0 ? rmw->found_until_us : rmw->deadline_us,
+                   quo_fetch_deadline(&rmw->fetch));
 }
 
 quo_members quo_rmw_waiting(const struct quo_rmw *rmw)

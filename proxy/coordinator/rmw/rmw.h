@@ -65,6 +65,8 @@ struct quo_rmw_options {
     uint8_t restarts;
     struct quo_freshness fresh; /* likewise, for when it becomes a plain read again */
     struct quo_version seen;    /* what it has seen */
+    /* The eventual write that the read found, which Rs promises may not show; or none [V5]. */
+    struct quo_version found;
     /* What is recorded is kept for a time that is counted from the ballot's: one that is more than
      * QUO_SKEW_MAX_MS below the clocks of all who promise it is refused, with QUO_SKEW. */
     bool dated;
@@ -128,6 +130,7 @@ struct quo_rmw {
     quo_members contending;  /* members that refused because of another ballot */
     quo_members awaiting;    /* of them, promised it to a proposer that has yet to use it */
     uint64_t split_until_us; /* PREP, ACC: when a split vote is given up; 0: it is not split */
+    uint64_t found_until_us; /* It waits this long for a promise that shows `found`; 0: no more. */
     struct quo_clocks clocks;
 
     struct {

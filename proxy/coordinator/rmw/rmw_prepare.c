@@ -58,6 +58,28 @@ static bool is_behind_time(struct quo_rmw *rmw, struct quo_effects *effects)
     return true;
 }
 
+/* [V5] An eventual write may be on a single replica, and an older record that is rewritten under
+ * this ballot would hide it for good. So while no promise shows what the read found, the proposer
+ * waits for more, or tries a higher ballot. After that, only a client's read or a move goes on:
+ * neither may depend on one replica. Returns whether it must not go on now. May answer. */
+static bool misses_found(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
+{
+    const bool has_time = now_us < rmw->found_until_us;
+
+    if (quo_version_compare(rmw->promises.newest, rmw->options.found) >= 0)
+        return false;
+    if (has_time && (quo_query_waiting(&rmw->promises) & rmw->plan.up) != 0)
+        return true;
+    if (has_time && rmw->contending != 0) {
+        quo_rmw_on_preempted(rmw, now_us, effects);
+        return true;
+    }
+    if (rmw->options.purpose == QUO_RMW_READ || quo_plan_is_moving(&rmw->plan))
+        return false;
+    quo_rmw_fail(rmw, &rmw->promises.replies, effects);
+    return true;
+}
+
 void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_effects *effects)
 {
     if (rmw->early.state == QUO_EARLY_SENT) {
@@ -66,7 +88,8 @@ void quo_rmw_judge_promises(struct quo_rmw *rmw, uint64_t now_us, struct quo_eff
         rmw->early.state = QUO_EARLY_APPLYING;
         quo_rmw_apply(rmw, effects);
     } else if (quo_rmw_judge_vote(rmw, &rmw->promises.replies, now_us, effects) &&
-               !is_behind_time(rmw, effects) && has_bytes(rmw, now_us, effects)) {
+               !misses_found(rmw, now_us, effects) && !is_behind_time(rmw, effects) &&
+               has_bytes(rmw, now_us, effects)) {
         quo_rmw_apply(rmw, effects);
     }
 }

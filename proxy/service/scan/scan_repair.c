@@ -24,7 +24,7 @@ static uint8_t replies_of(const struct quo_plan *plan)
 {
     uint8_t replies = quo_members_count(plan->sets[0] & plan->up);
 
-    if (plan->sets[1] != 0)
+    if (quo_plan_is_moving(plan))
         replies = QUO_MIN(replies, quo_members_count(plan->sets[1] & plan->up));
     return QUO_MIN(QUO_MAX(replies, 1), plan->n);
 }
