@@ -47,6 +47,9 @@ class BatchTest(ClusterTest):
         text = self.cluster.proxies[0].get("/metrics")[2].decode()
         return sum(parse_metrics(text)["quo_http_batch_lines_total"].values())
 
+    def is_idle(self):
+        return b"\nquo_http_requests_waiting 1\n" in self.cluster.proxies[0].get("/metrics")[2]
+
     def one(self, op, key=None, **members):
         answers, summary = self.lines(self.line(op, key, **members))
         self.assertEqual(summary["lines"], 1)
@@ -313,6 +316,7 @@ class Limits(BatchTest):
                 raw.recv(100)
         value = wait_until(self.settled, 30, "the lines end")
         self.assertLessEqual(value, 25000)
+        wait_until(self.is_idle, 30, "only the request for the metrics counts as waiting")
 
     def settled(self):
         """The counter, once it stands still."""
@@ -362,6 +366,7 @@ class Multiplexed(BatchTest):
                                         for _, flags, stream, _ in http2.frames(raw)))
         self.assertEqual(self.client.get(self.prefix).status, 200)
         self.assertLess(int(self.client.get(self.prefix).body), 10000)
+        wait_until(self.is_idle, 30, "only the request for the metrics counts as waiting")
 
 
 class Timeouts(BatchTest):

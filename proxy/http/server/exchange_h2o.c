@@ -46,12 +46,13 @@ static void mark_sent(struct quo_http_exchange *exchange)
     exchange->is_unsent = false;
 }
 
-/* A client that keeps cancelling its requests counts as a flood. */
+/* A client that keeps cancelling its requests counts as a flood. A streamed response was counted
+ * when it began; counting it again would make quo_http_requests_waiting too low for good. */
 static void count_cancelled(struct quo_http_exchange *exchange, uint64_t now_us)
 {
     struct quo_connection *connection = exchange->connection;
 
-    quo_count(&exchange->http->stats.cancelled, 1);
+    quo_count(&exchange->http->stats.cancelled, exchange->pieces == NULL);
     if (connection->guard != NULL && !connection->cut) {
         enum quo_flood flood = quo_guard_cancelled(connection->guard, now_us);
 
