@@ -16,7 +16,7 @@ from client import Client, Failure, Misuse, Refused, urls_of
 from connections import Connections, SnapshotLost
 from increments import ChangeReader, Tracker, track
 from index import Index, temporary_database
-from progress import Progress, amount
+from progress import Progress, amount, quantity
 from ranges import Piece
 from records import Reader, in_pieces, moment, now
 
@@ -270,12 +270,12 @@ def describe(namespace: Dict[str, Any]) -> Dict[str, Any]:
 
 def tell(entries: List[Dict[str, Any]]) -> str:
     """Returns a summary such as "2 namespaces, 1,000 keys"."""
-    texts = [f"{len(entries)} namespaces"]
+    texts = [quantity(len(entries), "namespaces")]
     always = "changes" if any("changes" in entry for entry in entries) else "keys"
     for kind in ("changes", "keys", "timelines", "sets", "counters"):
         count = sum(entry.get(kind, 0) for entry in entries)
         if count or kind == always:
-            texts.append(f"{count:,} {kind}")
+            texts.append(quantity(count, kind))
     return ", ".join(texts)
 
 

@@ -10,7 +10,7 @@ from typing import IO, Any, BinaryIO, Callable, Dict, Iterable, List
 from backup import choose, connect
 from client import Client, Failure, Misuse, printable
 from lines import Item, read_lines
-from progress import Progress, amount
+from progress import Progress, amount, quantity
 from rules import Demands, check_file
 from sending import Sender
 from table import Table, Options
@@ -129,8 +129,8 @@ def import_file(client: Client, args: argparse.Namespace, file: BinaryIO, where:
                      "  What to do: leave it out.")
     items = read_lines(file if can_seek else chain(begin, file), where)
     if args.check:
-        print(f"{where}: {Demands(items, where).lines:,} JSON lines, all of them writes. Nothing "
-              "was written.")
+        print(f"{where}: {quantity(Demands(items, where).lines, 'JSON lines')}, all of them "
+              "writes. Nothing was written.")
         return 0
     if not can_seek:  # a pipe can be read only once
         return write(client, args, items, where, "lines")
@@ -156,7 +156,7 @@ def import_table(client: Client, args: argparse.Namespace, file: IO[bytes], wher
     except Failure as failure:
         raise Failure(f"{failure}\n  Nothing was written.") from None
     if args.check:
-        print(f"{table.describe()}\n{content.rows:,} rows, of which the first would "
+        print(f"{table.describe()}\n{quantity(content.rows, 'rows')}, of which the first would "
               f"{describe_write(content.first)}\nNothing was written.")
         return 0
 
@@ -196,11 +196,12 @@ def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where
         # The requests in flight have ended by now, so the count of lines is final.
         if sender is None or progress.lines == 0:
             raise
-        so_far = (f"{progress.lines:,} {what} are written already. "
+        so_far = (f"Written already: {quantity(progress.lines, what)}. "
                   + (TWICE if sender.counts_twice else AGAIN))
         if isinstance(end, Failure):
             raise Failure(f"{end}\n  {so_far}") from None
         print(f"quorate: {so_far}", file=sys.stderr)
         raise
-    print(f"{progress.lines:,} {what}, {amount(progress.size)} in {progress.seconds():.1f} s")
+    print(f"{quantity(progress.lines, what)}, {amount(progress.size)} in "
+          f"{progress.seconds():.1f} s")
     return 0

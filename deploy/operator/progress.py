@@ -20,6 +20,11 @@ def amount(size: float) -> str:
     return f"{size:.0f} {unit}" if unit == "bytes" else f"{size:.1f} {unit}"
 
 
+def quantity(count: int, plural: str) -> str:
+    """Returns "1 key" or "1,000 keys", for a noun whose plural only adds an s."""
+    return f"{count:,} {plural[:-1] if count == 1 else plural}"
+
+
 class Progress:
     """Counts lines and their bytes. When its block ends, it clears what it has shown."""
 
@@ -80,7 +85,7 @@ class Progress:
         since, size, lines = self._before
         seconds, size, lines = max(now - since, 1e-3), self.size - size, self.lines - lines
         share = lines / self._total if self._total else self._share
-        facts = [f"{lines:,} lines", f"{amount(size / seconds)}/s"] if lines else []
+        facts = [quantity(lines, "lines"), f"{amount(size / seconds)}/s"] if lines else []
         if not 0 < share < 1:
             return f"{self._what}: {', '.join(facts)}"
         facts.insert(0, f"{duration(math.ceil(seconds * (1 - share) / share))} left")

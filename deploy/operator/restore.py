@@ -16,7 +16,7 @@ from index import temporary_database
 from lines import Item, read_lines
 from namespaces import adding_command
 from present import Present, find_other_collection, find_other_keys
-from progress import Progress, amount
+from progress import Progress, amount, quantity
 from records import Reader
 from sending import CONDITIONAL, LINE_MAX, Sender
 
@@ -214,5 +214,5 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
     print("They are as they were at or after "
           f"{archive.manifest['contains_writes_before']}.")
     if count := sum(present.count for _, _, present in plan):
-        print(f"{count:,} keys were there already.")
+        print(f"{quantity(count, 'keys')} {'was' if count == 1 else 'were'} there already.")
     return 0

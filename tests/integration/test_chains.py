@@ -248,8 +248,8 @@ class Mirror(ChainTest):
 
         with self.subTest("a value that expires on its way replaces the old one"):
             self.q.put("bank", "back", "brief", ttl="1h")
-            self.assertIn("1 changes", self.run_it(self.source, "backup", "state/next", "--since",
-                                                   "state/applied"))
+            self.assertIn(" 1 change:", self.run_it(self.source, "backup", "state/next", "--since",
+                                                    "state/applied"))
             self.backdate("state/next")
             self.q.delete("bank", "back")
             relay = self.relay(self.source)

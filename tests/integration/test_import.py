@@ -78,9 +78,10 @@ class Import(unittest.TestCase):
                               env={**os.environ, "QUORATE_URL": url}).stdout
 
     def test_files_of_other_systems(self):
-        for data, lines in ((b"", 0), (b"\n \n", 0), (GOOD, 1), (2 * (GOOD + b"\r\n"), 2),
-                            (b"\xef\xbb\xbf" + GOOD + b"\n", 1)):
-            self.assertTrue(self.take(data).startswith(f"{lines} lines"), data)
+        for data, count in ((b"", "0 lines,"), (b"\n \n", "0 lines,"), (GOOD, "1 line,"),
+                            (2 * (GOOD + b"\r\n"), "2 lines,"),
+                            (b"\xef\xbb\xbf" + GOOD + b"\n", "1 line,")):
+            self.assertTrue(self.take(data).startswith(count), data)
 
     def test_a_table(self):
         table = "sku;name\r\ntable-1;Tea\r\n007;Gr\u00fcn, 1,5\r\n".encode()
@@ -255,7 +256,7 @@ class Import(unittest.TestCase):
                             (line("add", "count", by=1), "To continue, import only the remaining")):
             said = self.take(b"\n".join([first, b"", bad]), status=1, from_pipe=True)
             self.assertRegex(said, r"standard input, line 3: .*\(400 bad-consistency\)")
-            self.assertIn(f"1 lines are written already. {what}", said)
+            self.assertIn(f"Written already: 1 line. {what}", said)
 
     def test_what_concerns_the_same_key_keeps_its_order(self):
         steps = [line("put", "n", value=str(number)) for number in range(20)]

@@ -63,11 +63,11 @@ class PartialRestore(BackupTest):
         self.damage()
         self.assertIn("is not as in the backup", self.restore("--prefix", "a b/", status=1))
         # Only what has the prefix must be as in the backup.
-        self.assertIn("3 keys, 1 counters", self.restore("--prefix", "a b/1/g"))
+        self.assertIn("3 keys, 1 counter:", self.restore("--prefix", "a b/1/g"))
 
         self.q.delete("bank", "a b/1/gone")
         self.q.delete_counter("social", "a b/1/gone")
-        for told in "1 keys, 1 timelines, 1 sets, 1 counters:", "0 keys:":
+        for told in "1 key, 1 timeline, 1 set, 1 counter:", "0 keys:":
             self.assertIn(told, self.restore("--prefix", "a b/", "--only-missing"))
             for namespace in "default", "bank", "cache":
                 self.assertEqual(self.keys(namespace, "a b/1"),
