@@ -575,6 +575,7 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     head:
       tags: [data]
       operationId: headList
@@ -624,6 +625,7 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     delete:
       tags: [data]
       operationId: deleteKeys
@@ -890,6 +892,7 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     head:
       tags: [data]
       operationId: headTimelines
@@ -935,6 +938,7 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     options:
       tags: [data]
       operationId: optionsTimelines
@@ -1361,6 +1365,7 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     head:
       tags: [data]
       operationId: headSets
@@ -1406,6 +1411,7 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     options:
       tags: [data]
       operationId: optionsSets
@@ -1830,6 +1836,7 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     head:
       tags: [data]
       operationId: headCounters
@@ -1875,6 +1882,7 @@ paths:
         '500': {$ref: '#/components/responses/Failed'}
         '503': {$ref: '#/components/responses/Unavailable'}
         '504': {$ref: '#/components/responses/Timeout'}
+        '507': {$ref: '#/components/responses/StorageFull'}
     options:
       tags: [data]
       operationId: optionsCounters
