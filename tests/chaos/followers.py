@@ -16,8 +16,10 @@ SECONDS, END_SECONDS = 4.0, 120
 class Follower:
     """Keeps a copy of a namespace: the ETag of each key, or None once it is deleted."""
 
-    def __init__(self, load: Any, space: str) -> None:
+    def __init__(self, load: Any, space: str, fills_disks: bool) -> None:
         self.load, self.space, self.client = load, space, load.client()
+        # A read that must write a value back gets 507 once the disks' reserve is used up.
+        self.excused = {429, 503, 504, 507} if fills_disks else {429, 503, 504}
         self.position, self.listed_us = "", 0
         self.copy: dict[str, str | None] = {}
         self.newest: dict[str, str] = {}
@@ -34,7 +36,7 @@ class Follower:
                 answer = None
             if answer and answer.status in (200, 410):
                 return json.loads(answer.body) if answer.status == 200 else None
-            if answer and answer.status not in (429, 503, 504):
+            if answer and answer.status not in self.excused:
                 self.load.problems.append(f"{path} was answered {answer.status} {answer.body}")
             self.client.wander()
             await asyncio.sleep(0.1)
@@ -102,9 +104,9 @@ class Follower:
 
 
 class Followers:
-    def __init__(self, load: Any, folder: pathlib.Path) -> None:
+    def __init__(self, load: Any, folder: pathlib.Path, fills_disks: bool) -> None:
         self.load, self.folder = load, folder
-        self.all = {space: Follower(load, space) for space in NAMESPACES}
+        self.all = {space: Follower(load, space, fills_disks) for space in NAMESPACES}
         self.summary: dict[str, Any] = {}
         load.on_keep = self.note
 
