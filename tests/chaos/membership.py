@@ -112,7 +112,7 @@ class Membership:
 
     def wish(self):
         """What is left to be asked for, None if nothing is."""
-        known = {node["name"] for node in self.map["nodes"]}
+        known = {node["name"] for node in self.map["nodes"] if not node.get("leaving")}
         coming = [node.place() for node in self.staying() if node.name not in known]
         staying = {node.name for node in self.staying()}
         going = sorted(known - staying)
@@ -139,7 +139,7 @@ class Membership:
         if seen["epoch"] < self.epoch:
             return False
         self.map, self.epoch = seen, seen["epoch"]
-        return "plan" not in seen and not any(node.get("leaving") for node in seen["nodes"]) and \
+        return "plan" not in seen and \
             not any(mark in entry for entry in seen.get("entries", ()) for mark in MOVING)
 
     async def begin(self, wish):
@@ -209,10 +209,11 @@ class Membership:
                 await self.report(self.map["plan"]["id"])
             if await self.look():
                 wish = self.wish()
-                if wish is None:
+                if wish:
+                    await self.begin(wish)
+                elif not any(node.get("leaving") for node in self.map["nodes"]):
                     await self.dismiss()
                     return True
-                await self.begin(wish)
             elif "plan" in self.map:
                 await self.disturb()
             await asyncio.sleep(0.2)

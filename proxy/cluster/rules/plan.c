@@ -27,6 +27,28 @@ static struct quo_node_info *find_node(struct quo_map *map, const char *name)
     return NULL;
 }
 
+static bool holds_something(const struct quo_map *map, uint64_t replica)
+{
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        const struct quo_entry *entry = &map->entries[i];
+        for (uint8_t at = 0; at < entry->n; at++) {
+            if (entry->replicas[at] == replica)
+                return true;
+        }
+    }
+    return false;
+}
+
+/* Returns whether the change names a node that a cancelled plan has left behind. Such a node stays
+ * while it has hints for a dead one, so it may be needed to replace that one. */
+static bool is_left_behind(const struct quo_map *map, const struct quo_node_info *known,
+                           const struct quo_plan_change *change)
+{
+    return known->leaving && !holds_something(map, known->replica) &&
+           strcmp(known->name, change->node.name) == 0 && strcmp(known->name, change->name) != 0 &&
+           strcmp(known->host, change->node.host) == 0 && known->port == change->node.port;
+}
+
 static enum quo_plan_fault add_node(struct draft *draft, const struct quo_plan_change *change,
                                     uint64_t seat, uint32_t weight)
 {
@@ -34,6 +56,13 @@ static enum quo_plan_fault add_node(struct draft *draft, const struct quo_plan_c
     struct quo_node_info node = change->node;
     const int known = quo_map_node(map, node.replica);
 
+    node.seat = seat;
+    node.leaving = false;
+    node.weight = node.weight != 0 ? node.weight : weight;
+    if (known >= 0 && is_left_behind(map, &map->nodes[known], change)) {
+        map->nodes[known] = node;
+        return QUO_PLAN_FINE;
+    }
     if (known >= 0 && map->nodes[known].port != 0) /* The same request was carried out before. */
         return REFUSE(
             draft, QUO_PLAN_INVALID, "The node at %s port %u is in the cluster already, as %s.%s",
@@ -48,9 +77,6 @@ static enum quo_plan_fault add_node(struct draft *draft, const struct quo_plan_c
     if (map->node_count == QUO_NODES_MAX)
         return REFUSE(draft, QUO_PLAN_INVALID, "There are %u nodes, which is the most.",
                       QUO_NODES_MAX);
-    node.seat = seat;
-    node.leaving = false;
-    node.weight = node.weight != 0 ? node.weight : weight;
     map->nodes[map->node_count++] = node;
     return QUO_PLAN_FINE;
 }
@@ -413,18 +439,6 @@ void quo_plan_note_removed(const struct quo_map *map, struct quo_map *next, uint
 }
 
 /* Stopping */
-
-static bool holds_something(const struct quo_map *map, uint64_t replica)
-{
-    for (uint32_t i = 0; i < map->partition_count; i++) {
-        const struct quo_entry *entry = &map->entries[i];
-        for (uint8_t at = 0; at < entry->n; at++) {
-            if (entry->replicas[at] == replica)
-                return true;
-        }
-    }
-    return false;
-}
 
 /* Partitions that already have more replicas, or have not yet dropped any, keep them until the next
  * plan. */

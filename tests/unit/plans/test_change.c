@@ -491,3 +491,26 @@ TEST(stopped_at_once_it_leaves_the_nodes_as_they_were)
     assert_true(stopped.nodes[3].leaving);
     assert_int_equal(quo_map_check(&stopped, why, sizeof why), QUO_OK);
 }
+
+TEST(a_cancelled_replacement_can_begin_again_with_the_same_node)
+{
+    want(QUO_PLAN_REPLACE, "node-2");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_true(quo_plan_stop(&next, 4, &map));
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(next.node_count, 4);
+    assert_true(next.nodes[1].leaving);
+    assert_false(next.nodes[3].leaving);
+    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(size.gets[3], 64);
+
+    snprintf(spec.changes[0].node.name, QUO_NAME_MAX, "node-5");
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+}
+
+TEST(a_node_with_data_cannot_leave_and_come_in_one_plan)
+{
+    want(QUO_PLAN_REMOVE, "node-1");
+    want(QUO_PLAN_ADD, "")->node = map.nodes[0];
+    assert_int_equal(start(), QUO_PLAN_INVALID);
+}
