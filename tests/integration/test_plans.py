@@ -3,15 +3,19 @@
 """Nodes are replaced, added and removed while clients write and read: none of them notices, and no
 key is lost, whoever dies meanwhile."""
 import http.client
+import itertools
 import json
+import os
 import shutil
 import subprocess
 import time
 import unittest
 
 from cluster import PATIENCE, ROOT, Cluster, Threads, wait_until
+from test_hints import hints
 
 KEYS = 60
+SLOW_COPY = "repair_bytes_per_second = 1048576;"  # The plan lasts until it is cancelled.
 GAP_SECONDS = 15  # without any success, on a machine that does much else
 
 
@@ -116,9 +120,32 @@ class Plans(unittest.TestCase):
             new = self.start_node()
             self.assert_done(self.operate("add", "--yes", f"{new.name}=127.0.0.1:{new.port}"))
             self.assert_done(self.operate("remove", "--yes", "node-1"))
-        self.assertEqual(self.cluster.proxies[0].get("/v1/cluster/plans/99999")[0], 404)
+        for name in ("99999", "None", "e30"):  # The last two are valid base64url.
+            self.assertEqual(self.cluster.proxies[0].get(f"/v1/cluster/plans/{name}")[0], 404, name)
         print(f"the longest time without a success was {self.longest:.2f} s")
         self.assert_whole()
+
+    def test_a_cancelled_replacement_can_be_repeated(self):
+        """The new node has hints for the dead one, so it is still in the map after the cancel."""
+        cluster, client = self.cluster, self.cluster.client(1)
+        for number in range(KEYS):
+            put = client.put(f"large-{number}", os.urandom(400_000), "level=all")
+            self.assertEqual(put.status, 204)
+        cluster.nodes.pop(1).kill()
+        new = cluster.start_waiting_node(4, SLOW_COPY)
+        replace = ("replace", "--yes", "node-2", f"{new.name}=127.0.0.1:{new.port}")
+        said = self.assert_done(self.operate(*replace, "--no-wait"))
+        keys = (f"small-{number}" for number in itertools.count())
+        wait_until(lambda: client.put(next(keys), b"", "level=eventual") and hints(new), 30,
+                   "the new node has a hint")
+        self.assert_done(self.operate("cancel", said.split("quorate cancel ")[1].split()[0]))
+        wait_until(lambda: "plan" not in self.get("/v1/cluster/map"), 60, "the plan is cancelled")
+        new.kill()
+        new.config.write_text(new.config.read_text().replace(SLOW_COPY, ""))
+        new.start()
+        self.assertIn("node-4 takes the place of node-2", self.assert_done(self.operate(*replace)))
+        self.assertEqual({node["name"] for node in self.get("/v1/cluster/map")["nodes"]},
+                         {"node-1", "node-3", "node-4"})
 
 
 if __name__ == "__main__":

@@ -610,11 +610,12 @@ static bool read_name(struct work *work, struct quo_slice name, struct quo_probl
     uint8_t body[QUO_PLAN_BODY_ROOM];
     size_t len;
 
-    if (!quo_plan_name_read(name, &work->number, body, &len) ||
-        (work->number == 0 && work->route == QUO_ROUTE_PLAN_CANCEL))
-        return QUO_FAIL(problem, QUO_PROBLEM_PLAN_NOT_FOUND, "%s names no plan that was begun.",
-                        QUO_QUOTE(name));
-    return work->number != 0 || read_proposal(work, quo_slice(body, len), problem);
+    if (quo_plan_name_read(name, &work->number, body, &len) &&
+        (work->number != 0 || (work->route != QUO_ROUTE_PLAN_CANCEL &&
+                               read_proposal(work, quo_slice(body, len), problem))))
+        return true;
+    return QUO_FAIL(problem, QUO_PROBLEM_PLAN_NOT_FOUND, "%s names no plan that was begun.",
+                    QUO_QUOTE(name));
 }
 
 static void on_newest_known(void *context, enum quo_update_result result, uint32_t epoch)
