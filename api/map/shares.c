@@ -67,7 +67,8 @@ static uint64_t settle_zones(const struct quo_balance *b)
         over += zone->share > most ? zone->share - most : 0;
         under += zone->share < least ? least - zone->share : 0;
     }
-    if (over <= PARTS && under <= PARTS)
+    /* Rounding changes each node's share by less than one unit. */
+    if (over <= b->node_count && under <= b->node_count)
         return 0;
     for (uint32_t i = 0; i < b->spread.zone_count; i++) {
         struct quo_zone *zone = &b->spread.zones[i];

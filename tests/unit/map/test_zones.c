@@ -179,13 +179,13 @@ TEST(no_change_crowds_a_zone)
             carry_out_plan(true);
         for (int change = 0; change < CHANGES && map.node_count < 20; change++)
             try_change(&zones, &many, &few);
+        assert_int_equal(many.uneven, 0);
+        assert_int_equal(many.again, 0);
     }
     print_message("as many zones as replicas: %u changes moved %u, %u would do\n", many.changes,
                   many.moved, many.fewest);
     print_message("fewer: %u changes moved %u, %u would do; %u nodes have not their share\n",
                   few.changes, few.moved, few.fewest, few.uneven);
-    assert_int_equal(many.uneven, 0);
-    assert_int_equal(many.again, 0);
     assert_true(many.moved <= many.fewest + many.fewest / 50 + 1);
     assert_true(few.moved <= few.fewest + few.fewest / 20 + 1);
     assert_true(few.uneven <= few.changes / 100 + 1);
