@@ -9,7 +9,7 @@ from cluster import BIN, ROOT
 
 # Commits.
 FIRST, SECOND, THIRD, FOURTH = "ad14f02", "626bc63", "d9a1bc9", "91574d1"
-FIFTH = "2d7ec5b"  # 0.2.0
+FIFTH = "7f2dc95"  # 0.2.0
 PROGRAMS = ("quorate-node", "quorate-proxy")
 
 
