@@ -2251,6 +2251,7 @@ paths:
             schema:
               description: One JSON object a line.
               type: string
+              format: binary
               contentMediaType: application/json
               contentSchema: {$ref: '#/components/schemas/BatchLine'}
             example: |
@@ -3974,14 +3975,15 @@ components:
       properties:
         op:
           type: string
-          enum: [get, put, delete, check, patch, add, append, add-elements, remove-elements, entries, elements,
-                 counter, delete-timeline, delete-set, delete-counter]
+          enum: [get, put, delete, check, patch, add, append, add-elements, remove-elements, entries, entry,
+                 elements, counter, delete-timeline, delete-set, delete-counter]
         ns: {type: string}
         key: {type: string, description: 'The key itself, not percent-encoded.'}
         key-base64:
           description: Instead of `key`, any bytes; as listings give it.
           type: string
           contentEncoding: base64
+        id: {type: string, description: 'The id of an entry, for `entry` and `append`.'}
         value:
           description: The body of `put`, `patch` and `append`.
           type: string

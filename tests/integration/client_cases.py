@@ -256,7 +256,7 @@ class Play:
                 kind, name, member, value = (change if isinstance(change, dict) else
                                              vars(change)).values()
                 # Deleting an entry also names an id that never had one.
-                if kind != "timeline" or member in self.names.values():
+                if kind != "timeline" or value or member in self.names.values():
                     state[kind, name, member or ""] = value
             if page["complete"]:
                 self.names["position"] = page["position"]

@@ -768,6 +768,39 @@ cases:
     - {follow_changes: [bank, $k], as: follower}
     - {catch_up: $follower, gives: {last: [[key, $k, "", one]]}}
 
+  a position of another namespace is too old as well:
+    steps:
+    - {follow_changes: [bank, $k], since: now, as: follower}
+    - {catch_up: $follower, gives: {count: 0}}
+    - {follow_changes: [default, $k], since: $position, as: follower}
+    - {catch_up: $follower, raises: PositionTooOld, error: {slug: bad-position}}
+
+  a follower waits until the disks have room:
+    relay: true
+    steps:
+    - {put: [bank, $k, one]}
+    - {relay: [full, full, ~]}
+    - {follow_changes: [bank, $k], as: follower}
+    - {catch_up: $follower, gives: {last: [[key, $k, "", one]]}}
+
+  names that are only dots are followed:
+    steps:
+    - {follow_changes: [social, .], since: now, as: follower}
+    - {catch_up: $follower, gives: {count: 0}}
+    - {batch: [[{op: put, ns: social, key: ., value: *large, level: all},
+                {op: append, ns: social, key: ., value: *large, level: all},
+                {op: add-elements, ns: social, key: .., elements: [a], level: all},
+                {op: add, ns: social, key: .., by: 9007199254740993, level: all}]]}
+    - {follow_changes: [social, .], since: $position, as: follower}
+    - {catch_up: $follower, gives: &dots {last: [[counter, .., "", 9007199254740993], [key, ., "", *large],
+                                                 [set, .., a, a], [timeline, ., !matches "[0-9a-f]+", *large]]}}
+    - {follow_changes: [social, .], as: follower}
+    - {catch_up: $follower, gives: *dots}
+
+  a batch sends text in any script as it is:
+    steps:
+    - {batch: [[{op: put, ns: bank, key: $k, value: !times [400000, я]}]], gives: [{status: 204}]}
+
   an entry that arrives late is followed too:
     # Only node-3 has the older entry, and is away until the newer one was yielded.
     steps:

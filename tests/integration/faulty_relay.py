@@ -23,6 +23,7 @@ REFUSALS: dict[str, Answer] = {
     "busy": _problem(503, "overloaded", **{"retry-after": "1"}),
     # No client waits so long, so it gives up at once.
     "outage": _problem(503, "quorum-unavailable", **{"retry-after": "3600"}),
+    "full": _problem(507, "storage-full"),
     "contention": _problem(409, "contention"),
     "forbidden": _problem(403, "forbidden"),
     "page-200": (200, {"content-type": "text/html"}, b"<p>x"),

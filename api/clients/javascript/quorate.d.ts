@@ -153,7 +153,7 @@ export interface Changes {
 export interface Line {
     op: 'get' | 'put' | 'delete' | 'check' | 'patch' | 'add' | 'append' | 'add-elements' |
         'remove-elements' | 'entries' | 'elements' | 'counter' | 'delete-timeline' | 'delete-set' |
-        'delete-counter';
+        'delete-counter' | 'entry';
     ns: string;
     key: Key;
     [member: string]: unknown;
@@ -309,8 +309,8 @@ export class NotApplied extends QuorateError {}
 export class NotFound extends NotApplied {}
 /** The key does not meet the condition, or a counter would leave its bounds. */
 export class ConditionFailed extends NotApplied {}
-/** The changes since this position are no longer known. Discard your copy, and call
- * followChanges() without a position. */
+/** The changes since this position are no longer known, or it belongs to another cluster,
+ * namespace or prefix. Discard your copy, and call followChanges() without a position. */
 export class PositionTooOld extends NotApplied {}
 /** The write may have taken effect, or may yet. To find out, repeat the call with the
  * `idempotencyKey` of this error. */

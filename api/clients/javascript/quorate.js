@@ -36,7 +36,7 @@ const LATE_ENTRIES = 50, LATE_TIME = 10000;
 const PAGE = 1000; // keys, entries or elements
 const BATCH_LINES = 256, BATCH_LENGTH = 2 * 1024 * 1024; // the limits of one batch request
 const TRANSACTION_LINES = 16;
-const READS = ['get', 'entries', 'elements', 'counter']; // lines of a batch that change nothing
+const READS = ['get', 'entries', 'entry', 'elements', 'counter']; // lines of a batch that change nothing
 const ELEMENTS_MAX = 256, ELEMENT_BYTES = 1024; // elements in one request, and bytes in one element
 
 const LEVELS = ['eventual', 'session', 'bounded', 'quorum', 'strong', 'all']; // the weakest first
@@ -53,6 +53,7 @@ const READ_AS_OF = [...READ, 'snapshot'];
 const WRITE = [...READ, 'ifMatch', 'onlyNew', 'idempotencyKey'];
 
 // A retry may get past these statuses. 0 means that no proxy answered.
+const DOTS = /^\.\.?$/; // fetch() drops these from a path, however they are encoded
 const PASSING = new Set([0, 429, 500, 502, 503, 504]);
 // These answers are final for a write with an Idempotency-Key, so earlier attempts did nothing.
 const DECISIONS = new Set(['precondition-failed', 'counter-bound', 'not-a-counter', 'not-json',
@@ -380,7 +381,7 @@ export class Quorate {
     async #valueOfKey(namespace, row, receipt, call) {
         const ask = call.options.level || call.ask.snapshot ? call.ask : { level: 'strong' };
         return valueOfRow(row, row.etag, receipt) ??
-            this.#find(about('GET', 'kv', namespace, keyOf(row.key), ask), call);
+            this.#find(aboutListed('kv', namespace, row.key, ask), call);
     }
 
     /* Fetches a value that was too large for its page. Returns null if it is gone. */
@@ -506,7 +507,7 @@ export class Quorate {
                     continue;
                 }
                 for (const { name } of page[`${kind}s`]) {
-                    const members = { ...names, path: `${path}/${name}`,
+                    const members = { ...aboutListed(`${kind}s`, namespace, name, ask),
                         query: { limit: PAGE, ...(!isSet && { values }) } };
                     for await (const part of this.#pages(members, call, next))
                         yield part.page[list].map((found) => isSet ?
@@ -531,11 +532,11 @@ export class Quorate {
 
     /* Reads the entry, element or counter that a page of changes names. */
     async #stateOf(namespace, kind, { entry, element, found, [kind]: name }, call) {
-        const request = about('GET', `${kind}s`, namespace, keyOf(name), { level: 'quorum' });
+        const request = aboutListed(`${kind}s`, namespace, name, { level: 'quorum' });
         if (kind === 'counter')
             return this.#read({ ...request, query: { numbers: 'text' } }, call)
                 .then((answer) => numberOf(jsonOf(answer).value), unlessNotFound(null));
-        if (kind === 'set' && !found && /^\.\.?$/.test(element)) { // fetch() would drop the dots
+        if (kind === 'set' && !found && (request.line || DOTS.test(element))) {
             for await (const { page } of this.#pages({ ...request, query: { limit: PAGE } }, call))
                 if (page.elements.includes(element))
                     return element;
@@ -622,7 +623,8 @@ export class Quorate {
 
     async #entry(timeline, row, receipt, call) {
         const value = valueOfRow(row, `"${row.id.slice(0, 32)}"`, receipt) ?? await this.#find(
-            { ...timeline, path: `${timeline.path}/entries/${row.id}`, query: {} }, call);
+            { ...timeline, path: `${timeline.path}/entries/${row.id}`, query: {},
+                line: timeline.line && { ...timeline.line, op: 'entry', id: row.id } }, call);
         return value && new Entry(value, row.id);
     }
 
@@ -1005,7 +1007,9 @@ export class Quorate {
             // Another proxy is tried at once, unless this client sends too much.
             const isNext = error.status !== 429 && failures % this.#urls.length !== 0;
             const delay = isNext ? 0 : error.retryAfter + pause * (0.5 + Math.random() / 2);
-            if (!isPassing(error) || !call.hasTimeAfter(delay) ||
+            // A read may have to write back, so a follower also waits until the disks have room.
+            const mayPass = isPassing(error) || (call.isPatient && error.status === 507);
+            if (!mayPass || !call.hasTimeAfter(delay) ||
                 (error.slug === 'not-trusted' && failures >= this.#urls.length))
                 throw error;
             if (delay > 0) {
@@ -1081,15 +1085,19 @@ export class Quorate {
                 detail: 'The request was not sent.', do: 'Give the call a longer timeout.',
             }, 0, 'not-applied');
         const place = this.#current, url = this.#urls[place];
-        const { target, patience } = attemptOf(request, left);
+        const { target, patience, parameters } = attemptOf(request, left);
+        const [path, message] = request.line ? asBatch({ ...request.line, ...parameters }, headers) :
+            [target, { method: request.method, headers, body: request.body }];
         let error;
         try {
-            const answer = await this.#exchange(url + target, { method: request.method, headers,
-                body: request.body, cache: 'no-store', redirect: 'manual' }, patience, call);
+            let answer = await this.#exchange(url + path,
+                { ...message, cache: 'no-store', redirect: 'manual' }, patience, call);
             // A load balancer may replace the id, so only one from this library shows a mix-up.
             const itsId = answer.headers.get('Request-Id');
             if (itsId !== id && itsId?.startsWith(REQUEST_ID))
                 throw new Error('the answer belongs to another request');
+            if (request.line && isDone(answer))
+                answer = answerOfLine(answer);
             this.#learn(tokens, [answer.headers.get('Session-Token')].filter(Boolean));
             if (isDone(answer) || (request.isForToken && answer.headers.has('Session-Token')))
                 return answer;
@@ -1375,10 +1383,23 @@ function about(method, kind, namespace, key, ask, rest = '') {
     const text = encode(bytesOf('the key', key));
     if (text === '')
         throw new TypeError('a key has at least one byte');
-    if (text === '.' || text === '..')
+    if (DOTS.test(text))
         throw new TypeError(`fetch() cannot ask for a path that ends with ${text}: use batch()`);
     return { method, path: `${pathOf(kind, namespace)}/${text}${rest}`, namespace, ask,
         isWrite: method !== 'GET' };
+}
+
+/* Builds the read of a percent-encoded name from a listing. Other clients can write names that no
+ * path of fetch() can hold; the read of such a name has a `line`, and is sent as a batch. */
+function aboutListed(kind, namespace, name, ask) {
+    const op = { kv: 'get', timelines: 'entries', sets: 'elements', counters: 'counter' }[kind];
+    return { method: 'GET', path: `${pathOf(kind, namespace)}/${name}`, namespace, ask,
+        line: DOTS.test(name) ? { op, ns: namespace, key: name } : undefined };
+}
+
+function asBatch(line, { 'Session-Token': token, ...headers }) {
+    return ['/v1/batch', { method: 'POST', body: JSON.stringify({ ...line, 'session-token': token }),
+        headers: { ...headers, 'Content-Type': 'application/x-ndjson' } }];
 }
 
 function listing(namespace, prefix, ask, query = {}) {
@@ -1461,7 +1482,8 @@ function attemptOf({ path, query, ask = {}, namespace, isTimed, wait = 0 }, left
     if (wait)
         all.wait = `${wait}s`;
     const text = Object.entries(all).map(([name, value]) => `${name}=${encode(value)}`).join('&');
-    return { target: text ? `${path}?${text}` : path, patience: within + more + 1000 * wait };
+    return { target: text ? `${path}?${text}` : path, patience: within + more + 1000 * wait,
+        parameters: all };
 }
 
 /* Splits the lines into groups that each fit into one batch. */
@@ -1560,6 +1582,17 @@ function linesOf(answer, count) {
     });
 }
 
+/* Returns the answer that a batch's only line would have had as a request of its own. */
+function answerOfLine(batch) {
+    const [{ status, value, base64, document, problem, ...members }] = linesOf(batch, 1);
+    const body = base64 ? Uint8Array.from(atob(base64), (one) => one.charCodeAt(0)) :
+        new TextEncoder().encode(value ?? JSON.stringify(document ?? problem));
+    const headers = new Map(Object.entries({ ...members, 'request-id': '' }));
+    return { status, body, receipt: receiptOf(members['consistency-receipt']), headers: {
+        get: (name) => headers.get(name.toLowerCase()) ?? null,
+        has: (name) => headers.has(name.toLowerCase()) } };
+}
+
 function told(answers, call) {
     answers.forEach((answer) => call.tell(receiptOf(answer['consistency-receipt'])));
     return answers;
@@ -1608,7 +1641,8 @@ function classOf(outcome, slug) {
     if (outcome !== 'not-applied')
         return outcome === 'applied' ? LevelNotReached : OutcomeUnknown;
     return { 'key-not-found': NotFound, 'precondition-failed': ConditionFailed,
-        'counter-bound': ConditionFailed, 'position-too-old': PositionTooOld }[slug] ?? NotApplied;
+        'counter-bound': ConditionFailed, 'bad-position': PositionTooOld,
+        'position-too-old': PositionTooOld }[slug] ?? NotApplied;
 }
 
 function errorOf(problem, status, outcome, facts = {}) {

@@ -86,7 +86,7 @@ DECISIONS = {"precondition-failed", "counter-bound", "not-a-counter", "not-json"
 # These errors are in the request itself, so any earlier attempt was refused too.
 MISTAKES = {"bad-query", "bad-key", "bad-consistency", "bad-header", "bad-body", "kind-mismatch",
             "key-too-long"}
-READS = {"get", "entries", "elements", "counter"}  # lines of a batch that change nothing
+READS = {"get", "entries", "entry", "elements", "counter"}  # lines of a batch that change nothing
 REQUEST_ID = "quorate-"  # every Request-Id that this library sends begins with this
 
 Key = Union[str, bytes]
@@ -143,8 +143,8 @@ class ConditionFailed(NotApplied):
 
 
 class PositionTooOld(NotApplied):
-    """The changes since this position are no longer known. Discard your copy, and call
-    follow_changes() without a position."""
+    """The changes since this position are no longer known, or it belongs to another cluster,
+    namespace or prefix. Discard your copy, and call follow_changes() without a position."""
 
 
 class OutcomeUnknown(QuorateError):
@@ -1373,7 +1373,9 @@ class Quorate:
             # Another proxy is tried at once, unless this client sends too much.
             is_next = error.status != 429 and failures % len(self._urls)
             delay = 0 if is_next else error._retry_after + pause * random.uniform(0.5, 1)
-            if not _is_passing(error.status, error.slug) or not call.has_time_after(delay) or \
+            # A read may have to write back, so a follower also waits until the disks have room.
+            is_passing = _is_passing(error.status, error.slug) or call.stop and error.status == 507
+            if not is_passing or not call.has_time_after(delay) or \
                     error.slug == "not-trusted" and failures >= len(self._urls):
                 raise error
             if delay:
@@ -1721,7 +1723,9 @@ def _packed(line: Mapping[str, Any]) -> Dict[str, Any]:
 
 
 def _json(document: object) -> bytes:
-    return json.dumps(document, allow_nan=False).encode()
+    """Escapes only lone surrogates, because escapes would triple the size of most scripts."""
+    text = json.dumps(document, allow_nan=False, ensure_ascii=False)
+    return text.encode(errors="backslashreplace")
 
 
 def _milliseconds(seconds: float) -> int:
@@ -1807,7 +1811,7 @@ def _kind(outcome: str, slug: str) -> Type[QuorateError]:
     if outcome != "not-applied":
         return LevelNotReached if outcome == "applied" else OutcomeUnknown
     return {"key-not-found": NotFound, "precondition-failed": ConditionFailed,
-            "counter-bound": ConditionFailed,
+            "counter-bound": ConditionFailed, "bad-position": PositionTooOld,
             "position-too-old": PositionTooOld}.get(slug, NotApplied)
 
 

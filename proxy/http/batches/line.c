@@ -9,7 +9,7 @@
 #define TARGET_ROOM 64u /* of a target, what no member brings */
 
 /* What the body is made of. */
-enum content { NOTHING, CONDITION, BYTES, NUMBERS, ELEMENTS };
+enum content { NOTHING, ID, CONDITION, BYTES, NUMBERS, ELEMENTS };
 
 struct op {
     const char *name, *method, *before, *after; /* of the target, before ns and after the key */
@@ -29,6 +29,7 @@ static const struct op ops[] = {
     {"add-elements", "POST", "/v1/sets/", ":add", ELEMENTS},
     {"remove-elements", "POST", "/v1/sets/", ":remove", ELEMENTS},
     {"entries", "GET", "/v1/timelines/", "", NOTHING},
+    {"entry", "GET", "/v1/timelines/", "/entries/", ID},
     {"elements", "GET", "/v1/sets/", "", NOTHING},
     {"counter", "GET", "/v1/counters/", "", NOTHING},
     {"delete-timeline", "DELETE", "/v1/timelines/", "", NOTHING},
@@ -115,7 +116,8 @@ static bool find_op(const struct quo_batch_object *object, const struct op **ret
     return REFUSE(
         problem, "%s",
         "op must be one of get, put, delete, check, patch, add, append, add-elements, "
-        "remove-elements, entries, elements, counter, delete-timeline, delete-set, delete-counter");
+        "remove-elements, entries, entry, elements, counter, delete-timeline, delete-set, "
+        "delete-counter");
 }
 
 static bool check_members(const struct quo_batch_object *object, const struct op *op,
@@ -127,6 +129,8 @@ static bool check_members(const struct quo_batch_object *object, const struct op
     }
     if (quo_batch_json_find(object, "ns") == NULL)
         return REFUSE(problem, "%s", "the member ns is missing");
+    if (op->content == ID && quo_batch_json_find(object, "id") == NULL)
+        return REFUSE(problem, "%s", "the member id is missing");
     if ((quo_batch_json_find(object, "key") != NULL) ==
         (quo_batch_json_find(object, "key-base64") != NULL))
         return REFUSE(problem, "%s", "one of key and key-base64 must be there");
@@ -190,7 +194,8 @@ static void make_query(struct maker *m)
     for (size_t i = 0; i < m->object->count; i++) {
         const struct quo_batch_member *member = &m->object->members[i];
 
-        if (!is_parameter(member->name))
+        if (!is_parameter(member->name) ||
+            (m->op->content == ID && quo_slice_is(member->name, "id")))
             continue;
         put(m, separator);
         put_percent(m, member->name);
@@ -212,6 +217,8 @@ static bool make_target(struct maker *m)
     put(m, "/");
     put_percent(m, key);
     put(m, m->op->after);
+    if (m->op->content == ID)
+        put_percent(m, quo_batch_json_find(m->object, "id")->value);
     make_query(m);
     m->line->request.target = quo_slice(begin, (size_t)(m->out - begin));
     return true;
