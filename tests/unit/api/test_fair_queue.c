@@ -158,6 +158,50 @@ TEST(each_namespace_leaves_memory_for_the_next)
     assert_int_equal(queue.bytes, queue.bytes_max);
 }
 
+TEST(items_that_leave_give_their_memory_back)
+{
+    for (int round = 0; round < 2; round++) {
+        assert_int_equal(fill_memory(0), 500);
+        while (take_item() != NULL)
+            continue;
+        assert_int_equal(queue.bytes + queue.active_count, 0);
+    }
+}
+
+TEST(a_first_item_may_be_of_any_size_and_one_without_bytes_always_fits)
+{
+    make_item(0, 1, 4096)->bytes = 2 * (uint32_t)queue.bytes_max;
+    assert_true(quo_fair_add(&queue, &items[0]));
+    add_items(1, 0, 1, 4096);
+    assert_int_equal(fill_memory(1), 0);
+}
+
+TEST(an_idle_lane_saves_up_no_turns)
+{
+    add_items(2000, 0, 1, 4096);
+    cost_taken(1000, 0, false);
+    add_items(10, 0, 1, LARGE);
+    assert_int_equal(cost_taken(257, 0, true), LARGE);
+}
+
+TEST(while_others_wait_only_the_guaranteed_rate_passes_them)
+{
+    const struct quo_fair_item *large = make_item(0, 1, 2 * LARGE);
+
+    add_items(1, 1, 1, 4096);
+    assert_true(quo_fair_pass(&queue, large, false, NOW_US));
+    assert_false(quo_fair_pass(&queue, large, false, NOW_US));
+}
+
+TEST(the_guaranteed_rate_and_the_turns_are_separate_accounts)
+{
+    add_items(2, 0, 1, LARGE);
+    assert_non_null(quo_fair_take(&queue, true, NOW_US, NULL, NULL));
+    assert_int_equal(queue.flows[0].start, 0);
+    assert_non_null(take_item());
+    assert_int_equal(queue.flows[0].lanes[1].guarantee_us, NOW_US + 250000);
+}
+
 TEST(expired_items_leave_wherever_they_stand)
 {
     add_items(3, 0, 1, 4096);
@@ -185,4 +229,18 @@ TEST(a_long_queue_is_searched_less_often_than_its_fronts)
     assert_ptr_equal(expired, &items[0]);
     assert_null(expired->next);
     assert_ptr_equal(quo_fair_take_expired(&queue, quo_fair_deadline(&queue)), &items[500]);
+}
+
+TEST(all_expired_fronts_leave_at_once)
+{
+    add_items(1000, 0, 1, 4096);
+    add_items(1, 1, 1, LARGE);
+    assert_null(quo_fair_take_expired(&queue, NOW_US));
+    items[0].expires_us = items[1].expires_us = items[1000].expires_us = NOW_US + 1;
+    uint32_t count = 0;
+    for (const struct quo_fair_item *at = quo_fair_take_expired(&queue, quo_fair_deadline(&queue));
+         at != NULL; at = at->next)
+        count++;
+    assert_int_equal(count, 3);
+    assert_int_equal(queue.count, 998);
 }

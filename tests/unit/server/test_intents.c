@@ -1,37 +1,12 @@
 /* Records with an intent (record.h): who is never shown one, and what a node does about one that
  * stays. */
-#include "tests/unit/server/harness.h"
+#include "storage-node/background/internal.h"
+#include "tests/unit/server/intent.h"
 
 static const struct quo_msg_reply *hears(struct harness *h, uint64_t id, enum quo_status status)
 {
     settle(h);
     return expect(h, id, status);
-}
-
-/* Sends the ACC of such a record; returns the frame's id. */
-static uint64_t hold_key(struct harness *h, const char *key, uint64_t n, bool has_intent)
-{
-    uint8_t bytes[256], entry[QUO_ENTRY_SIZE_MAX];
-    const struct quo_record record = {
-        .flags = has_intent ? QUO_RECORD_INTENT : 0,
-        .version = version_of(n),
-        .value = quo_slice_of("100"),
-        .intent = quo_slice_of("later"),
-    };
-    quo_record_encode(&record, bytes);
-    quo_entry_encode(&h->entry, entry);
-    const struct quo_msg_acc message = {
-        .partition = h->partition,
-        .ns = NS_CAS,
-        .kind = QUO_KIND_CAS,
-        .entry = quo_slice(entry, quo_entry_size(&h->entry)),
-        .key = quo_slice_of(key),
-        .record = quo_slice(bytes, quo_record_size(&record)),
-    };
-    uint8_t body[512];
-    quo_msg_acc_encode(&message, body);
-    send_frame(h, QUO_MESSAGE_ACC, body, quo_msg_acc_size(&message));
-    return h->last_id;
 }
 
 static uint32_t somebody_knows_none(struct quo_transport *transport)
@@ -117,4 +92,147 @@ TEST(that_stay_are_told_to_a_proxy)
     pass_time(&h, 2 * QUO_INTENT_ASK_MS);
     assert_int_equal(times_asked(&h), 1);
     harness_stop(&h);
+}
+
+static int start_asking(void **state)
+{
+    static struct harness h;
+
+    harness_prepare(&h);
+    h.other_type = QUO_MESSAGE_MEND;
+    h.any_proxy = first_proxy;
+    harness_open(&h);
+    *state = &h;
+    return 0;
+}
+
+#define ASKING_TEST(name) TEST_WITH(name, start_asking, harness_teardown)
+
+static void restart_node(struct harness *h)
+{
+    settle(h);
+    quo_server_free(h->server);
+    harness_open(h);
+}
+
+static bool has_any(const struct harness *h)
+{
+    return quo_intents_any_before(h->server, UINT64_MAX);
+}
+
+static void fail_next_commit(struct harness *h)
+{
+    *quo_store_memory_faults(h->store) =
+        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+}
+
+ASKING_TEST(that_are_replaced_wait_anew_and_are_told_again_and_again)
+{
+    struct harness *h = *state;
+
+    hears(h, hold_key(h, "k", 5, true), QUO_OK);
+    hears(h, hold_key(h, "other", 5, true), QUO_OK);
+    pass_time(h, QUO_INTENT_ASK_MS - 100);
+    hears(h, hold_key(h, "k", 6, true), QUO_OK);
+    assert_int_equal(quo_intents_task.deadline(h->server), h->mono_us + 100000);
+    pass_time(h, 100);
+    assert_int_equal(times_asked(h), 1);
+    pass_time(h, QUO_INTENT_ASK_MS);
+    assert_int_equal(times_asked(h), 3);
+}
+
+ASKING_TEST(are_forgotten_for_good_once_they_are_released)
+{
+    struct harness *h = *state;
+
+    hears(h, hold_key(h, "k", 5, true), QUO_OK);
+    hold_key(h, "short", 5, true);
+    hears(h, hold_key(h, "short", 6, false), QUO_OK);
+    hears(h, hold_key(h, "k", 6, false), QUO_OK);
+    assert_false(has_any(h));
+    restart_node(h);
+    assert_false(has_any(h));
+}
+
+ASKING_TEST(outlast_a_promise_a_failed_release_and_one_that_another_intent_follows)
+{
+    struct harness *h = *state;
+
+    hears(h, hold_key(h, "k", 5, true), QUO_OK);
+    hold_key(h, "k", 6, false);
+    hears(h, hold_key(h, "k", 7, true), QUO_OK);
+    hears(h, acc_value(h, NS_CAS, "other", 7, 0, quo_slice_of("v")), QUO_OK);
+    hears(h, prep(h, "k", 8 + BEYOND_HORIZON), QUO_OK);
+    fail_next_commit(h);
+    hears(h, hold_key(h, "k", 9 + BEYOND_HORIZON, false), QUO_DISK_FULL);
+    assert_true(has_any(h));
+    restart_node(h);
+    assert_true(has_any(h));
+}
+
+ASKING_TEST(that_never_reached_the_disk_are_told_to_nobody)
+{
+    struct harness *h = *state;
+
+    fail_next_commit(h);
+    hears(h, hold_key(h, "k", 5, true), QUO_DISK_FULL);
+    rest(h);
+    assert_int_equal(times_asked(h), 0);
+    assert_false(has_any(h));
+}
+
+ASKING_TEST(that_cannot_be_read_are_told_all_the_same)
+{
+    struct harness *h = *state;
+
+    hears(h, hold_key(h, "k", 5, true), QUO_OK);
+    quo_store_memory_faults(h->store)->get_would_block = true;
+    pass_time(h, QUO_INTENT_ASK_MS);
+    assert_int_equal(times_asked(h), 1);
+}
+
+ASKING_TEST(count_from_their_commit_and_only_where_the_node_votes)
+{
+    struct harness *h = *state;
+
+    hears(h, hold_key(h, "k", 5, true), QUO_OK);
+    assert_false(quo_intents_any_before(h->server, h->mono_us - 1));
+    assert_true(quo_intents_any_before(h->server, h->mono_us));
+    restart_node(h);
+    assert_true(quo_intents_any_before(h->server, 0));
+    h->entry = entry_of(h->entry.epoch + 2, 101, 102, 103);
+    hears(h, hold_key(h, "other", 5, false), QUO_NOT_REPLICA);
+    assert_false(has_any(h));
+}
+
+/* Those that found no room may be of any age. */
+ASKING_TEST(are_remembered_up_to_a_limit)
+{
+    struct harness *h = *state;
+    char key[16];
+
+    for (uint32_t i = 0; i <= QUO_NODE_INTENTS_MAX; i++) {
+        snprintf(key, sizeof key, "%u", i);
+        hold_key(h, key, 5, true);
+        if (i % 1000 == 0)
+            settle(h);
+    }
+    settle(h);
+    assert_int_equal(h->server->background->intents.table.count, QUO_NODE_INTENTS_MAX);
+    assert_true(quo_intents_any_before(h->server, 0));
+}
+
+ASKING_TEST(whose_list_is_damaged_keep_the_node_from_starting)
+{
+    struct harness *h = *state;
+    char why[200] = "";
+
+    quo_group_put(quo_group_gather(h->server, 0), QUO_FAMILY_META, quo_slice_of("intent?"),
+                  quo_slice(NULL, 0));
+    turn(h);
+    settle(h);
+    quo_server_free(h->server);
+    h->server = NULL;
+    assert_int_equal(server_open(h, why, sizeof why), QUO_CORRUPT);
+    assert_non_null(strstr(why, "intents cannot be read"));
 }

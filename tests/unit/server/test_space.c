@@ -1,4 +1,6 @@
 /* How a node counts the space of namespaces, and what it still accepts when its disk is full. */
+#include "quorate/collection.h"
+#include "storage-node/background/internal.h"
 #include "tests/unit/server/harness.h"
 
 #define SIZE 100000u
@@ -118,6 +120,165 @@ TEST(a_restart_keeps_the_count_and_a_crash_nearly_does)
     write_key(h, "d", 1, 10, QUO_OK);
     restart_node(h, false);
     assert_in_range(ask_bytes(h, NS_MIXED), bytes + SIZE, 2 * bytes);
+}
+
+TEST(a_crash_does_not_bring_back_what_was_deleted)
+{
+    struct harness *h = *state;
+
+    write_key(h, "a", 1, SIZE, QUO_OK);
+    write_key(h, "a", 2, 0, QUO_OK);
+    restart_node(h, false);
+    assert_int_equal(ask_bytes(h, NS_MIXED), 0);
+}
+
+static void store_value(struct harness *h, uint32_t ns, size_t len)
+{
+    uint8_t bytes[1000 + QUO_RECORD_OVERHEAD_MAX];
+    const uint64_t id = send_store(
+        h, &(struct quo_msg_store){.ns = ns,
+                                   .kind = kind_of(quo_collection_base(ns)),
+                                   .flags = QUO_STORE_SYNC,
+                                   .key = quo_slice("\0\1nkey", 6),
+                                   .record = quo_slice(bytes, make_record(bytes, version_of(1),
+                                                                          quo_slice(value, len)))});
+
+    settle(h);
+    expect(h, id, QUO_OK);
+}
+
+TEST(collections_count_for_their_namespace_and_each_namespace_for_itself)
+{
+    struct harness *h = *state;
+
+    store_value(h, NS_LWW, 100);
+    store_value(h, NS_CRDT, 1000);
+    store_value(h, quo_collection_ns(NS_CRDT, QUO_COLLECTION_TIMELINE), 1000);
+    store_value(h, quo_collection_ns(NS_CRDT, QUO_COLLECTION_SET), 1000);
+    for (int life = 0; life < 2; life++) {
+        assert_in_range(ask_bytes(h, NS_LWW), 100, 199);
+        assert_in_range(ask_bytes(h, NS_CRDT), 3000, 3299);
+        restart_node(h, true);
+    }
+}
+
+/* The counts that a lost group was to save must not be missed, and a group that was still gathering
+ * has added nothing yet. */
+TEST(the_count_is_saved_again_after_a_failed_commit)
+{
+    struct harness *h = *state;
+
+    write_key(h, "first", 1, 0, QUO_OK);
+    write_key(h, "a", 1, 1000, QUO_OK);
+    const uint64_t one = ask_bytes(h, NS_MIXED);
+    *quo_store_memory_faults(h->store) =
+        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+    store_record(h, "b", 1, SIZE, 0);
+    quo_server_end_turn(h->server);
+    write_key(h, "c", 1, 500, QUO_DISK_FULL);
+    assert_int_equal(ask_bytes(h, NS_MIXED), one);
+    h->mono_us += QUO_PROBE_PAUSE_US;
+    write_key(h, "d", 1, 1000, QUO_OK);
+    restart_node(h, false);
+    assert_int_equal(ask_bytes(h, NS_MIXED), 2 * one);
+}
+
+TEST(small_writes_do_not_save_the_count)
+{
+    struct harness *h = *state;
+
+    write_key(h, "a", 1, SIZE, QUO_OK);
+    const uint64_t saved = ask_bytes(h, NS_MIXED);
+    for (int life = 0; life < 2; life++) {
+        write_key(h, life == 0 ? "b" : "c", 1, 10, QUO_OK);
+        restart_node(h, false);
+        assert_int_equal(ask_bytes(h, NS_MIXED), saved);
+    }
+}
+
+/* Leaves the node about to count 3,000 values of 100 bytes, and as many tombstones. Returns what it
+ * should find. */
+static uint64_t lose_counts(struct harness *h)
+{
+    char key[16];
+
+    for (unsigned i = 0; i < 6000; i++) {
+        snprintf(key, sizeof key, "%04u", i);
+        store_record(h, key, 1, i % 2 * 100, 0);
+    }
+    settle(h);
+    const uint64_t bytes = ask_bytes(h, NS_MIXED);
+    quo_group_delete(quo_group_gather(h->server, 0), QUO_FAMILY_META, quo_slice_of("usage"));
+    restart_node(h, false);
+    return bytes;
+}
+
+static void count_next_page(struct harness *h)
+{
+    h->mono_us = QUO_MAX(h->mono_us, quo_usage_task.deadline(h->server));
+    quo_usage_task.turn(h->server);
+    assert_false(quo_usage_task.idle(h->server));
+    assert_int_equal(quo_usage_task.deadline(h->server), UINT64_MAX);
+    settle(h);
+}
+
+TEST(a_count_whose_read_fails_begins_anew_and_is_saved)
+{
+    struct harness *h = *state;
+    const uint64_t bytes = lose_counts(h);
+
+    count_next_page(h);
+    assert_int_equal(quo_usage_task.deadline(h->server), h->mono_us + QUO_REBUILD_PAUSE_US);
+    *quo_store_memory_faults(h->store) =
+        (struct quo_store_faults){.load_in = 1, .load_status = QUO_IO_ERROR};
+    count_next_page(h);
+    assert_int_equal(quo_usage_task.deadline(h->server), h->mono_us + QUO_REBUILD_RETRY_US);
+    assert_int_equal(ask_bytes(h, NS_MIXED), UNKNOWN);
+    rest(h);
+    assert_int_equal(ask_bytes(h, NS_MIXED), bytes);
+    write_key(h, "none", 1, 0, QUO_OK);
+    restart_node(h, false);
+    assert_int_equal(ask_bytes(h, NS_MIXED), bytes);
+}
+
+TEST(half_a_count_is_never_saved)
+{
+    struct harness *h = *state;
+    const uint64_t bytes = lose_counts(h);
+
+    count_next_page(h);
+    write_key(h, "none", 1, 0, QUO_OK);
+    quo_server_drain(h->server);
+    assert_int_equal(quo_usage_task.deadline(h->server), UINT64_MAX);
+    restart_node(h, true);
+    rest(h);
+    assert_int_equal(ask_bytes(h, NS_MIXED), bytes);
+}
+
+/* The snapshot may or may not have the records of a commit that is under way. */
+TEST(a_count_does_not_begin_during_a_commit)
+{
+    struct harness *h = *state;
+
+    lose_counts(h);
+    store_record(h, "a", 1, 10, 0);
+    quo_group_commit(h->server);
+    assert_int_equal(quo_usage_task.deadline(h->server), UINT64_MAX);
+    run_tasks(h);
+    count_next_page(h);
+    store_record(h, "b", 1, 10, 0);
+    quo_group_commit(h->server);
+    assert_int_not_equal(quo_usage_task.deadline(h->server), UINT64_MAX);
+}
+
+TEST(a_node_that_counts_nothing_says_nothing)
+{
+    struct harness *h = *state;
+
+    h->mesh = NULL;
+    restart_node(h, true);
+    write_key(h, "a", 1, 10, QUO_OK);
+    assert_int_equal(ask_bytes(h, NS_MIXED), UNKNOWN);
 }
 
 /* Otherwise a proxy would take those bytes for more data in the other partitions. */

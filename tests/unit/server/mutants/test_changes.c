@@ -1,8 +1,8 @@
 /* A node's list of changes: what gets a line, and when a position is too old. */
 #include "api/rpc/lines.h"
 #include "quorate/testpoints.h"
-#include "storage-node/server/internal.h"
-#include "tests/unit/server/harness.h"
+#include "storage-node/background/internal.h"
+#include "tests/unit/server/intent.h"
 
 #define HOUR_MS UINT64_C(3600000)
 
@@ -12,17 +12,14 @@ static struct quo_line_cursor cursor;
 static char keys[256];          /* the first byte of each key in the last answer */
 static struct quo_version last; /* the version of its last line with a key */
 
-/* Asks from `cursor` on, and moves it. */
-static enum quo_status ask_changes(void)
+static void send_question(void)
 {
     uint8_t nodes[QUO_CHANGES_NODE_SIZE], body[256];
     uint64_t digest = 0;
-    struct quo_line line;
-    size_t count = 0;
 
-    settle(&h);
     for (uint16_t p = 0; p < PARTITIONS; p++)
-        digest = quo_entry_digest(digest, p, &h.map->entries[p]);
+        if (quo_entry_has(&h.map->entries[p], SELF))
+            digest = quo_entry_digest(digest, p, &h.map->entries[p]);
     quo_put_u64(nodes, SELF);
     quo_put_u64(nodes + 8, digest);
     quo_line_cursor_put(nodes + 16, cursor);
@@ -31,7 +28,18 @@ static enum quo_status ask_changes(void)
     quo_msg_changes_encode(&asked, body);
     send_frame(&h, QUO_MESSAGE_CHANGES, body, quo_msg_changes_size(&asked));
     asked.nodes = quo_slice(NULL, 0);
+}
+
+/* Asks from `cursor` on, and moves it. */
+static enum quo_status ask_changes(void)
+{
+    struct quo_line line;
+    size_t count = 0;
+
     settle(&h);
+    send_question();
+    settle(&h);
+    assert_int_equal(last_other(&h)->id, h.last_id);
     const struct quo_slice lines = last_other(&h)->listed.items;
     for (size_t at = QUO_CURSOR_SIZE; at < lines.len; at += QUO_CURSOR_SIZE) {
         cursor = quo_line_cursor_get(lines.data + at - QUO_CURSOR_SIZE);
@@ -231,6 +239,217 @@ TEST(a_plan_that_accepts_a_loss_makes_one_break)
     quo_server_follow_map(h.server, h.map, QUO_DELETE_GRACE_MS);
     turn(&h);
     expect_keys("", false);
+}
+
+TEST(a_break_outlasts_a_failed_commit_and_nobody_is_answered_before_it)
+{
+    *quo_store_memory_faults(h.store) =
+        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+    quo_changes_mark(h.server, QUO_LINE_BREAK);
+    assert_int_equal(h.server->last_line, cursor.number + 1);
+    quo_server_end_turn(h.server);
+    send_question();
+    assert_int_equal(last_other(&h)->listed.status, QUO_BUSY);
+    assert_int_equal(ask_changes(), QUO_BUSY);
+    assert_int_equal(h.server->last_line, cursor.number + 1);
+    h.mono_us += QUO_PROBE_PAUSE_US;
+    turn(&h);
+    expect_break();
+}
+
+TEST(a_break_that_is_on_disk_does_not_come_back_with_a_failed_commit)
+{
+    quo_changes_mark(h.server, QUO_LINE_BREAK);
+    turn(&h);
+    expect_break();
+    *quo_store_memory_faults(h.store) =
+        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+    write_keys("a");
+    expect_keys("", false);
+}
+
+/* Nothing is left to compare with. */
+static void make_only_replica(void)
+{
+    h.entry = (struct quo_entry){.epoch = 3, .state = QUO_ENTRY_NORMAL, .n = 1, .replicas = {SELF}};
+    h.map->epoch = 3;
+    for (uint32_t i = 0; i < PARTITIONS; i++)
+        h.map->entries[i] = h.entry;
+    restart_node();
+}
+
+static void hold_later(const char *key, uint64_t version, bool has_intent)
+{
+    h.mono_us++;
+    hold_key(&h, key, version, has_intent);
+    settle(&h);
+    h.mono_us++;
+}
+
+TEST(a_list_is_not_settled_while_an_older_intent_is_there)
+{
+    make_only_replica();
+    hold_later("old", 1, true);
+    asked.mode = QUO_CHANGES_NOW_OF_ALL;
+    expect_keys("", true);
+    const struct quo_line_cursor first = cursor;
+    hold_later("new", 1, true);
+    asked.mode = QUO_CHANGES_SETTLE;
+    expect_keys("", true);
+    hold_later("old", 2, false);
+    expect_keys("", false);
+    asked.mode = QUO_CHANGES_NOW_OF_ALL;
+    expect_keys("", true);
+    cursor = first;
+    asked.mode = QUO_CHANGES_SETTLE;
+    expect_keys("", false);
+}
+
+TEST(what_an_only_replica_has_forgotten_ends_a_position)
+{
+    h.map->namespaces[1].n = 1;
+    restart_node();
+    const struct quo_line_cursor before = cursor;
+    quo_changes_mark(h.server, QUO_LINE_FORGOT);
+    turn(&h);
+    assert_int_equal(ask_changes(), QUO_TOO_OLD);
+    cursor = before;
+    asked.ns = NS_CAS;
+    expect_keys("", false);
+}
+
+static void adopt_entry(struct quo_entry entry)
+{
+    h.entry = h.map->entries[h.partition] = entry;
+    query(&h, "k");
+    settle(&h);
+    turn(&h);
+}
+
+TEST(a_partition_that_arrives_makes_a_mark_and_one_that_leaves_does_not)
+{
+    asked.complete_ms = 0;
+    adopt_entry(entry_of(3, SECOND, THIRD, STRANGER));
+    expect_keys("", false);
+    adopt_entry((struct quo_entry){.epoch = 4,
+                                   .state = QUO_ENTRY_JOINT,
+                                   .n = 3,
+                                   .n_next = 3,
+                                   .replicas = {SECOND, THIRD, STRANGER},
+                                   .next = {SECOND, THIRD, SELF}});
+    assert_int_equal(ask_changes(), QUO_TOO_OLD);
+}
+
+TEST(a_list_whose_newest_lines_are_missing_is_not_shown_as_complete)
+{
+    write_keys("ab");
+    lose_line(cursor.number + 2);
+    assert_int_equal(ask_changes(), QUO_TOO_OLD);
+}
+
+TEST(a_list_that_cannot_be_read_says_nothing)
+{
+    write_keys("a");
+    *quo_store_memory_faults(h.store) =
+        (struct quo_store_faults){.load_in = 1, .load_status = QUO_CORRUPT};
+    assert_int_equal(ask_changes(), QUO_BUSY);
+    /* From now on the note names the end, so that a start finds out if that is lost. */
+    write_keys("b");
+    lose_line(cursor.number + 2);
+    restart_node();
+    turn(&h);
+    expect_break();
+}
+
+TEST(a_follower_at_the_end_costs_no_read)
+{
+    quo_store_memory_faults(h.store)->load_in = 1;
+    quo_store_memory_faults(h.store)->load_status = QUO_IO_ERROR;
+    expect_keys("", false);
+    assert_int_equal(last_other(&h)->listed.now_ms, h.wall_ms);
+    assert_int_equal(STAT(&h, changes), 2);
+}
+
+TEST(an_answer_ends_where_the_list_did_when_the_question_came)
+{
+    write_keys("a");
+    put_synced(&h, "b", 1);
+    quo_server_end_turn(h.server);
+    send_question();
+    h.wall_ms++;
+    settle(&h);
+    assert_int_equal(last_other(&h)->listed.now_ms, START_MS);
+    assert_int_equal(last_other(&h)->listed.items.len, 2 * (QUO_CURSOR_SIZE + QUO_LINE_HEAD) + 1);
+}
+
+TEST(reads_of_the_list_are_limited)
+{
+    write_keys("a");
+    for (int round = 0; round < 2; round++) {
+        const size_t answers = h.other_count;
+        for (int i = 0; i < 257; i++)
+            send_question();
+        assert_int_equal(h.other_count, answers + 1);
+        assert_int_equal(last_other(&h)->listed.status, QUO_BUSY);
+        assert_false(quo_server_idle(h.server));
+        settle(&h);
+        assert_int_equal(h.other_count, answers + 257);
+    }
+}
+
+TEST(questions_that_make_no_sense_are_refused)
+{
+    send_frame(&h, QUO_MESSAGE_CHANGES, "xyz", 3);
+    assert_int_equal(last_other(&h)->listed.status, QUO_MALFORMED);
+    asked.mode = 0;
+    assert_int_equal(ask_changes(), QUO_MALFORMED);
+    asked.mode = QUO_CHANGES_SETTLE + 1;
+    assert_int_equal(ask_changes(), QUO_MALFORMED);
+    asked.mode = QUO_CHANGES_NOW;
+    asked.snapshot = version_of(1);
+    assert_int_equal(ask_changes(), QUO_GONE);
+    asked.count_max = 0;
+    assert_int_equal(ask_changes(), QUO_MALFORMED);
+}
+
+TEST(a_node_without_a_list_says_so)
+{
+    h.keeps_changes = false;
+    restart_node();
+    quo_changes_mark(h.server, QUO_LINE_JOINED);
+    const uint64_t commits = quo_store_memory_commits(h.store);
+    turn(&h);
+    assert_int_equal(ask_changes(), QUO_CHANGES_OFF);
+    assert_int_equal(quo_store_memory_commits(h.store), commits);
+}
+
+TEST(metrics_say_how_far_the_list_reaches_back)
+{
+    h.wall_ms += 5000;
+    write_keys("a");
+    h.wall_ms += 2000;
+    lose_line(1);
+    write_keys("b");
+    assert_int_equal(quo_server_changes_reach_ms(h.server), 7000);
+    h.mono_us += 10000000;
+    write_keys("c");
+    assert_int_equal(quo_server_changes_reach_ms(h.server), 2000);
+    assert_int_equal(STAT(&h, changes_trimmed), 1);
+}
+
+/* Otherwise a start would have to read all of a long list. */
+TEST(the_end_of_the_list_is_noted_now_and_then)
+{
+    const struct quo_changes *changes = &h.server->background->changes;
+
+    write_keys("a");
+    assert_int_equal(changes->noted, 1);
+    for (uint64_t version = 1; version <= 65536; version++) {
+        put(&h, "k", version, 0);
+        if (version % 4096 == 0)
+            settle(&h);
+    }
+    assert_int_equal(changes->noted, changes->stored.number);
 }
 
 TEST(a_store_of_an_older_release_gets_a_break)

@@ -283,6 +283,18 @@ TEST(a_refused_one_does_not)
     assert_int_equal(answer.response.outcome, QUO_NOT_APPLIED);
 }
 
+/* The record may be on that disk all the same, and a later proposer would find it. */
+TEST(one_whose_sync_failed_does)
+{
+    begin_early();
+    w.replicas[NEXT].refusal = QUO_IO_ERROR;
+    exchange_with(NEXT, QUO_MESSAGE_EARLY_ACC);
+    w.replicas[NEXT].refusal = w.replicas[FAR].refusal = QUO_BUSY;
+    world_pass(&w, 1000);
+    assert_int_equal(answer.calls, 1);
+    assert_int_equal(answer.response.outcome, QUO_UNKNOWN);
+}
+
 TEST(a_silent_replica_holds_nothing_up)
 {
     begin_early();

@@ -1,0 +1,92 @@
+/* A follower's position and its text. */
+#include "proxy/changes/position.h"
+#include "tests/support/small_map.h"
+#include "tests/support/test.h"
+
+static const struct quo_version snapshot = {.hlc = 5, .node = 1};
+static const struct quo_position_scope usual = {.cluster = 7, .ns = 1};
+static const struct quo_position written = {
+    .complete_ms = UINT64_C(1700000000000),
+    .count = 2,
+    .nodes = {{101, {UINT64_C(0x123456789abc), 0xfedcba98}}, {102, {3, 4}}}};
+static char text[QUO_POSITION_TEXT_MAX + 4];
+static struct quo_position parsed;
+
+static bool is_accepted(struct quo_position_scope made, struct quo_position_scope shown)
+{
+    const size_t len = quo_position_format(&written, &made, text);
+
+    return quo_position_parse(quo_slice(text, len), &shown, &parsed);
+}
+
+TEST(the_text_has_all_of_a_position_and_nothing_of_an_earlier_one)
+{
+    quo_position_move(&parsed, 103, (struct quo_line_cursor){1, 1});
+    assert_true(is_accepted(usual, usual));
+    assert_int_equal(parsed.complete_ms, written.complete_ms);
+    assert_int_equal(parsed.count, written.count);
+    for (uint32_t i = 0; i < written.count; i++) {
+        const struct quo_line_cursor cursor = quo_position_find(&parsed, written.nodes[i].replica);
+        assert_int_equal(cursor.number, written.nodes[i].cursor.number);
+        assert_int_equal(cursor.boot, written.nodes[i].cursor.boot);
+    }
+}
+
+TEST(a_position_is_bound_to_its_scope)
+{
+    const struct quo_position_scope tail = {.cluster = 7, .ns = 1, .snapshot = snapshot};
+    const struct quo_position_scope scopes[] = {
+        tail,
+        {.cluster = 8, .ns = 1, .snapshot = snapshot},
+        {.cluster = 7, .ns = 2, .snapshot = snapshot},
+        {.cluster = 7, .ns = 1, .snapshot = {.hlc = 6, .node = 1}},
+        {.cluster = 7, .ns = 1, .prefix = quo_slice_of("a"), .snapshot = snapshot},
+        {.cluster = 7, .ns = 1, .prefix = quo_slice_of("b"), .snapshot = snapshot}};
+
+    for (size_t i = 0; i < QUO_COUNT(scopes); i++)
+        for (size_t k = 0; k < QUO_COUNT(scopes); k++)
+            assert_int_equal(is_accepted(scopes[i], scopes[k]), i == k);
+    assert_true(is_accepted(usual, tail));
+    assert_false(is_accepted(tail, usual));
+}
+
+TEST(a_damaged_position_is_refused)
+{
+    const size_t len = quo_position_format(&written, &usual, text);
+
+    for (size_t at = 0; at < len; at++) {
+        const char right = text[at];
+        assert_false(quo_position_parse(quo_slice(text, at), &usual, &parsed));
+        text[at] = right == 'A' ? 'w' : 'A';
+        assert_false(quo_position_parse(quo_slice(text, len), &usual, &parsed));
+        text[at] = right;
+    }
+    static char endless[64 * QUO_POSITION_TEXT_MAX];
+    memset(endless, 'A', sizeof endless);
+    assert_false(quo_position_parse(quo_slice(endless, sizeof endless), &usual, &parsed));
+}
+
+TEST(a_cursor_moves_with_its_number_or_its_boot)
+{
+    parsed = written;
+    assert_false(quo_position_move(&parsed, 102, (struct quo_line_cursor){3, 4}));
+    assert_true(quo_position_move(&parsed, 102, (struct quo_line_cursor){3, 5}));
+    assert_true(quo_position_move(&parsed, 102, (struct quo_line_cursor){4, 5}));
+    for (uint64_t replica = 1000; replica < 1000 + QUO_NODES_MAX - 2; replica++)
+        assert_true(quo_position_move(&parsed, replica, (struct quo_line_cursor){1, 1}));
+    assert_false(quo_position_move(&parsed, 1, (struct quo_line_cursor){1, 1}));
+}
+
+TEST(pruning_keeps_only_the_nodes_of_the_map)
+{
+    static struct quo_map map;
+
+    small_map_begin(&map, 1, 1, 102);
+    map.nodes[1].port = 0;
+    parsed = written;
+    quo_position_move(&parsed, 103, (struct quo_line_cursor){1, 1});
+    quo_position_prune(&parsed, &map);
+    assert_int_equal(parsed.count, 1);
+    assert_int_equal(quo_position_find(&parsed, 102).number, 3);
+    assert_int_equal(quo_position_find(&parsed, 103).number, 0);
+}

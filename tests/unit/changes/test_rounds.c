@@ -1,0 +1,278 @@
+/* Which answers of the nodes make a page of changes, and when it is complete. */
+#include "tests/unit/changes/lists.h"
+
+static void lose_node(uint64_t node)
+{
+    struct quo_transport *transport = &w.services[0].transport;
+
+    transport->events->on_down(transport->receiver, node);
+}
+
+TEST(a_page_has_a_receipt_and_is_counted)
+{
+    add_line(ALL_NODES, write_key("a", "1"));
+    add_line(ALL_NODES, write_key("b", "1"));
+    begin_page();
+    world_skip(&w, 3);
+    expect_verdict(QUO_VERDICT_FOUND, QUO_OK);
+    assert_int_equal(page.receipt.level, QUO_LEVEL_STRONG);
+    assert_int_equal(page.receipt.n, 3);
+    assert_int_equal(page.receipt.need, 2);
+    assert_int_equal(page.receipt.round_trips, 1);
+    assert_int_equal(page.receipt.took_us, 3000);
+    lists[1].status = QUO_TOO_OLD;
+    expect_refusal(QUO_TOO_OLD, 1);
+    expect_refusal(QUO_TOO_OLD, 1);
+    assert_int_equal(WORLD_COUNTED(&w, 0, change_pages), 1);
+    assert_int_equal(WORLD_COUNTED(&w, 0, change_items), 2);
+    assert_int_equal(WORLD_COUNTED(&w, 0, changes_too_old), 2);
+}
+
+/* A follower that never gets to the end must not pass marks for ever. */
+TEST(only_a_complete_page_renews_the_position_and_by_the_slowest_clock)
+{
+    add_line(ALL_NODES, write_key("a", "1"));
+    add_line(ALL_NODES, write_key("b", "1"));
+    lists[1].skew_ms = -500;
+    request.limit = 1;
+    expect_page("a", false);
+    assert_int_equal(position.complete_ms, 1);
+    expect_page("b", true);
+    assert_int_equal(lists[0].question.complete_ms, 1);
+    assert_int_equal(position.complete_ms, w.wall_ms - 500);
+}
+
+TEST(a_position_of_now_is_fresh_and_settling_does_not_renew_it)
+{
+    const uint64_t began_ms = w.wall_ms;
+
+    add_line(ALL_NODES, write_key("a", "1"));
+    quo_position_move(&position, w.replicas[0].id, (struct quo_line_cursor){77, BOOT});
+    lists[2].is_unsettled = true;
+    request.mode = QUO_CHANGES_NOW_OF_ALL;
+    expect_page("", false);
+    assert_int_equal(position.complete_ms, began_ms);
+    add_line(ALL_NODES, write_key("b", "1"));
+    world_skip(&w, 10);
+    lists[2].is_unsettled = false;
+    request.mode = QUO_CHANGES_SETTLE;
+    expect_page("", true);
+    assert_int_equal(position.complete_ms, began_ms);
+    assert_int_equal(cursor_of(2), 1);
+}
+
+TEST(a_quorum_does_not_count_if_the_replicas_changed_meanwhile)
+{
+    struct quo_entry newer = w.map.entries[3];
+    uint8_t bytes[3 + QUO_ENTRY_SIZE_MAX] = {(uint8_t)(2 + quo_entry_size(&newer)), 0, 3};
+
+    newer.epoch++;
+    quo_entry_encode(&newer, bytes + 3);
+    lists[2].status = QUO_WRONG_EPOCH;
+    lists[2].entries = quo_slice(bytes, 1u + bytes[0]);
+    expect_page("", true);
+    assert_int_equal(page.receipt.round_trips, 2);
+}
+
+TEST(a_quorum_is_enough_and_less_is_not)
+{
+    add_line(ALL_NODES, write_key("a", "1"));
+    lists[0].is_silent = true;
+    expect_page("a", true);
+    assert_int_equal(cursor_of(0), 0);
+    lists[1].is_silent = true;
+    begin_page();
+    expect_verdict(QUO_VERDICT_TIMEOUT, QUO_OK);
+    assert_int_equal(page.receipt.replies, 1);
+    lose_node(0);
+    lose_node(1);
+    lists[2].asked = 0;
+    begin_page();
+    expect_verdict(QUO_VERDICT_UNAVAILABLE, QUO_OK);
+    assert_int_equal(lists[2].asked, 0);
+}
+
+TEST(a_page_is_not_complete_while_a_quorum_has_more)
+{
+    const struct quo_line line = write_key("a", "1");
+
+    for (int i = 0; i < 17; i++)
+        add_line(6, line);
+    request.limit = 1;
+    expect_page("a", false);
+    assert_int_equal(cursor_of(1), 16);
+    expect_page("a", true);
+}
+
+TEST(nodes_that_refuse_are_asked_again_less_and_less_often)
+{
+    lists[1].status = lists[2].status = QUO_BUSY;
+    expect_refusal(QUO_BUSY, 2);
+    assert_int_equal(lists[0].asked, 10); /* The pauses double from 2 to 128 ms. */
+    assert_in_range(page.elapsed_us, 500000, 600000);
+}
+
+TEST(nobody_is_asked_again_for_a_client_that_has_left)
+{
+    lists[1].status = lists[2].status = QUO_BUSY;
+    begin_page();
+    quo_job_abandon(job);
+    run_for(TIMEOUT_MS);
+    assert_int_equal(pages, 0);
+    assert_int_equal(lists[0].asked, 1);
+}
+
+TEST(one_node_can_end_a_position)
+{
+    lists[2].status = QUO_TOO_OLD;
+    expect_refusal(QUO_TOO_OLD, 2);
+    lists[1].status = QUO_GONE;
+    expect_refusal(QUO_GONE, 1);
+}
+
+static bool is_not_third(struct quo_transport *transport, uint64_t node, uint32_t version)
+{
+    (void)transport;
+    return node != 2 || version < QUO_PROTOCOL_CHANGES;
+}
+
+TEST(a_node_without_a_list_prevents_only_new_positions)
+{
+    lists[2].status = QUO_CHANGES_OFF;
+    expect_page("", true);
+    request.mode = QUO_CHANGES_NOW;
+    expect_refusal(QUO_CHANGES_OFF, 2);
+    w.services[0].service->node_knows = is_not_third;
+    expect_refusal(QUO_UNSUPPORTED, 2);
+    request.mode = QUO_CHANGES_FOLLOW;
+    expect_page("", true);
+    assert_int_equal(lists[2].asked, 2);
+}
+
+TEST(settling_needs_all_nodes_that_are_in_the_map)
+{
+    small_map_add_node(&w.map, 104, "gone")->port = 0;
+    request.mode = QUO_CHANGES_NOW_OF_ALL;
+    expect_page("", true);
+    lists[1].is_silent = true;
+    expect_refusal(QUO_UNAVAILABLE, 1);
+    lists[2].status = QUO_BUSY;
+    expect_refusal(QUO_BUSY, 2);
+    lists[2].status = QUO_OK;
+    request.mode = QUO_CHANGES_NOW;
+    expect_page("", true);
+}
+
+/* The node's cursor stays, as if it had been silent. */
+static void expect_ignored(const struct quo_line *lines, size_t count)
+{
+    uint8_t bytes[256];
+    size_t len = 0;
+
+    for (size_t i = 0; i < count; i++)
+        len += put_line(bytes + len, 1, &lines[i]);
+    lists[0].items = quo_slice(bytes, len);
+    expect_page("", true);
+    assert_int_equal(cursor_of(0), 0);
+}
+
+TEST(lines_that_nobody_asked_for_make_an_answer_void)
+{
+    const struct quo_line wanted = write_key("ab", "1"), other = write_key("b", "1"), end = {0};
+    const struct quo_line of_set = {.ns = quo_collection_ns(wanted.ns, QUO_COLLECTION_SET),
+                                    .key = quo_slice("\0\1a", 3)};
+
+    request.prefix = quo_slice_of("a");
+    expect_ignored((struct quo_line[]){wanted}, 1);
+    expect_ignored((struct quo_line[]){other, end}, 2);
+    expect_ignored((struct quo_line[]){of_set, end}, 2);
+    expect_ignored((struct quo_line[]){end, wanted, end}, 3);
+    expect_ignored((struct quo_line[]){wanted, {.ns = wanted.ns}}, 2);
+    lists[0].status = lists[1].status = UINT8_MAX;
+    begin_page();
+    expect_verdict(QUO_VERDICT_TIMEOUT, QUO_OK);
+}
+
+static uint64_t time_of_page(void)
+{
+    expect_page("", true);
+    return page.elapsed_us / 1000;
+}
+
+TEST(a_follower_that_is_paced_rests_after_a_complete_page)
+{
+    assert_int_equal(time_of_page(), 0);
+    assert_int_equal(time_of_page(), 0);
+    request.is_paced = true;
+    world_skip(&w, 5);
+    assert_int_equal(time_of_page(), 15);
+    world_skip(&w, 21);
+    assert_int_equal(time_of_page(), 0);
+    request.mode = QUO_CHANGES_SETTLE;
+    assert_int_equal(time_of_page(), 0);
+}
+
+static void begin_wait(uint32_t wait_ms)
+{
+    quo_ticket ticket;
+
+    pages = 0;
+    assert_int_equal(quo_service_changes_wait(w.services[0].service, &request, wait_ms, keep_page,
+                                              &page, &ticket),
+                     QUO_OK);
+    run_for(100);
+}
+
+/* No node reports anything here, so the wait reads again only at its end. */
+TEST(a_wait_goes_on_from_its_last_page_until_there_is_a_change)
+{
+    add_line(ALL_NODES, write_key("a", "1"));
+    request.prefix = quo_slice_of("a");
+    begin_wait(500);
+    assert_string_equal(keys, "a");
+    const uint64_t began_ms = w.wall_ms;
+    world_skip(&w, 1);
+    begin_wait(500);
+    assert_int_equal(pages, 0);
+    add_line(ALL_NODES, write_key("ab", "1"));
+    expect_verdict(QUO_VERDICT_FOUND, QUO_OK);
+    assert_int_equal(page.count, 1);
+    assert_true(lists[0].question.complete_ms > began_ms);
+}
+
+TEST(a_wait_for_nodes_to_settle_keeps_its_first_position)
+{
+    const struct quo_line line = write_key("a", "1");
+
+    add_line(ALL_NODES, line);
+    lists[1].is_unsettled = true;
+    request.mode = QUO_CHANGES_NOW_OF_ALL;
+    request.since = NULL;
+    begin_wait(60000);
+    add_line(ALL_NODES, line);
+    lists[2].status = QUO_BUSY;
+    run_for(2000);
+    assert_int_equal(pages, 0);
+    lists[2].status = QUO_OK;
+    lists[1].is_unsettled = false;
+    run_for(2000);
+    expect_verdict(QUO_VERDICT_FOUND, QUO_OK);
+    assert_true(page.is_complete);
+    assert_int_equal(cursor_of(1), 1);
+}
+
+TEST(a_wait_ends_early_if_it_can_never_succeed)
+{
+    static const enum quo_status refusals[] = {QUO_TOO_OLD, QUO_REMOVED};
+
+    request.mode = QUO_CHANGES_SETTLE;
+    lists[1].is_unsettled = true;
+    for (size_t i = 0; i < QUO_COUNT(refusals); i++) {
+        lists[0].status = QUO_OK;
+        begin_wait(60000);
+        assert_int_equal(pages, 0);
+        lists[0].status = refusals[i];
+        run_for(2000);
+        expect_verdict(QUO_VERDICT_REFUSED, refusals[i]);
+    }
+}
