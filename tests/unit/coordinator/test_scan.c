@@ -84,6 +84,30 @@ TEST(namespaces_have_their_say)
     assert_int_equal(c.timeout_ms, 50);
 }
 
+TEST(a_page_falls_back_as_its_namespace_says_and_in_time)
+{
+    static const struct {
+        enum quo_level of_ns, fallback;
+        uint32_t timeout_ms, asked_ms, within_ms;
+    } rows[] = {{QUO_LEVEL_EVENTUAL, QUO_LEVEL_EVENTUAL, 0, 0, 100},
+                {QUO_LEVEL_EVENTUAL, QUO_LEVEL_EVENTUAL, 0, 30, 30},
+                {QUO_LEVEL_EVENTUAL, QUO_LEVEL_EVENTUAL, 80, 0, 40},
+                {QUO_LEVEL_SESSION, 0, 0, 0, 0}};
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        struct quo_namespace other = ns;
+        struct quo_ask ask = nothing();
+        struct quo_consistency c;
+        other.read_else = rows[i].of_ns;
+        other.read_within_ms = 100;
+        ask.timeout_ms = rows[i].timeout_ms;
+        ask.within_ms = rows[i].asked_ms;
+        assert_int_equal(quo_scan_resolve(&other, &ask, &c, why, sizeof why), QUO_OK);
+        assert_int_equal(c.fallback, rows[i].fallback);
+        assert_int_equal(c.within_ms, rows[i].within_ms);
+    }
+}
+
 TEST(what_has_no_meaning_is_refused)
 {
     struct quo_consistency c;

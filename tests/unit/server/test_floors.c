@@ -428,3 +428,88 @@ TEST(test_who_takes_no_writes_raises_nothing)
     assert_true(quo_version_is_none(expect(&h, query(&h, "key"), QUO_OK)->floor));
     harness_stop(&h);
 }
+
+static struct quo_floors floors_of(const struct harness *h)
+{
+    return h->server->partitions[h->partition].floors;
+}
+
+TEST(test_each_floor_of_the_others_is_taken_and_kept)
+{
+    const struct quo_version higher = {HLC_ABOVE(1), 0};
+    const struct quo_floors steps[] = {
+        {.gate = FLOOR}, {FLOOR, FLOOR, QUO_VERSION_NONE}, {FLOOR, FLOOR, FLOOR}};
+    struct harness h;
+    start(&h);
+    for (size_t i = 0; i < QUO_COUNT(steps); i++) {
+        assert_true(quo_floors_catch_up(h.server, h.partition, &steps[i]));
+        restart(&h, false);
+        const struct quo_floors floors = floors_of(&h);
+        assert_memory_equal(&floors, &steps[i], sizeof floors);
+    }
+    assert_int_not_equal(quo_floors_take_gate(h.server, h.partition, higher), 0);
+    assert_int_not_equal(quo_floors_take_gate(h.server, h.partition, FLOOR), 0);
+    restart(&h, false);
+    assert_true(quo_version_equal(floors_of(&h).gate, higher));
+    quo_server_drain(h.server);
+    assert_true(quo_floors_catch_up(h.server, h.partition, &steps[2]));
+    assert_false(
+        quo_floors_catch_up(h.server, h.partition, &(struct quo_floors){.sealed = higher}));
+    assert_int_equal(quo_floors_take_gate(h.server, h.partition, higher), 0);
+    harness_stop(&h);
+}
+
+TEST(test_floors_that_are_forgotten_stay_so)
+{
+    struct harness h;
+    start(&h);
+    take_floor(&h, QUO_FLOOR_GATE, FLOOR);
+    quo_floors_forget(quo_group_gather(h.server, 0), h.partition);
+    for (int life = 0; life < 2; life++) {
+        assert_true(quo_version_is_none(floors_of(&h).gate));
+        restart(&h, false);
+    }
+    harness_stop(&h);
+}
+
+/* Without its floors a node would take back what was deleted. */
+TEST(test_damaged_floors_keep_the_node_from_starting)
+{
+    static const uint8_t zeros[QUO_FLOORS_SIZE];
+    const struct quo_slice keys[] = {quo_slice("floor\0\1", 7), quo_slice("floor\0\1?", 8),
+                                     quo_slice("floor\1\0", 7)};
+    for (size_t i = 0; i < QUO_COUNT(keys); i++) {
+        struct harness h;
+        char why[200] = "";
+        start(&h);
+        quo_group_put(quo_group_gather(h.server, 0), QUO_FAMILY_META, keys[i],
+                      quo_slice(zeros, sizeof zeros - (i == 0)));
+        settle(&h);
+        quo_server_free(h.server);
+        h.server = NULL;
+        assert_int_equal(server_open(&h, why, sizeof why), QUO_CORRUPT);
+        assert_non_null(strstr(why, "floors cannot be read"));
+        harness_stop(&h);
+    }
+}
+
+TEST(test_who_cannot_vouch_for_a_partition_raises_nothing)
+{
+    struct harness h;
+    start(&h);
+    h.server->partitions[h.partition].has_forgotten = true;
+    expect(&h, floor_to(&h, QUO_FLOOR_GATE, FLOOR), QUO_BUSY);
+    h.entry = entry_of(3, SECOND, THIRD, STRANGER);
+    h.partition++;
+    uint64_t id = floor_to(&h, QUO_FLOOR_GATE, FLOOR);
+    settle(&h);
+    expect(&h, id, QUO_NOT_REPLICA);
+    h.partition = PARTITIONS;
+    expect(&h, floor_to(&h, QUO_FLOOR_GATE, FLOOR), QUO_MALFORMED);
+    h.partition = 0;
+    h.entry = h.map->entries[0];
+    h.mesh = NULL;
+    restart(&h, true);
+    expect(&h, floor_to(&h, QUO_FLOOR_GATE, FLOOR), QUO_BUSY);
+    harness_stop(&h);
+}
