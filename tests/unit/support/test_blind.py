@@ -1,0 +1,77 @@
+#!/usr/bin/env python3
+"""The script behind `tests/run --blind`: which changes it finds, and in which order it draws."""
+import itertools
+import pathlib
+import runpy
+import sys
+import unittest
+
+SUPPORT = pathlib.Path(__file__).resolve().parents[2] / "support"
+sys.path.insert(0, str(SUPPORT))
+from mutations import find_mutations
+
+blind = runpy.run_path(str(SUPPORT / "blind"))
+
+C = """#include <a.h>
+/* a < b */
+int f(struct s *p)
+{
+    const int n = g("x == y");
+
+    QUO_REQUIRE(p != NULL && n > 0);
+    if (p->a < n || (h(n, 1) && !QUO_MUTANT(RULE)))
+        p->a = h(n << 1,
+                 2);
+    return n;
+}
+"""
+PYTHON = '''def f(a):
+    """å"""
+    b = "å" and a < 1
+    if b:
+        raise ValueError(f"{a > 1}")
+'''
+
+
+def changes(path, source):
+    return [str(found).split(": ", 1)[1] for found in find_mutations(path, source)]
+
+
+def draw(places, seed, count):
+    return [(part, str(mutation))
+            for part, mutation in itertools.islice(blind["draw"](places, seed), count)]
+
+
+class Blind(unittest.TestCase):
+    def test_changes_of_c_leave_out_comments_strings_and_checks(self):
+        self.assertEqual(changes("a.c", C), [
+            "`p->a < n` becomes `0`", "`p->a < n || (h(n, 1) && !QUO_MUTANT(RULE))` becomes `1`",
+            "`<` becomes `>=`", "`(h(n, 1) && !QUO_MUTANT(RULE))` becomes `0`",
+            "`h(n, 1)` becomes `1`", "`p->a = h(n << 1, 2);` becomes `{}`",
+            "`return n;` becomes `{}`"])
+        for found in find_mutations("a.c", C):
+            self.assertEqual(found.apply().count("\n"), C.count("\n"))
+
+    def test_changes_of_python(self):
+        self.assertEqual(changes("a.py", PYTHON), [
+            '`"å"` becomes `True`', "`a < 1` becomes `(not a < 1)`", "`a < 1` becomes `True`",
+            "`b` becomes `True`", '`raise ValueError(f"{a > 1}")` becomes `pass`'])
+
+    def test_a_seed_decides_the_bugs_and_the_parts_take_turns(self):
+        drawn = draw(["quotas", "queue"], 1, 6)
+        self.assertEqual([part for part, _ in drawn], ["queue", "quotas"] * 3)
+        self.assertEqual(drawn[::2], draw(["queue"], 1, 3))
+        self.assertNotEqual(drawn[::2], draw(["queue"], 2, 3))
+        with self.assertRaisesRegex(SystemExit, "nothing can be changed in api/fair_queue.c:1"):
+            draw(["api/fair_queue.c:1"], 1, 1)
+
+    def test_every_part_has_its_files_and_some_tests(self):
+        names = [test.name for test in blind["find_tests"](blind["ROOT"])]
+        for part, (patterns, tests) in blind["PARTS"].items():
+            for pattern in patterns.split():
+                self.assertTrue(list(blind["ROOT"].glob(pattern)), pattern)
+            self.assertRegex("\n".join(names), f"(?m)^({tests})", part)
+
+
+if __name__ == "__main__":
+    unittest.main()
