@@ -51,6 +51,8 @@ const char *quo_status_name(enum quo_status status)
         return "too-old";
     case QUO_CHANGES_OFF:
         return "changes-off";
+    case QUO_TOO_LATE:
+        return "too-late";
     case QUO_NOT_FOUND:
         return "not-found";
     case QUO_WOULD_BLOCK:

@@ -383,6 +383,8 @@ paths:
         - $ref: '#/components/parameters/WriteIfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Prefer'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       requestBody:
         required: false
         description: The value. No body is an empty value.
@@ -424,6 +426,8 @@ paths:
         - $ref: '#/components/parameters/WriteIfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Prefer'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       responses:
         '204': {$ref: '#/components/responses/Written'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -458,6 +462,8 @@ paths:
         - $ref: '#/components/parameters/WriteIfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Prefer'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       requestBody:
         required: true
         description: |
@@ -642,6 +648,8 @@ paths:
         - $ref: '#/components/parameters/W'
         - $ref: '#/components/parameters/Dw'
         - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       responses:
         '200': {$ref: '#/components/responses/Deleted'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -1082,6 +1090,8 @@ paths:
           required: false
           description: Stored with the entry; at most 255 bytes, in UTF-8.
           schema: {type: string, maxLength: 255, default: application/octet-stream}
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       requestBody:
         required: false
         description: The entry.
@@ -1143,6 +1153,8 @@ paths:
         - $ref: '#/components/parameters/W'
         - $ref: '#/components/parameters/Dw'
         - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       responses:
         '200': {$ref: '#/components/responses/Deleted'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -1285,6 +1297,8 @@ paths:
         - $ref: '#/components/parameters/Level'
         - $ref: '#/components/parameters/W'
         - $ref: '#/components/parameters/Dw'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       responses:
         '204': {$ref: '#/components/responses/Written'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -1529,6 +1543,8 @@ paths:
         - $ref: '#/components/parameters/W'
         - $ref: '#/components/parameters/Dw'
         - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       responses:
         '200': {$ref: '#/components/responses/Deleted'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -1575,6 +1591,9 @@ paths:
         Adding an element that is in the set does no harm. If another client removes an element at the same
         time, the element stays. Each element is a write of its own: after a failure some may have been
         added, and you can send the request again.
+      parameters:
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       requestBody:
         required: true
         description: At most 1 MiB.
@@ -1637,6 +1656,9 @@ paths:
         Removes what a read at the same level would show, and nothing that is added at the same time. Each
         element is a write of its own: after a failure some may have been removed, and you can send the
         request again.
+      parameters:
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       requestBody:
         required: true
         description: At most 1 MiB.
@@ -1923,6 +1945,8 @@ paths:
         - $ref: '#/components/parameters/WriteIfNoneMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
         - $ref: '#/components/parameters/Prefer'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       requestBody:
         required: true
         content:
@@ -2091,6 +2115,8 @@ paths:
         - $ref: '#/components/parameters/W'
         - $ref: '#/components/parameters/Dw'
         - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       responses:
         '200': {$ref: '#/components/responses/Deleted'}
         '400': {$ref: '#/components/responses/BadRequest'}
@@ -2244,6 +2270,8 @@ paths:
         - $ref: '#/components/parameters/Atomic'
         - $ref: '#/components/parameters/AtomicTimeout'
         - $ref: '#/components/parameters/AtomicKey'
+        - $ref: '#/components/parameters/NotBefore'
+        - $ref: '#/components/parameters/NotAfter'
       requestBody:
         required: true
         content:
@@ -3523,6 +3551,26 @@ components:
         the value then expires at once. Any time zone is allowed (`+01:00`), and milliseconds count.
       schema: {type: string, format: date-time}
       example: '2026-12-18T19:00:09.828Z'
+    NotBefore:
+      name: not-before
+      in: query
+      required: false
+      description: |
+        The write gets a version later than this moment, so no write that had the same moment as `not-after`
+        can replace it. A moment more than 5 s ahead of the proxy's clock gets 503. Deleting a counter of
+        kind `crdt` then needs all replicas. Not for atomic batches; in others it applies to each line that
+        writes.
+      schema: {type: string, format: date-time}
+      example: '2026-12-18T19:00:09.828Z'
+    NotAfter:
+      name: not-after
+      in: query
+      required: false
+      description: |
+        The write never takes effect with a version later than this moment: it gets 409 (`too-late`)
+        instead. Not for atomic batches; in others it applies to each line that writes.
+      schema: {type: string, format: date-time}
+      example: '2036-12-18T19:00:09.828Z'
     PlanId:
       name: id
       in: path
@@ -4797,6 +4845,7 @@ components:
             - /problems/contention
             - /problems/not-a-counter
             - /problems/operation-fenced
+            - /problems/too-late
             - /problems/history-lost
             - /problems/snapshot-gone
             - /problems/position-too-old
@@ -5146,7 +5195,8 @@ components:
       description: |
         The namespace's kind does not allow the write (`kind-mismatch`), another operation on the key was in
         the way (`contention`), the value is no counter (`not-a-counter`), the operation was resolved before
-        (`operation-fenced`), or it is unknown whether it took effect before (`history-lost`; this attempt
+        (`operation-fenced`), `not-after` has passed (`too-late`), a node's release does not know the request
+        (`release-too-old`), or it is unknown whether it took effect before (`history-lost`; this attempt
         wrote nothing).
       headers:
         Request-Id: {$ref: '#/components/headers/Request-Id'}

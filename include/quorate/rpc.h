@@ -37,7 +37,8 @@
 #define QUO_PROTOCOL_CHANGES 6u   /* From here on, nodes answer CHANGES. */
 #define QUO_PROTOCOL_CONGESTED 6u /* From here on, proxies know CONGESTED. */
 #define QUO_PROTOCOL_DECISIONS 6u /* From here on, proxies take FORWARD_PART from each other. */
-#define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_REMOVALS
+#define QUO_PROTOCOL_PERIODS 7u   /* From here on, nodes know SLOT_UNTIL. */
+#define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_PERIODS
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */
 #define QUO_TRAFFIC_REPORT_MAX (64u * 1024) /* The bytes of one such report. */
@@ -57,6 +58,7 @@ enum quo_reply_flag {
     QUO_REPLY_VALUE = 1u << 1,   /* `record` holds the record */
     QUO_REPLY_NEXT = 1u << 2,    /* ACC: `next` is promised here */
     QUO_REPLY_FOUND = 1u << 3,   /* SLOT: it was added before */
+    QUO_REPLY_LOST = 1u << 4,    /* BOOT: this node has lost data, and has not caught up yet */
 };
 
 enum quo_tree_level {

@@ -235,12 +235,29 @@ static void delete_dot(struct element *element, const struct quo_scan_item *item
     fail(c, QUO_VERDICT_REFUSED, status, NULL);
 }
 
+/* [W7] An addition of an earlier period may still be on its way, so its dot is deleted unseen. */
+static void delete_common_dot(struct element *element, const struct quo_scan_answer *page)
+{
+    uint8_t key[QUO_ELEMENT_KEY_MAX];
+    const struct quo_scan_item common = {
+        .key = quo_slice(
+            key, quo_dot_key(name_of(element->change), element->bytes, QUO_VERSION_NONE, key))};
+
+    if ((page->count > 0 && quo_slice_equal(page->items[0].key, common.key)) ||
+        QUO_MUTANT(UNSEEN_DOT_STAYS))
+        return;
+    element->deleting++;
+    delete_dot(element, &common);
+}
+
 static void delete_dots(struct element *element, const struct quo_scan_answer *page)
 {
     struct quo_slice bytes;
     struct quo_version dot;
 
     element->is_deleting = true;
+    if (element->change->want.period.not_before_ms != 0 && element->after_len == 0)
+        delete_common_dot(element, page);
     for (uint32_t i = 0; i < page->count; i++) {
         element->was_there |= !is_deleted(&page->items[i]);
         element->deleting++;
@@ -336,6 +353,7 @@ static void find_elements(struct change *c, struct quo_slice bytes)
         QUO_REQUIRE(bytes.len - at >= 2 && bytes.len - at - 2 >= quo_get_u16(bytes.data + at));
         c->elements[i].change = c;
         c->elements[i].limit = QUO_DOTS_AT_ONCE;
+        c->elements[i].by_clock = c->want.period.not_before_ms != 0;
         c->elements[i].bytes = quo_slice(bytes.data + at + 2, quo_get_u16(bytes.data + at));
         at += 2 + c->elements[i].bytes.len;
     }

@@ -383,7 +383,8 @@ enum quo_status quo_consistency_resolve(const struct quo_namespace *ns, const st
     struct resolver r = {.ns = ns, .ask = ask, .why = quo_sentence(why, why_size)};
     struct quo_consistency c = {.n = ns->n,
                                 .timeout_ms = ask->timeout_ms ? ask->timeout_ms : ns->timeout_ms,
-                                .snapshot = ask->snapshot};
+                                .snapshot = ask->snapshot,
+                                .period = ask->period};
 
     enum quo_status status = check_ranges(&r);
     if (status == QUO_OK)

@@ -5,6 +5,7 @@
 #ifndef QUORATE_COORDINATOR_CONSISTENCY_H
 #define QUORATE_COORDINATOR_CONSISTENCY_H
 
+#include "api/period.h"
 #include "quorate/cluster.h"
 #include "quorate/version.h"
 
@@ -22,6 +23,7 @@ struct quo_ask {
     enum quo_level fallback;     /* else; 0: not said */
     uint32_t within_ms;          /* 0: not said */
     struct quo_version snapshot; /* to read from; none: not said */
+    struct quo_period period;    /* of a write */
 };
 
 /* Returns what a client says who names only a level and a timeout. */
@@ -48,6 +50,7 @@ struct quo_consistency {
     uint32_t within_ms;
     /* A quorum read asks the replicas of this snapshot's read set. None means the present. */
     struct quo_version snapshot;
+    struct quo_period period; /* It holds for every record that the request writes. */
 };
 
 /* At level session: what a read must be as new as (api/protocol/tokens.md). All zero:

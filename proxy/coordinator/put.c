@@ -164,6 +164,10 @@ static bool is_hopeless(struct quo_put *put, struct quo_effects *effects)
 static void start(struct quo_put *put, uint64_t now_us, struct quo_effects *effects)
 {
     put->phase = QUO_PUT_TAG;
+    if (put->options.refusal != QUO_OK) {
+        quo_put_refuse(put, put->options.refusal, effects);
+        return;
+    }
     if (is_hopeless(put, effects))
         return;
     if (put->options.want.strong && !put->options.is_new && !put->hurried &&
@@ -397,6 +401,21 @@ static void on_failed(struct quo_put *put, const struct quo_event *event,
     judge_store(put, effects);
 }
 
+/* [W5] Whether an addition is too late is for its slot to say, which may have counted it before. */
+static void on_tagged(struct quo_put *put, struct quo_version tag, struct quo_effects *effects)
+{
+    if (!put->options.adds && quo_period_is_over(put->options.want.period, quo_version_ms(tag)) &&
+        !QUO_MUTANT(LATE_WRITE_STORED)) {
+        quo_put_refuse(put, QUO_TOO_LATE, effects);
+        return;
+    }
+    put->tag = tag;
+    if (put->options.adds && put->slot.replica == 0)
+        quo_put_begin_slot(put, effects);
+    else
+        quo_put_begin_store(put, effects);
+}
+
 static void on_hinted(struct quo_put *put, const struct quo_event *event,
                       struct quo_effects *effects)
 {
@@ -493,11 +512,7 @@ static void step(struct quo_put *put, const struct quo_event *event, struct quo_
         return;
     case QUO_EVENT_TAGGED:
         QUO_REQUIRE(put->phase == QUO_PUT_TAG);
-        put->tag = event->tag;
-        if (put->options.adds && put->slot.replica == 0)
-            quo_put_begin_slot(put, effects);
-        else
-            quo_put_begin_store(put, effects);
+        on_tagged(put, event->tag, effects);
         return;
     case QUO_EVENT_HINTED:
         on_hinted(put, event, effects);

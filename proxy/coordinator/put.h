@@ -35,6 +35,8 @@ struct quo_put_options {
     /* Then: of its Idempotency-Key, 0 if it has none. With one it goes to the same slot however
      * often it is sent, since only that slot knows it again. */
     uint64_t key_hash;
+    uint64_t slot_of;        /* The replica whose slot is meant; 0 if any will do. */
+    enum quo_status refusal; /* Unless this is QUO_OK, the write is refused before it begins. */
     bool is_new; /* whatever is there, the version is right: there is nothing to ask about first */
     struct quo_version version; /* with it: that the record has; none: one is made */
     /* Of one that goes on after it was a read-modify-write: its rounds and restarts so far, and

@@ -83,6 +83,12 @@ void quo_put_fail(struct quo_put *put, const struct quo_tally *tally, struct quo
         quo_put_answer(put, verdict, QUO_NOT_APPLIED, effects);
 }
 
+void quo_put_refuse(struct quo_put *put, enum quo_status why, struct quo_effects *effects)
+{
+    put->outcome.refusal = why;
+    quo_put_answer(put, QUO_VERDICT_REFUSED, QUO_NOT_APPLIED, effects);
+}
+
 void quo_put_time_out(struct quo_put *put, struct quo_effects *effects)
 {
     quo_put_answer(put, QUO_VERDICT_TIMEOUT,

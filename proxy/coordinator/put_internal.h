@@ -20,6 +20,8 @@ void quo_put_answer(struct quo_put *put, enum quo_verdict verdict, enum quo_effe
 /* Likewise: the quorum of `tally` is out of reach; the deadline is. */
 void quo_put_fail(struct quo_put *put, const struct quo_tally *tally, struct quo_effects *effects);
 void quo_put_time_out(struct quo_put *put, struct quo_effects *effects);
+/* Ends a write that has had no effect, for this reason. */
+void quo_put_refuse(struct quo_put *put, enum quo_status why, struct quo_effects *effects);
 
 /* put.c */
 

@@ -20,8 +20,10 @@ static bool is_keyed(const struct quo_put *put)
 static uint8_t member_of_key(const struct quo_put *put)
 {
     const struct quo_entry *entry = &put->plan.entry;
-    const uint64_t replica =
-        quo_slot_choose(put->options.key_hash, entry->replicas, QUO_MIN(entry->n, put->plan.n));
+    const uint64_t replica = put->options.slot_of != 0
+                                 ? put->options.slot_of
+                                 : quo_slot_choose(put->options.key_hash, entry->replicas,
+                                                   QUO_MIN(entry->n, put->plan.n));
 
     for (uint8_t i = 0; i < put->plan.count; i++) {
         if (put->plan.replica[i] == replica)
@@ -37,7 +39,7 @@ static uint8_t choose(const struct quo_put *put)
     const quo_members fit = put->plan.sets[0] & put->plan.up & (quo_members)~put->slot.tried;
     const quo_members prompt = fit & put->plan.prompt;
 
-    if (is_keyed(put)) {
+    if (is_keyed(put) || put->options.slot_of != 0) {
         const uint8_t member = member_of_key(put);
         return member != QUO_MEMBER_NONE && quo_members_has(fit, member) ? member : QUO_MEMBER_NONE;
     }
@@ -93,6 +95,7 @@ static bool is_final(enum quo_status refusal)
     case QUO_KEY_REUSED:
     case QUO_RING_FULL:
     case QUO_HISTORY_LOST:
+    case QUO_TOO_LATE:
     case QUO_BAD_KIND:
     case QUO_REMOVED:
     case QUO_MALFORMED:
@@ -142,8 +145,7 @@ static void take_refusal(struct quo_put *put, const struct quo_event *event,
     if (status == QUO_SKEW)
         quo_clocks_take(&put->clocks, event->member, put->tag, event->reply->now_ms);
     if (is_final(status)) {
-        put->outcome.refusal = status;
-        quo_put_answer(put, QUO_VERDICT_REFUSED, QUO_NOT_APPLIED, effects);
+        quo_put_refuse(put, status, effects);
         return;
     }
     if (choose(put) != QUO_MEMBER_NONE || !pause(put, event->now_us))

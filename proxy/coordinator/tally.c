@@ -100,6 +100,7 @@ bool quo_tally_is_proof(enum quo_status refusal)
     case QUO_KEY_REUSED:
     case QUO_RING_FULL:
     case QUO_HISTORY_LOST:
+    case QUO_TOO_LATE:
         return true;
     default:
         return false;

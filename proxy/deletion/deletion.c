@@ -2,7 +2,7 @@
  *
  *   timeline   [pages, up to the last entry to keep ──▶] scan ──▶ [close its claim ──▶] a tombstone
  *   set        scan ──▶ a tombstone each
- *   counter    scan ──▶ for each slot a strong read ──▶ its mark
+ *   counter    [raise all slots ──▶] scan ──▶ for each slot a strong read ──▶ its mark
  *   keys       sorted listing ──▶ a DELETE each
  */
 #include "proxy/deletion/deletion.h"
@@ -11,6 +11,7 @@
 #include "proxy/collections/set.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/listing/list.h"
+#include "proxy/service/nodes/survey.h"
 #include "quorate/slot.h"
 #include "quorate/testpoints.h"
 
@@ -189,6 +190,9 @@ static void on_slot(void *context, const struct quo_response *response)
             /* Marks with the same version must have the same content, so the version depends on
              * it. */
             target->version.node = slot.added + slot.taken;
+            /* A slot that was made only to be raised is no sign that the counter existed. */
+            target->counts =
+                (slot.added | slot.taken) != 0 || d->request.consistency.period.not_before_ms == 0;
         }
         write_target(target);
         return;
@@ -337,8 +341,9 @@ static void take_records(struct deletion *d, const struct quo_scan_answer *page)
     for (const struct quo_scan_item *item = page->items; item < page->items + page->count; item++) {
         struct target *target = add_target(d, item->key);
         const bool is_deleted = (item->flags & QUO_RECORD_TOMBSTONE) != 0;
-        target->version =
-            is_deleted ? item->version : quo_dot_removal(item->version, d->started_ms);
+        if (d->request.consistency.period.not_before_ms == 0)
+            target->version =
+                is_deleted ? item->version : quo_dot_removal(item->version, d->started_ms);
         target->counts = quo_scan_item_is_live(item, page->now_ms);
         if (target->counts && d->request.collection == QUO_COLLECTION_SET &&
             quo_dot_key_parse(item->key, &element, &dot)) {
@@ -517,6 +522,72 @@ static void find_targets(struct deletion *d)
     finish_deletion(d);
 }
 
+/* Raising slots */
+
+static void end_raise(struct deletion *d)
+{
+    if (--d->pending > 0)
+        return;
+    if (has_failed(d))
+        finish_deletion(d);
+    else
+        find_targets(d);
+}
+
+static void on_raised(void *context, const struct quo_response *response)
+{
+    struct deletion *d = context;
+
+    d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
+    if (response->verdict != QUO_VERDICT_WRITTEN)
+        fail_deletion(d, response->verdict, response->refusal, &response->receipt);
+    end_raise(d);
+}
+
+static void raise_slot(struct deletion *d, struct quo_slice prefix, uint64_t replica)
+{
+    struct quo_request request = {
+        .type = QUO_REQUEST_ADD,
+        .ns = d->request.ns,
+        .collection = QUO_COLLECTION_COUNTER,
+        .key = prefix,
+        .consistency = d->request.consistency,
+        .above = d->request.above,
+        .raises_slot = replica,
+    };
+    quo_ticket ticket;
+
+    request.consistency.strong = false;
+    d->pending++;
+    const enum quo_status status =
+        quo_service_submit(d->job.service, &request, on_raised, d, &ticket);
+    if (status == QUO_OK)
+        return;
+    fail_deletion(d, QUO_VERDICT_REFUSED, status, NULL);
+    d->pending--;
+}
+
+/* [W8] Afterwards no slot takes an addition of an earlier period, and a write quorum has all that
+ * they took before. Replicas that are down come first, so that nothing is written in vain. */
+static void raise_slots(struct deletion *d)
+{
+    const uint32_t id = quo_collection_ns(d->request.ns->id, QUO_COLLECTION_COUNTER);
+    uint8_t bytes[2 + QUO_COLLECTION_NAME_MAX];
+    const struct quo_slice prefix = quo_slice(bytes, quo_collection_prefix(d->request.name, bytes));
+    const struct quo_entry entry =
+        *quo_service_replicas(d->job.service, quo_map_partition(d->job.map, id, prefix));
+
+    d->pending++;
+    for (int is_up = 0; is_up <= 1; is_up++) {
+        for (uint8_t i = 0; i < QUO_MIN(entry.n, d->request.ns->n) && !has_failed(d); i++) {
+            const int node = quo_liveness_find(d->job.liveness, entry.replicas[i]);
+            if ((node >= 0 && d->job.liveness->peers[node].up) == is_up)
+                raise_slot(d, prefix, entry.replicas[i]);
+        }
+    }
+    end_raise(d);
+}
+
 enum quo_status quo_service_delete(struct quo_service *service,
                                    const struct quo_deletion_request *request,
                                    quo_deletion_fn *answer, void *context, struct quo_job **ret_job)
@@ -543,10 +614,15 @@ enum quo_status quo_service_delete(struct quo_service *service,
         .w = w,
         .dw = w,
         .timeout_ms = asked->timeout_ms,
+        .period = asked->period,
     };
     d->started_ms = quo_wall_ms(job->env);
     d->response = (struct quo_response){.verdict = QUO_VERDICT_WRITTEN, .outcome = QUO_APPLIED};
     quo_job_begin(job, ret_job);
-    find_targets(d);
+    if (request->collection == QUO_COLLECTION_COUNTER && asked->period.not_before_ms != 0 &&
+        !QUO_MUTANT(SLOTS_NOT_RAISED))
+        raise_slots(d);
+    else
+        find_targets(d);
     return quo_job_begun(ret_job, QUO_OK);
 }

@@ -43,8 +43,8 @@ static bool may_join(const struct quo_op *write, const struct quo_op *first, uin
     return !write->is_started &&
            (write->is_part ? write->decides : write->type != QUO_REQUEST_RESOLVE) &&
            !write->bundled.is_left_alone && !quo_op_was_sent(write) && write->want.fallback == 0 &&
-           write->want.r == first->want.r && write->want.w == first->want.w &&
-           now_us < end_us(write);
+           !quo_op_has_period(write) && write->want.r == first->want.r &&
+           write->want.w == first->want.w && now_us < end_us(write);
 }
 
 static uint8_t count_writes(const struct quo_op *first, uint64_t now_us)

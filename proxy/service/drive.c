@@ -239,13 +239,9 @@ static void set_end(const struct quo_service *service, const struct quo_op *op, 
  * were only observed do not count, or the leads of all proxies would add up [P12]. */
 static struct quo_version lead_of(const struct quo_service *service, uint64_t lead_ms)
 {
-    struct quo_hlc physical = service->clock;
-
     if (lead_ms == 0)
         return QUO_VERSION_NONE;
-    physical.last = 0;
-    const uint64_t ms = quo_hlc_ms(&physical, quo_wall_ms(service->env), quo_mono_us(service->env));
-    return (struct quo_version){.hlc = (ms + lead_ms) << 16};
+    return (struct quo_version){.hlc = (quo_physical_ms(service) + lead_ms) << 16};
 }
 
 static void make_tag(struct quo_service *service, struct quo_op *op,
@@ -268,7 +264,8 @@ static void make_tag(struct quo_service *service, struct quo_op *op,
     set_end(service, op, (uint8_t *)(uintptr_t)record.data, agenda->tag);
     if (op->naming == QUO_NAMED_ENTRY)
         quo_entry_key_set_version((uint8_t *)(uintptr_t)key.data, agenda->tag);
-    else if (op->naming == QUO_NAMED_DOT && !QUO_MUTANT(DOT_SHARED))
+    else if (op->naming == QUO_NAMED_DOT && op->want.period.not_after_ms == 0 &&
+             !QUO_MUTANT(DOT_SHARED))
         quo_dot_key_set((uint8_t *)(uintptr_t)key.data, key.len,
                         (struct quo_version){.node = agenda->tag.node});
 }

@@ -11,6 +11,7 @@
 #include "proxy/coordinator/coordinator.h"
 #include "proxy/service/name.h"
 #include "proxy/service/service.h"
+#include "quorate/testpoints.h"
 
 /* Key, request and records of most operations fit in the slot. */
 #define QUO_OP_INLINE 1024u
@@ -60,6 +61,7 @@ struct quo_op {
     enum quo_request_type type;
     enum quo_naming naming;
     struct quo_version version; /* with QUO_NAMED_SO */
+    uint64_t raises_slot;       /* as the request has it */
     bool is_consensus;
     bool is_started;      /* its coordinator is; until then it waits for its turn */
     bool is_answered;     /* likewise; also of one that never started */
@@ -183,6 +185,19 @@ static inline bool quo_op_queries(const struct quo_op *op)
 static inline struct quo_version quo_op_above(const struct quo_op *op)
 {
     return op->above != 0 ? (struct quo_version){op->above, UINT64_MAX} : QUO_VERSION_NONE;
+}
+
+/* [W6] Whether the write has a period, which neither a bundle nor another proposer would heed. */
+static inline bool quo_op_has_period(const struct quo_op *op)
+{
+    return quo_period_is_given(op->want.period) && !QUO_MUTANT(LATE_WRITE_HANDED_ON);
+}
+
+/* Whether this addition to a slot has to be sent as SLOT_UNTIL. */
+static inline bool quo_op_needs_until(const struct quo_op *op)
+{
+    return op->type == QUO_REQUEST_ADD &&
+           (op->want.period.not_after_ms != 0 || op->raises_slot != 0);
 }
 
 /* Slots that an id can name. */

@@ -130,23 +130,32 @@ static bool send_early_acc(struct quo_service *service, struct quo_op *op,
                QUO_OK;
 }
 
+#define ADDITION_OF(op, effect)                                                                    \
+    .by = (uint64_t)(op)->write.by, .opid_high = quo_get_u64((op)->write.opid.bytes),              \
+    .opid_low = quo_get_u64((op)->write.opid.bytes + 8), .since = (effect)->version.hlc,           \
+    .digest = (op)->write.digest, .key = quo_addition_prefix(op)
+
 static bool send_slot(struct quo_service *service, struct quo_op *op,
                       const struct quo_effect *effect)
 {
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
+    const uint64_t id = quo_op_id(op, effect->round);
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
-    struct quo_msg_slot slot = {
-        ADDRESS_OF(service, op, plan, peer, entry),
-        .by = (uint64_t)op->write.by,
-        .opid_high = quo_get_u64(op->write.opid.bytes),
-        .opid_low = quo_get_u64(op->write.opid.bytes + 8),
-        .since = effect->version.hlc,
-        .digest = op->write.digest,
-        .key = quo_addition_prefix(op),
-    };
 
-    return quo_send_slot(service->transport, peer, quo_op_id(op, effect->round), &slot) == QUO_OK;
+    if (!quo_op_needs_until(op)) {
+        const struct quo_msg_slot slot = {ADDRESS_OF(service, op, plan, peer, entry),
+                                          ADDITION_OF(op, effect)};
+        return quo_send_slot(service->transport, peer, id, &slot) == QUO_OK;
+    }
+    const struct quo_msg_slot_until until = {
+        ADDRESS_OF(service, op, plan, peer, entry),
+        ADDITION_OF(op, effect),
+        .not_after_ms = op->want.period.not_after_ms,
+        .only_raises = op->raises_slot != 0,
+    };
+    return quo_service_node_knows(service, peer, QUO_PROTOCOL_PERIODS) &&
+           quo_send_slot_until(service->transport, peer, id, &until) == QUO_OK;
 }
 
 /* The first request of a phase of consensus. */

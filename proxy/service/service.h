@@ -107,7 +107,8 @@ enum quo_naming {
     QUO_NAMED_BY_KEY = 0, /* the key; its version is above what was there */
     /* Records of a collection, of which what is there need not be known. */
     QUO_NAMED_ENTRY, /* its version, which comes into a key of quo_entry_key */
-    QUO_NAMED_DOT,   /* the node of its version, which comes into a key of quo_dot_key */
+    QUO_NAMED_DOT,   /* the node of its version, which comes into a key of quo_dot_key, unless the
+                        period has an end [W7] */
     QUO_NAMED_SO,    /* the key, and a version that is given */
 };
 
@@ -132,6 +133,8 @@ struct quo_request {
      * it even if this namespace has been removed. */
     bool settles_batch;
     bool is_for_delete; /* This PUT is a step of a delete, so full disks accept it. */
+    /* If it is not 0, this ADD adds nothing, and only raises the version of that replica's slot. */
+    uint64_t raises_slot;
 };
 
 /* [C8] Whether it is for a removed namespace, and nodes are to serve it all the same. */
@@ -189,8 +192,8 @@ void quo_service_follow_map(struct quo_service *service);
 
 /* Starts an operation. Requires what struct quo_request says.
  * QUO_OK: `answer` will be called, or was (then *ret_ticket is 0).
- * QUO_BUSY: a limit is reached; QUO_NO_MEMORY; QUO_SKEW: replicas would refuse a version `above` as
- * too far ahead. Nothing was attempted, `answer` is not called. */
+ * QUO_BUSY: a limit is reached; QUO_NO_MEMORY; QUO_SKEW: replicas would refuse a version `above`,
+ * or in the period, as too far ahead. Nothing was attempted, `answer` is not called. */
 enum quo_status quo_service_submit(struct quo_service *service, const struct quo_request *request,
                                    quo_answer_fn *answer, void *context, quo_ticket *ret_ticket);
 

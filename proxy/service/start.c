@@ -49,6 +49,20 @@ static void init_get(struct quo_service *service, struct quo_op *op, const struc
     quo_coordinator_get(&op->coordinator, plan, &options);
 }
 
+/* Returns why a blind write cannot begin, or QUO_OK. A version that is given may be old, and its
+ * write is late all the same once the clock has left the period. */
+static enum quo_status find_refusal(const struct quo_service *service, const struct quo_op *op)
+{
+    if (quo_op_needs_until(op) && service->oldest_node != NULL &&
+        service->oldest_node(service->transport) < QUO_PROTOCOL_PERIODS)
+        return QUO_BAD_KIND;
+    if (op->naming != QUO_NAMED_SO || op->want.period.not_after_ms == 0)
+        return QUO_OK;
+    const uint64_t ms = QUO_MAX(quo_version_ms(op->version), quo_physical_ms(service));
+    return quo_period_is_over(op->want.period, ms) && !QUO_MUTANT(LATE_WRITE_STORED) ? QUO_TOO_LATE
+                                                                                     : QUO_OK;
+}
+
 static void init_put(struct quo_service *service, struct quo_op *op, const struct quo_plan *plan)
 {
     const uint64_t wait_us = home_wait_us(op, plan);
@@ -62,6 +76,8 @@ static void init_put(struct quo_service *service, struct quo_op *op, const struc
         .home_until_us = wait_us != 0 ? op->started_us + wait_us : 0,
         .adds = op->type == QUO_REQUEST_ADD,
         .key_hash = quo_addition_key_hash(op),
+        .slot_of = op->raises_slot,
+        .refusal = find_refusal(service, op),
         .is_new = op->naming != QUO_NAMED_BY_KEY,
         .version = op->version,
         .hurried = op->hurried,
@@ -115,7 +131,8 @@ static struct quo_version take_warm(struct quo_service *service, struct quo_op *
         return QUO_VERSION_NONE;
     if (op->origin.is_set && quo_version_compare(start.ballot, op->origin.first) <= 0)
         return QUO_VERSION_NONE;
-    if (start.ballot.hlc <= op->above)
+    /* An old promise would let a write in although its period is over. */
+    if (start.ballot.hlc <= op->above || op->want.period.not_after_ms != 0)
         return QUO_VERSION_NONE;
     if (start.ballot.hlc <= op->write.since) {
         if (op->origin.is_set || op->type == QUO_REQUEST_RESOLVE)

@@ -85,6 +85,15 @@ static inline struct quo_version quo_tick(struct quo_service *service, struct qu
                         quo_mono_us(service->env));
 }
 
+/* Returns the time of this loop's clock, without the versions that it has made or observed. */
+static inline uint64_t quo_physical_ms(const struct quo_service *service)
+{
+    struct quo_hlc physical = service->clock;
+
+    physical.last = 0;
+    return quo_hlc_ms(&physical, quo_wall_ms(service->env), quo_mono_us(service->env));
+}
+
 /* A clock that replicas go by reads `ms`. */
 static inline void quo_hear_clock(struct quo_service *service, uint64_t ms)
 {

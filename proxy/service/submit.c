@@ -190,6 +190,9 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->want = op->is_consensus ? consensus_want(request) : request->consistency;
     op->fresh = request->fresh;
     op->above = request->above;
+    if (!quo_op_is_read(op) && !QUO_MUTANT(EARLY_WRITE_STORED))
+        op->above = QUO_MAX(op->above, quo_period_hlc_before(op->want.period));
+    op->raises_slot = request->raises_slot;
     op->shows_intent = request->shows_intent;
     op->settles_removed = quo_request_settles_removed(request);
     op->uses_reserve = request->is_for_delete ||
@@ -223,12 +226,15 @@ void quo_submit_go_blind(struct quo_service *service, struct quo_op *op)
     quo_op_drop(&service->ops, op, QUO_OP_REQUEST);
 }
 
-/* A clock that followed it would be of no use to anybody else. */
+/* A clock that followed it would be of no use to anybody else. A period is compared with physical
+ * time alone: any client can name one, and could otherwise push the clock on step by step. */
 static bool is_ahead(const struct quo_service *service, const struct quo_request *request)
 {
     uint64_t now = QUO_MAX(quo_wall_ms(service->env), service->clock.last >> 16);
+    const uint64_t not_before_ms = request->consistency.period.not_before_ms;
 
-    return request->above >> 16 > now + QUO_SKEW_MAX_MS;
+    return request->above >> 16 > now + QUO_SKEW_MAX_MS ||
+           (not_before_ms != 0 && not_before_ms >= quo_physical_ms(service) + QUO_SKEW_MAX_MS);
 }
 
 /* The ticket of an operation that was just started; 0 if it is answered. */

@@ -99,6 +99,14 @@ static bool add_number(struct quo_slot *slot, int64_t by)
     return quo_slot_add(slot, by, slot);
 }
 
+/* [W8] The clock counts too, for a replica that has joined since the slots were raised. */
+static bool is_too_late(const struct quo_replica_addition *addition, struct quo_version version)
+{
+    return quo_period_is_over(addition->period,
+                              QUO_MAX(quo_version_ms(version), addition->now_ms)) &&
+           !QUO_MUTANT(LATE_ADDITION_COUNTS);
+}
+
 struct quo_replica_slot_verdict quo_replica_slot(const struct quo_replica_view *view,
                                                  struct quo_slice value, uint64_t self,
                                                  const struct quo_replica_addition *addition,
@@ -118,7 +126,12 @@ struct quo_replica_slot_verdict quo_replica_slot(const struct quo_replica_view *
     /* An answer shows a slot: for what another one has noted, an empty one is made. */
     if (verdict.status != QUO_OK || (verdict.replayed && value.len > 0))
         return verdict;
-    if (!verdict.replayed && !addition->is_upkeep && !add_number(&verdict.slot, addition->by)) {
+    if (!verdict.replayed && is_too_late(addition, version)) {
+        verdict.status = QUO_TOO_LATE;
+        return verdict;
+    }
+    if (!verdict.replayed && !addition->is_upkeep && !addition->only_raises &&
+        !add_number(&verdict.slot, addition->by)) {
         verdict.status = QUO_OUT_OF_BOUNDS;
         return verdict;
     }

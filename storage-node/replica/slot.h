@@ -6,6 +6,7 @@
 #ifndef QUORATE_NODE_REPLICA_SLOT_H
 #define QUORATE_NODE_REPLICA_SLOT_H
 
+#include "api/period.h"
 #include "quorate/record.h"
 #include "quorate/slot.h"
 #include "storage-node/replica/replica.h"
@@ -24,6 +25,8 @@ struct quo_replica_addition {
     struct quo_version noted;
     /* Nothing is added: the slot is shown, without the keys up to `noted`, if that is not none. */
     bool is_upkeep;
+    bool only_raises;         /* Nothing is added, and the slot gets a new version. */
+    struct quo_period period; /* Only its end counts here. */
 };
 
 struct quo_replica_slot_verdict {
@@ -48,6 +51,7 @@ bool quo_replica_may_add(const struct quo_entry *entry, uint8_t n, uint64_t self
  *   QUO_RING_FULL      too many names to remember;
  *   QUO_HISTORY_LOST   whether the name was used before cannot be told: the retention was shorter
  *                      when it would have been;
+ *   QUO_TOO_LATE       the version, or our clock, is past the period;
  *   QUO_SKEW           above what is held there is no version, or no moment;
  *   QUO_CORRUPT        what is held is no slot.
  * With any other than QUO_OK nothing was added and nothing is to be written. */

@@ -357,6 +357,7 @@ void quo_query_run(struct quo_server *server, const struct quo_data_request *req
 
 /* slot.c */
 quo_message_fn quo_handle_slot;
+quo_message_fn quo_handle_slot_until;
 /* As quo_apply, of a SLOT. */
 void quo_slot_apply(struct quo_server *server, const struct quo_data_request *request,
                     const struct quo_held *held);

@@ -52,6 +52,7 @@ static enum quo_resource resource_of(uint8_t type)
     case QUO_MESSAGE_ACC:
     case QUO_MESSAGE_EARLY_ACC:
     case QUO_MESSAGE_SLOT:
+    case QUO_MESSAGE_SLOT_UNTIL:
     case QUO_MESSAGE_HINT:
         return QUO_RESOURCE_COMMITS;
     case QUO_MESSAGE_QUERY:

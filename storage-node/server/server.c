@@ -8,13 +8,21 @@
 /* Messages */
 
 static const struct quo_message_handler own_handlers[] = {
-    {QUO_MESSAGE_QUERY, quo_handle_query},         {QUO_MESSAGE_STORE, quo_handle_store},
-    {QUO_MESSAGE_PREP, quo_handle_prep},           {QUO_MESSAGE_ACC, quo_handle_acc},
-    {QUO_MESSAGE_EARLY_ACC, quo_handle_early_acc}, {QUO_MESSAGE_SLOT, quo_handle_slot},
-    {QUO_MESSAGE_SCAN, quo_handle_scan},           {QUO_MESSAGE_SCAN_LIVE, quo_handle_scan_live},
-    {QUO_MESSAGE_LIST, quo_handle_list},           {QUO_MESSAGE_NAMES, quo_handle_names},
-    {QUO_MESSAGE_WATCH, quo_handle_watch},         {QUO_MESSAGE_SNAPSHOT, quo_handle_snapshot},
-    {QUO_MESSAGE_AS_OF, quo_handle_as_of},         {0, NULL},
+    {QUO_MESSAGE_QUERY, quo_handle_query},
+    {QUO_MESSAGE_STORE, quo_handle_store},
+    {QUO_MESSAGE_PREP, quo_handle_prep},
+    {QUO_MESSAGE_ACC, quo_handle_acc},
+    {QUO_MESSAGE_EARLY_ACC, quo_handle_early_acc},
+    {QUO_MESSAGE_SLOT, quo_handle_slot},
+    {QUO_MESSAGE_SCAN, quo_handle_scan},
+    {QUO_MESSAGE_SCAN_LIVE, quo_handle_scan_live},
+    {QUO_MESSAGE_LIST, quo_handle_list},
+    {QUO_MESSAGE_NAMES, quo_handle_names},
+    {QUO_MESSAGE_WATCH, quo_handle_watch},
+    {QUO_MESSAGE_SNAPSHOT, quo_handle_snapshot},
+    {QUO_MESSAGE_AS_OF, quo_handle_as_of},
+    {QUO_MESSAGE_SLOT_UNTIL, quo_handle_slot_until},
+    {0, NULL},
 };
 
 static void note_handlers(struct quo_server *server, const struct quo_message_handler *handlers)

@@ -50,7 +50,8 @@ static bool is_taken_by_task(struct quo_server *server, struct quo_data_request 
     return false;
 }
 
-void quo_handle_slot(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+static void start_addition(struct quo_server *server, uint64_t peer, uint64_t id,
+                           struct quo_slice body, uint64_t not_after_ms, bool only_raises)
 {
     quo_count(&server->stats.additions, 1);
     struct quo_msg_slot message;
@@ -63,11 +64,31 @@ void quo_handle_slot(struct quo_server *server, uint64_t peer, uint64_t id, stru
     memcpy(name, message.key.data, message.key.len);
     quo_put_u64(name + message.key.len, server->replica);
     struct quo_data_request request = request_of(peer, id, &message);
+    request.addition.period.not_after_ms = not_after_ms;
+    request.addition.only_raises = only_raises;
     struct quo_slice user_key = quo_slice(name, message.key.len + QUO_SLOT_KEY_SUFFIX);
     if (quo_request_init(server, &request, message.entry, user_key, key) != QUO_OK)
         quo_reply_status(server, peer, id, QUO_MALFORMED);
     else if (!quo_opid_is_keyed(&request.addition.opid) || !is_taken_by_task(server, &request))
         quo_write_start(server, &request, 0);
+}
+
+void quo_handle_slot(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
+{
+    start_addition(server, peer, id, body, 0, false);
+}
+
+void quo_handle_slot_until(struct quo_server *server, uint64_t peer, uint64_t id,
+                           struct quo_slice body)
+{
+    struct quo_msg_slot_until until;
+    if (quo_msg_slot_until_decode(body, &until) != QUO_OK) {
+        quo_reply_status(server, peer, id, QUO_MALFORMED);
+        return;
+    }
+    /* Without its last two fields, the message is a SLOT. */
+    body.len -= sizeof until.not_after_ms + sizeof until.only_raises;
+    start_addition(server, peer, id, body, until.not_after_ms, until.only_raises != 0);
 }
 
 /* Applying */

@@ -359,6 +359,8 @@ cases:
     - {put: [default, "${k}3", x], level: w=1, receipt: {level: eventual}}
     - {put: [default, "${k}4", x], level: "w=3;dw=1", receipt: {level: eventual, w: 3, dw: 1, acks: 3}}
     - {put: [default, "${k}5", x], level: "w=2;sloppy", receipt: {level: eventual, w: 2, sloppy: false}}
+    - {put: [default, "${k}5", x], level: "not-before=2020-01-01T01:00:00+01:00;not-after=2200-01-01T00:00:00Z"}
+    - {put: [default, "${k}5", x], level: "quorum;not-after=2020-01-01T00:00:00Z", raises: NotApplied, error: {slug: too-late}}
     - {put: [default, "${k}6", x], level: "w=2;dw=2", receipt: {level: strong, stable: true}}
     - {put: [default, "${k}7", x], level: quorum, receipt: {asked: quorum}}
     - {put: [strict, $k, x], level: session, receipt: {asked: session}}

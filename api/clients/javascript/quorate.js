@@ -46,7 +46,7 @@ const DURATIONS = { within: 59999, timeout: 60000, 'max-stale': UNITS.d, ttl: 36
 // These parameters may follow the name of a level.
 const PARAMETERS = new Map(Object.entries({ r: '=[1-9]\\d{0,2}', w: '=[1-9]\\d{0,2}',
     dw: '=\\d{1,3}', else: `=(${LEVELS.join('|')})`, sloppy: '(=\\??[01])?', within: '=.+',
-    timeout: '=.+', 'max-stale': '=.+' }));
+    timeout: '=.+', 'max-stale': '=.+', 'not-before': '=.+', 'not-after': '=.+' }));
 // These are the options of each kind of call. All calls also take signal and onReceipt.
 const READ = ['level', 'timeout'];
 const READ_AS_OF = [...READ, 'snapshot'];

@@ -76,7 +76,8 @@ DURATIONS = {"within": 59999, "timeout": 60000, "max-stale": UNITS["d"], "ttl": 
 # These parameters may follow the name of a level.
 PARAMETERS = {"r": "=[1-9][0-9]{0,2}", "w": "=[1-9][0-9]{0,2}", "dw": "=[0-9]{1,3}",
               "else": f"=({'|'.join(LEVELS)})", "sloppy": r"(=\??[01])?",
-              "within": "=.+", "timeout": "=.+", "max-stale": "=.+"}
+              "within": "=.+", "timeout": "=.+", "max-stale": "=.+",
+              "not-before": "=.+", "not-after": "=.+"}
 
 # A retry may get past these statuses. 0 means that no proxy answered.
 PASSING = {0, 429, 500, 502, 503, 504}

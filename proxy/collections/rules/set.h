@@ -7,6 +7,8 @@
  * Removing it deletes the dots that were seen, in the versions that were seen, so a concurrent
  * addition survives: it has another dot or a newer version.
  *
+ * All additions whose period has an end use the common dot, which is all zeros.
+ *
  * Older releases made a new dot for each addition: the version of its record.
  *
  * Pure.

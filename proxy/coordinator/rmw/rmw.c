@@ -47,6 +47,17 @@ static bool may_skip_accept(const struct quo_rmw *rmw, enum quo_decision decisio
     return is_held(rmw);
 }
 
+/* [W5] This is asked only once the change has been applied, so that a repeated write which took
+ * effect in time still gets its first answer. */
+static bool is_too_late(const struct quo_rmw *rmw, enum quo_decision decision)
+{
+    const bool is_new = decision == QUO_DECISION_WRITE || decision == QUO_DECISION_KEEP;
+
+    return is_new && rmw->options.purpose == QUO_RMW_WRITE &&
+           quo_period_is_over(rmw->options.want.period, quo_version_ms(rmw->ballot)) &&
+           !QUO_MUTANT(LATE_WRITE_ACCEPTED);
+}
+
 static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
                        struct quo_effects *effects)
 {
@@ -54,7 +65,9 @@ static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
     bool is_same = decision == QUO_DECISION_KEEP || decision == QUO_DECISION_FOUND;
 
     if (rmw->early.state == QUO_EARLY_APPLYING) {
-        quo_rmw_send_early(rmw, decision, effects);
+        quo_rmw_send_early(rmw, is_too_late(rmw, decision) ? QUO_DECISION_KEEP : decision, effects);
+    } else if (is_too_late(rmw, decision)) {
+        quo_rmw_refuse(rmw, QUO_TOO_LATE, effects);
     } else if (decision == QUO_DECISION_RECALL) {
         quo_rmw_begin_recall(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_NOTE) {

@@ -22,6 +22,8 @@ static bool check_ask(const struct quo_ask *ask, struct quo_problem *problem)
     if (ask->timeout_ms != 0)
         return refuse(problem, "All lines of an atomic batch share one timeout: put timeout= in "
                                "its query.");
+    if (quo_period_is_given(ask->period))
+        return refuse(problem, QUO_ATOMIC_HAS_NO_PERIOD);
     if (quo_ask_is_nothing(ask) || (ask->has_level && is_strong && ask->r < 0 && ask->w < 0 &&
                                     ask->dw < 0 && !ask->sloppy && ask->fallback == 0))
         return true;

@@ -24,8 +24,9 @@ struct quo_line {
  * answer is in `out`. */
 struct quo_http_batch {
     struct quo_http_exchange *exchange;
-    struct quo_slice rest; /* The lines of the body that have not begun. */
-    uint32_t begun, told;  /* The lines begun, and those whose answer went to `out`. */
+    struct quo_slice rest;    /* The lines of the body that have not begun. */
+    struct quo_period period; /* It holds for every line that writes. */
+    uint32_t begun, told;     /* The lines begun, and those whose answer went to `out`. */
     uint32_t running;
     struct quo_line lines[QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_sum sum;
@@ -75,6 +76,7 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
         (!parsed.is_check ||
          QUO_FAIL(&problem, QUO_PROBLEM_BAD_BODY,
                   "A check guards the other lines only in an atomic batch: add atomic=1."))) {
+        parsed.request.period = batch->period;
         batch->exchange->http->ops->serve(line->exchange, &parsed.request);
     } else {
         line->exchange->operation.method = QUO_METHOD_POST; /* Only writes say "not applied". */
@@ -180,16 +182,18 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
 /* Parses the query parameters, which apply to the whole batch. */
 static bool parse_batch(struct quo_parsed *ret, struct quo_problem *problem)
 {
-    const unsigned allowed = QUO_PARAMETER_BIT(ATOMIC) | QUO_PARAMETER_BIT(TIMEOUT);
+    const unsigned allowed =
+        QUO_PARAMETER_BIT(ATOMIC) | QUO_PARAMETER_BIT(TIMEOUT) | QUO_PARAMETERS_OF_PERIOD;
     struct quo_query_string query;
 
     if (!quo_query_parse(ret->target.query, allowed, &query, problem))
-        return QUO_FAIL(
-            problem, QUO_PROBLEM_BAD_QUERY,
-            "A batch has the query parameter atomic and, with atomic=1, timeout. Put any other "
-            "parameters in its lines.");
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
+                        "A batch has the query parameters not-before, not-after, atomic and, with "
+                        "atomic=1, timeout. Put any other parameters in its lines.");
     if (!quo_query_switch(&query, QUO_PARAMETER_ATOMIC, &ret->is_atomic, problem))
         return false;
+    if (ret->is_atomic && (query.given & QUO_PARAMETERS_OF_PERIOD) != 0)
+        return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY, QUO_ATOMIC_HAS_NO_PERIOD);
     if (ret->is_atomic || !quo_query_has(&query, QUO_PARAMETER_TIMEOUT))
         return quo_ask_of_query(&query, &ret->ask, problem);
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_QUERY,
@@ -228,6 +232,7 @@ static void begin_batch(struct quo_http_exchange *exchange)
     }
     *batch = (struct quo_http_batch){.exchange = exchange,
                                      .rest = quo_slice(batch->body, lines.len),
+                                     .period = parsed->ask.period,
                                      .expected = FIRST_EXPECTED};
     quo_slice_copy(batch->body, lines);
     exchange->admission.is_long_batch = is_long(lines);

@@ -6,6 +6,9 @@
 #include "proxy/http/common/answer.h"
 #include "quorate/metrics.h"
 
+#define QUO_ATOMIC_HAS_NO_PERIOD                                                                   \
+    "An atomic batch takes neither not-before nor not-after: leave them out."
+
 /* The body of a batch is lines of JSON (https://github.com/ndjson/ndjson-spec). Lines may end as on
  * Unix or Windows, the last line end is optional, and blank lines are ignored. These functions are
  * pure. */

@@ -128,7 +128,8 @@ static bool parse_write(struct quo_parsed *ret, struct quo_problem *problem)
     const unsigned id = ret->route == QUO_ROUTE_TIMELINE ? QUO_PARAMETER_BIT(ID) : 0;
     char why[256];
 
-    if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | id, &query, problem) ||
+    if (!quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD | id,
+                         &query, problem) ||
         !quo_request_parse_entry_id(&query, QUO_PARAMETER_ID, &ret->entry, problem) ||
         !quo_request_parse_ask(&query, ret, problem) || !check_conditions(ret, problem) ||
         !quo_body_check(ret, problem))

@@ -94,6 +94,12 @@ static bool is_slots(const struct quo_operation *operation)
     return operation->route == QUO_ROUTE_ADD && operation->ns->kind == QUO_KIND_CRDT;
 }
 
+static bool raises_slots(const struct quo_operation *operation)
+{
+    return operation->route == QUO_ROUTE_COUNTER && operation->ns->kind == QUO_KIND_CRDT &&
+           operation->consistency.period.not_before_ms != 0;
+}
+
 /* Enough replicas are reachable for the level, but not the one that must count this addition. */
 static void set_keeper_away(struct quo_problem *problem, const char *down)
 {
@@ -124,11 +130,22 @@ static void set_unreachable(struct quo_problem *problem, const struct quo_answer
         set_keeper_away(problem, down);
         return;
     }
+    const bool needs_all = raises_slots(of->operation);
+    const unsigned need = needs_all ? n : receipt->need;
     quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
-                    "Level %s needs %u of %u replicas, and this proxy cannot reach %s.",
-                    quo_level_name(want->level), receipt->need, n, down);
-    problem->need = receipt->need;
+                    "%s %s needs %u of %u replicas, and this proxy cannot reach %s.",
+                    needs_all ? "Deleting a counter with" : "Level",
+                    needs_all ? "not-before" : quo_level_name(want->level), need, n, down);
+    problem->need = need;
     problem->got = n - QUO_MIN(down_count, n);
+}
+
+static void set_too_old(struct quo_problem *problem, const char *unknown)
+{
+    quo_problem_set(problem, QUO_PROBLEM_RELEASE_TOO_OLD,
+                    "A node or proxy of an older release is connected, which knows no %s.",
+                    unknown);
+    problem->title = "The release of a node or proxy does not support this request";
 }
 
 /* A proxy sends nothing that its own map forbids. So BAD_KIND means that the nodes have another
@@ -138,12 +155,17 @@ static void set_bad_kind(struct quo_problem *problem, const struct quo_answer_ca
     const struct quo_operation *operation = of->operation;
     const struct quo_namespace *ns = operation->ns;
 
+    if (is_slots(operation) && operation->consistency.period.not_after_ms != 0) {
+        set_too_old(problem, "additions with not-after");
+        return;
+    }
+    if (raises_slots(operation)) {
+        set_too_old(problem, "deletions of counters with not-before");
+        return;
+    }
     if (operation->is_restore ||
         (operation->route == QUO_ROUTE_COUNTER && operation->method == QUO_METHOD_DELETE)) {
-        quo_problem_set(problem, QUO_PROBLEM_RELEASE_TOO_OLD,
-                        "A node or proxy of an older release is connected, which knows no %s.",
-                        operation->is_restore ? "appends with an id" : "deleted counters");
-        problem->title = "The release of a node or proxy does not support this request";
+        set_too_old(problem, operation->is_restore ? "appends with an id" : "deleted counters");
         return;
     }
     quo_problem_set(problem, QUO_PROBLEM_MAPS_DIFFER,
@@ -276,6 +298,10 @@ void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *p
     case QUO_VERDICT_REFUSED:
         if (response->refusal == QUO_BAD_KIND)
             set_bad_kind(problem, of);
+        else if (response->refusal == QUO_TOO_LATE)
+            quo_problem_set(problem, QUO_PROBLEM_TOO_LATE,
+                            "The time of not-after has passed, by the cluster's clocks or by the "
+                            "versions that it holds.");
         else
             set_shortage(problem, refusal_problem(response->refusal), of, refusal);
         break;

@@ -126,15 +126,15 @@ static bool set_count_of(enum quo_parameter parameter, const struct quo_query_st
     return true;
 }
 
-static bool set_expires(const struct quo_query_string *query, struct quo_slice value,
-                        struct quo_ask *ask, struct quo_problem *problem)
+static bool set_moment(enum quo_parameter parameter, const struct quo_query_string *query,
+                       struct quo_slice value, uint64_t *ret_ms, struct quo_problem *problem)
 {
     uint64_t ms;
 
     if (!quo_moment_parse(value, &ms))
-        return quo_query_refuse(query, QUO_PARAMETER_EXPIRES,
+        return quo_query_refuse(query, parameter,
                                 "a moment like 2026-12-18T19:00:09.828Z was expected", problem);
-    ask->expires_ms = QUO_MAX(ms, 1); /* 0 would mean that it was not given. */
+    *ret_ms = QUO_MAX(ms, 1); /* 0 would mean that it was not given. */
     return true;
 }
 
@@ -174,14 +174,18 @@ static bool set_parameter(enum quo_parameter parameter, const struct quo_query_s
         return set_ttl(ms, ask, problem);
     }
     if (parameter == QUO_PARAMETER_EXPIRES)
-        return set_expires(query, value, ask, problem);
+        return set_moment(parameter, query, value, &ask->expires_ms, problem);
+    if (parameter == QUO_PARAMETER_NOT_BEFORE)
+        return set_moment(parameter, query, value, &ask->period.not_before_ms, problem);
+    if (parameter == QUO_PARAMETER_NOT_AFTER)
+        return set_moment(parameter, query, value, &ask->period.not_after_ms, problem);
     return set_count_of(parameter, query, value, ask, problem);
 }
 
 bool quo_ask_of_query(const struct quo_query_string *query, struct quo_ask *ret,
                       struct quo_problem *problem)
 {
-    unsigned rest = query->given & QUO_PARAMETERS_OF_ASK;
+    unsigned rest = query->given & (QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD);
     struct quo_ask ask = QUO_ASK_NOTHING;
 
     for (int i = 0; rest != 0; i++, rest >>= 1) {

@@ -67,6 +67,9 @@ static bool parse_ask(const struct quo_http_request *request, const struct quo_q
 
     if (!quo_ask_of_query(query, ret, problem))
         return false;
+    if (quo_period_is_given(request->period) &&
+        quo_method_is_write(quo_method_parse(request->method)))
+        ret->period = quo_period_intersect(ret->period, request->period);
     if (header == NULL)
         return true;
     if (quo_request_header_count(request, "consistency") > 1)
@@ -80,6 +83,7 @@ static bool parse_ask(const struct quo_http_request *request, const struct quo_q
     from_header.ttl_ms = ret->ttl_ms;
     from_header.expires_ms = ret->expires_ms;
     from_header.never_expires = ret->never_expires;
+    from_header.period = ret->period;
     *ret = from_header;
     return true;
 }

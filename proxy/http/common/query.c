@@ -37,6 +37,8 @@ static const char *const names[QUO_PARAMETER_COUNT] = {
     [QUO_PARAMETER_KEEP] = "keep",
     [QUO_PARAMETER_ID] = "id",
     [QUO_PARAMETER_SINCE] = "since",
+    [QUO_PARAMETER_NOT_BEFORE] = "not-before",
+    [QUO_PARAMETER_NOT_AFTER] = "not-after",
 };
 
 bool quo_parameter_find(struct quo_slice name, enum quo_parameter *ret)

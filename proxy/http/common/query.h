@@ -42,8 +42,12 @@ enum quo_parameter {
     QUO_PARAMETER_KEEP,
     QUO_PARAMETER_ID,
     QUO_PARAMETER_SINCE,
+    QUO_PARAMETER_NOT_BEFORE,
+    QUO_PARAMETER_NOT_AFTER,
     QUO_PARAMETER_COUNT
 };
+
+_Static_assert(QUO_PARAMETER_COUNT <= 32, "each parameter has a bit in an unsigned");
 
 #define QUO_PARAMETER_BIT(name) (1u << QUO_PARAMETER_##name)
 /* The parameters that make up struct quo_ask. */
@@ -52,6 +56,8 @@ enum quo_parameter {
      QUO_PARAMETER_BIT(DW) | QUO_PARAMETER_BIT(TIMEOUT) | QUO_PARAMETER_BIT(MAX_STALE) |           \
      QUO_PARAMETER_BIT(SLOPPY) | QUO_PARAMETER_BIT(ELSE) | QUO_PARAMETER_BIT(WITHIN) |             \
      QUO_PARAMETER_BIT(TTL) | QUO_PARAMETER_BIT(EXPIRES))
+/* Writes of data take these as well. */
+#define QUO_PARAMETERS_OF_PERIOD (QUO_PARAMETER_BIT(NOT_BEFORE) | QUO_PARAMETER_BIT(NOT_AFTER))
 
 struct quo_query_string {
     unsigned given; /* A bit for each parameter that is given. Other values are not set. */

@@ -181,8 +181,11 @@ static bool parse_query(struct quo_slice text, struct quo_parsed *ret,
     const unsigned when =
         reads_value(ret) ? QUO_PARAMETER_BIT(WAIT) | QUO_PARAMETER_BIT(SNAPSHOT) : 0;
     const unsigned as = ret->route == QUO_ROUTE_RESOLVE ? QUO_PARAMETER_BIT(AS) : 0;
+    const unsigned period =
+        quo_method_is_write(ret->method) && as == 0 ? QUO_PARAMETERS_OF_PERIOD : 0;
 
-    if (!quo_query_parse(text, QUO_PARAMETERS_OF_ASK | numbers | when | as, ret_query, problem) ||
+    if (!quo_query_parse(text, QUO_PARAMETERS_OF_ASK | numbers | when | as | period, ret_query,
+                         problem) ||
         !parse_as(ret_query, ret, problem))
         return false;
     if (quo_query_has(ret_query, QUO_PARAMETER_WAIT) &&

@@ -89,7 +89,9 @@ static bool parse_deletion(struct quo_parsed *ret, struct quo_problem *problem)
     struct quo_query_string query;
 
     return quo_request_find_namespace(ret, problem) &&
-           quo_query_parse(ret->target.query, QUO_PARAMETERS_OF_ASK | own, &query, problem) &&
+           quo_query_parse(ret->target.query,
+                           QUO_PARAMETERS_OF_ASK | QUO_PARAMETERS_OF_PERIOD | own, &query,
+                           problem) &&
            (is_prefix ? parse_prefix : parse_name)(&query, ret, problem) &&
            quo_request_parse_ask(&query, ret, problem) && check_requests(ret, problem);
 }

@@ -3,6 +3,7 @@
 #ifndef QUORATE_HTTP_SYNTAX_HEADERS_H
 #define QUORATE_HTTP_SYNTAX_HEADERS_H
 
+#include "api/period.h"
 #include "proxy/text/words.h"
 
 struct quo_http_header {
@@ -21,6 +22,7 @@ struct quo_http_request {
     size_t header_count;
     struct quo_slice body;
     const struct quo_origins *origins; /* whose pages may use the API; NULL: its own alone */
+    struct quo_period period;          /* of the batch, if the request is one of its lines */
 };
 
 /* Finds a header by its lower-case name; of several the first. Returns NULL when there is none. */

@@ -33,7 +33,8 @@ static bool has_owner(const struct quo_service *service, const struct quo_op *op
  * no message says that a write was part of a bundle, or that it settles a removed namespace. */
 static bool must_stay(const struct quo_op *op)
 {
-    return op->want.fallback != 0 || op->bundled.sent || op->settles_removed;
+    return op->want.fallback != 0 || op->bundled.sent || op->settles_removed ||
+           quo_op_has_period(op);
 }
 
 bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op)

@@ -1,0 +1,153 @@
+#!/usr/bin/env python3
+# labels: integration
+"""A write with not-after never replaces one with the same moment as not-before."""
+import datetime
+import json
+import unittest
+
+from client import new_key
+from cluster import ClusterTest, wait_until
+from test_batch import LINES
+
+JSON = {"Content-Type": "application/json"}
+PAST, FUTURE = "2020-01-01T00:00:00Z", "2200-01-01T00:00:00Z"
+KINDS = ("default", "bank", "cache", "social")
+
+
+def moment(seconds):
+    time = datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(seconds=seconds)
+    return time.isoformat(timespec="milliseconds").replace("+00:00", "Z")
+
+
+def milliseconds(text):
+    return round(datetime.datetime.fromisoformat(text.replace("Z", "+00:00")).timestamp() * 1000)
+
+
+class PeriodTest(ClusterTest):
+    def batch(self, query, *lines, client=None):
+        body = "\n".join(json.dumps({"key": self.prefix, "level": "quorum", **line})
+                         for line in lines)
+        answer = (client or self.client).request("POST", f"/v1/batch?{query}", body.encode(), LINES)
+        self.assertEqual(answer.status, 200, answer)
+        return [json.loads(line) for line in answer.body.splitlines()[:-1]]
+
+    def write(self, query, *lines):
+        answers = self.batch(query, *lines)
+        self.assertEqual({answer["outcome"] for answer in answers}, {"applied"}, answers)
+        return answers
+
+    def assert_too_late(self, answer):
+        self.assertEqual((answer.status, answer.slug, answer.problem["outcome"]),
+                         (409, "too-late", "not-applied"), answer)
+
+
+class Periods(PeriodTest):
+    options = {"proxies": 2, "proxy_settings": "loops = 2;"}
+
+    def test_every_write_is_refused_after_its_period_and_done_within_it(self):
+        name, element = self.prefix, b'{"elements": ["e"]}'
+        entry = self.client.request("POST", f"/v1/timelines/social/{name}", b"x").json["id"]
+        writes = [("PUT", f"/v1/kv/{kind}/{name}?", b"{}") for kind in KINDS]
+        writes += [("PUT", f"/v1/kv/default/{name}?level=eventual&", b"{}"),
+                   ("PUT", f"/v1/kv/default/{name}?else=eventual&within=500ms&", b"{}"),
+                   ("PATCH", f"/v1/kv/bank/{name}?", b"{}"),
+                   ("DELETE", f"/v1/kv/cache?prefix={name}&", None)]
+        writes += [("DELETE", f"/v1/kv/{kind}/{name}?", None) for kind in KINDS]
+        for kind in ("bank", "social"):
+            writes += [("POST", f"/v1/counters/{kind}/{name}:add?", b'{"by": 1}'),
+                       ("DELETE", f"/v1/counters/{kind}/{name}?", None)]
+        writes += [("DELETE", f"/v1/timelines/social/{name}/entries/{entry}?", None),
+                   ("POST", f"/v1/timelines/social/{name}?id={entry}&", b"x"),
+                   ("POST", f"/v1/timelines/social/{name}?", b"x"),
+                   ("DELETE", f"/v1/timelines/social/{name}?", None),
+                   ("POST", f"/v1/sets/social/{name}:add?", element),
+                   ("POST", f"/v1/sets/social/{name}:remove?", element),
+                   ("POST", f"/v1/sets/social/{name}:add?", element),
+                   ("DELETE", f"/v1/sets/social/{name}?", None)]
+        for method, target, body in writes:
+            with self.subTest(f"{method} {target}"):
+                def send(query):
+                    return self.client.request(method, target + query, body, JSON if body else {})
+                self.assert_too_late(send(f"not-after={PAST}"))
+                answer = send(f"not-before={FUTURE}")
+                self.assertEqual((answer.status, answer.slug), (503, "clock-skew"), answer)
+                self.assertLess(send(f"not-before={PAST}&not-after={FUTURE}").status, 300)
+
+    def test_a_write_that_is_held_up_replaces_nothing(self):
+        """The moment is still to come, so only versions can stop the writes that come second."""
+        end, other = moment(4), self.cluster.client(1)
+        self.addCleanup(other.close)
+        answers = self.write(f"not-before={end}",
+                             *({"op": "put", "ns": kind, "value": "new"} for kind in KINDS))
+        for answer in answers:
+            self.assertGreater(int(answer["etag"][1:13], 16), milliseconds(end))
+        self.write(f"not-before={end}", {"op": "delete-counter", "ns": "social"},
+                   {"op": "remove-elements", "ns": "social", "elements": ["e"]})
+        self.batch(f"not-after={end}",
+                   {"op": "add-elements", "ns": "social", "elements": ["e"]},
+                   {"op": "add", "ns": "social", "by": 1},
+                   *({"op": "put", "ns": kind, "value": "old"} for kind in KINDS), client=other)
+        for kind in KINDS:
+            self.assertEqual(self.client.get(self.prefix, "level=all", kind).body, b"new")
+        self.assertEqual(self.client.counter(self.prefix, "level=all", "social").status, 404)
+        self.assertEqual(self.client.request(
+            "GET", f"/v1/sets/social/{self.prefix}/elements/e?level=all").status, 404)
+
+    def test_the_period_of_a_batch_holds_for_each_line_that_writes(self):
+        put = {"op": "put", "ns": "bank", "value": "x"}
+        answers = self.batch(f"not-after={PAST}", put, {**put, "not-after": FUTURE},
+                             {"op": "get", "ns": "bank"})
+        answers += self.batch(f"not-after={FUTURE}", {**put, "not-after": PAST})
+        self.assertEqual([answer["problem"]["type"].split("/")[-1] for answer in answers],
+                         ["too-late", "too-late", "key-not-found", "too-late"])
+
+    def test_a_write_that_was_in_time_gets_its_answer_again(self):
+        for kind in ("bank", "social"):
+            key = new_key()
+            self.assertLess(self.client.add(self.prefix, 1, "", kind, key).status, 300)
+            again = self.client.add(self.prefix, 1, f"not-after={PAST}", kind, key)
+            self.assertEqual(again.headers["Idempotent-Replayed"], "?1", again)
+
+    def test_a_counter_that_never_existed_is_not_counted_as_deleted(self):
+        delete = {"op": "delete-counter", "ns": "social"}
+        self.assertEqual(self.write(f"not-before={PAST}", delete)[0]["document"]["deleted"], 0)
+        self.write(f"not-before={PAST}", {"op": "add", "ns": "social", "by": 7})
+        self.assertEqual(self.client.counter(self.prefix, "", "social").json["value"], 7)
+        self.assertEqual(self.write(f"not-before={PAST}", delete)[0]["document"]["deleted"], 1)
+
+    def test_a_clock_cannot_be_pushed_on_step_by_step(self):
+        self.assertEqual(self.client.put(self.prefix, b"", f"not-before={moment(4)}").status, 204)
+        # Were the clock believed, it would allow 9 s by now.
+        start = moment(8.5)
+        answer = self.client.put(self.prefix, b"", f"level=eventual&not-before={start}")
+        if milliseconds(start) > milliseconds(moment(5)):
+            self.assertIn("The proxy cannot take", answer.problem["detail"])
+
+    def test_mistakes_are_refused(self):
+        lines = [{"op": "put", "ns": "bank", "key": key, "value": ""} for key in "ab"]
+        for query, members in ((f"&not-after={FUTURE}", {}), ("", {"not-before": PAST})):
+            body = "\n".join(json.dumps({**line, **members}) for line in lines).encode()
+            answer = self.client.request("POST", f"/v1/batch?atomic=1{query}", body,
+                                         {**LINES, **new_key()})
+            self.assertEqual(answer.status, 400, answer)
+            self.assertIn("neither not-before nor not-after", answer.problem["detail"])
+        self.assertEqual(self.client.put(self.prefix, b"", "not-after=soon").slug, "bad-query")
+        self.assertEqual(self.client.get(self.prefix, f"not-after={FUTURE}").slug, "bad-query")
+
+
+class NodeDown(PeriodTest):
+    def test_only_the_deletion_of_a_counter_needs_all_replicas(self):
+        self.cluster.nodes[2].kill()
+        wait_until(lambda: self.client.get("k", "level=all").status == 503, 10, "the node is down")
+        period = f"not-before={PAST}&not-after={FUTURE}"
+        self.write(period, {"op": "add", "ns": "social", "by": 1},
+                   {"op": "remove-elements", "ns": "social", "elements": ["e"]},
+                   {"op": "delete-counter", "ns": "bank"})
+        answer = self.batch(period, {"op": "delete-counter", "ns": "social"})[0]
+        self.assertEqual((answer["status"], answer["outcome"]), (503, "not-applied"), answer)
+        self.assertIn("needs 3 of 3 replicas, and this proxy cannot reach node-3",
+                      answer["problem"]["detail"])
+
+
+if __name__ == "__main__":
+    unittest.main()
