@@ -22,7 +22,8 @@ enum quo_changes_mode {
     QUO_CHANGES_SETTLE = 4,     /* whether the list is settled up to the cursor [Y7] */
 };
 
-/* A line with one of the last three flags has no key, and is never sent. */
+/* A line with one of the last three flags has no key, and is never sent. But the last line of an
+ * answer has FORGOT if the cursor is void, and the node knows of no loss that explains it [Y9]. */
 enum quo_line_flag {
     QUO_LINE_INTENT = 1u << 0, /* the record has an intent */
     QUO_LINE_JOINED = 1u << 1, /* a mark: the node has become a replica of some partition */
@@ -42,6 +43,13 @@ struct quo_line {
     struct quo_version version;
     struct quo_slice key;
 };
+
+/* [Y8] In a mark with FORGOT, byte n of the version's hlc says how many of some partition's first n
+ * replicas had lost data at the same time. */
+static inline uint8_t quo_line_count_lost(uint64_t losses, uint8_t n)
+{
+    return (uint8_t)(losses >> 8 * n);
+}
 
 static inline void quo_line_cursor_put(uint8_t *out, struct quo_line_cursor cursor)
 {

@@ -222,6 +222,8 @@ static size_t take_answer(struct quo_changes_page *page, const struct quo_survey
 {
     struct quo_changes_source *source = &page->sources[answer->node];
     struct quo_msg_listed message;
+    struct quo_line_cursor cursor;
+    struct quo_line line;
 
     if (answer->is_strange)
         source->status = QUO_UNSUPPORTED;
@@ -235,6 +237,8 @@ static size_t take_answer(struct quo_changes_page *page, const struct quo_survey
     if (message.status != QUO_OK)
         return 0;
     source->more = message.more != 0;
+    source->is_unexplained = quo_sent_line_next(message.items, &(size_t){0}, &line, &cursor) &&
+                             (line.flags & QUO_LINE_FORGOT) != 0;
     source->lines = quo_slice_copy(out, message.items);
     page->now_ms = QUO_MIN(page->now_ms, message.now_ms);
     return message.items.len;
@@ -259,6 +263,31 @@ static bool take_answers(struct quo_changes_page *page, const struct quo_survey_
     return page->lines != NULL;
 }
 
+/* [Y9] Ends the position if a write quorum has gone back in time unnoticed. While silent nodes may
+ * complete such a quorum, the void cursors stay as they are, since they are the only evidence. */
+static void judge_void_cursors(struct quo_changes_page *page)
+{
+    const struct quo_namespace *ns = page->request.ns;
+    bool is_void[QUO_NODES_MAX] = {false}, may_be_void[QUO_NODES_MAX] = {false}, has_any = false;
+
+    for (uint32_t i = 0; i < page->node_count; i++) {
+        const enum quo_status status = page->sources[i].status;
+        is_void[i] = page->sources[i].is_unexplained;
+        may_be_void[i] = is_void[i] || (status != QUO_OK && status != QUO_NOT_FOUND &&
+                                        !QUO_MUTANT(VOID_BESIDE_SILENT));
+        has_any |= is_void[i];
+    }
+    if (!has_any || !quo_cover_has_write_quorum(page->job.service, ns, may_be_void) ||
+        QUO_MUTANT(VOID_QUORUM_PASSES))
+        return;
+    const bool has_ended = quo_cover_has_write_quorum(page->job.service, ns, is_void);
+    for (uint32_t i = 0; i < page->node_count; i++) {
+        if (is_void[i])
+            page->sources[i] =
+                (struct quo_changes_source){.status = has_ended ? QUO_TOO_OLD : QUO_UNAVAILABLE};
+    }
+}
+
 /* Returns a node whose answer makes the request fail, or node_count. If some node keeps no list of
  * changes, no new position is given out, because it would soon be too old. */
 static uint32_t find_obstacle(const struct quo_changes_page *page)
@@ -279,6 +308,7 @@ static void on_lines(void *context, const struct quo_survey_answer *answers, uin
         refuse_page(page, QUO_NO_MEMORY, 0);
         return;
     }
+    judge_void_cursors(page);
     for (uint32_t i = 0; i < page->node_count; i++)
         has_answered[i] = page->sources[i].status == QUO_OK;
     const uint32_t obstacle = find_obstacle(page);

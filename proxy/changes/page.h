@@ -9,6 +9,7 @@ struct quo_changes_source {
     enum quo_status
         status; /* QUO_UNAVAILABLE if it was silent; QUO_NOT_FOUND if it is not needed */
     bool more;
+    bool is_unexplained; /* Its cursor is void, and it knows of no loss [Y9]. */
     struct quo_slice lines;
     size_t taken; /* The bytes of the lines whose records are in the page's table. */
 };

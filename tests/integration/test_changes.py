@@ -2,6 +2,7 @@
 # labels: integration
 """A follower hears of every change since its position, through any proxy, or else gets 410."""
 import json
+import pathlib
 import random
 import shutil
 import unittest
@@ -214,6 +215,74 @@ class Faults(ChangesTest):
         second.kill()
         follower.follow()
         self.assertEqual(follower.copy, {"b": "1", "c": "1"})
+
+    def go_back_after_a_write(self, put_back):
+        """Copies all directories, lets a follower see one more write, and has `put_back` restore
+        the stopped nodes. Returns the follower."""
+        self.put_all({"a": "1"}, level="all")
+        for node in self.cluster.nodes:
+            node.terminate()
+            shutil.copytree(node.data, f"{node.data}-copy")
+        self.start(self.cluster.nodes)
+        follower = self.follower(prefix="")
+        self.put_all({"a": "2"}, level="all")
+        follower.follow()
+        for node in self.cluster.nodes:
+            node.terminate()
+            put_back(node.data, pathlib.Path(f"{node.data}-copy"))
+        return follower
+
+    def start(self, nodes):
+        for node in nodes:
+            node.start(wait=False)
+        if all(node.is_running() for node in self.cluster.nodes):
+            wait_until(lambda: Follower(self.client, "default").ask("&level=all").status == 200, 30,
+                       "all nodes vote")
+
+    def assert_ends(self, follower):
+        """With one node down, and then with all, whose lists have grown past the cursors."""
+        self.start(self.cluster.nodes[:2])
+        wait_until(lambda: self.is_refused(follower), 10, "the position is too old")
+        self.start(self.cluster.nodes[2:])
+        self.put_all({f"b{number}": "1" for number in range(9)}, level="all")
+        snapshot = self.client.request("POST", "/v1/snapshots").json["id"]
+        for query in ("", f"&snapshot={snapshot}"):
+            self.assert_problem(follower.ask(query), 410, "position-too-old", "node-")
+        fresh = self.follower(prefix="")
+        self.put_all({"c": "1"})
+        fresh.follow()
+        self.assertEqual(fresh.copy, {"c": "1"})
+
+    def is_refused(self, follower):
+        answer = follower.ask("&timeout=300")
+        self.assertNotEqual(answer.status, 200, answer)
+        return answer.status == 410
+
+    def test_a_position_ends_when_all_nodes_come_back_from_copies(self):
+        def put_back(data, copy):
+            shutil.rmtree(data)
+            copy.rename(data)
+        self.assert_ends(self.go_back_after_a_write(put_back))
+
+    def test_a_position_ends_when_all_volumes_are_rolled_back_unnoticed(self):
+        def put_back(data, copy):
+            shutil.rmtree(data / "store")
+            (copy / "store").rename(data / "store")
+            (data / "LIFE").write_bytes((copy / "LIFE").read_bytes())
+        self.assert_ends(self.go_back_after_a_write(put_back))
+        self.assertNotIn("voting.stopped", self.node.log())
+
+    def test_a_position_outlives_nodes_that_are_emptied_one_after_the_other(self):
+        self.put_all({"a": "1"}, level="all")
+        follower = self.follower(prefix="")
+        self.put_all({"b": "1"}, level="all")
+        for node in self.cluster.nodes:
+            node.terminate()
+            shutil.rmtree(node.data / "store")
+            self.start([node])
+        self.restart()
+        follower.follow()
+        self.assertEqual(follower.copy, {"a": "1", "b": "1"})
 
     def test_a_list_that_was_switched_off_has_a_break(self):
         follower = self.follower()

@@ -37,6 +37,21 @@ uint8_t quo_cover_count_least(const struct quo_service *service, const struct qu
     return least;
 }
 
+bool quo_cover_has_write_quorum(const struct quo_service *service, const struct quo_namespace *ns,
+                                const bool *nodes)
+{
+    struct quo_plan plan;
+
+    for (uint32_t p = 0; p < service->map->partition_count; p++) {
+        quo_plan_init(&plan, quo_routes_entry(&service->routes, (uint16_t)p), ns);
+        const quo_members members = members_among(service, &plan, nodes);
+        if (QUO_MAX(quo_members_count(members & plan.sets[0]),
+                    quo_members_count(members & plan.sets[1])) >= ns->ws)
+            return true;
+    }
+    return false;
+}
+
 void quo_cover_note_shortage(struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
                              const bool *nodes, bool have_answered, struct quo_receipt *receipt)
 {

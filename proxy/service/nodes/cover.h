@@ -17,6 +17,10 @@ bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_
 uint8_t quo_cover_count_least(const struct quo_service *service, const struct quo_namespace *ns,
                               uint8_t r, const bool *nodes);
 
+/* Returns whether the nodes hold a write quorum of some partition, in either of its lists. */
+bool quo_cover_has_write_quorum(const struct quo_service *service, const struct quo_namespace *ns,
+                                const bool *nodes);
+
 /* Describes in the receipt the first partition that has no quorum of r among the nodes: which
  * replicas answered (if `have_answered`), and which are missing. Requires that there is such a
  * partition. */

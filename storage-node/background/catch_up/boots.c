@@ -69,6 +69,15 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
             reply->status == QUO_MALFORMED)
             peer->ask_us = UINT64_MAX;
     }
+    /* [Y8] The peer may find out later that it has lost data too, so it is asked again and again.
+     */
+    if (quo_voting_has_lost(server))
+        peer->ask_us = QUO_MIN(peer->ask_us, now_us + AGAIN_US);
+    if (peer->is_asked_lost && !peer->has_lost && (reply->flags & QUO_REPLY_LOST) != 0 &&
+        !QUO_MUTANT(LOSS_UNSHARED)) {
+        peer->has_lost = true;
+        quo_voting_count_losses(server);
+    }
     /* The peer runs an older release, which does not number its boots. */
     if (reply->status == QUO_MALFORMED && quo_boot_is_none(peer->boot))
         quo_voting_remember(server, peer, QUO_BOOT_UNNUMBERED);
@@ -89,6 +98,7 @@ static void ask(struct quo_server *server, uint32_t index, uint64_t now_us)
     const uint64_t id =
         quo_ask_begin(server, &peer->question, QUO_MESH_BOOTS, on_answer, UINT64_MAX);
     const bool is_sent = quo_send_boot(server->mesh, index, id, &message) == QUO_OK;
+    peer->is_asked_lost = quo_voting_has_lost(server);
     peer->ask_us = now_us + (is_sent ? ANSWER_US : AGAIN_US);
 }
 
@@ -157,6 +167,7 @@ static void answer(struct quo_server *server, uint64_t conn, uint64_t id, enum q
         .peer = conn,
         .id = id,
         .status = status,
+        .flags = quo_voting_has_lost(server) ? QUO_REPLY_LOST : 0,
         .view = {.version = {boot.number, boot.random}},
     };
     if (until == NULL)

@@ -54,8 +54,10 @@ void quo_returning_forget(struct quo_server *server, uint32_t partition)
     v->returning[partition].is_due = false;
     v->count--;
     v->unstored = true;
-    if (v->count == 0)
-        v->store_us = 0;
+    if (v->count > 0)
+        return;
+    v->store_us = 0;
+    quo_changes_note_vote(server);
 }
 
 /* Lets the partition vote again if it has caught up with all other replicas. */

@@ -136,10 +136,45 @@ struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acqu
 
 /* Whether it votes */
 
+static bool loses_data(enum quo_loss loss)
+{
+    return loss != QUO_LOSS_MAP && loss != QUO_LOSS_CLOCK;
+}
+
+bool quo_voting_has_lost(const struct quo_server *server)
+{
+    const struct quo_voting *v = server->background->voting;
+    return v != NULL && v->count > 0 && loses_data(v->loss);
+}
+
+static bool has_lost_too(const struct quo_server *server, uint64_t replica)
+{
+    const struct quo_voting *v = server->background->voting;
+    for (uint32_t i = 0; i < v->peer_count; i++)
+        if (v->peers[i].has_lost && v->peers[i].replica == replica)
+            return true;
+    return replica == server->replica;
+}
+
+void quo_voting_count_losses(struct quo_server *server)
+{
+    for (uint32_t p = 0; p < server->partition_count; p++) {
+        const struct quo_entry *entry = &server->partitions[p].entry;
+        uint8_t lost[QUO_REPLICAS_MAX + 1] = {0};
+        if (!quo_entry_has(entry, server->replica))
+            continue;
+        for (uint8_t i = 0; i < entry->n; i++)
+            lost[i + 1] = (uint8_t)(lost[i] + has_lost_too(server, entry->replicas[i]));
+        quo_changes_note_losses(server, lost);
+    }
+}
+
 void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
 {
     struct quo_voting *v = server->background->voting;
+    const bool had_lost = quo_voting_has_lost(server);
     uint32_t stopped = 0;
+    quo_changes_note_vote(server);
     quo_changes_mark(server, QUO_LINE_FORGOT);
     for (uint32_t i = 0; i < server->partition_count; i++) {
         if (server->partitions[i].has_forgotten || !may_return(server, i))
@@ -147,10 +182,18 @@ void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
         server->partitions[i].has_forgotten = true;
         stopped++;
     }
+    v->count += stopped;
+    if (loses_data(loss) || (stopped > 0 && !had_lost))
+        v->loss = loss;
+    if (!had_lost && quo_voting_has_lost(server)) {
+        for (uint32_t i = 0; i < v->peer_count; i++) {
+            v->peers[i].has_lost = false;
+            v->peers[i].ask_us = 0;
+        }
+        quo_voting_count_losses(server);
+    }
     if (stopped == 0)
         return;
-    v->loss = loss;
-    v->count += stopped;
     v->since_us = quo_mono_us(server->env) + v->wait_us;
     memset(v->returning, 0, server->partition_count * sizeof *v->returning);
     quo_told_floors_forget(server);

@@ -32,6 +32,8 @@ struct quo_acquaintance {
     uint64_t conn;                /* The connection that announced it; 0 once closed. */
     bool up;                      /* we can reach it */
     bool heard;                   /* it remembers this boot, and no boot that our store lacks */
+    bool has_lost;                /* It was catching up on a loss at some time during our own. */
+    bool is_asked_lost;           /* We were catching up on a loss when we last asked it. */
     bool met_twin;                /* it says that another process uses our identity */
     uint64_t met_twin_us;         /* since when it has said so */
     uint64_t refused_conn;        /* the last connection on which a twin claimed its identity */
@@ -87,6 +89,10 @@ struct quo_voting {
 extern const struct quo_node_task quo_voting_task;
 /* Called when the store may have forgotten data. No partition votes until it has caught up. */
 void quo_voting_stop(struct quo_server *server, enum quo_loss loss);
+/* Returns whether some partition is catching up because the store went back in time. */
+bool quo_voting_has_lost(const struct quo_server *server);
+/* Tells the list of changes how many replicas have lost data together with this one [Y8]. */
+void quo_voting_count_losses(struct quo_server *server);
 /* Stores the boot that a peer has announced. Returns the group that writes it to disk, or NULL if
  * it cannot be written now. */
 struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acquaintance *peer,

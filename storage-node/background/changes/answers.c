@@ -48,6 +48,21 @@ static void send_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
                quo_wall_ms(server->env));
 }
 
+/* Sends the position back to the beginning of the list. If its cursor is void although this node
+ * has not caught up since the last complete page, the store went back unnoticed [Y9]. */
+static void send_beginning(struct quo_server *server, uint64_t peer, uint64_t id,
+                           const struct quo_msg_changes *asked, bool is_void)
+{
+    const bool is_unexplained =
+        is_void && server->background->changes.forgot_ms <= asked->complete_ms;
+    const struct quo_line line = {.flags = is_unexplained ? QUO_LINE_FORGOT : 0};
+    uint8_t out[SENT_HEAD];
+    if (is_void)
+        QUO_PROBE(CURSOR_VOID);
+    send_lines(server, peer, id, quo_slice(out, put_line(out, (struct quo_line_cursor){0}, &line)),
+               true, quo_wall_ms(server->env));
+}
+
 /* ---- reading entries ---- */
 
 static void free_read(struct quo_changes_read *read)
@@ -151,6 +166,13 @@ uint64_t quo_server_changes_reach_ms(const struct quo_server *server)
 
 /* ---- the lines after a cursor ---- */
 
+/* [Y8] Returns whether so many replicas have lost data that completed writes may be gone. */
+static bool is_quorum_lost(const struct quo_server *server, uint32_t ns_id, uint64_t losses)
+{
+    const struct quo_namespace *ns = quo_request_namespace(server, ns_id);
+    return ns != NULL && quo_line_count_lost(losses, ns->n) >= ns->ws;
+}
+
 /* Takes the entry's lines after `read->at`. Returns QUO_MORE if the next entry is wanted too. */
 static enum quo_status take_entry(struct quo_changes_read *read, struct quo_slice entry,
                                   struct quo_line_cursor cursor)
@@ -165,7 +187,9 @@ static enum quo_status take_entry(struct quo_changes_read *read, struct quo_slic
         if (cursor.number > read->end || asked->count_max == 0 ||
             read->len + 2 * SENT_HEAD + line.key.len > ANSWER_MAX)
             return QUO_OK;
-        if ((line.flags & read->refused) != 0)
+        if ((line.flags & read->refused) != 0 ||
+            ((line.flags & QUO_LINE_FORGOT) != 0 &&
+             is_quorum_lost(read->server, asked->ns, line.version.hlc)))
             return QUO_TOO_OLD;
         read->at = cursor;
         if (!quo_changes_cover(asked->ns, asked->prefix, line.ns, line.key) ||
@@ -217,11 +241,10 @@ static void on_entries(struct quo_load *load)
         read->out = malloc(ANSWER_MAX);
     if (read->out == NULL) {
         quo_list_refuse(read->server, read->peer, read->id, QUO_BUSY);
-    } else if (has_cursor(read)) {
+    } else if (has_cursor(read) && read->at.number <= read->end) {
         answer_lines(read);
     } else {
-        QUO_PROBE(CURSOR_VOID);
-        send_cursor(read->server, read->peer, read->id, (struct quo_line_cursor){0}, true);
+        send_beginning(read->server, read->peer, read->id, &read->asked, !has_cursor(read));
     }
     free_read(read);
 }
@@ -249,6 +272,10 @@ static void follow_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
         send_cursor(server, peer, id, last, false);
         return;
     }
+    if (cursor.number > last.number) {
+        send_beginning(server, peer, id, asked, true);
+        return;
+    }
     struct quo_changes_read *read = make_read(server, asked->prefix.len);
     if (read == NULL) {
         quo_list_refuse(server, peer, id, QUO_BUSY);
@@ -259,7 +286,7 @@ static void follow_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
     read->asked = *asked;
     read->asked.prefix = quo_slice_copy(read->prefix, asked->prefix);
     read->refused = find_refused(server, asked);
-    read->at = cursor.number <= end ? cursor : (struct quo_line_cursor){0};
+    read->at = cursor;
     read->end = end;
     read->asked_ms = quo_wall_ms(server->env);
     start_read(read, READ_ENTRIES_MAX, on_entries);
@@ -340,6 +367,16 @@ static void answer_mode(struct quo_server *server, uint64_t peer, uint64_t id,
                     asked->mode != QUO_CHANGES_NOW && !is_settled(server, at.number));
 }
 
+/* [Y8] A node without a vote shows no lines. But it can tell that a cursor from before its start
+ * will not pass its mark, which spares the client waiting for nodes that are down. */
+static bool is_from_before_loss(const struct quo_server *server,
+                                const struct quo_msg_changes *asked, struct quo_line_cursor cursor)
+{
+    const struct quo_changes *changes = &server->background->changes;
+    return cursor.number != 0 && cursor.boot != changes->boot && quo_voting_has_lost(server) &&
+           is_quorum_lost(server, asked->ns, changes->losses);
+}
+
 void quo_handle_changes(struct quo_server *server, uint64_t peer, uint64_t id,
                         struct quo_slice body)
 {
@@ -355,6 +392,8 @@ void quo_handle_changes(struct quo_server *server, uint64_t peer, uint64_t id,
     struct quo_snapshot *snapshot = quo_snapshot_acquire(server, asked.snapshot);
     if (snapshot == NULL && !quo_version_is_none(asked.snapshot))
         quo_list_refuse(server, peer, id, QUO_GONE);
+    else if (is_from_before_loss(server, &asked, quo_line_cursor_get(own + 8)))
+        quo_list_refuse(server, peer, id, QUO_TOO_OLD);
     else if (quo_list_admit(server, peer, id, &asked, quo_get_u64(own), snapshot))
         answer_mode(server, peer, id, &asked, quo_line_cursor_get(own + 8),
                     snapshot != NULL ? snapshot->last_line : server->last_line);

@@ -6,6 +6,7 @@
 #include "storage-node/background/internal.h"
 
 #define NOTE "changes"
+#define FORGOT "forgot"
 #define ENTRY_MAX (64u * 1024)
 /* META records the end of the list once per this many lines, and a start reads on from there. */
 #define NOTE_EVERY 65536u
@@ -26,6 +27,29 @@ void quo_changes_mark(struct quo_server *server, enum quo_line_flag flag)
     server->background->changes.due |= (uint8_t)flag;
     server->background->changes.must_note = true;
     publish_end(server);
+}
+
+void quo_changes_note_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1])
+{
+    _Static_assert(QUO_REPLICAS_MAX < 8, "each number of replicas has a byte");
+    struct quo_changes *changes = &server->background->changes;
+    for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
+        const uint8_t known = quo_line_count_lost(changes->losses, n);
+        if (lost[n] <= known)
+            continue;
+        changes->losses += (uint64_t)(lost[n] - known) << 8 * n;
+        quo_changes_mark(server, QUO_LINE_FORGOT);
+    }
+}
+
+void quo_changes_note_vote(struct quo_server *server)
+{
+    struct quo_changes *changes = &server->background->changes;
+    changes->forgot_ms = quo_wall_ms(server->env);
+    changes->must_note = true;
+    /* An earlier loss is in the list, and must not end the positions that came after it. */
+    if ((changes->due | changes->committing) == 0 && !quo_voting_has_lost(server))
+        changes->losses = 0;
 }
 
 /* ---- writing ---- */
@@ -102,6 +126,9 @@ static void put_note(struct quo_group *group)
                            : 0);
     quo_put_u64(value + 8, background->changes.committed);
     quo_group_put(group, QUO_FAMILY_META, quo_slice_of(NOTE), quo_slice(value, sizeof value));
+    quo_put_u64(value, background->changes.forgot_ms);
+    if (background->changes.forgot_ms != 0)
+        quo_group_put(group, QUO_FAMILY_META, quo_slice_of(FORGOT), quo_slice(value, 8));
     background->changes.noted = background->changes.committed;
 }
 
@@ -113,7 +140,7 @@ static void commit_lines(struct quo_group *group)
     if (changes->entry == NULL)
         return;
     if (changes->due != 0)
-        add_line(&w, &(struct quo_line){.flags = changes->due});
+        add_line(&w, &(struct quo_line){.flags = changes->due, .version.hlc = changes->losses});
     changes->committing = changes->due;
     changes->due = 0;
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
@@ -205,6 +232,15 @@ static bool visit_note(void *context, struct quo_slice key, struct quo_slice val
     return false;
 }
 
+static bool visit_forgot(void *context, struct quo_slice key, struct quo_slice value)
+{
+    struct quo_changes *changes = context;
+    (void)key;
+    if (value.len == 8 && changes->forgot_ms == 0)
+        changes->forgot_ms = quo_get_u64(value.data);
+    return false;
+}
+
 static bool visit_entry(void *context, struct quo_slice key, struct quo_slice value)
 {
     if (key.len == 8 && value.len >= QUO_CHANGES_ENTRY_HEAD)
@@ -254,6 +290,7 @@ static enum quo_status open_changes(struct quo_server *server,
     changes->must_note = true;
     /* If META cannot be read, the list gets a break. */
     (void)quo_tasks_read(server, NOTE, visit_note, &note);
+    (void)quo_tasks_read(server, FORGOT, visit_forgot, changes);
     if (!find_end(server, note.line) || !was_kept(server, &note) || options->accepts_loss)
         quo_changes_mark(server, QUO_LINE_BREAK);
     changes->committed = changes->stored.number;

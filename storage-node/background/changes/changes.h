@@ -2,8 +2,9 @@
  * changes.c writes it, and answers.c reads it for proxies.
  *
  *   CHANGES: be64 number of its last line -> be32 boot | be32 seconds since 1970 | be16 count |
- * lines META:    "changes" -> be64 a hash of the last of the stored boots | be64 a recent
- * line
+ *            lines
+ *   META:    "changes" -> be64 a hash of the last of the stored boots | be64 a recent line
+ *            "forgot" -> be64 forgot_ms
  */
 #ifndef QUORATE_NODE_BACKGROUND_CHANGES_H
 #define QUORATE_NODE_BACKGROUND_CHANGES_H
@@ -24,6 +25,8 @@ struct quo_changes {
     uint64_t noted;                /* The line that META names. */
     bool must_note;                /* META has to be written with the next group. */
     uint32_t lossy_plan;           /* The last plan that accepted a loss. */
+    uint64_t losses;               /* What the next FORGOT says, for quo_line_count_lost. */
+    uint64_t forgot_ms;            /* When the node last lost its vote or got it back [Y9]. */
 
     struct quo_changes_read *reads;
     uint32_t read_count;
@@ -41,6 +44,11 @@ struct quo_changes {
 extern const struct quo_node_task quo_changes_task;
 /* Has the next group write a mark or a break [Y6]. It may be called before the task is opened. */
 void quo_changes_mark(struct quo_server *server, enum quo_line_flag flag);
+/* Notes that `lost[n]` of a partition's first n replicas have lost data at the same time, and
+ * writes a mark if that is more than was known [Y8]. */
+void quo_changes_note_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1]);
+/* Notes that the node stops voting, or votes everywhere again. */
+void quo_changes_note_vote(struct quo_server *server);
 
 /* answers.c */
 
