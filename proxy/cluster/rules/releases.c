@@ -75,12 +75,13 @@ static const struct news {
 /* Returns whether all nodes have confirmed earlier that they support the feature, so that an
  * unreachable one need not do so now. Removing a namespace needed that confirmation, which covers
  * all older features too. Zones and fallbacks may come from a map file that no node was asked
- * about, so they prove it only once a plan has begun. */
+ * about, so they prove it only once a plan has begun, or in the first map, without which no node
+ * has run. */
 static bool was_confirmed(const struct news *one, const struct quo_map *map)
 {
     if (has_removed(map) && one->protocol <= QUO_PROTOCOL_DELETIONS)
         return true;
-    return one->is_known(map) && quo_map_has_entries(map);
+    return one->is_known(map) && (quo_map_has_entries(map) || map->epoch == 1);
 }
 
 static enum quo_plan_fault check_news(const struct news *one, const struct quo_map *map,
@@ -92,7 +93,9 @@ static enum quo_plan_fault check_news(const struct news *one, const struct quo_m
 
     for (uint32_t i = 0; i < next->node_count; i++) {
         const char *name = next->nodes[i].name;
-        if (known[i] == QUO_GAUGE_UNKNOWN && is_first)
+        /* Otherwise a dead node could never be replaced, once a map file has brought a feature. */
+        const bool is_excused = next->nodes[i].leaving && one->is_known(map);
+        if (known[i] == QUO_GAUGE_UNKNOWN && is_first && !is_excused)
             snprintf(why, why_size,
                      "%s does not answer. Before the cluster uses %s for the first time, each node "
                      "must confirm that its release supports them.",

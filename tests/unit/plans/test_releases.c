@@ -126,6 +126,20 @@ TEST(who_is_away_holds_up_the_first_zones_alone)
     assert_false(is_understood());
 }
 
+TEST(zones_of_a_map_file_do_not_keep_a_dead_node_from_leaving)
+{
+    name_zones(&next);
+    known[2] = QUO_GAUGE_UNKNOWN;
+    next.nodes[2].leaving = true;
+    assert_false(is_understood());
+    name_zones(&map);
+    assert_true(is_understood());
+    known[1] = QUO_GAUGE_UNKNOWN;
+    assert_false(is_understood());
+    map.epoch = 1;
+    assert_true(is_understood());
+}
+
 /* The zones of a map file are no reason to refuse a removal. */
 TEST(who_is_away_holds_up_the_first_removal_alone)
 {
