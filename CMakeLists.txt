@@ -181,7 +181,7 @@ quo_layer(quo_etcd proxy/cluster/state/etcd DEPENDS quo_runtime quo_text PkgConf
 quo_layer(quo_proposers proxy/proposers DEPENDS quo_service quo_runtime)
 quo_layer(quo_http_syntax proxy/http/syntax DEPENDS quo_version quo_text)
 quo_layer(quo_http_common proxy/http/common DEPENDS quo_http_syntax quo_service quo_session quo_runtime)
-quo_layer(quo_http_health proxy/http/health DEPENDS quo_http_syntax quo_service quo_access quo_runtime)
+quo_layer(quo_http_health proxy/http/health DEPENDS quo_http_syntax quo_changes quo_access quo_map_io)
 quo_layer(quo_http_server proxy/http/server DEPENDS quo_http_common quo_http_health quo_cluster)
 # What a header of h2o includes and its package lacks.
 target_include_directories(quo_http_server SYSTEM PRIVATE ${CMAKE_SOURCE_DIR}/proxy/http/server/klib)

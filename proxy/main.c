@@ -272,6 +272,7 @@ int main(int argc, char **argv)
         return 0;
     }
     common.sources.build = QUO_BUILD;
+    common.sources.name = quo_proxy_is_named(&common) ? settings->name : "";
     common.sources.loops = choose_loops();
     common.sources.clocks = &common.node_clocks;
     common.shared.bodies_max = settings->bodies_max << 20;

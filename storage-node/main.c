@@ -354,6 +354,7 @@ static void make_server(bool new_replicas)
         .tasks = &quo_background_tasks,
         .store = node.store,
         .replica = node.identity.replica,
+        .build = QUO_BUILD,
         .map = node.map,
         .fixed_replicas = true,
         .new_replicas = new_replicas,

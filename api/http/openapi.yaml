@@ -2723,8 +2723,9 @@ paths:
       operationId: getCluster
       summary: Whether the cluster is healthy, and the state of each node
       description: |
-        The state as this proxy sees it, and as the nodes report it that answer in time. Later releases may
-        add members.
+        The state as this proxy sees it, and as the other proxies and the nodes that answer in time report it. The
+        proxy first tries a strong read, a sorted listing and a page of changes, which write nothing. Later releases
+        may add members.
       responses:
         '200':
           description: What is wrong, if anything is, and every node.
@@ -4558,6 +4559,8 @@ components:
           type: array
           description: What is wrong, worst first; 32 sentences at most.
           items: {type: string}
+        serves: {type: boolean, description: 'Whether requests are served in spite of the troubles, if there are any.'}
+        headline: {type: string, description: One short sentence that says so.}
         cluster: {type: string, pattern: '^[0-9a-f]{16}$', description: Its id.}
         epoch: {type: integer, description: Of the cluster map in force.}
         release: {type: string, description: Of this proxy.}
@@ -4600,6 +4603,9 @@ components:
         plan:
           description: The path of the plan that is under way; null if there is none.
           type: [string, 'null']
+        plan_stalled_seconds:
+          description: For how long the plan has made no progress; absent unless that is two minutes or more.
+          type: integer
         pairs_differing: {type: integer, description: 'Replicas of a partition that are not known to be equal, in pairs.'}
         converged_in_seconds: {type: [integer, 'null'], description: 'As `/v1/cluster/debt` has it.'}
         repair:
@@ -4622,6 +4628,31 @@ components:
             properties:
               name: {type: string}
               address: {type: string}
+        all_proxies:
+          type: array
+          description: Those of the map, and all others that have reported to the nodes in the last five seconds.
+          items:
+            description: Members that are not known, as for a silent proxy or an earlier release, are absent.
+            type: object
+            required: [name, state]
+            properties:
+              name: {type: string, description: 'Its name in the map, or else its address.'}
+              state: {type: string, enum: [up, silent]}
+              silent_seconds: {type: integer}
+              address: {type: string, description: 'The name of its machine, and its port for clients.'}
+              build: {type: string, description: Its release and commit.}
+              epoch: {type: integer, description: Of its cluster map.}
+              uptime_seconds: {type: integer}
+              answers_wrong: {type: integer}
+        namespaces:
+          type: array
+          items:
+            type: object
+            required: [name, bytes, bytes_max]
+            properties:
+              name: {type: string}
+              bytes: {type: integer, description: 'One copy of its data, before compression; 0 until the nodes have said.'}
+              bytes_max: {type: [integer, 'null'], description: 'Its quota, if it has one.'}
     NodeState:
       description: A null means unknown, for example because the node does not answer or has an earlier release.
       type: object
@@ -4653,6 +4684,9 @@ components:
         hints_waiting: {type: integer, description: 'Hints: writes that the node missed and that other nodes keep for it.'}
         hint_bytes_waiting: {type: integer}
         oldest_hint_seconds: {type: integer}
+        build: {type: string, description: Its release and commit; absent if unknown.}
+        epoch: {type: integer, description: Of its cluster map; absent if unknown.}
+        uptime_seconds: {type: integer, description: Absent if unknown.}
         remarks:
           type: array
           description: What else is worth knowing, for people; usually nothing.
@@ -4661,7 +4695,7 @@ components:
       type: object
       required: [proxies, only_this_proxy, namespaces, keys, keys_hidden]
       properties:
-        proxies: {type: integer, description: 'How many proxies were added up: this one, and others that have had requests.'}
+        proxies: {type: integer, description: 'How many proxies were added up: this one, and all that have reported lately.'}
         only_this_proxy: {type: boolean, description: 'No node of this release answered, so other proxies are missing.'}
         namespaces:
           type: array
@@ -4694,6 +4728,20 @@ components:
               cut: {type: boolean, description: It stands for all keys that begin with these 128 bytes.}
               requests: {type: number, description: 'Per second, estimated from samples.'}
         keys_hidden: {type: integer, description: Keys that are left out because the sender may not read them.}
+        history_step_seconds: {type: integer, description: The time between two points of `history`.}
+        history:
+          description: |
+            The traffic at all proxies over the last ten minutes, or since this proxy started, for each namespace that
+            had any. All lists have the same length, and end with the newest point.
+          type: array
+          items:
+            type: object
+            required: [name, requests, errors, mean_us]
+            properties:
+              name: {type: string}
+              requests: {type: array, items: {type: number}, description: Per second.}
+              errors: {type: array, items: {type: number}, description: '`overloaded` and `failed`, per second.'}
+              mean_us: {type: array, items: {type: integer}, description: 0 where no request was timed.}
     Debt:
       description: |
         If all numbers are zero, every record that the nodes know of is on all its replicas. Two replicas

@@ -1,4 +1,4 @@
-"""quorate status: shows the health of the cluster and of each node."""
+"""quorate status: shows the health of the cluster and of each process."""
 import argparse
 import contextlib
 import json
@@ -9,9 +9,10 @@ from client import Client, Failure, printable
 
 def register(subparsers) -> None:
     parser = subparsers.add_parser(
-        "status", help="show the health of the cluster and its nodes",
-        description="Says in one line whether the cluster is healthy, then lists problems and "
-                    "nodes. Exit status: 0 if it is healthy, 1 if not.")
+        "status", help="show the health of the cluster, its nodes and its proxies",
+        description="Tries a read, a listing and a page of changes, and says in one line whether "
+                    "the cluster is healthy. Then lists problems, nodes and proxies. Exit status: "
+                    "0 if it is healthy, 1 if not.")
     parser.add_argument("--json", action="store_true", help="print the proxy's answer")
     parser.set_defaults(run=run)
 
@@ -24,7 +25,8 @@ def run(client: Client, args: argparse.Namespace) -> int:
         print("\n".join(describe(cluster)))
         if cluster["plan"]:
             plan = client.get(cluster["plan"])
-            print(printable(plan["summary"]) if "summary" in plan else describe_plan(plan, True))
+            is_enough = "summary" in plan and "plan_stalled_seconds" not in cluster
+            print(printable(plan["summary"]) if is_enough else describe_plan(plan, True))
         with contextlib.suppress(Failure):  # the proxy may be too old, or no node may answer
             for one in client.get("/v1/cluster/snapshots?timeout=300ms")["snapshots"]:
                 print(printable(f"snapshot {one['id']} of {one['time']}, kept until "
@@ -38,11 +40,16 @@ def describe(cluster: Dict[str, Any]) -> List[str]:
         lines += [f"  {printable(trouble)}" for trouble in cluster["troubles"]]
     lines += ["", f"cluster {cluster['cluster']}   map {cluster['epoch']}"]
     rows = [describe_node(node) for node in cluster["nodes"]]
-    if any("zone" in node for node in cluster["nodes"]):
+    zones = any("zone" in node for node in cluster["nodes"])
+    if zones:
         rows = [[*row[:2], f"zone {printable(node.get('zone', '-'))}", *row[2:]]
                 for row, node in zip(rows, cluster["nodes"])]
+    # An older proxy sends none of the members that may be missing here.
+    for proxy in cluster.get("all_proxies", []):
+        name, address = printable(proxy["name"]), printable(proxy.get("address", ""))
+        rows.append([name if address != name else "proxy", address, *[""] * zones,
+                     *describe_process(proxy), "", "", ""])
     lines += table(rows)
-    # An older proxy sends neither of these members.
     return lines + [printable(text)
                     for text in (cluster.get("repair"), cluster.get("promises")) if text]
 
@@ -67,12 +74,19 @@ def describe_plan(plan: Dict[str, Any], since: bool = False, is_stuck: bool = Tr
     return printable(text)
 
 
+def describe_process(process: Dict[str, Any]) -> List[str]:
+    """Returns the state, release and map of a node or proxy, as far as they are known."""
+    seconds = process.get("silent_seconds", process.get("uptime_seconds"))
+    state = printable(process["state"])
+    if seconds is not None:
+        state = f"{'slow, up' if state == 'slow' else state} for {duration(seconds)}"
+    return [state, printable(process.get("build", "")),
+            f"map {process['epoch']}" if "epoch" in process else ""]
+
+
 def describe_node(node: Dict[str, Any]) -> List[str]:
-    state = node["state"]
-    if state == "silent":
-        state += f" for {duration(node['silent_seconds'])}"
-    remarks = ", ".join(node.get("remarks", []))  # an older proxy sends none
-    return [printable(node["name"]), printable(node["address"]), state,
+    remarks = ", ".join(node.get("remarks", []))
+    return [printable(node["name"]), printable(node["address"]), *describe_process(node),
             f"{node['partitions']} partitions", disk(node), printable(remarks)]
 
 
@@ -100,5 +114,5 @@ def size(count: float) -> str:
 
 def table(rows: List[List[str]]) -> List[str]:
     widths = [max(len(row[column]) for row in rows) for column in range(len(rows[0]))]
-    return ["  ".join(text.ljust(width) for text, width in zip(row, widths)).rstrip()
+    return ["  ".join(text.ljust(width) for text, width in zip(row, widths) if width).rstrip()
             for row in rows]

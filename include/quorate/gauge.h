@@ -17,8 +17,18 @@ enum quo_gauge {
     QUO_GAUGE_OLDEST_PEER,
     QUO_GAUGE_BEHIND,         /* partitions that may still lack writes it missed while away */
     QUO_GAUGE_SLOW_COMMIT_MS, /* how long commits take while its disk is slow; otherwise 0 */
+    QUO_GAUGE_UPTIME_S,       /* for how long it has served */
+    /* The nodes that it shares a partition with and has not reached for some seconds, and the
+     * replica id of the first. */
+    QUO_GAUGE_UNREACHED,
+    QUO_GAUGE_UNREACHED_FIRST,
+    QUO_GAUGE_COPIED,  /* a count that grows while it copies records or builds hash trees */
+    QUO_GAUGE_DAMAGED, /* the ranges of keys that it has lost to damaged blocks, and still lacks */
+    QUO_GAUGE_BUILD,   /* its release and commit, eight characters in each gauge, padded with 0 */
+    QUO_GAUGE_BUILD_LAST = QUO_GAUGE_BUILD + 3,
     QUO_GAUGE_COUNT,
 };
+#define QUO_GAUGE_BUILD_MAX 32u
 #define QUO_GAUGE_UNKNOWN UINT64_MAX
 
 #endif

@@ -184,6 +184,8 @@ static bool build_http(struct worker *worker)
         .loop = worker->loop,
         .service = worker->service,
         .nodes = worker->nodes,
+        .proxies = worker->proxies,
+        .sharing = worker == workers ? &keeper.sharing : NULL,
         .map = worker->map,
         .snapshot = &worker->snapshot,
         .updates = &worker->updates,

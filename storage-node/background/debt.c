@@ -3,6 +3,9 @@
 #include "quorate/gauge.h"
 #include "storage-node/background/internal.h"
 
+/* A link that is down for less than this may just be waiting for its next attempt. */
+#define UNREACHED_US 5000000u
+
 static uint32_t trees_not_ready(const struct quo_server *server)
 {
     uint32_t count = 0;
@@ -101,11 +104,40 @@ static void handle_debt(struct quo_server *server, uint64_t peer, uint64_t id,
     quo_send_debts(server->transport, peer, id, &answer);
 }
 
+static bool shares_partition(const struct quo_server *server, uint64_t replica)
+{
+    for (uint32_t i = 0; i < server->partition_count; i++) {
+        const struct quo_entry *entry = &server->partitions[i].entry;
+        if (quo_entry_votes(entry, replica) && quo_entry_has(entry, server->replica))
+            return true;
+    }
+    return false;
+}
+
+static void measure_links(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUNT])
+{
+    const struct quo_exchanges *exchanges = server->background->exchanges;
+    const uint64_t now_us = quo_mono_us(server->env);
+
+    ret[QUO_GAUGE_UNREACHED] = ret[QUO_GAUGE_UNREACHED_FIRST] = 0;
+    ret[QUO_GAUGE_UPTIME_S] =
+        exchanges != NULL ? (now_us - exchanges->started_us) / 1000000 : QUO_GAUGE_UNKNOWN;
+    for (uint32_t i = exchanges != NULL ? exchanges->peer_count : 0; i-- > 0;) {
+        const struct quo_exchange_peer *peer = &exchanges->peers[i];
+        if (peer->up || peer->replica == server->replica || now_us < peer->down_us + UNREACHED_US ||
+            !shares_partition(server, peer->replica))
+            continue;
+        ret[QUO_GAUGE_UNREACHED]++;
+        ret[QUO_GAUGE_UNREACHED_FIRST] = peer->replica;
+    }
+}
+
 static void measure(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUNT])
 {
     const struct quo_store_ops *store = server->store->ops;
     struct quo_server_voting voting;
     struct quo_store_space space;
+    uint8_t build[QUO_GAUGE_BUILD_MAX] = {0};
 
     memset(&space, 0xff, sizeof space); /* sets all members to QUO_GAUGE_UNKNOWN */
     if (store->space != NULL)
@@ -120,6 +152,16 @@ static void measure(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUN
     ret[QUO_GAUGE_OLDEST_PEER] = quo_server_oldest_peer(server);
     ret[QUO_GAUGE_BEHIND] = quo_server_behind(server);
     ret[QUO_GAUGE_SLOW_COMMIT_MS] = quo_server_slow_commit_ms(server);
+    ret[QUO_GAUGE_COPIED] =
+        server->stats.mends_pushed + server->stats.mends_pulled + server->stats.trees_rebuilt;
+    ret[QUO_GAUGE_DAMAGED] = 0;
+    for (const struct quo_lost *hole = server->holes; hole != NULL; hole = hole->next)
+        ret[QUO_GAUGE_DAMAGED]++;
+    measure_links(server, ret);
+    if (server->build != NULL)
+        memcpy(build, server->build, QUO_MIN(strlen(server->build), sizeof build));
+    for (size_t i = 0; i < sizeof build / 8; i++)
+        ret[QUO_GAUGE_BUILD + i] = quo_get_u64(build + 8 * i);
 }
 
 static void handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id,

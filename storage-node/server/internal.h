@@ -221,6 +221,7 @@ struct quo_server {
     struct quo_transport *mesh; /* NULL: there is none */
     struct quo_store *store;
     uint64_t replica;
+    const char *build; /* or NULL */
     bool fixed_replicas;
     bool may_take_replicas; /* at start, from the map */
     bool took_replicas;     /* and it had some to take */

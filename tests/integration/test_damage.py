@@ -77,6 +77,8 @@ class Damage(ClusterTest):
         self.assertIn("event=storage.damaged", node.log())
         self.assertIn(".sst at byte", node.log())
         self.assertEqual(self.metric(node, "quorate_node_damaged_blocks_total"), 1)
+        self.assertIn("node-1 has lost keys to a damaged block",
+                      str(self.client.request("GET", "/v1/cluster").json["troubles"]))
 
         # What is newer than all that was lost needs nobody else.
         self.keys[lost[0]] = b"written again"

@@ -10,6 +10,7 @@ import unittest
 from client import new_key
 from cluster import ROOT, Cluster, wait_until
 from own_network import INSIDE, run_inside
+from test_status import await_trouble
 
 MIB = 1 << 20
 # All three nodes keep their data on this disk.
@@ -71,6 +72,7 @@ class Inside(unittest.TestCase):
         with Cluster(node_settings=SETTINGS) as self.cluster:
             self.client = self.cluster.client()
             self.fill_disk()
+            await_trouble(self.cluster, "refuses writes: its disk is full", serves=False)
             self.delete_all_kinds()
             self.assertEqual(self.client.put("more", b"1").slug, "storage-full")
             self.assertIn("disk_reserve_bytes", self.cluster.nodes[0].log())

@@ -20,6 +20,13 @@ struct equality_work {
     uint32_t timeout_ms;
 };
 
+/* What a request for the status has gathered so far. */
+struct status_work {
+    struct quo_traffic_sum traffic;
+    bool has_all_reports;
+    struct quo_trial_result trial;
+};
+
 /* Status and repair backlog */
 
 /* A node is up if any loop reaches it. */
@@ -43,6 +50,7 @@ static void look_at(const struct quo_http *http, uint32_t index, struct quo_node
         ret->silent_s =
             quo_sights_silent_s(&http->options.shared->sights, index, http->began_us, now_us);
     }
+    ret->epoch = http->options.shared->monitor.node_epochs[index];
     ret->knows_clock = quo_node_clocks_ahead(http->options.sources->clocks, index,
                                              quo_wall_ms(http->env), now_us, &ret->ahead_ms);
     for (int gauge = 0; gauge < QUO_GAUGE_COUNT; gauge++)
@@ -62,9 +70,32 @@ static void count_partitions(const struct quo_http *http, struct quo_overview *r
     }
 }
 
+/* A proxy connects to those that its map listed at its start, whatever later maps say. */
+static void look_at_proxy(const struct quo_http *http, uint32_t index, struct quo_listed_proxy *ret)
+{
+    const struct quo_monitor *monitor = &http->options.shared->monitor;
+    const struct quo_map *newest = &(*http->options.snapshot)->map;
+    const char *name = http->options.map->proxies[index].name;
+    const uint64_t now_us = quo_mono_us(http->env), seen_us = monitor->proxy_seen_us[index];
+
+    ret->has_left = true;
+    for (uint32_t i = 0; i < newest->proxy_count; i++)
+        ret->has_left &= strcmp(newest->proxies[i].name, name) != 0;
+    if (ret->has_left || strcmp(name, http->options.sources->name) == 0)
+        return;
+    ret->has_reported = monitor->has_reported[index];
+    ret->is_silent = !quo_peers_up(http->options.proxies, index) &&
+                     (seen_us != 0 || now_us >= http->began_us + QUO_HTTP_CONNECT_US);
+    ret->silent_s = (now_us - QUO_MIN(now_us, QUO_MAX(seen_us, http->began_us))) / 1000000;
+}
+
 /* Fills in what this proxy knows without asking any node, which is all but the repair backlog. */
 static void view_cluster(const struct quo_http *http, struct quo_overview *ret)
 {
+    const struct quo_http_shared *shared = http->options.shared;
+    const struct quo_map *map = http->options.map;
+    const uint64_t progress_us = shared->monitor.progress_us, now_us = quo_mono_us(http->env);
+
     *ret = (struct quo_overview){.build = http->options.sources->build,
                                  .map = http->options.map,
                                  .refusing = (uint32_t)quo_http_map_refused(http->options.sources),
@@ -77,9 +108,16 @@ static void view_cluster(const struct quo_http *http, struct quo_overview *ret)
                         quo_counted(&http->options.shared->sights.seen_us[i]) == 0;
     }
     count_partitions(http, ret);
+    for (uint32_t i = 0; i < map->proxy_count; i++)
+        look_at_proxy(http, i, &ret->listed[i]);
+    for (uint32_t i = 0; i < map->namespace_count; i++)
+        ret->bytes[i] = quo_usages_bytes(&shared->usages, map, &map->namespaces[i]);
+    ret->due_epoch = shared->monitor.due_epoch;
+    ret->stalled_s =
+        progress_us != 0 && now_us > progress_us ? (now_us - progress_us) / 1000000 : 0;
 }
 
-static void render_overview(struct quo_http *http, const struct quo_traffic_sum *traffic,
+static void render_overview(struct quo_http *http, const struct status_work *work,
                             const struct quo_node_debt *debts, uint32_t count,
                             struct quo_text *text)
 {
@@ -92,7 +130,9 @@ static void render_overview(struct quo_http *http, const struct quo_traffic_sum 
     overview.is_elsewhere = quo_state_is_elsewhere(state);
     if (state->service != NULL)
         state->ops->describe_trouble(state, &overview.state_trouble);
-    overview.traffic = traffic;
+    overview.traffic = &work->traffic;
+    overview.has_all_reports = work->has_all_reports;
+    overview.trial = work->trial;
     overview.debts = debts;
     overview.debt_count = count;
     quo_overview_render(&overview, text);
@@ -128,6 +168,15 @@ static void ask_debts(struct quo_http_exchange *exchange, uint32_t timeout_ms)
                             &begun);
 }
 
+/* Returns the time for the next of so many remaining steps. */
+static uint32_t share_time(const struct quo_http_exchange *exchange, uint32_t steps)
+{
+    const uint32_t timeout_ms = exchange->operation.ask.timeout_ms;
+    const uint64_t spent_ms = (quo_mono_us(exchange->http->env) - exchange->started_us) / 1000;
+
+    return QUO_MAX((timeout_ms - (uint32_t)QUO_MIN(spent_ms, timeout_ms)) / steps, timeout_ms / 6);
+}
+
 /* The gauges are fetched afresh, because cached ones may predate a restart. An operator who is told
  * that all is well could restart the next node before the last one has caught up. */
 static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
@@ -135,21 +184,36 @@ static void on_gauges(void *context, const struct quo_survey_answer *answers, ui
     struct quo_http_exchange *exchange = context;
 
     quo_node_gauges_hear(&exchange->http->options.shared->gauges, answers, count);
-    ask_debts(exchange, exchange->operation.ask.timeout_ms / 3);
+    ask_debts(exchange, share_time(exchange, 1));
 }
 
 static void on_reports(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
+    struct status_work *work = exchange->work;
+    struct quo_traffic_sum *sum = quo_http_traffic_sum(exchange->http, answers, count);
     struct quo_begun begun = {0};
     enum quo_status status = QUO_NO_MEMORY;
 
-    exchange->work = quo_http_traffic_sum(exchange->http, answers, count);
-    if (exchange->work != NULL)
-        status = quo_gauges_ask(exchange->http->options.service, NULL, 0,
-                                exchange->operation.ask.timeout_ms / 3, on_gauges, exchange,
-                                &begun.ticket);
+    work->has_all_reports = count > 0;
+    for (uint32_t i = 0; i < count; i++)
+        work->has_all_reports &= answers[i].is_there;
+    if (sum != NULL) {
+        work->traffic = *sum;
+        status = quo_gauges_ask(exchange->http->options.service, NULL, 0, share_time(exchange, 2),
+                                on_gauges, exchange, &begun.ticket);
+    }
+    free(sum);
     quo_http_exchange_begun(exchange, status, &begun);
+}
+
+static void on_tried(void *context, const struct quo_trial_result *result)
+{
+    struct quo_http_exchange *exchange = context;
+    struct status_work *work = exchange->work;
+
+    work->trial = *result;
+    quo_http_traffic_ask(exchange, share_time(exchange, 3), on_reports);
 }
 
 /* Equality */
@@ -230,13 +294,20 @@ static void begin_cluster(struct quo_http_exchange *exchange)
 {
     const struct quo_http *http = exchange->http;
     const uint32_t timeout_ms = http->parsed.ask.timeout_ms;
+    struct quo_begun begun = {0};
+    enum quo_status status = QUO_NO_MEMORY;
 
     exchange->operation = quo_operation_of(&http->parsed);
     quo_http_exchange_wait(exchange);
-    if (http->parsed.route == QUO_ROUTE_DEBT)
+    if (http->parsed.route == QUO_ROUTE_DEBT) {
         ask_debts(exchange, timeout_ms);
-    else
-        quo_http_traffic_ask(exchange, timeout_ms / 3, on_reports);
+        return;
+    }
+    exchange->work = calloc(1, sizeof(struct status_work));
+    if (exchange->work != NULL)
+        status =
+            quo_trial_begin(http->options.service, timeout_ms / 2, on_tried, exchange, &begun.job);
+    quo_http_exchange_begun(exchange, status, &begun);
 }
 
 static void show_map(struct quo_http_exchange *exchange)

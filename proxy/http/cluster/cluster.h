@@ -116,6 +116,7 @@ struct quo_node_view {
     uint64_t silent_s;   /* For how long it has been unreachable. */
     uint32_t latency_us; /* The time that its answers take; 0 if unknown. */
     uint32_t partitions; /* The partitions of which it has a replica. */
+    uint32_t epoch;      /* Its map; 0 if unknown. */
     bool knows_clock;
     int64_t ahead_ms; /* How far its clock is ahead of ours. */
     uint64_t gauges[QUO_GAUGE_COUNT];
@@ -128,6 +129,14 @@ static inline uint64_t quo_node_slow_commit_ms(const struct quo_node_view *node)
 
     return ms != QUO_GAUGE_UNKNOWN ? ms : 0;
 }
+
+/* A proxy that the map lists. If all is zero, it is this one or is up. */
+struct quo_listed_proxy {
+    bool is_silent;
+    bool has_reported; /* It is of a release that always leaves reports with the nodes. */
+    bool has_left;     /* The newest map no longer lists it. */
+    uint64_t silent_s;
+};
 
 struct quo_overview {
     const char *build; /* The proxy's release and commit. */
@@ -143,13 +152,25 @@ struct quo_overview {
     bool is_elsewhere; /* Other proxies keep that state in a service that this one does not use. */
     struct quo_state_trouble state_trouble;
     struct quo_promises promises;
-    const struct quo_traffic_sum *traffic; /* The recent requests at all proxies. */
+    const struct quo_traffic_sum *traffic; /* The reports of all proxies, this one's first. */
+    bool has_all_reports;                  /* All nodes that were asked for them have answered. */
+    struct quo_listed_proxy listed[QUO_PROXIES_MAX]; /* By index in the map. */
+    struct quo_trial_result trial;                   /* What this proxy has just tried. */
+    uint32_t due_epoch;                              /* Every process should have this map. */
+    uint64_t stalled_s; /* For how long the plan, if there is one, has made no progress. */
+    uint64_t bytes[QUO_NAMESPACES_MAX]; /* The space of each namespace, by index in the map. */
 };
 
 /* Returns whether the map has a node at this index; removed nodes leave their places empty. */
 static inline bool quo_overview_has(const struct quo_overview *overview, uint32_t node)
 {
     return overview->map->nodes[node].port != 0;
+}
+
+/* A single step of a plan does not take this long without any copying. */
+static inline bool quo_overview_is_stalled(const struct quo_overview *overview)
+{
+    return overview->map->plan.id != 0 && overview->stalled_s >= 120;
 }
 
 static inline uint64_t quo_trouble_seconds(const struct quo_state_trouble *trouble)
@@ -160,11 +181,7 @@ static inline uint64_t quo_trouble_seconds(const struct quo_state_trouble *troub
 /* Returns the worst effect that losing one zone would have now, on top of the unreachable nodes. */
 struct quo_zone_loss quo_overview_weigh_zones(const struct quo_overview *overview);
 
-/* Describes the cluster's problems, worst first, one in each of at most `max` texts. Returns the
- * number of problems, which may be higher. */
-#define QUO_TROUBLE_MAX 512u
-size_t quo_overview_troubles(const struct quo_overview *overview, char (*ret)[QUO_TROUBLE_MAX],
-                             size_t max);
+#define QUO_TROUBLE_MAX 512u /* The bytes that describe one trouble. */
 
 /* Appends sentences, each followed by a space, about what replicas still lack, if anything.
  * `differing` counts pairs of replicas. `seconds` is the time until all are equal, or NULL if

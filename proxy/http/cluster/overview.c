@@ -4,8 +4,7 @@
 
 #include "api/map/spread.h"
 #include "api/map/zone_loss.h"
-#include "proxy/http/cluster/cluster.h"
-#include "proxy/http/common/write_json.h"
+#include "proxy/http/cluster/troubles.h"
 #include "proxy/text/amount.h"
 #include "quorate/own_namespace.h"
 
@@ -46,15 +45,41 @@ static void put_measures(struct quo_json_writer *w, const struct quo_node_view *
     put_gauge(w, "partitions_not_voting", node->gauges[QUO_GAUGE_NOT_VOTING]);
 }
 
-/* Writes remarks on whatever is unusual about the node. */
-static void put_remarks(struct quo_json_writer *w, const struct quo_node_view *node, uint64_t hints)
+static void put_process(struct quo_json_writer *w, const struct quo_node_view *node)
 {
+    uint8_t build[QUO_GAUGE_BUILD_MAX + 1] = {0};
+
+    for (size_t i = 0; i < QUO_GAUGE_BUILD_MAX / 8; i++)
+        quo_put_u64(build + 8 * i, node->gauges[QUO_GAUGE_BUILD + i]);
+    if (node->gauges[QUO_GAUGE_BUILD] != QUO_GAUGE_UNKNOWN && build[0] != 0)
+        quo_json_any(w, "build", quo_slice_of((const char *)build));
+    if (node->epoch != 0 && node->state != QUO_NODE_SILENT)
+        quo_json_number(w, "epoch", node->epoch);
+    if (node->gauges[QUO_GAUGE_UPTIME_S] != QUO_GAUGE_UNKNOWN)
+        quo_json_number(w, "uptime_seconds", node->gauges[QUO_GAUGE_UPTIME_S]);
+}
+
+/* Writes remarks on whatever is unusual about the node. */
+static void put_remarks(struct quo_json_writer *w, const struct quo_overview *overview,
+                        uint32_t index, uint64_t hints)
+{
+    const struct quo_node_view *node = &overview->nodes[index];
+    const char *unreached = quo_overview_unreached(overview, index);
+    const uint64_t damaged = node->gauges[QUO_GAUGE_DAMAGED];
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
     const long long ahead_ms = node->knows_clock ? llabs(node->ahead_ms) : 0;
 
     quo_json_list(w, "remarks");
     if (quo_node_slow_commit_ms(node) > 0)
         quo_json_string(w, NULL, "slow disk");
+    if (node->gauges[QUO_GAUGE_TAKES_WRITES] == 0 && node->state != QUO_NODE_SILENT)
+        quo_json_string(w, NULL, "refuses writes");
+    if (damaged != 0 && damaged != QUO_GAUGE_UNKNOWN)
+        quo_json_string(w, NULL, "damaged block");
+    if (unreached != NULL)
+        quo_json_format(w, NULL, "cannot reach %s", unreached);
+    if (node->epoch != 0 && node->epoch < overview->due_epoch)
+        quo_json_string(w, NULL, "old map");
     if (hints > 0)
         quo_json_format(w, NULL, "%" PRIu64 " write%s behind", hints, quo_plural_ending(hints));
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
@@ -90,7 +115,8 @@ static void put_node(struct quo_json_writer *w, const struct quo_overview *overv
     quo_json_number(w, "hints_waiting", hints.count);
     quo_json_number(w, "hint_bytes_waiting", hints.bytes);
     quo_json_number(w, "oldest_hint_seconds", hints.age_s);
-    put_remarks(w, node, hints.count);
+    put_process(w, node);
+    put_remarks(w, overview, index, hints.count);
     quo_json_end(w);
 }
 
@@ -116,10 +142,23 @@ static void put_proxies(struct quo_json_writer *w, const struct quo_map *map)
     quo_json_end(w);
 }
 
+/* Returns the name of a namespace whose requests wait long for their turn, or NULL. */
+static const char *find_waiting(const struct quo_traffic_sum *sum)
+{
+    for (uint32_t i = 0; i < sum->namespace_count; i++) {
+        if (quo_traffic_delayed_percent(&sum->namespaces[i]) > 0)
+            return sum->namespaces[i].ns->name;
+    }
+    return NULL;
+}
+
 /* Writes the one line that an operator wants to read first. */
 static void put_summary(struct quo_json_writer *w, const struct quo_overview *overview,
-                        char (*troubles)[QUO_TROUBLE_MAX], size_t count)
+                        const struct quo_troubles *found)
 {
+    char(*troubles)[QUO_TROUBLE_MAX] = found->ret;
+    const size_t count = found->count;
+    const char *waiting = find_waiting(overview->traffic);
     char line[QUO_TROUBLE_MAX + 96];
     const char *slow = NULL;
     uint32_t nodes = 0;
@@ -148,6 +187,11 @@ static void put_summary(struct quo_json_writer *w, const struct quo_overview *ov
                  "%" PRIu32 " nodes are up, and every key has its quorum, but %s answers slowly. "
                  "Look at its load, its disk and its network.",
                  nodes, slow);
+    else if (waiting != NULL)
+        snprintf(line, sizeof line,
+                 "Requests are served, but some for namespace %s wait long, though it sends "
+                 "little. " QUO_STARVED_ADVICE,
+                 waiting);
     else if (nodes == 1)
         snprintf(line, sizeof line, "All is well: the only node is up.");
     else
@@ -160,13 +204,22 @@ static void put_summary(struct quo_json_writer *w, const struct quo_overview *ov
 static void put_troubles(struct quo_json_writer *w, const struct quo_overview *overview)
 {
     char troubles[TROUBLES_SHOWN_MAX][QUO_TROUBLE_MAX];
-    const size_t count = quo_overview_troubles(overview, troubles, TROUBLES_SHOWN_MAX);
+    struct quo_troubles found = {.ret = troubles, .max = TROUBLES_SHOWN_MAX};
 
-    put_summary(w, overview, troubles, count);
+    quo_troubles_find(&found, overview);
+    put_summary(w, overview, &found);
     quo_json_list(w, "troubles");
-    for (size_t i = 0; i < QUO_MIN(count, TROUBLES_SHOWN_MAX); i++)
+    for (size_t i = 0; i < QUO_MIN(found.count, TROUBLES_SHOWN_MAX); i++)
         quo_json_string(w, NULL, troubles[i]);
     quo_json_end(w);
+    quo_json_bool(w, "serves", !found.fails);
+    if (found.count == 0)
+        quo_json_string(w, "headline", "Requests are served, and all is well.");
+    else
+        quo_json_format(w, "headline", "%s there %s %zu problem%s.",
+                        found.fails ? "Some requests fail, and" : "Requests are served, but",
+                        found.count == 1 ? "is" : "are", found.count,
+                        quo_plural_ending(found.count));
 }
 
 static void put_repair(struct quo_json_writer *w, const struct quo_overview *overview)
@@ -237,6 +290,22 @@ static void put_shortage(struct quo_json_writer *w, const struct quo_overview *o
     quo_json_end(w);
 }
 
+static void put_namespaces(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    quo_json_list(w, "namespaces");
+    for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
+        const struct quo_namespace *ns = &overview->map->namespaces[i];
+        if (quo_namespace_is_hidden(ns))
+            continue;
+        quo_json_object(w, NULL);
+        quo_json_string(w, "name", ns->name);
+        quo_json_number(w, "bytes", overview->bytes[i]);
+        put_gauge(w, "bytes_max", ns->bytes_max != 0 ? ns->bytes_max : QUO_GAUGE_UNKNOWN);
+        quo_json_end(w);
+    }
+    quo_json_end(w);
+}
+
 /* Writes how well replicas are spread over zones, if there are zones. */
 static void put_zones(struct quo_json_writer *w, const struct quo_overview *overview)
 {
@@ -265,6 +334,8 @@ void quo_overview_render(const struct quo_overview *overview, struct quo_text *t
     quo_json_string(w, "build", overview->build);
     put_state(w, overview);
     put_plan(w, map);
+    if (quo_overview_is_stalled(overview))
+        quo_json_number(w, "plan_stalled_seconds", overview->stalled_s);
     quo_json_number(w, "replicas", map->replicas);
     quo_json_number(w, "partitions", map->partition_count);
     quo_json_number(w, "partitions_without_quorum", overview->shortage.partitions);
@@ -274,5 +345,7 @@ void quo_overview_render(const struct quo_overview *overview, struct quo_text *t
     put_promises(w, overview);
     put_nodes(w, overview);
     put_proxies(w, map);
+    quo_overview_put_all_proxies(w, overview);
+    put_namespaces(w, overview);
     quo_json_finish(w, "\n");
 }

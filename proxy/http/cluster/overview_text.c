@@ -5,22 +5,16 @@
 #include <stdlib.h>
 
 #include "api/map/spread.h"
-#include "proxy/http/cluster/cluster.h"
+#include "proxy/http/cluster/troubles.h"
 #include "proxy/text/amount.h"
 #include "quorate/base.h"
 
 /* With less of a disk left, the operator has to act soon. */
 #define FREE_PERCENT_MIN 5u
 #define NAMES_MAX 100u /* The bytes for the names of nodes in one sentence. */
-#define NEXT_MAX (QUO_NAME_MAX + 100u)
+#define NEXT_MAX (QUO_NAME_MAX + 112u)
 
-struct troubles {
-    char (*ret)[QUO_TROUBLE_MAX];
-    size_t max, count;
-};
-
-__attribute__((format(printf, 2, 3))) static void add(struct troubles *troubles, const char *format,
-                                                      ...)
+void quo_troubles_add(struct quo_troubles *troubles, const char *format, ...)
 {
     if (troubles->count < troubles->max) {
         va_list arguments;
@@ -57,37 +51,49 @@ static bool is_nearly_full(const struct quo_node_view *node)
     return size != QUO_GAUGE_UNKNOWN && size > 0 && left / FREE_PERCENT_MIN < size / 100;
 }
 
-static void add_disk(struct troubles *troubles, const struct quo_node_view *node, const char *name)
+static void add_disk(struct quo_troubles *troubles, const struct quo_node_view *node,
+                     const char *name)
 {
     if (node->gauges[QUO_GAUGE_TAKES_WRITES] == 0)
-        add(troubles, "%s refuses writes: its disk is full or broken. Its log says which.", name);
+        quo_troubles_add(
+            troubles, "%s refuses writes: its disk is full or broken. Its log says which.", name);
     else if (quo_node_slow_commit_ms(node) > 0)
-        add(troubles,
-            "The disk of %s is slow: a commit takes %" PRIu64
-            " ms. Stop no other node until it is fixed.",
-            name, quo_node_slow_commit_ms(node));
+        quo_troubles_add(troubles,
+                         "The disk of %s is slow: a commit takes %" PRIu64
+                         " ms. Stop no other node until it is fixed.",
+                         name, quo_node_slow_commit_ms(node));
     else if (is_nearly_full(node))
-        add(troubles, "The disk of %s is nearly full: less than %u %% is free.", name,
-            FREE_PERCENT_MIN);
+        quo_troubles_add(troubles, "The disk of %s is nearly full: less than %u %% is free.", name,
+                         FREE_PERCENT_MIN);
 }
 
-static void add_node(struct troubles *troubles, const struct quo_node_view *node, const char *name)
+static void add_node(struct quo_troubles *troubles, const struct quo_node_view *node,
+                     const char *name)
 {
     const uint64_t not_voting = node->gauges[QUO_GAUGE_NOT_VOTING];
     char text[QUO_AMOUNT_TEXT_MAX];
 
     if (node->state == QUO_NODE_SILENT) {
-        add(troubles, "%s has been silent for %s.", name, quo_duration_text(node->silent_s, text));
+        quo_troubles_add(troubles, "%s has been silent for %s.", name,
+                         quo_duration_text(node->silent_s, text));
         return;
     }
     add_disk(troubles, node, name);
+    if (node->gauges[QUO_GAUGE_DAMAGED] != 0 &&
+        node->gauges[QUO_GAUGE_DAMAGED] != QUO_GAUGE_UNKNOWN)
+        quo_troubles_add(
+            troubles,
+            "%s has lost keys to a damaged block. Stop no other node until it has them again; "
+            "see storage.damaged in its log.",
+            name);
     if (node->knows_clock && llabs(node->ahead_ms) > QUO_SKEW_MAX_MS)
-        add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.", name,
-            quo_duration_text((uint64_t)llabs(node->ahead_ms) / 1000, text),
-            node->ahead_ms > 0 ? "ahead of" : "behind");
+        quo_troubles_add(troubles, "The clock of %s is %s %s this proxy's. Correct the wrong one.",
+                         name, quo_duration_text((uint64_t)llabs(node->ahead_ms) / 1000, text),
+                         node->ahead_ms > 0 ? "ahead of" : "behind");
     if (not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN)
-        add(troubles, "%s is catching up, and does not vote yet in %" PRIu64 " partitions.", name,
-            not_voting);
+        quo_troubles_add(troubles,
+                         "%s is catching up, and does not vote yet in %" PRIu64 " partitions.",
+                         name, not_voting);
 }
 
 static bool is_silent(const struct quo_overview *overview, uint32_t node)
@@ -131,17 +137,55 @@ static void describe_next_loss(const struct quo_overview *overview, char out[NEX
                  next.zone, next.without_quorum, overview->map->partition_count);
 }
 
+/* Returns whether the cluster would accept a plan now. */
+static bool takes_plans(const struct quo_overview *overview)
+{
+    return overview->map->plan.id == 0 && overview->shortage.partitions == 0 &&
+           overview->state_trouble.us == 0 && !overview->is_elsewhere && overview->refusing == 0;
+}
+
+/* Some changes need every node's consent. */
+static bool takes_any_plan(const struct quo_overview *overview)
+{
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        if (quo_overview_has(overview, i) && is_silent(overview, i))
+            return false;
+    }
+    return takes_plans(overview);
+}
+
+/* Names the command that gives up the zone of node `first`, if one would be accepted now. */
+static void advise_on_zone(const struct quo_overview *overview, uint32_t first, char out[NEXT_MAX])
+{
+    static const char gone[] = "; if they are gone for good: quorate";
+    const struct quo_map *map = overview->map;
+    const uint8_t majority = (uint8_t)(map->replicas / 2 + 1);
+    uint32_t staying = 0;
+
+    for (uint32_t i = 0; i < map->node_count; i++)
+        staying += quo_overview_has(overview, i) && !map->nodes[i].leaving &&
+                   !quo_same_zone(&map->nodes[first], &map->nodes[i]);
+    out[0] = '\0';
+    if (map->plan.id == 0 && overview->shortage.below[map->replicas][majority] > 0)
+        snprintf(out, NEXT_MAX, "%s recover NEW=HOST:PORT, naming a new node for each", gone);
+    else if (takes_plans(overview) && staying >= map->replicas)
+        snprintf(out, NEXT_MAX, "%s remove --zone %s", gone, map->nodes[first].zone);
+    else if (takes_plans(overview))
+        snprintf(out, NEXT_MAX, "%s replace %s NEW=HOST:PORT", gone, map->nodes[first].name);
+}
+
 /* Reports all nodes of a zone together; `first` is the index of its first node. */
-static void add_lost_zone(struct troubles *troubles, const struct quo_overview *overview,
+static void add_lost_zone(struct quo_troubles *troubles, const struct quo_overview *overview,
                           uint32_t first)
 {
     const struct quo_map *map = overview->map;
     const char *zone = map->nodes[first].zone;
     uint64_t silent_s = UINT64_MAX;
-    char names[NAMES_MAX] = "", next[NEXT_MAX], text[QUO_AMOUNT_TEXT_MAX];
+    char names[NAMES_MAX] = "", next[NEXT_MAX], advice[NEXT_MAX], text[QUO_AMOUNT_TEXT_MAX];
     size_t len = 0;
 
     describe_next_loss(overview, next);
+    advise_on_zone(overview, first, advice);
     for (uint32_t i = first; i < map->node_count; i++) {
         if (!quo_overview_has(overview, i) || !quo_same_zone(&map->nodes[first], &map->nodes[i]))
             continue;
@@ -150,11 +194,9 @@ static void add_lost_zone(struct troubles *troubles, const struct quo_overview *
             len += (size_t)snprintf(names + len, sizeof names - len, "%s%s", len > 0 ? ", " : "",
                                     map->nodes[i].name);
     }
-    add(troubles,
-        "Zone %s has been silent for %s: %s%s.%s Start its nodes; if they are gone for good: "
-        "quorate remove --zone %s.",
-        zone, quo_duration_text(silent_s, text), names, len < sizeof names ? "" : "...", next,
-        zone);
+    quo_troubles_add(troubles, "Zone %s has been silent for %s: %s%s.%s Start its nodes%s.", zone,
+                     quo_duration_text(silent_s, text), names, len < sizeof names ? "" : "...",
+                     next, advice);
 }
 
 static bool is_first_of_zone(const struct quo_overview *overview, uint32_t node)
@@ -167,7 +209,7 @@ static bool is_first_of_zone(const struct quo_overview *overview, uint32_t node)
     return first == node;
 }
 
-static void add_nodes(struct troubles *troubles, const struct quo_overview *overview)
+static void add_nodes(struct quo_troubles *troubles, const struct quo_overview *overview)
 {
     for (uint32_t i = 0; i < overview->map->node_count; i++) {
         if (!quo_overview_has(overview, i))
@@ -179,17 +221,17 @@ static void add_nodes(struct troubles *troubles, const struct quo_overview *over
     }
 }
 
-static void add_shortage(struct troubles *troubles, const struct quo_overview *overview)
+static void add_shortage(struct quo_troubles *troubles, const struct quo_overview *overview)
 {
     char whose[QUO_SHORTAGE_TEXT_MAX];
 
     quo_shortage_text(overview->map, &overview->shortage, true, whose);
-    add(troubles, "%u of %u partitions lack a quorum%s: strong requests %s.",
-        overview->shortage.partitions, overview->map->partition_count, whose,
-        whose[0] == '\0' ? "fail there" : "for these keys fail");
+    QUO_TROUBLE_FAILS(troubles, "%u of %u partitions lack a quorum%s: strong requests %s.",
+                      overview->shortage.partitions, overview->map->partition_count, whose,
+                      whose[0] == '\0' ? "fail there" : "for these keys fail");
 }
 
-static void add_traffic(struct troubles *troubles, const struct quo_traffic_sum *sum)
+static void add_traffic(struct quo_troubles *troubles, const struct quo_traffic_sum *sum)
 {
     for (uint32_t i = 0; i < sum->namespace_count; i++) {
         const struct quo_namespace_traffic *one = &sum->namespaces[i];
@@ -198,13 +240,22 @@ static void add_traffic(struct troubles *troubles, const struct quo_traffic_sum 
         char requests[GROUPED_MAX];
 
         group_digits(one->requests / QUO_TRAFFIC_SECONDS, requests);
-        if (overloaded > 0)
-            add(troubles,
+        troubles->fails |= overloaded > 0 && one->counts[QUO_TRAFFIC_OVERLOADED] > 0;
+        if (overloaded > 0 && !quo_traffic_is_heavy(one))
+            quo_troubles_add(
+                troubles,
+                "Requests for namespace %s are turned away or wait long, though it sends only %s a "
+                "second: %u %%, most of them at proxy %s. " QUO_STARVED_ADVICE,
+                one->ns->name, requests, overloaded, one->worst_proxy);
+        else if (overloaded > 0)
+            quo_troubles_add(
+                troubles,
                 "Namespace %s is overloaded: %u %% of its %s requests a second are turned away or "
                 "wait long, most of them at proxy %s. quorate top shows what is busiest.",
                 one->ns->name, overloaded, requests, one->worst_proxy);
         if (failed > 0)
-            add(troubles,
+            QUO_TROUBLE_FAILS(
+                troubles,
                 "Requests for namespace %s fail: %u %% of %s a second, most of them at proxy %s.",
                 one->ns->name, failed, requests, one->worst_proxy);
     }
@@ -212,54 +263,110 @@ static void add_traffic(struct troubles *troubles, const struct quo_traffic_sum 
 
 /* Replicas can share a zone after a map file has changed the zones. A plan for zones spreads them.
  */
-static void add_crowded(struct troubles *troubles, const struct quo_map *map)
+static void add_crowded(struct quo_troubles *troubles, const struct quo_overview *overview)
 {
+    const struct quo_map *map = overview->map;
+    const struct quo_node_info *node = map->nodes;
+    char advice[NEXT_MAX + QUO_NAME_MAX] = "";
     const bool is_settled = map->plan.id == 0 && quo_map_has_zones(map);
     const uint32_t crowded = is_settled ? quo_map_count_not_spread(map) : 0;
 
+    while (crowded > 0 && (node->port == 0 || node->zone[0] == '\0'))
+        node++;
+    if (takes_any_plan(overview))
+        snprintf(advice, sizeof advice, " To spread them, name a zone again: quorate zones %s=%s.",
+                 node->zone, node->name);
     if (crowded > 0)
-        add(troubles,
+        quo_troubles_add(
+            troubles,
             "%u of %u partitions have several replicas in one zone, though another zone could have "
-            "one of them. Run quorate zones again to spread them.",
-            crowded, map->partition_count);
+            "one of them.%s",
+            crowded, map->partition_count, advice);
 }
 
-size_t quo_overview_troubles(const struct quo_overview *overview, char (*ret)[QUO_TROUBLE_MAX],
-                             size_t max)
+static void add_quotas(struct quo_troubles *troubles, const struct quo_overview *overview)
+{
+    char advice[NEXT_MAX] = "", text[QUO_AMOUNT_TEXT_MAX];
+
+    for (uint32_t i = 0; i < overview->map->namespace_count; i++) {
+        const struct quo_namespace *ns = &overview->map->namespaces[i];
+
+        if (quo_namespace_is_hidden(ns) || ns->bytes_max == 0 || overview->bytes[i] < ns->bytes_max)
+            continue;
+        if (takes_any_plan(overview))
+            snprintf(advice, sizeof advice,
+                     ", or raise it: quorate namespace set %s --bytes-max SIZE", ns->name);
+        QUO_TROUBLE_FAILS(
+            troubles,
+            "Namespace %s has reached its quota of %s, and refuses new data. Delete some%s.",
+            ns->name, quo_bytes_text(ns->bytes_max, text), advice);
+    }
+}
+
+/* Returns whether enough nodes are silent, or refuse to write or vote, to break a majority. */
+static bool may_lack_writers(const struct quo_overview *overview)
+{
+    uint32_t silent = 0, refusing = 0;
+
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        const uint64_t *gauges = overview->nodes[i].gauges, idle = gauges[QUO_GAUGE_NOT_VOTING];
+
+        if (quo_overview_has(overview, i) && is_silent(overview, i))
+            silent++;
+        else if (quo_overview_has(overview, i))
+            refusing +=
+                gauges[QUO_GAUGE_TAKES_WRITES] == 0 || (idle != 0 && idle != QUO_GAUGE_UNKNOWN);
+    }
+    return refusing > 0 && 2 * (silent + refusing) >= overview->map->replicas;
+}
+
+void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview *overview)
 {
     const struct quo_map *map = overview->map;
     const struct quo_state_trouble *trouble = &overview->state_trouble;
-    struct troubles troubles = {.ret = ret, .max = max};
     char text[QUO_AMOUNT_TEXT_MAX];
 
+    quo_troubles_add_violations(troubles, overview);
     if (overview->refusing > 0)
-        add(&troubles,
+        QUO_TROUBLE_FAILS(
+            troubles,
             "Nodes refuse this proxy's cluster map in %u of %u partitions. Give it the nodes' map "
             "and restart it.",
             overview->refusing, map->partition_count);
     if (overview->is_alone)
-        add(&troubles,
+        QUO_TROUBLE_FAILS(
+            troubles,
             "No node of cluster map %u has answered this proxy since it started. If other proxies "
             "serve, give it their map and restart it.",
             map->epoch);
     if (overview->shortage.partitions > 0)
-        add_shortage(&troubles, overview);
-    add_crowded(&troubles, map);
-    add_nodes(&troubles, overview);
+        add_shortage(troubles, overview);
+    add_crowded(troubles, overview);
+    add_nodes(troubles, overview);
     if (trouble->us > 0)
-        add(&troubles, "%s %s for %s: %s. %s", overview->state_service,
-            trouble->answers ? "has refused changes to the cluster" : "has been unavailable",
-            quo_duration_text(quo_trouble_seconds(trouble), text), trouble->why,
-            "Reads and writes do not need it.");
+        quo_troubles_add(troubles, "%s %s for %s: %s. %s", overview->state_service,
+                         trouble->answers ? "has refused changes to the cluster"
+                                          : "has been unavailable",
+                         quo_duration_text(quo_trouble_seconds(trouble), text), trouble->why,
+                         "Reads and writes do not need it.");
     if (overview->is_elsewhere)
-        add(&troubles,
+        quo_troubles_add(
+            troubles,
             "Other proxies keep the cluster's state in %s. Give it their settings etcd.* and "
             "restart it.",
             overview->state_service != NULL ? "another etcd than this one"
                                             : "etcd, and this one does not");
+    quo_troubles_add_processes(troubles, overview);
+    add_quotas(troubles, overview);
+    if (quo_overview_is_stalled(overview))
+        quo_troubles_add(
+            troubles,
+            "Plan %u has made no progress for %s. GET /v1/cluster/plans/%u says what it waits for.",
+            map->plan.id, quo_duration_text(overview->stalled_s, text), map->plan.id);
     /* The summary shows only the first trouble, so symptoms come after their possible causes. */
-    add_traffic(&troubles, overview->traffic);
-    return troubles.count;
+    quo_troubles_add_trials(troubles, overview);
+    add_traffic(troubles, overview->traffic);
+    troubles->fails |= may_lack_writers(overview);
 }
 
 void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t differing,

@@ -63,6 +63,44 @@ static void put_keys(struct quo_json_writer *w, struct quo_http_exchange *exchan
     quo_json_number(w, "keys_hidden", hidden);
 }
 
+static void put_series(struct quo_json_writer *w, const char *name,
+                       const struct quo_history_point *points, uint32_t count)
+{
+    quo_json_object(w, NULL);
+    quo_json_string(w, "name", name);
+    for (int series = 0; series < 3; series++) {
+        quo_json_list(w, (const char *[]){"requests", "errors", "mean_us"}[series]);
+        for (uint32_t i = count - QUO_MIN(count, QUO_HISTORY_POINTS); i < count; i++) {
+            const struct quo_history_point *point = &points[i % QUO_HISTORY_POINTS];
+
+            if (series == 2)
+                quo_json_number(w, NULL, point->mean_us);
+            else
+                put_rate(w, NULL, series == 0 ? point->requests : point->errors);
+        }
+        quo_json_end(w);
+    }
+    quo_json_end(w);
+}
+
+static void put_history(struct quo_json_writer *w, const struct quo_history *history,
+                        const struct quo_map *map)
+{
+    const uint32_t count = history->count;
+
+    quo_json_number(w, "history_step_seconds", QUO_HISTORY_SECONDS);
+    quo_json_list(w, "history");
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        uint32_t any = 0;
+
+        for (uint32_t at = 0; at < QUO_HISTORY_POINTS; at++)
+            any |= history->points[i][at].requests;
+        if (any != 0 && !quo_namespace_is_hidden(&map->namespaces[i]))
+            put_series(w, map->namespaces[i].name, history->points[i], count);
+    }
+    quo_json_end(w);
+}
+
 static void on_reports(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
@@ -87,6 +125,7 @@ static void on_reports(void *context, const struct quo_survey_answer *answers, u
         put_namespace(w, &sum->namespaces[i]);
     quo_json_end(w);
     put_keys(w, exchange, sum);
+    put_history(w, &exchange->http->options.shared->history, exchange->http->options.map);
     quo_json_finish(w, "\n");
     quo_http_reply_text(exchange, 200, "application/json");
 }

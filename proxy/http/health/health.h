@@ -45,6 +45,7 @@ struct quo_http_open {
 /* Pointers to the statistics of every loop. They are set before any loop serves, then only read. */
 struct quo_http_sources {
     const char *build; /* The program's release and commit. */
+    const char *name;  /* The proxy's name in the map; empty if it has none. */
     uint32_t loops;
     const struct quo_node_clocks *clocks;
     const struct quo_tls *tls;          /* NULL without TLS for clients. */

@@ -97,7 +97,7 @@ bool quo_traffic_advance(struct quo_traffic *traffic, const struct quo_http_sour
 static void put_row(struct quo_text *out, uint32_t ns, const uint64_t *counts, uint8_t count,
                     struct quo_slice text)
 {
-    uint8_t head[6 + 8 * QUO_TRAFFIC_COUNTS] = {[4] = count, [5] = (uint8_t)text.len};
+    uint8_t head[6 + 8 * (QUO_TRAFFIC_COUNTS + QUO_FACTS)] = {[4] = count, [5] = (uint8_t)text.len};
 
     quo_put_u32(head, ns);
     for (size_t i = 0; i < count; i++)
@@ -144,6 +144,18 @@ bool quo_traffic_report(struct quo_traffic *traffic, const struct quo_http_sourc
     put_keys(out, &traffic->current.hot, span_ms);
     pthread_mutex_unlock(&traffic->lock);
     return has_requests;
+}
+
+void quo_traffic_report_facts(const struct quo_traffic *traffic,
+                              const struct quo_proxy_facts *facts, struct quo_text *out)
+{
+    char text[sizeof facts->build + sizeof facts->name];
+    uint64_t values[QUO_FACTS];
+
+    memcpy(values, facts->values, sizeof values);
+    values[QUO_FACT_ID] = traffic->id;
+    snprintf(text, sizeof text, "%s %s", facts->build, facts->name);
+    put_row(out, 0, values, QUO_FACTS, quo_slice_of(text));
 }
 
 /* Metrics */

@@ -5,14 +5,18 @@
  * A report is a list of rows: be32 namespace | u8 n | u8 length | n counts, be64 each | text.
  * Counts are scaled to QUO_TRAFFIC_SECONDS. The first row has namespace 0, the proxy's id as its
  * count, and the proxy's name. A namespace's row has the counts of enum quo_traffic_count and no
- * text. A key's row has its requests, and the key.
+ * text. A key's row has its requests, and the key. The last row has namespace 0 again, the values
+ * of enum quo_fact, and the proxy's build, a space and its name in the map. Release 0.2.0 sends no
+ * such row, and ignores it.
  */
 #ifndef QUORATE_HTTP_HEALTH_TRAFFIC_H
 #define QUORATE_HTTP_HEALTH_TRAFFIC_H
 
 #include <pthread.h>
 
+#include "proxy/http/health/trial.h"
 #include "quorate/cluster.h"
+#include "quorate/gauge.h"
 #include "quorate/metrics.h"
 
 #define QUO_TRAFFIC_SECONDS 10u
@@ -34,6 +38,28 @@ enum quo_traffic_count {
     QUO_TRAFFIC_TIMED,                          /* The requests whose time was measured. */
     QUO_TRAFFIC_TIME_US,                        /* The sum of those times. */
     QUO_TRAFFIC_COUNTS,
+};
+
+/* What a proxy reports about itself. Later releases append, as above. */
+enum quo_fact {
+    QUO_FACT_ID,
+    QUO_FACT_EPOCH,
+    QUO_FACT_UPTIME_S,
+    QUO_FACT_REFUSED,    /* The partitions whose nodes refuse its map. */
+    QUO_FACT_VIOLATIONS, /* Its answers that broke their level, and the age of the last one. */
+    QUO_FACT_VIOLATED_S,
+    QUO_FACT_UNREACHED, /* The nodes that it has long not reached, and the id of the first. */
+    QUO_FACT_UNREACHED_FIRST,
+    QUO_FACT_FAILED, /* One value for each kind, as in struct quo_trial_result. */
+    QUO_FACTS = QUO_FACT_FAILED + QUO_TRIAL_KINDS,
+};
+
+struct quo_proxy_facts {
+    char address[QUO_TRAFFIC_TEXT_MAX + 1]; /* Its machine's name, and its port for clients. */
+    bool is_known;                          /* The members below were reported. */
+    char build[QUO_GAUGE_BUILD_MAX + 1];
+    char name[QUO_NAME_MAX + 1]; /* Empty if the map does not list it. */
+    uint64_t values[QUO_FACTS];
 };
 
 /* Returns a static name such as "served". Requires one of the results. */
@@ -92,9 +118,12 @@ void quo_traffic_sample(struct quo_traffic *traffic, struct quo_key_sampler *sam
  * proxy's id. Returns whether the caller should post a report now. */
 bool quo_traffic_advance(struct quo_traffic *traffic, const struct quo_http_sources *sources,
                          const struct quo_map *map, uint64_t seed, uint64_t now_us);
-/* Appends the proxy's report. Returns whether it has had any requests. */
+/* Appends the proxy's report, without the last row. Returns whether it has had any requests. */
 bool quo_traffic_report(struct quo_traffic *traffic, const struct quo_http_sources *sources,
                         const struct quo_map *map, uint64_t now_us, struct quo_text *out);
+/* Appends that row. */
+void quo_traffic_report_facts(const struct quo_traffic *traffic,
+                              const struct quo_proxy_facts *facts, struct quo_text *out);
 /* Writes the metrics by namespace. */
 void quo_traffic_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
                             struct quo_text *text);
@@ -113,7 +142,7 @@ struct quo_namespace_traffic {
 /* Zero-initialise it. Namespaces and keys are sorted, the busiest first. */
 struct quo_traffic_sum {
     uint32_t proxy_count, namespace_count, key_count;
-    uint64_t proxies[QUO_PROXIES_MAX + 1];
+    struct quo_proxy_facts facts[QUO_PROXIES_MAX + 1]; /* In the order in which they were added. */
     struct quo_namespace_traffic namespaces[QUO_NAMESPACES_MAX];
     struct quo_traffic_key keys[2 * QUO_TRAFFIC_KEYS_MAX];
 };
@@ -123,9 +152,32 @@ struct quo_traffic_sum {
 void quo_traffic_add(struct quo_traffic_sum *sum, const struct quo_map *map,
                      struct quo_slice reports);
 
-/* These return the percentage of a namespace's requests that suffer from overload, or that fail.
- * They return 0 if there are too few to trouble an operator. */
+/* Returns whether the namespace sends so much that it may itself be why its requests wait. */
+bool quo_traffic_is_heavy(const struct quo_namespace_traffic *traffic);
+
+/* These return the percentage of a namespace's requests that wait long, that suffer from overload,
+ * or that fail. They return 0 if there are too few to trouble an operator. Waiting alone is no
+ * overload unless the namespace is heavy. */
+unsigned quo_traffic_delayed_percent(const struct quo_namespace_traffic *traffic);
 unsigned quo_traffic_overloaded_percent(const struct quo_namespace_traffic *traffic);
 unsigned quo_traffic_failed_percent(const struct quo_namespace_traffic *traffic);
+
+/* The last minutes of all proxies' traffic, as one proxy has added it up. */
+
+#define QUO_HISTORY_POINTS 120u
+#define QUO_HISTORY_SECONDS 5u /* The time between two points. */
+
+/* Zero-initialise it. One thread writes, and any may read. */
+struct quo_history {
+    _Atomic uint32_t count; /* The points so far; point i is at i % QUO_HISTORY_POINTS. */
+    /* By index in the map. Requests and errors are counted over QUO_TRAFFIC_SECONDS. */
+    struct quo_history_point {
+        _Atomic uint32_t requests, errors, mean_us;
+    } points[QUO_NAMESPACES_MAX][QUO_HISTORY_POINTS];
+};
+
+/* Adds a point. `sum` was made with `map`. */
+void quo_history_add(struct quo_history *history, const struct quo_traffic_sum *sum,
+                     const struct quo_map *map);
 
 #endif

@@ -8,10 +8,15 @@
 #define TROUBLING_MIN (UINT64_C(2) * QUO_TRAFFIC_SECONDS)
 /* Larger counts are cut, so that no sum of them overflows. */
 #define COUNT_MAX (UINT64_C(1) << 44)
+/* A namespace is heavy from so many requests a second, requests at once, or bytes a second on. */
+#define HEAVY_REQUESTS UINT64_C(1000)
+#define HEAVY_AT_ONCE UINT64_C(64)
+#define HEAVY_BYTES UINT64_C(2000000)
 
 struct row {
     uint32_t ns;
-    uint64_t id; /* The first count as it was sent. */
+    uint8_t count;
+    const uint8_t *sent; /* The counts as they were sent. */
     uint64_t counts[QUO_TRAFFIC_COUNTS];
     struct quo_slice text;
 };
@@ -25,29 +30,58 @@ static bool take_row(struct quo_slice *rest, struct row *ret)
     const size_t count = at[4], len = at[5], size = 6 + 8 * count + len;
     if (count == 0 || len > QUO_TRAFFIC_TEXT_MAX || size > rest->len)
         return false;
-    *ret = (struct row){
-        .ns = quo_get_u32(at), .id = quo_get_u64(at + 6), .text = quo_slice(at + size - len, len)};
+    *ret = (struct row){.ns = quo_get_u32(at),
+                        .count = at[4],
+                        .sent = at + 6,
+                        .text = quo_slice(at + size - len, len)};
     for (size_t i = 0; i < QUO_MIN(count, (size_t)QUO_TRAFFIC_COUNTS); i++)
         ret->counts[i] = QUO_MIN(quo_get_u64(at + 6 + 8 * i), COUNT_MAX);
     *rest = quo_slice(at + size, rest->len - size);
     return true;
 }
 
-/* Returns false if the sum already has this proxy, or has no room for it. */
-static bool add_proxy(struct quo_traffic_sum *sum, uint64_t id)
+static void copy_printable(char *out, size_t size, struct quo_slice text)
 {
+    const size_t len = QUO_MIN(text.len, size - 1);
+
+    for (size_t i = 0; i < len; i++)
+        out[i] = (char)(text.data[i] > ' ' && text.data[i] < 127 ? text.data[i] : '?');
+    out[len] = '\0';
+}
+
+/* Returns NULL if the sum already has this proxy, or has no room for it. */
+static struct quo_proxy_facts *add_proxy(struct quo_traffic_sum *sum, const struct row *row)
+{
+    const uint64_t id = quo_get_u64(row->sent);
+
     for (uint32_t i = 0; i < sum->proxy_count; i++) {
-        if (sum->proxies[i] == id)
-            return false;
+        if (sum->facts[i].values[QUO_FACT_ID] == id)
+            return NULL;
     }
-    if (sum->proxy_count == QUO_COUNT(sum->proxies))
-        return false;
-    sum->proxies[sum->proxy_count++] = id;
-    return true;
+    if (sum->proxy_count == QUO_COUNT(sum->facts))
+        return NULL;
+    struct quo_proxy_facts *proxy = &sum->facts[sum->proxy_count++];
+    proxy->values[QUO_FACT_ID] = id;
+    copy_printable(proxy->address, sizeof proxy->address, row->text);
+    return proxy;
+}
+
+static void add_facts(struct quo_proxy_facts *proxy, const struct row *row)
+{
+    const uint8_t *text = row->text.data, *space = memchr(text, ' ', row->text.len);
+
+    if (space == NULL)
+        return;
+    const size_t len = (size_t)(space - text);
+    for (size_t i = QUO_FACT_ID + 1; i < QUO_MIN((size_t)row->count, (size_t)QUO_FACTS); i++)
+        proxy->values[i] = quo_get_u64(row->sent + 8 * i);
+    copy_printable(proxy->build, sizeof proxy->build, quo_slice(text, len));
+    copy_printable(proxy->name, sizeof proxy->name, quo_slice(space + 1, row->text.len - len - 1));
+    proxy->is_known = true;
 }
 
 static void add_namespace(struct quo_traffic_sum *sum, const struct quo_namespace *ns,
-                          const uint64_t *counts, struct quo_slice proxy)
+                          const uint64_t *counts, const struct quo_proxy_facts *proxy)
 {
     const uint64_t bad =
         counts[QUO_TRAFFIC_DELAYED] + counts[QUO_TRAFFIC_OVERLOADED] + counts[QUO_TRAFFIC_FAILED];
@@ -64,10 +98,7 @@ static void add_namespace(struct quo_traffic_sum *sum, const struct quo_namespac
     if (bad <= to->worst)
         return;
     to->worst = bad;
-    for (size_t i = 0; i < proxy.len; i++)
-        to->worst_proxy[i] =
-            (char)(proxy.data[i] > ' ' && proxy.data[i] < 127 ? proxy.data[i] : '?');
-    to->worst_proxy[proxy.len] = '\0';
+    memcpy(to->worst_proxy, proxy->address, sizeof to->worst_proxy);
 }
 
 /* When the list is full, a key replaces the least busy one. */
@@ -108,17 +139,16 @@ static int compare_keys(const void *a, const void *b)
 void quo_traffic_add(struct quo_traffic_sum *sum, const struct quo_map *map,
                      struct quo_slice reports)
 {
-    struct quo_slice proxy = {NULL, 0};
-    bool is_new = false;
+    struct quo_proxy_facts *proxy = NULL;
     struct row row;
 
     while (take_row(&reports, &row)) {
-        if (row.ns == 0) {
-            is_new = add_proxy(sum, row.id);
-            proxy = row.text;
-            continue;
-        }
-        const struct quo_namespace *ns = is_new ? quo_map_namespace_by_id(map, row.ns) : NULL;
+        if (row.ns == 0 && row.count == 1)
+            proxy = add_proxy(sum, &row);
+        else if (row.ns == 0 && proxy != NULL)
+            add_facts(proxy, &row);
+        const struct quo_namespace *ns =
+            proxy != NULL && row.ns != 0 ? quo_map_namespace_by_id(map, row.ns) : NULL;
         if (ns == NULL || quo_namespace_is_hidden(ns))
             continue;
         if (row.text.len > 0)
@@ -135,8 +165,27 @@ static unsigned troubling_percent(uint64_t count, uint64_t requests)
     return count >= TROUBLING_MIN && requests > 0 ? (unsigned)(count * 100 / requests) : 0;
 }
 
+/* By Little's law, the times of all requests add up to how many were under way at once. */
+bool quo_traffic_is_heavy(const struct quo_namespace_traffic *traffic)
+{
+    const uint64_t *counts = traffic->counts;
+
+    return traffic->requests >= HEAVY_REQUESTS * QUO_TRAFFIC_SECONDS ||
+           counts[QUO_TRAFFIC_TIME_US] >= HEAVY_AT_ONCE * QUO_TRAFFIC_SECONDS * 1000000 ||
+           counts[QUO_TRAFFIC_RECEIVED] + counts[QUO_TRAFFIC_SENT] >=
+               HEAVY_BYTES * QUO_TRAFFIC_SECONDS;
+}
+
+unsigned quo_traffic_delayed_percent(const struct quo_namespace_traffic *traffic)
+{
+    return troubling_percent(traffic->counts[QUO_TRAFFIC_DELAYED], traffic->requests);
+}
+
 unsigned quo_traffic_overloaded_percent(const struct quo_namespace_traffic *traffic)
 {
+    if (!quo_traffic_is_heavy(traffic) &&
+        troubling_percent(traffic->counts[QUO_TRAFFIC_OVERLOADED], traffic->requests) == 0)
+        return 0;
     return troubling_percent(traffic->counts[QUO_TRAFFIC_DELAYED] +
                                  traffic->counts[QUO_TRAFFIC_OVERLOADED],
                              traffic->requests);
@@ -145,4 +194,29 @@ unsigned quo_traffic_overloaded_percent(const struct quo_namespace_traffic *traf
 unsigned quo_traffic_failed_percent(const struct quo_namespace_traffic *traffic)
 {
     return troubling_percent(traffic->counts[QUO_TRAFFIC_FAILED], traffic->requests);
+}
+
+static uint32_t cut_count(uint64_t count)
+{
+    return (uint32_t)QUO_MIN(count, UINT32_MAX);
+}
+
+void quo_history_add(struct quo_history *history, const struct quo_traffic_sum *sum,
+                     const struct quo_map *map)
+{
+    static const struct quo_namespace_traffic nothing;
+
+    for (uint32_t i = 0; i < map->namespace_count; i++) {
+        struct quo_history_point *point = &history->points[i][history->count % QUO_HISTORY_POINTS];
+        const struct quo_namespace_traffic *one = &nothing;
+
+        for (uint32_t at = 0; at < sum->namespace_count; at++)
+            one = sum->namespaces[at].ns == &map->namespaces[i] ? &sum->namespaces[at] : one;
+        point->requests = cut_count(one->requests);
+        point->errors =
+            cut_count(one->counts[QUO_TRAFFIC_OVERLOADED] + one->counts[QUO_TRAFFIC_FAILED]);
+        point->mean_us = cut_count(one->counts[QUO_TRAFFIC_TIME_US] /
+                                   QUO_MAX(one->counts[QUO_TRAFFIC_TIMED], 1));
+    }
+    history->count++;
 }

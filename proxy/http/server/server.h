@@ -8,7 +8,7 @@
 
 #include "proxy/access/access.h"
 #include "proxy/cluster/update.h"
-#include "proxy/http/health/health.h"
+#include "proxy/http/health/monitor.h"
 #include "proxy/http/health/usage.h"
 #include "proxy/session/token.h"
 #include "quorate/listen.h"
@@ -39,6 +39,9 @@ struct quo_http_shared {
     /* The monotonic time from which a namespace's troubles may be logged again. */
     _Atomic uint64_t traffic_log_us[QUO_NAMESPACES_MAX];
     struct quo_usages usages;
+    struct quo_monitor monitor;
+    struct quo_history history;
+    uint64_t history_us; /* When the first loop adds the next point. */
     /* The monotonic times at which /readyz last answered "ready", and last did so to a client that
      * polls regularly. */
     _Atomic uint64_t ready_us, watched_us;
@@ -53,7 +56,9 @@ struct quo_http_shared {
 struct quo_http_options {
     struct quo_loop *loop;
     struct quo_service *service;
-    struct quo_peers *nodes; /* The nodes that the service uses. */
+    struct quo_peers *nodes;               /* The nodes that the service uses. */
+    struct quo_peers *proxies;             /* The map's other proxies; NULL if there are none. */
+    const struct quo_map_sharing *sharing; /* NULL in all loops but the first. */
     const struct quo_map *map;
     /* Points to the place that holds the newest map that this loop has followed. */
     struct quo_map_snapshot *const *snapshot;

@@ -164,6 +164,8 @@ static void on_look(struct quo_timed *timed, uint64_t now_us)
                        &http->pace);
     quo_node_gauges_look(&http->options.shared->gauges, http->options.service, http->options.map,
                          now_us);
+    quo_monitor_proxies(&http->options.shared->monitor, http->options.proxies, http->options.map,
+                        now_us);
     quo_http_traffic_look(http, http->server->id_base, now_us);
     quo_usages_look(&http->options.shared->usages, http->options.service, http->options.map,
                     now_us);

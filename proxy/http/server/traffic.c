@@ -83,15 +83,16 @@ void quo_http_traffic_cancelled(struct quo_http_exchange *exchange)
 
 /* Works like quo_service_survey. */
 static enum quo_status send_to_boards(const struct quo_http *http,
-                                      const struct quo_msg_traffic *message, uint32_t timeout_ms,
-                                      quo_survey_fn *done, void *context, quo_ticket *ret_ticket)
+                                      const struct quo_msg_traffic *message, uint32_t boards,
+                                      uint32_t timeout_ms, quo_survey_fn *done, void *context,
+                                      quo_ticket *ret_ticket)
 {
     struct quo_peers *peers = http->options.nodes;
     uint32_t nodes[BOARDS];
     struct quo_survey_question question = {
         .answer_type = QUO_MESSAGE_REPORTS, .nodes = nodes, .timeout_ms = timeout_ms};
 
-    for (uint32_t i = 0; i < http->options.map->node_count && question.node_count < BOARDS; i++) {
+    for (uint32_t i = 0; i < http->options.map->node_count && question.node_count < boards; i++) {
         if (http->options.map->nodes[i].port != 0 && quo_peers_up(peers, i) &&
             quo_peers_knows(quo_peers_transport(peers), i, QUO_PROTOCOL_TRAFFIC))
             nodes[question.node_count++] = i;
@@ -141,6 +142,51 @@ static void log_troubles(const struct quo_http *http, struct quo_slice report, u
     free(sum);
 }
 
+static bool write_report(const struct quo_http *http, uint64_t now_us, struct quo_text *out)
+{
+    const struct quo_http_options *options = &http->options;
+    struct quo_http_shared *shared = options->shared;
+    struct quo_proxy_facts facts;
+    const bool has_requests =
+        quo_traffic_report(&shared->traffic, options->sources, options->map, now_us, out);
+
+    quo_monitor_facts(&shared->monitor, options->sources, &shared->sights, options->map,
+                      http->began_us, now_us, &facts);
+    quo_traffic_report_facts(&shared->traffic, &facts, out);
+    return has_requests;
+}
+
+static void add_to_history(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    const struct quo_http *http = context;
+    struct quo_traffic_sum *sum = quo_http_traffic_sum(http, answers, count);
+
+    if (sum == NULL)
+        return;
+    quo_history_add(&http->options.shared->history, sum, http->options.map);
+    quo_monitor_reports(&http->options.shared->monitor, sum, http->options.map);
+    free(sum);
+}
+
+/* The first loop does this for the whole proxy. */
+static void look_for_all(struct quo_http *http, uint64_t now_us)
+{
+    const struct quo_http_options *options = &http->options;
+    struct quo_http_shared *shared = options->shared;
+    const uint64_t every_us = QUO_HISTORY_SECONDS * UINT64_C(1000000);
+    quo_ticket ticket;
+
+    quo_monitor_maps(&shared->monitor, options->sharing, &shared->gauges, now_us);
+    quo_monitor_failures(&shared->monitor, options->service, options->sources, options->map,
+                         now_us);
+    if (now_us < shared->history_us)
+        return;
+    shared->history_us =
+        QUO_MAX(shared->history_us, now_us - QUO_MIN(now_us, every_us / 2)) + every_us;
+    (void)send_to_boards(http, &(struct quo_msg_traffic){0}, 1, POST_TIMEOUT_MS, add_to_history,
+                         http, &ticket);
+}
+
 void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us)
 {
     const struct quo_http_options *options = &http->options;
@@ -149,15 +195,17 @@ void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us
     quo_ticket ticket;
 
     http->sampler.skip = http->sampler.taken = 0;
-    if (quo_traffic_advance(traffic, options->sources, options->map, seed, now_us) &&
-        quo_traffic_report(traffic, options->sources, options->map, now_us, &report) &&
-        !report.failed) {
-        const struct quo_msg_traffic message = {traffic->id, quo_slice(report.data, report.size)};
-
-        (void)send_to_boards(http, &message, POST_TIMEOUT_MS, ignore_answers, NULL, &ticket);
+    const bool is_due = quo_traffic_advance(traffic, options->sources, options->map, seed, now_us);
+    const bool has_requests = is_due && write_report(http, now_us, &report);
+    const struct quo_msg_traffic message = {traffic->id, quo_slice(report.data, report.size)};
+    if (is_due && !report.failed)
+        (void)send_to_boards(http, &message, BOARDS, POST_TIMEOUT_MS, ignore_answers, NULL,
+                             &ticket);
+    if (has_requests && !report.failed)
         log_troubles(http, message.report, now_us);
-    }
     quo_text_free(&report);
+    if (options->sharing != NULL)
+        look_for_all(http, now_us);
 }
 
 void quo_http_traffic_ask(struct quo_http_exchange *exchange, uint32_t timeout_ms,
@@ -168,7 +216,7 @@ void quo_http_traffic_ask(struct quo_http_exchange *exchange, uint32_t timeout_m
 
     quo_http_exchange_begun(
         exchange,
-        send_to_boards(exchange->http, &message, timeout_ms, done, exchange, &begun.ticket),
+        send_to_boards(exchange->http, &message, BOARDS, timeout_ms, done, exchange, &begun.ticket),
         &begun);
 }
 
@@ -180,8 +228,7 @@ struct quo_traffic_sum *quo_http_traffic_sum(const struct quo_http *http,
     struct quo_text own = {0};
     struct quo_msg_reports others;
 
-    quo_traffic_report(&options->shared->traffic, options->sources, options->map,
-                       quo_mono_us(http->env), &own);
+    write_report(http, quo_mono_us(http->env), &own);
     struct quo_traffic_sum *sum = own.failed ? NULL : calloc(1, sizeof *sum);
     if (sum != NULL)
         quo_traffic_add(sum, options->map, quo_slice(own.data, own.size));

@@ -16,8 +16,8 @@ void quo_http_traffic_note(struct quo_http_exchange *exchange, const struct quo_
 void quo_http_traffic_answered(struct quo_http_exchange *exchange);
 void quo_http_traffic_cancelled(struct quo_http_exchange *exchange);
 
-/* Posts the proxy's report and logs its troubles when that is due. Call it every second, with a
- * random `seed`. */
+/* Posts the proxy's report, logs its troubles, and keeps the monitor and the history up to date.
+ * Call it every second, with a random `seed`. */
 void quo_http_traffic_look(struct quo_http *http, uint64_t seed, uint64_t now_us);
 
 /* Asks a few nodes for the reports of all proxies. The exchange must be waiting. `done` gets it as

@@ -25,8 +25,10 @@ static void add_peers(struct quo_server *server, const struct quo_map *map)
 {
     struct quo_exchanges *x = server->background->exchanges;
     for (; x != NULL && x->peer_count < map->node_count; x->peer_count++)
-        x->peers[x->peer_count] = (struct quo_exchange_peer){
-            .replica = map->nodes[x->peer_count].replica, .due = server->partition_count};
+        x->peers[x->peer_count] =
+            (struct quo_exchange_peer){.replica = map->nodes[x->peer_count].replica,
+                                       .down_us = quo_mono_us(server->env),
+                                       .due = server->partition_count};
 }
 
 static void follow_map(struct quo_server *server, const struct quo_map_change *change)
@@ -506,6 +508,7 @@ static void note_peer_down(struct quo_server *server, uint32_t peer)
 {
     struct quo_exchanges *x = server->background->exchanges;
     x->peers[peer].up = false;
+    x->peers[peer].down_us = quo_mono_us(server->env);
     quo_absence_on_down(server, x->peers[peer].replica);
     for (size_t i = 0; i < x->active_end; i++)
         if (x->comparisons[i].active && x->comparisons[i].peer == peer)

@@ -49,6 +49,7 @@ struct quo_exchange_peer {
     bool up;
     bool missed;          /* a partition could not be compared in the round since it came up */
     uint64_t up_us;       /* When it came up. */
+    uint64_t down_us;     /* When it was added or went down. */
     bool is_older;        /* It runs a release that does not know MISSED. */
     uint64_t due_us;      /* When the round with this peer continues. */
     uint32_t due;         /* The partition at which it continues. */

@@ -143,7 +143,10 @@ static uint64_t measure_live(const struct rocks_store *s)
 static bool rocks_space(struct quo_store *store, struct quo_store_space *ret)
 {
     struct rocks_store *s = rocks_of(store);
-    struct quo_store_space space = {.held = measure_live(s)};
+    /* What is still in memory is on the disk too, in the write-ahead log. */
+    struct quo_store_space space = {
+        .held =
+            measure_live(s) + quo_database_sum(&s->database, "rocksdb.cur-size-all-mem-tables")};
     const uint64_t compaction = s->reserve > 0 ? quo_database_compaction_bytes(&s->database) : 0;
 
     if (!quo_full_disk_measure(s->directory, &space.free, &space.size))

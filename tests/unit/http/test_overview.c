@@ -1,5 +1,5 @@
 /* How the cluster is: what counts as wrong, and what the document says of each node. */
-#include "proxy/http/cluster/cluster.h"
+#include "proxy/http/cluster/troubles.h"
 #include "quorate/own_namespace.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
@@ -19,7 +19,7 @@ static int setup(void **state)
     snprintf(map.nodes[1].host, sizeof map.nodes[1].host, "::1");
     map.node_count = NODES + 1;
     overview = (struct quo_overview){.build = "7.0+gabc", .map = &map, .traffic = &traffic};
-    traffic.namespace_count = 0;
+    memset(&traffic, 0, sizeof traffic);
     for (uint32_t i = 0; i < NODES; i++) {
         overview.nodes[i] = (struct quo_node_view){
             .state = QUO_NODE_UP,
@@ -30,6 +30,8 @@ static int setup(void **state)
             .gauges = {[QUO_GAUGE_DISK_FREE] = 600,
                        [QUO_GAUGE_DISK_SIZE] = 1000,
                        [QUO_GAUGE_DISK_HELD] = 300,
+                       [QUO_GAUGE_UPTIME_S] = 60,
+                       [QUO_GAUGE_OLDEST_PEER] = QUO_PROTOCOL_NEWEST,
                        [QUO_GAUGE_TAKES_WRITES] = 1},
         };
     }
@@ -55,7 +57,8 @@ TEST(a_cluster_is_well)
 {
     static const char *const parts[] = {
         "{\"well\":true,\"summary\":\"All is well: 3 nodes are up, and every key has its quorum.\","
-        "\"troubles\":[],\"cluster\":\"0000000000000007\",\"epoch\":7,",
+        "\"troubles\":[],\"serves\":true,\"headline\":\"Requests are served, and all is "
+        "well.\",\"cluster\":\"0000000000000007\",\"epoch\":7,",
         "\"partitions\":8,\"partitions_without_quorum\":0,"
         "\"namespaces_without_quorum\":[],\"pairs_differing\":0,"
         "\"converged_in_seconds\":0,\"repair\":null,\"answers_checked\":0,"
@@ -65,10 +68,10 @@ TEST(a_cluster_is_well)
         "\"latency_us\":350,\"clock_ahead_ms\":-20,\"disk_free_bytes\":600,\"disk_bytes\":1000,"
         "\"stored_bytes\":300,"
         "\"takes_writes\":true,\"partitions_not_voting\":0,\"hints_waiting\":0,"
-        "\"hint_bytes_waiting\":0,\"oldest_hint_seconds\":0,\"remarks\":[]},",
+        "\"hint_bytes_waiting\":0,\"oldest_hint_seconds\":0,\"uptime_seconds\":60,\"remarks\":[]},",
         ",\"build\":\"7.0+gabc\",",
         "\"address\":\"[::1]:7102\"",
-        "}],\"proxies\":[]}\n",
+        "}],\"proxies\":[],\"all_proxies\":[],\"namespaces\":[]}\n",
     };
 
     expect(parts, QUO_COUNT(parts));
@@ -124,12 +127,105 @@ TEST(overload_and_failures_are_troubles)
     expect(parts, QUO_COUNT(parts));
 }
 
+#define EXPECT(part) expect((const char *const[]){part}, 1)
+
+/* On a starved machine everybody waits, however little they send. */
+TEST(a_namespace_that_sends_little_is_not_blamed)
+{
+    static const struct quo_namespace bank = {.name = "bank"};
+    uint64_t *counts = traffic.namespaces[0].counts;
+
+    traffic.namespace_count = 1;
+    traffic.namespaces[0] = (struct quo_namespace_traffic){
+        .ns = &bank,
+        .requests = 300,
+        .worst_proxy = "a:7000",
+        .counts = {[QUO_TRAFFIC_DELAYED] = 60, [QUO_TRAFFIC_TIME_US] = 300 * 200000}};
+    EXPECT("{\"well\":true,\"summary\":\"Requests are served, but some for namespace bank wait");
+    counts[QUO_TRAFFIC_OVERLOADED] = 30;
+    EXPECT("{\"well\":false,\"summary\":\"Requests for namespace bank are turned away or wait "
+           "long, though it sends only 30 a second");
+    counts[QUO_TRAFFIC_OVERLOADED] = 0;
+    counts[QUO_TRAFFIC_TIME_US] = 300 * 3000000;
+    EXPECT("{\"well\":false,\"summary\":\"Namespace bank is overloaded: 20 %");
+}
+
+TEST(a_plan_may_rest_but_not_for_long)
+{
+    map.plan.id = 7;
+    overview.stalled_s = 119;
+    EXPECT("{\"well\":true");
+    overview.stalled_s = 120;
+    EXPECT("{\"well\":false,\"summary\":\"Plan 7 has made no progress for 2 minutes.");
+    EXPECT("\"plan_stalled_seconds\":120,");
+}
+
+TEST(no_plan_is_advised_while_one_runs)
+{
+    small_map_add_namespace(&map, 1, "feed", 3)->bytes_max = overview.bytes[0] = 5000;
+    EXPECT("Delete some, or raise it: quorate namespace set feed --bytes-max SIZE.\"");
+    map.plan.id = 7;
+    EXPECT("refuses new data. Delete some.\"");
+}
+
+TEST(a_wrong_answer_is_told_for_an_hour)
+{
+    traffic.proxy_count = 1;
+    traffic.facts[0] = (struct quo_proxy_facts){
+        .address = "a:7000", .values = {[QUO_FACT_VIOLATIONS] = 11, [QUO_FACT_VIOLATED_S] = 3599}};
+    overview.nodes[0].state = QUO_NODE_SILENT;
+    EXPECT("\"summary\":\"Proxy a:7000 has given 11 answers that violated");
+    traffic.facts[0].values[QUO_FACT_VIOLATED_S]++;
+    EXPECT("\"troubles\":[\"node-1 has been silent for 0 s.\"]");
+}
+
+TEST(a_process_lacks_the_map)
+{
+    overview.nodes[1].epoch = overview.due_epoch = 6;
+    EXPECT("{\"well\":true");
+    overview.due_epoch = 7;
+    EXPECT("\"troubles\":[\"node-2 still has map 6, and has not taken map 7.");
+    overview.nodes[1].epoch = 7;
+    overview.nodes[2].gauges[QUO_GAUGE_OLDEST_PEER] = QUO_PROTOCOL_QUOTAS - 1;
+    EXPECT("{\"well\":true");
+    small_map_add_namespace(&map, 1, "feed", 3)->bytes_max = 5000;
+    EXPECT("\"troubles\":[\"A process is too old for map 7, and must be upgraded. node-3 is ");
+}
+
+TEST(links_to_a_node_that_has_just_started_are_not_missed)
+{
+    traffic.proxy_count = 2;
+    traffic.facts[1] = (struct quo_proxy_facts){
+        .address = "b:7000",
+        .values = {[QUO_FACT_UNREACHED] = 1, [QUO_FACT_UNREACHED_FIRST] = 103}};
+    for (uint32_t i = 0; i < 2; i++) {
+        overview.nodes[i].gauges[QUO_GAUGE_UNREACHED] = 1;
+        overview.nodes[i].gauges[QUO_GAUGE_UNREACHED_FIRST] = 103;
+    }
+    EXPECT("\"troubles\":[\"node-1 cannot reach node-3, and 1 other node lacks links too");
+    EXPECT("\"Proxy b:7000 cannot reach node-3.");
+    overview.nodes[2].gauges[QUO_GAUGE_UPTIME_S] = 9;
+    EXPECT("{\"well\":true");
+}
+
+TEST(a_proxy_of_the_map_no_longer_reports)
+{
+    map.proxy_count = 1;
+    snprintf(map.proxies[0].name, sizeof map.proxies[0].name, "east");
+    overview.has_all_reports = true;
+    EXPECT("{\"well\":true"); /* It may be of an earlier release. */
+    overview.listed[0].has_reported = true;
+    EXPECT("\"Proxy east runs, but the nodes no longer hear from it.");
+    overview.has_all_reports = false;
+    EXPECT("{\"well\":true");
+}
+
 TEST(a_zone_is_lost_as_a_whole)
 {
     static const char *const parts[] = {
         ("\"troubles\":[\"Zone b has been silent for 40 s: node-2, node-3. Start its nodes; if "
          "they "
-         "are gone for good: quorate remove --zone b.\"]"),
+         "are gone for good: quorate replace node-2 NEW=HOST:PORT.\"]"),
         "\"partitions_not_spread\":0,\"zone_loss\":{\"zone\":\"",
         "\"weight\":100,\"zone\":\"b\",",
     };
@@ -228,8 +324,9 @@ TEST(troubles_are_told_worst_first)
         "{\"well\":false,\"summary\":\"Nodes refuse this proxy's cluster map in 1 of 8 partitions.",
         " and restart it. There are 6 more problems.\",\"troubles\":[\"Nodes refuse",
         "\"state\":\"silent\",\"silent_seconds\":7300,", "\"remarks\":[\"clock 6.1 s behind\"]}",
-        "\"remarks\":[\"catching up in 4 partitions\"]}"};
+        "\"remarks\":[\"refuses writes\",\"catching up in 4 partitions\"]}"};
     char troubles[8][QUO_TROUBLE_MAX];
+    struct quo_troubles all = {.ret = troubles, .max = 8}, first = {.ret = troubles, .max = 1};
 
     overview.refusing = 1;
     overview.shortage.partitions = 2;
@@ -239,10 +336,12 @@ TEST(troubles_are_told_worst_first)
     overview.nodes[1].ahead_ms = -6100;
     overview.nodes[2].gauges[QUO_GAUGE_TAKES_WRITES] = 0;
     overview.nodes[2].gauges[QUO_GAUGE_NOT_VOTING] = 4;
-    assert_int_equal(quo_overview_troubles(&overview, troubles, 8), QUO_COUNT(expected));
+    quo_troubles_find(&all, &overview);
+    assert_int_equal(all.count, QUO_COUNT(expected));
     for (size_t i = 0; i < QUO_COUNT(expected); i++)
         assert_string_equal(troubles[i], expected[i]);
-    assert_int_equal(quo_overview_troubles(&overview, troubles, 1), QUO_COUNT(expected));
+    quo_troubles_find(&first, &overview);
+    assert_int_equal(first.count, QUO_COUNT(expected));
     expect(parts, QUO_COUNT(parts));
 }
 
@@ -271,7 +370,7 @@ TEST(what_waits_for_a_node_is_added_up)
 {
     static const char *const parts[] = {
         "\"hints_waiting\":12,\"hint_bytes_waiting\":700,"
-        "\"oldest_hint_seconds\":70,\"remarks\":[\"12 writes "
+        "\"oldest_hint_seconds\":70,\"uptime_seconds\":60,\"remarks\":[\"12 writes "
         "behind\"]}],\"proxies\"",
         "\"repair\":\"node-3 has still to get 12 writes (700 B).\","};
     uint8_t hints[2][32], bodies[2][512];

@@ -1,5 +1,5 @@
 /* A proxy reports its recent traffic, and the reports of several proxies add up. */
-#include "proxy/http/health/health.h"
+#include "proxy/http/health/monitor.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 
@@ -90,6 +90,45 @@ TEST(traffic_is_forgotten_after_ten_seconds)
     assert_int_equal(sum.namespace_count + sum.key_count, 0);
 }
 
+TEST(the_history_goes_round)
+{
+    static struct quo_history history;
+
+    count_in_each_loop(SOCIAL, QUO_TRAFFIC_SERVED, 30);
+    count_in_each_loop(SOCIAL, QUO_TRAFFIC_FAILED, 10);
+    add_report(1, "a");
+    add_report(2, "b");
+    for (uint32_t i = 0; i < QUO_HISTORY_POINTS; i++)
+        quo_history_add(&history, &sum, &map);
+    sum.namespace_count = 0;
+    quo_history_add(&history, &sum, &map);
+    assert_int_equal(history.points[SOCIAL][0].requests, 0);
+    assert_int_equal(history.points[SOCIAL][1].requests, 32 * QUO_TRAFFIC_SECONDS);
+    assert_int_equal(history.points[SOCIAL][1].errors, 8 * QUO_TRAFFIC_SECONDS);
+    assert_int_equal(history.points[BANK][1].requests, 0);
+}
+
+/* Nothing moves while the epoch and the nodes' counts of copied records stay the same. */
+TEST(a_plan_makes_progress_while_nodes_copy)
+{
+    static struct quo_monitor monitor;
+    static struct quo_node_gauges gauges;
+    static struct quo_map_sharing sharing = {.options.map = &map};
+
+    map.plan.id = 1;
+    gauges.more[0][QUO_GAUGE_COPIED] = 5;
+    quo_monitor_maps(&monitor, &sharing, &gauges, 10 * SECOND);
+    quo_monitor_maps(&monitor, &sharing, &gauges, 20 * SECOND);
+    assert_int_equal(monitor.progress_us, 10 * SECOND);
+    gauges.more[0][QUO_GAUGE_COPIED]++;
+    quo_monitor_maps(&monitor, &sharing, &gauges, 30 * SECOND);
+    assert_int_equal(monitor.progress_us, 30 * SECOND);
+    map.epoch++;
+    quo_monitor_maps(&monitor, &sharing, &gauges, 40 * SECOND);
+    assert_int_equal(monitor.progress_us, 40 * SECOND);
+    assert_int_equal(monitor.due_epoch, map.epoch - 1);
+}
+
 TEST(a_few_failures_are_no_trouble)
 {
     struct quo_namespace_traffic one = {.requests = 19, .counts[QUO_TRAFFIC_FAILED] = 19};
@@ -123,6 +162,7 @@ TEST(the_largest_report_fits_its_message)
 {
     char key[2 * QUO_TRAFFIC_TEXT_MAX];
     struct quo_text report = {0};
+    struct quo_proxy_facts facts = {.values[QUO_FACT_UNREACHED_FIRST] = UINT64_MAX - 1};
 
     while (map.namespace_count < QUO_NAMESPACES_MAX)
         small_map_add_namespace(&map, 10 + map.namespace_count, "more", 3);
@@ -134,9 +174,15 @@ TEST(the_largest_report_fits_its_message)
         quo_traffic_sample(&traffic, &(struct quo_key_sampler){0}, 9, quo_slice_of(key));
     }
     quo_traffic_report(&traffic, &sources, &map, now_us, &report);
+    memset(facts.build, 'b', sizeof facts.build - 1);
+    memset(facts.name, 'n', sizeof facts.name - 1);
+    quo_traffic_report_facts(&traffic, &facts, &report);
     assert_in_range(report.size, 1, QUO_TRAFFIC_REPORT_MAX);
     quo_traffic_add(&sum, &map, quo_slice(report.data, report.size));
     assert_int_equal(sum.namespace_count, QUO_NAMESPACES_MAX);
     assert_int_equal(sum.key_count, 2 * QUO_TRAFFIC_KEYS_MAX);
+    assert_string_equal(sum.facts[0].build, facts.build);
+    assert_string_equal(sum.facts[0].name, facts.name);
+    assert_int_equal(sum.facts[0].values[QUO_FACT_UNREACHED_FIRST], UINT64_MAX - 1);
     quo_text_free(&report);
 }

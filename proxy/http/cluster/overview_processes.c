@@ -1,0 +1,284 @@
+/* This file judges and lists what the processes say about themselves. */
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/cluster/rules/releases.h"
+#include "proxy/http/cluster/troubles.h"
+#include "proxy/http/health/monitor.h"
+#include "proxy/text/amount.h"
+
+/* For so long a wrong answer keeps the cluster from being well. */
+#define VIOLATION_TOLD_S 3600u
+/* By then all links to a process that has started are up, and other proxies' reports say so. */
+#define STARTED_S (UINT64_C(2) * QUO_MONITOR_SETTLE_S)
+
+static const char *name_proxy(const struct quo_proxy_facts *proxy)
+{
+    return proxy->name[0] != '\0' ? proxy->name : proxy->address;
+}
+
+/* The last report of a proxy that has restarted is still around for a few seconds. */
+static bool is_current(const struct quo_traffic_sum *sum, const struct quo_proxy_facts *proxy)
+{
+    for (const struct quo_proxy_facts *other = sum->facts; other < sum->facts + sum->proxy_count;
+         other++) {
+        if (other->is_known && strcmp(other->address, proxy->address) == 0 &&
+            (other == sum->facts ||
+             other->values[QUO_FACT_UPTIME_S] < proxy->values[QUO_FACT_UPTIME_S]))
+            return proxy == sum->facts;
+    }
+    return true;
+}
+
+/* Returns the next proxy after `proxy` that has reported, or the first after NULL, or NULL. */
+static const struct quo_proxy_facts *next_proxy(const struct quo_overview *overview,
+                                                const struct quo_proxy_facts *proxy)
+{
+    const struct quo_traffic_sum *sum = overview->traffic;
+
+    proxy = proxy != NULL ? proxy + 1 : sum->facts;
+    while (proxy < sum->facts + sum->proxy_count && !is_current(sum, proxy))
+        proxy++;
+    return proxy < sum->facts + sum->proxy_count ? proxy : NULL;
+}
+
+#define FOR_EACH_PROXY(proxy, overview)                                                            \
+    for (const struct quo_proxy_facts *proxy = next_proxy(overview, NULL); (proxy) != NULL;        \
+         (proxy) = next_proxy(overview, proxy))
+
+static const struct quo_proxy_facts *find_report(const struct quo_overview *overview,
+                                                 uint32_t listed)
+{
+    FOR_EACH_PROXY(proxy, overview)
+    {
+        if (strcmp(proxy->name, overview->map->proxies[listed].name) == 0)
+            return proxy;
+    }
+    return NULL;
+}
+
+void quo_troubles_add_violations(struct quo_troubles *troubles, const struct quo_overview *overview)
+{
+    char ago[QUO_AMOUNT_TEXT_MAX];
+
+    FOR_EACH_PROXY(proxy, overview)
+    {
+        const uint64_t count = proxy->values[QUO_FACT_VIOLATIONS];
+
+        if (count > 0 && proxy->values[QUO_FACT_VIOLATED_S] < VIOLATION_TOLD_S)
+            quo_troubles_add(
+                troubles,
+                "Proxy %s has given %" PRIu64 " answer%s that violated the consistency "
+                "level, the last %s ago. Writes may be lost: see audit.violation in its "
+                "log.",
+                name_proxy(proxy), count, quo_plural_ending(count),
+                quo_duration_text(proxy->values[QUO_FACT_VIOLATED_S], ago));
+    }
+}
+
+/* Links */
+
+/* A silent node is a trouble of its own, and links to one that has just started are on their way.
+ */
+static const char *name_unreached(const struct quo_overview *overview, uint64_t count,
+                                  uint64_t replica)
+{
+    const int node = quo_map_node(overview->map, replica);
+
+    if (count == 0 || count == QUO_GAUGE_UNKNOWN || node < 0 ||
+        overview->nodes[node].state == QUO_NODE_SILENT ||
+        overview->nodes[node].gauges[QUO_GAUGE_UPTIME_S] < STARTED_S)
+        return NULL;
+    return overview->map->nodes[node].name;
+}
+
+const char *quo_overview_unreached(const struct quo_overview *overview, uint32_t node)
+{
+    const uint64_t *gauges = overview->nodes[node].gauges;
+
+    return name_unreached(overview, gauges[QUO_GAUGE_UNREACHED], gauges[QUO_GAUGE_UNREACHED_FIRST]);
+}
+
+static void add_node_links(struct quo_troubles *troubles, const struct quo_overview *overview)
+{
+    uint32_t first = 0, count = 0;
+    char others[64] = "";
+
+    for (uint32_t i = overview->map->node_count; i-- > 0;) {
+        if (quo_overview_has(overview, i) && quo_overview_unreached(overview, i) != NULL) {
+            first = i;
+            count++;
+        }
+    }
+    if (count > 1)
+        snprintf(others, sizeof others, ", and %u other node%s links too", count - 1,
+                 count == 2 ? " lacks" : "s lack");
+    if (count > 0)
+        quo_troubles_add(
+            troubles,
+            "%s cannot reach %s%s, so replicas are not repaired. Check the network and "
+            "the certificates; its log says what fails.",
+            overview->map->nodes[first].name, quo_overview_unreached(overview, first), others);
+}
+
+static void add_listed_proxies(struct quo_troubles *troubles, const struct quo_overview *overview)
+{
+    char text[QUO_AMOUNT_TEXT_MAX];
+    bool keeps_reports = false;
+
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        const uint64_t uptime_s = overview->nodes[i].gauges[QUO_GAUGE_UPTIME_S];
+        keeps_reports |= uptime_s != QUO_GAUGE_UNKNOWN && uptime_s >= STARTED_S;
+    }
+    for (uint32_t i = 0; i < overview->map->proxy_count; i++) {
+        const struct quo_listed_proxy *listed = &overview->listed[i];
+        const char *name = overview->map->proxies[i].name;
+
+        if (listed->is_silent)
+            quo_troubles_add(
+                troubles, "Proxy %s has been silent for %s. Start it, or take it out of the map.",
+                name, quo_duration_text(listed->silent_s, text));
+        else if (listed->has_reported && keeps_reports && overview->has_all_reports &&
+                 find_report(overview, i) == NULL)
+            QUO_TROUBLE_FAILS(troubles,
+                              "Proxy %s runs, but the nodes no longer hear from it. Its /readyz "
+                              "says why.",
+                              name);
+    }
+}
+
+/* Maps */
+
+static void add_old_map(struct quo_troubles *troubles, const struct quo_overview *overview,
+                        const char *role, const char *name, uint64_t epoch)
+{
+    if (epoch != 0 && epoch < overview->due_epoch)
+        quo_troubles_add(
+            troubles, "%s%s still has map %" PRIu64 ", and has not taken map %u. Its log says why.",
+            role, name, epoch, overview->due_epoch);
+}
+
+/* A process of an earlier release says nothing about its map, but the nodes know that it is there.
+ */
+static void add_old_release(struct quo_troubles *troubles, const struct quo_overview *overview)
+{
+    const struct quo_map *map = overview->map;
+    uint64_t known[QUO_NODES_MAX];
+    char why[QUO_TROUBLE_MAX];
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        const uint64_t oldest = overview->nodes[i].gauges[QUO_GAUGE_OLDEST_PEER];
+        const bool has_said = quo_overview_has(overview, i) && oldest != QUO_GAUGE_UNKNOWN &&
+                              overview->nodes[i].state != QUO_NODE_SILENT;
+        known[i] = has_said ? oldest : QUO_PROTOCOL_NEWEST;
+    }
+    if (quo_releases_check(map, map, known, why, sizeof why) == QUO_PLAN_OLD_RELEASE)
+        QUO_TROUBLE_FAILS(troubles, "A process is too old for map %u, and must be upgraded. %s",
+                          map->epoch, why);
+}
+
+void quo_troubles_add_processes(struct quo_troubles *troubles, const struct quo_overview *overview)
+{
+    add_listed_proxies(troubles, overview);
+    add_node_links(troubles, overview);
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        if (quo_overview_has(overview, i))
+            add_old_map(troubles, overview, "", overview->map->nodes[i].name,
+                        overview->nodes[i].epoch);
+    }
+    add_old_release(troubles, overview);
+    FOR_EACH_PROXY(proxy, overview)
+    {
+        const uint64_t *values = proxy->values;
+        const char *unreached =
+            name_unreached(overview, values[QUO_FACT_UNREACHED], values[QUO_FACT_UNREACHED_FIRST]);
+
+        add_old_map(troubles, overview, "Proxy ", name_proxy(proxy), values[QUO_FACT_EPOCH]);
+        if (proxy == overview->traffic->facts) /* The rest is told of this proxy in more detail. */
+            continue;
+        if (values[QUO_FACT_REFUSED] > 0)
+            QUO_TROUBLE_FAILS(troubles,
+                              "Nodes refuse the cluster map of proxy %s. Give it the nodes' map "
+                              "and restart it.",
+                              name_proxy(proxy));
+        if (unreached != NULL)
+            quo_troubles_add(
+                troubles,
+                "Proxy %s cannot reach %s%s. Check the network and the certificates; its "
+                "log says what fails.",
+                name_proxy(proxy), unreached,
+                values[QUO_FACT_UNREACHED] > 1 ? " and other nodes" : "");
+    }
+}
+
+/* Trials */
+
+void quo_troubles_add_trials(struct quo_troubles *troubles, const struct quo_overview *overview)
+{
+    static const char *const kinds[] = {"Strong reads", "Sorted listings", "Requests for changes"};
+    static const char *const paths[][2] = {
+        {"kv", "/x?level=strong"}, {"kv", "?order=key"}, {"changes", "?since=now"}};
+
+    FOR_EACH_PROXY(proxy, overview)
+    {
+        for (int kind = 0; kind < QUO_TRIAL_KINDS; kind++) {
+            const uint32_t id = proxy == overview->traffic->facts
+                                    ? overview->trial.failed[kind]
+                                    : (uint32_t)proxy->values[QUO_FACT_FAILED + kind];
+            const struct quo_namespace *ns = quo_map_namespace_by_id(overview->map, id);
+
+            if (id != 0 && (ns == NULL || !quo_namespace_is_hidden(ns)))
+                QUO_TROUBLE_FAILS(troubles,
+                                  "%s fail at proxy %s. Its answer to GET /v1/%s/%s%s says why.",
+                                  kinds[kind], name_proxy(proxy), paths[kind][0],
+                                  ns != NULL ? ns->name : "NAMESPACE", paths[kind][1]);
+        }
+    }
+}
+
+/* The list */
+
+static void put_proxy(struct quo_json_writer *w, const char *name,
+                      const struct quo_proxy_facts *proxy, const struct quo_listed_proxy *listed)
+{
+    const bool is_silent = listed != NULL && listed->is_silent;
+
+    quo_json_object(w, NULL);
+    quo_json_string(w, "name", name);
+    quo_json_string(w, "state", is_silent ? "silent" : "up");
+    if (is_silent)
+        quo_json_number(w, "silent_seconds", listed->silent_s);
+    else if (proxy != NULL)
+        quo_json_string(w, "address", proxy->address);
+    if (!is_silent && proxy != NULL && proxy->is_known) {
+        quo_json_string(w, "build", proxy->build);
+        quo_json_number(w, "epoch", proxy->values[QUO_FACT_EPOCH]);
+        quo_json_number(w, "uptime_seconds", proxy->values[QUO_FACT_UPTIME_S]);
+        quo_json_number(w, "answers_wrong", proxy->values[QUO_FACT_VIOLATIONS]);
+    }
+    quo_json_end(w);
+}
+
+void quo_overview_put_all_proxies(struct quo_json_writer *w, const struct quo_overview *overview)
+{
+    const struct quo_map *map = overview->map;
+    bool is_put[QUO_COUNT(overview->traffic->facts)] = {false};
+
+    quo_json_list(w, "all_proxies");
+    for (uint32_t i = 0; i < map->proxy_count; i++) {
+        const struct quo_proxy_facts *report = find_report(overview, i);
+
+        if (overview->listed[i].has_left)
+            continue;
+        if (report != NULL)
+            is_put[report - overview->traffic->facts] = true;
+        put_proxy(w, map->proxies[i].name, report, &overview->listed[i]);
+    }
+    FOR_EACH_PROXY(proxy, overview)
+    {
+        /* A report without facts does not say whether its proxy is one of the map's. */
+        if (!is_put[proxy - overview->traffic->facts] && (proxy->is_known || map->proxy_count == 0))
+            put_proxy(w, name_proxy(proxy), proxy, NULL);
+    }
+    quo_json_end(w);
+}

@@ -1,0 +1,40 @@
+/* The list of troubles that overview_text.c and overview_processes.c fill. Pure. */
+#ifndef QUORATE_HTTP_CLUSTER_TROUBLES_H
+#define QUORATE_HTTP_CLUSTER_TROUBLES_H
+
+#include "proxy/http/cluster/cluster.h"
+#include "proxy/http/common/write_json.h"
+
+/* What to do if requests wait although their namespace sends little. */
+#define QUO_STARVED_ADVICE "Look for other load, such as a backup, or a starved machine."
+
+struct quo_troubles {
+    char (*ret)[QUO_TROUBLE_MAX];
+    size_t max, count;
+    bool fails; /* Because of one of them, some requests fail. */
+};
+
+/* Adds a sentence, or only counts it if the list is full. The second also sets `fails`. */
+void quo_troubles_add(struct quo_troubles *troubles, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+#define QUO_TROUBLE_FAILS(troubles, ...)                                                           \
+    ((troubles)->fails = true, quo_troubles_add(troubles, __VA_ARGS__))
+
+/* Adds all of the cluster's troubles, worst first. */
+void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview *overview);
+
+/* These add the answers that broke a promise; the processes that lack the map, a link or any sign
+ * of life; and the trials that have failed. */
+void quo_troubles_add_violations(struct quo_troubles *troubles,
+                                 const struct quo_overview *overview);
+void quo_troubles_add_processes(struct quo_troubles *troubles, const struct quo_overview *overview);
+void quo_troubles_add_trials(struct quo_troubles *troubles, const struct quo_overview *overview);
+
+/* Returns the name of a node that is up and that this one has long been unable to reach, or NULL.
+ */
+const char *quo_overview_unreached(const struct quo_overview *overview, uint32_t node);
+
+/* Writes the member `all_proxies`. */
+void quo_overview_put_all_proxies(struct quo_json_writer *w, const struct quo_overview *overview);
+
+#endif

@@ -1,0 +1,164 @@
+#include "proxy/http/health/trial.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "proxy/changes/changes.h"
+#include "proxy/listing/list.h"
+#include "proxy/service/intents/decided.h"
+
+#define ATTEMPTS 2u         /* One failure may be bad luck, such as a node that has just stopped. */
+#define ATTEMPT_MIN_MS 500u /* With less time, a failure would prove nothing. */
+#define NAMESPACES_MAX 32u
+
+/* The three kinds are tried at once, each in one namespace after the other. */
+struct chain {
+    struct trial *trial;
+    uint32_t step, failures;
+};
+
+struct trial {
+    struct quo_job job;
+    quo_trial_fn *done;
+    void *context;
+    uint32_t attempt_ms;
+    uint32_t running; /* The chains that have not ended, and one more while they are started. */
+    uint32_t count;
+    const struct quo_namespace *namespaces[NAMESPACES_MAX];
+    char key[32];
+    struct chain chains[QUO_TRIAL_KINDS];
+    struct quo_trial_result result;
+};
+
+static void continue_chain(struct chain *chain);
+
+static void end_chain(struct trial *trial)
+{
+    if (--trial->running > 0)
+        return;
+    if (quo_job_answers(&trial->job))
+        trial->done(trial->context, &trial->result);
+    quo_job_end(&trial->job);
+}
+
+static void note_attempt(struct chain *chain, bool has_worked)
+{
+    struct trial *trial = chain->trial;
+
+    chain->failures = has_worked ? 0 : chain->failures + 1;
+    chain->step += has_worked;
+    if (chain->failures < ATTEMPTS) {
+        continue_chain(chain);
+        return;
+    }
+    trial->result.failed[chain - trial->chains] = trial->namespaces[chain->step]->id;
+    end_chain(trial);
+}
+
+static void on_read(void *context, const struct quo_response *response)
+{
+    note_attempt(context,
+                 response->verdict == QUO_VERDICT_ABSENT || response->verdict == QUO_VERDICT_FOUND);
+}
+
+static void on_listed(void *context, const struct quo_list_answer *list)
+{
+    note_attempt(context, list->verdict == QUO_VERDICT_FOUND);
+}
+
+static void on_changes(void *context, const struct quo_changes_answer *page)
+{
+    note_attempt(context, page->verdict == QUO_VERDICT_FOUND || page->refusal == QUO_CHANGES_OFF);
+}
+
+static enum quo_status begin_attempt(struct chain *chain)
+{
+    const struct trial *trial = chain->trial;
+    const struct quo_namespace *ns = trial->namespaces[chain->step];
+    const struct quo_slice key = quo_slice_of(trial->key);
+    const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_QUORUM, trial->attempt_ms);
+    struct quo_list_request list = {.ns = ns, .prefix = key, .limit = 1};
+    struct quo_job *job;
+    quo_ticket ticket;
+    char why[1];
+
+    if (chain == &trial->chains[QUO_TRIAL_READ]) {
+        const struct quo_request read = {.type = QUO_REQUEST_GET,
+                                         .ns = ns,
+                                         .key = key,
+                                         .consistency = quo_atomic_consistency(ns, ask.timeout_ms)};
+        return quo_service_submit(trial->job.service, &read, on_read, chain, &ticket);
+    }
+    if (chain == &trial->chains[QUO_TRIAL_CHANGES]) {
+        const struct quo_changes_request changes = {.ns = ns,
+                                                    .prefix = key,
+                                                    .mode = QUO_CHANGES_NOW,
+                                                    .limit = 1,
+                                                    .timeout_ms = ask.timeout_ms};
+        return quo_service_changes(trial->job.service, &changes, on_changes, chain, &job);
+    }
+    if (quo_scan_resolve(ns, &ask, &list.consistency, why, sizeof why) != QUO_OK)
+        return QUO_INVALID;
+    return quo_service_list_sorted(trial->job.service, &list, 0, on_listed, chain, &job);
+}
+
+static void continue_chain(struct chain *chain)
+{
+    struct trial *trial = chain->trial;
+    const bool is_late = chain->failures == 0 &&
+                         quo_job_elapsed_us(&trial->job) > trial->attempt_ms * UINT64_C(1000);
+
+    if (chain->step == trial->count || is_late || !trial->job.is_wanted ||
+        begin_attempt(chain) != QUO_OK)
+        end_chain(trial);
+}
+
+static void choose_namespaces(struct trial *trial, uint64_t chance)
+{
+    const struct quo_map *map = trial->job.map;
+    struct quo_shortage shortage;
+
+    quo_service_ready(trial->job.service, &shortage);
+    for (uint32_t i = 0; i < map->namespace_count && trial->count < NAMESPACES_MAX; i++) {
+        const struct quo_namespace *ns = &map->namespaces[(chance + i) % map->namespace_count];
+
+        if (!quo_namespace_is_hidden(ns) && quo_shortage_of(&shortage, ns) == 0)
+            trial->namespaces[trial->count++] = ns;
+    }
+}
+
+static bool has_older_node(const struct quo_job *job)
+{
+    for (uint32_t i = 0; i < job->map->node_count; i++) {
+        if (job->liveness->peers[i].up &&
+            !quo_service_node_knows(job->service, i, QUO_PROTOCOL_CHANGES))
+            return true;
+    }
+    return false;
+}
+
+enum quo_status quo_trial_begin(struct quo_service *service, uint32_t timeout_ms,
+                                quo_trial_fn *done, void *context, struct quo_job **ret_job)
+{
+    struct quo_job *job;
+    const enum quo_status status = quo_job_new(service, sizeof(struct trial), 0, timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct trial *trial = QUO_CONTAINER_OF(job, struct trial, job);
+    const uint64_t chance = quo_random(job->env) >> 1;
+    const uint32_t kinds = has_older_node(job) ? QUO_TRIAL_READ + 1 : QUO_TRIAL_KINDS;
+    trial->done = done;
+    trial->context = context;
+    trial->attempt_ms = QUO_MAX(timeout_ms / ATTEMPTS, ATTEMPT_MIN_MS);
+    trial->running = kinds + 1;
+    snprintf(trial->key, sizeof trial->key, "quorate-trial-%016" PRIx64, chance);
+    choose_namespaces(trial, chance);
+    quo_job_begin(job, ret_job);
+    for (uint32_t i = 0; i < kinds; i++) {
+        trial->chains[i].trial = trial;
+        continue_chain(&trial->chains[i]);
+    }
+    end_chain(trial);
+    return quo_job_begun(ret_job, QUO_OK);
+}
