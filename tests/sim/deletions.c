@@ -483,9 +483,8 @@ void sim_deletions(struct sim *sim)
     if (sim_failed(sim) || swarm.move || swarm.reuses_name ||
         !sim_chance(&client.rng, is_crdt ? 400 : 80))
         return;
-    for (uint32_t n = 0; n < swarm.nodes; n++)
-        if (sim->disks[n].wiped)
-            return;
+    if (sim_has_lost_disk(sim))
+        return;
     sim_note(sim, "deletions begin");
     /* New proxies have no clock that was corrected, so later attempts get higher versions. */
     restart_proxies(sim);

@@ -719,8 +719,27 @@ void sim_disk_wipe(struct sim_disk *disk)
     disk->wiped = true;
 }
 
+static void free_copy(struct sim_disk *disk)
+{
+    for (uint32_t i = 0; disk->copy != NULL && i < disk->copy->count; i++) {
+        blob_drop(disk->copy->cells[i].key);
+        blob_drop(disk->copy->cells[i].value);
+    }
+    free(disk->copy);
+    disk->copy = NULL;
+}
+
+bool sim_has_lost_disk(const struct sim *sim)
+{
+    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
+        if (sim->disks[n].wiped)
+            return true;
+    return false;
+}
+
 void sim_disk_copy(struct sim_disk *disk)
 {
+    free_copy(disk);
     disk->copy = malloc(sizeof *disk->copy + disk->cell_count * sizeof disk->copy->cells[0]);
     QUO_REQUIRE(disk->copy != NULL);
     disk->copy->mark = disk->mark;
@@ -734,16 +753,6 @@ void sim_disk_copy(struct sim_disk *disk)
             disk->copy->cells[disk->copy->count++] =
                 (struct sim_write){cell->family, blob_ref(cell->key), blob_ref(cell->durable)};
     }
-}
-
-static void free_copy(struct sim_disk *disk)
-{
-    for (uint32_t i = 0; disk->copy != NULL && i < disk->copy->count; i++) {
-        blob_drop(disk->copy->cells[i].key);
-        blob_drop(disk->copy->cells[i].value);
-    }
-    free(disk->copy);
-    disk->copy = NULL;
 }
 
 void sim_disk_forget(struct sim_disk *disk, bool to_copy)

@@ -217,9 +217,8 @@ static void demand_readiness(struct sim *sim)
     for (uint32_t key = 0; key < SIM_KEYS_MAX; key++)
         if (!can_serve(sim, key, need))
             return;
-    for (uint32_t n = 0; n < sim->swarm.nodes; n++)
-        if (sim->disks[n].wiped)
-            return;
+    if (sim_has_lost_disk(sim))
+        return;
     for (uint32_t p = 0; p < sim->swarm.proxies; p++) {
         /* One that has just started has to meet its nodes first. */
         const uint64_t until = sim->now + MEET_US;
@@ -321,7 +320,7 @@ static bool all_vote(const struct sim *sim)
 }
 
 /* Who has forgotten something catches up by itself, and votes again. */
-static void demand_votes(struct sim *sim)
+void sim_demand_votes(struct sim *sim)
 {
     uint64_t until = sim->now + VOTES_US;
     while (!all_vote(sim) && !sim_failed(sim) && sim->now < until)
@@ -343,7 +342,7 @@ static void demand_without_zone(struct sim *sim)
     for (uint32_t n = zone; n < sim->swarm.nodes; n += zones)
         sim_at(sim, sim->now + 1, SIM_EVENT_START, sim_node(sim, n), 0, NULL);
     sim_advance(sim, sim->now + SETTLE_US);
-    demand_votes(sim);
+    sim_demand_votes(sim);
     sim_converge(sim);
 }
 
@@ -386,9 +385,9 @@ void sim_finish(struct sim *sim)
         sim_idle(sim);
     /* During a move nobody gets a vote back. */
     if (!sim->swarm.move)
-        demand_votes(sim);
+        sim_demand_votes(sim);
     sim_move_finish(sim);
-    demand_votes(sim);
+    sim_demand_votes(sim);
     sim_converge(sim);
     demand_readiness(sim);
     if (sim->swarm.follow_us > 0)

@@ -218,11 +218,8 @@ static void play_round(struct sim *sim)
 
 void sim_namespaces_play(struct sim *sim)
 {
-    for (uint32_t n = 0; n < sim->swarm.nodes; n++) {
-        if (sim->disks[n].wiped)
-            return;
-    }
-    if (sim_failed(sim) || sim->map_count + 2 * SIM_ADDED_MAX > SIM_MAPS_MAX)
+    if (sim_failed(sim) || sim_has_lost_disk(sim) ||
+        sim->map_count + 2 * SIM_ADDED_MAX > SIM_MAPS_MAX)
         return;
     history = (struct history){0};
     /* The oracle knows only the keys of the first namespaces, so clients are the judges here. */

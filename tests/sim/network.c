@@ -127,7 +127,8 @@ static void send_datagram(struct sim *sim, struct sim_packet *packet)
     uint8_t type = packet->frames->type;
     bool once = type == QUO_MESSAGE_STORE || type == QUO_MESSAGE_ACC ||
                 type == QUO_MESSAGE_EARLY_ACC || type == QUO_MESSAGE_SLOT ||
-                type == QUO_MESSAGE_SNAPSHOT || is_between_proxies(conn);
+                type == QUO_MESSAGE_SLOT_UNTIL || type == QUO_MESSAGE_SNAPSHOT ||
+                is_between_proxies(conn);
     while (!once && sim_chance(&sim->rng, sim->swarm.double_permille))
         post(sim, packet_new(packet->conn, packet->direction, frame_copy(packet->frames)),
              sim->now + sim_zone_way_us(sim, conn->from, conn->to) + 4 * latency(sim));

@@ -45,6 +45,8 @@ static const char *type_name(uint8_t type)
         return "SCAN_LIVE";
     case QUO_MESSAGE_SLOT:
         return "SLOT";
+    case QUO_MESSAGE_SLOT_UNTIL:
+        return "SLOT_UNTIL";
     case QUO_MESSAGE_AS_OF: /* judged by order.c */
         return "AS_OF";
     default:

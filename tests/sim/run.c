@@ -184,6 +184,14 @@ void sim_advance(struct sim *sim, uint64_t until)
     sim->now = QUO_MAX(sim->now, until);
 }
 
+bool sim_await(struct sim *sim, const bool *is_done, uint64_t us)
+{
+    const uint64_t until = sim->now + us;
+    while (!*is_done && !sim_failed(sim) && sim_advance_one(sim, until))
+        continue;
+    return *is_done;
+}
+
 static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
 {
     sim_world = sim;
@@ -308,6 +316,8 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     if (!sim_failed(sim))
         sim_verdict(sim);
     sim_order_judge_views(sim);
+    sim_periods_play(sim);
+    sim_losses_play(sim);
     if (swarm.reuses_name)
         sim_namespaces_play(sim);
     sim_end(sim);

@@ -32,6 +32,8 @@
  *   order.c    judges the one order across keys, and snapshots
  *   followers.c  a follower of changes, and a chain of backups
  *   followed.c   judges what the follower is told
+ *   losses.c   takes a write quorum back in time under a follower
+ *   periods.c  holds up writes that were given up, while later ones are made
  *   finish.c   heal, then demand progress
  *   idle.c     of keys that nobody touches, too
  *   progress.c of a busy key while a proxy is cut off or a node is silent
@@ -751,6 +753,8 @@ void sim_end(struct sim *sim);
 bool sim_advance_one(struct sim *sim, uint64_t until);
 /* Handles events until `until`. Stops at a violation. */
 void sim_advance(struct sim *sim, uint64_t until);
+/* Handles events until `is_done` holds, for this long at most. Returns whether it holds. */
+bool sim_await(struct sim *sim, const bool *is_done, uint64_t us);
 void sim_at(struct sim *sim, uint64_t time, enum sim_event_kind kind, struct sim_process *process,
             uint64_t arg, void *pointer);
 uint64_t sim_stamp(struct sim *sim);
@@ -844,6 +848,8 @@ void sim_disk_lose_trees(struct sim_disk *disk);
 bool sim_disk_abort(struct sim_disk *disk);
 void sim_disk_complete(struct sim_disk *disk, const struct sim_event *event);
 void sim_disk_wipe(struct sim_disk *disk);
+bool sim_has_lost_disk(const struct sim *sim);
+/* Replaces any earlier copy. */
 void sim_disk_copy(struct sim_disk *disk);
 /* The copy comes back, or nothing does. The node must not run. */
 void sim_disk_forget(struct sim_disk *disk, bool to_copy);
@@ -1075,6 +1081,12 @@ void sim_nemesis_heal(struct sim *sim, uint32_t fault);
 /* Ends every fault and starts what is down. */
 void sim_nemesis_heal_all(struct sim *sim);
 void sim_finish(struct sim *sim);
+/* Waits until every node that has forgotten something votes again. All must be healed. */
+void sim_demand_votes(struct sim *sim);
+
+/* periods.c and losses.c: both require that all is healed and judged. */
+void sim_periods_play(struct sim *sim);
+void sim_losses_play(struct sim *sim);
 
 /* idle.c */
 /* Leaves keys as proposers do who die half-way, and takes a replica's vote. All must be healed. */

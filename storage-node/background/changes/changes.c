@@ -132,6 +132,16 @@ static void put_note(struct quo_group *group)
     background->changes.noted = background->changes.committed;
 }
 
+/* A time from a clock that was ahead would explain losses that are still to come [Y9]. */
+static void correct_forgot(struct quo_server *server)
+{
+    struct quo_changes *changes = &server->background->changes;
+    if (changes->forgot_ms == 0 || changes->forgot_ms <= quo_wall_ms(server->env))
+        return;
+    changes->forgot_ms = quo_wall_ms(server->env);
+    changes->must_note = true;
+}
+
 static void commit_lines(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
@@ -147,6 +157,7 @@ static void commit_lines(struct quo_group *group)
         if (at->is_change)
             add_record(&w, at);
     put_entry(&w);
+    correct_forgot(group->server);
     const bool has_boots = group->boots || (voting != NULL && voting->unstored);
     if (changes->must_note || has_boots || changes->committed >= changes->noted + NOTE_EVERY)
         put_note(group);
