@@ -183,7 +183,7 @@ void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
         stopped++;
     }
     v->count += stopped;
-    if (loses_data(loss) || (stopped > 0 && !had_lost))
+    if (!had_lost && (loses_data(loss) || stopped > 0))
         v->loss = loss;
     if (!had_lost && quo_voting_has_lost(server)) {
         for (uint32_t i = 0; i < v->peer_count; i++) {

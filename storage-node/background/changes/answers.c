@@ -170,7 +170,7 @@ uint64_t quo_server_changes_reach_ms(const struct quo_server *server)
 static bool is_quorum_lost(const struct quo_server *server, uint32_t ns_id, uint64_t losses)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, ns_id);
-    return ns != NULL && quo_line_count_lost(losses, ns->n) >= ns->ws;
+    return losses != 0 && ns != NULL && quo_line_count_lost(losses, ns->n) >= ns->ws;
 }
 
 /* Takes the entry's lines after `read->at`. Returns QUO_MORE if the next entry is wanted too. */
