@@ -184,11 +184,10 @@ static uint64_t judge_account(struct sim *sim, const struct sim_view *view, uint
 {
     const struct quo_version upto = tag_shown(sim, view, account);
     const int64_t more = view->looks[account].value - sim_account_sum(sim, account, upto);
+    const struct sim_transfer *missed = NULL;
     uint32_t lacking = 0;
     uint64_t last = 0;
 
-    if (shows_open_bundle(sim, view, account, moment))
-        return 0;
     for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
          op++) {
         for (uint32_t k = 0; k < op->count && op->is_done; k++) {
@@ -197,12 +196,19 @@ static uint64_t judge_account(struct sim *sim, const struct sim_view *view, uint
             if (quo_version_compare(op->statement.tags[k], upto) <= 0)
                 last = QUO_MAX(last, op->call);
             else if (op->ret < moment && (sim_transfer_by(op, k) != more || lacking++ > 0))
-                accuse_snapshot(sim, view, "lacks transfer", op->id);
+                missed = op;
         }
     }
-    if (!is_explained(sim, view, account, upto) || last > view->ret)
+    if (missed == NULL && last <= view->ret && is_explained(sim, view, account, upto))
+        return last;
+    /* Most ETags that no answer has are those of intents [I5], so a bundle is the last resort. */
+    if (shows_open_bundle(sim, view, account, moment))
+        return 0;
+    if (missed != NULL)
+        accuse_snapshot(sim, view, "lacks transfer", missed->id);
+    else
         accuse_snapshot(sim, view, "shows what was not yet begun, in account", account);
-    return last;
+    return 0;
 }
 
 /* The same of another key. Of a delete that was collected nothing is left to compare. */
