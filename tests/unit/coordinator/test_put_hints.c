@@ -266,6 +266,23 @@ TEST(kept_hints_make_a_failure_unknown)
     assert_true(quo_put_finished(&put));
 }
 
+/* The last replica is awaited only while its refusal could prove that nothing has happened. */
+TEST(a_write_that_has_failed_is_answered_as_soon_as_its_outcome_is_clear)
+{
+    static const enum quo_status firsts[] = {QUO_NACK, QUO_OK, QUO_IO_ERROR, QUO_BUSY};
+
+    for (size_t i = 0; i < QUO_COUNT(firsts); i++) {
+        start(3, firsts[i] == QUO_BUSY, 3, ALL);
+        reply(A, firsts[i]);
+        if (!answered)
+            reply(B, QUO_NACK);
+        assert_int_equal(answered, i > 0);
+        if (!answered)
+            reply(C, QUO_NACK);
+        assert_int_equal(put.outcome.effect, i > 0 ? QUO_UNKNOWN : QUO_NOT_APPLIED);
+    }
+}
+
 TEST(a_new_epoch_begins_anew)
 {
     struct quo_plan newer;

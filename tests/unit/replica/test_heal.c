@@ -117,3 +117,39 @@ TEST(healing_writes_what_is_not_older)
     assert_false(verdict.drop);
     assert_int_equal(verdict.status, QUO_SUPERSEDED);
 }
+
+TEST(each_condition_of_healing_counts_by_itself)
+{
+    enum { NONE, WRITE, DROP, REFUSE };
+    static const struct {
+        uint64_t held, promised, incoming;
+        uint32_t size;
+        bool has_promises;
+        int what;
+        bool raises_promise;
+    } cases[] = {
+        {50, 0, 60, 0, false, REFUSE, false}, /* A drop is of exactly the record that is held. */
+        {0, 0, 0, 0, false, NONE, false},        {50, 0, 50, 0, false, DROP, false},
+        {50, 0, 40, 9, false, REFUSE, false},    {50, 0, 40, 9, true, REFUSE, true},
+        {50, 130, 60, 9, true, WRITE, false}, /* This promise was given while the key was lost. */
+        {110, 130, 120, 9, true, REFUSE, false}, {110, 130, 120, 9, false, WRITE, false},
+        {110, 130, 130, 9, true, WRITE, false},
+    };
+
+    for (size_t i = 0; i < QUO_COUNT(cases); i++) {
+        const int what = cases[i].what;
+        const struct quo_replica_view view = {
+            .version = at(cases[i].held), .promised = at(cases[i].promised), .record_size = 5};
+        const struct quo_replica_incoming incoming = {.version = at(cases[i].incoming),
+                                                      .record_size = cases[i].size,
+                                                      .promises = cases[i].has_promises};
+        const struct quo_replica_verdict verdict =
+            quo_replica_heal(&view, &incoming, true, at(BELOW));
+        assert_int_equal(verdict.status, what == REFUSE ? QUO_SUPERSEDED : QUO_OK);
+        assert_int_equal(verdict.write, what == WRITE);
+        assert_int_equal(verdict.drop, what == DROP);
+        assert_int_equal(verdict.reply.blind, what == WRITE);
+        assert_int_equal(verdict.reply.record_size, what == REFUSE ? 5 : cases[i].size);
+        assert_int_equal(verdict.reply.promise_kept, cases[i].raises_promise);
+    }
+}

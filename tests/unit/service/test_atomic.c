@@ -2,6 +2,7 @@
 #include "proxy/atomic/atomic.h"
 #include "proxy/service/intents/settle.h"
 #include "proxy/service/state.h"
+#include "tests/unit/heap.h"
 #include "tests/unit/service/world.h"
 
 enum { TIMEOUT_MS = 1000 };
@@ -302,6 +303,42 @@ TEST(a_proxy_without_room_refuses)
         assert_int_equal(answers[0].response.refusal, QUO_BUSY);
         assert_int_equal(answers[0].response.receipt.level, QUO_LEVEL_STRONG);
     }
+}
+
+/* Returns how the batch has ended, or 0 if it was not taken. */
+static enum quo_atomic_ending run_with_failure(uint64_t nth)
+{
+    ended.ending = 0;
+    heap_fail(nth);
+    heap.is_watched = true;
+    const enum quo_status status =
+        (lines[0].type == QUO_REQUEST_GET ? quo_service_read_atomic : quo_service_write_atomic)(
+            w.services[0].service, &request, keep_batch, &ended, &job);
+    heap.is_watched = false;
+    world_pass(&w, 10);
+    heap.fail_in = 0;
+    assert_int_equal(status, ended.ending != 0 ? QUO_OK : QUO_NO_MEMORY);
+    return ended.ending;
+}
+
+TEST(every_allocation_may_fail)
+{
+    int64_t sum = 0;
+
+    heap_watch(&w.services[0].transport);
+    for (uint64_t nth = 1; nth == 1 || heap.has_failed; nth++) {
+        make_batch(QUO_REQUEST_ADD, "ab");
+        const enum quo_atomic_ending ending = run_with_failure(nth);
+        sum += ending == QUO_ATOMIC_WRITTEN || ending == QUO_ATOMIC_LATE;
+        assert_int_equal(add_to_key("a", 0), sum);
+        assert_int_equal(add_to_key("b", 0), sum);
+    }
+    for (uint64_t nth = 1; nth == 1 || heap.has_failed; nth++) {
+        make_batch(QUO_REQUEST_GET, "ab");
+        if (run_with_failure(nth) == QUO_ATOMIC_UNDONE)
+            assert_int_equal(answers[ended.line].response.refusal, QUO_NO_MEMORY);
+    }
+    assert_int_equal(ended.ending, QUO_ATOMIC_WRITTEN);
 }
 
 TEST(a_batch_that_gets_no_turn_times_out_and_blocks_nobody)

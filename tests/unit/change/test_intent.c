@@ -1,0 +1,79 @@
+/* The bytes of an intent, and which decision it follows. */
+#include "proxy/change/intent.h"
+#include "proxy/change/part.h"
+#include "tests/support/test.h"
+
+enum { AT_KEY_LEN = 44 };
+
+static uint8_t bytes[QUO_KEY_MAX + 256];
+static struct quo_intent found;
+
+static struct quo_intent make_intent(void)
+{
+    return (struct quo_intent){
+        .opid = {{1, 2}},
+        .attempt = {{3, 4}},
+        .digest = 0x500,
+        .ns = 6,
+        .key = quo_slice_of("z"),
+        .result = -7,
+        .next = {.flags = QUO_RECORD_BLIND, .version = {8, 1}, .value = quo_slice_of("-7")}};
+}
+
+static struct quo_record encode_intent(struct quo_intent intent)
+{
+    quo_intent_encode(&intent, bytes);
+    return (struct quo_record){.flags = QUO_RECORD_INTENT,
+                               .intent = quo_slice(bytes, quo_intent_size(&intent))};
+}
+
+TEST(an_intent_is_read_as_it_was_written_and_only_by_its_operation)
+{
+    const struct quo_intent intent = make_intent();
+    struct quo_record record = encode_intent(intent);
+
+    assert_false(quo_intent_find(&record, &intent.attempt, &found));
+    assert_true(quo_intent_find(&record, &intent.opid, &found));
+    assert_true(quo_opid_equal(&found.attempt, &intent.attempt));
+    assert_int_equal(found.digest, intent.digest);
+    assert_int_equal(found.ns, intent.ns);
+    assert_int_equal(found.result, intent.result);
+    assert_true(quo_slice_equal(found.key, intent.key));
+    assert_true(quo_slice_equal(found.next.value, intent.next.value));
+    record.flags = 0;
+    assert_false(quo_intent_find(&record, &intent.opid, &found));
+}
+
+TEST(a_damaged_intent_is_none)
+{
+    struct quo_intent intent = make_intent();
+    struct quo_record record = encode_intent(intent);
+
+    record.intent.len -= intent.next.value.len; /* A value reaches to the end, wherever that is. */
+    while (record.intent.len-- > 0)
+        assert_false(quo_intent_of(&record, &found));
+    for (size_t len = 0; len <= QUO_KEY_MAX + 1; len += QUO_KEY_MAX + 1) {
+        const size_t at_next = AT_KEY_LEN + 2 + len + sizeof intent.result;
+        quo_put_u16(bytes + AT_KEY_LEN, (uint16_t)len);
+        quo_record_encode(&intent.next, bytes + at_next);
+        record.intent.len = at_next + quo_record_size(&intent.next);
+        assert_false(quo_intent_of(&record, &found));
+    }
+    intent.next.flags = 0; /* This is neither a write nor a check. */
+    record = encode_intent(intent);
+    assert_false(quo_intent_of(&record, &found));
+}
+
+TEST(only_a_later_success_of_the_same_request_counts)
+{
+    const struct quo_intent intent = make_intent();
+    const struct quo_ring_entry decisions[] = {
+        {.code = QUO_CHANGE_DONE, .digest = 0x500, .at = {9, 1}},
+        {.code = QUO_CHANGE_DONE, .digest = 0, .at = {9, 1}}, /* An operator has stated it. */
+        {.code = QUO_CHANGE_DONE, .digest = 0x600, .at = {9, 1}},
+        {.code = QUO_CHANGE_DONE, .digest = 0x500, .at = {7, 1}},
+        {.code = QUO_CHANGE_BOUND, .digest = 0x500, .at = {9, 1}}};
+
+    for (size_t i = 0; i < QUO_COUNT(decisions); i++)
+        assert_int_equal(quo_intent_counts(&intent, &decisions[i]), i < 2);
+}
