@@ -97,6 +97,13 @@ TEST(small_and_large_requests_share_their_namespace)
     assert_int_equal(cost_taken(3 * 257, 0, true), 3 * LARGE);
 }
 
+TEST(a_namespace_keeps_its_turns_while_only_large_requests_wait)
+{
+    add_items(2, 0, 1, LARGE);
+    assert_int_equal(queue.active_count, 1);
+    assert_int_equal(cost_taken(2, 0, true), 2 * LARGE);
+}
+
 TEST(work_that_has_begun_goes_first_in_its_lane)
 {
     add_items(3, 0, 1, 4096);

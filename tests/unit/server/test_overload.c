@@ -144,6 +144,14 @@ TEST(while_the_engine_is_behind_only_the_guaranteed_rate_is_written)
     expect(&h, last, QUO_OK);
 }
 
+TEST(an_engine_is_behind_only_for_a_while)
+{
+    h.server->overload.behind_until_us = h.mono_us;
+    h.server->overload.queues[QUO_RESOURCE_COMMITS].guaranteed = 1;
+    send_flood(10, 10);
+    assert_int_equal(STAT(&h, queued), 0);
+}
+
 TEST(a_node_that_stops_answers_all_that_wait)
 {
     const uint64_t last = send_flood(FLOOD, 10);
@@ -265,6 +273,7 @@ TEST(what_is_malformed_or_of_no_namespace_does_not_wait)
     for (size_t i = 0; i < QUO_COUNT(types); i++)
         send_frame(&h, types[i], "\0\0\0\0\0\1", types[i] == QUO_MESSAGE_STORE ? 5 : 6);
     query_of(&h, 9, "k", 0);
+    assert_int_equal(h.server->overload.waiting, 0);
     assert_int_equal(h.reply_count + h.other_count, QUO_COUNT(types) + 1);
 }
 
@@ -286,6 +295,13 @@ TEST(a_crowd_of_writes_does_not_hold_up_reads)
     for (int i = 0; i < 3000; i++)
         query(&h, "none");
     assert_int_equal(h.reply_count, 3000);
+}
+
+TEST(a_request_within_the_guaranteed_rate_is_served_at_once_and_once)
+{
+    limits.loads = 0;
+    expect(&h, query(&h, "k"), QUO_OK);
+    assert_int_equal(STAT(&h, queued), 0);
 }
 
 TEST(a_request_does_not_overtake_its_lane_when_the_congestion_is_over)

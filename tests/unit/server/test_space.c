@@ -162,6 +162,85 @@ TEST(collections_count_for_their_namespace_and_each_namespace_for_itself)
     }
 }
 
+TEST(notes_do_not_count)
+{
+    struct harness *h = *state;
+    uint8_t key[QUO_STORAGE_KEY_PREFIX + 1] = {0}, bytes[256];
+    struct quo_range_entry entry = {
+        .key = quo_slice(key, sizeof key),
+        .value = quo_slice(bytes, make_record(bytes, version_of(1), quo_slice_of("v"))),
+        .value_len = 100};
+
+    quo_put_u32(key + 2, quo_collection_ns(NS_CAS, QUO_COLLECTION_NOTES));
+    quo_usage_add(h->server, &entry, 1);
+    assert_int_equal(ask_bytes(h, NS_CAS), 0);
+    quo_put_u32(key + 2, NS_CAS);
+    quo_usage_add(h->server, &entry, 1);
+    assert_int_equal(ask_bytes(h, NS_CAS), sizeof key + 100);
+}
+
+static void fail_write(struct harness *h)
+{
+    *quo_store_memory_faults(h->store) =
+        (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
+    write_key(h, "lost", 1, 0, QUO_DISK_FULL);
+}
+
+/* Records of a partition that is emptied were subtracted, and the lost commit has brought them
+ * back. */
+TEST(a_commit_that_fails_while_a_partition_is_emptied_makes_the_node_count_again)
+{
+    struct harness *h = *state;
+    struct quo_moves *moves = &h->server->background->moves;
+
+    write_key(h, "a", 1, 10, QUO_OK);
+    for (int is_over = 0; is_over < 2; is_over++) {
+        struct quo_group group = {.server = h->server};
+        moves->emptying.active = !is_over;
+        moves->emptied_count = is_over;
+        group.sequence = h->server->stored_sequence;
+        quo_usage_task.lost(&group);
+        assert_int_equal(ask_bytes(h, NS_MIXED), UNKNOWN);
+        assert_int_equal(quo_usage_task.deadline(h->server), UINT64_MAX);
+        moves->emptying.active = false;
+        moves->emptied_count = 0;
+        rest(h);
+        assert_in_range(ask_bytes(h, NS_MIXED), 10, 99);
+    }
+}
+
+TEST(a_node_that_cannot_write_stops_without_saving)
+{
+    struct harness *h = *state;
+
+    fail_write(h);
+    quo_server_drain(h->server);
+    quo_usage_task.turn(h->server);
+    assert_null(h->server->groups);
+}
+
+TEST(a_node_holds_only_the_partitions_of_which_it_is_a_replica)
+{
+    struct harness *h = *state;
+    uint8_t body[2];
+    struct quo_msg_used used;
+
+    quo_server_free(h->server);
+    h->store->ops->close(h->store);
+    h->store = quo_store_memory_new(&h->mailbox);
+    h->map->entries[0] = entry_of(1, SECOND, THIRD, STRANGER);
+    h->map->entries[1] = entry_of(1, SECOND, THIRD, SELF);
+    h->map->namespaces[1].n = 2; /* This one has the lowest id. */
+    harness_open(h);
+    quo_msg_usage_encode(&(struct quo_msg_usage){2}, body);
+    send_frame(h, QUO_MESSAGE_USAGE, body, sizeof body);
+    assert_int_equal(quo_msg_used_decode(quo_slice(last_other(h)->body, h->reserved_len), &used),
+                     QUO_OK);
+    assert_int_equal(used.items.len, 2 * QUO_USED_ITEM_SIZE);
+    assert_int_equal(quo_get_u32(used.items.data + 4), PARTITIONS - 2);
+    assert_int_equal(quo_get_u32(used.items.data + QUO_USED_ITEM_SIZE + 4), PARTITIONS - 1);
+}
+
 /* The counts that a lost group was to save must not be missed, and a group that was still gathering
  * has added nothing yet. */
 TEST(the_count_is_saved_again_after_a_failed_commit)
@@ -234,6 +313,10 @@ TEST(a_count_whose_read_fails_begins_anew_and_is_saved)
     count_next_page(h);
     assert_int_equal(quo_usage_task.deadline(h->server), h->mono_us + QUO_REBUILD_RETRY_US);
     assert_int_equal(ask_bytes(h, NS_MIXED), UNKNOWN);
+    store_record(h, "other", 1, 0, 0);
+    quo_group_commit(h->server);
+    assert_int_equal(quo_usage_task.deadline(h->server), UINT64_MAX); /* It needs a new snapshot. */
+    settle(h);
     rest(h);
     assert_int_equal(ask_bytes(h, NS_MIXED), bytes);
     write_key(h, "none", 1, 0, QUO_OK);
@@ -278,6 +361,7 @@ TEST(a_node_that_counts_nothing_says_nothing)
     h->mesh = NULL;
     restart_node(h, true);
     write_key(h, "a", 1, 10, QUO_OK);
+    fail_write(h);
     assert_int_equal(ask_bytes(h, NS_MIXED), UNKNOWN);
 }
 

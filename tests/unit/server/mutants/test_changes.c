@@ -340,6 +340,21 @@ TEST(a_partition_that_arrives_makes_a_mark_and_one_that_leaves_does_not)
     assert_int_equal(ask_changes(), QUO_TOO_OLD);
 }
 
+TEST(so_does_a_partition_that_arrives_while_the_node_is_down)
+{
+    asked.complete_ms = 0;
+    adopt_entry(entry_of(3, SECOND, THIRD, STRANGER));
+    h.map->entries[h.partition] = (struct quo_entry){.epoch = 4,
+                                                     .state = QUO_ENTRY_JOINT,
+                                                     .n = 3,
+                                                     .n_next = 3,
+                                                     .replicas = {SECOND, THIRD, STRANGER},
+                                                     .next = {SECOND, THIRD, SELF}};
+    restart_node();
+    turn(&h);
+    assert_int_equal(ask_changes(), QUO_TOO_OLD);
+}
+
 TEST(a_list_whose_newest_lines_are_missing_is_not_shown_as_complete)
 {
     write_keys("ab");

@@ -369,3 +369,36 @@ TEST(large_values_make_small_bundles)
     assert_int_equal(WORLD_COUNTED(&w, OURS, accepts), 1 + (count - 1) / 3);
     assert_int_equal(quo_service_in_flight(w.services[OURS].service), 0);
 }
+
+/* Adds under one Idempotency-Key after the other, until the ring needs notes. All nodes refuse
+ * those with this status, and nothing else. */
+static enum quo_verdict add_with_notes_refused(enum quo_status refusal)
+{
+    struct quo_request add = add_one(CAS);
+    bool is_refused = false;
+
+    restart_with(QUO_MUTANT_NONE);
+    add.write.has_opid = true;
+    for (int i = 0; !is_refused; i++) {
+        assert_true(i < 1000);
+        add.write.opid = quo_opid_of_key(quo_slice(&i, sizeof i));
+        world_submit(&w, OURS, &add, &last);
+        while (w.count > 0) {
+            const bool is_note = w.frames[0].type == QUO_MESSAGE_STORE;
+            for (int k = 0; k < WORLD_REPLICAS; k++)
+                w.replicas[k].refusal = is_note ? refusal : QUO_OK;
+            is_refused |= is_note;
+            world_deliver(&w, 0);
+        }
+        world_skip(&w, 1);
+    }
+    assert_int_equal(last.calls, 1);
+    return last.response.verdict;
+}
+
+TEST(only_a_harmless_refusal_of_notes_lets_a_write_go_on)
+{
+    assert_int_equal(add_with_notes_refused(QUO_BAD_KIND), QUO_VERDICT_WRITTEN);
+    assert_int_equal(add_with_notes_refused(QUO_NACK), QUO_VERDICT_WRITTEN);
+    assert_int_equal(add_with_notes_refused(QUO_DISK_FULL), QUO_VERDICT_REFUSED);
+}
