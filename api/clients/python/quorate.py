@@ -412,6 +412,33 @@ class _Call:
         return error
 
 
+class _Rotation:
+    """Says which proxy is asked: the same one, until it is in trouble."""
+
+    def __init__(self, count: int, current: int) -> None:
+        self._count, self.current = count, current
+
+    def note_failure(self, place: int, status: int) -> None:
+        """Another thread may have moved on already, and then this one must not skip a proxy."""
+        if status in PASSING and status != 429 and self.current == place:
+            self.current = (place + 1) % self._count
+
+
+class _Backoff:
+    """Says how long a request waits after each of its `failures`."""
+
+    def __init__(self, proxies: int) -> None:
+        self._proxies, self._pause, self.failures = proxies, PAUSE_MIN, 0
+
+    def next_delay(self, status: int, retry_after: float) -> float:
+        self.failures += 1
+        # Another proxy is tried at once, unless this client sends too much.
+        if status != 429 and self.failures % self._proxies:
+            return 0
+        pause, self._pause = self._pause, min(2 * self._pause, PAUSE_MAX)
+        return retry_after + pause * random.uniform(0.5, 1)
+
+
 class _Reader(io.RawIOBase):
     """Wraps a socket for http.client, and enforces the call's deadline. A plain socket's timeout
     would start again with every byte."""
@@ -673,7 +700,7 @@ class Quorate:
             self.close()
             self._proxies = [_Proxy(url, self._context) for url in self._urls]
             # This spreads clients over the proxies.
-            self._current = random.randrange(len(self._urls))
+            self._rotation = _Rotation(len(self._urls), random.randrange(len(self._urls)))
             self._lock = threading.Lock()
             self._pid = os.getpid()
 
@@ -1337,14 +1364,14 @@ class Quorate:
     def _run(self, request: _Request, call: _Call) -> _Answer:
         """Sends a request until it is answered for good, or the time is over. Raises the failure of
         the last attempt."""
-        failures, pause = 0, PAUSE_MIN
+        backoff = _Backoff(len(self._urls))
         while True:
             if call.stop:
                 call.restart(request.wait)
             try:
                 return self._try(request, call)
             except QuorateError as failure:
-                error, failures = failure, failures + 1
+                error = failure
             if error.slug == "bad-session-token" and request.namespace and call.has_time_after(0):
                 self._tokens = []
                 if "level" not in request.ask:
@@ -1371,17 +1398,14 @@ class Quorate:
                         call.doubt = error
                     if call.is_once:
                         raise error
-            # Another proxy is tried at once, unless this client sends too much.
-            is_next = error.status != 429 and failures % len(self._urls)
-            delay = 0 if is_next else error._retry_after + pause * random.uniform(0.5, 1)
+            delay = backoff.next_delay(error.status, error._retry_after)
             # A read may have to write back, so a follower also waits until the disks have room.
             is_passing = _is_passing(error.status, error.slug) or call.stop and error.status == 507
             if not is_passing or not call.has_time_after(delay) or \
-                    error.slug == "not-trusted" and failures >= len(self._urls):
+                    error.slug == "not-trusted" and backoff.failures >= len(self._urls):
                 raise error
             if delay:
                 call.sleep(delay)
-                pause = min(2 * pause, PAUSE_MAX)
 
     def _look_up(self, request: _Request, error: QuorateError, call: _Call) \
             -> Tuple[str, Optional[_Answer]]:
@@ -1422,7 +1446,7 @@ class Quorate:
         if left <= 0:
             raise NotApplied("timeout", 0, "not-applied", "The time of the call is over",
                              "The request was not sent.", "Give the call a longer timeout.")
-        place = self._current
+        place = self._rotation.current
         proxy = self._proxies[place]
         try:
             answer = proxy.exchange(request, left, headers, call)
@@ -1437,8 +1461,7 @@ class Quorate:
             if _is_done(answer) or request.is_for_token and "Session-Token" in answer.headers:
                 return answer
             failure = _failure(request, answer)
-        if failure.status in PASSING and failure.status != 429 and self._current == place:
-            self._current = (place + 1) % len(self._urls)
+        self._rotation.note_failure(place, failure.status)
         raise failure
 
     # The session
