@@ -14,6 +14,9 @@ endfunction()
 
 quo_install_made(quorate-node quo_install_node_services systemd/quorate-node.service lib/systemd/system)
 quo_install_made(quorate-proxy quo_install_configured systemd/quorate-proxy.service lib/systemd/system)
+foreach(unit backup.service backup.timer mirror.service)
+    quo_install_made(quorate quo_install_configured systemd/quorate-${unit} lib/systemd/system)
+endforeach()
 foreach(role node proxy)
     set(name quorate-${role})
     install(TARGETS ${name} RUNTIME DESTINATION bin COMPONENT ${name})
@@ -54,6 +57,8 @@ endif()
 if(IS_DIRECTORY ${here}/operator)
     install(DIRECTORY operator DESTINATION lib/quorate COMPONENT quorate
         PATTERN __pycache__ EXCLUDE)
+    install(FILES ../api/clients/python/quorate.py DESTINATION lib/quorate/operator
+        COMPONENT quorate)
 endif()
 
 # Where Debian's Python looks for modules; that of another prefix would not find it.

@@ -159,3 +159,18 @@ groups:
         annotations:
           summary: "Anybody who reaches a port of {{ $labels.instance }} can read or change data"
           description: "access.open, access.readable or cluster.open in its log says what to do."
+      # node_exporter reads these two from the files that --metrics names.
+      - alert: QuorateBackupOld
+        expr: time() - quorate_backup_whole_timestamp_seconds > 3 * 3600
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has made no backup in {{ $labels.directory }} for three hours"
+          description: "See `journalctl -u quorate-backup` on its machine."
+      - alert: QuorateMirrorBehind
+        expr: time() - quorate_mirror_whole_timestamp_seconds > 300
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The mirror on {{ $labels.instance }} has no whole copy of {{ $labels.namespace }} from the last five minutes"
+          description: "Unless it is making its first copy, see `journalctl -u quorate-mirror` on its machine."

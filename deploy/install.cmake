@@ -9,7 +9,7 @@ endif()
 file(STRINGS ${QUO_MADE}/build_name.h QUO_BUILD)
 string(REGEX REPLACE "^#define QUO_BUILD \"(.*)\"$" "\\1" QUO_BUILD "${QUO_BUILD}")
 
-# What both services are kept from.
+# What the services are kept from.
 file(READ ${QUO_DEPLOY}/systemd/sandbox.conf QUO_SANDBOX)
 
 function(quo_install_configured source folder)

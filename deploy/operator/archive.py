@@ -9,34 +9,26 @@ holds only those; otherwise it holds the whole namespace.
 
 Until a file is whole its name ends in .part. So a directory without a manifest is no backup.
 """
-import gzip
 import hashlib
-import io
 import json
 import os
 import pathlib
 import zlib
 from itertools import chain
-from typing import Any, Dict, Iterable, Iterator, List, Tuple
+from typing import Any, Dict, Iterable, Iterator, List, Tuple, Union
 
 from client import Failure, Misuse
+from files import create_file, lock_folder, make_folder, names_in, replace_file, sync_folder
 
 MANIFEST = "manifest.json"
 FORMAT = "quorate-backup-1"
 INCREMENT = "quorate-increment-1"  # older releases must not take it for a full backup
-BLOCK, SAMPLE = 1 << 20, 1 << 14
+BLOCK, SAMPLE, PACKED_BLOCK = 1 << 20, 1 << 14, 1 << 16
+GZIP = 31  # this selects the format for zlib
 
 
 class Damaged(Failure):
     """The backup cannot be used."""
-
-
-def sync_folder(folder: pathlib.Path) -> None:
-    handle = os.open(folder, os.O_RDONLY)
-    try:
-        os.fsync(handle)
-    finally:
-        os.close(handle)
 
 
 def pack(block: bytes) -> bytes:
@@ -45,7 +37,7 @@ def pack(block: bytes) -> bytes:
     as long as all other work."""
     sample = block[:SAMPLE]
     is_dense = len(zlib.compress(sample, 1)) > 0.7 * len(sample)
-    packer = zlib.compressobj(1, zlib.DEFLATED, 31,  # 31 selects the gzip format
+    packer = zlib.compressobj(1, zlib.DEFLATED, GZIP,
                               strategy=zlib.Z_HUFFMAN_ONLY if is_dense else zlib.Z_DEFAULT_STRATEGY)
     return packer.compress(block) + packer.flush()
 
@@ -60,7 +52,7 @@ class Part:
     def write(self, members: Iterable[bytes]) -> None:
         """Writes blocks that pack() has compressed, and returns when they are on disk."""
         try:
-            with open(self.path, "wb") as file:
+            with create_file(self.path) as file:
                 for packed in chain(members, [pack(b"")]):  # an empty file is not valid gzip
                     file.write(packed)
                     self.sha.update(packed)
@@ -77,20 +69,24 @@ class Part:
 class NewArchive:
     """A backup that is being written. Its files are removed unless finish() is called."""
 
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: Union[str, pathlib.Path]) -> None:
         self.folder = pathlib.Path(folder)
         self.parts: Dict[str, Part] = {}
         self.is_finished = False
-        self.is_made = not self.folder.exists()
         try:
-            if self.is_made:
-                self.folder.mkdir()
-            names = sorted(entry.name for entry in self.folder.iterdir())
+            self.is_made = make_folder(self.folder)
+            lock = lock_folder(self.folder)
+            names = names_in(self.folder)
         except OSError as error:
             raise Misuse(f"the backup cannot be kept in {folder}: {error.strerror}") from None
+        if lock is None:
+            raise Failure(f"another backup is being written to {folder}\n"
+                          "  What to do: choose another directory.")
+        self._lock = lock
         # The .part files of a backup that was killed are worthless, so they do not count.
-        if any(not name.endswith(".part") for name in names):
-            raise Misuse(f"{folder} is not empty: it contains {names[0]}\n"
+        if others := [name for name in names if not name.endswith(".part")]:
+            os.close(lock)
+            raise Misuse(f"{folder} is not empty: it contains {others[0]}\n"
                          "  What to do: choose a directory that is empty or does not exist yet.")
 
     def __enter__(self) -> "NewArchive":
@@ -110,22 +106,21 @@ class NewArchive:
         sync_folder(self.folder)
         text = json.dumps({"format": INCREMENT if "since" in manifest else FORMAT, **manifest},
                           indent=2) + "\n"
-        path = self.folder / (MANIFEST + ".part")
-        with open(path, "w", encoding="utf-8") as file:
-            file.write(text)
-            file.flush()
-            os.fsync(file.fileno())
-        path.rename(path.with_suffix(""))
-        sync_folder(self.folder)
+        replace_file(self.folder / MANIFEST, text)
         self.is_finished = True
 
     def __exit__(self, *_: object) -> None:
-        if self.is_finished:
-            return
-        for part in self.parts.values():
-            for path in (part.path, part.path.with_suffix("")):
-                path.unlink(missing_ok=True)
-        (self.folder / (MANIFEST + ".part")).unlink(missing_ok=True)
+        try:
+            if not self.is_finished:
+                self._remove_files()
+        finally:
+            os.close(self._lock)
+
+    def _remove_files(self) -> None:
+        manifest = self.folder / f"{MANIFEST}.part"
+        for path in (manifest, *(part.path for part in self.parts.values())):
+            path.unlink(missing_ok=True)
+            path.with_suffix("").unlink(missing_ok=True)
         if self.is_made:
             self.folder.rmdir()
 
@@ -133,7 +128,7 @@ class NewArchive:
 class Archive:
     """A finished backup. Raises Damaged if it is incomplete or corrupt."""
 
-    def __init__(self, folder: str) -> None:
+    def __init__(self, folder: Union[str, pathlib.Path]) -> None:
         self.folder = pathlib.Path(folder)
         self.manifest = self._read_manifest()
         self.namespaces: List[Dict[str, Any]] = self.manifest["namespaces"]
@@ -200,13 +195,38 @@ class Archive:
         since = self.manifest["since"]
         folder = (self.folder / since["directory"]).resolve()
         if (folder / MANIFEST).exists():
-            archive = Archive(str(folder))
+            archive = Archive(folder)
             if archive.manifest["id"] == since["id"]:
                 return archive
         raise Damaged(f"{self.folder} has only the changes since the backup {since['id']}, which "
                       f"is not in {folder}\n  What to do: put that backup there, or restore an "
                       "older one.")
 
+    def blocks(self, entry: Dict[str, Any]) -> Iterator[bytes]:
+        """Yields a file's text in blocks of whole lines. The module gzip is far slower at splitting
+        lines, and a buffer around it can swallow Ctrl-C."""
+        path, unpacker, rest = self.folder / entry["file"], zlib.decompressobj(GZIP), bytearray()
+        with open(path, "rb") as file:
+            while packed := unpacker.unused_data or unpacker.unconsumed_tail or \
+                    file.read(PACKED_BLOCK):
+                unpacker = zlib.decompressobj(GZIP) if unpacker.eof else unpacker
+                try:
+                    text = unpacker.decompress(packed, BLOCK)
+                except zlib.error as error:
+                    raise self._damaged(path, f"cannot be unpacked: {error}") from None
+                if end := text.rfind(b"\n") + 1:
+                    yield bytes(rest) + text[:end]
+                    rest.clear()
+                rest += text[end:]
+        if rest or not unpacker.eof:
+            raise self._damaged(path, "ends in the middle")
+
     def lines(self, entry: Dict[str, Any]) -> Iterator[bytes]:
-        with gzip.open(self.folder / entry["file"], "rb") as file:
-            yield from io.BufferedReader(file, BLOCK)  # gzip itself splits lines far more slowly
+        return chain.from_iterable(block.splitlines(keepends=True) for block in self.blocks(entry))
+
+    def count_lines(self, entry: Dict[str, Any]) -> None:
+        """Unpacks a namespace's file, and compares its number of lines with the manifest."""
+        count = sum(block.count(b"\n") for block in self.blocks(entry))
+        if count != entry["lines"]:
+            raise self._damaged(self.folder / entry["file"],
+                                f"has {count} lines instead of {entry['lines']}")

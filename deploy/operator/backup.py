@@ -1,20 +1,23 @@
 """quorate backup and quorate export: copy the cluster's data to files or to standard output."""
 import argparse
 import contextlib
-import email.utils
 import math
 import os
+import re
 import secrets
+import sqlite3
 import stat
 import sys
 import time
 from itertools import chain
-from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
+from typing import Any, Callable, Dict, Iterable, Iterator, List, Optional, Tuple, TypeVar
 
-from archive import Archive, NewArchive, pack
-from client import Client, Failure, Misuse, Refused, urls_of
-from connections import Connections, SnapshotLost
-from increments import ChangeReader, Tracker, track
+import gauges
+import rotation
+from archive import Archive, Damaged, NewArchive, pack
+from client import Client, Failure, Misuse, Refused
+from connections import Connections, SnapshotLost, connect, read_clock
+from increments import OPEN, ChainBroken, ChangeReader, Tracker, read_tail, settle_all
 from index import Index, temporary_database
 from progress import Progress, amount, quantity
 from ranges import Piece
@@ -27,6 +30,9 @@ SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1
                             "write_else": None, "write_within_ms": None,
                             "value_max": 1 << 20, "weight": 1, "bytes_max": None, "ttl": None,
                             "idempotency_retention": 600, "require_idempotency_key": False}
+# This matches the line of a value that never expires. Inside a value, quotation marks are escaped.
+PERMANENT = re.compile(rb'(?m)^(?!.*,"expires":")(\{"op":"(?:put|append)".*)\}$')
+T = TypeVar("T")
 
 
 def register(subparsers) -> None:
@@ -35,14 +41,17 @@ def register(subparsers) -> None:
         description="Copies all namespaces as of one moment, while the cluster keeps serving. "
                     "Needs the right to read them all. Exit status: 0 if the backup is complete, "
                     "else 1.")
-    parser.add_argument("directory", metavar="DIRECTORY", help="a new or empty directory")
+    parser.add_argument("directory", metavar="DIRECTORY",
+                        help="a new or empty directory; with --keep, always the same one")
     add_choice(parser)
     parser.add_argument("--chain", action="store_true",
-                        help="make a full backup that increments can follow; needs all nodes")
+                        help="make a full backup that increments can follow")
     parser.add_argument("--since", metavar="EARLIER",
                         help="copy only what has changed since this backup of a chain")
+    rotation.add_options(parser)
+    gauges.add_option(parser)
     add_no_snapshot(parser)
-    parser.set_defaults(run=run_backup)
+    parser.set_defaults(run=run_backup, outlasts_proxies=True)
     parser = subparsers.add_parser(
         "export", help="print a namespace as JSON lines",
         description="Prints what a namespace holds at one moment, as lines that POST /v1/batch and "
@@ -63,23 +72,6 @@ def add_no_snapshot(parser: argparse.ArgumentParser) -> None:
 def add_choice(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--namespace", action="append", metavar="NAME",
                         help="only this namespace; may be repeated")
-
-
-def connect(client: Client, args: argparse.Namespace) -> Connections:
-    """Fails at once if no proxy answers. Requests are retried only after one has answered."""
-    clients = [client.again(url) for url in urls_of(args)]
-    failures = []
-    for one in clients:
-        try:
-            one.open("GET", "/livez").read()
-            break
-        except Refused:
-            break
-        except Failure as failure:
-            failures.append(failure)
-    else:
-        raise failures[0]
-    return Connections(clients)
 
 
 def list_namespaces(connections: Connections) -> Any:
@@ -115,15 +107,11 @@ def check_rights(connections: Connections) -> None:
 def warn_of_clocks(connections: Connections) -> None:
     """Warns if the clocks differ, because a backup's times come from this machine's clock, and the
     expiry times of values from the proxies' clocks."""
-    def ask(client: Client) -> Optional[str]:
-        answer = client.open("GET", "/livez")
-        answer.read()
-        return answer.headers["Date"]
     begin = time.time()
-    date = connections.call(ask)
+    date = read_clock(connections)
     end = time.time()
     if date:
-        theirs = email.utils.parsedate_to_datetime(date).timestamp() + 0.5
+        theirs = date + 0.5
         # A slow answer may have been written at any moment in between.
         ahead = theirs - min(max(theirs, begin), end)
         if abs(ahead) > 2:
@@ -138,14 +126,14 @@ def counted(pieces: Iterable[Piece], progress: Progress) -> Iterator[bytes]:
 
 
 @contextlib.contextmanager
-def one_moment(connections: Connections, args: argparse.Namespace, names: Optional[List[str]]) \
+def one_moment(connections: Connections, names: Optional[List[str]], is_wanted: bool = True) \
         -> Iterator[Dict[str, Any]]:
     """Takes a snapshot, yields its `id` and `time`, and ends it afterwards. Yields {} if no
     snapshot is wanted, or if the cluster is too old to take one."""
     path = "/v1/snapshots" + (f"?namespaces={','.join(names)}" if names else "")
     try:
-        snapshot = {} if args.no_snapshot else \
-            connections.call(lambda one: one.send("POST", path)).require("id")
+        snapshot = connections.call(lambda one: one.send("POST", path)).require("id") \
+            if is_wanted else {}
     except Refused as refused:
         if refused.kind not in ("not-found", "release-too-old"):
             raise
@@ -157,56 +145,112 @@ def one_moment(connections: Connections, args: argparse.Namespace, names: Option
     try:
         yield snapshot
     finally:
+        connections.snapshot_since = None
         # If no proxy can end the snapshot, it expires a few minutes later.
-        for client in connections.clients if snapshot else []:
-            with contextlib.suppress(Failure):
-                client.open("DELETE", f"/v1/snapshots/{snapshot['id']}?timeout=1s").read()
-                break
+        with contextlib.suppress(Failure):
+            if snapshot:
+                connections.call(lambda client: client.open(
+                    "DELETE", f"/v1/snapshots/{snapshot['id']}?timeout=1s").read(), patience=0)
 
 
 def run_backup(client: Client, args: argparse.Namespace) -> int:
-    if args.no_snapshot and (args.chain or args.since is not None):
+    if args.no_snapshot and (args.chain or args.keep or args.since is not None):
         raise Misuse("a chain needs snapshots; leave out --no-snapshot")
-    manifest, progress = back_up(client, args)
-    print(f"{args.directory}: {tell(manifest['namespaces'])}: {amount(progress.size)} as JSON "
-          f"lines, in {progress.seconds():.1f} s")
-    print("It has every strong write that was completed before "
-          f"{manifest['contains_writes_before']}, by the clock of this machine.")
-    print("It is a point-in-time copy." if manifest["one_moment"] else
-          "It is not a point-in-time copy: it may contain only part of an atomic batch.")
-    if args.since is not None:
-        print(f"To restore it, keep {args.since} and the backups that it needs."
-              if "since" in manifest else "It is a full backup, and needs no earlier one.")
+    if args.keep and args.since is not None:
+        raise Misuse("--keep finds the earlier backup by itself; leave out --since")
+    if args.base_every and not args.keep:
+        raise Misuse("--base-every is for a directory of backups; add --keep")
+    # A timer that names a new directory each time must not start a new series each time.
+    label = os.path.abspath(args.directory if args.keep else os.path.join(args.directory, ".."))
+    if args.metrics and not args.metrics.exists():
+        gauges.write_gauge(args.metrics, gauges.BACKUP, {label: None})
+    with rotation.Rotation(args) if args.keep else contextlib.nullcontext() as kept:
+        args = kept.plan_next() if kept else args
+        manifest, progress = back_up(client, args, is_base=bool(kept and kept.is_base_due()))
+        print(f"{args.directory}: {tell(manifest['namespaces'])}: {amount(progress.size)} as JSON "
+              f"lines, in {progress.seconds():.1f} s")
+        print("It has every strong write that was completed before "
+              f"{manifest['contains_writes_before']}, by the clock of this machine.")
+        print("It is a point-in-time copy." if manifest["one_moment"] else
+              "It is not a point-in-time copy: it may contain only part of an atomic batch.")
+        if args.since is not None:
+            print(f"To restore it, keep {args.since} and the backups that it needs."
+                  if "since" in manifest else "It is a full backup, and needs no earlier one.")
+        if kept:
+            kept.finish()
+    if args.metrics:
+        gauges.write_gauge(args.metrics, gauges.BACKUP, {label: manifest["contains_writes_before"]})
     return 0
 
 
-def back_up(client: Client, args: argparse.Namespace, may_start_over: bool = True) \
+def with_attempts(connections: Connections, attempt: Callable[[Connections], T]) -> T:
+    """Starts over, with new connections, whenever the attempt loses its snapshot."""
+    for number in range(1, ATTEMPTS + 1):
+        try:
+            with connections.again() as own:
+                return attempt(own)
+        except SnapshotLost as lost:
+            print(f"quorate: attempt {number} of {ATTEMPTS} has lost its snapshot: {lost}",
+                  file=sys.stderr)
+    raise Failure("no snapshot lasted until the copy was complete\n"
+                  "  What to do: try again when the nodes are stable. A backup that need not be a "
+                  "point-in-time copy can use --no-snapshot.")
+
+
+def back_up(client: Client, args: argparse.Namespace, is_base: bool = False) \
         -> Tuple[Dict[str, Any], Progress]:
-    """Makes a backup and returns its manifest. If a namespace's changes are not known, it is copied
-    in full with `may_start_over`; otherwise ChainBroken is raised."""
+    """Makes a backup and returns its manifest. With `is_base`, it needs no earlier one even if it
+    continues at one's positions."""
     earlier = None if args.since is None else Archive(args.since)
     if earlier and "cluster" not in earlier.manifest:
         raise Misuse(f"{args.since} is not part of a chain\n  What to do: begin one with --chain.")
-    for attempt in range(1, ATTEMPTS + 1):
+    tails = find_tails(earlier, args.namespace) if earlier and not is_base else {}
+
+    def attempt(connections: Connections) -> Tuple[Dict[str, Any], Progress]:
+        with NewArchive(args.directory) as archive, Progress() as progress, \
+                temporary_database() as database:
+            namespaces, origin = prepare(connections, args, earlier)
+            trackers = {one["name"]: Tracker(connections, one["name"], progress)
+                        for one in namespaces if origin}
+            if earlier:
+                resume_all(trackers, earlier, tails, database)
+            settle_all(trackers.values())
+            manifest = {**copy_all(connections, namespaces, trackers, archive, progress,
+                                   is_all=not args.namespace, has_snapshot=not args.no_snapshot),
+                        **origin}
+            if earlier and any("changes" in entry for entry in manifest["namespaces"]):
+                path = os.path.relpath(earlier.folder.resolve(), archive.folder.resolve())
+                manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
+            archive.finish(manifest)
+            return manifest, progress
+    return with_attempts(connect(client, args), attempt)
+
+
+def find_tails(earlier: Archive, names: Optional[List[str]]) -> Dict[str, Dict[str, Any]]:
+    """Returns the entries of the namespaces whose chains can be restored, and so be continued."""
+    whole = {}
+    for entry in (one for one in earlier.namespaces if not names or one["name"] in names):
         try:
-            with connect(client, args) as connections, NewArchive(args.directory) as archive, \
-                    Progress() as progress, temporary_database() as database:
-                namespaces, origin = prepare(connections, args, earlier)
-                trackers = track(connections, [one["name"] for one in namespaces], earlier,
-                                 may_start_over, database) if origin else {}
-                manifest = {**copy_all(connections, args, namespaces, trackers, archive, progress),
-                            **origin}
-                if earlier and any(tracker.changed for tracker in trackers.values()):
-                    path = os.path.relpath(earlier.folder.resolve(), archive.folder.resolve())
-                    manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
-                archive.finish(manifest)
-                return manifest, progress
-        except SnapshotLost as lost:
-            print(f"quorate: attempt {attempt} of {ATTEMPTS} has lost its snapshot: {lost}",
-                  file=sys.stderr)
-    raise Failure("no snapshot lasted until the backup was complete\n"
-                  "  What to do: try again when the nodes are stable, or use --no-snapshot if you "
-                  "need no point-in-time copy.")
+            earlier.chains([entry])
+            earlier.check([entry["tail"]])
+            whole[entry["name"]] = entry
+        except Damaged as damaged:
+            print(f"quorate: warning: {str(damaged).splitlines()[0]}. So {entry['name']} is copied "
+                  "in full.", file=sys.stderr)
+    return whole
+
+
+def resume_all(trackers: Dict[str, Tracker], earlier: Archive, tails: Dict[str, Dict[str, Any]],
+               database: sqlite3.Connection) -> None:
+    for entry in sorted(earlier.namespaces, key=lambda one: one.get("stage") == OPEN):
+        if tracker := trackers.get(entry["name"]):
+            try:
+                tracker.resume({**earlier.manifest, **entry},
+                               read_tail(earlier, entry) if entry["name"] in tails else [],
+                               Index(database), any(not one.is_full for one in trackers.values()))
+            except ChainBroken as broken:
+                print(f"quorate: warning: {broken} So it is copied in full.", file=sys.stderr)
+            tracker.is_full |= entry["name"] not in tails
 
 
 def prepare(connections: Connections, args: argparse.Namespace, earlier: Optional[Archive]) \
@@ -224,23 +268,39 @@ def prepare(connections: Connections, args: argparse.Namespace, earlier: Optiona
             {"cluster": listed["cluster"]} if args.chain or earlier else {})
 
 
-def copy_all(connections: Connections, args: argparse.Namespace, namespaces: List[Dict[str, Any]],
-             trackers: Dict[str, Tracker], archive: NewArchive, progress: Progress) \
-        -> Dict[str, Any]:
+def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
+             trackers: Dict[str, Tracker], archive: NewArchive, progress: Progress,
+             is_all: bool = False, has_snapshot: bool = True) -> Dict[str, Any]:
+    """Copies the namespaces as of one moment, and returns the manifest. `is_all` says that they are
+    meant to be all that the cluster has."""
+    names = [one["name"] for one in namespaces]
+    if names:
+        connections.yield_to_clients(names[0])
     start = now()
-    with one_moment(connections, args, args.namespace) as snapshot:
+    with one_moment(connections, None if is_all else names, has_snapshot) as snapshot:
         if trackers and not snapshot:
             raise Failure("a chain needs snapshots\n  What to do: upgrade all proxies and nodes.")
+        check_namespaces(connections, namespaces, is_all)
         # The tails are saved first, because nodes may drop old changes during a long copy.
         links = {name: tracker.save(snapshot["id"], archive) for name, tracker in trackers.items()}
         entries = []
-        for namespace in namespaces:
-            name = namespace["name"]
-            changed = trackers[name].changed if trackers else None
+        for namespace, name in zip(namespaces, names):
+            changed = trackers[name].changed if trackers and not trackers[name].is_full else None
             entries.append({**copy_namespace(connections, namespace, snapshot, changed, archive,
                                              progress), **links.get(name, {})})
     return {"id": secrets.token_hex(8), "contains_writes_before": moment(start),
             "one_moment": bool(snapshot), "ended": moment(now()), "namespaces": entries}
+
+
+def check_namespaces(connections: Connections, namespaces: List[Dict[str, Any]],
+                     is_all: bool) -> None:
+    """An atomic batch may have moved something into a namespace that was added since the list was
+    read, so the snapshot is of no use then."""
+    before = {one["name"]: one["kind"] for one in namespaces}
+    after = {one["name"]: one["kind"] for one in list_namespaces(connections)["namespaces"]
+             if is_all or one["name"] in before}
+    if before != after:
+        raise SnapshotLost("a namespace was added or removed meanwhile")
 
 
 def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot: Dict[str, Any],
@@ -270,7 +330,7 @@ def describe(namespace: Dict[str, Any]) -> Dict[str, Any]:
 
 def tell(entries: List[Dict[str, Any]]) -> str:
     """Returns a summary such as "2 namespaces, 1,000 keys"."""
-    texts = [quantity(len(entries), "namespaces")]
+    texts = [quantity(len({entry["name"] for entry in entries}), "namespaces")]
     always = "changes" if any("changes" in entry for entry in entries) else "keys"
     for kind in ("changes", "keys", "timelines", "sets", "counters"):
         count = sum(entry.get(kind, 0) for entry in entries)
@@ -286,18 +346,22 @@ def run_export(client: Client, args: argparse.Namespace) -> int:
         namespace, = choose(list_namespaces(connections)["namespaces"], [args.namespace],
                             "the cluster")
         progress.begin(args.namespace)
-        with one_moment(connections, args, [args.namespace]) as snapshot:
+        with one_moment(connections, [args.namespace], not args.no_snapshot) as snapshot:
             # Printed lines cannot be taken back, so wait for a node as long as allowed.
             if snapshot:
                 connections.snapshot_since = -math.inf
-            print_lines(Reader(connections, namespace, snapshot.get("id")), args.unsorted, progress)
+            print_lines(Reader(connections, namespace, snapshot.get("id")), args.unsorted,
+                        "ttl" in namespace, progress)
     return 0
 
 
-def print_lines(reader: Reader, is_unsorted: bool, progress: Progress) -> None:
+def print_lines(reader: Reader, is_unsorted: bool, has_ttl: bool, progress: Progress) -> None:
     try:
         keys = reader.keys(progress.reach) if is_unsorted else in_pieces(reader.sorted_keys())
         for lines in counted(chain(keys, in_pieces(reader.collections())), progress):
+            # Without a word about their end, an import would give these values the default ttl.
+            if has_ttl:
+                lines = PERMANENT.sub(rb'\1,"ttl":"none"}', lines)
             sys.stdout.buffer.write(lines)
     except SnapshotLost as lost:
         raise Failure(f"the export is incomplete, because it has lost its snapshot: {lost}\n"

@@ -6,6 +6,7 @@ import json
 import math
 import os
 import re
+import shlex
 import socket
 import ssl
 import urllib.parse
@@ -38,6 +39,10 @@ class NoProxy(Failure):
     """Some other server answers at the URL, so asking again does not help."""
 
 
+class NotSent(Failure):
+    """No connection could be made, so the request has no effect."""
+
+
 class Document(Dict[str, Any]):
     """A JSON object that a proxy is expected to have sent from `where`."""
 
@@ -55,10 +60,16 @@ class Document(Dict[str, Any]):
 
 class Refused(Failure):
     """A 4xx or 5xx response. `problem` is its RFC 9457 document, or {} if it has none. `text` is
-    its body, if that is plain text."""
+    its body, if that is plain text. `is_in_doubt` says that a write may take effect all the same,
+    and `has_progressed` that other lines of its batch are done."""
 
-    def __init__(self, where: str, status: int, problem: Dict[str, Any], text: str = "") -> None:
+    def __init__(self, where: str, status: int, problem: Dict[str, Any], text: str = "",
+                 retry_after: object = None) -> None:
         self.status, self.problem, self.text = status, problem, text
+        self.retry_after = int(str(retry_after)) if str(retry_after).isdecimal() else 0
+        self.is_in_doubt = problem["outcome"] != "not-applied" if "outcome" in problem else \
+            status >= 500
+        self.has_progressed = False
         # The type is a path such as /problems/forbidden, whose last part names the kind.
         self.kind = str(problem.get("type", "")).rsplit("/", 1)[-1]
         if not problem:
@@ -112,7 +123,8 @@ def _read_lines(path: str) -> List[str]:
         text = data.decode("utf-16", errors="replace")
     else:
         text = data.removeprefix(codecs.BOM_UTF8).decode("latin-1")
-    return [line for line in text.splitlines() if line.strip() and not line.startswith("#")]
+    # splitlines() would also split at the byte 0x85, which many letters have in UTF-8.
+    return [line for line in re.split("[\r\n]", text) if line.strip() and not line.startswith("#")]
 
 
 def _read_headers(lines: List[str]) -> Dict[str, str]:
@@ -144,8 +156,24 @@ def _read_timeout(text: Optional[str]) -> float:
     return seconds
 
 
+def _begin_command(args: argparse.Namespace) -> str:
+    """Returns the first words of a command that reaches the same cluster as these options. The
+    value of a header may be a secret, so only files of headers are repeated."""
+    words = ["quorate", *(["--url", ",".join(urls_of(args))] if args.url else [])]
+    for line in args.header or []:
+        words += ["--header", line if line.startswith("@") else line.split(":")[0] + ": ..."]
+    for name in ("cacert", "cert", "key"):
+        words += [f"--{name}", getattr(args, name)] if getattr(args, name) else []
+    return shlex.join(words)
+
+
 class Client:
-    """A connection to one proxy. It is not thread-safe."""
+    """A connection to one proxy. It is not thread-safe. `repeats` counts the requests that it has
+    sent again by itself. Advice uses `names` for the options that chose this cluster, and begins a
+    command for it with `command`."""
+
+    names = {"url": "--url or QUORATE_URL", "cacert": "--cacert"}
+    command = "quorate"
 
     def __init__(self, url: str = URL, headers: Optional[Dict[str, str]] = None,
                  tls: Optional[ssl.SSLContext] = None, timeout: float = TIMEOUT) -> None:
@@ -160,7 +188,7 @@ class Client:
             raise Misuse(f"the URL is {printable(url)}, it should be like {URL}")
         self.url = url.rstrip("/")
         self.headers = headers or {}
-        self._tls, self.timeout = tls, timeout
+        self.tls, self.timeout, self.repeats = tls, timeout, 0
         self._path = parts.path.rstrip("/")
         self._has_answered = False
         self._connection: http.client.HTTPConnection
@@ -170,9 +198,13 @@ class Client:
         else:
             self._connection = http.client.HTTPConnection(parts.hostname, port, timeout=timeout)
 
-    def again(self, url: Optional[str] = None) -> "Client":
-        """Returns a new client with the same settings, for the same proxy or for `url`."""
-        return Client(url or self.url, self.headers, self._tls, self.timeout)
+    def again(self, url: Optional[str] = None, timeout: Optional[float] = None) -> "Client":
+        """Returns a new client with the same settings, for the same proxy or for `url`. `timeout`
+        can only shorten its timeout."""
+        other = Client(url or self.url, self.headers, self.tls,
+                       min(timeout or math.inf, self.timeout))
+        other.names, other.command = self.names, self.command
+        return other
 
     @classmethod
     def of(cls, args: argparse.Namespace, environment: Mapping[str, str] = os.environ) -> "Client":
@@ -194,6 +226,7 @@ class Client:
                 files = [name for name in map(value, ("cacert", "cert", "key")) if name]
                 raise Misuse(f"{' or '.join(files)} cannot be used: {error}") from None
         first = cls(urls[0], _read_headers(lines), tls, _read_timeout(args.timeout))
+        first.command = _begin_command(args)
         if len(urls) == 1 or "outlasts_proxies" in args:
             return first
         failures = []
@@ -227,12 +260,17 @@ class Client:
             # A write gets a new connection: if the proxy had just closed the old one, we could not
             # tell whether the write took effect.
             self._connection.close()
+            try:
+                self._connection.connect()
+            except OSError as error:
+                raise NotSent(str(self._unreachable(error))) from None
         try:
             answer = self._send(method, path, body, headers)
         except (ConnectionError, http.client.BadStatusLine) as error:
             if not may_repeat:
                 raise self._unreachable(error) from None
             self._connection.close()
+            self.repeats += 1
             return self.open(method, path, body, headers, is_safe)
         except (OSError, http.client.HTTPException) as error:
             raise self._unreachable(error) from None
@@ -244,8 +282,8 @@ class Client:
             place = answer.headers.get("Location")
             raise NoProxy(f"{self.url}{path} answered with a redirect ({answer.status})"
                           + (f" to {printable(place)}" if place else "")
-                          + "\n  What to do: give the address of the proxy itself with --url or "
-                          "QUORATE_URL.")
+                          + "\n  What to do: give the address of the proxy itself with "
+                          f"{self.names['url']}.")
         return answer
 
     def get(self, path: str) -> Any:
@@ -291,13 +329,13 @@ class Client:
             pass  # the status alone is enough to report the error
         self._connection.close()
         return Refused(self.url + path, answer.status, problem if isinstance(problem, dict) else {},
-                       text if kind == "text/plain" else "")
+                       text if kind == "text/plain" else "", answer.headers["Retry-After"])
 
     def _unreachable(self, error: Exception) -> Failure:
         self._connection.close()
         if isinstance(error, ssl.SSLCertVerificationError):
             remedy = REMEDIES.get(error.verify_code,
-                                  "give the CA certificate with --cacert FILE")
+                                  f"give the CA certificate with {self.names['cacert']} FILE")
             return Failure(f"{self.url} is not trusted: {error.verify_message}\n"
                            f"  What to do: {remedy}.")
         if isinstance(error, ssl.SSLError) and error.reason == "WRONG_VERSION_NUMBER":
@@ -315,5 +353,5 @@ class Client:
             return Failure(f"{self.url} closes the connection; if it is HTTPS, use https://")
         reason = getattr(error, "strerror", None) or str(error) or type(error).__name__
         return Failure(f"no proxy answers at {self.url}: {printable(reason)}\n"
-                       "  What to do: start it, or give the address of another one with --url or "
-                       "QUORATE_URL.")
+                       "  What to do: start it, or give the address of another one with "
+                       f"{self.names['url']}.")

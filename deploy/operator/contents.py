@@ -6,12 +6,14 @@ only the last state of each key, and treats a chain like any other backup.
 import heapq
 import json
 import sqlite3
-from typing import Any, Dict, Iterable, Iterator, List, Tuple
+from itertools import chain as concatenate
+from typing import Any, Dict, Iterator, List, Optional, Tuple
 
 from archive import Archive
-from index import COUNTER, KEY, KINDS, SET, TIMELINE, Index, Subject, select, subjects_of
+from index import KEY, KINDS, NOUNS, Index, Subject, select, subjects_of
+from records import in_pieces
 
-COUNTED = {KEY: "keys", TIMELINE: "timelines", SET: "sets", COUNTER: "counters"}
+FILTER_BYTES = 1 << 22
 
 
 class Contents:
@@ -27,36 +29,64 @@ class Contents:
         # Lines in this index replace those of the full copy. A subject that is in it without a line
         # is left out.
         self._newer = Index(database)
+        # A byte is set here for the hash of each name in that index, which saves most lookups.
+        self._filter = bytearray(0 if self._is_plain else FILTER_BYTES)
         for archive, entry in chain[1:]:
             for line in archive.lines(entry):
                 item = json.loads(line)
-                self._newer.add((one for one in subjects_of(item) if one.name.startswith(prefix)),
-                                line if item["op"] in KINDS else None)
+                self._replace(item, line if item["op"] in KINDS else None)
+
+    def _replace(self, item: Dict[str, Any], line: Optional[bytes]) -> None:
+        subjects = subjects_of(item)
+        if subjects[0].name.startswith(self.prefix):
+            self._filter[hash(subjects[0].name) % FILTER_BYTES] = 1
+            self._newer.add(subjects, line)
 
     def leave_out(self, lines: Iterator[bytes]) -> None:
         """Drops whatever is about the same keys, entries, elements or counters as these lines."""
-        self._newer.add_subjects_of(lines)
-        self._is_plain = False
+        self._is_plain, self._filter = False, self._filter or bytearray(FILTER_BYTES)
+        for line in lines:
+            self._replace(json.loads(line), None)
 
     def count(self) -> None:
         if self._is_plain:
             return
-        self.entry.update(dict.fromkeys(COUNTED.values(), 0), lines=0)
+        self.entry.update({f"{noun}s": 0 for noun in NOUNS}, lines=0)
         last = None
-        for subject, _ in self._merged():
+        for line in self.lines():
+            subject = subjects_of(json.loads(line))[0]
             self.entry["lines"] += 1
-            self.entry[COUNTED[subject.kind]] += subject[:2] != last
+            self.entry[f"{NOUNS[subject.kind]}s"] += subject[:2] != last
             last = subject[:2]
 
     def lines(self) -> Iterator[bytes]:
         """Returns the lines in the order of a full backup, which is the same on every call."""
         if self._is_plain:
             return self._archive.lines(self._full)
-        return (line for _, line in self._merged())
+        return self._merged()
 
-    def _merged(self) -> Iterable[Tuple[Subject, bytes]]:
-        older = select(self._archive.lines(self._full),
-                       lambda one: one.name.startswith(self.prefix) and one not in self._newer)
-        newer = ((subject, line) for subject, line in self._newer if line)
+    def blocks(self) -> Iterator[bytes]:
+        """Returns the same lines in blocks."""
+        if self._is_plain:
+            return self._archive.blocks(self._full)
+        return (piece.data for piece in in_pieces(self._merged()))
+
+    def _is_kept(self, subject: Subject) -> bool:
+        return subject.name.startswith(self.prefix) and subject not in self._newer
+
+    def _merged(self) -> Iterator[bytes]:
+        head = b'{"op":"put","ns":"%s","key":"' % self._full["name"].encode()
+        older = self._archive.lines(self._full)
         # The keys of a full backup are not sorted, but they all come before the collections.
-        return heapq.merge(older, newer, key=lambda pair: pair[0] if pair[0].kind != KEY else ())
+        for line in older:
+            key = line[len(head):line.find(b'"', len(head))] if line.startswith(head) else b"\\"
+            if b"\\" not in key and not self._filter[hash(key) % FILTER_BYTES]:
+                if key.startswith(self.prefix):
+                    yield line
+            elif (subject := subjects_of(json.loads(line))[0]).kind != KEY:
+                older = concatenate([line], older)
+                break
+            elif self._is_kept(subject):
+                yield line
+        newer = ((subject, line) for subject, line in self._newer if line)
+        yield from (line for _, line in heapq.merge(select(older, self._is_kept), newer))

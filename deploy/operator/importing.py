@@ -7,12 +7,15 @@ import tempfile
 from itertools import chain
 from typing import IO, Any, BinaryIO, Callable, Dict, Iterable, List
 
-from backup import choose, connect
+from backup import choose, list_namespaces
 from client import Client, Failure, Misuse, printable
+from connections import connect
+from fence import own_fence
 from lines import Item, read_lines
 from progress import Progress, amount, quantity
 from rules import Demands, check_file
 from sending import Sender
+from status import duration
 from table import Table, Options
 
 AGAIN = "To continue, import the whole file again: repeating these lines is harmless."
@@ -187,11 +190,12 @@ def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where
     progress.begin(args.namespace, total)
     try:
         with progress, connect(client, args) as connections:
-            namespaces = connections.call(lambda one: one.get("/v1/namespaces"))["namespaces"]
-            namespace, = choose(namespaces, [args.namespace], "the cluster")
+            listed = list_namespaces(connections)
+            namespace, = choose(listed["namespaces"], [args.namespace], "the cluster")
             check(namespace)
-            sender = Sender(connections, namespace, progress, where)
-            sender.send(items)
+            with own_fence(connections, listed, args.namespace) as fence:
+                sender = Sender(connections, namespace, progress, where, fence)
+                sender.send(items)
     except (Failure, KeyboardInterrupt) as end:
         # The requests in flight have ended by now, so the count of lines is final.
         if sender is None or progress.lines == 0:
@@ -204,4 +208,9 @@ def write(client: Client, args: argparse.Namespace, items: Iterable[Item], where
         raise
     print(f"{quantity(progress.lines, what)}, {amount(progress.size)} in "
           f"{progress.seconds():.1f} s")
+    if sender.expired:
+        print(f"Left out, because they have expired: {quantity(sender.expired, 'values')}.")
+    if sender.given_ttl:
+        print(f"The namespace's default ttl of {duration(namespace['ttl'])} applies to "
+              f"{quantity(sender.given_ttl, 'values')}.")
     return 0

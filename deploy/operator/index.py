@@ -1,15 +1,17 @@
 """Identifies the record that each line of a backup is for, and indexes lines on disk by that."""
 import contextlib
+import hashlib
 import json
 import sqlite3
 from typing import Any, Callable, Dict, Iterable, Iterator, List, NamedTuple, Optional, Tuple
 
-from client import Failure
-from lines import key_of
+from client import Failure, printable
+from lines import body_of, key_of
 from records import dump, text_or_base64
 
 # Backups have their lines in this order.
 KEY, TIMELINE, SET, COUNTER = range(4)
+NOUNS = ("key", "timeline", "set", "counter")
 KINDS = {"put": KEY, "append": TIMELINE, "add-elements": SET, "add": COUNTER}
 DELETES = {"delete": KEY, "delete-entry": TIMELINE, "remove-elements": SET,
            "delete-counter": COUNTER}
@@ -23,12 +25,23 @@ class Subject(NamedTuple):
     name: bytes
     member: str = ""
 
+    def __str__(self) -> str:
+        whole = f"the {NOUNS[self.kind]} '{self.name.decode(errors='backslashreplace')}'"
+        part = "entry" if self.kind == TIMELINE else "element"
+        return printable(f"the {part} '{self.member}' of {whole}" if self.member else whole)
+
 
 def subjects_of(item: Dict[str, Any]) -> List[Subject]:
     kind = KINDS[item["op"]] if item["op"] in KINDS else DELETES[item["op"]]
     members = [item.get("id") or item["idempotency-key"]] if kind == TIMELINE else \
         item.get("elements", [""])
     return [Subject(kind, key_of(item), member) for member in members]
+
+
+def content(item: Dict[str, Any]) -> bytes:
+    """Returns a hash of a write's key and value, by which equal writes are recognised."""
+    head = repr((key_of(item), item.get("content-type"), item.get("by"))).encode()
+    return hashlib.blake2b(head + body_of(item), digest_size=16).digest()
 
 
 def deletion(namespace: str, subject: Subject) -> bytes:
@@ -77,9 +90,6 @@ class Index:
         """Adds the subjects with this line, which replaces any line that they had before."""
         self._database.executemany(f"REPLACE INTO {self._table} VALUES (?, ?, ?, ?)",
                                    ((*subject, line) for subject in subjects))
-
-    def add_subjects_of(self, lines: Iterable[bytes]) -> None:
-        self.add(subject for line in lines for subject in subjects_of(json.loads(line)))
 
     def __contains__(self, subject: Subject) -> bool:
         return bool(self._database.execute(f"SELECT 1 FROM {self._table} WHERE kind = ? AND "

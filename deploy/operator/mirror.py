@@ -1,40 +1,25 @@
-"""quorate mirror: keeps a second cluster seconds behind the first, by one increment after another.
-
-    to-ID      an empty file that names the cluster which holds the copy
-    applied/   the backup that the copy was last equal to
-    next/      the one that is being made or applied
-    finished   an empty file, once the copy has taken over
-
-A backup is on disk before any of it is applied, and applying it twice does no harm. So whatever
-fails, the copy can be brought to one moment of the source without the source's help.
-"""
+"""quorate mirror: keeps a second cluster seconds behind the first, by one round after another."""
 import argparse
-import fcntl
-import json
 import math
-import os
-import pathlib
-import shutil
 import sys
 import time
-from typing import Any, Dict, Iterator
+from typing import Dict, List, Optional
 
-from archive import MANIFEST, Archive, Damaged, sync_folder
-from backup import add_choice, back_up, choose, connect, describe, list_namespaces, tell
+import gauges
+import second_cluster
+from archive import Damaged
+from backup import add_choice, list_namespaces, tell
 from client import Client, Failure, Misuse
-from connections import Connections
-from contents import Contents
+from connections import Connections, connect
+from fitting import tell_quota
 from increments import ChainBroken
-from index import Index, deletion, subjects_of, temporary_database
-from present import Present
-from progress import Progress
+from ledger import State
+from mirror_folder import MirrorFolder, check_target
+from mirror_rounds import Changed, Gone, HeldUp, Rounds
 from records import now, parse_moment
-from restore import NotEmpty, find_namespaces, find_present, read_existing, read_missing
-from sending import Sender
+from second_cluster import SecondCluster
 
-TARGET = "to-" + 16 * "[0-9a-f]"
-OVERWRITE = ("add --overwrite, which makes a full copy, and deletes in the second cluster whatever "
-             "the first one lacks.")
+LASTING = (ChainBroken, Changed, Damaged, Gone)  # these troubles do not end by themselves
 
 
 def read_seconds(text: str) -> float:
@@ -52,20 +37,20 @@ def register(subparsers) -> None:
         "mirror", help="keep a second cluster equal to this one",
         description="Copies this cluster into another one, and then its changes, until it is "
                     "stopped. Prints how far the copy is behind. Exit status: 0 if --once or "
-                    "--finish is done, 1 if it cannot continue.")
+                    "--finish is done for all namespaces, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="for its state; it needs room for a full backup")
-    parser.add_argument("--to", action="append", required=True, metavar="URL",
-                        help="a proxy of the second cluster; may be repeated")
-    parser.add_argument("--to-header", action="append", metavar="LINE",
-                        help="--header for the second cluster")
-    for name in ("cacert", "cert", "key"):
-        parser.add_argument(f"--to-{name}", metavar="FILE", help=f"--{name} for the second cluster")
+    second_cluster.add_options(parser, is_required=True)
     add_choice(parser)
     parser.add_argument("--every", type=read_seconds, default=5.0, metavar="SECONDS",
                         help="how often to copy the changes (default: 5)")
+    parser.add_argument("--repair", action="store_true",
+                        help="compare everything once, and replace what differs in the second "
+                             "cluster, after saving it")
     parser.add_argument("--overwrite", action="store_true",
-                        help="where a full copy is needed, replace the second cluster's data")
+                        help="replace the second cluster's data, after saving it, even if the "
+                             "first one may have lost some")
+    gauges.add_option(parser)
     choice = parser.add_mutually_exclusive_group()
     choice.add_argument("--once", action="store_true", help="copy what has changed, and exit")
     choice.add_argument("--finish", action="store_true",
@@ -75,134 +60,137 @@ def register(subparsers) -> None:
 
 
 class Mirror:
-    def __init__(self, source: Client, args: argparse.Namespace) -> None:
-        # An empty URL would mean the default one.
-        if not all(url.strip(", \t\n") for url in args.to):
-            raise Misuse("--to is empty; it should be the URL of a proxy of the second cluster")
-        self.source, self.args, self.folder = source, args, pathlib.Path(args.directory)
-        self.applied, self.next = self.folder / "applied", self.folder / "next"
-        self._to = argparse.Namespace(url=args.to, header=args.to_header, cacert=args.to_cacert,
-                                      cert=args.to_cert, key=args.to_key, timeout=args.timeout,
-                                      outlasts_proxies=True)
-        # The environment holds the source's token, which the second cluster must not see.
-        self._target = Client.of(self._to, environment={})
+    """It connects to each cluster when it first needs it, and keeps trying one that was down."""
 
-    def lock(self) -> None:
-        """The lock lasts as long as the process."""
+    def __init__(self, client: Client, args: argparse.Namespace) -> None:
+        self.client, self.args = client, args
+        self._connect_second = second_cluster.read_options(args)
+        self.folder = MirrorFolder(args.directory, may_make=not args.finish)
+        self._source: Optional[Connections] = None
+        self._rounds: Optional[Rounds] = None
+        self._told: Dict[str, str] = {}
+        self.is_stuck = False  # nothing is left that waiting could mend
+
+    def states(self) -> Dict[str, State]:
+        return {name: state for name, state in self.folder.ledger.states().items()
+                if not self.args.namespace or name in self.args.namespace}
+
+    def begin_round(self) -> Rounds:
+        """Completes a round that was interrupted."""
+        self._rounds = rounds = self._rounds or Rounds(self.folder, SecondCluster(
+            self._connect_second(), self.folder.ledger, self.folder.path), self.args)
+        rounds.begin()
+        rounds.second.look()
+        check_target(self.folder.path, rounds.second.id)
+        rounds.complete_pending()
+        return rounds
+
+    def run_round(self) -> bool:
+        """Returns whether all namespaces are up to date."""
         try:
-            if not self.args.finish:
-                self.folder.mkdir(exist_ok=True)
-            fcntl.flock(os.open(self.folder, os.O_RDONLY), fcntl.LOCK_EX | fcntl.LOCK_NB)
-            names = os.listdir(self.folder)
-        except BlockingIOError:
-            raise Failure(f"another mirror is running in {self.folder}; stop it first") from None
-        except OSError as error:
-            raise Misuse(f"the mirror cannot use {self.folder}: {error.strerror}") from None
-        if names and not any(self.folder.glob(TARGET)):
-            raise Misuse(f"{self.folder} is neither empty nor the directory of a mirror")
-        if "finished" in names and not self.args.finish:
-            raise Misuse(f"the mirror in {self.folder} is finished, so its copy may be in use\n"
-                         "  What to do: begin a new mirror in another directory.")
+            rounds = self.begin_round()
+            self._source = self._source or connect(self.client, self.args)
+            rounds.fetch(self._source)
+            rounds.written = []
+            rounds.complete_pending(is_checked=True)
+        finally:
+            self.publish()
+        names = [entry["name"] for entry in rounds.written if entry["name"] not in rounds.troubles]
+        if names:
+            print(f"{tell(rounds.written)}; {self.describe(names)}", flush=True)
+        self.tell_troubles(rounds)
+        failures = [trouble.failure for trouble in rounds.troubles.values()]
+        self.is_stuck = bool(failures) and not names and (not rounds.has_copied() or all(
+            isinstance(failure, (*LASTING, HeldUp)) for failure in failures))
+        return not failures
 
-    def write_marker(self, name: str) -> None:
-        (self.folder / name).touch()
-        sync_folder(self.folder)
+    def tell_troubles(self, rounds: Rounds) -> None:
+        """Tells each trouble once, for as long as it lasts."""
+        told, self._told = self._told, {name: str(trouble.failure)
+                                        for name, trouble in rounds.troubles.items()}
+        for name, text in self._told.items():
+            if text != told.get(name):
+                print(f"quorate: {name} is not up to date: {text}", file=sys.stderr)
 
-    def run_round(self) -> Iterator[str]:
-        """Completes an interrupted round, and does a new one. Yields what each has written."""
-        with connect(self._target, self._to) as target:
-            cluster = list_namespaces(target)["cluster"]
-            for marker in self.folder.glob(TARGET):
-                if marker.name != f"to-{cluster}":
-                    raise Misuse(f"the mirror in {self.folder} writes to the cluster "
-                                 f"{marker.name[3:]}, but --to names {cluster}")
-            if (self.next / MANIFEST).exists():
-                yield self.apply(target)
-            if not self.args.finish:
-                self.fetch(target, cluster)
-                yield self.apply(target)
+    def describe(self, names: List[str]) -> str:
+        """Requires that these namespaces have completed a round, and were checked since."""
+        states = self.states()
+        taken = min(str((states[name].whole or {})["contains_writes_before"]) for name in names)
+        which = "" if set(names) == set(states) else f" of {', '.join(sorted(names))}"
+        return (f"the copy{which} has all writes before {taken}, and is "
+                f"{(now() - parse_moment(taken)).total_seconds():.1f} s behind")
 
-    def fetch(self, target: Connections, cluster: str) -> None:
-        with connect(self.source, self.args) as source:
-            listed = list_namespaces(source)
-        if listed["cluster"] == cluster:
-            raise Misuse(f"--url and --to both name the cluster {cluster}")
-        namespaces = choose(listed["namespaces"], self.args.namespace, "the cluster")
-        find_namespaces(target, [{**describe(one), "largest_value": 0} for one in namespaces])
-        self.write_marker(f"to-{cluster}")
-        if self.next.exists():
-            shutil.rmtree(self.next)
-        backup = {"directory": self.next, "no_snapshot": False, "chain": True,
-                  "since": self.applied if self.applied.exists() else None}
-        try:
-            back_up(self.source, argparse.Namespace(**{**vars(self.args), **backup}),
-                    may_start_over=self.args.overwrite)
-        except ChainBroken as broken:
-            raise ChainBroken(f"{broken}\n  What to do: if the first cluster has lost data, switch "
-                              f"over with --finish. If it has not, {OVERWRITE}") from None
-        sync_folder(self.folder)
+    def publish(self) -> None:
+        moments = {name: state.checked for name, state in self.states().items()}
+        self.folder.publish(min(map(str, moments.values()))
+                            if moments and all(moments.values()) else None)
+        if self.args.metrics:
+            # A mirror that is finished is not late. One that has never begun is.
+            gauges.write_gauge(self.args.metrics, gauges.MIRROR,
+                               {} if self.folder.is_finished else moments or {"": None})
 
-    def apply(self, target: Connections) -> str:
-        archive = Archive(str(self.next))
-        there = find_namespaces(target, archive.namespaces)
-        archive.check(archive.namespaces)
-        with Progress() as progress, temporary_database() as database:
-            found = {entry["name"]: find_present(
-                target, Contents([(archive, entry)], b"", database), there[entry["name"]],
-                None if self.args.overwrite else f"empty it, or {OVERWRITE}")
-                for entry in archive.namespaces if "changes" not in entry}
-            for entry in archive.namespaces:
-                namespace, present = there[entry["name"]], found.get(entry["name"], Present())
-                sender = Sender(target, namespace, progress, entry["file"], restores=True)
-                sender.sends_expired = True
-                progress.begin(entry["name"], entry["lines"] - present.count)
-                sender.send(read_missing(archive.lines(entry), entry, present, progress))
-                if self.args.overwrite and entry["name"] in found:
-                    surplus = find_surplus(target, namespace, archive.lines(entry), Index(database))
-                    sender.send(read_missing(surplus, entry, Present(), progress))
-        if self.applied.exists():
-            shutil.rmtree(self.applied)
-        self.next.rename(self.applied)
-        sync_folder(self.folder)
-        return tell(archive.namespaces)
+    def finish(self) -> int:
+        if self.folder.is_finished:
+            check_target(self.folder.path, list_namespaces(self._connect_second())["cluster"])
+            print("The mirror was finished before. Clients may have changed the copy since.")
+            return 0
+        rounds = self.begin_round()
+        for name, state in self.states().items():
+            rounds.second.outlast_writes(name)
+            if state.whole and state.is_known and name not in rounds.troubles:
+                rounds.check_copy(name)
+        self.tell_troubles(rounds)
+        states = self.states()
+        if any(state.pending for state in states.values()):
+            raise Failure("the last round is not complete, so the copy may have part of an atomic "
+                          "batch\n  What to do: mend that, and run the same command again.")
+        if not any(state.whole for state in states.values()):
+            raise Failure(f"the mirror in {self.folder.path} has no complete copy")
+        self.folder.write_marker("finished")
+        self.folder.is_finished = True
+        self.publish()
+        return self.tell_end(rounds, states)
 
-    def describe_lag(self) -> str:
-        if not (self.applied / MANIFEST).exists():
-            return "there is no complete copy"
-        taken = Archive(str(self.applied)).manifest["contains_writes_before"]
-        lag = now() - parse_moment(taken)
-        return f"the copy has all writes before {taken}, and is {lag.total_seconds():.1f} s behind"
-
-
-def find_surplus(target: Connections, namespace: Dict[str, Any], lines: Iterator[bytes],
-                 kept: Index) -> Iterator[bytes]:
-    """Yields a deletion for everything that the namespace has beyond these lines."""
-    kept.add_subjects_of(lines)
-    for line in read_existing(target, namespace, b"", may_be_unstable=True):
-        yield from (deletion(namespace["name"], subject)
-                    for subject in subjects_of(json.loads(line)) if subject not in kept)
+    def tell_end(self, rounds: Rounds, states: Dict[str, State]) -> int:
+        by_moment: Dict[str, List[str]] = {}
+        for name, state in states.items():
+            if state.whole and name not in rounds.troubles:
+                by_moment.setdefault(state.whole["contains_writes_before"], []).append(name)
+        wrong = sorted(set(states).difference(*by_moment.values()))
+        parts = [self.describe(names) for _, names in sorted(by_moment.items(), reverse=True)]
+        if wrong:
+            parts.append(f"there is no whole copy of {', '.join(wrong)}")
+        verdict = "It is not a point-in-time copy." if wrong else \
+            "Each part is a point-in-time copy, of its own moment." if len(parts) > 1 else \
+            "It is a point-in-time copy."
+        if not wrong and not all(state.is_known for state in states.values()):
+            verdict = "That is not checked, because release 0.2.0 kept no record of the copy."
+        print(f"The mirror is finished: {'; '.join(parts)}. {verdict}")
+        for name, state in states.items():
+            if state.whole and name in rounds.second.namespaces:
+                tell_quota(rounds.second.client, rounds.second.namespaces[name], state.whole)
+        return int(bool(wrong))
 
 
 def run_mirror(client: Client, args: argparse.Namespace) -> int:
+    if args.finish and args.repair:
+        raise Misuse("--repair needs the first cluster, and --finish does not ask it; run the "
+                     "mirror with --repair --once first")
     mirror = Mirror(client, args)
-    mirror.lock()
+    if args.finish:
+        return mirror.finish()
+    if mirror.folder.is_finished:
+        raise Misuse(f"the mirror in {args.directory} is finished, so its copy may be in use\n"
+                     "  What to do: begin a new mirror in another directory.")
     while True:
         began = time.monotonic()
         try:
-            for written in mirror.run_round():
-                print(f"{written}; {mirror.describe_lag()}", flush=True)
-        except (ChainBroken, Damaged, Misuse, NotEmpty):
-            raise
+            is_current = mirror.run_round()
+            if args.once or mirror.is_stuck:
+                return int(not is_current)
         except Failure as failure:
-            if args.once or args.finish or not mirror.applied.exists():
+            if args.once or isinstance(failure, Misuse) or \
+                    not any(state.whole for state in mirror.states().values()):
                 raise
-            print(f"quorate: {mirror.describe_lag()}; trying again: {failure}", file=sys.stderr)
-        if args.once or args.finish:
-            break
+            print(f"quorate: trying again: {failure}", file=sys.stderr)
         time.sleep(max(0.0, began + args.every - time.monotonic()))
-    if args.finish:
-        if not mirror.applied.exists():
-            raise Failure(f"the mirror in {args.directory} has never completed a copy")
-        mirror.write_marker("finished")
-        print(f"The mirror is finished: {mirror.describe_lag()}. It is a point-in-time copy.")
-    return 0

@@ -3,15 +3,14 @@
 A restore that was interrupted leaves no notes: the next one reads what has arrived. The cluster and
 the backup may have their keys in any order, so those of the backup are looked up in an index.
 """
-import hashlib
 import json
 from itertools import chain, groupby
 from typing import Callable, Iterable, Iterator, Optional, Tuple
 
-from index import KEY, KINDS, SET, temporary_database
-from lines import Item, body_of, is_over, key_of
+from index import KEY, KINDS, SET, content, temporary_database
+from lines import Item, is_over, key_of
 from ranges import Piece
-from records import moment, now, short_hash
+from records import moment, now
 
 Place = Tuple[int, bytes]
 
@@ -30,12 +29,6 @@ class Present:
 
     def __contains__(self, line: int) -> bool:
         return line // 8 < len(self._bits) and self._bits[line // 8] >> line % 8 & 1 == 1
-
-
-def content(item: Item) -> str:
-    """Returns a hash of a write's key and value, by which equal writes are recognised."""
-    return short_hash(key_of(item).hex(), item.get("content-type"),
-                      hashlib.sha256(body_of(item)).hexdigest(), item.get("by"))
 
 
 def find_other_keys(there: Iterator[Piece], kept: Callable[[], Iterable[Item]], present: Present) \

@@ -8,22 +8,22 @@ from itertools import takewhile
 from typing import Any, Dict, Iterable, Iterator, List, Optional, Tuple
 
 from archive import Archive
-from backup import add_choice, choose, connect, list_namespaces, tell
+from backup import add_choice, choose, list_namespaces, tell
 from client import Client, Failure, Misuse
-from connections import Connections
+from connections import Connections, connect
 from contents import Contents
-from index import temporary_database
-from lines import Item, read_lines
-from namespaces import adding_command
+from fence import own_fence
+from fitting import check_fit, check_quota, stored_size, tell_quota
+from index import Subject, temporary_database
+from lines import Item, is_over, read_lines
 from present import Present, find_other_collection, find_other_keys
 from progress import Progress, amount, quantity
-from records import Reader
+from records import Reader, moment, now
 from sending import CONDITIONAL, LINE_MAX, Sender
 
 AGAIN = "Restore again%s: it continues where it stopped."
 MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
          "and all others stay. --only-missing overwrites nothing.")
-NOUNS = ("the key", "the timeline", "the set", "the counter")
 # With --merge, the comparison stops after this many keys for each line of the backup, because
 # reading more would cost more than it can save.
 READ_MAX = 2
@@ -49,38 +49,11 @@ def register(subparsers) -> None:
     choice.add_argument("--only-missing", action="store_true",
                         help="restore only what the cluster lacks, and overwrite nothing")
     add_choice(parser)
-    parser.add_argument("--prefix", metavar="TEXT",
-                        help="only keys, timelines, sets and counters that begin with this")
+    parser.add_argument("--prefix", action="append", metavar="TEXT",
+                        help="only keys, timelines, sets and counters that begin with this; may "
+                             "be repeated")
     parser.add_argument("--into", metavar="NAMESPACE", help="restore into another namespace")
-    parser.set_defaults(run=run_restore)
-
-
-# Checking the namespaces
-
-def find_namespaces(connections: Connections, entries: List[Dict[str, Any]]) \
-        -> Dict[str, Dict[str, Any]]:
-    """Returns the cluster's namespaces by name. Raises Failure unless the backup fits them."""
-    there = {one["name"]: one for one in list_namespaces(connections)["namespaces"]}
-    missing = [entry for entry in entries if entry["name"] not in there]
-    if missing:
-        commands = [f"    {adding_command(entry['name'], entry['kind'], entry['settings'])}"
-                    for entry in missing]
-        raise Failure("the cluster lacks namespaces that the backup has (or the token has no right "
-                      "to them)\n  What to do: add them, and try again:\n"
-                      + "\n".join(commands))
-    for entry in entries:
-        namespace = there[entry["name"]]
-        if (entry["kind"] == "crdt") != (namespace["kind"] == "crdt"):
-            raise Failure(f"the namespace {entry['name']} is of kind {namespace['kind']}, and in "
-                          f"the backup of kind {entry['kind']}\n  What to do: restore into a "
-                          "cluster where it is of that kind, or name the others with --namespace.")
-        if entry["largest_value"] > namespace["value_max"]:
-            raise Failure(f"the namespace {entry['name']} takes values of up to "
-                          f"{namespace['value_max']} bytes, and the backup has one of "
-                          f"{entry['largest_value']}\n"
-                          f"  What to do: quorate namespace set {entry['name']} --value-max "
-                          f"{entry['largest_value']}")
-    return there
+    parser.set_defaults(run=run_restore, outlasts_proxies=True)
 
 
 # Data that the cluster already has
@@ -110,21 +83,20 @@ def find_present(connections: Connections, contents: Contents, namespace: Dict[s
     if remedy and not other:
         other = find_other_collection(map(json.loads, reader.collections()), kept())
     if other:
-        raise NotEmpty(f"the namespace {name} is not empty: {NOUNS[other[0]]} "
-                       f"{other[1].decode(errors='backslashreplace')!r} is not as in the backup\n"
-                       f"  What to do: {remedy}")
+        raise NotEmpty(f"the namespace {name} is not empty: {Subject(*other)} is not as in the "
+                       f"backup\n  What to do: {remedy}")
     return present
 
 
-def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: bytes,
-                  may_be_unstable: bool) -> Iterator[bytes]:
-    """Yields the namespace's lines. Keys that may be on too few replicas are left out, unless
-    `may_be_unstable` is set."""
+def read_existing(connections: Connections, namespace: Dict[str, Any], prefix: bytes) \
+        -> Iterator[bytes]:
+    """Yields the namespace's lines. Keys that may be on too few replicas are left out if the
+    namespace supports conditions, so that they are sent with If-None-Match."""
     reader = Reader(connections, namespace, prefix=prefix)
     with Progress() as progress:
         progress.begin(f"{namespace['name']}, comparing")
         for piece in reader.keys(progress.reach):
-            if piece.is_stable or may_be_unstable:
+            if piece.is_stable or namespace["kind"] not in CONDITIONAL:
                 yield from piece.data.splitlines()
         yield from reader.collections()
 
@@ -154,7 +126,7 @@ def read_missing(lines: Iterable[bytes], entry: Dict[str, Any], present: Present
 
 def choose_entries(archive: Archive, args: argparse.Namespace) -> List[Dict[str, Any]]:
     entries = choose(archive.namespaces, args.namespace, args.directory)
-    if args.prefix == "":
+    if "" in (args.prefix or []):
         raise Misuse("--prefix is empty; to restore everything, leave it out")
     if args.into == "":
         raise Misuse("--into is empty; it should be the name of a namespace")
@@ -163,47 +135,58 @@ def choose_entries(archive: Archive, args: argparse.Namespace) -> List[Dict[str,
     return entries
 
 
-def plan_restore(connections: Connections, archive: Archive, args: argparse.Namespace,
-                 database: sqlite3.Connection) -> List[Tuple[Dict[str, Any], Contents, Present]]:
+def plan_restore(connections: Connections, there: List[Dict[str, Any]], archive: Archive,
+                 args: argparse.Namespace, database: sqlite3.Connection) \
+        -> List[Tuple[Dict[str, Any], Contents, Present]]:
     """Checks all that can be checked without writing. Returns what goes into which namespace."""
-    entries = choose_entries(archive, args)
-    chains = archive.chains(entries)
-    parts = [Contents(chain, os.fsencode(args.prefix or ""), database) for chain in chains]
-    there = find_namespaces(connections, [{**part.entry, "name": args.into or part.entry["name"]}
-                                          for part in parts])
-    for contents in parts:
-        contents.count()
-    if args.prefix and not any(contents.entry["lines"] for contents in parts):
-        raise Failure(f"nothing in {args.directory} begins with {args.prefix!r}\n  What to do: "
-                      "give the prefix without its namespace, or restore an older backup.")
+    given = sorted(set(map(os.fsencode, args.prefix or [""])))
+    prefixes = [one for place, one in enumerate(given) if not one.startswith(tuple(given[:place]))]
+    parts = [[Contents(chain, prefix, database) for prefix in prefixes]
+             for chain in archive.chains(choose_entries(archive, args))]
+    namespaces = check_fit(connections.clients[0], there, [
+        {**some[0].entry, "name": args.into or some[0].entry["name"]} for some in parts])
+    for place, prefix in enumerate(prefixes):
+        for some in parts:
+            some[place].count()
+        if prefix and not any(some[place].entry["lines"] for some in parts):
+            raise Failure(f"nothing in {args.directory} begins with {os.fsdecode(prefix)!r}\n  "
+                          "What to do: give the prefix without its namespace, or restore an older "
+                          "backup.")
     plan = []
-    for contents in parts:
-        namespace, present = there[args.into or contents.entry["name"]], Present()
-        if args.only_missing:
-            # Keys that may be on too few replicas are sent with If-None-Match, if the namespace
-            # supports conditions.
-            contents.leave_out(read_existing(connections, namespace, contents.prefix,
-                                             namespace["kind"] not in CONDITIONAL))
-            contents.count()
-        else:
-            present = find_present(connections, contents, namespace, None if args.merge else MERGE)
-        plan.append((namespace, contents, present))
+    for namespace, some in zip(namespaces, parts):
+        for contents in some:
+            if args.only_missing:
+                contents.leave_out(read_existing(connections, namespace, contents.prefix))
+                contents.count()
+            plan.append((namespace, contents, Present() if args.only_missing else find_present(
+                connections, contents, namespace, None if args.merge else MERGE)))
+        if namespace.get("bytes_max") and any(
+                present.count < contents.entry["lines"] for _, contents, present in
+                plan[-len(some):]):
+            at = moment(now())
+            items = (json.loads(line) for contents in some for line in contents.lines())
+            check_quota(connections.clients[0], namespace, sum(
+                stored_size(item, namespace["kind"]) * len(item.get("elements", [""]))
+                for item in items if not is_over(item, at)))
     return plan
 
 
 def run_restore(client: Client, args: argparse.Namespace) -> int:
-    archive = Archive(args.directory)
+    archive, expired = Archive(args.directory), 0
     with Progress() as progress, connect(client, args) as connections, \
             temporary_database() as database:
-        plan = plan_restore(connections, archive, args, database)
+        listed = list_namespaces(connections)
+        plan = plan_restore(connections, listed["namespaces"], archive, args, database)
         try:
             for namespace, contents, present in plan:
                 entry = contents.entry
                 progress.begin(namespace["name"], entry["lines"] - present.count)
-                sender = Sender(connections, namespace, progress, entry["file"], restores=True,
-                                only_missing=args.only_missing)
-                sender.send(read_missing(contents.lines(), entry, present, progress))
+                with own_fence(connections, listed, namespace["name"]) as fence:
+                    sender = Sender(connections, namespace, progress, entry["file"], fence,
+                                    restores=True, only_missing=args.only_missing)
+                    sender.send(read_missing(contents.lines(), entry, present, progress))
                 entry["keys"] -= sender.existing
+                expired += sender.expired
         except Failure as failure:
             raise Failure(f"{failure}\n  {AGAIN % ' when that is mended'}") from None
         except KeyboardInterrupt:
@@ -215,4 +198,8 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
           f"{archive.manifest['contains_writes_before']}.")
     if count := sum(present.count for _, _, present in plan):
         print(f"{quantity(count, 'keys')} {'was' if count == 1 else 'were'} there already.")
+    if expired:
+        print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")
+    for namespace, contents, _ in plan if not args.prefix else []:
+        tell_quota(client, namespace, contents.entry)
     return 0

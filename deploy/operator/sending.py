@@ -2,7 +2,7 @@
 
 Most lines go in batches, several at once, but lines for the same key are applied in order. Timeline
 entries that get new ids are sent one by one, in one session, so that they keep their order. Every
-request is safe to retry.
+request is safe to retry, and fence.py keeps one that arrives late from doing harm.
 """
 import http.client
 import itertools
@@ -17,11 +17,13 @@ from concurrent.futures import Future
 from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Set, Tuple
 
 from client import Client, Failure, Refused, printable
-from connections import PASSING, Connections
+from connections import Connections
+from fence import Fence
+from library import is_passing
 from lines import DELETIONS, Item, body_of, is_over, key_of
 from progress import Progress
 from records import ANY_TYPE, dump, moment, now, short_hash
-from rules import KEY_MAX
+from rules import AMOUNT_MAX, KEY_MAX
 
 PARCEL_BYTES, PARCEL_LINES = 1 << 20, 1000
 # A batch line may be this long, which leaves room for the members that _prepared() adds.
@@ -74,21 +76,29 @@ def change_of(item: Item) -> str:
     return str(item["op"]) if is_free else ""
 
 
+def may_pass(answer: Dict[str, Any]) -> bool:
+    kind = answer.get("problem", {}).get("type", "").rsplit("/", 1)[-1]
+    return is_passing(answer["status"], kind) or kind == "too-late"
+
+
 class Sender:
     """Sends writes to one namespace. `where` names their source in messages. With `restores`, a
     line that adds to a crdt counter gives the sum that it should have, and an entry's
     Idempotency-Key is its id. With `only_missing`, existing keys and counters are left alone, and
     `existing` counts those keys. With `sends_expired`, expired values are sent too, so that they
-    replace older ones. `counts_twice` is set once a line was sent that a second run would apply
-    again."""
+    replace older ones; otherwise `expired` counts them. `counts_twice` is set once a line was sent
+    that a second run would apply again. `given_ttl` counts the values that got the default ttl."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any], progress: Progress,
-                 where: str, restores: bool = False, only_missing: bool = False) -> None:
+                 where: str, fence: Fence, restores: bool = False,
+                 only_missing: bool = False) -> None:
         self.connections, self.progress, self.where = connections, progress, where
+        self._fence, self.expired, self.given_ttl = fence, 0, 0
         self.name = str(namespace["name"])
         self.sets_counters = restores and namespace["kind"] == "crdt"
         self._keeps_ids = None if restores else False  # None until the cluster has been tried
         self._overrides_ttl = restores and "ttl" in namespace
+        self._gives_ttl = not restores and "ttl" in namespace
         self.needs_key = bool(namespace["require_idempotency_key"])
         self.counts_twice = self.sends_expired = False
         self.only_missing, self.existing = only_missing, 0
@@ -112,7 +122,10 @@ class Sender:
                 parcel.size += item.size
                 continue
             if "expires" in item and not self.sends_expired and is_over(item, moment(now())):
+                self.expired += 1
                 continue
+            self.given_ttl += self._gives_ttl and item["op"] in ("put", "append") and \
+                "ttl" not in item and "expires" not in item
             key = key_of(item)
             if item["op"] == "append" and self._may_keep_id(item):
                 item["id"] = item["idempotency-key"]
@@ -166,7 +179,7 @@ class Sender:
         try:
             future.result()
         except Refused as refused:
-            if refused.status in PASSING:
+            if is_passing(refused.status, refused.kind) or refused.kind == "quota-exceeded":
                 raise
             at = f"{self.where}, line {parcel.items[0].line}"
             if parcel.group and refused.kind == "idempotency-key-reused":
@@ -207,7 +220,7 @@ class Sender:
             self._submit(parcel, lambda client: self._set_counter(client, item))
         elif item["op"] == "delete-entry":
             path = self._path("timelines", key, f"/entries/{item['id']}")
-            self._submit(parcel, lambda client: client.open("DELETE", path, is_safe=True).read())
+            self._submit(parcel, lambda client: self._write(client, "DELETE", path))
         elif item["op"] == "put":
             self._submit(parcel, lambda client: self._put(client, item))
         elif item["op"] == "append":
@@ -239,12 +252,18 @@ class Sender:
 
     def _post_batch(self, client: Client, items: List[Item]) -> Tuple[List[bytes], bool]:
         """Returns the response to each line, and whether all have succeeded."""
-        answer = client.open("POST", "/v1/batch", b"\n".join(map(self._prepared, items)),
-                             {"Content-Type": "application/x-ndjson"}, is_safe=True)
-        *answers, last = answer.read().rstrip().split(b"\n")
-        if len(answers) != len(items) or not last.startswith(b'{"summary"'):
-            raise ConnectionError("the response to a batch was truncated")
-        return answers, json.loads(last)["summary"]["succeeded"] == len(items)
+        body = b"\n".join(map(self._prepared, items))
+        with self._fence.write(client, "/v1/batch") as attempt:
+            answer = client.open("POST", attempt.target, body,
+                                 {"Content-Type": "application/x-ndjson"}, is_safe=True)
+            *answers, last = answer.read().rstrip().split(b"\n")
+            if len(answers) != len(items) or not last.startswith(b'{"summary"'):
+                raise ConnectionError("the response to a batch was truncated")
+            is_done = json.loads(last)["summary"]["succeeded"] == len(items)
+            attempt.refusals = [] if is_done else [
+                Refused("", one["status"], one["problem"])
+                for one in map(json.loads, answers) if one["status"] >= 400]
+        return answers, is_done
 
     def _send_batch(self, client: Client, parcel: Parcel) -> None:
         """Removes finished lines from the parcel, so that a retry sends only the rest."""
@@ -256,12 +275,15 @@ class Sender:
                     if (not self._finds_existing(answer["status"]) if answer["status"] >= 400
                         else item["op"] in DELETIONS and answer["document"]["more"])]
             # A permanent failure is sorted first, because it ends the whole run.
-            left.sort(key=lambda pair: (pair[1]["status"] < 400, pair[1]["status"] in PASSING))
-            parcel.items = [item for item, _ in left]
+            left.sort(key=lambda pair: (pair[1]["status"] < 400, may_pass(pair[1])))
+            has_progressed, parcel.items = len(left) < len(answers), [item for item, _ in left]
             if left and left[0][1]["status"] >= 400:
                 item, problem = left[0]
-                raise Refused(f"{item['op']} {item.get('key', item.get('key-base64'))}",
-                              problem["status"], problem["problem"])
+                refused = Refused(f"{item['op']} {item.get('key', item.get('key-base64'))}",
+                                  problem["status"], problem["problem"], "",
+                                  problem.get("retry-after"))
+                refused.has_progressed = has_progressed
+                raise refused
 
     def _finds_existing(self, status: int) -> bool:
         """Returns whether a refusal only means that the key exists, and counts such keys."""
@@ -324,6 +346,13 @@ class Sender:
     def _path(self, kind: str, key: bytes, action: str = "") -> str:
         return f"/v1/{kind}/{self.name}/{urllib.parse.quote(key, safe='')}{action}?{ASK}"
 
+    def _write(self, client: Client, method: str, target: str, body: Optional[bytes] = None,
+               headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
+        with self._fence.write(client, target) as attempt:
+            answer = client.open(method, attempt.target, body, headers, is_safe=True)
+            answer.read()
+        return answer
+
     def _send_body(self, client: Client, kind: str, item: Item,
                    headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
         """Sends a line with a value as a request of its own, as POST /v1/batch would."""
@@ -333,12 +362,10 @@ class Sender:
         said = {name: item[name] for name in HEADERS if name in item}
         if "idempotency-key" in said:
             said["idempotency-key"] = json.dumps(said["idempotency-key"])
-        answer = client.open("PUT" if item["op"] == "put" else "POST",
-                             f"/v1/{kind}/{self.name}/{urllib.parse.quote(key_of(item), safe='')}"
-                             f"?{urllib.parse.urlencode(query)}", body_of(item),
-                             {"content-type": ANY_TYPE, **said, **(headers or {})}, is_safe=True)
-        answer.read()
-        return answer
+        return self._write(client, "PUT" if item["op"] == "put" else "POST",
+                           f"/v1/{kind}/{self.name}/{urllib.parse.quote(key_of(item), safe='')}"
+                           f"?{urllib.parse.urlencode(query)}", body_of(item),
+                           {"content-type": ANY_TYPE, **said, **(headers or {})})
 
     def _put(self, client: Client, item: Item) -> None:
         try:
@@ -352,7 +379,8 @@ class Sender:
         derived from both, so an addition whose response was lost is not repeated, even by the next
         run. If it is replayed although the sum is wrong, the counter has changed since, and a new
         key is used."""
-        name = item["idempotency-key"]
+        name, may_add_zero = item["idempotency-key"], True
+        self._fence.wait()  # an addition that was given up may still change the sum until then
         while True:
             there = None  # a missing counter is not the same as one that is 0
             try:
@@ -363,13 +391,18 @@ class Sender:
                     raise
             if there == item["by"] or (self.only_missing and there is not None):
                 return
+            step = item["by"] - (there or 0)
+            if there and abs(step) > AMOUNT_MAX:
+                self._write(client, "DELETE", self._path("counters", key_of(item)))
+                continue
+            # Adding 0 does not bring back a counter that was deleted.
+            step, may_add_zero = step or int(not may_add_zero), False
             name = short_hash(name, there, item["by"])
-            answer = client.open("POST", self._path("counters", key_of(item), ":add"),
-                                 dump({"by": item["by"] - (there or 0)}).encode(),
-                                 {"Content-Type": "application/json",
-                                  "Idempotency-Key": f'"{name}"'}, is_safe=True)
-            answer.read()
-            if not answer.headers["Idempotent-Replayed"]:
+            answer = self._write(client, "POST", self._path("counters", key_of(item), ":add"),
+                                 dump({"by": step}).encode(), {"Content-Type": "application/json",
+                                                               "Idempotency-Key": f'"{name}"'})
+            if step and (there or 0) + step == item["by"] and \
+                    not answer.headers["Idempotent-Replayed"]:
                 return
 
     def _find_entries(self, client: Client, items: List[Item]) -> Set[str]:

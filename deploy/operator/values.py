@@ -4,28 +4,23 @@ import base64
 import datetime
 import functools
 import http.client
-import math
 import os
 import secrets
 import sys
-import time
 import urllib.parse
 from itertools import islice
-from typing import Any, Callable, Dict, Iterator, List, NamedTuple, Optional, Set, Tuple, TypeVar
+from typing import Any, Callable, Dict, Iterator, NamedTuple, Optional, Tuple
 
 import streams
-from backup import connect
-from client import Client, Failure, Misuse, NoProxy, Refused, printable
-from connections import PASSING, Connections
+from client import Client, Failure, Misuse, Refused, printable
+from connections import connect
 from key import path_of
 from namespaces import LEVELS
-from records import dump, moment, now, parse_moment, text_or_base64
+from records import dump, moment, now, text_or_base64
 from rules import VALUE_MAX
+from watching import Watcher
 
 PAGE_KEYS = 1000
-WAIT_SECONDS = 50  # this is below the usual idle timeout of load balancers
-POLL_SECONDS = 1  # keys are polled at this interval if no single request can wait for them
-T = TypeVar("T")
 
 
 def read_status(text: str) -> int:
@@ -117,12 +112,11 @@ def ask(client: Client, args: argparse.Namespace, method: str, path: str,
     query.update({"level": args.level, "max-stale": getattr(args, "max_stale", None)})
     text = urllib.parse.urlencode({name: one for name, one in query.items() if one is not None})
     answer = client.open(method, f"{path}?{text}", body, headers)
-    if answer.status != 304:
-        receipt = answer.headers["Consistency-Receipt"]
-        if not receipt:
-            raise client.no_proxy(path, "without a receipt")
-        if args.receipt:
-            print(printable(receipt), file=sys.stderr)
+    receipt = answer.headers["Consistency-Receipt"]
+    if not receipt:
+        raise client.no_proxy(path, "without a receipt")
+    if args.receipt:
+        print(printable(receipt), file=sys.stderr)
     return answer
 
 
@@ -136,37 +130,28 @@ def key_of_answer(name: bytes, answer: http.client.HTTPResponse) -> Key:
     return Key(name, facts, value)
 
 
-def read_key(client: Client, args: argparse.Namespace, name: bytes, tag: Optional[str] = None,
-             wait: Optional[str] = None) -> Optional[Key]:
-    """Reads a key. Returns None if its ETag is still `tag`."""
+def read_key(client: Client, args: argparse.Namespace, name: bytes) -> Key:
     path = path_of(f"{split_prefix(args.name)[0]}/{os.fsdecode(name)}")
     try:
-        answer = ask(client, args, "GET", path, None, {"If-None-Match": tag} if tag else {},
-                     wait=wait)
+        return key_of_answer(name, ask(client, args, "GET", path))
     except Refused as refused:
         if refused.kind != "key-not-found":
             raise
         return Key(name, {})
-    key = key_of_answer(name, answer)
-    return None if answer.status == 304 else key
 
 
-def read_page(client: Client, args: argparse.Namespace, tag: Optional[str] = None, **query: Any) \
-        -> Tuple[Optional[Dict[str, Any]], str]:
-    """Returns a page of the listing and its ETag. The page is None if the ETag is still `tag`."""
+def read_page(client: Client, args: argparse.Namespace, **query: Any) -> Any:
     namespace, prefix = split_prefix(args.name)
     path = f"/v1/kv/{urllib.parse.quote(os.fsencode(namespace), safe='')}"
-    answer = ask(client, args, "GET", path, None, {"If-None-Match": tag} if tag else {},
-                 **{"prefix": prefix, "order": "key", "limit": PAGE_KEYS, **query})
-    page = client.document(path, answer)
-    return None if answer.status == 304 else page, answer.headers["ETag"]
+    answer = ask(client, args, "GET", path, prefix=prefix, order="key", **query)
+    return client.document(path, answer)
 
 
 def key_of_item(client: Client, args: argparse.Namespace, item: Dict[str, Any],
                 needs_value: bool) -> Key:
     name = base64.b64decode(item["key-base64"])
     if needs_value and "value" not in item:  # the value was too long for the page
-        return read_key(client, args, name) or Key(name, {})
+        return read_key(client, args, name)
     facts = {one: item[one] for one in ("etag", "size", "content-type", "expires") if one in item}
     decode: Callable[[str], bytes] = str.encode
     if item.get("encoding") == "base64":
@@ -176,12 +161,12 @@ def key_of_item(client: Client, args: argparse.Namespace, item: Dict[str, Any],
 
 def list_keys(client: Client, args: argparse.Namespace, with_values: bool = False,
               limit: Optional[int] = None) -> Iterator[Key]:
-    page: Optional[Dict[str, Any]] = {"cursor": ""}
-    while page and page["cursor"] is not None:
-        page, _ = read_page(client, args, cursor=page["cursor"],
-                            limit=min(limit or PAGE_KEYS, PAGE_KEYS),
-                            values="bytes" if with_values else None)
-        keys = (key_of_item(client, args, item, with_values) for item in (page or {})["keys"])
+    page: Dict[str, Any] = {"cursor": ""}
+    while page["cursor"] is not None:
+        page = read_page(client, args, cursor=page["cursor"],
+                         limit=min(limit or PAGE_KEYS, PAGE_KEYS),
+                         values="bytes" if with_values else None)
+        keys = (key_of_item(client, args, item, with_values) for item in page["keys"])
         yield from (key for key in keys if key.facts)
 
 
@@ -331,160 +316,16 @@ def run_ls(client: Client, args: argparse.Namespace) -> int:
     return 0
 
 
-def wait_of(client: Client, seconds: float = WAIT_SECONDS) -> str:
-    return f"{max(1, math.ceil(1000 * min(client.timeout / 2, seconds, WAIT_SECONDS)))}ms"
-
-
-class PrefixFeed:
-    """Lists the keys with a prefix, and then follows their changes. `call` runs each request."""
-
-    def __init__(self, args: argparse.Namespace, call: Callable[[Callable[[Client], Any]], Any]) \
-            -> None:
-        self._call = call
-        # A weaker read could miss a write, and the feed would not report that one again.
-        self.args, self._listing = (
-            argparse.Namespace(**{**vars(args), "level": level, "max_stale": None})
-            for level in ("strong", "quorum"))
-        self._position, self._cursor = "now", ""
-        self._ends: Dict[bytes, str] = {}  # the feed does not report that a value has expired
-
-    def follow(self, known: Set[bytes]) -> Iterator[Key]:
-        """Yields each state of each key. Keys in `known` were shown before; they are reported as
-        deleted if the listing lacks them."""
-        self._call(self._read_changes)
-        while True:
-            is_listing = self._cursor is not None
-            for key in self._call(self._read_listing if is_listing else self._read_changes):
-                known.discard(key.name)
-                self._ends.pop(key.name, None)
-                if "expires" in key.facts:
-                    self._ends[key.name] = key.facts["expires"]
-                yield key
-            while known and self._cursor is None:
-                yield Key(known.pop(), {})
-
-    def _read_listing(self, client: Client) -> List[Key]:
-        page = read_page(client, self._listing, cursor=self._cursor, values="bytes")[0] or {}
-        keys = [key_of_item(client, self.args, item, True) for item in page["keys"]]
-        self._cursor = page["cursor"]
-        return keys
-
-    def _read_changes(self, client: Client) -> List[Key]:
-        namespace, prefix = split_prefix(self.args.name)
-        at, end = moment(now()), min(self._ends.values(), default=None)
-        left = (parse_moment(end) - now()).total_seconds() if end else WAIT_SECONDS
-        query = urllib.parse.urlencode({"since": self._position, "prefix": prefix,
-                                        "values": "bytes", "limit": PAGE_KEYS,
-                                        "wait": wait_of(client, left)})
-        page = client.get(f"/v1/changes/{urllib.parse.quote(namespace, safe='')}?{query}")
-        keys = [Key(base64.b64decode(item["key-base64"]), {}) if item.get("deleted") else
-                key_of_item(client, self.args, item, True)
-                for item in page["changes"] if "key" in item]
-        due = (name for name, expires in self._ends.items() if expires <= at)
-        keys += [read_key(client, self.args, name) or Key(name, {})
-                 for name in islice(due, PAGE_KEYS)]
-        self._position = page["position"]
-        return keys
-
-
-class TooManyKeys(Misuse):
-    """There are too many keys to watch through a listing."""
-
-
-class Watcher:
-    """Follows a key or a prefix. It keeps the ETags of what it has shown, so any proxy can answer
-    the next request. It waits on a listing, which a proxy reads once for all watchers, and switches
-    to the feed of changes if there are too many keys."""
-
-    def __init__(self, args: argparse.Namespace) -> None:
-        self.args = args
-        self._tags: Dict[bytes, str] = {}
-        self._page_tag: Optional[str] = None
-        self._values: Optional[str] = "bytes"
-        self._is_failing = self._is_polling = False
-
-    def changes(self, connections: Connections) -> Iterator[Key]:
-        for key in self._states(connections):
-            if key.facts.get("etag") != self._tags.pop(key.name, None):
-                yield key
-            if key.facts:
-                self._tags[key.name] = key.facts["etag"]
-
-    def _states(self, connections: Connections) -> Iterator[Key]:
-        def call(step: Callable[[Client], T]) -> T:
-            return connections.call(functools.partial(self._try, step))
-        while True:
-            try:
-                yield from call(self._look_at_page if self.args.prefix else self._look_at_key)
-            except TooManyKeys as too_many:
-                if self.args.level == "all":  # the feed reads at level strong
-                    raise
-                try:
-                    yield from PrefixFeed(self.args, call).follow(set(self._tags))
-                except Refused as refused:
-                    if refused.kind in ("not-found", "release-too-old", "changes-off"):
-                        raise too_many from None
-                    if refused.kind not in ("position-too-old", "bad-position"):
-                        raise
-                self._page_tag = None
-
-    def _try(self, step: Callable[[Client], T], client: Client) -> T:
-        try:
-            result = step(client)
-        except Failure as failure:
-            if not self._is_failing and not isinstance(failure, (Misuse, NoProxy)) and \
-                    getattr(failure, "status", 503) in PASSING:
-                print(f"quorate: {str(failure).splitlines()[0]}; trying again", file=sys.stderr)
-            self._is_failing = True
-            raise
-        self._is_failing = False
-        return result
-
-    def _look_at_key(self, client: Client) -> List[Key]:
-        name = split_prefix(self.args.name)[1]
-        key = read_key(client, self.args, name, self._tags.get(name), wait_of(client))
-        return [key] if key else []
-
-    def _look_at_page(self, client: Client) -> List[Key]:
-        if self._is_polling:
-            time.sleep(POLL_SECONDS)
-        page, tag = read_page(client, self.args, self._page_tag, values=self._values,
-                              wait=wait_of(client))
-        if page is None:
-            return []
-        items = self._read_rest(client, page)
-        changed = [key_of_item(client, self.args, item, True) for name, item in items.items()
-                   if item["etag"] != self._tags.get(name)]
-        if page["cursor"] is not None:
-            self._values = None  # from now on, values are read only for keys that have changed
-        # A write that is still under way may be listed before it can be read.
-        self._is_polling = page["cursor"] is not None or \
-            any(key.facts.get("etag", "") < items[key.name]["etag"] for key in changed)
-        self._page_tag = None if self._is_polling else tag
-        return [Key(name, {}) for name in self._tags if name not in items] + changed
-
-    def _read_rest(self, client: Client, page: Dict[str, Any]) -> Dict[bytes, Dict[str, Any]]:
-        """Returns the keys of this page and of all later ones. A page also ends by size or time."""
-        items: Dict[bytes, Dict[str, Any]] = {}
-        while True:
-            items.update((base64.b64decode(item["key-base64"]), item) for item in page["keys"])
-            if len(items) > PAGE_KEYS:
-                raise TooManyKeys(
-                    f"more than {PAGE_KEYS} keys begin with {printable(self.args.name)}, and the "
-                    "feed of changes is switched off, unavailable at level all, or missing in an "
-                    "older release\n"
-                    "  What to do: watch a longer prefix.")
-            if page["cursor"] is None:
-                return items
-            page = read_page(client, self.args, cursor=page["cursor"], values=self._values)[0] or {}
-
-
 def run_watch(client: Client, args: argparse.Namespace) -> int:
     limit = read_limit(args)
     (split_prefix if args.prefix else path_of)(args.name)
-    with connect(client, args) as connections:
-        connections.patience = math.inf
-        for key in islice(Watcher(args).changes(connections), limit):
-            show(args, key, "put" if key.facts else "delete")
-            sys.stdout.flush()
+    for name, value in islice(Watcher(client, args, *split_prefix(args.name)).changes(), limit):
+        key = Key(os.fsencode(name), {})
+        if value:
+            key = Key(key.name, {"etag": value.etag, "size": len(value.value),
+                                 "content-type": value.content_type}, value.value)
+            if value.ttl:
+                key.facts["expires"] = moment(now() + datetime.timedelta(seconds=value.ttl))
+        show(args, key, "put" if value else "delete")
+        sys.stdout.flush()
     return 0

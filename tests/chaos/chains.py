@@ -19,9 +19,9 @@ sys.path.insert(0, str(DEPLOY / "operator"))
 import backup  # noqa: E402
 from archive import Archive  # noqa: E402
 from client import Client, Failure  # noqa: E402
+from connections import connect  # noqa: E402
 from contents import Contents  # noqa: E402
-from index import subjects_of, temporary_database  # noqa: E402
-from present import content  # noqa: E402
+from index import content, subjects_of, temporary_database  # noqa: E402
 from records import Reader  # noqa: E402
 
 PAUSE_SECONDS = 1
@@ -86,7 +86,7 @@ class Chain:
                           ["restore", self.args.since, "--namespace", name, f"--into={name}-copy"]):
                 subprocess.run([DEPLOY / "quorate", "--url", self.urls[0], *words], check=True,
                                stdout=subprocess.DEVNULL)
-        with backup.connect(self.client, self.args) as connections:
+        with connect(self.client, self.args) as connections:
             restored = read_all(connections)
         for name in self.expected:
             self.compare("restored", name, restored[f"{name}-copy"])

@@ -24,7 +24,8 @@ class Quickstart:
         above = pathlib.Path(tempfile.mkdtemp(prefix="quorate with spaces "))
         cleanup(shutil.rmtree, above, ignore_errors=True)
         self.folder = above / "it's here"
-        shutil.copytree(ROOT / "deploy", self.folder / "deploy")
+        for part in "deploy", "api/clients/python":
+            shutil.copytree(ROOT / part, self.folder / part)
         nobody = f"http://127.0.0.1:{self.port + 11}"
         self.environment = {name: value for name, value in os.environ.items()
                             if not name.startswith("QUORATE_") and name.lower() != "no_proxy"}

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration long
 """quorate backup and restore: what a cluster holds comes back in another one, and nothing else."""
+import contextlib
 import datetime
 import gzip
 import http.client
@@ -19,6 +20,7 @@ import unittest
 
 from client import ROOT, new_key
 from cluster import Cluster, Threads, wait_until
+from preloaded import Run
 
 COMMAND = ROOT / "deploy" / "quorate"
 NAMESPACES = [
@@ -29,30 +31,40 @@ NAMESPACES = [
 MOMENT = re.compile(r"completed before (\S+Z)")
 
 
+def deliver(port, request):
+    """Returns the response and its body."""
+    with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port)) as link:
+        link.request(*request)
+        answer = link.getresponse()
+        return answer, answer.read()
+
+
 class Relay(http.server.BaseHTTPRequestHandler):
     """Passes requests on to a proxy. The server's `is_old`: as an earlier release, which lists no
     partitions; `batches`: how many it takes before it refuses all. It counts `lines` of batches.
-    Its `rewrite` may change each path."""
+    Its `rewrite` may change each path, and `rewrite_body` each body. Its `hold` gets each request,
+    and returns True if that is to get no answer. deliver() passes it on later."""
 
-    protocol_version = "HTTP/1.1"
+    protocol_version, disable_nagle_algorithm = "HTTP/1.1", True
 
     def do_GET(self):
         server = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
         path = self.path.replace("partitions=", "unknown=") if server.is_old else self.path
         path = getattr(server, "rewrite", str)(path)
+        request = (self.command, path, getattr(server, "rewrite_body", bytes)(body) or None,
+                   {name: text for name, text in self.headers.items() if name != "Content-Length"})
+        if getattr(server, "hold", lambda _: False)(request):
+            self.close_connection = True
+            return
         with server.lock:
-            if path == "/v1/batch":
+            if path.split("?")[0] == "/v1/batch":
                 server.batches -= 1
                 if server.batches < 0:
                     path = "/nothing"
                 else:
                     server.lines += len(body.splitlines())
-        link = http.client.HTTPConnection("127.0.0.1", server.proxy_port)
-        link.request(self.command, path, body or None, dict(self.headers))
-        answer = link.getresponse()
-        body = answer.read()
-        link.close()
+        answer, body = deliver(server.proxy_port, (self.command, path, *request[2:]))
         if server.is_old and path == "/v1/namespaces":
             body = re.sub(rb',"partitions":[0-9]+', b"", body)
         self.send_response_only(answer.status)
@@ -63,7 +75,7 @@ class Relay(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(body)
 
-    do_POST = do_DELETE = do_GET
+    do_POST = do_PUT = do_DELETE = do_GET
 
     def log_message(self, *_):
         pass
@@ -79,17 +91,23 @@ class BackupTest(unittest.TestCase):
         cluster = Cluster(**{"namespaces": NAMESPACES, **options})
         return self.enterContext(cluster)
 
-    def begin(self, cluster, *arguments, **options):
-        """The command, with all proxies of the cluster."""
+    def environment(self, cluster):
+        """It names all proxies of the cluster."""
         urls = [f"http://127.0.0.1:{proxy.http_port}" for proxy in cluster.proxies]
-        environment = {name: text for name, text in os.environ.items() if "QUORATE" not in name}
-        environment["QUORATE_URL"] = " ".join(urls)
-        return subprocess.Popen(arguments, cwd=self.folder, env=environment, text=True,
-                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, **options)
+        return {**{name: text for name, text in os.environ.items() if "QUORATE" not in name},
+                "QUORATE_URL": " ".join(urls), "XDG_STATE_HOME": str(self.folder / "home")}
+
+    def begin(self, cluster, *arguments, **options):
+        return subprocess.Popen(arguments, cwd=self.folder, env=self.environment(cluster),
+                                stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True,
+                                **options)
+
+    def begin_preloaded(self, cluster, *arguments):
+        return Run(list(map(str, arguments)), self.folder, self.environment(cluster))
 
     def run_it(self, cluster, *arguments, status=0):
         """What it prints, or says if it fails as it should."""
-        process = self.begin(cluster, COMMAND, *arguments)
+        process = self.begin_preloaded(cluster, *arguments)
         output, errors = process.communicate()
         self.assertEqual(process.returncode, status, errors)
         self.assertNotIn("internal error", errors)
@@ -100,7 +118,8 @@ class BackupTest(unittest.TestCase):
         server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Relay)
         vars(server).update(is_old=is_old, batches=batches, lines=0, lock=threading.Lock(),
                             proxy_port=cluster.proxies[0].http_port,
-                            option=f"--url=http://127.0.0.1:{server.server_port}")
+                            option=f"--url=http://127.0.0.1:{server.server_port}",
+                            handle_error=lambda *_: None)  # a killed command takes no answer
         threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
         self.addCleanup(server.server_close)
         self.addCleanup(server.shutdown)

@@ -1,26 +1,19 @@
 #!/usr/bin/env python3
 # labels: integration long
-"""Increments and the mirror: a chain equals a full backup, and a mirror equals its source."""
-import gzip
-import hashlib
+"""Increments: a chain equals a full backup."""
 import json
-import os
-import re
 import shutil
 import subprocess
-import threading
 import unittest
 from typing import Any
 
 import first_release
 from client import ROOT
-from cluster import Threads, wait_until
 from javascript import quorate
 from test_backup import COMMAND, NAMESPACES, BackupTest
 
 LONG = b"\x01" * 600000  # too long for a page, and sent without a batch
 ODD = ["..", "a/b c%+", "ü\n"]
-ACCOUNTS = 40
 
 
 def url_of(cluster: Any) -> str:
@@ -82,6 +75,11 @@ class ChainTest(BackupTest):
 
     def manifest(self, name: str) -> Any:
         return json.loads((self.folder / name / "manifest.json").read_text())
+
+    def unpack_release(self, release: str) -> None:
+        """Its command is then deploy/quorate."""
+        files = subprocess.check_output(["git", "archive", release, "deploy"], cwd=ROOT)
+        subprocess.run(["tar", "-xC", self.folder], input=files, check=True)
 
     def lose_positions(self) -> None:
         node = self.source.nodes[0]
@@ -148,9 +146,7 @@ class Chains(ChainTest):
 
         if not first_release.why_impossible(first_release.THIRD):
             with self.subTest("an older release takes the full backup, and no increment"):
-                files = subprocess.check_output(["git", "archive", first_release.THIRD, "deploy"],
-                                                cwd=ROOT)
-                subprocess.run(["tar", "-xC", self.folder], input=files, check=True)
+                self.unpack_release(first_release.THIRD)
                 for name, status in ("tuesday", 1), ("monday", 0):
                     old = self.begin(other, "deploy/quorate", "restore", "--merge", f"moved/{name}")
                     self.assertEqual("quorate-increment-1" in old.communicate()[1], bool(status))
@@ -207,119 +203,6 @@ class Chains(ChainTest):
                       self.run_it(self.source, "backup", "wednesday", "--since", "tuesday"))
         self.assertEqual(self.lines("wednesday"), self.lines("all"))
         self.assertIn("0 changes", self.run_it(self.source, "backup", "next", "--since=wednesday"))
-
-
-class Mirror(ChainTest):
-    namespaces = [*NAMESPACES, {"id": 5, "name": "shops", "kind": "cas"}]
-
-    def mirror(self, *words: str, status: int = 0) -> Any:
-        return self.run_it(self.source, "mirror", "state", "--to", url_of(self.target), *words,
-                           status=status)
-
-    def start(self, url: str) -> Any:
-        process = self.enterContext(self.begin(self.source, COMMAND, "mirror", "state", "--to", url,
-                                               "--every", "0.05"))
-        self.addCleanup(process.kill)
-        return process
-
-    def backdate(self, name: str) -> None:
-        """Makes the values of the bank in this backup expire in the past."""
-        file, manifest = self.folder / name / "bank.ndjson.gz", self.manifest(name)
-        packed = gzip.compress(re.sub(rb'"expires":"\d{4}', b'"expires":"2001',
-                                      gzip.decompress(file.read_bytes())))
-        file.write_bytes(packed)
-        manifest["namespaces"][1].update(bytes=len(packed),
-                                         sha256=hashlib.sha256(packed).hexdigest())
-        (self.folder / name / "manifest.json").write_text(json.dumps(manifest))
-
-    def test_the_copy_follows_every_kind_of_change(self) -> None:
-        self.fill()
-        self.copy.put("bank", "theirs", "1")
-        self.assertIn("'theirs' is not as in the backup", self.mirror("--once", status=1))
-        self.assertEqual(list(self.copy.keys("default")), [])
-        self.copy.delete("bank", "theirs")
-        self.assertRegex(self.mirror("--once"), r"is [0-9.]+ s behind\n$")
-        for step in self.change, self.change_again:
-            step()
-            self.mirror("--once")
-            self.assertEqual(self.contents(self.target), self.contents(self.source))
-        self.assertEqual([name[:3] for name in sorted(os.listdir(self.folder / "state"))],
-                         ["app", "to-"])
-
-        with self.subTest("a value that expires on its way replaces the old one"):
-            self.q.put("bank", "back", "brief", ttl="1h")
-            self.assertIn(" 1 change:", self.run_it(self.source, "backup", "state/next", "--since",
-                                                    "state/applied"))
-            self.backdate("state/next")
-            self.q.delete("bank", "back")
-            relay = self.relay(self.source)
-            relay.rewrite = lambda path: "/nothing"
-            self.mirror("--once", relay.option, status=1)
-            self.assertRaises(quorate.NotFound, self.copy.get, "bank", "back")
-
-        with self.subTest("it stops where the source may have lost data"):
-            self.q.delete_prefix("default", "still/1")
-            self.q.delete_timeline("social", "posts", keep=1)
-            self.q.remove_elements("social", "friends", ["grace"])
-            self.q.delete_counter("social", "likes")
-            self.lose_positions()
-            before = self.contents(self.target)
-            self.assertIn("add --overwrite", self.mirror(status=1))
-            self.assertEqual(self.contents(self.target), before)
-            self.mirror("--once", "--overwrite")
-            self.assertEqual(self.contents(self.target), self.contents(self.source))
-
-        for said, words in (("--to names", ["state", "--to", url_of(self.source)]),
-                            ("both name", ["other", "--to", url_of(self.source)]),
-                            ("--to is empty", ["other", "--to", ""]),
-                            ("neither empty", ["all", "--to", url_of(self.target)]),
-                            ("number of seconds", ["other", "--to", "x", "--every", "0"])):
-            self.assertIn(said, self.run_it(self.source, "mirror", *words, status=2))
-
-    def test_after_a_disaster_every_transfer_is_whole(self) -> None:
-        def transfer(number: int) -> None:
-            for turn in range(1 << 30):
-                if transfers.stop.is_set():
-                    return
-                self.q.transfer({"op": "add", "ns": name, "key": f"{number}/{turn % ACCOUNTS}",
-                                 "by": by} for name, by in (("bank", -turn), ("shops", turn)))
-
-        def cut_a_round(path: str) -> str:
-            """The mirror hangs after it has written the first half of some transfers."""
-            if path == "/v1/batch" and is_armed.is_set() and balance() < 0:
-                is_cut.set()
-                wait_until(lambda: mirror.poll() is not None, 60, "it is killed")
-                return "/nothing"
-            return path
-
-        def balance() -> int:
-            return sum(int(value.text) for name in ("bank", "shops")
-                       for _, value in self.copy.items(name))
-
-        is_armed, is_cut, relay = threading.Event(), threading.Event(), self.relay(self.target)
-        relay.rewrite, url = cut_a_round, relay.option.removeprefix("--url=")
-        relay.handle_error = lambda *_: None  # a mirror that is killed does not take its answers
-        transfers = Threads(transfer, 2)
-        with transfers:
-            for _ in range(2):
-                mirror = self.start(url)
-                for _ in range(3):
-                    self.assertIn("s behind", mirror.stdout.readline())
-                self.assertIn("another mirror is running", self.mirror("--once", status=1))
-                mirror.kill()
-                mirror.wait()
-            mirror = self.start(url)
-            is_armed.set()
-            wait_until(is_cut.is_set, 60, "the mirror is in the middle of a round")
-            mirror.kill()
-            mirror.wait()
-        for process in self.source.processes():
-            process.kill()
-        self.assertLess(balance(), 0)
-        dead = url_of(self.source)
-        self.assertIn("point-in-time copy", self.mirror("--finish", f"--url={dead},{dead}"))
-        self.assertEqual(balance(), 0)
-        self.assertIn("is finished", self.mirror("--once", status=2))
 
 
 if __name__ == "__main__":

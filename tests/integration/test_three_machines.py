@@ -160,6 +160,7 @@ class Page(unittest.TestCase):
         self.assertRegex(self.type(0, "quorate status"), r"(?m)^node-5 .*machine-1")
         self.look_at_a_further_node()
         self.use_from_python()
+        self.run_the_copies()
         self.lose_power()
         self.purge_and_come_back()
 
@@ -205,6 +206,24 @@ q = Quorate("http://127.0.0.1:8080"); q.put("default", "k", b"one")
 print(q.get("default", "k").text)'"""), "one\n")
         self.type(1, "apt remove python3-quorate")
         self.type(1, "! find /usr/lib/python3/dist-packages | grep -i quorate")
+
+    def run_the_copies(self) -> None:
+        """The services of backup.md and mirror.md. The second cluster is that of quorate try."""
+        self.type(1, "systemctl enable --now quorate-backup.timer && "
+                     "systemctl start quorate-backup && systemctl start quorate-backup")
+        self.assertIn("1 earlier backup", self.type(
+            1, "quorate verify /var/lib/quorate-backup/chains/latest"))
+        self.type(1, "QUORATE_PORT=18080 QUORATE_NODE_PORT=18100 QUORATE_NODES=1 QUORATE_PROXIES=1 "
+                     "quorate try start")
+        self.type(1, "echo 'OPTIONS=--to http://127.0.0.1:18080 --namespace default --overwrite' "
+                     ">/etc/quorate/mirror.env && systemctl enable --now quorate-mirror")
+        wait_until(lambda: self.machines[1].run(
+            "runuser -u nobody -- grep -q 'default.} [1-9]' "
+            "/var/lib/quorate-mirror/quorate-mirror.prom")[0] == 0, 60, "the copy is whole")
+        self.assertEqual(self.type(1, "quorate get --url http://127.0.0.1:18080 default/k"), "one")
+        self.type(1, "runuser -u nobody ls /var/lib/quorate-backup/chains", fails=True)
+        self.type(1, "systemctl disable --now quorate-mirror && quorate try stop && "
+                     "! systemctl is-failed quorate-mirror")
 
     def lose_power(self) -> None:
         """What was set up starts at boot."""

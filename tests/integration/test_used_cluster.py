@@ -304,12 +304,14 @@ class Commands(UsedTest):
         folder = self.cluster.folder
         self.quorate("put", "bank/later", "1")
         self.quorate("backup", folder / "later", "--since", folder / "backup", says="changes")
+        self.quorate("verify", folder / "later", "--cluster", says="0 differences")
         self.quorate("restore", folder / "later", "--merge", "--namespace", "bank", "--into=cache")
         self.assertEqual(self.quorate("get", "cache/later"), "1")
         with Cluster(nodes=1) as other:
             words = ["mirror", folder / "mirror", "--namespace", "default", "--to",
                      f"http://127.0.0.1:{other.proxies[0].http_port}"]
             self.quorate(*words, "--once", "--overwrite", says="s behind")
+            self.quorate("verify", *words[1:], says="0 differences")
             self.quorate(*words, "--finish", says="point-in-time copy")
             self.assert_whole(other.client())
 

@@ -102,8 +102,8 @@ class Values(unittest.TestCase):
                             headers={"Content-Type": "application/x-ndjson"})
         self.assertEqual(self.run_it("ls", "default/many/").stdout.decode().split(),
                          [f"default/{key}" for key in keys])
-        self.assertIn(b"watch a longer prefix", self.run_it(
-            "watch", "--prefix", "default/many/", "--level", "all", status=2).stderr)
+        self.assertEqual(self.run_it("watch", "--prefix", "default/many/", "--level", "all",
+                                     "--limit", "1001").stdout.count(b"\n"), 1001)
         self.watch_many(keys)
         self.assertEqual(self.run_it("del", "--prefix", "default/many/").stdout,
                          b"1,001 keys deleted\n")

@@ -1,0 +1,252 @@
+#!/usr/bin/env python3
+# labels: integration long
+"""Backups that run by themselves, verify, and what backup, restore and import refuse to claim."""
+import gzip
+import hashlib
+import json
+import os
+import re
+import shutil
+import stat
+import unittest
+from typing import Any, Callable
+
+from cluster import Threads, wait_until
+from copies import read_backup
+from faulty_relay import FaultyRelay
+from test_access import TOKENS, identity
+from test_backup import COMMAND, deliver
+from test_chains import ChainTest, url_of
+
+
+class GuardTest(ChainTest):
+    def said(self, *words: str, cluster: Any = None, status: int = 0) -> str:
+        """Returns both its output and its errors."""
+        run = self.begin_preloaded(cluster or self.source, *words)
+        said = "".join(run.communicate())
+        self.assertEqual(run.returncode, status, said)
+        return said
+
+
+class Backups(GuardTest):
+    def test_a_timer_extends_chains_and_deletes_only_whole_ones(self) -> None:
+        def run(keep: str, base_every: str) -> list[bool]:
+            """Returns for each backup whether it is a base."""
+            self.q.put("bank", "count", str(next(numbers)))
+            self.said("backup", "a/all", "--keep", keep, "--base-every", base_every,
+                      "--metrics=backup.prom")
+            self.said("verify", "a/all/latest", "--cluster")
+            return ["since" not in json.loads(file.read_text())
+                    for file in sorted(self.folder.glob("a/all/2*/manifest.json"))]
+        numbers = iter(range(99))
+        self.assertEqual([run("1ms", "1h") for _ in range(2)], [[True], [True, False]])
+        self.assertEqual(run("1h", "1ms"), [True, False, True])
+        with self.subTest("a chain stays while the base that follows it is damaged"):
+            file = self.folder / "a/all/latest/bank.ndjson.gz"
+            file.write_bytes(file.read_bytes()[:-1] + b"?")
+            self.assertRegex(self.said("backup", "a/all", "--keep=1h"), "is damaged.* in full")
+            names = sorted(os.listdir(self.folder / "a/all"))
+            for number, name in enumerate(names[:3]):  # this makes them ten years old
+                for manifest in self.folder.glob("a/all/2*/manifest.json"):
+                    manifest.write_text(manifest.read_text().replace(name, f"2016{name[4:]}"))
+                (self.folder / "a/all" / name).rename(self.folder / "a/all" / f"2016{name[4:]}")
+            self.assertEqual(run("1d", "9999d"), [True, False, True, False, False])
+        self.assertEqual(run("1ms", "1ms"), [True])
+        seconds = re.search(r'(?m)^quorate_backup_whole_timestamp_seconds{directory=".*/a/all"} '
+                            r"(\S+)$", (self.folder / "backup.prom").read_text())
+        self.assertGreater(float(seconds[1]) if seconds else 0, self.begin_s)
+
+        modes = {stat.S_IMODE(path.stat().st_mode)
+                 for path in [self.folder / "a/all", *self.folder.glob("a/all/**/*")]}
+        self.assertEqual(modes, {0o700, 0o600})
+        for said, words in (("leave out --since", "a/all --keep=1d --since=x"),
+                            ("add --keep", "new --base-every=1d"), ("such as", "new --keep=7"),
+                            ("is one backup", "a/all/latest --keep=1d"),
+                            ("given twice", "a/all --keep=1d --keep=2d")):
+            self.assertIn(said, self.said("backup", *words.split(), status=2))
+
+    def test_a_timer_that_never_succeeds_is_noticed(self) -> None:
+        self.source.proxies[0].terminate()
+        self.said("backup", "all", "--keep=1d", "--metrics=backup.prom", status=1)
+        self.assertRegex((self.folder / "backup.prom").read_text(), r"} 0.000\n$")
+
+    def test_an_increment_needs_no_backup_that_is_gone(self) -> None:
+        self.fill()
+        (self.folder / "monday" / "lost+found").mkdir(parents=True)
+        self.said("backup", "monday", "--chain")
+        self.said("backup", "tuesday", "--since=monday")
+        self.assertIn("1 earlier backup", self.said("verify", "tuesday"))
+        shutil.rmtree(self.folder / "monday")
+        self.assertIn("put that backup there", self.said("verify", "tuesday", status=1))
+        self.assertRegex(self.said("backup", "wednesday", "--since=tuesday"),
+                         "(?s)needs no earlier one.*not in .*monday. So default is copied in full")
+        self.said("restore", "wednesday", cluster=self.target)
+        self.assertEqual(self.contents(self.target), self.contents(self.source))
+
+    def test_what_happens_just_before_the_snapshot(self) -> None:
+        def once(work: Callable[[], object]) -> str:
+            def rewrite(path: str) -> str:
+                if path == "/v1/snapshots":
+                    relay.rewrite = str
+                    work()
+                return path
+            relay.rewrite = rewrite
+            return str(relay.option)
+        relay, said = self.relay(self.source), []
+        self.said("backup", "one", once(lambda: said.append(self.said("backup", "one", status=1))))
+        self.assertIn("another backup is being written", said[0])
+        self.said("verify", "one")
+        self.said("backup", "two", once(lambda: self.said("namespace", "add", "new", "--kind=cas")))
+        self.assertIn("new", read_backup(self.folder / "two"))
+
+    def test_a_bad_gateway_and_a_rate_are_waited_out(self) -> None:
+        relay = FaultyRelay(self.source.proxies[0].http_port)
+        self.addCleanup(relay.close)
+        self.q.put("bank", "a", "1")
+        for words in ["backup", "monday", "--chain"], ["watch", "bank/a", "--limit=1"]:
+            relay.plan([None, None, "gateway"])
+            self.said(*words, f"--url={relay.url}")
+
+        self.said("namespace", "set", "default", "--value-max=999")
+        self.q.batch({"op": "put", "ns": "default", "key": str(key)} for key in range(300))
+        access = self.folder / "access.conf"
+        access.write_text("identities = (%s);" % identity("slow", 'read = "*"; rate = 100;'))
+        proxy = self.source.proxies[0]
+        proxy.terminate()
+        proxy.environment["QUORATE_PROXY_ACCESS"] = str(access)
+        proxy.start()
+        # The comment's first letter has the byte 0x85, which Python takes for the end of a line.
+        (self.folder / "header").write_text(f"# Åsa's\nAuthorization: Bearer {TOKENS['slow']}\n")
+        self.assertIn("300 changes", self.said("backup", "next", "--since=monday", "-H@header"))
+
+
+class Restores(GuardTest):
+    def test_a_restore_that_was_killed_cannot_undo_the_next(self) -> None:
+        for name in "monday", "tuesday":
+            self.q.put("bank", "day", name)
+            self.said("backup", name)
+        relay, late = self.relay(self.target), []
+
+        def hold(request: Any) -> bool:
+            if request[1].startswith("/v1/batch"):
+                late.append(request)
+                killed.kill()
+            return bool(late)
+        relay.hold = hold
+        killed = self.begin(self.target, COMMAND, "restore", "monday", relay.option, "--timeout=6")
+        killed.communicate()
+        self.said("restore", "tuesday", cluster=self.target)
+        self.assertIn(b"too-late", deliver(relay.proxy_port, late[0])[1])
+        self.assertEqual(self.copy.get("bank", "day").text, "tuesday")
+
+    def test_prefixes_expiry_and_quotas(self) -> None:
+        self.q.batch({"op": "put", "ns": "cache", "key": f"{prefix}/{number}", "value": "x" * 1000}
+                     for prefix in "abc" for number in range(9))
+        self.q.put("cache", "brief", "x", ttl="1h")
+        self.said("namespace", "set", "cache", "--bytes-max=20kB")
+        self.said("backup", "monday", "--namespace=cache")
+        change_lines(self.folder / "monday", "cache",
+                     lambda text: re.sub(rb'"expires":"\d{4}', b'"expires":"2001', text))
+        self.said("namespace", "set", "cache", "--bytes-max=20kB", cluster=self.target)
+        advice = self.said("restore", "monday", cluster=self.target, status=1)
+        self.assertEqual(list(self.copy.keys("cache")), [])
+        self.assertIn("1 namespace, 18 keys", self.said(
+            "restore", "monday", "--prefix=a/", "--prefix=c", "--prefix=a/1", cluster=self.target))
+        self.assertEqual({key[0] for key in self.copy.keys("cache")}, {"a", "c"})
+        self.said(*advice.splitlines()[-1].split()[1:], cluster=self.target)
+        self.assertRegex(self.said("restore", "monday", cluster=self.target),
+                         "expired since: 1 value.\n.* had a quota.* --bytes-max 20000\n")
+        self.assertEqual(len(list(self.copy.keys("cache"))), 27)
+        self.assertIn("so it will refuse conditions", self.said("backup", "bank") + self.said(
+            "restore", "bank", "--namespace=bank", "--into=cache", "--merge", cluster=self.target))
+
+    def test_export_and_import_keep_values_from_expiring(self) -> None:
+        self.copy.put("social", "kept", ',"expires":"', ttl="none")
+        self.copy.append("social", "posts", "kept", ttl="none")
+        self.copy.put("social", "brief", "x", ttl="1h")
+        (self.folder / "lines").write_text(self.run_it(self.target, "export", "social") +
+                                           '{"op":"put","key":"plain"}\n')
+        for remove in (lambda: self.copy.delete("social", "kept"),
+                       lambda: self.copy.delete_timeline("social", "posts")):
+            remove()
+        self.assertIn("applies to 1 value", self.said("import", "social", "lines",
+                                                      cluster=self.target))
+        self.assertEqual([value.ttl and round(value.ttl / 3600) for value in [
+            *self.copy.entries("social", "posts"), *dict(self.copy.items("social")).values()]],
+            [None, 1, None, 2])
+
+
+def change_lines(folder: Any, name: str, change: Callable[[bytes], bytes]) -> None:
+    """Changes a namespace of a backup, and makes the manifest agree."""
+    file = folder / f"{name}.ndjson.gz"
+    manifest = json.loads((folder / "manifest.json").read_text())
+    text = change(gzip.decompress(file.read_bytes()))
+    file.write_bytes(packed := gzip.compress(text))
+    next(entry for entry in manifest["namespaces"] if entry["name"] == name).update(
+        bytes=len(packed), sha256=hashlib.sha256(packed).hexdigest(), lines=text.count(b"\n"))
+    (folder / "manifest.json").write_text(json.dumps(manifest))
+
+
+class Verify(GuardTest):
+    def beside_a_client(self) -> Threads:
+        def write(_: int) -> None:
+            while not writer.stop.is_set():
+                self.q.add("bank", "busy", 1)
+                self.q.append("social", "busy", "x")
+        writer = Threads(write, 1)
+        return writer
+
+    def test_it_names_each_wrong_record_of_a_chain(self) -> None:
+        def spoil(text: bytes) -> bytes:
+            lines = [line for line in text.splitlines(True) if b"post 0" not in line]
+            lines.insert(0, b'{"op":"put","ns":"social","key":"extra"}\n')
+            return b"".join(lines).replace(b"post 3", b"post 4").replace(b'"grace"', b'"grape"')
+        self.fill()
+        self.said("backup", "monday", "--chain")
+        self.change()
+        self.said("backup", "tuesday", "--since=monday")
+        self.change_again()
+        with self.beside_a_client():
+            self.assertRegex(self.said("verify", "tuesday", "--cluster"),
+                             r"social: .* compared, 0 differences; \d+ records written since")
+            change_lines(self.folder / "monday", "social", spoil)
+            change_lines(self.folder / "tuesday", "social", lambda text: re.sub(
+                rb'"by":(\d+)', rb'"by":-\1', text))
+            change_lines(self.folder / "tuesday", "default", lambda text: re.sub(
+                rb'.*"key":"deleted".*\n', b"", text))
+            said = self.said("verify", "tuesday", "--cluster", status=1)
+        self.assertEqual([line for line in said.splitlines() if re.match(r"\w+: the ", line)], [
+            "default: the key 'deleted' is only in the backup",
+            "social: the key 'extra' is only in the backup",
+            f"social: the entry '{self.ids[0]}' of the timeline 'posts' is missing from the backup",
+            f"social: the entry '{self.ids[3]}' of the timeline 'posts' differs",
+            "social: the element 'grace' of the set 'friends' is missing from the backup",
+            "social: the element 'grape' of the set 'friends' is only in the backup",
+            "social: the counter 'likes' differs", "quorate: the backup and the cluster differ"])
+        self.assertIn("is none", self.said("verify", "tuesday", "--to=x", status=2))
+
+    def test_it_compares_a_running_mirror(self) -> None:
+        self.fill()
+        words = ["state", "--to", url_of(self.target)]
+        with self.beside_a_client(), self.begin(self.source, COMMAND, "mirror", *words,
+                                                "--every=0.05") as mirror:
+            self.addCleanup(mirror.kill)
+            try:
+                mirror.stdout.readline()
+                self.change()
+                self.assertEqual(self.said("verify", *words).count(" 0 differences"), 4)
+                self.copy.put("default", "still/7", "theirs")
+                self.assertIn("default: the key 'still/7' differs",
+                              self.said("verify", *words, status=1))
+                self.q.put("bank", "later", "1")
+                wait_until(lambda: "later" in self.copy.keys("bank"), 30, "the bank goes on")
+            finally:
+                mirror.send_signal(2)
+            self.assertEqual(mirror.communicate() and mirror.returncode, 130)
+        self.said("mirror", *words, "--once", "--repair")
+        self.assertNotIn("written since", self.said("verify", *words))
+        self.assertIn("with --to", self.said("verify", "state", status=2))
+
+
+if __name__ == "__main__":
+    unittest.main()

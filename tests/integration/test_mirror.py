@@ -1,0 +1,397 @@
+#!/usr/bin/env python3
+# labels: integration long
+"""A mirror equals its source, says so only when it has checked, and destroys nothing."""
+import json
+import os
+import re
+import shutil
+import subprocess
+import threading
+import unittest
+from typing import Any
+
+import first_release
+from cluster import ROOT, Threads, wait_until
+from copies import read_backup
+from javascript import quorate
+from test_backup import COMMAND, NAMESPACES, deliver
+from test_chains import ChainTest, url_of
+
+ACCOUNTS = 40
+
+
+class MirrorTest(ChainTest):
+    namespaces = [*NAMESPACES, {"id": 5, "name": "shops", "kind": "cas"}]
+
+    def mirror(self, *words: str, status: int = 0) -> Any:
+        return self.run_it(self.source, "mirror", "state", "--to", url_of(self.target), *words,
+                           status=status)
+
+    def start(self, url: str) -> Any:
+        process = self.enterContext(self.begin(self.source, COMMAND, "mirror", "state", "--to", url,
+                                               "--every", "0.05", "--timeout=6"))
+        self.addCleanup(process.kill)
+        return process
+
+    def replaced(self) -> Any:
+        return read_backup(max(self.folder.glob("state/replaced-*")))
+
+    def assert_equal(self) -> None:
+        self.assertEqual(self.contents(self.target), self.contents(self.source))
+
+    def follow_advice(self, said: str) -> None:
+        """Types the commands where QUORATE_URL names the first cluster."""
+        lines = re.findall(r"(?m)^    quorate (.*)$", said)
+        self.assertTrue(lines, said)
+        for line in lines:
+            self.run_it(self.source, *line.split())
+
+
+class Mirror(MirrorTest):
+    def test_the_copy_follows_every_kind_of_change(self) -> None:
+        self.fill()
+        self.copy.put("bank", "theirs", "1")
+        self.assertIn("'theirs' is not as in the first", self.mirror("--once", status=1))
+        self.assertEqual(list(self.copy.keys("default")), [])
+        self.copy.delete("bank", "theirs")
+        self.assertRegex(self.mirror("--once"), r"is [0-9.]+ s behind\n$")
+        for step in self.change, self.change_again:
+            step()
+            self.mirror("--once")
+            self.assert_equal()
+        self.assertEqual({name[:3] for name in os.listdir(self.folder / "state")},
+                         {"app", "led", "to-"})
+
+        with self.subTest("a value that expires on its way replaces the old one"):
+            relay = self.relay(self.target, batches=0)
+            self.q.put("bank", "back", "brief", ttl="3s")
+            self.run_it(self.source, "mirror", "state", "--once", "--to",
+                        relay.option.removeprefix("--url="), status=1)
+            wait_until(lambda: "back" not in self.q.keys("bank"), 10, "it has expired")
+            relay = self.relay(self.source)
+            relay.rewrite = lambda path: "/nothing"
+            self.mirror("--once", relay.option, status=1)
+            self.assertRaises(quorate.NotFound, self.copy.get, "bank", "back")
+
+        with self.subTest("it stops where the source may have lost data"):
+            self.q.delete_prefix("default", "still/1")
+            self.q.delete_timeline("social", "posts", keep=1)
+            self.q.remove_elements("social", "friends", ["grace"])
+            self.q.delete_counter("social", "likes")
+            self.lose_positions()
+            before = self.contents(self.target)
+            self.assertIn("add --overwrite", self.mirror(status=1))
+            self.assertEqual(self.contents(self.target), before)
+            self.mirror("--once", "--overwrite")
+            self.assert_equal()
+            self.assertIn(("key", "still/1", ""), read_backup(next(
+                file.parent for file in self.folder.glob("state/*/default.*")))["default"])
+
+        for said, words in (("--to names", ["state", "--to", url_of(self.source)]),
+                            ("both name", ["other", "--to", url_of(self.source)]),
+                            ("--repair --once first", ["state", "--to=x", "--repair", "--finish"]),
+                            ("--to is empty", ["other", "--to", ""]),
+                            ("neither empty", ["all", "--to", url_of(self.target)]),
+                            ("number of seconds", ["other", "--to", "x", "--every", "0"])):
+            self.assertIn(said, self.run_it(self.source, "mirror", *words, status=2))
+
+    def test_after_a_disaster_every_transfer_is_whole(self) -> None:
+        def transfer(number: int) -> None:
+            for turn in range(1 << 30):
+                if transfers.stop.is_set():
+                    return
+                self.q.transfer({"op": "add", "ns": name, "key": f"{number}/{turn % ACCOUNTS}",
+                                 "by": by} for name, by in (("bank", -turn), ("shops", turn)))
+
+        def cut_a_round(path: str) -> str:
+            """The mirror hangs after it has written the first half of some transfers."""
+            if path.startswith("/v1/batch") and is_armed.is_set() and balance() < 0:
+                is_cut.set()
+                wait_until(lambda: mirror.poll() is not None, 60, "it is killed")
+                return "/nothing"
+            return path
+
+        def balance() -> int:
+            return sum(int(value.text) for name in ("bank", "shops")
+                       for _, value in self.copy.items(name))
+
+        is_armed, is_cut, relay = threading.Event(), threading.Event(), self.relay(self.target)
+        relay.rewrite, url = cut_a_round, relay.option.removeprefix("--url=")
+        transfers = Threads(transfer, 2)
+        with transfers:
+            for _ in range(2):
+                mirror = self.start(url)
+                for _ in range(3):
+                    self.assertIn("s behind", mirror.stdout.readline())
+                self.assertIn("another mirror is running", self.mirror("--once", status=1))
+                mirror.kill()
+                mirror.wait()
+            mirror = self.start(url)
+            is_armed.set()
+            wait_until(is_cut.is_set, 60, "the mirror is in the middle of a round")
+            mirror.kill()
+            mirror.wait()
+        for process in self.source.processes():
+            process.kill()
+        self.assertLess(balance(), 0)
+        dead = url_of(self.source)
+        self.assertIn("point-in-time copy", self.mirror("--finish", f"--url={dead},{dead}"))
+        self.assertEqual(balance(), 0)
+        self.assertIn("is finished", self.mirror("--once", status=2))
+
+
+class Guards(MirrorTest):
+    def test_a_late_request_changes_nothing(self) -> None:
+        """Each write gets no answer at first, and arrives once more after a later round."""
+        def hold(request: Any) -> bool:
+            form = request[1].split("?")[0], request[2]
+            is_new = request[0] != "GET" and "not-after" in request[1] and form not in late
+            if is_new:
+                late[form] = request
+            return is_new
+        self.fill()
+        self.mirror("--once")
+        late: dict[Any, Any] = {}
+        relay = self.relay(self.target)
+        relay.hold = hold
+        self.q.put("bank", "changed", "late")
+        self.q.delete("cache", "back")
+        self.q.add("social", "likes", 1)
+        self.q.add_elements("social", "friends", ["late"])
+        self.run_it(self.source, "mirror", "state", "--once", "--timeout=1.5", "--to",
+                    relay.option.removeprefix("--url="))
+        self.q.put("bank", "changed", "newer")
+        self.q.put("cache", "back", "newer")
+        self.q.delete_counter("social", "likes")
+        self.q.remove_elements("social", "friends", ["late"])
+        self.mirror("--once")
+        self.assertGreaterEqual(len(late), 4)
+        for request in late.values():
+            deliver(relay.proxy_port, request)
+        self.assert_equal()
+
+    def test_what_else_changes_the_copy_is_noticed(self) -> None:
+        self.fill()
+        self.mirror("--once")
+        for what, meddle in (
+                ("the key 'changed'", lambda: self.copy.put("bank", "changed", "theirs")),
+                ("the key 'back'", lambda: self.copy.delete("cache", "back")),
+                ("the element 'x' of the set 'new'",
+                 lambda: self.copy.add_elements("social", "new", ["x"]))):
+            with self.subTest(what):
+                meddle()
+                before = self.contents(self.target)
+                self.assertIn(f"not as the mirror left it: {what}", self.mirror("--once", status=1))
+                self.assertEqual(self.contents(self.target), before)
+                relay = self.relay(self.target)
+                self.run_it(self.source, "mirror", "state", "--once", "--repair", "--to",
+                            relay.option.removeprefix("--url="))
+                self.assertLess(relay.lines, 9, "only what differs is written")
+                self.assert_equal()
+        self.assertIn(("set", "new", "x"), self.replaced()["social"])
+
+        with self.subTest("a namespace that is made again is filled again"):
+            for line in "remove default", "add default --kind lww":
+                self.run_it(self.target, "namespace", *line.split(), "--yes")
+            run = self.begin(self.source, COMMAND, "mirror", "state", "--once", "--to",
+                             url_of(self.target))
+            self.assertRegex(run.communicate()[1], "lost all of default")
+            self.assert_equal()
+
+        with self.subTest("--finish does not call it a point-in-time copy"):
+            self.copy.put("bank", "theirs", "1")
+            run = self.begin(self.source, COMMAND, "mirror", "state", "--finish", "--to",
+                             url_of(self.target))
+            self.assertIn("no whole copy of bank. It is not a point", run.communicate()[0])
+            self.assertEqual(run.returncode, 1)
+
+    def test_a_copy_that_forgets_a_round_is_not_called_whole(self) -> None:
+        """The relay turns the write into a read, which succeeds too."""
+        self.q.put("bank", "ada", "1")
+        self.mirror("--once")
+        self.q.put("bank", "ada", "2")
+        relay = self.relay(self.target)
+        relay.rewrite_body = lambda body: b'{"op":"get","ns":"bank","key":"ada"}' \
+            if b'"op":"put"' in body else body
+        self.assertIn("does not show all that was written to bank", self.run_it(
+            self.source, "mirror", "state", "--once", "--to", relay.option.removeprefix("--url="),
+            status=1))
+        self.mirror("--once")
+        self.assert_equal()
+
+    def test_a_namespace_that_the_source_loses_stays(self) -> None:
+        self.q.put("shops", "order", "1")
+        self.mirror("--once")
+        self.run_it(self.source, "namespace", "remove", "shops", "--yes")
+        self.q.put("bank", "later", "1")
+        self.follow_advice(self.mirror("--once", status=1))
+        self.assertEqual(self.copy.get("bank", "later").text, "1")
+        self.run_it(self.source, "namespace", "add", "shops", "--kind=cas")
+        self.assertIn("bank waits for shops", self.mirror("--once", status=1))
+        self.assertRegex(self.mirror("--finish"), "the copy of shops has .* of its own moment")
+        self.assertEqual(self.copy.get("shops", "order").text, "1")
+        self.assertIn("finished before", self.mirror("--finish"))
+
+    def test_a_source_that_is_put_back_stops_the_mirror(self) -> None:
+        node, disk = self.source.nodes[0], self.folder / "disk"
+        self.q.put("bank", "ada", "100")
+        node.terminate()
+        shutil.copytree(node.data, disk)
+        node.start()
+        self.q.put("bank", "ada", "70")
+        self.mirror("--once")
+        self.run_it(self.source, "backup", "monday", "--chain")
+        node.terminate()
+        shutil.rmtree(node.data)
+        disk.rename(node.data)
+        node.start()
+        self.q.put("bank", "bob", "1")
+        self.assertIn("switch over with --finish", self.mirror("--once", status=1))
+        self.assertIn("It is a point-in-time copy", self.mirror("--finish"))
+        self.assertEqual([(key, value.text) for key, value in self.copy.items("bank")],
+                         [("ada", "70")])
+        self.assertIn("needs no earlier one",
+                      self.run_it(self.source, "backup", "tuesday", "--since", "monday"))
+
+    def test_a_quota_holds_up_only_its_namespace(self) -> None:
+        def fill(prefix: str, count: int) -> None:
+            self.q.batch({"op": "put", "ns": "cache", "key": f"{prefix}/{number}",
+                          "value": "x" * 10000} for number in range(count))
+
+        def read_times() -> dict[str, float]:
+            return {name: float(value) for name, value in re.findall(
+                r'{namespace="(\w+)"} (\S+)', (self.folder / "mirror.prom").read_text())}
+        fill("old", 30)
+        self.mirror("--once")
+        self.run_it(self.target, "namespace", "set", "cache", "--bytes-max=250kB")
+        self.assertEqual(self.copy.batch([{"op": "put", "ns": "cache", "key": "a"}])[0]["status"],
+                         507)
+        self.q.delete_prefix("cache", "old/")
+        fill("new", 20)
+        self.mirror("--once", "--metrics=mirror.prom")
+        self.assert_equal()
+
+        before = read_times()
+        fill("too-much", 20)
+        self.q.put("bank", "ada", "1")
+        said = self.mirror("--once", "--metrics=mirror.prom", status=1)
+        self.assertEqual((len(list(self.copy.keys("cache"))), self.copy.get("bank", "ada").text),
+                         (20, "1"))
+        self.assertEqual([name for name, time in read_times().items() if time == before[name]],
+                         ["cache"])
+        self.follow_advice(said)
+        self.mirror("--once")
+        self.assert_equal()
+        self.mirror("--finish", "--metrics=mirror.prom")
+        self.assertEqual(read_times(), {})
+
+    def test_counters_take_any_step(self) -> None:
+        rounds: list[list[int]] = [[5 * 10 ** 18], [-5 * 10 ** 18], [], [1, -1]]
+        for steps in rounds:
+            self.q.delete_counter("social", "score")
+            for step in steps:
+                self.q.add("social", "score", step)
+            self.mirror("--once")
+            self.assert_equal()
+
+    def test_advice_is_about_the_second_cluster(self) -> None:
+        (self.folder / "state" / "lost+found").mkdir(parents=True)
+        self.run_it(self.source, "namespace", "add", "new", "--kind=cas", "--bytes-max=1GB")
+        self.follow_advice(self.mirror("--once", status=1))
+        self.mirror("--once")
+        self.assertIn(f"--url {url_of(self.target)} namespace set new --bytes-max 1000000000",
+                      self.mirror("--finish"))
+        self.target.proxies[0].terminate()
+        self.assertIn("another one with --to.", self.mirror("--finish", status=1))
+
+    def test_the_drill_of_the_manual(self) -> None:
+        self.fill()
+        self.mirror("--once")
+        self.change()
+        (self.folder / "deploy").symlink_to(ROOT / "deploy")
+        page = (ROOT / "deploy/docs/mirror.md").read_text()
+        drill, = re.findall(r"(?ms)^```sh\n(.*?)^```$", page)
+        shell = self.begin(self.source, "sh", "-euc", f"paris={url_of(self.source)} "
+                           f"dublin={url_of(self.target)}\n{drill}")
+        output, errors = shell.communicate()
+        self.assertEqual((errors, shell.returncode), ("", 0))
+        self.assertEqual(output.count("It is a point-in-time copy"), 2)
+        self.assertIn("Dublin has served", output)
+
+    def test_a_node_that_is_down_holds_up_nothing(self) -> None:
+        prices: Any = {"id": 6, "name": "prices", "kind": "mixed"}
+        self.source = self.cluster(namespaces=[NAMESPACES[1], {**prices, "rs": 1, "ws": 3}])
+        self.target = self.cluster(nodes=1, namespaces=[*self.namespaces[1::3], prices])
+        self.q = self.enterContext(quorate.Quorate(url_of(self.source), timeout=60))
+        self.mirror("--once")
+        self.run_it(self.source, "backup", "0", "--chain")
+        self.q.put("prices", "tea", "3")
+        self.source.nodes[2].kill()
+        self.run_it(self.source, "namespace", "add", "shops", "--kind=cas")
+        mirror = self.start(url_of(self.target))
+        self.q.transfer({"op": "add", "ns": name, "key": "ada", "by": by}
+                        for name, by in (("bank", -5), ("shops", 5)))
+        backup = self.begin(self.source, COMMAND, "backup", "1", "--since=0")
+        self.assertRegex(backup.communicate()[1], "shops is copied in full each time.* node-3")
+        self.assertEqual(read_backup(self.folder / "1"), {
+            name: {("key", key, ""): value} for name, key, value in
+            (("bank", "ada", "-5"), ("shops", "ada", "5"), ("prices", "tea", "3"))})
+        wait_until(lambda: self.target.client().get("ada", namespace="shops").body == b"5", 30,
+                   "the transfer is copied")
+        mirror.kill()
+        self.source.nodes[2].start()
+        self.source.wait_for_links()
+        for number in range(2, 9):
+            self.run_it(self.source, "backup", str(number), f"--since={number - 1}")
+            if all("changes" in entry for entry in self.manifest(str(number))["namespaces"]):
+                return
+        self.fail("the new namespace is still copied in full")
+
+    def test_a_silent_proxy_is_passed_over(self) -> None:
+        """It costs one timeout, and is not asked again while the other one works."""
+        silent, well = self.relay(self.source), self.relay(self.source)
+        mirror = self.enterContext(self.begin(
+            self.source, COMMAND, "mirror", "state", "--to", url_of(self.target), "--every=0.05",
+            "--timeout=3", silent.option, well.option))
+        self.addCleanup(mirror.kill)
+        asked: list[Any] = []
+        mirror.stdout.readline()
+        silent.hold = lambda request: asked.append(request) or wait_until(  # type: ignore
+            lambda: mirror.poll() is not None, 600, "the mirror has ended")
+        for _ in range(6):
+            self.assertIn("s behind", mirror.stdout.readline())
+        self.assertEqual(len(asked), 1)
+
+    @unittest.skipIf(first_release.why_impossible(first_release.FIFTH), "git lacks the history")
+    def test_it_continues_where_release_0_2_0_has_stopped(self) -> None:
+        def run_old(*words: str, status: int = 0) -> None:
+            run = self.begin(self.source, "deploy/quorate", *words, stdin=subprocess.DEVNULL)
+            self.assertEqual((run.communicate()[1] * (not status), run.returncode), ("", status))
+        self.unpack_release(first_release.FIFTH)
+        self.fill()
+        old = ["mirror", "state", "--once", "--to"]
+        run_old(*old, url_of(self.target))
+        run_old("backup", "monday", "--chain")
+        self.change()
+        run_old(*old, self.relay(self.target, batches=1).option.removeprefix("--url="), status=1)
+        self.assertTrue((self.folder / "state/next/manifest.json").exists())
+        shutil.copytree(self.folder / "state", self.folder / "spare")
+        self.assertIn("That is not checked", self.run_it(
+            self.source, "mirror", "spare", "--finish", "--to", url_of(self.target)))
+        self.assert_equal()
+
+        self.change_again()
+        self.copy.delete("default", "still/1")
+        self.assertIn("left it: the key 'still/1'", self.mirror("--once", status=1))
+        self.copy.batch([{"op": "put", "ns": "default", "key": "still/1", "ttl": "none"}])
+        self.mirror("--once")
+        self.assert_equal()
+        self.assertIn("contains_writes_before",
+                      json.loads((self.folder / "state/applied/manifest.json").read_text()))
+        run_old(*old, url_of(self.target), status=1)
+        self.assertIn("changes", self.run_it(self.source, "backup", "next", "--since=monday"))
+        self.run_it(self.source, "verify", "next", "--cluster")
+
+
+if __name__ == "__main__":
+    unittest.main()
