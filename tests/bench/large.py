@@ -8,10 +8,12 @@ import json
 import os
 import pathlib
 import random
+import re
 import resource
 import shutil
 import signal
 import statistics
+import subprocess
 import sys
 import tempfile
 import time
@@ -20,7 +22,7 @@ import typing
 import large_mending
 import machine
 from goals import Goal, judge
-from large_site import Site, proc_number, wait_for
+from large_site import Site, key, proc_number, wait_for
 from systems import ROOT, prepare
 
 Figures = dict[str, float]
@@ -135,6 +137,22 @@ def measure_restore(site: Site) -> Figures:
         return figures | cost_of("batches", plain, count, lambda: plain.load("put", range(count)))
 
 
+def measure_verify(site: Site) -> Figures:
+    """After a backup, one key is changed, one deleted and one added. It has to name just these."""
+    def verify() -> None:
+        with subprocess.Popen([site.command, "--url", site.url, "verify", site.folder / "backup",
+                               "--cluster"], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
+                              text=True) as run:
+            named.update(re.findall("the key '(.*)'", run.stdout.read() if run.stdout else ""))
+            figures["verify, peak MiB"] = os.wait4(run.pid, 0)[2].ru_maxrss / 1024
+    figures, named = measure_backup(site), set[str]()
+    site.load("put", [1, site.keys])
+    site.load("delete", [2])
+    figures.update(cost_of("verify", site, site.keys, verify))
+    assert named == set(map(key, (1, 2, site.keys))), f"verify has named {named}"
+    return figures
+
+
 def measure_increment(site: Site) -> Figures:
     """After the full backup of a chain, 1,000 keys change, or all if there are fewer."""
     site.operate("backup", site.folder / "full", "--chain")
@@ -149,7 +167,8 @@ def measure_increment(site: Site) -> Figures:
 
 SCENARIOS: dict[str, typing.Callable[[Site], Figures]] = {
     "reads": measure_reads, "expiry": measure_expiry, "backup": measure_backup,
-    "restore": measure_restore, "increment": measure_increment, "mending": large_mending.measure}
+    "restore": measure_restore, "verify": measure_verify, "increment": measure_increment,
+    "mending": large_mending.measure}
 
 
 def of_large(name: str) -> typing.Callable[..., float]:
@@ -169,6 +188,8 @@ GOALS = [
          lambda m: m("small", "backup, keys a second") / m("small", "earlier, keys a second")),
     Goal("restore, small, to plain batches", ">=", 0.7,
          lambda m: m("small", "restore, keys a second") / m("small", "batches, keys a second")),
+    Goal("verify, time to that of a backup", "<=", 2,
+         lambda m: m("large", "backup, keys a second") / m("large", "verify, keys a second")),
     Goal("increment of 1,000 keys", "<=", 5, of_large("increment, s"), " s"),
     Goal("increment, read by the nodes", "<=", 50, of_large("increment, MB read"), " MB"),
     *large_mending.GOALS,
@@ -189,7 +210,7 @@ def parse_arguments(words: list[str]) -> argparse.Namespace:
     parser.add_argument("--size", choices=("small", "large"), help="measure only this one")
     parser.add_argument("--only", nargs="+", choices=SCENARIOS, metavar="SCENARIO",
                         default=[name for name in SCENARIOS if name != "backup"],
-                        help=f"of {', '.join(SCENARIOS)}; restore includes backup (all)")
+                        help=f"of {', '.join(SCENARIOS)}; restore and verify include backup (all)")
     parser.add_argument("--keep", type=pathlib.Path, metavar="FOLDER",
                         help="keeps the filled clusters in FOLDER/KEYS, and uses those that are "
                              "there; one of an earlier release is brought up to date first")
