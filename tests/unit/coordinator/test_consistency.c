@@ -336,3 +336,39 @@ TEST(sloppy_is_for_eventual_writes)
     assert_string_equal(
         why, "sloppy is for eventual writes, and namespace default, of kind cas, allows none");
 }
+
+TEST(only_a_write_that_asks_for_nothing_falls_back_as_its_namespace_says)
+{
+    const struct quo_namespace ns = {.kind = QUO_KIND_MIXED,
+                                     .n = 3,
+                                     .rs = 2,
+                                     .ws = 2,
+                                     .write_level = QUO_LEVEL_STRONG,
+                                     .write_else = QUO_LEVEL_SESSION,
+                                     .write_within_ms = 100,
+                                     .timeout_ms = 1000};
+    static const struct {
+        struct quo_ask ask;
+        enum quo_level fallback;
+        uint32_t within_ms;
+    } rows[] = {
+        {{.r = -1, .w = -1, .dw = -1}, QUO_LEVEL_SESSION, 100},
+        {{.r = -1, .w = -1, .dw = -1, .within_ms = 30}, QUO_LEVEL_SESSION, 30},
+        {{.r = -1, .w = -1, .dw = -1, .timeout_ms = 80}, QUO_LEVEL_SESSION, 40},
+        {{.r = -1, .w = -1, .dw = -1, .fallback = QUO_LEVEL_EVENTUAL}, QUO_LEVEL_EVENTUAL, 500},
+        {{.r = -1, .w = -1, .dw = -1, .has_level = true, .level = QUO_LEVEL_STRONG}, 0, 0},
+        {{.r = -1, .w = 3, .dw = -1}, 0, 0},
+        {{.r = -1, .w = -1, .dw = 3}, 0, 0}};
+    struct quo_ask ask = rows[0].ask;
+    struct quo_consistency c;
+    char why[200];
+
+    for (size_t i = 0; i < QUO_COUNT(rows); i++) {
+        assert_int_equal(quo_consistency_resolve(&ns, &rows[i].ask, true, &c, NULL, 0), QUO_OK);
+        assert_int_equal(c.fallback, rows[i].fallback);
+        assert_int_equal(c.within_ms, rows[i].within_ms);
+    }
+    ask.fallback = QUO_LEVEL_QUORUM;
+    assert_int_equal(quo_consistency_resolve(&ns, &ask, true, &c, why, sizeof why), QUO_INVALID);
+    assert_string_equal(why, "else=quorum is for reads: of a write, else is eventual or session");
+}

@@ -108,6 +108,27 @@ TEST(a_page_falls_back_as_its_namespace_says_and_in_time)
     }
 }
 
+TEST(only_a_page_that_asks_for_nothing_gets_that_fallback)
+{
+    struct quo_ask asks[] = {nothing(), nothing(), nothing()};
+    struct quo_namespace other = ns;
+    struct quo_consistency c;
+
+    other.read_else = QUO_LEVEL_EVENTUAL;
+    asks[0].has_level = true;
+    asks[0].level = QUO_LEVEL_QUORUM;
+    asks[1].r = 3;
+    for (size_t i = 0; i < QUO_COUNT(asks); i++) {
+        other.read_level = i == 2 ? QUO_LEVEL_EVENTUAL : QUO_LEVEL_STRONG;
+        assert_int_equal(quo_scan_resolve(&other, &asks[i], &c, why, sizeof why), QUO_OK);
+        assert_int_equal(c.fallback, 0);
+    }
+    asks[0].fallback = QUO_LEVEL_SESSION;
+    assert_int_equal(quo_scan_resolve(&ns, &asks[0], &c, why, sizeof why), QUO_INVALID);
+    assert_string_equal(
+        why, "else=session applies to a single key: of a page, else can only be eventual");
+}
+
 TEST(what_has_no_meaning_is_refused)
 {
     struct quo_consistency c;
@@ -170,6 +191,19 @@ TEST(asks_as_few_as_it_needs)
     assert_true(quo_scan_answered(&scan, 3));
     assert_true(quo_scan_answered(&scan, 4));
     assert_int_equal(quo_tally_vote(&scan.replies), QUO_VOTE_WON);
+}
+
+TEST(falls_back_to_the_first_answer_of_anybody_who_is_there)
+{
+    make_plan(0x0f, false);
+    quo_scan_begin(&scan, &plan, 3, 0, 100);
+    assert_int_equal(quo_scan_failed(&scan, 3, QUO_BUSY), 0); /* It was not asked. */
+    assert_int_equal(quo_scan_lower(&scan), 0x08);
+    assert_true(quo_scan_answered(&scan, 3));
+    assert_int_equal(quo_tally_vote(&scan.replies), QUO_VOTE_WON);
+    quo_scan_begin(&scan, &plan, 3, 0, 100);
+    assert_true(quo_scan_answered(&scan, 0));
+    assert_int_equal(quo_scan_lower(&scan), 0);
 }
 
 TEST(loses_when_too_many_fail)

@@ -116,3 +116,23 @@ TEST(test_highest_epoch)
     expect(normal(1, A, B, C), normal(UINT32_MAX, B, C, D), B, QUO_OK, true);
     expect(normal(UINT32_MAX, A, B, C), normal(1, A, B, C), A, QUO_WRONG_EPOCH, false);
 }
+
+/* A partition that arrives is emptied first, which must not happen twice in one move. */
+TEST(test_only_the_same_move_goes_on_when_its_leaver_is_gone)
+{
+    const struct quo_entry before = joint(normal(1, A, B, C), normal(1, A, B, D), 2);
+    struct quo_entry gone = before, others[] = {before, before, before, before, before};
+
+    gone.state = QUO_ENTRY_GONE;
+    assert_false(quo_replica_arrives(&before, &gone, D));
+    assert_true(quo_replica_arrives(&before, &before, D));
+    assert_false(quo_replica_arrives(&before, &before, A));
+    assert_false(quo_replica_arrives(&before, &before, 55));
+    others[0].state = QUO_ENTRY_GONE;
+    others[1].n++;
+    others[2].n_next++;
+    others[3].replicas[2]++;
+    others[4].next[0]++;
+    for (size_t i = 0; i < QUO_COUNT(others); i++)
+        assert_true(quo_replica_arrives(&others[i], &gone, D));
+}

@@ -256,3 +256,36 @@ TEST(test_who_may_add)
     entry.n = 1;
     assert_false(quo_replica_may_add(&entry, 3, 22));
 }
+
+TEST(test_a_note_says_whether_the_key_was_used_for_the_same)
+{
+    static struct kept kept;
+    const struct quo_replica_addition first = addition_of(1, START_MS);
+    struct quo_replica_addition again = keyed(1, 5, START_MS);
+
+    add(&kept, &first);
+    again.has_moved = true;
+    assert_int_equal(add(&kept, &again).status, QUO_MORE);
+    again.note = QUO_NOTE_OTHER;
+    assert_int_equal(add(&kept, &again).status, QUO_KEY_REUSED);
+    again.note = QUO_NOTE_SAME;
+    assert_true(add(&kept, &again).replayed);
+    assert_int_equal(value_of(&kept), 1);
+}
+
+TEST(test_a_raise_adds_nothing_and_ends_earlier_periods)
+{
+    static struct kept kept;
+    struct quo_replica_addition raise = addition_of(5, START_MS + 100);
+    struct quo_replica_addition late = addition_of(1, START_MS);
+
+    raise.only_raises = true;
+    late.period.not_after_ms = START_MS + 50;
+    assert_int_equal(add(&kept, &late).status, QUO_OK);
+    late.now_ms += 100;
+    assert_int_equal(add(&kept, &late).status, QUO_TOO_LATE);
+    late.now_ms -= 100;
+    assert_true(add(&kept, &raise).write);
+    assert_int_equal(add(&kept, &late).status, QUO_TOO_LATE);
+    assert_int_equal(value_of(&kept), 1);
+}

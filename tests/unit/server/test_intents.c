@@ -181,6 +181,30 @@ ASKING_TEST(that_never_reached_the_disk_are_told_to_nobody)
     assert_false(has_any(h));
 }
 
+ASKING_TEST(that_never_reached_the_disk_are_kept_in_silence_while_nothing_can_be_written)
+{
+    struct harness *h = *state;
+
+    fail_next_commit(h);
+    hears(h, hold_key(h, "k", 5, true), QUO_DISK_FULL);
+    quo_server_drain(h->server);
+    pass_time(h, QUO_INTENT_ASK_MS);
+    assert_int_equal(times_asked(h), 0);
+    assert_true(has_any(h));
+}
+
+ASKING_TEST(are_told_a_few_at_a_time)
+{
+    struct harness *h = *state;
+
+    for (char key[] = "a"; key[0] <= 'z'; key[0]++)
+        hold_key(h, key, 5, true);
+    settle(h);
+    h->mono_us += QUO_INTENT_ASK_MS * UINT64_C(1000);
+    quo_intents_task.turn(h->server);
+    assert_int_equal(times_asked(h), 16);
+}
+
 ASKING_TEST(that_cannot_be_read_are_told_all_the_same)
 {
     struct harness *h = *state;

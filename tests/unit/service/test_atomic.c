@@ -440,3 +440,12 @@ TEST(a_write_settles_an_intent_only_after_it_has_waited_for_it)
     world_pass(&w, 2 * QUO_HELD_PATIENCE_MS);
     assert_int_equal(single.response.verdict, QUO_VERDICT_WRITTEN);
 }
+
+TEST(a_key_that_was_used_for_another_batch_takes_over_none_of_its_intents)
+{
+    abandon_intents("az");
+    request.digest += 0x100;
+    run_batch(QUO_ATOMIC_UNDONE);
+    assert_int_equal(answers[ended.line].response.change.code, QUO_CHANGE_KEY_REUSED);
+    assert_int_equal(add_to_key("z", 0), 0);
+}

@@ -1,0 +1,50 @@
+/* Which replicas a snapshot is read from. */
+#include "proxy/coordinator/read_set.h"
+#include "tests/support/test.h"
+
+static const struct quo_entry settled = {
+    .epoch = 2, .state = QUO_ENTRY_NORMAL, .n = 3, .replicas = {1, 2, 3}};
+static const struct quo_entry moving = {.epoch = 3,
+                                        .state = QUO_ENTRY_JOINT,
+                                        .n = 3,
+                                        .n_next = 3,
+                                        .replicas = {1, 2, 3},
+                                        .next = {1, 2, 4}};
+static struct quo_read_set_row row;
+
+/* Returns whether the replicas that have reported are enough. */
+static bool report_replica(struct quo_entry entry, uint32_t epoch, uint64_t replica)
+{
+    const quo_quorums quorums = quo_quorums_of(&(struct quo_namespace){.n = 3, .rs = 2});
+
+    entry.epoch = epoch;
+    quo_read_set_add(&row, &(struct quo_read_set_row){entry, quo_read_set_bit(&entry, replica)},
+                     quorums);
+    return quo_read_set_has(&row, quorums);
+}
+
+TEST(outside_a_move_the_first_quorum_counts_whatever_its_epochs)
+{
+    row = (struct quo_read_set_row){.counted = 0};
+    assert_false(report_replica(settled, 1, 1));
+    assert_true(report_replica(settled, 2, 3));
+    assert_true(report_replica(settled, 1, 2));
+    assert_int_equal(row.counted, quo_read_set_bit(&settled, 1) | quo_read_set_bit(&settled, 3));
+    assert_int_equal(row.entry.epoch, 2);
+}
+
+TEST(only_the_newest_entry_counts_and_a_move_needs_both_quorums)
+{
+    struct quo_entry other = settled;
+
+    other.replicas[2] = 5;
+    row = (struct quo_read_set_row){.counted = 0};
+    assert_false(report_replica(other, 1, 2));
+    assert_false(report_replica(settled, 2, 1));
+    assert_false(report_replica(moving, 3, 3));
+    assert_false(report_replica(settled, 2, 1));
+    assert_false(report_replica(moving, 3, 4));
+    assert_true(report_replica(moving, 3, 2));
+    assert_false(report_replica(moving, 4, 1));
+    assert_false(report_replica(moving, 4, 3));
+}
