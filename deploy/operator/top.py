@@ -1,14 +1,22 @@
 """quorate top: the busiest namespaces and keys."""
 import argparse
 import json
+import sys
+import time
 import urllib.parse
 from typing import Any, Dict, List
 
-from client import Client, printable
+from client import Client, Failure, printable
 from status import size, table
 from values import escaped
 
 RESULTS = ("delayed", "overloaded", "failed", "refused")
+
+
+def seconds(text: str) -> float:
+    if not 0.1 <= float(text) <= 86400:
+        raise argparse.ArgumentTypeError(f"{text} is not from 0.1 to 86400")
+    return float(text)
 
 
 def register(subparsers) -> None:
@@ -18,14 +26,29 @@ def register(subparsers) -> None:
                     "seconds. Keys are sampled, and shown only if you may read them.")
     parser.add_argument("--keys", type=int, default=10, choices=range(101), metavar="N",
                         help="show at most so many keys, up to 100 (default: 10)")
+    parser.add_argument("--every", type=seconds, metavar="SECONDS",
+                        help="refresh after so many seconds, until Ctrl-C")
     parser.add_argument("--json", action="store_true", help="print the proxy's answer")
     parser.set_defaults(run=run)
 
 
 def run(client: Client, args: argparse.Namespace) -> int:
     top = client.get("/v1/cluster/top")
-    print(json.dumps(top, indent=2) if args.json else "\n".join(describe(top, args.keys)))
-    return 0
+    if not args.every:
+        print(json.dumps(top, indent=2) if args.json else "\n".join(describe(top, args.keys)))
+        return 0
+    clear = "\x1b[H\x1b[J" if sys.stdout.isatty() else ""
+    while True:
+        if top is not None:
+            print(json.dumps(top) if args.json else
+                  "\n".join([clear + time.strftime("%H:%M:%S"), *describe(top, args.keys), ""]),
+                  flush=True)
+        time.sleep(args.every)
+        try:
+            top = client.get("/v1/cluster/top")
+        except Failure as failure:  # an outage is just when one wants to keep looking
+            print(f"quorate: {failure}", file=sys.stderr)
+            top = None
 
 
 def rate(count: float) -> str:

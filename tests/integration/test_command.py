@@ -353,6 +353,11 @@ class Command(unittest.TestCase):
             run = self.run_it("--help", program=program)
             self.assertEqual(run.returncode, 0, run)
             self.assertIn("status", run.stdout)
+        (root / place / "novel.py").write_text(
+            "def register(commands): commands.add_parser('novel', help='is in no group')\n")
+        said = self.run_it("--help", program=programs[-1]).stdout
+        self.assertRegex(said, r"\n\nsee how it is:\n    status  ")
+        self.assertRegex(said, r"\nother commands:\n    try .*\n    novel +is in no group\n")
 
 
 if __name__ == "__main__":

@@ -68,6 +68,29 @@ class TwoProxies(ClusterTest):
         self.assertRegex(shown, r"(?m)^default +[\d.,]+ +0 +0 +0 +0 .* ms$")
         self.assertIn("  default/star \\x1b[2J\\xff\n", shown)
 
+    def test_the_history_covers_the_other_proxy(self) -> None:
+        def look() -> Any:
+            self.client.get("a", namespace="social")
+            top = self.cluster.client(1).request("GET", "/v1/cluster/top").json
+            return [one for one in top["history"] if one["name"] == "social"]
+        self.assertGreater(max(wait_until(look, 30, "it has a point")[0]["requests"]), 0)
+
+    def test_it_refreshes_through_an_outage(self) -> None:
+        proxy = self.cluster.proxies[1]
+        with subprocess.Popen([ROOT / "deploy" / "quorate", "top", "--every", "0.1", "--json",
+                               "--url", f"http://127.0.0.1:{proxy.http_port}"], text=True,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as top:
+            try:
+                assert top.stdout
+                self.assertIn("namespaces", json.loads(next(top.stdout)))
+                proxy.terminate()
+                next(line for line in top.stdout if line.startswith("quorate: "))
+                proxy.start()
+                next(line for line in top.stdout if line.startswith("{"))
+            finally:
+                top.kill()
+        self.assertEqual(run_command(proxy, "top", "--every", "0").returncode, 2)
+
     def test_the_other_proxy_tells_of_failing_requests(self) -> None:
         failing, other = self.cluster.proxies
         self.cluster.nodes[0].kill()
