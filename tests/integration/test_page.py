@@ -38,7 +38,7 @@ class Page(ClusterTest):
             return tab.run(f"document.getElementById('{name}')?.textContent || ''")
 
         tab.call("Page.navigate", url=f"http://127.0.0.1:{self.cluster.proxies[0].http_port}/")
-        wait_until(lambda: "All is well" in text("summary"), 60, "it says so")
+        wait_until(lambda: "all is well" in text("summary"), 60, "it says so")
         wait_until(lambda: "cas" in text("namespaces"), 30, "it shows the namespaces")
         for node in self.cluster.nodes:
             self.assertIn(node.name, text("nodes"))
@@ -88,10 +88,10 @@ class Page(ClusterTest):
 
         # The page chooses its order when it is loaded. Requests that failed in an earlier test can
         # be reported just then, even though the cluster was well a moment before.
-        wait_until(lambda: look("All is well"), 120, "the form comes first")
+        wait_until(lambda: look("all is well"), 120, "the form comes first")
         self.cluster.nodes[0].kill()
         wait_until(lambda: not self.client.request("GET", "/v1/cluster").json["well"], 30, "ails")
-        self.assertFalse(look("silent"))
+        self.assertFalse(look("problem"))
         self.cluster.nodes[0].start()
 
     @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
@@ -118,7 +118,8 @@ class Page(ClusterTest):
 
         self.cluster.nodes[0].kill()
         self.addCleanup(self.cluster.nodes[0].start)
-        wait_until(lambda: "Every key still has its quorum." in text("summary"), 30, "it says so")
+        wait_until(lambda: "node-1 has been silent" in text("troubles"), 30, "it says so")
+        self.assertRegex(text("summary"), r"^(Requests are served, but|Some requests fail, and) ")
         tab.run("$('ask-replicas').click()")
         wait_until(lambda: "silent" in text("replicas"), 30, "it asks the replicas")
         self.assertEqual((text("replicas").count("no answer"), text("replicas").count(" ms")),
@@ -133,6 +134,37 @@ class Page(ClusterTest):
         page = self.client.request("GET", "/", headers=ACCEPT).body.decode()
         meanings = page.split("const MEANINGS = {")[1].split("\n};")[0]
         self.assertEqual(members - set(re.findall(r"(?m)^  ([a-z]+):", meanings)), set())
+
+
+class Used(ClusterTest):
+    @unittest.skipUnless(browser.PROGRAM, "chromium is not installed (package chromium)")
+    def test_traffic_from_before_it_was_opened_and_many_nodes(self):
+        def has_history():
+            for _ in range(100):
+                self.client.get("<b>star", namespace="cache")
+            return "cache" in str(self.client.request("GET", "/v1/cluster/top").json["history"])
+
+        def visible(name):
+            return tab.run(f"[...document.querySelectorAll('#{name} tr:not([hidden]) th')]"
+                           ".map(cell => cell.textContent)")
+        tab = browser.Browser(width=390)
+        self.addCleanup(tab.close)
+        wait_until(has_history, 30, "the proxy has history")
+        tab.call("Page.navigate", url=f"http://127.0.0.1:{self.cluster.proxies[0].http_port}/")
+        wait_until(lambda: has_history() and "cache/<b>star" in visible("hot"), 60, "a busy key")
+        self.assertIn("cache", tab.run("$('charts').textContent"))
+        self.assertEqual(set(visible("usage")), {"default", "bank", "social", "cache"})
+        self.assertEqual(len(visible("proxies")), 1)
+        self.assertFalse(tab.run("$('token').value = 'x'; $('token').checkValidity()"))
+        tab.run("""look = () => {}; ask('/v1/cluster').then(answer => answer.json()).then(cluster =>
+            showCluster = showCluster.bind(null, {...cluster, troubles: [],
+              nodes: Array.from({length: 48}, (_, i) => ({...cluster.nodes[1], name: `n${i}`,
+                remarks: [], state: i === 40 ? 'slow' : 'up'}))})).then(show => show())""")
+        self.assertEqual(visible("nodes"), ["n40", "n0", "n1", "n2", "n3"])
+        tab.run("$('nodes-fold').click(); showCluster()")
+        self.assertEqual(len(visible("nodes")), 48)
+        self.assertEqual(tab.run("document.documentElement.scrollWidth"), 390)
+        self.assertEqual(tab.problems, [])
 
 
 if __name__ == "__main__":

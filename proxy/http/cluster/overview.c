@@ -173,8 +173,7 @@ static void put_summary(struct quo_json_writer *w, const struct quo_overview *ov
         if (overview->nodes[i].state == QUO_NODE_SLOW)
             slow = overview->map->nodes[i].name;
     }
-    const bool is_served = has_silent && !has_slow_disk && overview->shortage.partitions == 0 &&
-                           overview->refusing == 0 && !overview->is_alone;
+    const bool is_served = has_silent && !has_slow_disk && !found->fails;
     const char *comfort = is_served ? " Every key still has its quorum." : "";
     if (count > 1)
         snprintf(line, sizeof line, "%.*s There %s %zu more problem%s.%s", (int)QUO_TROUBLE_MAX,

@@ -3,10 +3,13 @@
 
 // After so many requests somebody relies on the cluster, and wants to see first how it is.
 const USED_MIN = 1000;
+const EVERY_MS = 5000, FOLDED_MIN = 9, SHOWN_MIN = 5;
 let namespaces = [], nodeNames = [], isArranged = false;
 
-function showSummary(text, well) {
-  $('summary').className = `summary ${well ? 'good' : 'bad'}`;
+function showSummary(text, well, serves = false, troubles = []) {
+  $('troubles').hidden = troubles.length === 0;
+  showFolded('troubles', troubles.map(one => make('li', {}, one)), SHOWN_MIN, 'problems');
+  $('summary').className = `summary ${well ? 'good' : serves ? 'warning' : 'bad'}`;
   if ($('summary').textContent !== text) $('summary').textContent = text;
   document.title = `${well ? '✓' : '✗'} Quorate`;
 }
@@ -20,30 +23,93 @@ function diskCell(node) {
     make('span', {class: 'track', 'aria-hidden': 'true'}, measure('', part)));
 }
 
-function nodeRow(node) {
-  const signs = {up: '● up', slow: '▲ slow', silent: '■ silent'};
-  const zone = node.zone ? [make('div', {class: 'faint'}, `zone ${node.zone}`)] : [];
-  const silence = node.state === 'silent' ? ` for ${duration(node.silent_seconds)}` : '';
-  return row(make('div', {}, node.name, ...zone),
-    make('td', {}, make('span', {class: `state ${node.state}`}, signs[node.state] + silence)),
-    node.stored_bytes === null ? '?' : size(node.stored_bytes),
-    diskCell(node), node.remarks.join(', ') || '–',
-    wide(node.latency_us === null || silence ? '–' : milliseconds(node.latency_us / 1000)),
-    wide(node.partitions.toLocaleString('en')));
+// Fills a list or table. Of a long one, only the first `shown` items are visible at first.
+function showFolded(id, items, shown, word) {
+  const button = $(`${id}-fold`), rest = items.length > FOLDED_MIN ? items.slice(shown) : [];
+  const show = () => {
+    const isOpen = button.ariaExpanded === 'true';
+    rest.forEach(item => { item.hidden = !isOpen; });
+    button.textContent = isOpen ? 'Show fewer' : `Show all ${items.length} ${word}`;
+  };
+  button.hidden = rest.length === 0;
+  button.onclick = () => {
+    button.ariaExpanded = String(button.ariaExpanded !== 'true');
+    show();
+  };
+  show();
+  $(id).replaceChildren(...items);
 }
 
-function showPlan(plan) {
+// Those that ail come first, and are never folded.
+function showWorstFirst(id, all, ails, makeRow, word) {
+  const ailing = all.filter(ails);
+  const rows = [...ailing, ...all.filter(one => !ails(one))].map(makeRow);
+  showFolded(id, rows, Math.max(ailing.length, SHOWN_MIN), word);
+}
+
+function stateCell({state, silent_seconds: seconds, remarks = []}) {
+  const signs = {up: '● up', slow: '▲ slow', silent: '■ silent'};
+  return make('td', {}, make('span', {class: `state ${state}`}, signs[state] || state),
+    make('div', {class: 'remarks'},
+      [...state === 'silent' ? [`for ${duration(seconds)}`] : [], ...remarks].join(', ')));
+}
+const uptime = ({uptime_seconds: seconds}) => seconds === undefined ? '–' : duration(seconds);
+
+function nodeRow(node) {
+  const zone = node.zone ? [make('div', {class: 'faint'}, `zone ${node.zone}`)] : [];
+  return row(make('div', {}, node.name, ...zone), stateCell(node),
+    node.stored_bytes === null ? '?' : size(node.stored_bytes), diskCell(node),
+    wide(meanTime(node.state !== 'silent' && node.latency_us)),
+    wide(node.partitions.toLocaleString('en')), wide(node.build ?? '–'), wide(node.epoch ?? '–'),
+    wide(uptime(node)));
+}
+
+const proxyRow = proxy => row(proxy.name, stateCell(proxy), wide(proxy.address ?? '–'),
+  wide(proxy.build ?? '–'), proxy.epoch ?? '–', uptime(proxy));
+
+const errorsOf = ns => ns.failed + ns.overloaded;
+const isFull = ns => ns.bytes_max !== null && ns.bytes >= ns.bytes_max;
+
+function usageRow(ns) {
+  const quota = ns.bytes_max === null ? [] : [` of ${size(ns.bytes_max)}`,
+    make('span', {class: 'track', 'aria-hidden': 'true'},
+      measure('', Math.min(1, ns.bytes / ns.bytes_max)))];
+  return row(ns.name, rate(ns.requests),
+    make('td', {class: errorsOf(ns) > 0 ? 'bad' : ''}, rate(errorsOf(ns))),
+    wide(rate(ns.refused)), wide(meanTime(ns.mean_us)),
+    make('td', {class: isFull(ns) ? 'bad' : ''}, size(ns.bytes), ...quota));
+}
+
+function showTraffic(cluster, top) {
+  const all = (cluster.namespaces ?? []).map(ns => ({requests: 0, failed: 0, overloaded: 0,
+    refused: 0, ...top.namespaces.find(one => one.name === ns.name), ...ns}));
+  showWorstFirst('usage', all.sort((a, b) => b.requests - a.requests),
+    ns => errorsOf(ns) > 0 || isFull(ns), usageRow, 'namespaces');
+  $('busiest').hidden = top.keys.length + top.keys_hidden === 0;
+  $('hot').replaceChildren(...top.keys.slice(0, SHOWN_MIN).map(one => row(
+    `${one.namespace}/${readable(one.key)}${one.cut ? '…' : ''}`, `${rate(one.requests)}/s`)));
+  $('hot-hidden').textContent =
+    top.keys_hidden ? `Not shown: ${plural(top.keys_hidden, 'key')} that you may not read.` : '';
+  showCharts(top);
+}
+
+function showPlan(plan, isStalled) {
   $('plan').hidden = !plan || plan.state !== 'running';
-  if (!$('plan').hidden) $('plan').textContent = plan.summary;
+  if (!$('plan').hidden) $('plan').textContent = plan.summary +
+    (isStalled && plan.moving > 0 && plan.waits.length > 0 ? `; one ${plan.waits[0].why}` : '');
 }
 
 function showCluster(cluster) {
-  showSummary(cluster.summary, cluster.well);
+  // A load balancer may pass this request to a proxy of an earlier release, which says less.
+  showSummary(cluster.headline ?? cluster.summary, cluster.well, cluster.serves,
+    cluster.well && !cluster.summary.startsWith('All is well') ? [cluster.summary] :
+      cluster.troubles);
   $('cluster').textContent = `cluster ${cluster.cluster}, map ${cluster.epoch}`;
   $('release').textContent = `release ${cluster.build}`;
-  $('troubles').hidden = cluster.troubles.length < 2;
-  $('troubles').replaceChildren(...cluster.troubles.map(text => make('li', {}, text)));
-  $('nodes').replaceChildren(...cluster.nodes.map(nodeRow));
+  const named = new Set(cluster.troubles.join(' ').split(/[.,]? /));
+  const ails = one => one.state !== 'up' || one.remarks?.length > 0 || named.has(one.name);
+  showWorstFirst('nodes', cluster.nodes, ails, nodeRow, 'nodes');
+  showWorstFirst('proxies', cluster.all_proxies ?? [], ails, proxyRow, 'proxies');
   $('repair').textContent = cluster.repair || 'Nothing: all replicas are equal.';
   $('audit').hidden = !cluster.promises;
   $('promises').textContent = cluster.promises;
@@ -51,11 +117,12 @@ function showCluster(cluster) {
 }
 
 // Once, so that nothing moves under somebody's hands.
-function arrange(cluster, sample) {
+function arrange(cluster, {history = [], history_step_seconds: step = 0}) {
   if (isArranged) return;
   isArranged = true;
-  const requests = LEVELS.reduce((sum, level) => sum + sample.of[level].requests, 0);
+  const requests = total(history.flatMap(one => one.requests)) * step;
   if (!cluster.well || requests >= USED_MIN) $('trying').before($('watching'));
+  if (cluster.nodes.some(node => node.state !== 'up')) $('traffic').before($('processes'));
 }
 
 // Looking again and again, while somebody sees it
@@ -63,7 +130,7 @@ function arrange(cluster, sample) {
 async function look() {
   let answers;
   try {
-    answers = await Promise.all([ask('/v1/cluster?timeout=3s'), ask('/metrics')]);
+    answers = await Promise.all([ask('/v1/cluster'), ask('/v1/cluster/top?timeout=2s')]);
   } catch (error) {
     showSummary('This proxy does not answer.', false);
     return;
@@ -77,12 +144,12 @@ async function look() {
       refused.status === 401 ? 'This page needs a token.' : problem.title, false);
     return;
   }
-  const cluster = await answers[0].json(), sample = readMetrics(await answers[1].text());
-  arrange(cluster, sample);
+  const cluster = await answers[0].json(), top = await answers[1].json();
+  arrange(cluster, top);
   showCluster(cluster);
-  showCharts(sample);
+  showTraffic(cluster, top);
   const plan = cluster.plan && await ask(cluster.plan);
-  showPlan(plan && plan.ok && await plan.json());
+  showPlan(plan && plan.ok && await plan.json(), 'plan_stalled_seconds' in cluster);
 }
 
 let timer;

@@ -49,4 +49,6 @@ function duration(seconds) {
     if (seconds >= 2 * length) return plural(Math.floor(seconds / length), word);
   return `${seconds} s`;
 }
+const rate = number => number > 0 && number < 10 ? number.toFixed(1) :
+  Math.round(number).toLocaleString('en');
 const milliseconds = ms => `${ms.toFixed(ms < 0.1 ? 2 : ms < 10 ? 1 : 0)} ms`;
