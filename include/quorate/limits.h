@@ -215,7 +215,7 @@
 #define QUO_FORWARD_HOPS_MAX 2u       /* to another proxy, there to the key's own loop */
 #define QUO_REPAIR_CHANCE 10u         /* of so many eventual reads one looks at one replica more */
 #define QUO_AUDIT_EVERY 64u           /* of so many keys a proxy checks the answers of one */
-#define QUO_AUDIT_LIFE_MS 600000u     /* for which it remembers them; below the grace of deletes */
+#define QUO_AUDIT_LIFE_MS 600000u     /* for which it remembers them */
 #define QUO_AUDIT_TOLD_MAX 100u       /* keys that it tells others of in a second */
 #define QUO_AUDIT_LOOK_CHANCE 1000u   /* of so many eventual reads one looks at all replicas */
 #define QUO_REPAIR_RECORD_MAX 4096u   /* bytes of a record kept for a repair; others are fetched */

@@ -62,6 +62,7 @@ struct quo_freshness {
     uint64_t low_firm, low_weak;
     /* Under this placement, the key's home has all of that which is above `low_away`. */
     uint64_t placement, low_away;
+    bool is_firm;      /* `least` is on a write quorum. */
     bool is_away_weak; /* Something that the home may lack is not firm. */
 };
 

@@ -93,6 +93,22 @@ static bool is_vouched_by_home(const struct quo_get *get)
     return (!fresh->is_away_weak || QUO_MUTANT(AWAY_IS_FIRM)) && has_read_quorum(get);
 }
 
+static bool have_all_replied(const struct quo_get *get)
+{
+    return (quo_plan_all(&get->plan) & (quo_members)~get->query.replies.yes) == 0;
+}
+
+/* Returns whether the version that the session has seen has ended in a delete that was collected.
+ * A gate alone does not prove that its replica ever had the version, so enough must lack it. */
+static bool is_collected(const struct quo_get *get)
+{
+    const struct quo_freshness *fresh = &get->options.fresh;
+
+    return quo_version_is_none(newest_change(get)) &&
+           quo_version_compare(get->query.floor, fresh->least) >= 0 &&
+           (fresh->is_firm ? has_read_quorum(get) : have_all_replied(get));
+}
+
 bool quo_get_is_fresh(const struct quo_get *get)
 {
     const struct quo_freshness *fresh = &get->options.fresh;
@@ -102,12 +118,12 @@ bool quo_get_is_fresh(const struct quo_get *get)
     if (QUO_MUTANT(SESSION_NOT_ESCALATED))
         return true;
     if (!quo_version_is_none(fresh->least))
-        return quo_version_compare(newest_change(get), fresh->least) >= 0;
+        return quo_version_compare(newest_change(get), fresh->least) >= 0 || is_collected(get);
     if (low == 0 || newest.hlc > low || is_vouched_by_home(get))
         return true;
     /* A version that is not on a write quorum may be on any single replica. */
     if (fresh->low_weak != 0 && newest.hlc <= fresh->low_weak)
-        return (quo_plan_all(&get->plan) & (quo_members)~get->query.replies.yes) == 0;
+        return have_all_replied(get);
     return has_read_quorum(get);
 }
 

@@ -3,10 +3,15 @@
 #define XXH_INLINE_ALL
 #include <xxhash.h>
 
+/* Any odd number with evenly spread bits gives each namespace its own offset. */
+#define NAMESPACE_STEP UINT64_C(0x9e3779b97f4a7c15)
+
+/* The namespace must not go into the seed: XXH3 adds that to the key's bytes before it mixes them,
+ * so similar keys of neighbouring namespaces would share a hash. */
 struct quo_name quo_name_of(uint64_t seed, uint32_t ns, struct quo_slice key)
 {
     return (struct quo_name){
-        .hash = XXH3_64bits_withSeed(key.data, key.len, seed + ns),
+        .hash = XXH3_64bits_withSeed(key.data, key.len, seed) + ns * NAMESPACE_STEP,
         .ns = ns,
         .key = key,
     };

@@ -7,20 +7,22 @@
 
 #define NODE_BITS (UINT64_C(0xffff) << 48)
 
-uint64_t quo_token_key(uint32_t namespace_id, struct quo_slice key)
+struct quo_token_key quo_token_key(uint32_t namespace_id, struct quo_slice key)
 {
-    return XXH3_64bits_withSeed(key.data, key.len, namespace_id);
+    return (struct quo_token_key){XXH3_64bits_withSeed(key.data, key.len, namespace_id),
+                                  (uint8_t)(1 + namespace_id % UINT8_MAX)};
 }
 
-bool quo_token_find(const struct quo_token *token, uint64_t key, struct quo_version *ret)
+const struct quo_token_entry *quo_token_find(const struct quo_token *token,
+                                             struct quo_token_key key)
 {
     for (uint8_t i = 0; i < token->count; i++) {
-        if (token->entries[i].key != key)
-            continue;
-        *ret = token->entries[i].seen;
-        return true;
+        const struct quo_token_key *listed = &token->entries[i].key;
+
+        if (listed->hash == key.hash && (listed->space == key.space || listed->space == 0))
+            return &token->entries[i];
     }
-    return false;
+    return NULL;
 }
 
 void quo_token_raise(struct quo_token *token, uint64_t hlc)
@@ -70,7 +72,9 @@ static bool is_before(const struct quo_token_entry *a, const struct quo_token_en
 {
     int order = quo_version_compare(a->seen, b->seen);
 
-    return order != 0 ? order > 0 : a->key < b->key;
+    if (order != 0)
+        return order > 0;
+    return a->key.hash != b->key.hash ? a->key.hash < b->key.hash : a->key.space < b->key.space;
 }
 
 static void remove_at(struct pool *pool, uint8_t at)
@@ -98,7 +102,7 @@ static void put(struct pool *pool, const struct quo_token_entry *entry)
     for (uint8_t i = 0; i < pool->count; i++) {
         struct quo_token_entry *listed = &pool->entries[i];
 
-        if (listed->key != entry->key)
+        if (listed->key.hash != entry->key.hash || listed->key.space != entry->key.space)
             continue;
         int order = quo_version_compare(entry->seen, listed->seen);
         if (order == 0) {
@@ -115,9 +119,9 @@ static void put(struct pool *pool, const struct quo_token_entry *entry)
 
 /* Lists what fits. What is at or below a watermark could as well be what another token has evicted
  * of that very key: it is not listed either. */
-static void list(struct quo_token *token, struct pool *pool)
+static void list(struct quo_token *token, struct pool *pool, uint8_t spare)
 {
-    const uint8_t room = QUO_TOKEN_ENTRIES_MAX - (token->placement != 0 ? 1 : 0);
+    const uint8_t room = (uint8_t)(QUO_TOKEN_ENTRIES_MAX - spare - (token->placement != 0 ? 1 : 0));
 
     while (pool->count > room ||
            (pool->count > 0 && pool->entries[pool->count - 1].seen.hlc <= low_of(token)))
@@ -134,8 +138,15 @@ static struct pool pool_of(const struct quo_token *token)
     return pool;
 }
 
-void quo_token_add(struct quo_token *token, uint64_t key, struct quo_version version, bool is_firm,
-                   uint64_t placement)
+void quo_token_make_room(struct quo_token *token, uint8_t spare)
+{
+    struct pool pool = pool_of(token);
+
+    list(token, &pool, spare);
+}
+
+void quo_token_add(struct quo_token *token, struct quo_token_key key, struct quo_version version,
+                   bool is_firm, uint64_t placement)
 {
     const struct quo_token_entry entry = {
         key, {version.hlc, version.node & NODE_BITS}, is_firm, placement != 0};
@@ -147,7 +158,7 @@ void quo_token_add(struct quo_token *token, uint64_t key, struct quo_version ver
     struct pool pool = pool_of(token);
     quo_token_raise(token, version.hlc);
     put(&pool, &entry);
-    list(token, &pool);
+    list(token, &pool, 0);
 }
 
 void quo_token_merge(struct quo_token *token, const struct quo_token *other)
@@ -165,5 +176,5 @@ void quo_token_merge(struct quo_token *token, const struct quo_token *other)
     quo_token_raise(token, other->max_hlc);
     token->low_firm = QUO_MAX(token->low_firm, other->low_firm);
     token->low_weak = QUO_MAX(token->low_weak, other->low_weak);
-    list(token, &pool);
+    list(token, &pool, 0);
 }

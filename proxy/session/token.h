@@ -18,6 +18,8 @@
  *   u32 hash of the cluster's id
  *   u64 max_hlc, u64 low_firm, u64 low_weak
  *   u8  a bit for each entry: firm
+ *   then, if any entry has a space, in the shape of an entry with hlc 0, which older releases skip:
+ *       the u8 space of the entry in each of eight places
  *   then for each entry, newest first: u64 hash of the key, u64 hlc, u16 top bits of node
  *   then, with a placement, in the shape of one more firm entry: u64 placement, u64 low_away,
  *       u16 a bit for each entry: at home, and the top bit: is_away_weak. Its hlc is not above both
@@ -41,8 +43,16 @@
 #define QUO_TOKEN_ENTRIES_MAX                                                                      \
     ((QUO_TOKEN_RAW_MAX - QUO_TOKEN_HEAD - QUO_TOKEN_MAC) / QUO_TOKEN_ENTRY)
 
+/* What a token names a key by. All releases use the same hash, but similar keys of different
+ * namespaces often share it, so `space` tells those apart. An older release leaves `space` 0, and
+ * such an entry counts for every namespace. */
+struct quo_token_key {
+    uint64_t hash;
+    uint8_t space;
+};
+
 struct quo_token_entry {
-    uint64_t key;            /* quo_token_key */
+    struct quo_token_key key;
     struct quo_version seen; /* of its node the top 16 bits, the others 0 */
     bool is_firm;
     bool is_home; /* The key's home under the token's placement has it, or something newer. */
@@ -76,24 +86,28 @@ struct quo_token_secret {
 enum quo_status quo_token_secret(struct quo_slice digits, uint64_t cluster,
                                  struct quo_token_secret *ret);
 
-/* What a token names a key by. Two keys that share it only ask for more than they need. */
-uint64_t quo_token_key(uint32_t namespace_id, struct quo_slice key);
+/* Two keys that share the result only ask for more than they need. */
+struct quo_token_key quo_token_key(uint32_t namespace_id, struct quo_slice key);
 
-/* Finds what a read of the key must be as new as. Returns false, *ret untouched, if the key is not
- * listed: then the watermarks say what it may be. A version is new enough if it is not below *ret:
- * the bits of its node that a token has no room for are 0. */
-bool quo_token_find(const struct quo_token *token, uint64_t key, struct quo_version *ret);
+/* Finds what a read of the key must be as new as. Returns NULL if the key is not listed: then the
+ * watermarks say what it may be. A version is new enough if it is not below `seen`: the bits of its
+ * node that a token has no room for are 0. */
+const struct quo_token_entry *quo_token_find(const struct quo_token *token,
+                                             struct quo_token_key key);
 
 /* The session met this version of the key, by a read or a write; none: nothing. `placement` is
  * that under which the key's home has the version, or 0 if it is away. The token adopts it. */
-void quo_token_add(struct quo_token *token, uint64_t key, struct quo_version version, bool is_firm,
-                   uint64_t placement);
+void quo_token_add(struct quo_token *token, struct quo_token_key key, struct quo_version version,
+                   bool is_firm, uint64_t placement);
 
 /* A write of the session may have taken effect, or may yet, at this hlc: later ones are above. */
 void quo_token_raise(struct quo_token *token, uint64_t hlc);
 
 /* Makes `token` ask for all that `other` asks for as well. */
 void quo_token_merge(struct quo_token *token, const struct quo_token *other);
+
+/* Evicts entries until `spare` more would fit. */
+void quo_token_make_room(struct quo_token *token, uint8_t spare);
 
 /* Writes the text and a NUL. Returns QUO_OK, or QUO_NO_MEMORY (the library had none). */
 enum quo_status quo_token_encode(const struct quo_token *token,

@@ -68,9 +68,20 @@ static enum quo_status sign(const uint8_t *raw, size_t size, const struct quo_to
     return QUO_OK;
 }
 
+static bool has_spaces(const struct quo_token *token)
+{
+    for (uint8_t i = 0; i < token->count; i++) {
+        if (token->entries[i].key.space != 0)
+            return true;
+    }
+    return false;
+}
+
 static size_t write_raw(const struct quo_token *token, uint32_t cluster, uint8_t *out)
 {
-    uint8_t *at = out + QUO_TOKEN_HEAD;
+    uint8_t *spaces = memset(out + QUO_TOKEN_HEAD, 0, QUO_TOKEN_ENTRY);
+    unsigned place = has_spaces(token);
+    uint8_t *at = spaces + place * QUO_TOKEN_ENTRY;
     unsigned homes = token->is_away_weak ? AWAY_WEAK : 0;
 
     out[0] = FORMAT;
@@ -79,19 +90,21 @@ static size_t write_raw(const struct quo_token *token, uint32_t cluster, uint8_t
     quo_put_u64(out + 13, token->low_firm);
     quo_put_u64(out + 21, token->low_weak);
     out[FIRM_AT] = 0;
-    for (uint8_t i = 0; i < token->count; i++, at += QUO_TOKEN_ENTRY) {
+    for (uint8_t i = 0; i < token->count; i++, place++, at += QUO_TOKEN_ENTRY) {
         const struct quo_token_entry *entry = &token->entries[i];
 
-        out[FIRM_AT] |= (uint8_t)((unsigned)entry->is_firm << i);
-        quo_put_u64(at, entry->key);
+        out[FIRM_AT] |= (uint8_t)((unsigned)entry->is_firm << place);
+        if (entry->key.space != 0)
+            spaces[place] = entry->key.space;
+        quo_put_u64(at, entry->key.hash);
         quo_put_u64(at + 8, entry->seen.hlc);
         quo_put_u16(at + 16, (uint16_t)(entry->seen.node >> 48));
-        homes |= (unsigned)entry->is_home << i;
+        homes |= (unsigned)entry->is_home << place;
     }
     if (token->placement == 0)
         return (size_t)(at - out);
-    QUO_INVARIANT(token->count < QUO_TOKEN_ENTRIES_MAX);
-    out[FIRM_AT] |= (uint8_t)(1u << token->count);
+    QUO_INVARIANT(place < QUO_TOKEN_ENTRIES_MAX);
+    out[FIRM_AT] |= (uint8_t)(1u << place);
     quo_put_u64(at, token->placement);
     quo_put_u64(at + 8, token->low_away);
     quo_put_u16(at + 16, (uint16_t)homes);
@@ -103,7 +116,10 @@ enum quo_status quo_token_encode(const struct quo_token *token,
                                  char out[QUO_TOKEN_TEXT_MAX + 1])
 {
     uint8_t raw[QUO_TOKEN_RAW_MAX];
-    size_t size = write_raw(token, secret->cluster, raw);
+    struct quo_token fitted = *token;
+
+    quo_token_make_room(&fitted, has_spaces(token));
+    size_t size = write_raw(&fitted, secret->cluster, raw);
     enum quo_status status = sign(raw, size, secret, raw + size);
 
     if (status == QUO_OK)
@@ -131,13 +147,15 @@ static void read_raw(const uint8_t *raw, size_t size, struct quo_token *ret)
         lows.low_away = quo_get_u64(last + 8);
         lows.is_away_weak = (homes & AWAY_WEAK) != 0;
     }
+    const uint8_t *spaces = raw + QUO_TOKEN_HEAD;
+    const bool is_spaced = count > 0 && quo_get_u64(spaces + 8) == 0;
     memset(ret, 0, sizeof *ret);
     for (size_t i = 0; i < count; i++) {
         const uint8_t *at = raw + QUO_TOKEN_HEAD + i * QUO_TOKEN_ENTRY;
         struct quo_version seen = {quo_get_u64(at + 8), (uint64_t)quo_get_u16(at + 16) << 48};
 
-        quo_token_add(ret, quo_get_u64(at), seen, (raw[FIRM_AT] >> i & 1) != 0,
-                      (homes >> i & 1) != 0 ? lows.placement : 0);
+        quo_token_add(ret, (struct quo_token_key){quo_get_u64(at), is_spaced ? spaces[i] : 0}, seen,
+                      (raw[FIRM_AT] >> i & 1) != 0, (homes >> i & 1) != 0 ? lows.placement : 0);
     }
     quo_token_raise(ret, QUO_MAX(lows.low_firm, lows.low_weak));
     quo_token_merge(ret, &lows);

@@ -23,8 +23,8 @@ static void live(struct quo_slice bytes, struct quo_token *token)
         const struct quo_version met = {quo_get_u64(bytes.data + 8),
                                         (uint64_t)quo_get_u16(bytes.data + 16) << 48};
 
-        quo_token_add(token, quo_get_u64(bytes.data), met, (bytes.data[16] & 1) != 0,
-                      bytes.data[17] % 4);
+        quo_token_add(token, (struct quo_token_key){quo_get_u64(bytes.data), bytes.data[17] / 64},
+                      met, (bytes.data[16] & 1) != 0, bytes.data[17] % 4);
         bytes = quo_slice(bytes.data + QUO_TOKEN_ENTRY, bytes.len - QUO_TOKEN_ENTRY);
     }
 }

@@ -112,6 +112,24 @@ class Deletes(ClusterTest):
         self.check_absent("strong")
 
 
+class Remembered(ClusterTest):
+    options = with_grace(1)
+    namespace = "cache"
+
+    def test_a_session_and_the_audit_know_that_what_they_saw_may_be_collected(self):
+        keys = [str(number) for number in range(KEYS)]
+        for key in keys:
+            self.client.put(key, b"there", "level=all&ttl=500ms")
+        token = self.client.delete(keys[0], "level=session").headers["Session-Token"]
+        wait_until(lambda: all(metric(node, "collected_total") >= KEYS
+                               for node in self.cluster.nodes), 60, "all are dropped")
+        self.assertEqual({self.client.get(key).status for key in keys}, {404})
+        got = self.client.get(keys[0], "level=session", headers={"Session-Token": token})
+        self.assertEqual(got.status, 404, got)
+        self.assertIn(b"\nquo_audit_violations_total 0\n",
+                      self.cluster.proxies[0].get("/metrics")[2])
+
+
 class DeletesByConsensus(Deletes):
     """A ballot that a proxy keeps for its next write must not come below a gate."""
     grace = 6

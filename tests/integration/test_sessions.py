@@ -213,6 +213,25 @@ class Sessions(ClusterTest):
         self.assertIn("another cluster", answer.problem["detail"])
 
 
+class Twins(ClusterTest):
+    """With the namespace's id as its seed, XXH3 gives such keys the same hash."""
+
+    def test_similar_keys_of_two_namespaces_have_nothing_in_common(self):
+        keys = [str(number) for number in range(100, 400)]
+        for op, ns in (("put", "default"), ("put", "bank"), ("get", "default")):
+            more = {"value": "1", "idempotency-key": "once"} if op == "put" else {}
+            answer = self.client.request("POST", "/v1/batch", "\n".join(
+                json.dumps({"op": op, "ns": ns, "key": key, **more}) for key in keys),
+                {"Content-Type": "application/x-ndjson"})
+            self.assertEqual(json.loads(answer.body.splitlines()[-1])["summary"]["failed"], 0)
+        session = Session([self.client])
+        session.put("100", b"2", namespace="default")
+        self.assertEqual({session.get(key, namespace="bank").status for key in keys[:4]}, {200})
+        self.assertEqual(session.get("100", namespace="default").body, b"2")
+        self.assertIn(b"\nquo_audit_violations_total 0\n",
+                      self.cluster.proxies[0].get("/metrics")[2])
+
+
 class Keyed(unittest.TestCase):
     def test_proxies_share_a_key_or_refuse_each_other(self):
         with Cluster(nodes=1, proxies=3) as cluster:

@@ -13,7 +13,7 @@ bool sim_session_has(const struct sim *sim, const struct sim_op *op)
     return op->client < sim->swarm.sessions && op->type != QUO_REQUEST_RESOLVE;
 }
 
-static uint64_t name_of(uint32_t key)
+static struct quo_token_key name_of(uint32_t key)
 {
     return quo_token_key(sim_key_namespace(key), sim_key(key));
 }
@@ -35,8 +35,8 @@ static void visit(struct sim *sim, struct quo_token *token)
 {
     struct quo_version version = {.hlc = token->max_hlc, .node = UINT64_C(1) << 48};
     for (uint32_t i = 0; i < VISIT_KEYS; i++)
-        quo_token_add(token, sim_random(&sim->rng), version, sim_chance(&sim->rng, 500),
-                      token->placement);
+        quo_token_add(token, (struct quo_token_key){.hash = sim_random(&sim->rng)}, version,
+                      sim_chance(&sim->rng, 500), token->placement);
 }
 
 static struct quo_version newest_on_disks(const struct sim *sim, uint32_t key)
@@ -100,7 +100,10 @@ void sim_session_learn(struct sim *sim, const struct sim_op *op,
 bool sim_session_wants(const struct sim *sim, uint32_t client, uint32_t key,
                        struct quo_version *ret)
 {
-    return quo_token_find(&sim->tokens[client], name_of(key), ret);
+    const struct quo_token_entry *listed = quo_token_find(&sim->tokens[client], name_of(key));
+    if (listed != NULL)
+        *ret = listed->seen;
+    return listed != NULL;
 }
 
 /* Whether a version was never on a replica that the last map names, or was forgotten by those. What

@@ -20,10 +20,12 @@ bool quo_session_parse(const struct quo_http_request *request,
 bool quo_session_add(struct quo_slice text, const struct quo_token_secret *secret,
                      struct quo_token *token, struct quo_problem *problem);
 
-/* Has the operation heed the token. `key`: quo_token_key of its key. */
-void quo_session_ask(const struct quo_token *token, uint64_t key, struct quo_request *operation);
+/* Has the operation heed the token. */
+void quo_session_ask(const struct quo_token *token, struct quo_token_key key,
+                     struct quo_request *operation);
 
 /* Adds what its answer shows. */
-void quo_session_learn(struct quo_token *token, uint64_t key, const struct quo_response *response);
+void quo_session_learn(struct quo_token *token, struct quo_token_key key,
+                       const struct quo_response *response);
 
 #endif

@@ -10,15 +10,20 @@ static void want_disk(struct quo_consistency *want)
         want->dw = 1;
 }
 
-void quo_session_ask(const struct quo_token *token, uint64_t key, struct quo_request *operation)
+void quo_session_ask(const struct quo_token *token, struct quo_token_key key,
+                     struct quo_request *operation)
 {
     bool is_session = operation->consistency.level == QUO_LEVEL_SESSION ||
                       operation->consistency.fallback == QUO_LEVEL_SESSION;
+    const struct quo_token_entry *listed = is_session ? quo_token_find(token, key) : NULL;
 
     if (operation->type != QUO_REQUEST_GET) {
         operation->above = token->max_hlc;
         want_disk(&operation->consistency);
-    } else if (is_session && !quo_token_find(token, key, &operation->fresh.least)) {
+    } else if (listed != NULL) {
+        operation->fresh.least = listed->seen;
+        operation->fresh.is_firm = listed->is_firm;
+    } else if (is_session) {
         operation->fresh.low_firm = token->low_firm;
         operation->fresh.low_weak = token->low_weak;
         operation->fresh.placement = token->placement;
@@ -27,7 +32,8 @@ void quo_session_ask(const struct quo_token *token, uint64_t key, struct quo_req
     }
 }
 
-void quo_session_learn(struct quo_token *token, uint64_t key, const struct quo_response *response)
+void quo_session_learn(struct quo_token *token, struct quo_token_key key,
+                       const struct quo_response *response)
 {
     const struct quo_receipt *receipt = &response->receipt;
     struct quo_version shown = receipt->version;

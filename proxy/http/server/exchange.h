@@ -108,11 +108,11 @@ struct quo_http_exchange {
     void *work; /* The handler's data, freed with the exchange. */
     /* A pointer in longer-lived work that is set to NULL when the exchange ends. */
     struct quo_http_exchange **holder;
-    void *line;           /* The line of the batch in `request`; NULL if this is no line. */
-    bool reads_lines;     /* An atomic batch is parsing one of its lines. */
-    bool takes_its_time;  /* The request asked to wait for a change. */
-    bool in_session;      /* `token` and `session_key` are valid. */
-    uint64_t session_key; /* The key's identifier in session tokens. */
+    void *line;          /* The line of the batch in `request`; NULL if this is no line. */
+    bool reads_lines;    /* An atomic batch is parsing one of its lines. */
+    bool takes_its_time; /* The request asked to wait for a change. */
+    bool in_session;     /* `token` and `session_key` are valid. */
+    struct quo_token_key session_key;
     uint64_t started_us;
     struct quo_admission admission;
 

@@ -113,14 +113,24 @@ static const struct quo_audit_shown *find_least(const struct quo_audit *audit,
     return NULL;
 }
 
+/* Returns whether the answer shows nothing because the version was deleted or has expired, and was
+ * collected since. */
+static bool may_be_collected(struct quo_version version, const struct quo_response *response)
+{
+    return quo_version_is_none(response->receipt.version) &&
+           quo_version_compare(response->gate, version) >= 0;
+}
+
 static void check_version(struct quo_service *service, const struct quo_op *op,
-                          const struct quo_audit_key *key, const struct quo_outcome *outcome)
+                          const struct quo_audit_key *key, const struct quo_outcome *outcome,
+                          const struct quo_response *response)
 {
     const uint64_t allowed_us = allowance_us(op, outcome->receipt.level);
     const struct quo_audit_shown *least =
         find_least(&service->audit, key, op, allowed_us, quo_mono_us(service->env));
 
-    if (least == NULL || (least->may_vanish && quo_version_is_none(outcome->receipt.version)))
+    if (least == NULL || (least->may_vanish && quo_version_is_none(outcome->receipt.version)) ||
+        may_be_collected(least->version, response))
         return;
     quo_count(&service->stats.audit_checked, 1);
     if (quo_version_compare(outcome->receipt.version, least->version) < 0)
@@ -160,7 +170,7 @@ static void audit_version(struct quo_service *service, const struct quo_op *op,
         return;
     const struct quo_audit_key *key = slot_of(audit, hash);
     if (key->hash == hash)
-        check_version(service, op, key, outcome);
+        check_version(service, op, key, outcome, response);
     if (!is_lasting(op, outcome) || quo_version_is_none(outcome->receipt.version))
         return;
     const bool may_vanish = !shows_value(op, outcome, response);
@@ -182,7 +192,8 @@ static void audit_session(struct quo_service *service, const struct quo_op *op,
 {
     const struct quo_audit_shown seen = {.version = op->fresh.least};
 
-    if (quo_version_is_none(seen.version) || response->verdict > QUO_VERDICT_ABSENT)
+    if (quo_version_is_none(seen.version) || response->verdict > QUO_VERDICT_ABSENT ||
+        may_be_collected(seen.version, response))
         return;
     quo_count(&service->stats.audit_checked, 1);
     if (quo_version_compare(response->receipt.version, seen.version) < 0)

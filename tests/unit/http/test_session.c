@@ -3,6 +3,8 @@
 #include "proxy/http/sessions/merge.h"
 #include "tests/support/test.h"
 
+#define KEY(number) ((struct quo_token_key){.hash = (number)})
+
 static struct quo_token_secret secret;
 static char texts[3][QUO_TOKEN_TEXT_MAX + 1];
 
@@ -13,7 +15,7 @@ static int make_texts(void **state)
     for (uint64_t i = 0; i < 3; i++) {
         struct quo_token token = {0};
 
-        quo_token_add(&token, 100 + i, (struct quo_version){10 + i, 0}, true, 0);
+        quo_token_add(&token, KEY(100 + i), (struct quo_version){10 + i, 0}, true, 0);
         assert_int_equal(quo_token_encode(&token, &secret, texts[i]), QUO_OK);
     }
     return 0;
@@ -143,21 +145,21 @@ TEST(an_operation_heeds_the_token)
     struct quo_request put = {.type = QUO_REQUEST_PUT};
     struct quo_token token = {.low_firm = 5, .low_weak = 4};
 
-    quo_token_add(&token, 1, (struct quo_version){9, 0}, false, 0);
+    quo_token_add(&token, KEY(1), (struct quo_version){9, 0}, false, 0);
     get.consistency.level = QUO_LEVEL_STRONG;
-    quo_session_ask(&token, 1, &get);
+    quo_session_ask(&token, KEY(1), &get);
     assert_true(quo_version_is_none(get.fresh.least) && get.fresh.low_firm == 0);
     get.consistency.level = QUO_LEVEL_SESSION;
-    quo_session_ask(&token, 1, &get);
+    quo_session_ask(&token, KEY(1), &get);
     assert_int_equal(get.fresh.least.hlc, 9);
     assert_int_equal(get.fresh.low_firm, 0);
     get.fresh = (struct quo_freshness){0};
-    quo_session_ask(&token, 2, &get);
+    quo_session_ask(&token, KEY(2), &get);
     assert_true(quo_version_is_none(get.fresh.least));
     assert_int_equal(get.fresh.low_firm, 5);
     assert_int_equal(get.fresh.low_weak, 4);
     put.consistency.level = QUO_LEVEL_STRONG;
-    quo_session_ask(&token, 2, &put);
+    quo_session_ask(&token, KEY(2), &put);
     assert_int_equal(put.above, 9);
 }
 
@@ -167,11 +169,11 @@ TEST(what_a_session_writes_is_on_a_disk)
     struct quo_request put = {.type = QUO_REQUEST_PUT, .consistency = {.w = 2, .dw = 0}};
     const struct quo_token token = {0};
 
-    quo_session_ask(&token, 1, &put);
+    quo_session_ask(&token, KEY(1), &put);
     assert_int_equal(put.consistency.w, 2);
     assert_int_equal(put.consistency.dw, 1);
     put.consistency.dw = 2;
-    quo_session_ask(&token, 1, &put);
+    quo_session_ask(&token, KEY(1), &put);
     assert_int_equal(put.consistency.dw, 2);
 }
 
@@ -179,7 +181,7 @@ static struct quo_token learned(struct quo_response response)
 {
     struct quo_token token = {0};
 
-    quo_session_learn(&token, 1, &response);
+    quo_session_learn(&token, KEY(1), &response);
     return token;
 }
 

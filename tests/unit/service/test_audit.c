@@ -142,6 +142,19 @@ TEST(other_loops_are_told)
     assert_int_equal(w.sent[QUO_MESSAGE_SHOWN], 1); /* nothing new */
 }
 
+TEST(a_value_below_a_gate_may_have_been_deleted_and_collected)
+{
+    write_value(0, "one");
+    const struct quo_version shown = a.response.receipt.version;
+    lose_key();
+    for (uint64_t before = 0; before < 2; before++) {
+        for (int i = 0; i < WORLD_REPLICAS; i++)
+            w.replicas[i].floor = (struct quo_version){shown.hlc + 1 - before, 0};
+        read_at(0, QUO_LEVEL_STRONG, 0);
+        assert_int_equal(findings, before);
+    }
+}
+
 TEST(what_was_shown_counts_for_a_time)
 {
     write_value(0, "one");

@@ -91,6 +91,27 @@ TEST(a_blind_write_is_above)
         1);
 }
 
+TEST(a_version_below_a_gate_is_gone_once_enough_replicas_lack_the_key)
+{
+    struct quo_request get = world_request(&w, 1, QUO_REQUEST_GET, "k", NULL);
+
+    get.consistency =
+        (struct quo_consistency){.level = QUO_LEVEL_SESSION, .n = 3, .r = 1, .timeout_ms = 1000};
+    get.fresh.least = (struct quo_version){100, 0};
+    for (int i = 0; i < WORLD_REPLICAS; i++)
+        w.replicas[i].floor = (struct quo_version){99, 0};
+    world_do(&w, 0, &get, &a);
+    assert_int_equal(a.response.verdict, QUO_VERDICT_UNSATISFIED);
+    for (int i = 0; i < WORLD_REPLICAS; i++)
+        w.replicas[i].floor = get.fresh.least;
+    for (int is_firm = 0; is_firm < 2; is_firm++) {
+        get.fresh.is_firm = is_firm;
+        world_do(&w, 0, &get, &a);
+        assert_int_equal(a.response.verdict, QUO_VERDICT_ABSENT);
+        assert_in_range(a.response.receipt.replies, is_firm ? 2 : 3, 3);
+    }
+}
+
 /* Whoever is handed a write holds a promise from before. */
 TEST(a_write_that_is_handed_on_is_above)
 {

@@ -4,6 +4,7 @@
 #include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
+#define KEY(number) ((struct quo_token_key){.hash = (number)})
 #define KEYS 40u
 #define NODE(bits) ((uint64_t)(bits) << 48)
 
@@ -12,6 +13,14 @@ static uint64_t chance_state;
 static uint64_t chance(uint64_t below)
 {
     return xorshift(&chance_state) % below;
+}
+
+static bool find_seen(const struct quo_token *t, unsigned key, struct quo_version *ret)
+{
+    const struct quo_token_entry *entry = quo_token_find(t, KEY(key));
+
+    *ret = entry != NULL ? entry->seen : QUO_VERSION_NONE;
+    return entry != NULL;
 }
 
 /* What a session has met, whole. */
@@ -49,7 +58,7 @@ static void check_shape(const struct quo_token *t)
         if (i > 0)
             assert_true(quo_version_compare(t->entries[i - 1].seen, t->entries[i].seen) >= 0);
         for (uint8_t j = 0; j < i; j++)
-            assert_true(t->entries[i].key != t->entries[j].key);
+            assert_true(t->entries[i].key.hash != t->entries[j].key.hash);
     }
 }
 
@@ -63,7 +72,7 @@ static void check_covers(const struct quo_token *t, const struct model *m)
     for (unsigned key = 0; key < KEYS; key++) {
         uint64_t low = m->is_firm[key] ? QUO_MAX(t->low_firm, t->low_weak) : t->low_weak;
 
-        if (quo_token_find(t, key, &listed))
+        if (find_seen(t, key, &listed))
             assert_true(quo_version_equal(listed, m->seen[key]));
         else
             assert_true(m->seen[key].hlc <= low);
@@ -82,7 +91,7 @@ static void touch(struct quo_token *t, struct model *m, bool may_be_firm)
     struct quo_version v = some_version(key);
     bool is_firm = may_be_firm && chance(2) == 0;
 
-    quo_token_add(t, key, v, is_firm, 0);
+    quo_token_add(t, KEY(key), v, is_firm, 0);
     model_add(m, key, v, is_firm);
 }
 
@@ -105,19 +114,19 @@ TEST(what_fits_is_listed)
     struct quo_version v;
 
     for (unsigned key = 0; key < QUO_TOKEN_ENTRIES_MAX; key++)
-        quo_token_add(&t, key, (struct quo_version){10 + key, NODE(1)}, true, 0);
+        quo_token_add(&t, KEY(key), (struct quo_version){10 + key, NODE(1)}, true, 0);
     assert_int_equal(t.count, QUO_TOKEN_ENTRIES_MAX);
     assert_int_equal(t.low_firm + t.low_weak, 0);
-    quo_token_add(&t, 99, (struct quo_version){50, NODE(1)}, false, 0);
-    assert_false(quo_token_find(&t, 0, &v));
-    assert_true(quo_token_find(&t, 99, &v) && v.hlc == 50);
+    quo_token_add(&t, KEY(99), (struct quo_version){50, NODE(1)}, false, 0);
+    assert_false(find_seen(&t, 0, &v));
+    assert_true(find_seen(&t, 99, &v) && v.hlc == 50);
     assert_int_equal(t.low_firm, 10);
     assert_int_equal(t.low_weak, 0);
     /* Older than what was evicted: it could be of the key that was. */
-    quo_token_add(&t, 0, (struct quo_version){9, NODE(1)}, false, 0);
-    assert_false(quo_token_find(&t, 0, &v));
+    quo_token_add(&t, KEY(0), (struct quo_version){9, NODE(1)}, false, 0);
+    assert_false(find_seen(&t, 0, &v));
     assert_int_equal(t.low_weak, 9);
-    quo_token_add(&t, 0, QUO_VERSION_NONE, false, 0);
+    quo_token_add(&t, KEY(0), QUO_VERSION_NONE, false, 0);
     quo_token_raise(&t, 70);
     assert_int_equal(t.max_hlc, 70);
     assert_int_equal(t.count, QUO_TOKEN_ENTRIES_MAX);
@@ -128,12 +137,12 @@ TEST(a_version_that_is_known_twice_is_as_firm_as_it_can_be)
     struct quo_token t = {0};
     const struct quo_version v = {10, NODE(1)}, newer = {10, NODE(2)};
 
-    quo_token_add(&t, 1, v, true, 0);
-    quo_token_add(&t, 1, v, false, 0);
+    quo_token_add(&t, KEY(1), v, true, 0);
+    quo_token_add(&t, KEY(1), v, false, 0);
     assert_true(t.count == 1 && t.entries[0].is_firm);
-    quo_token_add(&t, 1, newer, false, 0);
+    quo_token_add(&t, KEY(1), newer, false, 0);
     assert_true(t.count == 1 && !t.entries[0].is_firm);
-    quo_token_add(&t, 1, v, true, 0);
+    quo_token_add(&t, KEY(1), v, true, 0);
     assert_true(!t.entries[0].is_firm && quo_version_equal(t.entries[0].seen, newer));
 }
 
@@ -144,8 +153,8 @@ TEST(the_version_that_was_met_is_new_enough)
     const struct quo_version v = {77, UINT64_C(0x123456789abcdef0)};
     struct quo_version least;
 
-    quo_token_add(&t, 5, v, false, 0);
-    assert_true(quo_token_find(&t, 5, &least));
+    quo_token_add(&t, KEY(5), v, false, 0);
+    assert_true(find_seen(&t, 5, &least));
     assert_true(quo_version_compare(v, least) >= 0);
     assert_true(quo_version_compare((struct quo_version){77, NODE(0x1233)}, least) < 0);
     assert_true(quo_version_compare((struct quo_version){76, UINT64_MAX}, least) < 0);
@@ -174,7 +183,7 @@ static void check_alike(const struct quo_token *a, const struct quo_token *b)
     assert_int_equal(QUO_MAX(a->low_firm, a->low_weak), QUO_MAX(b->low_firm, b->low_weak));
     assert_int_equal(a->count, b->count);
     for (uint8_t i = 0; i < a->count; i++) {
-        assert_int_equal(a->entries[i].key, b->entries[i].key);
+        assert_int_equal(a->entries[i].key.hash, b->entries[i].key.hash);
         assert_true(quo_version_equal(a->entries[i].seen, b->entries[i].seen));
         assert_int_equal(a->entries[i].is_firm, b->entries[i].is_firm);
     }
@@ -233,7 +242,7 @@ TEST(a_token_only_asks_for_more)
         for (unsigned key = 0; key < KEYS; key++) {
             struct quo_version was = QUO_VERSION_NONE, is = QUO_VERSION_NONE;
 
-            if (quo_token_find(&before, key, &was) && quo_token_find(&t, key, &is))
+            if (find_seen(&before, key, &was) && find_seen(&t, key, &is))
                 assert_true(quo_version_compare(is, was) >= 0);
             else if (!quo_version_is_none(was))
                 assert_true(was.hlc <= QUO_MAX(t.low_firm, t.low_weak));
@@ -262,7 +271,7 @@ static struct quo_token token_with_homes(struct model *m)
         const struct quo_version v = some_version(key);
         const bool is_firm = chance(2) == 0;
 
-        quo_token_add(&t, key, v, is_firm, placement);
+        quo_token_add(&t, KEY(key), v, is_firm, placement);
         model_add(m, key, v, is_firm);
         at_home[placement][key] = quo_version_max(at_home[placement][key], v);
     }
@@ -275,7 +284,7 @@ static void check_away(const struct quo_token *t, const struct model *m)
 
     check_covers(t, m);
     for (unsigned key = 0; key < KEYS && t->placement != 0; key++) {
-        if (quo_token_find(t, key, &listed) ||
+        if (find_seen(t, key, &listed) ||
             quo_version_compare(at_home[t->placement][key], m->seen[key]) >= 0)
             continue;
         assert_true(m->seen[key].hlc <= t->low_away);
@@ -302,11 +311,21 @@ TEST(a_token_covers_what_the_homes_may_lack)
 
 TEST(keys_are_told_apart)
 {
-    struct quo_slice a = quo_slice_of("a"), b = quo_slice_of("b");
+    const struct quo_token_key one = quo_token_key(1, quo_slice_of("100")),
+                               twin = quo_token_key(2, quo_slice_of("101"));
+    struct quo_token t = {0};
 
-    assert_true(quo_token_key(1, a) != quo_token_key(1, b));
-    assert_true(quo_token_key(1, a) != quo_token_key(2, a));
-    assert_true(quo_token_key(1, a) == quo_token_key(1, a));
+    assert_int_equal(one.hash, twin.hash);
+    quo_token_add(&t, one, (struct quo_version){20, NODE(1)}, true, 0);
+    assert_null(quo_token_find(&t, twin));
+    assert_null(quo_token_find(&t, quo_token_key(1, quo_slice_of("101"))));
+    quo_token_add(&t, twin, (struct quo_version){10, NODE(1)}, true, 0);
+    assert_int_equal(quo_token_find(&t, one)->seen.hlc, 20);
+    assert_int_equal(quo_token_find(&t, twin)->seen.hlc, 10);
+    /* An older release does not say which of the two it has seen. */
+    quo_token_add(&t, KEY(one.hash), (struct quo_version){15, NODE(1)}, true, 0);
+    assert_int_equal(quo_token_find(&t, one)->seen.hlc, 20);
+    assert_int_equal(quo_token_find(&t, twin)->seen.hlc, 15);
 }
 
 int main(void)

@@ -5,6 +5,7 @@
 #include "tests/support/test.h"
 #include "tests/unit/xorshift.h"
 
+#define KEY(number) ((struct quo_token_key){.hash = (number)})
 #define CLUSTER UINT64_C(0x1122334455667788)
 #define DIGITS "000102030405060708090a0b0c0d0e0fFF"
 
@@ -36,8 +37,8 @@ static struct quo_token some_token(unsigned touches)
     struct quo_token t = {0};
 
     while (touches-- > 0)
-        quo_token_add(&t, chance(), (struct quo_version){chance() >> 1, chance()}, chance() % 2,
-                      chance() % 8 ? placement : 0);
+        quo_token_add(&t, KEY(chance()), (struct quo_version){chance() >> 1, chance()},
+                      chance() % 2, chance() % 8 ? placement : 0);
     return t;
 }
 
@@ -48,7 +49,7 @@ static void check_equal(const struct quo_token *a, const struct quo_token *b)
     assert_int_equal(a->low_weak, b->low_weak);
     assert_int_equal(a->count, b->count);
     for (uint8_t i = 0; i < a->count; i++) {
-        assert_int_equal(a->entries[i].key, b->entries[i].key);
+        assert_int_equal(a->entries[i].key.hash, b->entries[i].key.hash);
         assert_true(quo_version_equal(a->entries[i].seen, b->entries[i].seen));
         assert_int_equal(a->entries[i].is_firm, b->entries[i].is_firm);
     }
@@ -96,7 +97,7 @@ static struct quo_token read_without_homes(const char *text)
     for (size_t i = 0; i < size / QUO_TOKEN_ENTRY; i++) {
         const uint8_t *at = raw + QUO_TOKEN_HEAD + i * QUO_TOKEN_ENTRY;
         const struct quo_version seen = {quo_get_u64(at + 8), (uint64_t)quo_get_u16(at + 16) << 48};
-        quo_token_add(&t, quo_get_u64(at), seen, (raw[QUO_TOKEN_HEAD - 1] >> i & 1) != 0, 0);
+        quo_token_add(&t, KEY(quo_get_u64(at)), seen, (raw[QUO_TOKEN_HEAD - 1] >> i & 1) != 0, 0);
     }
     quo_token_merge(&t, &(struct quo_token){.max_hlc = quo_get_u64(raw + 5),
                                             .low_firm = quo_get_u64(raw + 13),
@@ -121,6 +122,30 @@ TEST(an_older_release_drops_the_homes_and_demands_the_same)
     }
 }
 
+TEST(spaces_take_the_place_of_one_entry_and_an_older_release_skips_them)
+{
+    struct quo_token_secret secret = secret_of(DIGITS, CLUSTER);
+    char text[QUO_TOKEN_TEXT_MAX + 1];
+
+    for (unsigned touches = 1; touches < 300; touches++) {
+        struct quo_token t = some_token(1 + touches % 30), back;
+
+        for (uint8_t i = 0; i < t.count; i++)
+            t.entries[i].key.space = (uint8_t)((i + 1) % 3);
+        assert_int_equal(quo_token_encode(&t, &secret, text), QUO_OK);
+        assert_int_equal(quo_token_decode(quo_slice_of(text), &secret, &back), QUO_OK);
+        quo_token_make_room(&t, 1);
+        check_equal(&t, &back);
+        check_homes_equal(&t, &back);
+        for (uint8_t i = 0; i < t.count; i++)
+            assert_int_equal(t.entries[i].key.space, back.entries[i].key.space);
+        struct quo_token old = read_without_homes(text);
+        t.low_firm = QUO_MAX(t.low_firm, t.low_weak);
+        old.low_firm = QUO_MAX(old.low_firm, old.low_weak);
+        check_equal(&t, &old);
+    }
+}
+
 TEST(a_million_keys_fit)
 {
     struct quo_token_secret secret = secret_of("", CLUSTER);
@@ -128,7 +153,7 @@ TEST(a_million_keys_fit)
     char text[QUO_TOKEN_TEXT_MAX + 1];
 
     for (uint64_t i = 1; i <= 1000000; i++) {
-        quo_token_add(&t, chance(), (struct quo_version){i << 16, chance()}, i % 3 == 0, 0);
+        quo_token_add(&t, KEY(chance()), (struct quo_version){i << 16, chance()}, i % 3 == 0, 0);
         if (i % 1000 == 0) {
             assert_int_equal(quo_token_encode(&t, &secret, text), QUO_OK);
             assert_true(strlen(text) <= QUO_TOKEN_TEXT_MAX);
