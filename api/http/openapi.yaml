@@ -2175,6 +2175,7 @@ paths:
           headers:
             Request-Id: {$ref: '#/components/headers/Request-Id'}
             Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}
             Session-Token: {$ref: '#/components/headers/Session-Token'}
             Cache-Control: {$ref: '#/components/headers/Cache-Control'}
             Vary: {$ref: '#/components/headers/Vary'}
@@ -2216,6 +2217,7 @@ paths:
           headers:
             Request-Id: {$ref: '#/components/headers/Request-Id'}
             Server-Timing: {$ref: '#/components/headers/Server-Timing'}
+            Consistency-Receipt: {$ref: '#/components/headers/Consistency-Receipt'}
             Session-Token: {$ref: '#/components/headers/Session-Token'}
             Cache-Control: {$ref: '#/components/headers/Cache-Control'}
             Vary: {$ref: '#/components/headers/Vary'}

@@ -44,9 +44,29 @@ static void finish_page(struct quo_changes_page *page, struct quo_changes_answer
     quo_job_end(&page->job);
 }
 
+/* Counts, for the partition that has the fewest, the replicas whose lists the last round read. */
+static struct quo_receipt receipt_of_lists(const struct quo_changes_page *page)
+{
+    bool has_answered[QUO_NODES_MAX] = {false};
+    struct quo_receipt receipt = {.epoch = page->job.map->epoch};
+
+    for (uint32_t i = 0; i < page->node_count; i++)
+        has_answered[i] = page->sources[i].status == QUO_OK;
+    const uint8_t least =
+        quo_cover_count_least(page->job.service, page->request.ns, 1, has_answered);
+    for (uint32_t i = 0; receipt.replies < least; i++) {
+        if (!has_answered[i])
+            continue;
+        receipt.peer[receipt.replies] = (uint16_t)i;
+        receipt.answered[receipt.replies++] = page->job.map->nodes[i].replica;
+    }
+    return receipt;
+}
+
 static void answer_items(struct quo_changes_page *page, uint32_t count, bool is_complete)
 {
     finish_page(page, &(struct quo_changes_answer){.verdict = QUO_VERDICT_FOUND,
+                                                   .receipt = receipt_of_lists(page),
                                                    .items = page->items,
                                                    .count = count,
                                                    .position = &page->position,
@@ -233,7 +253,7 @@ static size_t take_answer(struct quo_changes_page *page, const struct quo_survey
         return 0;
     source->status = (enum quo_status)message.status;
     if (message.status == QUO_WRONG_EPOCH)
-        quo_cover_learn_entries(page->job.service, message.entries);
+        quo_cover_align_entries(page->job.service, page->request.ns, answer->node, message.entries);
     if (message.status != QUO_OK)
         return 0;
     source->more = message.more != 0;

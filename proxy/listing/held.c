@@ -114,13 +114,21 @@ static void read_keys(struct held *h)
         finish_held(h);
 }
 
+/* Outside a snapshot, the only sign of an intent is that a short value is left out. */
+static bool lacks_value(const struct quo_list_ending *ending, const struct quo_listed_key *key)
+{
+    return key->record.len == 0 && key->value_len + QUO_RECORD_OVERHEAD_MAX <= ending->value_max;
+}
+
 void quo_list_end(const struct quo_list_ending *ending)
 {
     struct quo_job *job = NULL;
     uint32_t count = 0;
 
-    for (uint32_t i = 0; i < ending->list.count; i++)
+    for (uint32_t i = 0; i < ending->list.count; i++) {
+        ending->keys[i].is_held |= lacks_value(ending, &ending->keys[i]);
         count += ending->keys[i].is_held;
+    }
     if (count == 0) {
         answer_list(ending);
         return;

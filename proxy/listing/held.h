@@ -1,5 +1,5 @@
-/* Finishes a listing. In a snapshot, keys that have an intent are first read one by one, which
- * shows whether their batch had taken effect [I5]. */
+/* Finishes a listing. Keys that have an intent are first read one by one if their values are
+ * wanted, and always in a snapshot, where that shows whether their batch had taken effect [I5]. */
 #ifndef QUORATE_LISTING_HELD_H
 #define QUORATE_LISTING_HELD_H
 

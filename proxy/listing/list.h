@@ -30,7 +30,7 @@ struct quo_listed_key {
     struct quo_slice record; /* if it was asked for and is not too long; else empty */
     /* Set for a name if the nodes disagree on a record that proves it exists, or found none. */
     bool is_open;
-    bool is_held;    /* it has an intent in a snapshot; never set in an answer */
+    bool is_held;    /* it has an intent and must be read; never set in an answer */
     bool is_deleted; /* it is shown because of the request's `acks` */
 };
 

@@ -26,6 +26,7 @@
 
 /* The time limit for a page while nodes keep finding more deleted keys than one answer may skip. */
 #define SKIPPING_MAX_US 50000u
+#define PAUSE_MIN_US UINT64_C(1000)
 
 /* One node's answer in the current round. */
 struct page {
@@ -68,6 +69,7 @@ struct sorted_list {
     bool is_wide;             /* All nodes are asked. */
     bool shows_deleted;       /* The nodes include deleted keys. */
     bool is_sparse;           /* Many keys are deleted, but few differ. */
+    bool has_sent_entries;    /* Nodes are storing our entries, and refuse until they have. */
     bool more;
     bool is_skipping;        /* The round ended where a node stopped skipping deleted keys. */
     enum quo_status refusal; /* a node's refusal in this round, or QUO_OK */
@@ -366,7 +368,8 @@ static void take_page(struct sorted_list *l, const struct quo_survey_answer *ans
     if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK)
         return;
     if (message.status == QUO_WRONG_EPOCH)
-        quo_cover_learn_entries(l->job.service, message.entries);
+        l->has_sent_entries |=
+            quo_cover_align_entries(l->job.service, l->ns, answer->node, message.entries);
     else if (quo_status_on_wire(message.status) && message.status != QUO_OK)
         l->refusal = (enum quo_status)message.status;
     if (message.status != QUO_OK || (message.more != 0 && message.items.len == 0) ||
@@ -759,6 +762,30 @@ static void look(struct sorted_list *l)
         judge(l);
 }
 
+static void wake_listing(struct quo_sleeper *sleeper)
+{
+    ask_again(QUO_CONTAINER_OF(sleeper, struct sorted_list, job.sleeper));
+}
+
+/* Goes on after a round in which only `nodes` have answered, which are too few. Each pause lasts as
+ * long as the listing has taken so far. */
+static void retry_round(struct sorted_list *l, const bool *nodes)
+{
+    const uint64_t elapsed_us = quo_job_elapsed_us(&l->job);
+
+    l->more = true;
+    if (!l->is_wide) {
+        l->is_wide = true;
+        ask_again(l);
+    } else if (l->has_sent_entries && l->job.is_wanted &&
+               elapsed_us < l->want.timeout_ms * UINT64_C(400)) {
+        quo_job_sleep(&l->job, quo_mono_us(l->job.env) + QUO_MAX(elapsed_us, PAUSE_MIN_US),
+                      wake_listing);
+    } else {
+        fail(l, nodes, true);
+    }
+}
+
 static void on_survey(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct sorted_list *l = context;
@@ -784,13 +811,7 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
         is_enough = note_round(l, answers, count, nodes);
     }
     if (!is_enough) {
-        l->more = true;
-        if (l->is_wide) {
-            fail(l, nodes, true);
-            return;
-        }
-        l->is_wide = true;
-        ask_again(l);
+        retry_round(l, nodes);
         return;
     }
     uint8_t *block = make_block(l);

@@ -16,6 +16,7 @@ enum quo_asker {
     QUO_ASKER_SURVEY = 3,  /* survey.c */
     QUO_ASKER_SCAN = 4,    /* scan.c */
     QUO_ASKER_WAIT = 5,    /* wait.c: tickets of waiting reads, and WATCH, which nobody answers */
+    QUO_ASKER_COVER = 6,   /* cover.c, which awaits no answers */
     QUO_ASKER_MAP = 7,     /* map_sharing.h, which takes the answers */
 };
 

@@ -173,7 +173,8 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
         return;
     }
     /* A node that knows no WATCH refuses it. */
-    if (frame->type != QUO_MESSAGE_REPLY || quo_waits_own(frame->id))
+    if (frame->type != QUO_MESSAGE_REPLY || quo_waits_own(frame->id) ||
+        quo_asker_of(frame->id) == QUO_ASKER_COVER)
         return;
     struct quo_op *op = quo_ops_find(&service->ops, frame->id, &event.round);
     if (op == NULL || !op->is_started) {

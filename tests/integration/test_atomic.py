@@ -57,6 +57,17 @@ class AtomicTest(ClusterTest):
 
 
 class Atomic(AtomicTest):
+    def test_a_listing_has_the_values_of_keys_that_a_batch_holds(self):
+        lines = [add(self.prefix + name, 1) for name in "abc"]
+        self.done(*lines)
+        payer = threading.Thread(target=lambda: [self.done(*lines) for _ in range(40)])
+        reader, bare = self.cluster.client(), []
+        payer.start()
+        while payer.is_alive():
+            page = reader.request("GET", f"/v1/kv/bank?prefix={self.prefix}&values=1")
+            bare += [item for item in page.json["keys"] if "value" not in item]
+        self.assertEqual((bare, self.balance(self.prefix + "a")), ([], 41))
+
     def test_all_lines_take_effect(self):
         a, b, c = (self.prefix + name for name in "abc")
         self.client.put(c, b"old")

@@ -74,6 +74,11 @@ class ChangesTest(ClusterTest):
 class Following(ChangesTest):
     options = {"proxies": 2}
 
+    def test_a_page_has_a_receipt(self):
+        receipt = self.client.request("GET", "/v1/changes/bank?since=now").receipt
+        self.assertEqual((receipt["level"], receipt["replies"], sorted(receipt["replicas"])),
+                         ("strong", 3, ["node-1", "node-2", "node-3"]))
+
     def test_values_and_deletes_come_in_every_kind_and_through_any_proxy(self):
         k = self.prefix
         for ns in ("default", "bank", "cache", "social"):

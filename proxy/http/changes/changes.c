@@ -56,7 +56,7 @@ static void put_item(struct quo_json_writer *w, const struct quo_changed *item,
     quo_json_end(w);
 }
 
-static void answer_page(struct quo_http_exchange *exchange, const struct quo_changes_answer *page)
+static void add_page(struct quo_http_exchange *exchange, const struct quo_changes_answer *page)
 {
     const struct quo_position_scope scope = find_scope(exchange);
     char position[QUO_POSITION_TEXT_MAX];
@@ -70,8 +70,8 @@ static void answer_page(struct quo_http_exchange *exchange, const struct quo_cha
     quo_json_bytes(&w, "position",
                    quo_slice(position, quo_position_format(page->position, &scope, position)));
     quo_json_bool(&w, "complete", page->is_complete);
-    quo_json_finish(&w, "\n");
-    quo_http_reply_text(exchange, 200, "application/json");
+    const size_t len = quo_json_finish(&w, "\n");
+    quo_answer_add_json(&exchange->http->answer, quo_slice(exchange->http->text.data, len));
 }
 
 /* Sets the problem if the failure is specific to changes. Otherwise returns false. */
@@ -116,17 +116,15 @@ static void on_answer(void *context, const struct quo_changes_answer *page)
 
     if (!quo_http_exchange_resume(exchange, NULL))
         return;
-    if (page->verdict == QUO_VERDICT_FOUND) {
-        answer_page(exchange, page);
-    } else if (set_own_problem(page, http->options.map->nodes[page->node].name, &problem)) {
+    if (set_own_problem(page, http->options.map->nodes[page->node].name, &problem)) {
         quo_http_refuse(exchange, &problem);
-    } else {
-        quo_answer_failure(&(struct quo_answer_case){&exchange->operation,
-                                                     &QUO_RESPONSE_OF_PAGE(page), http->options.map,
-                                                     quo_http_exchange_facts(exchange)},
-                           &http->answer);
-        quo_http_reply(exchange, 0);
+        return;
     }
+    const struct quo_answer_case of = {&exchange->operation, &QUO_RESPONSE_OF_PAGE(page),
+                                       http->options.map, quo_http_exchange_facts(exchange)};
+    if (quo_answer_begin_page(&of, &http->answer))
+        add_page(exchange, page);
+    quo_http_reply(exchange, 0);
 }
 
 /* ---- the request ---- */

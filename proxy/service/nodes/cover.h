@@ -31,8 +31,10 @@ void quo_cover_note_shortage(struct quo_service *service, const struct quo_names
 uint64_t quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
                                   uint32_t node);
 
-/* Adopts any newer replica sets from a node whose digest differed from ours. If ours are newer, the
- * node learns them later, when a listing scans its partitions one by one. */
-void quo_cover_learn_entries(struct quo_service *service, struct quo_slice entries);
+/* Takes the entries of a node whose digest differed from ours. Adopts those that are newer, and
+ * sends ours where only the epoch is higher. Returns whether it has sent any: the node then agrees
+ * with us once it has stored them. */
+bool quo_cover_align_entries(struct quo_service *service, const struct quo_namespace *ns,
+                             uint32_t node, struct quo_slice entries);
 
 #endif
