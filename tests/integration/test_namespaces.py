@@ -3,6 +3,7 @@
 """Namespaces are added and changed by a command, in a cluster whose map came from a file."""
 import json
 import os
+import re
 import subprocess
 import unittest
 
@@ -80,6 +81,31 @@ class Namespaces(unittest.TestCase):
         self.refuse("must be a lower-case letter", "add_namespace", "_cluster", kind="cas")
         self.refuse("a whole number from 1 to 60000", "set_namespace", "default", timeout_ms=0)
         self.assertEqual(self.cluster.proxies[0].get("/v1/cluster/map")[2], before[2])
+
+    def test_a_feature_needs_the_word_of_every_node_only_for_its_first_use(self) -> None:
+        """A node that is down could be of a release that would refuse the map, and all later."""
+        self.cluster = cluster = self.enterContext(Cluster())
+        self.run_it("set", "bank", "--weight", "2")
+        cluster.nodes[2].terminate()
+        self.assertIn("node-3 does not answer", " ".join(
+            self.run_it("set", "default", "--read-else", "eventual", "--read-within-ms", "50",
+                        status=1).split()))
+        self.run_it("set", "default", "--bytes-max", "1GB")
+
+    def test_listings_and_changes_work_on_a_quiet_cluster_after_restarts(self) -> None:
+        """A process that starts gives all partitions the epoch of its map."""
+        self.cluster = cluster = self.enterContext(Cluster())
+        for number, (process, path) in enumerate([(cluster.proxies[0], "kv/default?order=key&"),
+                                                  (cluster.proxies[0], "changes/bank?since=now&"),
+                                                  (cluster.nodes[0], "sets/social?level=all&")]):
+            self.run_it("add", f"shop-{number}", "--kind", "cas")
+            process.terminate()
+            process.start()
+            wait_until(lambda: 3 == len(re.findall(
+                rb"(?m)^quo_node_up{.*} 1$", cluster.proxies[0].get("/metrics")[2])),
+                30, "all are up")
+            answer = cluster.client().request("GET", f"/v1/{path}timeout=20s")
+            self.assertEqual(answer.status, 200, answer)
 
 
 class Removals(unittest.TestCase):

@@ -114,13 +114,23 @@ static enum quo_plan_fault check_news(const struct news *one, const struct quo_m
     return QUO_PLAN_FINE;
 }
 
+/* A feature that the map has already is no reason to refuse a change of a namespace, which must be
+ * possible while a node is down. A removal always needs every process to know it. */
+static bool is_checked(const struct news *one, const struct quo_map *map,
+                       const struct quo_map *next)
+{
+    const bool is_plan = next->plan.id != 0 || quo_removal_count(next) > quo_removal_count(map);
+
+    return one->is_in(next) && (is_plan || !one->is_in(map));
+}
+
 enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct quo_map *next,
                                        const uint64_t *known, char *why, size_t why_size)
 {
     enum quo_plan_fault fault = QUO_PLAN_FINE;
 
     for (size_t i = 0; i < QUO_COUNT(news) && fault == QUO_PLAN_FINE; i++) {
-        if (news[i].is_in(next))
+        if (is_checked(&news[i], map, next))
             fault = check_news(&news[i], map, next, known, why, why_size);
     }
     return fault;

@@ -417,8 +417,7 @@ static void judge_proposal(struct work *work, struct quo_plan_size *ret)
         return;
     if (changes_namespace(work)) { /* Such a plan moves nothing. */
         *ret = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
-        if (work->spec.ns.verb == QUO_NAMESPACE_REMOVE)
-            check_releases(work);
+        check_releases(work);
         return;
     }
     note_who_answers(work, up);

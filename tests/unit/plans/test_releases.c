@@ -22,6 +22,7 @@ static int setup(void **state)
     next.plan.replicas = 0;
     small_map_begin(&map, 3, 16, 101);
     small_map_begin(&next, 4, 16, 101);
+    next.plan.id = 2;
     quo_map_place(&map);
     quo_map_place(&next);
     for (size_t i = 0; i < QUO_COUNT(known); i++)
