@@ -63,6 +63,13 @@ class LittleMemory(ClusterTest):
         self.assert_cut_off(block(2 * i + 1, fields) for i in range(STREAMS))
         self.assertIn("kind=headers", self.proxy.log())
 
+    def test_a_body_must_not_begin_below_a_higher_stream(self):
+        """The library allows that after PRIORITY, and nobody would count the body."""
+        named = [http2.frame(0x2, 0, 1, bytes(5)), http2.headers(3, "GET", "/livez")]
+        self.assertTrue(self.outlives(named))
+        self.assertFalse(self.outlives(
+            [*named, http2.headers(1, "PUT", "/v1/kv/default/k", http2.END_HEADERS)]))
+
     def test_cache_digests(self):
         """The field's name is what ends the connection: under another name it is harmless."""
         digest = base64.urlsafe_b64encode(b"\xf8\x3f" + b"\xff" * 2998).decode()

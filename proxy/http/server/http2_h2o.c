@@ -63,7 +63,8 @@ static enum quo_flood watch(struct quo_connection *connection, struct quo_slice 
     http->server->body_bytes += quo_guard_held(guard);
     if (flood == QUO_FLOOD_NONE && http->server->body_bytes > QUO_HTTP_INPUT_MAX &&
         quo_guard_held(guard) > QUO_HTTP_INPUT_LARGE)
-        flood = guard->body_bytes > guard->head_bytes ? QUO_FLOOD_BODIES : QUO_FLOOD_HEADERS;
+        flood =
+            quo_guard_held(guard) / 2 > guard->head_bytes ? QUO_FLOOD_BODIES : QUO_FLOOD_HEADERS;
     return flood;
 }
 
@@ -237,10 +238,18 @@ static void drop_body(struct quo_connection *connection, h2o_http2_stream_t *str
     }
 }
 
+/* The library calls a stream half closed once its request has been handed to us. */
+static bool may_have_bodies(const struct quo_connection *connection, const h2o_http2_conn_t *conn)
+{
+    return connection->guard->stream_count > 0 || connection->guard->unseen_bytes > 0 ||
+           conn->num_streams.pull.open > conn->num_streams.pull.half_closed;
+}
+
 static void look_at_bodies(struct quo_connection *connection, h2o_http2_conn_t *conn)
 {
     const khash_t(h2o_http2_stream_t) *streams = conn->streams;
     struct quo_problem problem;
+    uint64_t unfinished = 0;
 
     for (khiter_t i = 0; i < kh_end(streams); i++) {
         h2o_http2_stream_t *stream = kh_exist(streams, i) ? kh_val(streams, i) : NULL;
@@ -251,7 +260,12 @@ static void look_at_bodies(struct quo_connection *connection, h2o_http2_conn_t *
             refuse(connection, conn, stream, &problem);
         if (is_answered(stream))
             drop_body(connection, stream);
+        else
+            unfinished += stream->_req_body->size;
     }
+    connection->http->server->body_bytes -= quo_guard_held(connection->guard);
+    quo_guard_bodies(connection->guard, unfinished);
+    connection->http->server->body_bytes += quo_guard_held(connection->guard);
     hold_bodies(connection, conn);
 }
 
@@ -288,7 +302,7 @@ static void on_read(h2o_socket_t *socket, const char *err)
         return;
     connection->ret_closed = NULL;
     conn = conn_of(connection);
-    if (conn != NULL && connection->guard->stream_count > 0)
+    if (conn != NULL && may_have_bodies(connection, conn))
         look_at_bodies(connection, conn);
     if (socket->_cb.read != on_read || connection->held > 0)
         quo_http2_attend(connection);
@@ -334,7 +348,7 @@ void quo_http2_begin(struct quo_connection *connection, struct timeval connected
         return;
     connection->ret_closed = NULL;
     conn = conn_of(connection);
-    if (conn != NULL && connection->guard->stream_count > 0)
+    if (conn != NULL && may_have_bodies(connection, conn))
         look_at_bodies(connection, conn);
 }
 
@@ -351,7 +365,7 @@ void quo_http2_end_turn(struct quo_http *http)
             continue;
         conn = conn_of(connection);
         count_open(connection, conn);
-        if (conn != NULL && (connection->held > 0 || connection->guard->stream_count > 0))
+        if (conn != NULL && (connection->held > 0 || may_have_bodies(connection, conn)))
             look_at_bodies(connection, conn);
         h2o_linklist_unlink(&connection->attended);
     }

@@ -75,7 +75,11 @@ static enum quo_flood on_headers(struct quo_guard *guard, uint32_t id, uint8_t f
             guard->streams[guard->stream_count].is_refused = false;
             guard->streams[guard->stream_count++].bytes = 0;
         }
-    } else if ((flags & FLAG_END_STREAM) != 0) { /* trailers */
+    } else if ((flags & FLAG_END_STREAM) == 0) {
+        /* The library would let a stream begin below a higher one, if PRIORITY has named it before.
+         * RFC 9113 section 5.1.1 forbids that. */
+        return QUO_FLOOD_BODIES;
+    } else { /* trailers */
         uint32_t index = find_stream(guard, id);
 
         if (index < guard->stream_count)
@@ -88,6 +92,12 @@ static enum quo_flood on_control(struct quo_guard *guard, uint32_t weight)
 {
     guard->control += weight;
     return guard->control > QUO_GUARD_CONTROL_MAX ? QUO_FLOOD_CONTROL : QUO_FLOOD_NONE;
+}
+
+static enum quo_flood judge_bodies(const struct quo_guard *guard)
+{
+    return guard->body_bytes + guard->unseen_bytes > QUO_GUARD_BODIES_MAX ? QUO_FLOOD_BODIES
+                                                                          : QUO_FLOOD_NONE;
 }
 
 static enum quo_flood on_data(struct quo_guard *guard, uint32_t id, uint8_t flags, uint32_t len)
@@ -107,7 +117,7 @@ static enum quo_flood on_data(struct quo_guard *guard, uint32_t id, uint8_t flag
     }
     if ((flags & FLAG_END_STREAM) != 0)
         forget_stream(guard, index);
-    return guard->body_bytes > QUO_GUARD_BODIES_MAX ? QUO_FLOOD_BODIES : QUO_FLOOD_NONE;
+    return judge_bodies(guard);
 }
 
 static enum quo_flood on_reset(struct quo_guard *guard, uint32_t id)
@@ -228,7 +238,7 @@ static enum quo_flood take_head(struct quo_guard *guard, struct quo_slice *bytes
 enum quo_flood quo_guard_feed(struct quo_guard *guard, struct quo_slice bytes, bool deaf,
                               uint64_t mono_us)
 {
-    enum quo_flood flood = QUO_FLOOD_NONE;
+    enum quo_flood flood = judge_bodies(guard);
 
     decay(guard, mono_us);
     while (bytes.len > 0 && flood == QUO_FLOOD_NONE) {
@@ -248,6 +258,11 @@ void quo_guard_open(struct quo_guard *guard, uint32_t requests)
     guard->head_bytes = (uint32_t)QUO_MIN(guard->head_bytes, 2ull * requests * guard->largest);
     if (guard->head_bytes == 0)
         guard->largest = 0;
+}
+
+void quo_guard_bodies(struct quo_guard *guard, uint64_t bytes)
+{
+    guard->unseen_bytes = bytes - QUO_MIN(bytes, guard->body_bytes);
 }
 
 void quo_guard_refused(struct quo_guard *guard, uint32_t stream)

@@ -89,6 +89,7 @@ struct quo_guard {
     uint32_t late;    /* frames of refused bodies that may still come */
     uint32_t highest; /* stream that was opened */
     uint64_t body_bytes;
+    uint64_t unseen_bytes; /* of bodies that the library keeps for streams that are not listed */
     uint32_t stream_count;
     struct {
         uint32_t id;
@@ -107,10 +108,14 @@ enum quo_flood quo_guard_feed(struct quo_guard *guard, struct quo_slice bytes, b
 /* Bytes of unfinished bodies and large header blocks that the connection makes us keep. */
 static inline uint64_t quo_guard_held(const struct quo_guard *guard)
 {
-    return guard->body_bytes + guard->head_bytes;
+    return guard->body_bytes + guard->unseen_bytes + guard->head_bytes;
 }
 /* Only so many requests are left: the header blocks of all others are gone. */
 void quo_guard_open(struct quo_guard *guard, uint32_t requests);
+
+/* The library keeps so many bytes of unfinished bodies. That can be more than the guard has
+ * counted, because streams that the library has reset may fill the guard's list. */
+void quo_guard_bodies(struct quo_guard *guard, uint64_t bytes);
 
 /* A request was answered before its body had come, which is dropped from now on and holds nothing.
  */

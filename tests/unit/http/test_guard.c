@@ -182,6 +182,19 @@ TEST(unfinished_bodies_are_summed)
     }
 }
 
+TEST(bodies_count_that_only_the_library_knows)
+{
+    feed(HEADERS, END_HEADERS, 1, 10, 0);
+    feed(DATA, 0, 1, 1000, 0);
+    quo_guard_bodies(&guard, 10);
+    assert_int_equal(quo_guard_held(&guard), 1000);
+    quo_guard_bodies(&guard, QUO_GUARD_BODIES_MAX);
+    assert_int_equal(quo_guard_held(&guard), QUO_GUARD_BODIES_MAX);
+    assert_int_equal(feed(PING, 0, 0, 8, 0), QUO_FLOOD_NONE);
+    quo_guard_bodies(&guard, QUO_GUARD_BODIES_MAX + 1);
+    assert_int_equal(feed(PING, 0, 0, 8, 0), QUO_FLOOD_BODIES);
+}
+
 TEST(a_body_is_forgotten_when_it_ends_or_is_reset)
 {
     for (uint32_t stream = 1; stream <= 5; stream += 2) {
