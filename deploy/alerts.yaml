@@ -1,16 +1,18 @@
 # Alerts for Prometheus, over the metrics of proxies and storage nodes. In its settings:
 #     rule_files: [/usr/share/quorate/alerts.yaml]
-# The jobs that scrape them may have any name.
+# The jobs that scrape them may have any name, but each cluster needs its own (monitoring.md).
 groups:
   - name: quorate
     rules:
       # All other rules need metrics, and a process that is down has none.
       - alert: QuorateAllProxiesDown
-        expr: absent(quo_open)
+        expr: >-
+          count by (job) (up == 0 and on (job, instance) last_over_time(quo_open[7d]))
+          unless on (job) quo_open or on () absent(quo_open)
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "Prometheus reaches no proxy of Quorate"
+          summary: "Prometheus reaches no proxy of Quorate{{ with $labels.job }} in job {{ . }}{{ end }}"
           description: "Clients probably reach none either. See `systemctl status quorate-proxy` on their machines."
       - alert: QuorateProcessDown
         expr: >-
@@ -43,7 +45,7 @@ groups:
           summary: "{{ $labels.instance }} accepts no writes"
           description: "Its disk is full or has failed; storage.failed in its log says which."
       - alert: QuorateNodeDoesNotVote
-        expr: sum by (instance) (quorate_node_partitions_not_voting) > 0
+        expr: sum by (job, instance) (quorate_node_partitions_not_voting) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
@@ -113,8 +115,8 @@ groups:
           description: "Reads and writes go on. `quorate status` says what is wrong with etcd."
       - alert: QuorateErrors
         expr: >-
-          sum by (instance) (rate(quo_http_responses_total{code=~"5.."}[5m]))
-          / sum by (instance) (rate(quo_http_responses_total[5m])) > 0.01
+          sum by (job, instance) (rate(quo_http_responses_total{code=~"5.."}[5m]))
+          / sum by (job, instance) (rate(quo_http_responses_total[5m])) > 0.01
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -122,35 +124,42 @@ groups:
           description: "`quorate status` says what is missing; the answers themselves name the cause."
       - alert: QuorateNamespaceOverloaded
         expr: >-
-          sum by (namespace) (rate(quo_namespace_requests_total{result=~"overloaded|delayed"}[2m]))
-          / sum by (namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
+          sum by (job, namespace) (rate(quo_namespace_requests_total{result=~"overloaded|delayed"}[2m]))
+          / sum by (job, namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
         for: 3m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} are turned away or wait long"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} are turned away or wait long"
           description: "`quorate top` shows the busiest namespaces and keys. Send less, or add proxies and nodes."
       - alert: QuorateNamespaceFails
         expr: >-
-          sum by (namespace) (rate(quo_namespace_requests_total{result="failed"}[2m]))
-          / sum by (namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
+          sum by (job, namespace) (rate(quo_namespace_requests_total{result="failed"}[2m]))
+          / sum by (job, namespace) (rate(quo_namespace_requests_total[2m])) > 0.01
         for: 3m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} fail"
+          summary: "{{ $labels.job }}: {{ $value | humanizePercentage }} of the requests for {{ $labels.namespace }} fail"
           description: "Lines of batches count too. `quorate status` says what is missing."
+      # If you make incremental backups, put a little more than their interval in place of the 15 minutes.
       - alert: QuorateChangesReachShort
-        expr: quorate_node_changes_reach_seconds < 26 * 3600 and quorate_node_changes_trimmed_total > 0
+        expr: quorate_node_changes_reach_seconds < 15 * 60 and quorate_node_changes_trimmed_total > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The list of changes on {{ $labels.instance }} reaches back only {{ $value | humanizeDuration }}"
           description: "Followers and incremental backups that are further behind must start again. Raise changes_bytes."
+      - alert: QuoratePositionsTooOld
+        expr: sum by (job) (increase(quo_positions_too_old_total[1h])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }}: a follower, mirror or incremental backup has had to start again"
+          description: "If it was further behind than quorate_node_changes_reach_seconds, raise changes_bytes."
       - alert: QuorateQuotaFills
-        expr: max by (namespace) (quo_namespace_bytes / quo_namespace_bytes_max) > 0.9
+        expr: max by (job, namespace) (quo_namespace_bytes / quo_namespace_bytes_max) > 0.9
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota"
+          summary: "{{ $labels.job }}: {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota"
           description: "Beyond it, its writes get 507. Delete keys, or raise it with `quorate namespace set --bytes-max`."
       - alert: QuorateOpenToStrangers
         expr: quo_open == 1 or quorate_node_open == 1

@@ -74,8 +74,12 @@ spec:
             - |
               identity=/var/lib/quorate/IDENTITY map=/map/map.json
               [ ! -e "$identity" ] || exit 0
-              cluster=$(sed -nE 's/.*"cluster": "([0-9a-f]+)".*/\1/p' "$map")
-              replica=$(sed -nE "s/.*\"name\": \"$HOSTNAME\", \"replica\": \"([0-9a-f]+)\".*/\1/p" "$map")
+              # One line for each object, whatever the layout and the order of members.
+              objects=$(tr -d '[:space:]' <"$map" | tr '{}' '\n')
+              id_of() { sed -nE "s/.*\"$1\":\"([0-9a-f]{16})\".*/\1/p"; }
+              cluster=$(id_of cluster <<<"$objects")
+              replica=$(grep -F "\"name\":\"$HOSTNAME\"" <<<"$objects" | id_of replica)
+              [ -n "$replica" ] || { echo "$map names no node $HOSTNAME: update the ConfigMap" >&2 && exit 1; }
               quorate-remake-identity "$cluster" "$replica" >"$identity.new"
               mv "$identity.new" "$identity"
           volumeMounts: &files

@@ -82,7 +82,8 @@ static bool write_file(int directory, const struct quo_identity *identity)
     return renameat(directory, NEW_NAME, directory, FILE_NAME) == 0 && fsync(directory) == 0;
 }
 
-/* Returns -1 with errno when it cannot be read. */
+/* Leaves out what the root of a new file system has. Returns -1 with errno when it cannot be read.
+ */
 static int count_entries(const char *directory)
 {
     DIR *stream = opendir(directory);
@@ -92,7 +93,8 @@ static int count_entries(const char *directory)
     if (stream == NULL)
         return -1;
     while ((entry = readdir(stream)) != NULL)
-        count += strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0;
+        count += strcmp(entry->d_name, ".") != 0 && strcmp(entry->d_name, "..") != 0 &&
+                 strcmp(entry->d_name, "lost+found") != 0;
     closedir(stream);
     return count;
 }

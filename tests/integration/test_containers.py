@@ -198,12 +198,17 @@ class Kubernetes(unittest.TestCase):
         self.assertEqual(len(self.map["nodes"]), count)
 
     def test_a_node_finds_out_who_it_is(self) -> None:
+        for text in (self.objects["ConfigMap", "quorate-map"]["data"]["map.json"],
+                     json.dumps(self.map, indent=2),
+                     json.dumps(self.map, separators=(",", ":"), sort_keys=True)):
+            self.assert_identity_is_found(text)
+
+    def assert_identity_is_found(self, text: str) -> None:
         """Runs what the pod runs before the node, which then takes the map."""
         script = self.node["initContainers"][0]["command"][-1]
         with tempfile.TemporaryDirectory() as name:
             folder = pathlib.Path(name)
-            (folder / "map.json").write_text(
-                self.objects["ConfigMap", "quorate-map"]["data"]["map.json"], encoding="utf-8")
+            (folder / "map.json").write_text(text, encoding="utf-8")
             (folder / "data").mkdir()
             script = script.replace("/var/lib/quorate", str(folder / "data"))
             script = script.replace("/map/map.json", str(folder / "map.json"))

@@ -28,6 +28,11 @@ class Identity(unittest.TestCase):
             cluster.nodes[0].terminate()
             cluster.nodes[0].start()
 
+    def test_init_takes_the_root_of_a_new_file_system(self):
+        with Cluster(nodes=1) as cluster:
+            (cluster.folder / "disk" / "lost+found").mkdir(parents=True)
+            self.assertRegex(cluster.init_node(cluster.folder / "disk", random_id()), "^.{16}$")
+
     def test_a_directory_of_another_cluster_is_refused(self):
         with Cluster() as cluster:
             node = cluster.nodes[0]

@@ -65,10 +65,36 @@ class Alerts(unittest.TestCase):
                 "exp_samples": [{"labels": f"{{{labels}}}", "value": 1} for labels in firing]}]}
         node, proxy = (f'alertname="QuorateProcessDown",instance="{name}"'
                        for name in ("node", "proxy"))
+        self.assert_cases([case(["other"]), case(["node"], node),
+                           case(metrics, node, proxy, 'alertname="QuorateAllProxiesDown"')])
+
+    def test_they_never_add_up_two_clusters(self):
+        groups = re.findall(r"\bby \((.*?)\)", ALERTS.read_text(encoding="utf-8"))
+        self.assertEqual({labels.split(",")[0] for labels in groups}, {"job"})
+
+    @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed (package prometheus)")
+    def test_a_busy_and_healthy_cluster_hides_no_other_and_raises_no_alarm(self):
+        series = {'up{job="busy"}': "1x30", 'quo_open{job="busy"}': "0x30",
+                  'quo_namespace_requests_total{job="busy",result="served"}': "0+600000x30",
+                  'quorate_node_changes_reach_seconds{job="busy"}': "1200x30",
+                  'quorate_node_changes_trimmed_total{job="busy"}': "1+600000x30",
+                  'quo_namespace_requests_total{job="failing",result="failed"}': "0+3000x30",
+                  'quo_positions_too_old_total{job="behind"}': "0x9 1x20",
+                  'up{job="dark"}': "1x4 0x25", 'quo_open{job="dark"}': "0x4 stale"}
+        firing = {"NamespaceFails": "failing", "PositionsTooOld": "behind", "ProcessDown": "dark",
+                  "AllProxiesDown": "dark"}
+        self.assert_cases([{
+            "interval": "1m",
+            "input_series": [{"series": name, "values": values} for name, values in series.items()],
+            "promql_expr_test": [{
+                "expr": 'count by (alertname, job) (ALERTS{alertstate="firing"})',
+                "eval_time": "25m",
+                "exp_samples": [{"labels": f'{{alertname="Quorate{name}",job="{job}"}}', "value": 1}
+                                for name, job in firing.items()]}]}])
+
+    def assert_cases(self, cases):
         with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
-            json.dump({"rule_files": [str(ALERTS)], "tests": [
-                case(["other"]), case(["node"], node),
-                case(metrics, node, proxy, 'alertname="QuorateAllProxiesDown"')]}, file)
+            json.dump({"rule_files": [str(ALERTS)], "tests": cases}, file)
             file.flush()
             run = subprocess.run(["promtool", "test", "rules", file.name], capture_output=True,
                                  text=True, timeout=60, check=False)
