@@ -1,5 +1,7 @@
 """quorate namespace: lists, adds, changes and removes namespaces."""
 import argparse
+import fractions
+import math
 import re
 import shlex
 import sys
@@ -30,9 +32,9 @@ NUMBERS = {
     "idempotency_retention": "seconds for which an Idempotency-Key is remembered",
     "weight": "its share of the cluster under overload, from 1 (the default) to 1000",
 }
-BYTES = {"B": 1, **{prefix + ending: base ** power for power, prefix in enumerate("KMGT", 1)
-                    for ending, base in (("B", 1000), ("iB", 1024))}, "kB": 1000}
-SECONDS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
+BYTES = {"b": 1, **{prefix + ending: base ** power for power, prefix in enumerate("kmgt", 1)
+                    for ending, base in (("b", 1000), ("ib", 1024))}}
+SECONDS = {"s": 1, "m": 60, "minutes": 60, "h": 3600, "hours": 3600, "d": 86400, "days": 86400}
 
 
 def register(subparsers) -> None:
@@ -99,12 +101,13 @@ def _add_members(parser: argparse.ArgumentParser) -> None:
 def _with_unit(units: Dict[str, int], examples: str) -> Callable[[str], int]:
     """Returns a parser for an option. A bare number is taken as the map file would take it."""
     def parse(text: str) -> int:
-        found = re.fullmatch(f"([0-9]{{1,20}})({'|'.join(units)})?",
-                             "0" if text == "none" else text)
-        if found is None:
+        found = re.fullmatch(rf"([0-9]{{1,20}}(?:\.[0-9]{{1,20}})?) ?({'|'.join(units)})?",
+                             "0" if text == "none" else text.lower())
+        if found is None or "." in found[1] and not found[2]:
             raise argparse.ArgumentTypeError(
-                f"must be none, or a whole number with a unit, such as {examples}")
-        return int(found[1]) * units.get(found[2], 1)
+                f"must be none, or a number with a unit, such as {examples}")
+        # Rounding down could give 0, which means none.
+        return math.ceil(fractions.Fraction(found[1]) * units.get(found[2], 1))
     return parse
 
 

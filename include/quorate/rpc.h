@@ -46,6 +46,9 @@
 /* A proxy adds this bit to the kind of a STORE or ACC that brings no new data, but serves a read, a
  * delete or the settling of a batch. A node whose disk is full still accepts those. */
 #define QUO_KIND_USES_RESERVE 0x40u
+/* This bit in the kind of a SLOT says that the addition `only_replays`. If it is new, the node
+ * answers OUT_OF_BOUNDS; an older release always answers BAD_KIND. */
+#define QUO_KIND_ONLY_REPLAYS 0x20u
 #define QUO_USED_ITEM_SIZE 16u
 
 enum quo_store_flag {

@@ -346,6 +346,8 @@ static enum quo_decision decide(const struct quo_changing *a, struct quo_record 
     const bool sees_decision = !decides(a) || quo_part_sees_decision(a);
     if (!QUO_MUTANT(HIST_IGNORED) && (!sees_earlier_requests(a) || !sees_decision))
         return a->context->sent ? admit_ignorance(a) : give_up(a, QUO_CHANGE_HISTORY_LOST);
+    if (a->change->only_replays)
+        return give_up(a, QUO_CHANGE_IS_NEW);
     const bool holds = quo_changing_is(a, QUO_PART_HOLD);
     const enum quo_decision first = holds ? QUO_DECISION_WRITE : quo_changing_make_room(a);
     if (first != QUO_DECISION_WRITE)

@@ -58,6 +58,8 @@ struct quo_write {
      * nobody can know any more: 1: it took effect, -1: it did not. */
     int64_t by, min, max;
     bool has_min, has_max;
+    /* It gets the answer of an earlier request with its key, and otherwise changes nothing. */
+    bool only_replays;
     /* Of a write of several keys; NULL: this is all of it. */
     const struct quo_part *part;
 };

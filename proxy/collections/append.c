@@ -21,6 +21,7 @@ struct append {
     uint64_t ttl_ms, ends_ms, above, digest;
     bool is_claimed; /* the claim is there already: it only remains to be confirmed */
     bool is_reused;  /* it is that of another request */
+    bool only_replays;
     struct quo_entry_id id, restored;
     uint8_t looked;             /* round trips until it was known that there is no claim */
     struct quo_receipt receipt; /* of the writes so far */
@@ -231,16 +232,16 @@ static enum quo_status store_entry(struct append *a)
     return submit(a, &request, on_entry_stored);
 }
 
-static void decline_reused(struct append *a)
+static void decline_append(struct append *a, enum quo_change_code code)
 {
-    struct quo_response reused = {
+    struct quo_response declined = {
         .verdict = QUO_VERDICT_DECLINED,
         .outcome = QUO_NOT_APPLIED,
         .receipt = a->receipt,
-        .change = {.code = QUO_CHANGE_KEY_REUSED},
+        .change = {.code = code},
     };
 
-    finish(a, &reused, false);
+    finish(a, &declined, false);
 }
 
 /* Whether the entry is written anew if the one that a claim names is gone. */
@@ -251,6 +252,10 @@ static bool is_restore(const struct append *a)
 
 static void store_unclaimed(struct append *a, uint8_t round_trips)
 {
+    if (a->only_replays) {
+        decline_append(a, QUO_CHANGE_IS_NEW);
+        return;
+    }
     a->is_claimed = false;
     a->id.version = QUO_VERSION_NONE;
     a->looked = round_trips;
@@ -275,7 +280,7 @@ static void on_entry_read(void *context, const struct quo_response *response)
         return;
     }
     if (a->is_reused) {
-        decline_reused(a);
+        decline_append(a, QUO_CHANGE_KEY_REUSED);
         return;
     }
     /* A tombstone is an entry, too: one that somebody has deleted since. */
@@ -324,7 +329,7 @@ static void take_claim(struct append *a, const struct quo_response *response)
     else if (is_restore(a) || !(a->is_reused || claim.is_closed || is_weak(a)))
         confirm_entry(a);
     else if (a->is_reused)
-        decline_reused(a);
+        decline_append(a, QUO_CHANGE_KEY_REUSED);
     else
         succeed(a, true);
 }
@@ -339,7 +344,7 @@ static void on_claim_read(void *context, const struct quo_response *response)
     }
     /* A weak write goes on alone if it has to: of two entries the claims leave one. */
     if (response->verdict != QUO_VERDICT_ABSENT && response->verdict != QUO_VERDICT_FOUND &&
-        !is_weak(a)) {
+        (!is_weak(a) || a->only_replays)) {
         fail(a, response, QUO_NOT_APPLIED);
         return;
     }
@@ -382,6 +387,7 @@ enum quo_status quo_service_append(struct quo_service *service,
     a->above = request->above;
     a->id.is_keyed = request->has_opid;
     a->id.opid = request->opid;
+    a->only_replays = request->only_replays;
     a->digest = request->digest;
     a->restored = request->id;
     a->name_len = quo_slice_copy(a->bytes, request->name).len;

@@ -17,6 +17,7 @@ struct quo_append_request {
     uint64_t ttl_ms, ends_ms; /* as of struct quo_write */
     uint64_t above;           /* hlc: as of struct quo_request */
     bool has_opid;            /* an Idempotency-Key was given: tried again, it is the same entry */
+    bool only_replays;        /* as of struct quo_write */
     struct quo_opid opid;
     uint64_t digest; /* with it, of what is appended */
     /* The id of an entry that is restored; its version none: a new one is made.

@@ -26,6 +26,7 @@ enum quo_status quo_addition_make(struct quo_service *service, struct quo_op *op
     memset(out + request->key.len, 0, QUO_SLOT_KEY_SUFFIX);
     change->type = QUO_CHANGE_ADD;
     change->by = request->write.by;
+    change->only_replays = request->write.only_replays;
     change->digest = request->write.digest;
     change->opid = request->write.has_opid ? request->write.opid : (struct quo_opid){{0}};
     op->result = (struct quo_change_result){.code = QUO_CHANGE_DONE};

@@ -143,17 +143,20 @@ static bool send_slot(struct quo_service *service, struct quo_op *op,
     uint16_t peer = plan->peer[effect->member];
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
 
+    const uint8_t mark = op->write.only_replays ? QUO_KIND_ONLY_REPLAYS : 0;
     if (!quo_op_needs_until(op)) {
-        const struct quo_msg_slot slot = {ADDRESS_OF(service, op, plan, peer, entry),
-                                          ADDITION_OF(op, effect)};
+        struct quo_msg_slot slot = {ADDRESS_OF(service, op, plan, peer, entry),
+                                    ADDITION_OF(op, effect)};
+        slot.kind |= mark;
         return quo_send_slot(service->transport, peer, id, &slot) == QUO_OK;
     }
-    const struct quo_msg_slot_until until = {
+    struct quo_msg_slot_until until = {
         ADDRESS_OF(service, op, plan, peer, entry),
         ADDITION_OF(op, effect),
         .not_after_ms = op->want.period.not_after_ms,
         .only_raises = op->raises_slot != 0,
     };
+    until.kind |= mark;
     return quo_service_node_knows(service, peer, QUO_PROTOCOL_PERIODS) &&
            quo_send_slot_until(service->transport, peer, id, &until) == QUO_OK;
 }

@@ -1,9 +1,11 @@
 /* Counts the bytes that each namespace takes on this node, and answers USAGE with them. Proxies add
  * these up to enforce quotas. The counts follow the commits, and are saved under META:
  *
- *   "usage"  ->  for each namespace that has data: be32 id | be64 bytes
+ *   "usage"  ->  u8 2 | be64 passed_ms | for each count: be64 free_ms | be32 id | be64 bytes
  *
- * A store without that entry is counted once, from a snapshot, while writes go on.
+ * Values that expire are counted by their expiry, and such a count is dropped when its time comes.
+ * A store without that entry is counted once, from a snapshot, while writes go on. So is that of an
+ * earlier release, whose entry has an even length.
  */
 #include <stdlib.h>
 
@@ -11,19 +13,31 @@
 #include "storage-node/background/internal.h"
 
 #define KEY "usage"
-#define SAVED_ITEM_SIZE 12u
-/* Saving the counts with every commit would slow small writes, so a crash may lose this much. */
+#define SAVED_FORMAT 2u
+#define SAVED_HEAD_SIZE 9u
+#define SAVED_ITEM_SIZE 20u
+/* Saving the counts with every commit would slow small writes, so a crash may lose this much, or
+ * sixteen times the size of the counts. */
 #define UNSAVED_BYTES_MAX 16384u
+#define UNSAVED_MUCH (UINT64_MAX / 2)
+/* Each ttl in use needs at most 17 counts. Values that find no room are not counted. */
+#define EXPIRING_MAX 4096u
+#define COUNTS_MAX (EXPIRING_MAX + QUO_NAMESPACES_MAX)
+
+struct count {
+    uint64_t free_ms; /* As in struct quo_share. */
+    uint32_t ns;
+    int64_t bytes;
+};
 
 struct quo_usage {
     uint32_t count;
-    struct {
-        uint32_t ns;
-        int64_t bytes;
-    } of[QUO_NAMESPACES_MAX];
-    uint64_t unsaved;  /* The bytes that have come or gone since the counts were saved. */
-    uint64_t sequence; /* The last group whose records are in the counts. */
-    bool is_known;     /* If false, the counts cover only the changes since the snapshot. */
+    struct count of[COUNTS_MAX]; /* Sorted by free_ms, and then by namespace. */
+    uint8_t saved[SAVED_HEAD_SIZE + COUNTS_MAX * SAVED_ITEM_SIZE];
+    uint64_t passed_ms; /* Counts up to this time have been dropped. */
+    uint64_t unsaved;   /* The bytes that have come or gone since the counts were saved. */
+    uint64_t sequence;  /* The last group whose records are in the counts. */
+    bool is_known;      /* If false, the counts cover only the changes since the snapshot. */
 
     struct quo_store_snapshot *snapshot; /* It is being counted; or NULL. */
     struct quo_range range;
@@ -33,37 +47,70 @@ struct quo_usage {
     uint8_t lo[QUO_STORAGE_KEY_MAX + 1];
 };
 
-/* Notes do not count, because clients cannot delete them. */
-static void add_bytes(struct quo_usage *usage, uint32_t id, int64_t bytes)
+static uint32_t find_count(const struct quo_usage *usage, uint32_t ns, uint64_t free_ms)
 {
-    const uint32_t ns = quo_collection_base(id);
-    uint32_t at = 0;
+    uint32_t low = 0, high = usage->count;
 
-    while (at < usage->count && usage->of[at].ns != ns)
-        at++;
-    if (at == QUO_NAMESPACES_MAX || quo_collection_of(id) == QUO_COLLECTION_NOTES)
-        return;
-    if (at == usage->count) {
-        usage->of[usage->count].ns = ns;
-        usage->of[usage->count++].bytes = 0;
+    while (low < high) {
+        const uint32_t middle = (low + high) / 2;
+        const struct count *one = &usage->of[middle];
+        if (one->free_ms != free_ms ? one->free_ms < free_ms : one->ns < ns)
+            low = middle + 1;
+        else
+            high = middle;
     }
-    usage->of[at].bytes += bytes;
+    return low;
+}
+
+/* Notes do not count, because clients cannot delete them. */
+static void add_bytes(struct quo_usage *usage, uint32_t id, uint64_t free_ms, int64_t bytes)
+{
+    const uint32_t ns = quo_collection_base(id), at = find_count(usage, ns, free_ms);
+    struct count *one = &usage->of[at];
+
+    if (bytes == 0 || free_ms <= usage->passed_ms || quo_collection_of(id) == QUO_COLLECTION_NOTES)
+        return;
+    if (at == usage->count || one->free_ms != free_ms || one->ns != ns) {
+        if (usage->count >= (free_ms == UINT64_MAX ? COUNTS_MAX : EXPIRING_MAX))
+            return;
+        memmove(one + 1, one, (usage->count++ - at) * sizeof *one);
+        *one = (struct count){.free_ms = free_ms, .ns = ns};
+    }
+    one->bytes += bytes;
     usage->unsaved += (uint64_t)(bytes < 0 ? -bytes : bytes);
+}
+
+static void drop_expired(struct quo_usage *usage, uint64_t now_ms)
+{
+    usage->passed_ms = QUO_MAX(usage->passed_ms, now_ms);
+    const uint32_t gone = find_count(usage, 0, usage->passed_ms + 1);
+    usage->count -= gone;
+    memmove(usage->of, usage->of + gone, usage->count * sizeof *usage->of);
 }
 
 void quo_usage_add(struct quo_server *server, const struct quo_range_entry *entry, int64_t sign)
 {
-    if (server->background->usage != NULL && entry->key.len >= QUO_STORAGE_KEY_PREFIX &&
-        quo_share_of(entry->key, entry->value).bytes > 0)
-        add_bytes(server->background->usage, quo_get_u32(entry->key.data + 2),
+    if (server->background->usage == NULL || entry->key.len < QUO_STORAGE_KEY_PREFIX)
+        return;
+    const struct quo_share share = quo_share_of(entry->key, entry->value);
+    if (share.bytes > 0)
+        add_bytes(server->background->usage, quo_get_u32(entry->key.data + 2), share.free_ms,
                   sign * (int64_t)(entry->key.len + entry->value_len));
 }
 
 static void add_group(const struct quo_group *group, int64_t sign)
 {
-    for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
-        add_bytes(group->server->background->usage, quo_get_u32(at->entry.key.data + 2),
-                  sign * ((int64_t)at->after.bytes - at->before.bytes));
+    struct quo_usage *usage = group->server->background->usage;
+
+    for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
+        const uint32_t id = quo_get_u32(at->entry.key.data + 2);
+        int64_t gained = at->after.bytes;
+        if (at->before.free_ms == at->after.free_ms)
+            gained -= at->before.bytes;
+        else
+            add_bytes(usage, id, at->before.free_ms, -sign * at->before.bytes);
+        add_bytes(usage, id, at->after.free_ms, sign * gained);
+    }
 }
 
 /* Saving */
@@ -71,17 +118,21 @@ static void add_group(const struct quo_group *group, int64_t sign)
 static void save_counts(struct quo_group *group)
 {
     struct quo_usage *usage = group->server->background->usage;
-    uint8_t value[QUO_NAMESPACES_MAX * SAVED_ITEM_SIZE];
-    size_t len = 0;
+    uint8_t *out = usage->saved + SAVED_HEAD_SIZE;
 
-    for (uint32_t i = 0; i < usage->count; i++) {
-        if (usage->of[i].bytes <= 0)
+    drop_expired(usage, quo_wall_ms(group->server->env));
+    usage->saved[0] = SAVED_FORMAT;
+    quo_put_u64(usage->saved + 1, usage->passed_ms);
+    for (const struct count *one = usage->of; one < usage->of + usage->count; one++) {
+        if (one->bytes <= 0)
             continue;
-        quo_put_u32(value + len, usage->of[i].ns);
-        quo_put_u64(value + len + 4, (uint64_t)usage->of[i].bytes);
-        len += SAVED_ITEM_SIZE;
+        quo_put_u64(out, one->free_ms);
+        quo_put_u32(out + 8, one->ns);
+        quo_put_u64(out + 12, (uint64_t)one->bytes);
+        out += SAVED_ITEM_SIZE;
     }
-    quo_group_put(group, QUO_FAMILY_META, quo_slice_of(KEY), quo_slice(value, len));
+    quo_group_put(group, QUO_FAMILY_META, quo_slice_of(KEY),
+                  quo_slice(usage->saved, (size_t)(out - usage->saved)));
     usage->unsaved = 0;
 }
 
@@ -93,7 +144,8 @@ static void commit_group(struct quo_group *group)
         return;
     add_group(group, 1);
     usage->sequence = group->sequence;
-    if (usage->is_known && usage->unsaved >= (group->server->draining ? 1 : UNSAVED_BYTES_MAX))
+    const uint64_t due = QUO_MAX(UNSAVED_BYTES_MAX, 16 * SAVED_ITEM_SIZE * usage->count);
+    if (usage->is_known && usage->unsaved >= (group->server->draining ? 1 : due))
         save_counts(group);
 }
 
@@ -111,7 +163,7 @@ static void lose_group(struct quo_group *group)
     if (usage == NULL || usage->sequence != group->sequence)
         return;
     add_group(group, -1);
-    usage->unsaved = UNSAVED_BYTES_MAX;
+    usage->unsaved = UNSAVED_MUCH;
     usage->is_known &= !is_emptying(group->server);
 }
 
@@ -120,8 +172,12 @@ static bool load_counts(void *context, struct quo_slice key, struct quo_slice va
     struct quo_usage *usage = context;
 
     (void)key;
-    for (size_t at = 0; at + SAVED_ITEM_SIZE <= value.len; at += SAVED_ITEM_SIZE)
-        add_bytes(usage, quo_get_u32(value.data + at), (int64_t)quo_get_u64(value.data + at + 4));
+    if (value.len % SAVED_ITEM_SIZE != SAVED_HEAD_SIZE || value.data[0] != SAVED_FORMAT)
+        return false;
+    usage->passed_ms = quo_get_u64(value.data + 1);
+    for (const uint8_t *at = value.data + SAVED_HEAD_SIZE; at < value.data + value.len;
+         at += SAVED_ITEM_SIZE)
+        add_bytes(usage, quo_get_u32(at + 8), quo_get_u64(at), (int64_t)quo_get_u64(at + 12));
     usage->is_known = true;
     usage->unsaved = 0;
     return false;
@@ -144,7 +200,7 @@ static void take_page(struct quo_load *load)
     }
     usage->is_reading = false;
     usage->is_known = is_read && !usage->range.more;
-    usage->unsaved = UNSAVED_BYTES_MAX;
+    usage->unsaved = UNSAVED_MUCH;
     usage->wake_us =
         quo_mono_us(server->env) + (is_read ? QUO_REBUILD_PAUSE_US : QUO_REBUILD_RETRY_US);
     server->store->ops->range_release(server->store, &usage->range);
@@ -161,6 +217,7 @@ static void read_page(struct quo_server *server, struct quo_usage *usage)
     if (usage->snapshot == NULL) {
         usage->snapshot = server->store->ops->snapshot_new(server->store);
         usage->count = 0;
+        drop_expired(usage, quo_wall_ms(server->env));
         usage->lo_len = 0;
     }
     usage->wake_us = quo_mono_us(server->env) + QUO_REBUILD_RETRY_US;
@@ -222,7 +279,7 @@ static enum quo_status open_usage(struct quo_server *server,
     if (usage == NULL)
         return QUO_NO_MEMORY;
     usage->is_known = server->fresh;
-    usage->unsaved = UNSAVED_BYTES_MAX;
+    usage->unsaved = UNSAVED_MUCH;
     return quo_tasks_read(server, KEY, load_counts, usage);
 }
 
@@ -257,14 +314,16 @@ static void count_partitions(const struct quo_server *server, uint32_t held[QUO_
 static void handle_usage(struct quo_server *server, uint64_t peer, uint64_t id,
                          struct quo_slice body)
 {
-    const struct quo_usage *usage = server->background->usage;
+    struct quo_usage *usage = server->background->usage;
     uint32_t held[QUO_REPLICAS_MAX + 1] = {0}; /* By a namespace's number of replicas. */
     uint8_t items[QUO_NAMESPACES_MAX * QUO_USED_ITEM_SIZE];
     struct quo_msg_usage asked = {.count_max = 0};
     size_t len = 0;
 
-    if (usage != NULL && usage->is_known)
+    if (usage != NULL && usage->is_known) {
         (void)quo_msg_usage_decode(body, &asked);
+        drop_expired(usage, quo_wall_ms(server->env));
+    }
     if (asked.count_max > 0)
         count_partitions(server, held);
     for (uint32_t i = 0; usage != NULL && i < QUO_MIN(asked.count_max, server->namespace_count);

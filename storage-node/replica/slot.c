@@ -68,6 +68,8 @@ static enum quo_status name(const struct quo_replica_addition *addition, uint64_
         return QUO_SKEW;
     if (!quo_ring_complete_keyed(forgotten, quo_version_ms(at), addition->retention_s))
         return QUO_HISTORY_LOST;
+    if (addition->only_replays)
+        return QUO_OUT_OF_BOUNDS;
     if (quo_ring_append(&past, &entry, addition->retention_s, ring, &past) != QUO_OK)
         return QUO_RING_FULL;
     slot->ring = past.ring;

@@ -19,7 +19,8 @@ struct quo_replica_addition {
     uint64_t since;  /* hlc of the submission: the record's version is at or above it */
     uint64_t now_ms; /* our wall clock, by which operations grow old */
     uint32_t retention_s;
-    bool has_moved; /* another slot may have noted the key */
+    bool only_replays; /* It is refused as out of bounds unless its key is found. */
+    bool has_moved;    /* another slot may have noted the key */
     /* What was looked up in the notes, while the slot's went up to `noted`. */
     enum { QUO_NOTE_UNSOUGHT, QUO_NOTE_ABSENT, QUO_NOTE_SAME, QUO_NOTE_OTHER } note;
     struct quo_version noted;

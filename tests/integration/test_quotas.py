@@ -19,7 +19,10 @@ class Quotas(ClusterTest):
         {"id": 2, "name": "shop", "kind": "cas", "timeout_ms": 10000, "bytes_max": 100000},
         {"id": 3, "name": "feed", "kind": "crdt", "timeout_ms": 10000, "bytes_max": 50000, "n": 2},
         {"id": 4, "name": "cache", "kind": "mixed", "timeout_ms": 10000, "ttl": 3600},
-        {"id": 5, "name": "news", "kind": "crdt", "timeout_ms": 10000, "ttl": 3600}]}
+        {"id": 5, "name": "news", "kind": "crdt", "timeout_ms": 10000, "ttl": 3600},
+        {"id": 6, "name": "till", "kind": "cas", "timeout_ms": 10000, "bytes_max": 10000},
+        {"id": 7, "name": "wall", "kind": "crdt", "timeout_ms": 10000, "bytes_max": 10000},
+        {"id": 8, "name": "pages", "kind": "lww", "timeout_ms": 10000, "bytes_max": 10000}]}
 
     def quorate(self, *words):
         url = f"http://127.0.0.1:{self.cluster.proxies[0].http_port}"
@@ -74,6 +77,69 @@ class Quotas(ClusterTest):
                         300)
         self.quorate("namespace", "set", "feed", "--bytes-max", "1MiB")
         self.assertLess(client.request("POST", "/v1/timelines/feed/t", b"1").status, 300)
+
+    def test_a_repeated_write_gets_its_first_answer_at_the_quota(self):
+        lines = "\n".join(json.dumps({"op": "add", "ns": "till", "key": key, "by": 1})
+                          for key in "ab")
+        writes = [("POST", "/v1/batch?atomic=1", lines, NDJSON),
+                  ("PUT", "/v1/kv/till/c?level=all", "1", {}),
+                  ("POST", "/v1/counters/till/d:add?level=all", '{"by":1}', JSON),
+                  ("POST", "/v1/counters/wall/e:add?level=all", '{"by":1}', JSON),
+                  ("POST", "/v1/timelines/wall/f?level=all", "1", {})]
+
+        def send_all(key):
+            return [self.client.request(*request, {**headers, "Idempotency-Key": key})
+                    for *request, headers in writes]
+
+        def counts():
+            return [self.client.request("GET", f"/v1/counters/{name}?level=all").json["value"]
+                    for name in ("till/a", "till/b", "till/d", "wall/e")] + [
+                len(self.client.request("GET", "/v1/timelines/wall/f?level=all").json["entries"])]
+
+        first = send_all("early")
+        for name in ("till", "wall"):
+            self.client.put("filler", bytes(20000), "level=all", name)
+            self.await_space(name, 20000, 22000)
+        for before, again in zip(first, send_all("early")):
+            self.assertLess(again.status, 300, again)
+            self.assertIn("idempotent-replayed", f"{again.headers}{again.body}".lower(), again)
+            if "level=all" in before.headers.get("Consistency-Receipt", "") and before.status > 200:
+                self.assertEqual(again.headers["ETag"], before.headers["ETag"])
+        for answer in send_all("late"):
+            self.assert_refused(answer)
+            self.assertEqual(answer.problem["limit"], 10000)
+        self.assertEqual(counts(), [1] * 5)
+
+        # A refusal at the quota decides nothing.
+        for name in ("till", "wall"):
+            self.client.delete("filler", "level=all", name)
+            self.await_space(name, 0, 9000)
+        self.assertLess(max(answer.status for answer in send_all("late")), 300)
+        self.assertEqual(counts(), [2] * 5)
+
+    def test_expired_values_stop_counting(self):
+        client = self.cluster.client(namespace="pages")
+        client.put("stays", bytes(5000), "level=all")
+        client.put("changed", bytes(1000), "level=all&ttl=1h")
+        client.put("changed", bytes(1000), "level=all")
+        client.put("goes", bytes(20000), "level=all&ttl=3s")
+        self.await_space("pages", 26000, 27000)
+        self.await_space("pages", 6000, 7000)
+        for node in self.cluster.nodes:
+            node.terminate()
+            node.start()
+        self.cluster.wait_for_links()
+        self.assertEqual(client.put("goes", bytes(2000), "level=all").status, 204)
+        self.await_space("pages", 8000, 9000)
+
+    def test_sizes_and_times_are_taken_as_people_write_them(self):
+        self.quorate("namespace", "add", "sized", "--kind", "lww")
+        for size, ttl, wanted in (("10 GB", "2 hours", (10 ** 10, 7200)),
+                                  ("1.5gib", "0.5m", (3 << 29, 30))):
+            self.quorate("namespace", "set", "sized", "--bytes-max", size, "--ttl", ttl)
+            found = json.loads(self.cluster.proxies[0].get("/v1/cluster/map")[2])["namespaces"]
+            self.assertEqual([(one["bytes_max"], one["ttl"]) for one in found
+                              if one["name"] == "sized"], [wanted])
 
     def test_the_default_ttl_is_for_values_that_name_none(self):
         client = self.cluster.client(namespace="cache")

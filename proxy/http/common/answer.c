@@ -305,6 +305,7 @@ struct quo_operation quo_operation_of(const struct quo_parsed *parsed)
         .consistency = parsed->consistency,
         .ns = parsed->ns,
         .condition = parsed->write.condition,
+        .bytes_held = parsed->bytes_held,
         .has_weak_tag = parsed->has_weak_tag,
         .prefers_representation = parsed->prefers_representation,
         .numbers_are_text = parsed->numbers_are_text,

@@ -52,7 +52,8 @@ struct quo_operation {
     bool is_restore;                   /* The request is an append with an id. */
     struct quo_slice element;          /* Only for the route ELEMENT. */
     enum quo_condition_type condition; /* Only for writes. */
-    bool has_weak_tag;                 /* If-Match lists a weak tag. */
+    uint64_t bytes_held; /* The namespace's space if the write only replays; else 0. */
+    bool has_weak_tag;   /* If-Match lists a weak tag. */
     bool prefers_representation;
     bool numbers_are_text;                 /* A counter's numbers are shown as strings. */
     struct quo_operation_id id;            /* Only for OPERATION and RESOLVE. */

@@ -281,6 +281,11 @@ void quo_failure_problem(const struct quo_answer_case *of, struct quo_problem *p
         problem->outcome = QUO_UNKNOWN;
         return;
     }
+    if (of->operation->bytes_held != 0 && is_slots(of->operation) &&
+        (response->refusal == QUO_OUT_OF_BOUNDS || response->refusal == QUO_BAD_KIND)) {
+        quo_problem_quota(problem, of->operation->ns, of->operation->bytes_held);
+        return;
+    }
     if (response->verdict == QUO_VERDICT_REFUSED && is_slots_own(response->refusal)) {
         set_declined(problem, of);
         return;

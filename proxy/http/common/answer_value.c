@@ -116,6 +116,8 @@ enum quo_problem_type quo_declined_problem(enum quo_change_code code)
         return QUO_PROBLEM_TOO_MANY_KEYS;
     case QUO_CHANGE_HISTORY_LOST:
         return QUO_PROBLEM_HISTORY_LOST;
+    case QUO_CHANGE_IS_NEW:
+        return QUO_PROBLEM_QUOTA_EXCEEDED;
     case QUO_CHANGE_NO_MEMORY:
     case QUO_CHANGE_CUT_OFF:
     case QUO_CHANGE_HELD:
@@ -233,6 +235,9 @@ static void describe(const struct quo_answer_case *of, struct quo_problem *ret)
                         QUO_RING_KEYED_MAX, of->operation->ns->retention_s,
                         of->operation->ns->name);
         ret->retry_after_s = quo_answer_room_s(of);
+        break;
+    case QUO_CHANGE_IS_NEW:
+        quo_problem_quota(ret, of->operation->ns, of->operation->bytes_held);
         break;
     default:
         quo_problem_set(ret, type, "%s.", quo_problem_info(type)->title);

@@ -195,17 +195,17 @@ bool quo_request_date(struct quo_parsed *parsed, uint64_t now_ms, struct quo_pro
     return true;
 }
 
-bool quo_request_check_quota(const struct quo_parsed *parsed, uint64_t bytes,
-                             struct quo_problem *problem)
+bool quo_request_check_quota(struct quo_parsed *parsed, uint64_t bytes, struct quo_problem *problem)
 {
     const bool adds_data = is_whole_value(parsed) || parsed->method == QUO_METHOD_PATCH ||
                            parsed->route == QUO_ROUTE_ADD || parsed->route == QUO_ROUTE_SET_ADD;
 
-    return !adds_data || bytes < parsed->ns->bytes_max ||
-           QUO_FAIL_FOR_SIZE(problem, bytes, parsed->ns->bytes_max, QUO_PROBLEM_QUOTA_EXCEEDED,
-                             "Namespace %s holds %" PRIu64 " bytes, and its bytes_max is %" PRIu64
-                             ".",
-                             parsed->ns->name, bytes, parsed->ns->bytes_max);
+    if (!adds_data || bytes < parsed->ns->bytes_max)
+        return true;
+    parsed->write.only_replays = parsed->write.has_opid;
+    parsed->bytes_held = bytes;
+    quo_problem_quota(problem, parsed->ns, bytes);
+    return parsed->write.only_replays;
 }
 
 static enum quo_request_type submission_type(const struct quo_parsed *parsed)

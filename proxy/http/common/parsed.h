@@ -39,6 +39,7 @@ struct quo_parsed {
     struct quo_consistency consistency;
 
     struct quo_write write; /* As in struct quo_request, but without `value`. */
+    uint64_t bytes_held;    /* The namespace's space, if the write only replays. */
     bool has_weak_tag;      /* If-Match lists a weak tag. */
     bool prefers_representation;
 
@@ -84,8 +85,9 @@ struct quo_parsed {
 bool quo_request_date(struct quo_parsed *parsed, uint64_t now_ms, struct quo_problem *problem);
 
 /* Returns false with QUOTA_EXCEEDED if the request would add data to its namespace, which has a
- * quota and has used it up with these `bytes`. */
-bool quo_request_check_quota(const struct quo_parsed *parsed, uint64_t bytes,
+ * quota and has used it up with these `bytes`. A write with an Idempotency-Key may have taken
+ * effect before, so it goes on as one that `only_replays`. */
+bool quo_request_check_quota(struct quo_parsed *parsed, uint64_t bytes,
                              struct quo_problem *problem);
 
 /* Returns the service request for a parsed data request. It borrows from `parsed` and `body`. */

@@ -47,6 +47,14 @@ void quo_problem_set(struct quo_problem *problem, enum quo_problem_type type, co
     va_end(args);
 }
 
+void quo_problem_quota(struct quo_problem *problem, const struct quo_namespace *ns, uint64_t bytes)
+{
+    (void)QUO_FAIL_FOR_SIZE(problem, bytes, ns->bytes_max, QUO_PROBLEM_QUOTA_EXCEEDED,
+                            "Namespace %s holds %" PRIu64 " bytes, and its bytes_max is %" PRIu64
+                            ".",
+                            ns->name, bytes, ns->bytes_max);
+}
+
 const char *quo_problem_quote(struct quo_slice bytes, char out[QUO_PROBLEM_QUOTE_MAX])
 {
     static const char hex[] = "0123456789abcdef";

@@ -68,6 +68,9 @@ void quo_problem_set(struct quo_problem *problem, enum quo_problem_type type, co
     (quo_problem_set(problem, __VA_ARGS__), (problem)->actual = (int64_t)(size),                   \
      (problem)->limit = (int64_t)(max), false)
 
+/* Sets QUOTA_EXCEEDED for a namespace that holds so many bytes. */
+void quo_problem_quota(struct quo_problem *problem, const struct quo_namespace *ns, uint64_t bytes);
+
 /* Makes any bytes readable in a detail: quotes round them, \xHH for what is not printable ASCII,
  * "..." after 64 bytes of output. Returns `out`. */
 #define QUO_PROBLEM_QUOTE_MAX 80u

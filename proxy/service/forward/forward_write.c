@@ -45,7 +45,8 @@ struct quo_write quo_forward_read_write(const struct quo_msg_forward *message)
         (int64_t)message->max,
         (message->flags & QUO_FORWARD_HAS_MIN) != 0,
         (message->flags & QUO_FORWARD_HAS_MAX) != 0,
-        NULL, /* the part comes with FORWARD_PART */
+        false, /* a write that only replays is not forwarded */
+        NULL,  /* the part comes with FORWARD_PART */
     };
 
     for (uint8_t i = 0; i < ret.tag_count; i++)

@@ -30,11 +30,12 @@ static bool has_owner(const struct quo_service *service, const struct quo_op *op
 }
 
 /* With a fallback: another proxy may send an accept, and there would be no way back from that. And
- * no message says that a write was part of a bundle, or that it settles a removed namespace. */
+ * no message says that a write was part of a bundle, settles a removed namespace or only replays.
+ */
 static bool must_stay(const struct quo_op *op)
 {
     return op->want.fallback != 0 || op->bundled.sent || op->settles_removed ||
-           quo_op_has_period(op);
+           op->write.only_replays || quo_op_has_period(op);
 }
 
 bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op)
