@@ -223,6 +223,16 @@ class Ledger:
                     position=state.position if "changes" in entry else None)
         return state.size + int(growth) if puts else None
 
+    def recount(self, name: str, now: str) -> int:
+        """Returns what stage() did, without the values that have expired. The first cluster reports
+        those as deleted only a day later, but they stop counting against a quota long before."""
+        self._run("DELETE FROM kept WHERE ns = :ns AND expires <= :now", name, now=now)
+        due, = self._run("SELECT total(size) FROM due WHERE ns = :ns", name).fetchone()
+        kept, = self._run(f"""SELECT total(size) FROM kept WHERE ns = :ns AND NOT EXISTS
+            (SELECT 1 FROM due WHERE {same('due', 'kept')})""", name).fetchone()
+        self.update(name, size=int(due + kept))
+        return int(due + kept)
+
     def differences(self, name: str, now: str) -> Iterator[Tuple[Subject, bool]]:
         """Yields what the pending round has yet to change, and whether the second cluster has
         it now."""

@@ -142,9 +142,9 @@ class Rounds:
 
     def fetch(self, source: Connections) -> None:
         """Saves a round of all namespaces that are not in trouble, and stages it in the ledger."""
-        if not self.has_copied():
-            if not self.args.namespace:
-                check_rights(source)
+        if not self.args.namespace:
+            check_rights(source)
+        if not self._staged:
             warn_of_clocks(source)
         troubles = dict(self.troubles)
 
@@ -287,7 +287,9 @@ class Rounds:
         if not before.is_known or name in self._replaced:
             self.ledger.adopt_found(name)
         size = self.ledger.stage(copy, describe_round(archive, entry), archive.lines(entry))
-        check_quota(self.second.client, copy, size or 0)
+        if size and size > (copy.get("bytes_max") or size):
+            check_quota(self.second.client, copy,
+                        self.ledger.recount(name, find_expiry_limit(self.second.connections)))
         if before.is_known and not self._repairs(name):
             return
         # The ledger cannot vouch for the copy, so only the first cluster's changes may explain

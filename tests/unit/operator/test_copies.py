@@ -214,6 +214,13 @@ class Ledgers(FolderTest):
         self.assertEqual(self.find(put("x", expires=NOW)), 0)
         self.assertEqual(list(self.ledger.differences("n", NOW)), [])
 
+    def test_expired_values_stop_counting_against_a_quota(self):
+        self.stage(put("a", expires=NOW), changes=1)
+        self.ledger.complete("n", [], True)
+        self.assertEqual(self.stage(put("b", "ww"), put("d"), changes=2), 4 * 52 + 1)
+        self.assertEqual(self.ledger.recount("n", NOW), 3 * 52 + 1)
+        self.assertEqual(self.ledger.state("n").size, 3 * 52 + 1)
+
     def test_a_failed_transaction_leaves_nothing(self):
         with self.ledger.transaction():
             self.stage(put("a", "w"), changes=1)
