@@ -135,3 +135,14 @@ enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct q
     }
     return fault;
 }
+
+bool quo_releases_find_too_old(const struct quo_map *map, const uint64_t *known, char *why,
+                               size_t why_size)
+{
+    for (size_t i = 0; i < QUO_COUNT(news); i++) {
+        if (news[i].is_in(map) &&
+            check_news(&news[i], map, map, known, why, why_size) == QUO_PLAN_OLD_RELEASE)
+            return true;
+    }
+    return false;
+}

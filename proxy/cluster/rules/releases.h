@@ -18,4 +18,8 @@ uint64_t quo_release_known(uint64_t oldest_peer, uint64_t takes_writes);
 enum quo_plan_fault quo_releases_check(const struct quo_map *map, const struct quo_map *next,
                                        const uint64_t *known, char *why, size_t why_size);
 
+/* Returns whether some process is too old for the map that is in force, with such a message. */
+bool quo_releases_find_too_old(const struct quo_map *map, const uint64_t *known, char *why,
+                               size_t why_size);
+
 #endif

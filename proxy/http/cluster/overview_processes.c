@@ -172,7 +172,7 @@ static void add_old_release(struct quo_troubles *troubles, const struct quo_over
                               overview->nodes[i].state != QUO_NODE_SILENT;
         known[i] = has_said ? oldest : QUO_PROTOCOL_NEWEST;
     }
-    if (quo_releases_check(map, map, known, why, sizeof why) == QUO_PLAN_OLD_RELEASE)
+    if (quo_releases_find_too_old(map, known, why, sizeof why))
         QUO_TROUBLE_FAILS(troubles, "A process is too old for map %u, and must be upgraded. %s",
                           map->epoch, why);
 }
