@@ -2,6 +2,7 @@
 
 #include <stdlib.h>
 
+#include "api/list.h"
 #include "proxy/cluster/rules/plan.h"
 #include "proxy/service/nodes/survey.h"
 #include "quorate/collection.h"
@@ -19,7 +20,7 @@
 #define EPOCH_GAP 10000u
 
 struct quo_update {
-    struct quo_update *next;
+    struct quo_update *next, *next_waiting;
     struct quo_updates *updates;
     struct quo_cluster_state *state; /* The authoritative store for this update. */
     bool is_alone;
@@ -39,12 +40,25 @@ struct quo_update {
 
 static void read_state(struct quo_update *update);
 
+static void free_update(struct quo_updates *updates, struct quo_update *update)
+{
+    QUO_CHAIN_REMOVE(updates->running, update);
+    quo_text_free(&update->text);
+    free(update);
+}
+
+void quo_updates_free(struct quo_updates *updates)
+{
+    while (updates->running != NULL)
+        free_update(updates, updates->running);
+    updates->waiting = NULL;
+}
+
 static void end(struct quo_update *update, enum quo_update_result result)
 {
     const struct quo_update last = *update;
 
-    quo_text_free(&update->text);
-    free(update);
+    free_update(update->updates, update);
     last.done(last.context, result, last.epoch);
 }
 
@@ -117,7 +131,7 @@ static void look_again(struct quo_update *update, uint64_t mono_us)
     struct quo_updates *updates = update->updates;
 
     update->look_us = mono_us + LOOK_US;
-    update->next = updates->waiting;
+    update->next_waiting = updates->waiting;
     updates->waiting = update;
 }
 
@@ -154,7 +168,8 @@ uint64_t quo_updates_deadline(const struct quo_updates *updates)
 {
     uint64_t deadline = UINT64_MAX;
 
-    for (const struct quo_update *update = updates->waiting; update != NULL; update = update->next)
+    for (const struct quo_update *update = updates->waiting; update != NULL;
+         update = update->next_waiting)
         deadline = QUO_MIN(deadline, update->look_us);
     return deadline;
 }
@@ -165,7 +180,7 @@ void quo_updates_expire(struct quo_updates *updates, uint64_t mono_us)
 
     updates->waiting = NULL;
     while (update != NULL) {
-        struct quo_update *next = update->next;
+        struct quo_update *next = update->next_waiting;
         if (quo_updates_keep_map(updates))
             read_state(update);
         else if (++update->looks == LOOK_MAX)
@@ -333,6 +348,7 @@ static void begin(struct quo_updates *updates, bool is_alone, quo_update_decide_
         return;
     }
     *update = (struct quo_update){
+        .next = updates->running,
         .updates = updates,
         .state = choose_state(updates, is_alone || accepts_loss),
         .is_alone = is_alone,
@@ -340,6 +356,7 @@ static void begin(struct quo_updates *updates, bool is_alone, quo_update_decide_
         .done = done,
         .context = context,
     };
+    updates->running = update;
     if (is_alone || quo_updates_keep_map(updates))
         read_state(update);
     else

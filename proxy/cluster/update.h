@@ -24,6 +24,7 @@ struct quo_updates {
     const struct quo_map *map;              /* the loop's own */
     struct quo_map_snapshot *const *newest; /* The newest map that it has adopted. */
     struct quo_update *waiting;             /* Updates that wait for the loop to adopt a map. */
+    struct quo_update *running;             /* All updates that have not ended. */
     /* By index in `map`: the newest epoch that the node has confirmed when it was sent a map. */
     uint32_t node_epochs[QUO_NODES_MAX];
 };
@@ -59,6 +60,10 @@ bool quo_updates_keep_map(const struct quo_updates *updates);
  * accept_loss. Requires `survivors`. */
 void quo_update_begin_alone(struct quo_updates *updates, quo_update_decide_fn *decide,
                             quo_updated_fn *done, void *context);
+
+/* Drops all updates without calling back. Neither the state nor the service may answer afterwards.
+ */
+void quo_updates_free(struct quo_updates *updates);
 
 /* Returns when quo_updates_expire must next be called (monotonic us), or UINT64_MAX for never. */
 uint64_t quo_updates_deadline(const struct quo_updates *updates);

@@ -84,6 +84,7 @@ void sim_nemesis_heal_all(struct sim *sim)
     struct sim_swarm *s = &sim->swarm;
     sim->healing = true;
     sim->doomed = 0;
+    sim_slow_movers(sim, 10);
     sim_note(sim, "everything heals");
     s->loss_permille = s->double_permille = s->cut_permille = s->busy_permille = 0;
     s->tail_permille = 0;

@@ -1,12 +1,16 @@
 /* In one seed out of six, proxies list keys while clients write them, so that nodes build and use
  * their live index under all faults. Nobody looks at the answers: each read of a disk is checked
- * instead, because a quorum would hide most mistakes of a single node. */
+ * instead, because a quorum would hide most mistakes of a single node. After repair, listings and
+ * pages of changes must succeed in every seed. */
+#include "proxy/changes/changes.h"
 #include "proxy/listing/list.h"
 #include "quorate/scan.h"
 #include "sim.h"
 #include "storage-node/server/passing.h"
 
 #define NAMESPACE 1u
+#define DEMAND_TIMEOUT_MS 1000u
+#define DEMAND_TRIES 5u
 
 static void ignore_answer(void *context, const struct quo_list_answer *answer)
 {
@@ -36,6 +40,71 @@ void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op)
     else if (sim_chance(&rng, 300))
         request.prefix = quo_slice(sim_key((uint32_t)sim_below(&rng, SIM_KEYS_USER)).data, 1);
     (void)quo_service_list_sorted(proxy->service, &request, 0, ignore_answer, NULL, &job);
+}
+
+static struct {
+    bool is_answered, is_done;
+} demanded;
+
+static void on_listed(void *context, const struct quo_list_answer *answer)
+{
+    (void)context;
+    demanded.is_answered = true;
+    demanded.is_done = answer->verdict == QUO_VERDICT_FOUND;
+}
+
+static void on_changes(void *context, const struct quo_changes_answer *answer)
+{
+    (void)context;
+    demanded.is_answered = true;
+    demanded.is_done = answer->verdict == QUO_VERDICT_FOUND && answer->is_complete;
+}
+
+static enum quo_status submit_demand(struct sim_process *proxy, const char *name,
+                                     bool is_of_changes)
+{
+    const struct quo_namespace *ns = quo_map_namespace(proxy->map, quo_slice_of(name));
+    const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_QUORUM, DEMAND_TIMEOUT_MS);
+    const struct quo_changes_request changes = {
+        .ns = ns, .mode = QUO_CHANGES_NOW, .limit = 1, .timeout_ms = DEMAND_TIMEOUT_MS};
+    /* Nothing is found, so that no key is read whose history is judged. */
+    struct quo_list_request list = {.ns = ns, .prefix = quo_slice_of("none"), .limit = 1};
+    struct quo_job *job;
+
+    if (!proxy->alive || ns == NULL)
+        return QUO_UNAVAILABLE;
+    if (is_of_changes)
+        return quo_service_changes(proxy->service, &changes, on_changes, NULL, &job);
+    const enum quo_status status = quo_scan_resolve(ns, &ask, &list.consistency, NULL, 0);
+    QUO_REQUIRE(status == QUO_OK);
+    return quo_service_list_sorted(proxy->service, &list, 0, on_listed, NULL, &job);
+}
+
+static void demand_answer(struct sim *sim, struct sim_process *proxy, const char *name,
+                          bool is_of_changes)
+{
+    for (uint32_t try = 0; try < DEMAND_TRIES && !sim_failed(sim); try++) {
+        demanded.is_answered = demanded.is_done = false;
+        if (submit_demand(proxy, name, is_of_changes) == QUO_OK) {
+            sim_process_end_turn(proxy);
+            (void)sim_await(sim, &demanded.is_answered, 2 * DEMAND_TIMEOUT_MS * SIM_MS);
+        }
+        if (demanded.is_done)
+            return;
+        sim_advance(sim, sim->now + 500 * SIM_MS);
+    }
+    sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "%s: %s of %s fails though all is healed",
+                sim_process_name(proxy), is_of_changes ? "a page of changes" : "a sorted listing",
+                name);
+}
+
+void sim_listing_demand(struct sim *sim, const char *name)
+{
+    for (uint32_t p = 0; p < sim->swarm.proxies && !sim_has_lost_disk(sim); p++) {
+        demand_answer(sim, sim_proxy(sim, p), name, false);
+        if (sim->swarm.changes_max > 0)
+            demand_answer(sim, sim_proxy(sim, p), name, true);
+    }
 }
 
 static bool is_between(struct quo_slice name, struct quo_slice lo, struct quo_slice hi)

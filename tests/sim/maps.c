@@ -1,5 +1,6 @@
-/* The cluster state: maps, each published in the place of the one before. Only what can change is
- * kept of each. */
+/* The maps, each published in the place of the one before, and read from its text. */
+#include "api/map/io/map_memory.h"
+#include "quorate/map_file.h"
 #include "sim.h"
 
 static void name_node(struct quo_node_info *node, uint32_t number, uint64_t seed)
@@ -65,68 +66,73 @@ void sim_maps_make(struct sim *sim)
     enum quo_status status = quo_map_check(all, why, sizeof why);
     QUO_REQUIRE(status == QUO_OK);
     quo_map_place(all);
-    sim->map_count = 1;
-    sim_map_keep(sim, all, &sim->maps[0]);
+    sim->map_count = sim->text_count = 0;
+    sim_map_write(sim, all);
     all->node_count = s->nodes;
 }
 
-void sim_map_keep(const struct sim *sim, const struct quo_map *map, struct sim_map *ret)
+struct quo_map_snapshot *sim_map_parse(struct sim *sim, struct quo_slice text)
 {
-    *ret = (struct sim_map){.epoch = map->epoch,
-                            .node_count = map->node_count,
-                            .replicas = map->replicas,
-                            .has_zones = quo_map_has_zones(map),
-                            .plan = map->plan,
-                            .entries_digest = map->entries_digest};
-    for (uint32_t i = 0; i < map->node_count; i++) {
-        int node = sim_node_of(sim, map->nodes[i].replica);
-        QUO_REQUIRE(node >= 0);
-        ret->nodes[i] = (struct sim_map_node){.number = (uint32_t)node,
-                                              .seat = map->nodes[i].seat,
-                                              .weight = map->nodes[i].weight,
-                                              .leaving = map->nodes[i].leaving};
+    char why[256];
+    for (uint32_t i = sim->text_count; i-- > 0;)
+        if (quo_slice_equal(sim->texts[i]->text, text))
+            return sim->texts[i];
+    QUO_REQUIRE(sim->text_count < QUO_COUNT(sim->texts));
+    /* The memory of an earlier seed's map is cleared, and comes back at once. */
+    if (sim->texts[sim->text_count] != NULL)
+        quo_map_memory_keep(sim->texts[sim->text_count]);
+    struct quo_map_snapshot *snapshot = sim->texts[sim->text_count++] = quo_map_memory_take();
+    QUO_REQUIRE(snapshot != NULL);
+    snapshot->text = quo_map_memory_copy_text(snapshot, text);
+    if (quo_map_parse(snapshot->text, &snapshot->map, why, sizeof why) != QUO_OK) {
+        fprintf(stderr, "a map cannot be read: %s\n%.*s", why, (int)text.len, text.data);
+        QUO_UNREACHABLE();
     }
-    memcpy(ret->entries, map->entries, map->partition_count * sizeof *ret->entries);
-    memcpy(ret->wanted, map->wanted, map->partition_count * sizeof *ret->wanted);
-    for (uint32_t i = sim->all->namespace_count; i < map->namespace_count; i++)
-        ret->added[ret->added_count++] = map->namespaces[i];
+    return snapshot;
 }
 
-bool sim_map_publish(struct sim *sim, const struct sim_map *map)
+/* These three stand in for api/map/io/map_snapshot.c. All processes share the snapshot of a text
+ * until the seed ends, because parsing it in each of them would take most of the time. */
+
+enum quo_status quo_map_snapshot_parse(struct quo_slice text, struct quo_map_snapshot **ret,
+                                       char *why, size_t why_size)
 {
-    if (map->epoch != sim->map_count + 1 || sim->map_count == SIM_MAPS_MAX)
-        return false;
-    sim->maps[sim->map_count++] = *map;
-    return true;
+    (void)why, (void)why_size;
+    *ret = sim_map_parse(sim_world, text);
+    return QUO_OK;
 }
 
-void sim_map_get(const struct sim *sim, uint32_t epoch, struct quo_map *ret)
+struct quo_map_snapshot *quo_map_snapshot_hold(struct quo_map_snapshot *snapshot)
 {
-    const struct quo_map *all = sim->all;
-    const struct sim_map *kept = &sim->maps[epoch - 1];
-    QUO_REQUIRE(epoch >= 1 && epoch <= sim->map_count);
-    ret->cluster = all->cluster;
-    ret->epoch = epoch;
-    ret->replicas = kept->replicas;
-    ret->partition_count = all->partition_count;
-    ret->node_count = kept->node_count;
-    for (uint32_t i = 0; i < kept->node_count; i++) {
-        ret->nodes[i] = all->nodes[kept->nodes[i].number];
-        ret->nodes[i].seat = kept->nodes[i].seat;
-        ret->nodes[i].weight = kept->nodes[i].weight;
-        ret->nodes[i].leaving = kept->nodes[i].leaving;
-        sim_zone_name(sim, kept->nodes[i].number, kept->has_zones, &ret->nodes[i]);
-    }
-    ret->proxy_count = all->proxy_count;
-    memcpy(ret->proxies, all->proxies, all->proxy_count * sizeof *ret->proxies);
-    ret->namespace_count = all->namespace_count;
-    memcpy(ret->namespaces, all->namespaces, all->namespace_count * sizeof *ret->namespaces);
-    for (uint32_t i = 0; i < kept->added_count; i++)
-        ret->namespaces[ret->namespace_count++] = kept->added[i];
-    ret->plan = kept->plan;
-    ret->entries_digest = kept->entries_digest;
-    memcpy(ret->entries, kept->entries, all->partition_count * sizeof *ret->entries);
-    memcpy(ret->wanted, kept->wanted, all->partition_count * sizeof *ret->wanted);
+    return snapshot;
+}
+
+void quo_map_snapshot_release(struct quo_map_snapshot *snapshot)
+{
+    (void)snapshot;
+}
+
+void sim_maps_free(struct sim *sim)
+{
+    for (size_t i = 0; i < QUO_COUNT(sim->texts); i++)
+        quo_map_memory_drop(sim->texts[i]);
+}
+
+void sim_map_publish(struct sim *sim, struct quo_map_snapshot *next)
+{
+    QUO_REQUIRE(next->map.epoch == sim->map_count + 1 && sim->map_count < SIM_MAPS_MAX);
+    sim->maps[sim->map_count++] = next;
+    sim_note(sim, "map %u is published%s", sim->map_count,
+             next->map.plan.id != 0 ? ", with a plan" : "");
+}
+
+void sim_map_write(struct sim *sim, const struct quo_map *map)
+{
+    struct quo_text text = {0};
+    quo_map_write(map, &text);
+    QUO_REQUIRE(!text.failed);
+    sim_map_publish(sim, sim_map_parse(sim, quo_slice(text.data, text.size)));
+    quo_text_free(&text);
 }
 
 int sim_node_of(const struct sim *sim, uint64_t replica)
@@ -139,18 +145,18 @@ int sim_node_of(const struct sim *sim, uint64_t replica)
 
 const struct quo_entry *sim_map_entry(const struct sim *sim, uint32_t partition)
 {
-    return &sim->maps[sim->map_count - 1].entries[partition];
+    return &sim_map_newest(sim)->entries[partition];
 }
 
 const struct quo_entry *sim_map_entry_of(const struct sim *sim, uint32_t partition, uint32_t epoch)
 {
     for (uint32_t i = sim->map_count; i-- > 0;)
-        if (sim->maps[i].entries[partition].epoch == epoch)
-            return &sim->maps[i].entries[partition];
+        if (sim->maps[i]->map.entries[partition].epoch == epoch)
+            return &sim->maps[i]->map.entries[partition];
     /* A proxy that defers a move uses the old replicas, under the epoch just before the move's. */
     if (epoch == 0 || epoch >= sim->map_count)
         return NULL;
-    const struct quo_entry *next = &sim->maps[epoch].entries[partition];
+    const struct quo_entry *next = &sim->maps[epoch]->map.entries[partition];
     const bool is_deferred = next->state == QUO_ENTRY_JOINT && next->epoch == epoch + 1;
-    return is_deferred ? &sim->maps[epoch - 1].entries[partition] : NULL;
+    return is_deferred ? &sim->maps[epoch - 1]->map.entries[partition] : NULL;
 }

@@ -1,193 +1,8 @@
-/* The movers (proxy/move) of a world, each in a proxy that may die at any time, and the operator
- * who makes and cancels plans. They meet only at the cluster state: what somebody publishes takes
- * the place of the map that it was made from, or none. */
-#include <stdlib.h>
-
+/* The operator, who makes and cancels plans for the movers of state.c. */
 #include "sim.h"
 
-#define MOVES_ID (UINT64_C(0xfe) << 56)
-#define ANSWER_US (400 * SIM_MS) /* after which a node does not answer */
-#define REST_US SIM_S            /* between two looks when there is nothing to do */
 #define END_US (600 * SIM_S)
 #define MEET_US SIM_S /* after which a proxy has met its nodes */
-
-void sim_movers_new(struct sim *sim)
-{
-    for (uint32_t m = 0; m < SIM_MOVERS; m++) {
-        struct sim_mover *mover = &sim->movers[m];
-        mover->map = calloc(1, sizeof *mover->map);
-        mover->next = calloc(1, sizeof *mover->next);
-        mover->reports = calloc(1, sizeof *mover->reports);
-        QUO_REQUIRE(mover->map != NULL && mover->next != NULL && mover->reports != NULL);
-    }
-}
-
-void sim_movers_free(struct sim *sim)
-{
-    for (uint32_t m = 0; m < SIM_MOVERS; m++) {
-        free(sim->movers[m].map);
-        free(sim->movers[m].next);
-        free(sim->movers[m].reports);
-    }
-}
-
-/* One has a proxy to itself, another one shares it with clients. */
-static struct sim_mover *mover_of(const struct sim_process *p)
-{
-    if (p->is_node || !sim_world->swarm.move)
-        return NULL;
-    return p->number == SIM_MOVER ? &sim_world->movers[0]
-           : p->number == 0       ? &sim_world->movers[1]
-                                  : NULL;
-}
-
-void sim_mover_start(struct sim_process *p)
-{
-    struct sim *sim = sim_world;
-    struct sim_mover *mover = mover_of(p);
-    if (mover == NULL)
-        return;
-    memset(mover->reports, 0, sizeof *mover->reports);
-    memset(mover->answers, 0, sizeof mover->answers);
-    mover->since = sim->now;
-    sim_map_get(sim, sim->map_count, mover->map);
-    if (!sim->manual)
-        sim_at(sim, sim->now + sim_below(&sim->rng, sim->swarm.move_us), SIM_EVENT_MOVE, p, 0,
-               NULL);
-}
-
-/* ---- reports ---- */
-
-static void ask_all(struct sim_process *p)
-{
-    const struct quo_msg_moves message = {.from = 0};
-    struct quo_transport *nodes = &p->transport;
-    uint8_t *out;
-    for (uint32_t i = 0; i < p->map->node_count; i++) {
-        if (nodes->ops->reserve(nodes, i, quo_msg_moves_size(&message), &out) != QUO_OK)
-            continue;
-        quo_msg_moves_encode(&message, out);
-        nodes->ops->seal(nodes, i, QUO_MESSAGE_MOVES, MOVES_ID);
-    }
-}
-
-bool sim_mover_takes(struct sim_process *p, uint32_t node, const struct sim_frame *frame)
-{
-    struct sim *sim = sim_world;
-    struct sim_mover *mover = mover_of(p);
-    struct quo_msg_moving message;
-    if (frame->id != MOVES_ID || mover == NULL)
-        return false;
-    if (frame->type != QUO_MESSAGE_MOVING)
-        return true;
-    enum quo_status status = quo_msg_moving_decode(quo_slice(frame->body, frame->len), &message);
-    QUO_REQUIRE(status == QUO_OK);
-    if (message.status != QUO_OK)
-        return true;
-    struct sim_answer *answer = &mover->answers[node];
-    QUO_REQUIRE(message.items.len <= sizeof answer->items);
-    answer->at = sim->now;
-    answer->epoch = message.epoch;
-    answer->len = (uint32_t)message.items.len;
-    if (answer->len > 0)
-        memcpy(answer->items, message.items.data, answer->len);
-    return true;
-}
-
-/* Whether the node keeps hints for others. */
-static bool owes(const struct sim_process *node)
-{
-    struct quo_server_hints hints[QUO_NODES_MAX];
-    size_t count = node->alive ? quo_server_hints(node->server, hints) : 0;
-    for (size_t i = 0; i < count; i++)
-        if (hints[i].count > 0)
-            return true;
-    return false;
-}
-
-/* Reports what nodes have said, for a step from the map that was read. As in proxy/cluster/mover.c,
- * only a node in the proxy's own map has been asked, and so only such a node can be silent. */
-static void report(struct sim *sim, const struct sim_process *p, struct sim_mover *mover)
-{
-    for (uint32_t i = 0; i < mover->map->node_count; i++) {
-        uint64_t replica = mover->map->nodes[i].replica;
-        int node = sim_node_of(sim, replica);
-        const struct sim_answer *answer = &mover->answers[node];
-        uint64_t silence = sim->now - QUO_MAX(answer->at, mover->since);
-        struct quo_move_node *its = &mover->reports->nodes[i];
-        its->answers = answer->at != 0 && silence < ANSWER_US;
-        its->silent =
-            quo_map_node(p->map, replica) >= 0 && silence > ANSWER_US + sim->swarm.silent_us;
-        its->owes = mover->map->nodes[i].leaving && owes(sim_node(sim, (uint32_t)node));
-        enum quo_status status = quo_move_hear(mover->reports, mover->map, replica, answer->epoch,
-                                               quo_slice(answer->items, answer->len));
-        QUO_REQUIRE(status == QUO_OK);
-    }
-}
-
-/* ---- the cluster state ---- */
-
-/* The request arrives at some time or never, whatever has become of its sender by then. */
-static void propose(struct sim *sim, const struct quo_map *next)
-{
-    uint32_t at = sim->proposal_count++ % SIM_PROPOSALS;
-    sim_map_keep(sim, next, &sim->proposals[at]);
-    if (sim->manual || sim_chance(&sim->rng, 900))
-        sim_at(sim, sim->now + 1 + sim_below(&sim->rng, sim->swarm.move_us), SIM_EVENT_CAS, NULL,
-               at, NULL);
-}
-
-void sim_move_publish(struct sim *sim, uint64_t proposal)
-{
-    if (!sim_map_publish(sim, &sim->proposals[proposal]))
-        return;
-    sim_note(sim, "map %u is published", sim->map_count);
-    for (uint32_t i = 0; i < sim->swarm.partitions; i++) {
-        const struct quo_entry *entry = sim_map_entry(sim, i);
-        static const char *const states[] = {"?", "rests", "moves", "moves without who is gone"};
-        if (entry->epoch == sim->map_count)
-            sim_note(sim, "partition %u %s", i, states[entry->state]);
-    }
-}
-
-static void note_wait(struct sim *sim, const struct sim_process *p, const struct sim_mover *mover)
-{
-    struct quo_move_progress progress;
-    struct quo_move_wait wait = {0};
-    if (sim->trace == NULL ||
-        quo_move_explain(mover->map, mover->reports, &progress, &wait, 1) == 0)
-        return;
-    sim_note(sim, "%s: partition %u waits for node%d with node%d (cause %d)", sim_process_name(p),
-             wait.partition, sim_node_of(sim, wait.replica), sim_node_of(sim, wait.other),
-             (int)wait.cause);
-}
-
-/* Looks at the cluster state, which may change meanwhile, and takes the next step. */
-void sim_mover_tick(struct sim_process *p)
-{
-    struct sim *sim = sim_world;
-    struct sim_mover *mover = mover_of(p);
-    if (sim->manual || sim_chance(&sim->rng, 800))
-        sim_map_get(sim, sim->map_count, mover->map);
-    sim_share_offer(p, mover->map->epoch);
-    ask_all(p);
-    report(sim, p, mover);
-    enum quo_move_step step = quo_move_step(mover->map, mover->reports, mover->next);
-    if (step == QUO_MOVE_PUBLISH) {
-        sim_zone_judge_step(sim, mover->map, mover->next);
-        propose(sim, mover->next);
-        if (!sim->healing && sim_chance(&sim->rng, sim->swarm.mover_dies_permille))
-            sim_at(sim, sim->now, SIM_EVENT_KILL, p, 0, NULL);
-    }
-    if (step == QUO_MOVE_WAIT)
-        note_wait(sim, p, mover);
-    if (sim->manual)
-        return;
-    uint64_t pause = sim_between(&sim->rng, SIM_MS, 2 * sim->swarm.move_us);
-    if (sim->healing && step == QUO_MOVE_DONE)
-        pause = REST_US;
-    sim_at(sim, sim->now + pause, SIM_EVENT_MOVE, p, 0, NULL);
-}
 
 /* ---- the operator ---- */
 
@@ -259,7 +74,6 @@ static uint8_t count_fewest_replicas(const struct quo_map *map)
 
 static void publish_plan(struct sim *sim, struct quo_map *map)
 {
-    struct sim_map kept;
     char why[256];
     map->epoch++;
     map->entries_digest = quo_map_digest_entries(map);
@@ -270,17 +84,15 @@ static void publish_plan(struct sim *sim, struct quo_map *map)
     /* With zones who comes is mostly in another one, and others move for that. */
     if (map->plan.id != 0)
         quo_map_want(map, map->plan.id % 4 != 0 || quo_map_has_zones(map));
-    sim_map_keep(sim, map, &kept);
-    bool taken = sim_map_publish(sim, &kept);
-    QUO_REQUIRE(taken);
-    sim_note(sim, "map %u is published, with %s", map->epoch,
-             map->plan.id != 0 ? "a plan" : "none");
+    sim_map_write(sim, map);
+    sim_share_hurry(sim);
+    sim_state_announce(sim_proxy(sim, SIM_MOVER));
 }
 
 void sim_operator_replaces(struct sim *sim, uint32_t leaves, uint32_t comes)
 {
     struct quo_map *map = sim->draft;
-    sim_map_get(sim, sim->map_count, map);
+    quo_map_copy(map, sim_map_newest(sim));
     add(sim, map, comes, leave(sim, map, leaves));
     map->plan.id = map->epoch + 1;
     publish_plan(sim, map);
@@ -293,7 +105,7 @@ void sim_operator_acts(struct sim *sim)
         return;
     sim_at(sim, sim->now + sim_between(&sim->rng, SIM_MS, 2 * sim->swarm.plan_us), SIM_EVENT_PLAN,
            NULL, 0, NULL);
-    sim_map_get(sim, sim->map_count, map);
+    quo_map_copy(map, sim_map_newest(sim));
     if (map->plan.id != 0) {
         if (!sim_chance(&sim->rng, sim->swarm.cancel_permille))
             return;
@@ -328,7 +140,7 @@ static void make_last_plan(struct sim *sim)
     struct quo_map *map = sim->draft;
     uint32_t stay = 0;
     bool is_whole = true;
-    sim_map_get(sim, sim->map_count, map);
+    quo_map_copy(map, sim_map_newest(sim));
     for (uint32_t i = 0; i < map->node_count; i++) {
         map->nodes[i].leaving |= sim->disks[sim_node_of(sim, map->nodes[i].replica)].wiped;
         stay += !map->nodes[i].leaving;
@@ -355,7 +167,7 @@ static void make_last_plan(struct sim *sim)
 
 static bool all_rest(const struct sim *sim)
 {
-    const struct sim_map *last = &sim->maps[sim->map_count - 1];
+    const struct quo_map *last = sim_map_newest(sim);
     bool rest = last->plan.id == 0;
     for (uint32_t i = 0; i < sim->swarm.partitions; i++)
         rest &= last->entries[i].state == QUO_ENTRY_NORMAL;
@@ -381,7 +193,7 @@ static void restart_the_lost(struct sim *sim)
 
 static void judge_replicas(struct sim *sim)
 {
-    const struct sim_map *last = &sim->maps[sim->map_count - 1];
+    const struct quo_map *last = sim_map_newest(sim);
     for (uint32_t i = 0; i < sim->swarm.partitions; i++)
         if (last->entries[i].n != last->replicas)
             sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX, "partition %u has %u replicas, not %u",
@@ -390,10 +202,11 @@ static void judge_replicas(struct sim *sim)
 
 static void accuse(struct sim *sim)
 {
-    struct sim_mover *mover = &sim->movers[0];
+    struct quo_mover *first = sim_proxy(sim, 0)->mover;
+    struct quo_mover *mover = first->drives ? first : sim_proxy(sim, SIM_MOVER)->mover;
     struct quo_move_progress progress;
     struct quo_move_wait wait = {0};
-    uint32_t waits = quo_move_explain(mover->map, mover->reports, &progress, &wait, 1);
+    uint32_t waits = quo_move_explain(sim_map_newest(sim), &mover->reports, &progress, &wait, 1);
     sim_violate(
         sim, SIM_LIVENESS, SIM_KEYS_MAX,
         "the plan does not end though all is healed: %u partitions left, %u waits, the first "
@@ -414,6 +227,7 @@ void sim_move_finish(struct sim *sim)
     }
     if (!sim_failed(sim) && !all_rest(sim))
         accuse(sim);
+    sim_slow_movers(sim, 1);
     if (!sim_failed(sim))
         judge_replicas(sim);
     if (!sim_failed(sim))

@@ -1,10 +1,10 @@
 /* The last phase of some seeds: a namespace is removed and added again under the same name, while
  * partitions and crashes keep some processes on older maps. Clients use the name through every
- * proxy. No strong read may show a removed key, or miss a write to the new namespace. */
+ * proxy. No strong read may show a removed key, or miss a write to the new namespace.
+ * Its weight and quota change too, and proxies that start with such a map must serve it. */
 #include "proxy/cluster/rules/removal.h"
 #include "proxy/service/intents/decided.h"
 #include "sim.h"
-
 #define NAME "shop"
 #define STEPS 30u /* with faults, in each round */
 #define KEYS_MAX 96u
@@ -116,10 +116,25 @@ static void await_answers(struct sim *sim)
 
 /* ---- the operator ---- */
 
-static void announce_map(struct sim *sim, struct sim_process *proxy)
+static bool is_informed(const struct sim_process *proxy, const struct quo_map *map, uint32_t node)
 {
-    sim_share_offer(proxy, sim->map_count);
-    sim_process_end_turn(proxy);
+    const int own = quo_map_node(proxy->map, map->nodes[node].replica);
+
+    return own >= 0 && proxy->updates.node_epochs[own] >= map->epoch;
+}
+
+/* Gives the namespace a weight and a quota that it did not have. */
+static void choose_settings(struct sim *sim, struct quo_namespace_spec *spec)
+{
+    const struct quo_map_members settings = quo_namespace_settings();
+
+    for (uint32_t i = 0; i < settings.count; i++) {
+        const char *name = settings.members[i].name;
+        spec->said |= (uint32_t)(strcmp(name, "weight") == 0 || strcmp(name, "bytes_max") == 0)
+                      << i;
+    }
+    spec->ns.weight = (uint32_t)sim_between(&sim->rng, 1, 100);
+    spec->ns.bytes_max = UINT64_C(1000) * sim->map_count;
 }
 
 /* Decides as a proxy does, by what the nodes have told it. Returns false if it is refused. */
@@ -129,30 +144,32 @@ static bool change_namespace(struct sim *sim, struct sim_process *proxy,
     struct quo_namespace_spec spec = {.verb = verb, .ns = sim->all->namespaces[0]};
     struct quo_map *map = sim->draft;
     bool informed[SIM_NODES_MAX], is_changed = false;
-    struct sim_map kept;
     char why[256];
 
-    sim_map_get(sim, sim->map_count, map);
+    quo_map_copy(map, sim_map_newest(sim));
     for (uint32_t i = 0; i < map->node_count; i++)
-        informed[i] = proxy->has[sim_node_of(sim, map->nodes[i].replica)] >= map->epoch;
+        informed[i] = is_informed(proxy, map, i);
     if (verb == QUO_NAMESPACE_ADD &&
         quo_removal_check_add(map, informed, why, sizeof why) != QUO_PLAN_FINE) {
-        announce_map(sim, proxy);
+        sim_state_announce(proxy);
         return false;
     }
+    if (verb == QUO_NAMESPACE_SET)
+        choose_settings(sim, &spec);
     snprintf(spec.ns.name, sizeof spec.ns.name, NAME);
     const enum quo_status status =
         quo_namespace_change(map, &spec, ++map->epoch, &is_changed, why, sizeof why);
-    sim_map_keep(sim, map, &kept);
-    const bool is_published = sim_map_publish(sim, &kept);
-    QUO_REQUIRE(status == QUO_OK && is_changed && is_published);
+    QUO_REQUIRE(status == QUO_OK && is_changed);
+    sim_map_write(sim, map);
     if (verb == QUO_NAMESPACE_ADD)
         history.added[history.count++] = sim_stamp(sim);
-    else
+    else if (verb == QUO_NAMESPACE_REMOVE)
         history.removed[history.count - 1] = sim_stamp(sim);
     sim_note(sim, "map %u %s " NAME, sim->map_count,
-             verb == QUO_NAMESPACE_ADD ? "adds" : "removes");
-    announce_map(sim, proxy);
+             verb == QUO_NAMESPACE_ADD   ? "adds"
+             : verb == QUO_NAMESPACE_SET ? "changes"
+                                         : "removes");
+    sim_state_announce(proxy);
     return true;
 }
 
@@ -176,13 +193,26 @@ static void demand_namespace(struct sim *sim)
     const uint64_t until = sim->now + PATIENCE_US;
 
     while ((is_name_free() || !all_proxies_know(sim)) && !sim_failed(sim) && sim->now < until) {
-        announce_map(sim, sim_proxy(sim, 0));
+        sim_state_announce(sim_proxy(sim, 0));
         if (is_name_free())
             change_namespace(sim, sim_proxy(sim, 0), QUO_NAMESPACE_ADD);
         sim_advance(sim, sim->now + 50 * SIM_MS);
     }
     if (is_name_free() || !all_proxies_know(sim))
         sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, NAME " cannot be added though all is healed");
+}
+
+/* A proxy that starts with the newest map has seen none of those that the nodes began with. */
+static void demand_after_restart(struct sim *sim)
+{
+    struct sim_process *proxy = choose_proxy(sim);
+
+    if (sim_chance(&sim->rng, 500))
+        change_namespace(sim, proxy, QUO_NAMESPACE_SET);
+    demand_namespace(sim);
+    sim_process_stop(proxy);
+    sim_process_start(proxy, sim->map_count);
+    sim_listing_demand(sim, NAME);
 }
 
 /* ---- the phase ---- */
@@ -214,21 +244,18 @@ static void play_round(struct sim *sim)
         read_key(sim, key);
         await_answers(sim);
     }
+    if (!sim_failed(sim))
+        demand_after_restart(sim);
 }
 
 void sim_namespaces_play(struct sim *sim)
 {
     if (sim_failed(sim) || sim_has_lost_disk(sim) ||
-        sim->map_count + 2 * SIM_ADDED_MAX > SIM_MAPS_MAX)
+        sim->map_count + 3 * SIM_ADDED_MAX > SIM_MAPS_MAX)
         return;
     history = (struct history){0};
     /* The oracle knows only the keys of the first namespaces, so clients are the judges here. */
     sim->is_oracle_off = true;
-    sim->shares_maps = true;
-    for (uint32_t i = 0; i < SIM_PROCESSES_MAX && !sim->swarm.move; i++) {
-        if (sim->processes[i].alive)
-            sim_at(sim, sim->now, SIM_EVENT_SHARE, &sim->processes[i], 0, NULL);
-    }
     demand_namespace(sim);
     while (history.count < SIM_ADDED_MAX && !sim_failed(sim))
         play_round(sim);

@@ -238,7 +238,7 @@ static void note_frame(struct sim *sim, struct sim_process *p, const struct sim_
         sim_oracle_request(p, packet->conn, frame);
     else if (frame->type == QUO_MESSAGE_MEND)
         note_mend(sim, p, frame);
-    else if (!p->is_node)
+    else if (!p->is_node && frame->type != QUO_MESSAGE_MAPPED && frame->type != QUO_MESSAGE_MOVING)
         sim->replied_at[p->number][conn->to] = sim_stamp(sim);
 }
 
@@ -287,9 +287,6 @@ void sim_network_deliver(struct sim_process *p, struct sim_packet *packet)
     uint64_t peer = peer_name(p, packet->conn);
     for (; frame != NULL; frame = frame->next) {
         sim_mix(sim, frame->id << 8 | frame->type);
-        if (sim->shares_maps && !is_between_proxies(conn) &&
-            (sim_share_takes(p, packet->conn, peer, frame) || sim_mover_takes(p, conn->to, frame)))
-            continue;
         note_frame(sim, p, packet, frame);
         struct quo_frame seen = {
             .type = frame->type, .id = frame->id, .body = quo_slice(frame->body, frame->len)};

@@ -25,6 +25,19 @@ static uint64_t env_mono_us(struct quo_env *env)
     return sim_world->now + mono_offset_us((struct sim_process *)(void *)env);
 }
 
+/* The mover's proxy has no clients, so its timeouts can keep up with the mover. */
+static struct quo_env *driver_env(struct sim_process *p)
+{
+    return !p->is_node && p->number == SIM_MOVER ? &p->paced_env : &p->env;
+}
+
+/* Returns when sim_paced_us reaches this value, or earlier if it slows down meanwhile. */
+static uint64_t time_of_paced(const struct sim *sim, uint64_t paced_us)
+{
+    const uint64_t from = sim_paced_us(sim);
+    return sim->now + (QUO_MAX(paced_us, from) - from + sim->pace - 1) / sim->pace;
+}
+
 uint64_t sim_process_wall_ms(struct sim_process *of)
 {
     const struct sim_process *p = of->clock;
@@ -46,10 +59,29 @@ static const struct quo_env_ops env_ops = {
     .mono_us = env_mono_us, .wall_ms = env_wall_ms, .random = env_random};
 _Static_assert(offsetof(struct sim_process, env) == 0, "the port leads back to its process");
 
+static uint64_t paced_mono_us(struct quo_env *env)
+{
+    (void)env;
+    return sim_paced_us(sim_world);
+}
+
+static uint64_t paced_wall_ms(struct quo_env *env)
+{
+    return quo_wall_ms(&QUO_CONTAINER_OF(env, struct sim_process, paced_env)->env);
+}
+
+static uint64_t paced_random(struct quo_env *env)
+{
+    return quo_random(&QUO_CONTAINER_OF(env, struct sim_process, paced_env)->env);
+}
+
+static const struct quo_env_ops paced_ops = {paced_mono_us, paced_wall_ms, paced_random};
+
 void sim_process_init(struct sim_process *p, uint32_t index)
 {
     struct sim *sim = sim_world;
     p->env.ops = &env_ops;
+    p->paced_env.ops = &paced_ops;
     p->transport = (struct quo_transport){.ops = &sim_transport_ops};
     p->seats = (struct quo_transport){.ops = &sim_seat_ops};
     p->mesh = (struct quo_transport){.ops = &sim_mesh_ops};
@@ -76,8 +108,6 @@ void sim_process_init(struct sim_process *p, uint32_t index)
     p->server = NULL;
     p->store = NULL;
     p->disk = p->is_node ? &sim->disks[p->number] : NULL;
-    p->candidate = 0;
-    memset(p->has, 0, sizeof p->has);
 }
 
 const char *sim_process_name(const struct sim_process *p)
@@ -139,7 +169,7 @@ static void start_node(struct sim_process *p)
                                          .mark = s->boots ? &p->disk->mark : NULL,
                                          .is_node = sim_network_is_node,
                                          .forgotten_ms = s->forgotten_ms,
-                                         .keeps_changes = s->follow_us > 0,
+                                         .keeps_changes = s->changes_max > 0,
                                          .heal_after_ms = s->forgotten_ms,
                                          .map = map};
     /* One that lost its disk is another replica, and nobody in the map. */
@@ -165,7 +195,7 @@ static void start_node(struct sim_process *p)
 static void start_proxy(struct sim_process *p)
 {
     struct sim *sim = sim_world;
-    struct quo_service_options options = {.env = &p->env,
+    struct quo_service_options options = {.env = driver_env(p),
                                           .transport = &p->transport,
                                           .map = p->map,
                                           .ops_max = sim->swarm.ops_max,
@@ -180,6 +210,7 @@ static void start_proxy(struct sim_process *p)
                                                     .report = sim_oracle_audited}};
     p->service = quo_service_new(&options);
     QUO_REQUIRE(p->service != NULL);
+    sim_state_start(p);
     sim_network_meet(p);
     for (uint32_t seat = 0; options.seats.transport != NULL && seat < sim_seats_count(sim);
          seat++) {
@@ -193,14 +224,13 @@ static void start_proxy(struct sim_process *p)
 static void take_map(struct sim_process *p, uint32_t epoch)
 {
     struct sim *sim = sim_world;
-    sim_map_get(sim, epoch, p->map);
+    p->newest = sim->maps[epoch - 1];
+    quo_map_copy(p->map, &p->newest->map);
     /* Which writes this namespace takes its nodes know better than proxies. */
     if (p->is_node)
         p->map->namespaces[1].kind = QUO_KIND_CAS;
     if (p->is_node)
         p->disk->map = epoch;
-    p->candidate = 0;
-    memset(p->has, 0, sizeof p->has);
 }
 
 void sim_process_follow(struct sim_process *p, const struct quo_map *newer)
@@ -231,7 +261,7 @@ void sim_process_start(struct sim_process *p, uint32_t epoch)
     p->alive = true;
     p->drained = false;
     p->frozen = false;
-    p->timer_at = SIM_NEVER;
+    p->timer_at = p->mover_at = SIM_NEVER;
     p->timer_spins = 0;
     take_map(p, epoch);
     p->transport.events = p->seats.events = p->mesh.events = NULL;
@@ -245,9 +275,7 @@ void sim_process_start(struct sim_process *p, uint32_t epoch)
         start_proxy(p);
     if (!p->alive)
         return;
-    if (sim->shares_maps && !sim->manual)
-        sim_at(sim, sim->now + sim_below(&sim->rng, SIM_MS), SIM_EVENT_SHARE, p, 0, NULL);
-    sim_mover_start(p);
+    sim_share_start(p);
     sim_process_end_turn(p);
 }
 
@@ -310,6 +338,7 @@ void sim_process_stop(struct sim_process *p)
         bury_server(p);
         sim_oracle_forget(sim_world, p->number);
     } else {
+        sim_state_stop(p);
         quo_service_free(p->service);
         p->service = NULL;
         lose_ops(p);
@@ -356,9 +385,14 @@ void sim_process_thaw(struct sim_process *p)
     sim_process_end_turn(p);
 }
 
-static uint64_t deadline_of(const struct sim_process *p)
+/* Returns the next deadline by the process's own monotonic clock. */
+static uint64_t deadline_of(struct sim_process *p)
 {
-    return p->is_node ? quo_server_deadline(p->server) : quo_service_deadline(p->service);
+    const uint64_t of_sharing = sim_share_deadline(p);
+    uint64_t own = p->is_node ? quo_server_deadline(p->server) : quo_service_deadline(p->service);
+    if (own != UINT64_MAX && driver_env(p) != &p->env)
+        own = time_of_paced(sim_world, own) + mono_offset_us(p);
+    return QUO_MIN(own, of_sharing);
 }
 
 static void set_timer(struct sim_process *p)
@@ -387,17 +421,28 @@ static void fire_timer(struct sim_process *p, const struct sim_event *event)
     if (event->time != p->timer_at)
         return;
     p->timer_at = SIM_NEVER;
-    uint64_t mono = sim->now + mono_offset_us(p);
+    uint64_t mono = quo_mono_us(&p->env);
     if (deadline_of(p) > mono)
         return;
+    sim_share_expire(p);
     if (p->is_node)
         quo_server_end_turn(p->server);
     else
-        quo_service_expire(p->service, mono);
+        quo_service_expire(p->service, quo_mono_us(driver_env(p)));
     p->timer_spins = deadline_of(p) <= mono ? p->timer_spins + 1 : 0;
     if (p->timer_spins > TIMER_SPINS_MAX)
         sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "%s: a deadline does not pass",
                     sim_process_name(p));
+}
+
+static void set_mover_timer(struct sim_process *p)
+{
+    struct sim *sim = sim_world;
+    if (p->mover == NULL || sim->manual || p->mover_at != SIM_NEVER ||
+        quo_mover_deadline(p->mover) == UINT64_MAX)
+        return;
+    p->mover_at = time_of_paced(sim, quo_mover_deadline(p->mover));
+    sim_at(sim, p->mover_at, SIM_EVENT_MOVE, p, 0, NULL);
 }
 
 void sim_process_end_turn(struct sim_process *p)
@@ -408,6 +453,7 @@ void sim_process_end_turn(struct sim_process *p)
         sim_oracle_turned(p);
     sim_network_flush(p);
     set_timer(p);
+    set_mover_timer(p);
 }
 
 static void dispatch(struct sim_process *p, const struct sim_event *event)
@@ -447,11 +493,14 @@ static void dispatch(struct sim_process *p, const struct sim_event *event)
     case SIM_EVENT_FOLLOW:
         sim_follower_submit(p, (uint32_t)event->arg);
         break;
-    case SIM_EVENT_SHARE:
-        sim_share_tick(p);
+    case SIM_EVENT_STATE:
+        sim_state_answer(p, (uint32_t)event->arg);
         break;
     case SIM_EVENT_MOVE:
-        sim_mover_tick(p);
+        p->mover_at = SIM_NEVER;
+        if (p->map->epoch < sim->map_count)
+            sim_share_hurry(sim);
+        quo_mover_expire(p->mover, sim_paced_us(sim));
         break;
     case SIM_EVENT_ABANDON:
         sim_op_abandon(p, &sim->ops[event->arg]);

@@ -5,6 +5,7 @@
 #define SAFETY_US_MAX (30 * SIM_S)
 #define CHECKER_MEMORY ((size_t)64 << 20)
 #define EVENTS_MAX 2000000u
+#define PACE_MAX 200u
 
 struct sim *sim_world;
 
@@ -22,7 +23,6 @@ struct sim *sim_new(void)
         sim->processes[i].map = calloc(1, sizeof *sim->processes[i].map);
         QUO_REQUIRE(sim->processes[i].map != NULL);
     }
-    sim_movers_new(sim);
     return sim;
 }
 
@@ -34,7 +34,7 @@ void sim_free(struct sim *sim)
         free(sim->processes[i].deferred);
         free(sim->processes[i].map);
     }
-    sim_movers_free(sim);
+    sim_maps_free(sim);
     free(sim->all);
     free(sim->draft);
     quo_linear_free(sim->linear);
@@ -152,7 +152,7 @@ static void handle(struct sim *sim, const struct sim_event *event)
         sim_nemesis_heal(sim, (uint32_t)event->arg);
         break;
     case SIM_EVENT_CAS:
-        sim_move_publish(sim, event->arg);
+        sim_state_publish_late(sim, event->pointer);
         break;
     case SIM_EVENT_PLAN:
         sim_operator_acts(sim);
@@ -228,14 +228,26 @@ static void reset(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
     sim_rng_seed(&sim->rng, seed);
 }
 
+/* A mover waits for some two seconds before its first step. However fast its clock is, nodes must
+ * be able to answer within its timeout of a second. */
+static uint64_t choose_pace(const struct sim *sim)
+{
+    const struct sim_swarm *s = &sim->swarm;
+    if (!s->move || sim->manual)
+        return 1;
+    return QUO_MIN(2 * SIM_S / s->move_us, QUO_MIN(PACE_MAX, SIM_S / (3 * s->latency_max_us)));
+}
+
 void sim_begin(struct sim *sim, uint64_t seed, const struct sim_swarm *swarm)
 {
     reset(sim, seed, swarm);
     sim_maps_make(sim);
     sim->map_in_force = 1;
-    sim->shares_maps = swarm->move;
+    sim->shares_maps = swarm->move || swarm->reuses_name;
+    sim->pace = choose_pace(sim);
     sim->is_oracle_off = false;
-    sim->proposal_count = 0;
+    sim->mover_changes = sim->paced_us = sim->paced_at = 0;
+    sim->has_mover = false;
     for (uint32_t n = 0; n < SIM_NODES_MAX; n++)
         sim_disk_init(&sim->disks[n], n);
     for (uint32_t i = 0; i < SIM_PROCESSES_MAX; i++)
@@ -316,6 +328,7 @@ void sim_run(struct sim *sim, uint64_t seed, enum quo_kind kind)
     if (!sim_failed(sim))
         sim_verdict(sim);
     sim_order_judge_views(sim);
+    sim_listing_demand(sim, "fruit");
     sim_periods_play(sim);
     sim_losses_play(sim);
     if (swarm.reuses_name)

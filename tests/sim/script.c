@@ -51,7 +51,6 @@ struct script script_begin_move(struct sim *sim, enum quo_kind kind)
     swarm.move = swarm.mesh = true;
     swarm.spares = 1;
     swarm.move_us = SIM_MS;
-    swarm.silent_us = 60 * SIM_S;
     swarm.exchange_every_ms = 100;
     swarm.exchange_pause_ms = 5;
     return begin(sim, &swarm);
@@ -65,8 +64,7 @@ void script_replace(struct script *script, uint32_t leaves, uint32_t comes)
 void script_tell(struct script *script, uint32_t proxy)
 {
     struct sim *sim = script->sim;
-    sim_map_get(sim, sim->map_count, sim->draft);
-    sim_process_follow(sim_proxy(sim, proxy), sim->draft);
+    sim_share_follow(sim_proxy(sim, proxy), sim->maps[sim->map_count - 1], true);
     script_wait(script, REACTION_US);
 }
 
@@ -262,9 +260,13 @@ void script_flush_with(struct script *script, uint32_t proxy, uint32_t letters)
 void script_move(struct script *script, uint32_t letters)
 {
     struct sim *sim = script->sim;
+    const uint32_t maps = sim->map_count, mover = sim_proxy_index(SIM_MOVER);
+    sim->paced_us += 80 * SIM_MS;
     sim_at(sim, sim->now, SIM_EVENT_MOVE, sim_proxy(sim, SIM_MOVER), 0, NULL);
     script_wait(script, REACTION_US);
-    script_flush_with(script, SIM_MOVER, letters);
+    while (sim->map_count == maps && (arrive(script, SIM_TO_NODE, mover, letters, 0) ||
+                                      arrive(script, SIM_TO_PROXY, mover, letters, 0)))
+        continue;
     for (uint32_t letter = 0; letter < script->nodes; letter++) {
         const uint32_t node = script->node[letter];
         /* What nodes say to each other may have no end. */

@@ -24,7 +24,7 @@ struct script script_begin(struct sim *sim, enum quo_kind kind, uint8_t rs, uint
 struct script script_begin_move(struct sim *sim, enum quo_kind kind);
 /* Plans that one node takes the place of another. */
 void script_replace(struct script *script, uint32_t leaves, uint32_t comes);
-/* The mover looks at the cluster once, and these letters (a bit each) hear it and each other. */
+/* Some time passes for the mover, and these letters (a bit each) hear it and each other. */
 void script_move(struct script *script, uint32_t letters);
 /* The proxy takes up the newest map. */
 void script_tell(struct script *script, uint32_t proxy);

@@ -1,185 +1,110 @@
-/* How running processes learn of newer maps: as api/map/io/map_sharing.c does it, but that the
- * number of a map stands for its text. Nodes look at every map, proxies at those that most nodes
- * have in force. */
+/* Runs api/map/io/map_sharing.c in each process, and does for it what map_keeper.c does in the
+ * programs. What it would log as an error is a violation here. */
+#include "api/map/io/program_map.h"
+#include "quorate/log.h"
 #include "sim.h"
 
-#define SHARE_ID (UINT64_C(0xff) << 56)
-#define SHARE_US_MAX (40 * SIM_MS)
-#define REST_US SIM_S /* between two questions when all is told */
-
-static uint32_t known_to(const struct sim_process *p)
+void quo_log(enum quo_log_level level, const char *event, const char *format, ...)
 {
-    return QUO_MAX(p->map->epoch, p->candidate);
+    (void)format;
+    sim_note(sim_world, "logged: %s", event);
+    if (level == QUO_LOG_ERROR)
+        sim_violate(sim_world, SIM_CONSISTENCY, SIM_KEYS_MAX, "a process logs %s", event);
 }
 
-/* Asks a node for something newer, or sends it this map. */
-static void ask(struct sim_process *p, uint32_t number, uint32_t offered)
+void quo_program_refuse_map(const char *from, const char *why)
 {
-    uint8_t text[4];
-    quo_put_u32(text, offered);
-    const struct quo_msg_map message = {.epoch = offered != 0 ? offered : known_to(p),
-                                        .text = quo_slice(text, offered != 0 ? sizeof text : 0)};
-    struct quo_transport *nodes = p->is_node ? &p->mesh : &p->transport;
-    uint8_t *out;
-    if ((p->is_node && sim_node_of(sim_world, p->map->nodes[number].replica) == (int)p->number) ||
-        nodes->ops->reserve(nodes, number, quo_msg_map_size(&message), &out) != QUO_OK)
-        return;
-    quo_msg_map_encode(&message, out);
-    nodes->ops->seal(nodes, number, QUO_MESSAGE_MAP, SHARE_ID);
+    sim_violate(sim_world, SIM_LIVENESS, SIM_KEYS_MAX, "a map from %s is refused: %s", from, why);
 }
 
-static void ask_all(struct sim_process *p)
-{
-    for (uint32_t i = 0; i < p->map->node_count; i++)
-        ask(p, i, 0);
-}
-
-void sim_share_offer(struct sim_process *p, uint32_t epoch)
-{
-    p->candidate = QUO_MAX(p->candidate, epoch);
-    for (uint32_t i = 0; i < p->map->node_count; i++) {
-        int node = sim_node_of(sim_world, p->map->nodes[i].replica);
-        if (node >= 0 && p->has[node] < epoch)
-            ask(p, i, epoch);
-    }
-}
-
-static void follow(struct sim_process *p, uint32_t epoch, bool in_force)
+void sim_share_follow(struct sim_process *p, struct quo_map_snapshot *newer, bool in_force)
 {
     struct sim *sim = sim_world;
     char why[512];
-    sim_map_get(sim, epoch, sim->draft);
+    quo_map_copy(sim->draft, &newer->map);
     if (p->is_node)
         sim->draft->namespaces[1].kind = QUO_KIND_CAS;
     if (quo_map_may_follow(p->map, sim->draft, in_force, why, sizeof why) != QUO_OK) {
         sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "%s does not take map %u: %s",
-                    sim_process_name(p), epoch, why);
+                    sim_process_name(p), newer->map.epoch, why);
         return;
     }
-    sim_note(sim, "%s takes map %u", sim_process_name(p), epoch);
+    sim_note(sim, "%s takes map %u", sim_process_name(p), newer->map.epoch);
+    p->newest = newer;
     sim_process_follow(p, sim->draft);
 }
 
-static bool has(const struct sim_process *p, uint64_t replica, uint32_t epoch)
+static void on_map(void *context, struct quo_map_snapshot *map, const char *from, bool in_force)
 {
-    return p->has[sim_node_of(sim_world, replica)] >= epoch;
+    (void)from;
+    sim_share_follow(context, map, in_force);
 }
 
-/* Whether most nodes have it in force, of those that can be asked already. */
-static bool is_in_force(const struct sim_process *p, const struct quo_map *newer)
+static void ignore_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
-    uint32_t count = 0, known = 0;
-    for (uint32_t i = 0; i < p->map->node_count; i++) {
-        uint64_t replica = p->map->nodes[i].replica;
-        known += p->map->nodes[i].port != 0;
-        count += quo_map_node(newer, replica) >= 0 && has(p, replica, newer->epoch);
-    }
-    return count > QUO_MIN(known, newer->node_count) / 2;
+    (void)receiver, (void)peer, (void)frame;
 }
 
-/* Whether each partition that begins to move has an old replica with the newer map. From then on no
- * deletes are collected under the old entry, because that takes all old replicas. If the proxy
- * knows none of them, it cannot ask, and defers the move instead. */
-static bool holders_know(const struct sim_process *p, const struct quo_map *newer)
+static void ignore_peer(void *receiver, uint64_t peer)
 {
-    bool all = true;
-    for (uint32_t i = 0; i < newer->partition_count && all; i++) {
-        const struct quo_entry *entry = &newer->entries[i];
-        bool can_ask = false;
-        bool is_known =
-            entry->state == QUO_ENTRY_NORMAL || entry->epoch <= p->map->entries[i].epoch;
-        for (uint8_t k = 0; k < entry->n && !is_known; k++) {
-            can_ask |= quo_map_node(p->map, entry->replicas[k]) >= 0;
-            is_known = quo_entry_votes(entry, entry->replicas[k]) &&
-                       has(p, entry->replicas[k], newer->epoch);
-        }
-        all &= is_known || !can_ask;
+    (void)receiver, (void)peer;
+}
+
+/* In a script, the proxies of clients learn of a map only when they are told. */
+static bool is_sharing(const struct sim_process *p)
+{
+    return sim_world->shares_maps && (!sim_world->manual || p->is_node || p->number == SIM_MOVER);
+}
+
+void sim_share_start(struct sim_process *p)
+{
+    static const struct quo_transport_events no_mesh = {ignore_frame, ignore_peer, ignore_peer};
+    const struct quo_map_sharing_options options = {.env = &p->env,
+                                                    .nodes = p->is_node ? &p->mesh : &p->transport,
+                                                    .asked = p->is_node ? &p->transport : NULL,
+                                                    .map = p->map,
+                                                    .newest = &p->newest,
+                                                    .on_map = on_map,
+                                                    .context = p};
+    if (!is_sharing(p))
+        return;
+    if (p->mesh.events == NULL)
+        p->mesh.events = &no_mesh;
+    memset(&p->sharing, 0, sizeof p->sharing);
+    quo_map_sharing_open(&p->sharing, &options);
+}
+
+uint64_t sim_share_deadline(struct sim_process *p)
+{
+    return is_sharing(p) ? p->sharing.timed.deadline(&p->sharing.timed) : UINT64_MAX;
+}
+
+void sim_share_expire(struct sim_process *p)
+{
+    const uint64_t mono_us = quo_mono_us(&p->env);
+    if (sim_share_deadline(p) <= mono_us)
+        p->sharing.timed.expire(&p->sharing.timed, mono_us);
+}
+
+void sim_share_hurry(struct sim *sim)
+{
+    for (uint32_t n = 0; n < SIM_PROXIES_MAX && sim->pace > 1; n++) {
+        struct sim_process *p = sim_proxy(sim, n);
+        const uint64_t soon_us = quo_mono_us(&p->env) + sim_below(&sim->rng, sim->swarm.move_us);
+        p->sharing.next_us = QUO_MIN(p->sharing.next_us, soon_us);
     }
-    return all;
 }
 
 bool sim_share_may_learn(const struct sim_process *p)
 {
-    struct sim *sim = sim_world;
+    const struct sim *sim = sim_world;
+    const struct quo_map *newest = sim_map_newest(sim);
     uint32_t count = 0, known = 0;
-    sim_map_get(sim, sim->map_count, sim->draft);
     for (uint32_t i = 0; i < p->map->node_count; i++) {
-        uint64_t replica = p->map->nodes[i].replica;
-        known += p->map->nodes[i].port != 0;
-        count +=
-            quo_map_node(sim->draft, replica) >= 0 && !sim->disks[sim_node_of(sim, replica)].wiped;
+        const uint64_t replica = p->map->nodes[i].replica;
+        const bool stays = quo_map_node(newest, replica) >= 0;
+        known += p->map->nodes[i].port != 0 && stays;
+        count += stays && !sim->disks[sim_node_of(sim, replica)].wiped;
     }
-    return count > QUO_MIN(known, sim->draft->node_count) / 2;
-}
-
-static void consider(struct sim_process *p)
-{
-    struct sim *sim = sim_world;
-    if (p->candidate <= p->map->epoch)
-        return;
-    sim_map_get(sim, p->candidate, sim->draft);
-    if (is_in_force(p, sim->draft) && holders_know(p, sim->draft))
-        follow(p, p->candidate, true);
-}
-
-static void on_map(struct sim_process *p, uint64_t conn, const struct sim_frame *frame)
-{
-    struct quo_msg_map message;
-    enum quo_status status = quo_msg_map_decode(quo_slice(frame->body, frame->len), &message);
-    QUO_REQUIRE(status == QUO_OK);
-    if (message.text.len > 0 && message.epoch > p->map->epoch)
-        follow(p, message.epoch, false);
-    uint8_t text[4], *out;
-    quo_put_u32(text, p->map->epoch);
-    const struct quo_msg_mapped answer = {
-        .epoch = p->map->epoch,
-        .text = quo_slice(text, p->map->epoch > message.epoch ? sizeof text : 0)};
-    if (p->transport.ops->reserve(&p->transport, conn, quo_msg_mapped_size(&answer), &out) !=
-        QUO_OK)
-        return;
-    quo_msg_mapped_encode(&answer, out);
-    p->transport.ops->seal(&p->transport, conn, QUO_MESSAGE_MAPPED, frame->id);
-}
-
-static void on_mapped(struct sim_process *p, uint32_t node, uint64_t peer,
-                      const struct sim_frame *frame)
-{
-    struct quo_msg_mapped message;
-    enum quo_status status = quo_msg_mapped_decode(quo_slice(frame->body, frame->len), &message);
-    QUO_REQUIRE(status == QUO_OK);
-    p->has[node] = QUO_MAX(p->has[node], message.epoch);
-    if (message.text.len > 0 && message.epoch > known_to(p) && p->is_node) {
-        follow(p, message.epoch, false);
-    } else if (message.text.len > 0 && message.epoch > known_to(p)) {
-        p->candidate = message.epoch;
-        ask_all(p);
-    }
-    if (!p->is_node)
-        consider(p);
-    if (message.epoch < p->map->epoch)
-        ask(p, (uint32_t)peer, p->map->epoch);
-}
-
-bool sim_share_takes(struct sim_process *p, uint64_t conn, uint64_t peer,
-                     const struct sim_frame *frame)
-{
-    if (frame->type == QUO_MESSAGE_MAP)
-        on_map(p, conn, frame);
-    else if (frame->type == QUO_MESSAGE_MAPPED)
-        on_mapped(p, sim_world->conns[conn].to, peer, frame);
-    else
-        return false;
-    return true;
-}
-
-void sim_share_tick(struct sim_process *p)
-{
-    struct sim *sim = sim_world;
-    if (p->candidate > p->map->epoch)
-        ask_all(p);
-    else
-        ask(p, (uint32_t)sim_below(&sim->rng, p->map->node_count), 0);
-    bool rests = sim->healing && p->map->epoch == sim->map_count;
-    uint64_t pause = sim_between(&sim->rng, SIM_MS, SHARE_US_MAX) + (rests ? REST_US : 0);
-    sim_at(sim, sim->now + pause, SIM_EVENT_SHARE, p, 0, NULL);
+    return count > known / 2;
 }

@@ -21,9 +21,10 @@
  *   sessions.c what clients have seen, and their guarantees
  *   swarm.c    what a seed is like
  *   nemesis.c  what goes wrong in it, heal.c ends it
- *   maps.c     the cluster state
- *   share.c    how processes learn of its maps
- *   move.c     who changes them: movers, and an operator
+ *   maps.c     the maps that were published, and their texts
+ *   share.c    runs the sharing of maps in each process
+ *   state.c    the cluster's state; runs the proxies' updates and movers
+ *   move.c     an operator, who makes plans
  *   namespaces.c  removes a namespace and adds it again, while clients use it
  *   zones.c    judges how they spread replicas over zones
  *   transfers.c clients of accounts, whose books must add up
@@ -54,9 +55,10 @@
 #include "../support/checker/history.h"
 #include "../support/checker/linear.h"
 #include "nemesis.h"
-#include "proxy/cluster/rules/move.h"
+#include "proxy/cluster/mover.h"
 #include "proxy/service/service.h"
 #include "proxy/session/token.h"
+#include "quorate/map_sharing.h"
 #include "quorate/moving.h"
 #include "quorate/record.h"
 #include "quorate/testpoints.h"
@@ -107,9 +109,9 @@ enum sim_event_kind {
     SIM_EVENT_THAW,    /* `process` goes on */
     SIM_EVENT_FAULT,   /* the nemesis acts */
     SIM_EVENT_HEAL,    /* fault `arg` ends */
-    SIM_EVENT_SHARE,   /* `process` asks whether there is a newer map */
-    SIM_EVENT_MOVE,    /* the mover of `process` looks what there is to do */
-    SIM_EVENT_CAS,     /* proposal `arg` reaches the cluster state */
+    SIM_EVENT_STATE,   /* the cluster's state answers call `arg` of `process` */
+    SIM_EVENT_MOVE,    /* the mover of `process` wants a turn */
+    SIM_EVENT_CAS,     /* a map that was proposed earlier reaches the cluster's state */
     SIM_EVENT_PLAN,    /* the operator makes a plan, or cancels one */
 
     SIM_EVENT_COLLECTOR,  /* clients of collections make their next operation */
@@ -136,7 +138,7 @@ struct sim_event {
     uint32_t process;
     uint32_t incarnation; /* of the process; events of an earlier life are dropped */
     uint64_t arg;
-    void *pointer; /* packet, load or commit */
+    void *pointer; /* packet, load, commit or map */
 };
 
 struct sim_heap {
@@ -276,6 +278,13 @@ struct sim_outbox {
 
 /* ---- processes ---- */
 
+/* An answer of the cluster's state that is on its way. */
+struct sim_state_call {
+    quo_state_fn *done; /* NULL: there is none */
+    void *context;
+    struct quo_state_answer answer;
+};
+
 struct sim_process {
     struct quo_env env;
     struct quo_transport transport;
@@ -310,8 +319,15 @@ struct sim_process {
     struct quo_map *map;     /* its own, as it has followed it */
     uint32_t queried;        /* of a proxy: nodes that it has sent QUERYs to... */
     bool is_held_up;         /* ...and whether it could not send something, since judge_asked() */
-    uint32_t candidate;      /* of a proxy: epoch of a map that may not be in force yet */
-    uint32_t has[SIM_NODES_MAX]; /* epochs of the maps that nodes have said to have */
+    struct quo_map_snapshot *newest; /* that `map` was made from */
+    struct quo_map_sharing sharing;
+    /* The rest is of a proxy. */
+    struct quo_env paced_env; /* Its monotonic clock is sim_paced_us. */
+    struct quo_cluster_state state;
+    struct sim_state_call calls[8];
+    struct quo_updates updates;
+    struct quo_mover *mover; /* NULL: it has none */
+    uint64_t mover_at;       /* when its timer rings */
 };
 
 /* A request a node has received and not answered. */
@@ -539,10 +555,10 @@ struct sim_swarm {
     uint32_t skew_ms;       /* first offsets of wall clocks */
     uint32_t late_permille; /* of proxies, whose clocks are an hour late at first */
     uint32_t drift_ppm;
-    bool node_clocks; /* the clocks that jump are the nodes'; else the proxies' */
-    bool move;        /* partitions move */
-    uint32_t spares;  /* nodes that are not in the cluster at first */
-    uint32_t plan_us, move_us, silent_us; /* between plans; a mover's steps; before it gives up */
+    bool node_clocks;          /* the clocks that jump are the nodes'; else the proxies' */
+    bool move;                 /* partitions move */
+    uint32_t spares;           /* nodes that are not in the cluster at first */
+    uint32_t plan_us, move_us; /* between plans; about as long until a mover acts */
     uint32_t cancel_permille, mover_dies_permille;
     uint32_t zones;       /* that nodes are in, by their number; 0: there are none */
     bool is_told_zones;   /* by some plan; else they are there from the beginning */
@@ -560,8 +576,8 @@ struct sim_swarm {
     uint32_t transfer_ops, accounts;     /* on accounts; 0: there are none */
     bool has_hot_account;                /* The last account is in most transfers. */
     uint32_t view_us;                    /* between views, at most; 0: there are none */
-    uint32_t follow_us;   /* between requests for changes, at most; 0: nodes keep no lists */
-    uint32_t changes_max; /* entries in a node's list */
+    uint32_t follow_us;   /* between requests for changes, at most; 0: nobody follows them */
+    uint32_t changes_max; /* entries in a node's list; 0: it keeps none */
     /* between nodes */
     bool mesh;        /* they compare what they hold, and mend it */
     bool asks_behind; /* proxies ask those that come back whether they have caught up */
@@ -578,46 +594,6 @@ struct sim_violation {
     enum sim_class class;
     char text[512];
     uint32_t key; /* whose history shows it; SIM_KEYS_MAX: none */
-};
-
-/* ---- moves ---- */
-
-struct sim_map_node {
-    uint32_t number; /* of the process */
-    uint64_t seat;
-    uint32_t weight;
-    bool leaving;
-};
-
-/* What can change from map to map. */
-struct sim_map {
-    uint32_t epoch, node_count;
-    uint8_t replicas;
-    bool has_zones;
-    struct quo_map_plan plan;
-    uint64_t entries_digest;
-    struct sim_map_node nodes[SIM_NODES_MAX];
-    struct quo_entry entries[SIM_PARTITIONS_MAX];
-    uint16_t wanted[SIM_PARTITIONS_MAX][QUO_REPLICAS_MAX];
-    uint32_t added_count;
-    struct quo_namespace added[SIM_ADDED_MAX];
-};
-
-#define SIM_PROPOSALS 16u /* maps on their way to the cluster state */
-#define SIM_MOVERS 2u
-
-/* What a node has said last of partitions that move. */
-struct sim_answer {
-    uint64_t at; /* when; 0: never */
-    uint32_t epoch, len;
-    uint8_t items[SIM_PARTITIONS_MAX * QUO_MOVING_SIZE];
-};
-
-struct sim_mover {
-    struct quo_map *map, *next; /* as it has read it last; what it makes of it */
-    struct quo_move_reports *reports;
-    uint64_t since; /* it lives */
-    struct sim_answer answers[SIM_NODES_MAX];
 };
 
 /* A version of a key, or a ballot. */
@@ -670,15 +646,19 @@ struct sim {
     struct sim_packet *held;
     struct sim_packet **held_end;
 
-    struct quo_map *all;               /* the first map, but with all nodes there are, by number */
-    struct sim_map maps[SIM_MAPS_MAX]; /* the cluster state; the map of epoch 1 is the first */
-    uint32_t map_count;                /* published so far */
-    bool shares_maps;                  /* processes ask each other for newer maps */
-    uint32_t map_in_force;             /* epoch of the newest that a proxy has taken up */
-    struct quo_map *draft;             /* for whoever needs a map for a moment */
-    struct sim_map proposals[SIM_PROPOSALS];
-    uint32_t proposal_count;
-    struct sim_mover movers[SIM_MOVERS];
+    struct quo_map *all; /* the first map, but with all nodes there are, by number */
+    struct quo_map_snapshot *maps[SIM_MAPS_MAX]; /* the map of epoch 1 is the first */
+    uint32_t map_count;                          /* published so far */
+    bool shares_maps;                            /* processes ask each other for newer maps */
+    uint32_t map_in_force;                       /* epoch of the newest that a proxy has taken up */
+    struct quo_map *draft;                       /* for whoever needs a map for a moment */
+    struct quo_map_snapshot *texts[2 * SIM_MAPS_MAX]; /* All that were parsed, published or not. */
+    uint32_t text_count;
+    uint64_t mover_changes; /* of the value that says who carries out the plan */
+    bool has_mover;         /* That value names somebody. */
+    /* A mover's pauses are made for real disks, and clients would be done before its first step. So
+     * its clock runs `pace` times as fast, since it showed `paced_us` at the time `paced_at`. */
+    uint64_t pace, paced_us, paced_at;
 
     struct sim_process processes[SIM_PROCESSES_MAX];
     struct sim_disk disks[SIM_NODES_MAX];
@@ -790,6 +770,17 @@ static inline uint32_t sim_proxy_index(uint32_t number)
 extern struct sim *sim_world; /* the one that runs: ports have no other way to it */
 void sim_process_init(struct sim_process *process, uint32_t index);
 uint64_t sim_process_wall_ms(struct sim_process *process);
+/* The monotonic clock of the movers, and of the service of the proxy that does nothing else. */
+static inline uint64_t sim_paced_us(const struct sim *sim)
+{
+    return sim->paced_us + sim->pace * (sim->now - sim->paced_at);
+}
+static inline void sim_slow_movers(struct sim *sim, uint64_t pace)
+{
+    sim->paced_us = sim_paced_us(sim);
+    sim->paced_at = sim->now;
+    sim->pace = QUO_MIN(sim->pace, pace);
+}
 /* With the map of this epoch. */
 void sim_process_start(struct sim_process *process, uint32_t epoch);
 /* Takes up a newer map while it runs. */
@@ -987,6 +978,9 @@ bool sim_collection_read_all(struct sim *sim, enum quo_collection collection);
 /* listings.c */
 /* May start a sorted listing next to the operation. */
 void sim_listing_perhaps(struct sim_process *proxy, const struct sim_op *op);
+/* Through each proxy, a sorted listing of the namespace must succeed, and so must a page of changes
+ * if the nodes keep lists. All must be healed. */
+void sim_listing_demand(struct sim *sim, const char *name);
 /* Checks the gap of a filtered range, which is about to be read, against the disk. */
 void sim_listing_judge_gap(const struct sim_disk *disk, const struct quo_range *range);
 
@@ -1100,34 +1094,41 @@ void sim_progress_demand(struct sim *sim);
 void sim_maps_make(struct sim *sim);
 /* The number of a node; -1: there is none of this id. */
 int sim_node_of(const struct sim *sim, uint64_t replica);
-void sim_map_get(const struct sim *sim, uint32_t epoch, struct quo_map *ret);
-void sim_map_keep(const struct sim *sim, const struct quo_map *map, struct sim_map *ret);
-/* Compare-and-set: returns false unless it follows the newest one. */
-bool sim_map_publish(struct sim *sim, const struct sim_map *map);
+void sim_maps_free(struct sim *sim);
+/* Returns the snapshot of a text, which lasts until the seed ends. */
+struct quo_map_snapshot *sim_map_parse(struct sim *sim, struct quo_slice text);
+/* Both require a map that follows the newest one. */
+void sim_map_publish(struct sim *sim, struct quo_map_snapshot *next);
+void sim_map_write(struct sim *sim, const struct quo_map *map);
+static inline const struct quo_map *sim_map_newest(const struct sim *sim)
+{
+    return &sim->maps[sim->map_count - 1]->map;
+}
 /* The newest entry of a partition, and that of an epoch or NULL. */
 const struct quo_entry *sim_map_entry(const struct sim *sim, uint32_t partition);
 const struct quo_entry *sim_map_entry_of(const struct sim *sim, uint32_t partition, uint32_t epoch);
 
 /* share.c */
-void sim_share_tick(struct sim_process *process);
-/* Sends a map to all nodes that are not known to have it. */
-void sim_share_offer(struct sim_process *process, uint32_t epoch);
+/* Requires that the process's service or server is there. */
+void sim_share_start(struct sim_process *process);
+uint64_t sim_share_deadline(struct sim_process *process);
+void sim_share_expire(struct sim_process *process);
+/* Lets the proxies ask for a newer map early, so that they keep up with fast movers. */
+void sim_share_hurry(struct sim *sim);
+void sim_share_follow(struct sim_process *process, struct quo_map_snapshot *newer, bool in_force);
 /* Whether enough nodes of a proxy's map are left, now that all is healed, to tell it of the newest.
  */
 bool sim_share_may_learn(const struct sim_process *proxy);
-/* Returns whether the frame was about maps. `peer`: how the process calls its sender. */
-bool sim_share_takes(struct sim_process *process, uint64_t conn, uint64_t peer,
-                     const struct sim_frame *frame);
+
+/* state.c: these two require that the proxy's service is there. */
+void sim_state_start(struct sim_process *proxy);
+void sim_state_stop(struct sim_process *proxy);
+void sim_state_answer(struct sim_process *proxy, uint32_t index);
+void sim_state_publish_late(struct sim *sim, struct quo_map_snapshot *next);
+/* Has the proxy send the newest map to all nodes, unless it is down or stands still. */
+void sim_state_announce(struct sim_process *proxy);
 
 /* move.c */
-void sim_movers_new(struct sim *sim);
-void sim_movers_free(struct sim *sim);
-/* The proxy has started, and its mover with it, if it has one. */
-void sim_mover_start(struct sim_process *proxy);
-void sim_mover_tick(struct sim_process *proxy);
-/* Returns whether the frame was about moves. */
-bool sim_mover_takes(struct sim_process *proxy, uint32_t node, const struct sim_frame *frame);
-void sim_move_publish(struct sim *sim, uint64_t proposal);
 void sim_operator_acts(struct sim *sim);
 /* Plans that one node takes the place of another. */
 void sim_operator_replaces(struct sim *sim, uint32_t leaves, uint32_t comes);

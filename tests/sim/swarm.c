@@ -302,7 +302,6 @@ static void draw_moves(uint64_t seed, struct sim_swarm *s)
     s->spares = (uint32_t)sim_between(&rng, 1, s->nodes - QUO_MAX(s->n, 1u));
     s->move_us = (uint32_t)sim_between(&rng, 2 * SIM_MS, 50 * SIM_MS);
     s->plan_us = (uint32_t)sim_between(&rng, 20 * SIM_MS, SIM_S);
-    s->silent_us = (uint32_t)sim_between(&rng, 10 * SIM_MS, 2 * SIM_S);
     s->cancel_permille = sim_chance(&rng, 500) ? (uint32_t)sim_below(&rng, 500) : 0;
     s->mover_dies_permille = sim_chance(&rng, 400) ? (uint32_t)sim_below(&rng, 300) : 0;
 }
@@ -349,6 +348,7 @@ static void draw_name_reuse(uint64_t seed, struct sim_swarm *s)
     struct sim_rng rng;
     sim_rng_seed(&rng, seed ^ 0x6e616d65);
     s->reuses_name = sim_chance(&rng, 80);
+    s->changes_max = s->reuses_name ? 200 : 0;
 }
 
 /* Clients that wait for a change: mostly for about as long as others take to make one, so that it

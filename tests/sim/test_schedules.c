@@ -324,7 +324,9 @@ static void begin_to_replace_c(struct script *s)
  * come to an end. */
 static bool go_on_to_replace_c(struct script *s, uint32_t letters)
 {
-    for (uint32_t i = 0; i < 300 && sim_map_entry(world, 0)->state != QUO_ENTRY_NORMAL; i++) {
+    /* After that, the mover would go on without a silent node. */
+    const uint64_t until = sim_paced_us(world) + QUO_MOVE_SILENT_MS * SIM_MS / 2;
+    while (sim_paced_us(world) < until && sim_map_entry(world, 0)->state != QUO_ENTRY_NORMAL) {
         script_move(s, letters);
         script_wait(s, 5 * SIM_MS);
     }

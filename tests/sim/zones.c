@@ -88,11 +88,11 @@ static void judge_entry(struct sim *sim, const struct quo_entry *entry,
 /* Counts the nodes that zones have by the newest map. Returns how many zones have some. */
 static uint32_t count_nodes(const struct sim *sim, uint32_t ret[ZONES_MAX])
 {
-    const struct sim_map *last = &sim->maps[sim->map_count - 1];
+    const struct quo_map *last = sim_map_newest(sim);
     uint32_t zones = 0;
     memset(ret, 0, ZONES_MAX * sizeof *ret);
     for (uint32_t i = 0; i < last->node_count; i++)
-        zones += !last->nodes[i].leaving && ret[last->nodes[i].number % sim->swarm.zones]++ == 0;
+        zones += !last->nodes[i].leaving && ret[zone_of(sim, last->nodes[i].replica)]++ == 0;
     return zones;
 }
 
@@ -114,5 +114,5 @@ bool sim_zone_can_be_lost(const struct sim *sim)
     for (uint32_t n = 0; n < sim->swarm.nodes; n++)
         if (sim->disks[n].wiped)
             return false;
-    return count_nodes(sim, nodes) >= sim->maps[sim->map_count - 1].replicas;
+    return count_nodes(sim, nodes) >= sim_map_newest(sim)->replicas;
 }
