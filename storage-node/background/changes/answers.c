@@ -202,16 +202,20 @@ static enum quo_status take_entry(struct quo_changes_read *read, struct quo_slic
     return QUO_MORE;
 }
 
-/* Returns whether the cursor names a line of this list, and not one that was trimmed, or lost with
- * an earlier state of the store. */
-static bool has_cursor(const struct quo_changes_read *read)
+enum cursor_state { CURSOR_VALID, CURSOR_TRIMMED, CURSOR_OF_OTHER_BOOT };
+
+/* A line of another boot was lost with an earlier state of the store. */
+static enum cursor_state judge_cursor(const struct quo_changes_read *read)
 {
     struct quo_line_cursor before;
     struct quo_slice entry;
     size_t at = 0;
-    return read->at.number == 0 ||
-           (next_entry(&read->range, &at, &entry, &before) && before.number < read->at.number &&
-            (before.boot == read->at.boot || QUO_MUTANT(CURSOR_WITHOUT_BOOT)));
+    if (read->at.number == 0)
+        return CURSOR_VALID;
+    if (!next_entry(&read->range, &at, &entry, &before) || before.number >= read->at.number)
+        return CURSOR_TRIMMED;
+    return before.boot == read->at.boot || QUO_MUTANT(CURSOR_WITHOUT_BOOT) ? CURSOR_VALID
+                                                                           : CURSOR_OF_OTHER_BOOT;
 }
 
 static void answer_lines(struct quo_changes_read *read)
@@ -241,10 +245,11 @@ static void on_entries(struct quo_load *load)
         read->out = malloc(ANSWER_MAX);
     if (read->out == NULL) {
         quo_list_refuse(read->server, read->peer, read->id, QUO_BUSY);
-    } else if (has_cursor(read) && read->at.number <= read->end) {
+    } else if (judge_cursor(read) == CURSOR_VALID && read->at.number <= read->end) {
         answer_lines(read);
     } else {
-        send_beginning(read->server, read->peer, read->id, &read->asked, !has_cursor(read));
+        send_beginning(read->server, read->peer, read->id, &read->asked,
+                       judge_cursor(read) == CURSOR_OF_OTHER_BOOT);
     }
     free_read(read);
 }
