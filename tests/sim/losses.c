@@ -112,7 +112,7 @@ static bool prepare_loss(struct sim *sim)
     return client.is_quiet && boots == add_boot_numbers(sim);
 }
 
-static void take_back(struct sim *sim, uint32_t node, enum loss loss)
+static void roll_back_node(struct sim *sim, uint32_t node, enum loss loss)
 {
     sim_note(sim, "losses: node%u goes back in time (%d)", node, (int)loss);
     sim_process_stop(sim_node(sim, node));
@@ -130,7 +130,8 @@ static void lose_together(struct sim *sim, const uint32_t *nodes, uint32_t count
 {
     const bool is_unnoticed = sim_chance(&rng, 400);
     for (uint32_t i = 0; i < count; i++)
-        take_back(sim, nodes[i], is_unnoticed ? UNNOTICED : (enum loss)sim_below(&rng, UNNOTICED));
+        roll_back_node(sim, nodes[i],
+                       is_unnoticed ? UNNOTICED : (enum loss)sim_below(&rng, UNNOTICED));
     for (uint32_t i = 0; i < count; i++) {
         start_node(sim, nodes[i]);
         if (sim_chance(&rng, 500))
@@ -147,7 +148,7 @@ static void lose_in_turn(struct sim *sim, const uint32_t *nodes, uint32_t count)
 {
     bool is_trimmed = false;
     for (uint32_t i = 0; i < count && !sim_failed(sim); i++) {
-        take_back(sim, nodes[i], (enum loss)sim_below(&rng, UNNOTICED));
+        roll_back_node(sim, nodes[i], (enum loss)sim_below(&rng, UNNOTICED));
         start_node(sim, nodes[i]);
         sim_demand_votes(sim);
     }
