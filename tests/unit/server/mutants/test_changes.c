@@ -33,7 +33,7 @@ static void send_question(void)
 /* Asks from `cursor` on, and moves it. */
 static enum quo_status ask_changes(void)
 {
-    struct quo_line line;
+    struct quo_line line = {0};
     size_t count = 0;
 
     settle(&h);
