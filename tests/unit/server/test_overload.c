@@ -359,3 +359,10 @@ TEST(a_node_that_stops_lets_requests_through_and_frees_those_that_wait)
     quo_server_free(h.server);
     h.server = NULL;
 }
+
+TEST(writes_may_wait_in_half_of_the_memory_and_other_requests_in_a_sixteenth)
+{
+    assert_int_equal(queue_of(QUO_RESOURCE_COMMITS)->bytes_max, h.server->memory_max / 2);
+    assert_int_equal(queue_of(QUO_RESOURCE_LOADS)->bytes_max, h.server->memory_max / 16);
+    assert_int_equal(queue_of(QUO_RESOURCE_SCANS)->bytes_max, h.server->memory_max / 16);
+}
