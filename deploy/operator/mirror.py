@@ -116,7 +116,9 @@ class Mirror:
         """Requires that these namespaces have completed a round, and were checked since."""
         states = self.states()
         taken = min(str((states[name].whole or {})["contains_writes_before"]) for name in names)
-        which = "" if set(names) == set(states) else f" of {', '.join(sorted(names))}"
+        # At the end, nothing tells whether the first cluster had further namespaces.
+        is_all = set(names) == set(states) and not self.args.finish
+        which = "" if is_all else f" of {', '.join(sorted(names))}"
         return (f"the copy{which} has all writes before {taken}, and is "
                 f"{(now() - parse_moment(taken)).total_seconds():.1f} s behind")
 

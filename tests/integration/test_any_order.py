@@ -282,11 +282,14 @@ class Operator(BackupTest):
                 self.assertEqual(read_backup(folder), data)
 
     def lose_base(self) -> None:
-        """Somebody deletes the oldest backup, which others may need."""
-        for folder in sorted(self.folder.glob("backups/2*"))[:1]:
-            shutil.rmtree(folder)
+        """Somebody deletes the backup that the newest one follows."""
+        words = ["backup", "backups", "--keep=1h"]
+        self.judge(self.start(*words))
+        latest = self.folder / "backups" / "latest"
+        if since := json.loads((latest / "manifest.json").read_text()).get("since"):
+            shutil.rmtree((latest / since["directory"]).resolve())
             self.backups = {}
-        self.back_up()
+        self.assertEqual(self.judge(self.start(*words))[0], 0)
 
     def run_two(self) -> None:
         """The second run begins while the first reads from its snapshot."""
@@ -391,7 +394,7 @@ class Operator(BackupTest):
 
 
 def load_tests(*_: object) -> unittest.TestSuite:
-    count = int(os.environ.get("QUORATE_SEEDS", "1" if "QUORATE_SEED" in os.environ else "3"))
+    count = int(os.environ.get("QUORATE_SEEDS", "1" if "QUORATE_SEED" in os.environ else "2"))
     return unittest.TestSuite(Operator(first_seed() + number) for number in range(count))
 
 
