@@ -92,6 +92,21 @@ class Alerts(unittest.TestCase):
                 "exp_samples": [{"labels": f'{{alertname="Quorate{name}",job="{job}"}}', "value": 1}
                                 for name, job in firing.items()]}]}])
 
+    @unittest.skipUnless(shutil.which("promtool"), "promtool is not installed (package prometheus)")
+    def test_they_fire_when_copies_have_stopped(self):
+        source = (ROOT / "deploy/operator/gauges.py").read_text(encoding="utf-8")
+        names = re.findall(r'"(quorate_\w+)"', source)
+        self.assert_cases([{
+            "interval": "10m",
+            "input_series": [{"series": f'{name}{{job="{job}"}}', "values": values}
+                             for job, values in (("running", "0+600x30"), ("stopped", "600x30"))
+                             for name in names],
+            "promql_expr_test": [{
+                "expr": 'count by (alertname, job) (ALERTS{alertname=~".*(Old|Behind)"})',
+                "eval_time": "4h",
+                "exp_samples": [{"labels": f'{{alertname="Quorate{name}",job="stopped"}}',
+                                 "value": 1} for name in ("BackupOld", "MirrorBehind")]}]}])
+
     def assert_cases(self, cases):
         with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
             json.dump({"rule_files": [str(ALERTS)], "tests": cases}, file)
