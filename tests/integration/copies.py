@@ -29,13 +29,14 @@ def read_cluster(client: Any, names: list[str]) -> Data:
             for name, records in data.items()}
 
 
-def read_backup(folder: pathlib.Path) -> Data:
+def read_backup(folder: pathlib.Path, only: str | None = None) -> Data:
     """Raises OSError if a file of its chain is missing."""
     manifest = json.loads((folder / "manifest.json").read_text())
-    earlier = read_backup(folder / manifest["since"]["directory"]) if "since" in manifest else {}
     data = {}
-    for entry in manifest["namespaces"]:
-        records = data[entry["name"]] = earlier[entry["name"]] if "changes" in entry else {}
+    for entry in (one for one in manifest["namespaces"] if only in (None, one["name"])):
+        name = entry["name"]
+        records = data[name] = {} if "changes" not in entry else \
+            read_backup(folder / manifest["since"]["directory"], name)[name]
         for line in gzip.decompress((folder / entry["file"]).read_bytes()).splitlines():
             item = json.loads(line)
             kind = OPS[item["op"]]

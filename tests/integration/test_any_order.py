@@ -14,6 +14,7 @@ import random
 import re
 import shutil
 import sys
+import threading
 import time
 import unittest
 from typing import Any, Callable
@@ -117,6 +118,7 @@ class Operator(BackupTest):
         self.on_disks: Data | None = None
         self.precious: set[tuple[Any, ...]] = set()  # records that only the copy has
         self.late: list[Any] = []
+        self.interposing = threading.Lock()
         self.backups: dict[pathlib.Path, Data] = {}
         self.is_meddled = False  # the copy was changed by others since the mirror last succeeded
         self.mirrors, self.log = 0, [f"to keep it: test_any_order {self.seed}"]
@@ -183,6 +185,8 @@ class Operator(BackupTest):
 
     def judge(self, process: Any) -> tuple[int, str]:
         output, errors = process.communicate()
+        with self.interposing:
+            self.first.relay.rewrite = str
         self.log.append(f"{output}{errors}status {process.returncode}")
         self.assertNotIn("internal error", errors)
         for names, moment in CLAIM.findall(output):
@@ -211,7 +215,6 @@ class Operator(BackupTest):
         for _ in range(8):
             self.write_meanwhile()
             status, advice = self.judge(self.start_mirror("--once", *options))
-            self.first.relay.rewrite = str
             self.check_precious()
             if status == 0:
                 self.is_meddled = False
@@ -223,16 +226,24 @@ class Operator(BackupTest):
             options += re.findall(r"add (--repair|--overwrite)", advice)
         self.fail("the mirror's advice leads nowhere")
 
-    def write_meanwhile(self) -> None:
-        """Sometimes a client writes, or a namespace is added, just before a snapshot."""
+    def interpose(self, sign: str, work: Callable[[], object]) -> None:
+        """Does the work when the next command first sends a request with this in its path. That
+        request waits, and so do its retries."""
         def rewrite(path: str) -> str:
-            if path.startswith("/v1/snapshots?") or path == "/v1/snapshots":
-                self.first.relay.rewrite = str
-                if missing := sorted(KINDS.keys() - self.data.keys()):
-                    self.toggle_original(missing[0])
-                self.write()
+            with self.interposing:
+                if sign in path and left:
+                    left.pop()()
             return path
-        self.first.relay.rewrite = rewrite if self.chance.random() < 0.2 else str
+        left, self.first.relay.rewrite = [work], rewrite
+
+    def write_meanwhile(self) -> None:
+        """Sometimes a client writes, and a namespace is added, just before a snapshot."""
+        def work() -> None:
+            if missing := sorted(KINDS.keys() - self.data.keys()):
+                self.toggle_original(missing[0])
+            self.write()
+        if self.chance.random() < 0.2:
+            self.interpose("/v1/snapshots", work)
 
     # Steps
 
@@ -274,7 +285,7 @@ class Operator(BackupTest):
         if self.chance.random() < 0.15:
             self.first.relay.hold = lambda request: "values=" in request[1] and not process.kill()
         self.assertIn(self.judge(process)[0], (0, -9))
-        self.first.relay.rewrite, self.first.relay.hold = str, lambda _: False
+        self.first.relay.hold = lambda _: False
         # Only whole chains go, and the newest backup stays.
         newest = max((one for one in self.backups if one.parent.name == "backups"), default=None)
         for folder, data in self.backups.items():
@@ -293,20 +304,17 @@ class Operator(BackupTest):
 
     def run_two(self) -> None:
         """The second run begins while the first reads from its snapshot."""
-        def rewrite(path: str) -> str:
-            if "snapshot=" in path and arrivals.pop() if arrivals else False:
-                others.append(self.start(*words))
-                others[0].communicate()
-            return path
+        def run_other() -> None:
+            others.append(self.begin_preloaded(self.first.cluster, *words))
+            others[0].communicate()
         self.write()
         words = self.chance.choice([
             ["backup", "backups", "--keep=1h"], ["backup", f"plain-{len(self.log)}"],
             ["backup", f"plain-{len(self.log)}"],
             ["mirror", f"mirror-{self.mirrors}", "--to", self.second.url, "--once"]])
-        arrivals, self.first.relay.rewrite = [True], rewrite
         others: list[Any] = []
+        self.interpose("snapshot=", run_other)
         statuses = [self.judge(self.start(*words))[0], *(self.judge(one)[0] for one in others)]
-        self.first.relay.rewrite = str
         self.assertEqual(statuses[1:], [1] * len(others))
 
     def verify(self) -> None:
