@@ -84,9 +84,10 @@ static void look_at_proxy(const struct quo_http *http, uint32_t index, struct qu
     if (ret->has_left || strcmp(name, http->options.sources->name) == 0)
         return;
     ret->has_reported = monitor->has_reported[index];
-    ret->is_silent = !quo_peers_up(http->options.proxies, index) &&
-                     (seen_us != 0 || now_us >= http->began_us + QUO_HTTP_CONNECT_US);
     ret->silent_s = (now_us - QUO_MIN(now_us, QUO_MAX(seen_us, http->began_us))) / 1000000;
+    /* On a busy machine one ping may be late, which does not mean that the proxy is dead. */
+    ret->is_silent = !quo_peers_up(http->options.proxies, index) &&
+                     ret->silent_s >= QUO_HTTP_CONNECT_US / 1000000;
 }
 
 /* Fills in what this proxy knows without asking any node, which is all but the repair backlog. */
