@@ -117,11 +117,13 @@ class Fence:
             raise
         except Refused as refused:
             attempt.refusals, is_answered = [refused], True
-            if refused.kind == "bad-query" and attempt.target != target and (
-                    separator == "?" or "not-after" in refused.problem.get("detail", "")):
-                self._switch_off()
-                raise Failure(str(refused)) from None  # unlike the refusal, this is retried
+            if attempt.target != target:
+                self._check_release(refused, refused.kind == "bad-query" and (
+                    separator == "?" or "not-after" in refused.problem.get("detail", "")))
             raise
+        else:
+            for refusal in attempt.refusals if attempt.target != target else []:
+                self._check_release(refusal, False)
         finally:
             with self._lock:
                 self._running.remove(end)
@@ -131,12 +133,16 @@ class Fence:
                 if any(refused.kind == "too-late" for refused in attempt.refusals):
                     self._window, self._offset = min(2 * window, WINDOW_MAX), None
 
-    def _switch_off(self) -> None:
+    def _check_release(self, refused: Refused, is_proxy_old: bool) -> None:
+        """If an earlier release is in the way, the request is sent again without the fence."""
+        if not is_proxy_old and refused.kind != "release-too-old":
+            return
         with self._lock:
             if not Fence.has_warned:
-                print("quorate: warning: a proxy is of an earlier release, which cannot refuse a "
-                      "request that arrives late", file=sys.stderr)
+                print("quorate: warning: a proxy or node is of an earlier release, which cannot "
+                      "refuse a request that arrives late", file=sys.stderr)
             Fence.has_warned, self._is_supported = True, False
+        raise Failure(str(refused)) from None  # unlike the refusal, this is retried
 
 
 @contextlib.contextmanager

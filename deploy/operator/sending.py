@@ -18,7 +18,7 @@ from typing import Any, Callable, Deque, Dict, Iterable, List, Optional, Set, Tu
 
 from client import Client, Failure, Refused, printable
 from connections import Connections
-from fence import Fence
+from fence import SKEW_SECONDS, Fence
 from library import is_passing
 from lines import DELETIONS, Item, body_of, is_over, key_of
 from progress import Progress
@@ -380,7 +380,8 @@ class Sender:
         run. If it is replayed although the sum is wrong, the counter has changed since, and a new
         key is used."""
         name, may_add_zero = item["idempotency-key"], True
-        self._fence.wait()  # an addition that was given up may still change the sum until then
+        # Later additions do not stop one that was given up. Only the replica's clock does.
+        self._fence.wait(SKEW_SECONDS)
         while True:
             there = None  # a missing counter is not the same as one that is 0
             try:

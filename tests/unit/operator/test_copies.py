@@ -166,11 +166,13 @@ class Fencing(FolderTest):
         self.assertEqual(self.send(fence), "/?not-after=1019")
 
     def test_an_earlier_release_is_asked_without_it(self):
-        fence = self.make()
-        with mock.patch("sys.stderr") as errors:
-            self.send(fence, Refused("", 400, {"type": "/problems/bad-query"}))
-        self.assertEqual(self.send(fence), "/")
-        self.assertIn("earlier release", str(errors.mock_calls))
+        proxy, node = (Refused("", 400, {"type": f"/problems/{kind}"})
+                       for kind in ("bad-query", "release-too-old"))
+        for how in [proxy], [node], [None, node]:
+            with mock.patch("sys.stderr") as errors, mock.patch("fence.Fence.has_warned", False):
+                self.send(fence := self.make(), *how)
+            self.assertEqual(self.send(fence), "/")
+            self.assertIn("earlier release", str(errors.mock_calls))
 
 
 class Ledgers(FolderTest):
