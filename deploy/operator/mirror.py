@@ -147,7 +147,9 @@ class Mirror:
             raise Failure("the last round is not complete, so the copy may have part of an atomic "
                           "batch\n  What to do: mend that, and run the same command again.")
         if not any(state.whole for state in states.values()):
-            raise Failure(f"the mirror in {self.folder.path} has no complete copy")
+            raise Failure(f"the mirror in {self.folder.path} has no complete copy\n  What to do: "
+                          "if the first cluster works, run it without --finish. If not, restore a "
+                          "backup.")
         self.folder.write_marker("finished")
         self.folder.is_finished = True
         self.publish()

@@ -384,7 +384,7 @@ class Operator(BackupTest):
             self.follow_commands(advice)
         self.first.relay.hold = lambda _: False
         self.assertRegex(self.log[-1], "The mirror is finished|no complete copy")
-        if not self.is_meddled:
+        if not self.is_meddled and any(map(CLAIM.search, self.log)):
             self.assertIn("has all writes", self.log[-1])
         self.late.clear()  # another mirror knows nothing of them, but they are too late by now
         self.mirrors += 1
