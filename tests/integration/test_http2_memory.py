@@ -25,7 +25,7 @@ def block(stream, fields, flags=0):
         http2.frame(CONTINUATION, end, stream, piece) for piece, end in zip(rest, ends[1:]))
 
 
-class LittleMemory(ClusterTest):
+class LittleMemoryTest(ClusterTest):
     options = {"nodes": 1}
 
     def setUp(self):
@@ -58,17 +58,12 @@ class LittleMemory(ClusterTest):
         self.assertFalse(self.outlives(requests))
         self.assertEqual(self.floods(), before + 1)
 
+
+class LittleMemory(LittleMemoryTest):
     def test_requests_of_nothing_but_fields(self):
         fields = REQUEST + b"\x90" * 65000
         self.assert_cut_off(block(2 * i + 1, fields) for i in range(STREAMS))
         self.assertIn("kind=headers", self.proxy.log())
-
-    def test_a_body_must_not_begin_below_a_higher_stream(self):
-        """The library allows that after PRIORITY, and nobody would count the body."""
-        named = [http2.frame(0x2, 0, 1, bytes(5)), http2.headers(3, "GET", "/livez")]
-        self.assertTrue(self.outlives(named))
-        self.assertFalse(self.outlives(
-            [*named, http2.headers(1, "PUT", "/v1/kv/default/k", http2.END_HEADERS)]))
 
     def test_cache_digests(self):
         """The field's name is what ends the connection: under another name it is harmless."""
@@ -95,6 +90,17 @@ class LittleMemory(ClusterTest):
     def test_the_largest_requests_that_are_allowed_are_served(self):
         fields = REQUEST + (b"\x00" + http2.text("x") + http2.text("v" * 320)) * 100
         self.assertTrue(self.outlives(block(2 * i + 1, fields) for i in range(STREAMS)))
+
+
+class OrderOfStreams(LittleMemoryTest):
+    """It has a proxy of its own, because a proxy logs only the first of several floods."""
+
+    def test_a_body_must_not_begin_below_a_higher_stream(self):
+        """The library allows that after PRIORITY, and nobody would count the body."""
+        named = [http2.frame(0x2, 0, 1, bytes(5)), http2.headers(3, "GET", "/livez")]
+        self.assertTrue(self.outlives(named))
+        self.assertFalse(self.outlives(
+            [*named, http2.headers(1, "PUT", "/v1/kv/default/k", http2.END_HEADERS)]))
 
 
 if __name__ == "__main__":
