@@ -43,7 +43,7 @@
 #define QUO_TOKEN_ENTRIES_MAX                                                                      \
     ((QUO_TOKEN_RAW_MAX - QUO_TOKEN_HEAD - QUO_TOKEN_MAC) / QUO_TOKEN_ENTRY)
 
-/* What a token names a key by. All releases use the same hash, but similar keys of different
+/* A token names a key by this. All releases use the same hash, but similar keys of different
  * namespaces often share it, so `space` tells those apart. An older release leaves `space` 0, and
  * such an entry counts for every namespace. */
 struct quo_token_key {

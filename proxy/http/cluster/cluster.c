@@ -20,7 +20,7 @@ struct equality_work {
     uint32_t timeout_ms;
 };
 
-/* What a request for the status has gathered so far. */
+/* A request for the status gathers its facts here. */
 struct status_work {
     struct quo_traffic_sum traffic;
     bool has_all_reports;

@@ -5,7 +5,7 @@
 #include "proxy/http/cluster/cluster.h"
 #include "proxy/http/common/write_json.h"
 
-/* What to do if requests wait although their namespace sends little. */
+/* This is the advice if requests wait although their namespace sends little. */
 #define QUO_STARVED_ADVICE "Look for other load, such as a backup, or a starved machine."
 
 struct quo_troubles {

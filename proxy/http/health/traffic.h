@@ -40,7 +40,7 @@ enum quo_traffic_count {
     QUO_TRAFFIC_COUNTS,
 };
 
-/* What a proxy reports about itself. Later releases append, as above. */
+/* A proxy reports this about itself. Later releases append, as above. */
 enum quo_fact {
     QUO_FACT_ID,
     QUO_FACT_EPOCH,

@@ -25,7 +25,7 @@ struct quo_changes {
     uint64_t noted;                /* The line that META names. */
     bool must_note;                /* META has to be written with the next group. */
     uint32_t lossy_plan;           /* The last plan that accepted a loss. */
-    uint64_t losses;               /* What the next FORGOT says, for quo_line_count_lost. */
+    uint64_t losses;               /* The next FORGOT says this, for quo_line_count_lost. */
     uint64_t forgot_ms;            /* When the node last lost its vote or got it back [Y9]. */
 
     struct quo_changes_read *reads;
