@@ -12,12 +12,11 @@
 #include "quorate/loop.h"
 #include "quorate/net.h"
 #include "tests/support/test.h"
+#include "tests/unit/patience.h"
 #include "tests/unit/port.h"
 
 #define CLUSTER 0x5150u
 #define REPLICA 0x77u
-/* Far longer than anything here takes: only a hang gets there. */
-#define GENEROUS_S 30
 #define MIB (1024u * 1024)
 
 /* The length of a request that may be answered with more bytes than it has. */
@@ -221,19 +220,12 @@ static enum quo_status try_send(struct bed *bed, uint32_t peer, uint64_t id, str
 
 /* Turns until a condition holds */
 
-static time_t now_s(void)
-{
-    struct timespec now;
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec;
-}
-
 #define TURN_UNTIL(bed, condition)                                                                 \
     do {                                                                                           \
-        const time_t turning_s = now_s();                                                          \
+        struct patience patience = {0};                                                            \
         while (!(condition)) {                                                                     \
             quo_loop_turn((bed)->loop, 10);                                                        \
-            if (now_s() - turning_s > GENEROUS_S)                                                  \
+            if (is_hung(&patience))                                                                \
                 fail_msg("never came: %s", #condition);                                            \
         }                                                                                          \
     } while (0)
@@ -663,10 +655,10 @@ static struct stranger meet(uint16_t port)
 /* Returns what could be sent. */
 static size_t say(struct bed *bed, struct stranger *stranger, const void *bytes, size_t len)
 {
-    const time_t start_s = now_s();
+    struct patience patience = {0};
     ssize_t sent;
     while ((sent = send(stranger->fd, bytes, len, MSG_NOSIGNAL)) < 0 && errno == EAGAIN) {
-        assert_true(now_s() - start_s < GENEROUS_S);
+        assert_false(is_hung(&patience));
         quo_loop_turn(bed->loop, 1);
     }
     return sent > 0 ? (size_t)sent : 0;
@@ -1156,7 +1148,7 @@ TEST(connections_over_the_limit_are_turned_away)
      * is room for all: then again. */
     const time_t start_s = now_s();
     while (has_room_behind_a_crowd(bed, true))
-        assert_true(now_s() - start_s < GENEROUS_S);
+        assert_true(now_s() - start_s < 10 * PATIENCE_S);
     assert_int_equal(stat(&stats->refused), 1);
 }
 

@@ -7,6 +7,7 @@
 #include "quorate/listen.h"
 #include "quorate/loop.h"
 #include "tests/support/test.h"
+#include "tests/unit/patience.h"
 #include "tests/unit/port.h"
 
 /* Numbering */
@@ -228,8 +229,6 @@ TEST(when_draining_guests_are_turned_down)
 #define SEATS (LOOPS + PROXIES)
 #define REQUESTS 2000 /* that each loop sends to every seat */
 #define WINDOW 200
-/* Far longer than anything here takes: only a hang gets there. */
-#define GENEROUS_S 30
 
 /* One loop of one of them. */
 struct worker {
@@ -402,21 +401,13 @@ static void turn(struct pair *pair)
 
 #define TURN_UNTIL(pair, condition)                                                                \
     do {                                                                                           \
-        const time_t turning_s = now_s();                                                          \
+        struct patience patience = {0};                                                            \
         while (!(condition)) {                                                                     \
             turn(pair);                                                                            \
-            if (now_s() - turning_s > GENEROUS_S)                                                  \
+            if (is_hung(&patience))                                                                \
                 fail_msg("never came: %s", #condition);                                            \
         }                                                                                          \
     } while (0)
-
-static time_t now_s(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec;
-}
 
 static int set_up_pair(void **state)
 {

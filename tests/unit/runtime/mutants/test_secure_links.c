@@ -16,10 +16,10 @@
 #include "quorate/member_tls.h"
 #include "quorate/net.h"
 #include "quorate/testpoints.h"
+#include "tests/unit/patience.h"
 
 #define CLUSTER 0x5150u
 #define REPLICA UINT64_C(0x5f2a90c1d3e47b68)
-#define GENEROUS_S 30 /* only a hang gets there */
 #define DAY CERTIFICATE_DAY
 #define OUR_NAMES "DNS:localhost,DNS:5f2a90c1d3e47b68"
 
@@ -221,20 +221,12 @@ static void stop(struct bed *bed)
     assert_int_equal(quo_links_plain(), 0);
 }
 
-static time_t now_s(void)
-{
-    struct timespec now;
-
-    clock_gettime(CLOCK_MONOTONIC, &now);
-    return now.tv_sec;
-}
-
 #define TURN_UNTIL(bed, condition)                                                                 \
     do {                                                                                           \
-        const time_t turning_s = now_s();                                                          \
+        struct patience patience = {0};                                                            \
         while (!(condition)) {                                                                     \
             quo_loop_turn((bed)->loop, 10);                                                        \
-            if (now_s() - turning_s > GENEROUS_S)                                                  \
+            if (is_hung(&patience))                                                                \
                 fail_msg("never came: %s; log: %s", #condition, logged());                         \
         }                                                                                          \
     } while (0)
