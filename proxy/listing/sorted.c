@@ -69,7 +69,7 @@ struct sorted_list {
     bool is_wide;             /* All nodes are asked. */
     bool shows_deleted;       /* The nodes include deleted keys. */
     bool is_sparse;           /* Many keys are deleted, but few differ. */
-    bool has_sent_entries;    /* Nodes are storing our entries, and refuse until they have. */
+    bool has_new_entries;     /* Entries are changing, and nodes refuse until they are stored. */
     bool more;
     bool is_skipping;        /* The round ended where a node stopped skipping deleted keys. */
     enum quo_status refusal; /* a node's refusal in this round, or QUO_OK */
@@ -367,9 +367,9 @@ static void take_page(struct sorted_list *l, const struct quo_survey_answer *ans
     *page = (struct page){.is_there = false};
     if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK)
         return;
+    l->has_new_entries |= message.status == QUO_WRONG_EPOCH;
     if (message.status == QUO_WRONG_EPOCH)
-        l->has_sent_entries |=
-            quo_cover_align_entries(l->job.service, l->ns, answer->node, message.entries);
+        quo_cover_align_entries(l->job.service, l->ns, answer->node, message.entries);
     else if (quo_status_on_wire(message.status) && message.status != QUO_OK)
         l->refusal = (enum quo_status)message.status;
     if (message.status != QUO_OK || (message.more != 0 && message.items.len == 0) ||
@@ -777,7 +777,7 @@ static void retry_round(struct sorted_list *l, const bool *nodes)
     if (!l->is_wide) {
         l->is_wide = true;
         ask_again(l);
-    } else if (l->has_sent_entries && l->job.is_wanted &&
+    } else if (l->has_new_entries && l->job.is_wanted &&
                elapsed_us < l->want.timeout_ms * UINT64_C(400)) {
         quo_job_sleep(&l->job, quo_mono_us(l->job.env) + QUO_MAX(elapsed_us, PAUSE_MIN_US),
                       wake_listing);

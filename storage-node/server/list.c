@@ -62,12 +62,12 @@ static void reply_entries(struct quo_server *server, const struct quo_key_list *
 
 /* Admitting */
 
-static bool may_show(const struct quo_server *server, uint64_t peer, uint32_t partition)
+static bool votes_in(const struct quo_server *server, uint64_t peer, uint32_t partition)
 {
     const struct quo_data_request query = {
         .peer = peer, .op = QUO_OP_QUERY, .partition = (uint16_t)partition};
 
-    return server->partitions[partition].adopting == NULL && quo_partition_votes(server, &query);
+    return quo_partition_votes(server, &query);
 }
 
 static enum quo_status judge(const struct quo_server *server, const struct quo_key_list *list,
@@ -84,8 +84,11 @@ static enum quo_status judge(const struct quo_server *server, const struct quo_k
         const struct quo_entry *entry = &server->partitions[i].entry;
         if (!quo_entry_holds(entry, server->replica, ns->n))
             continue;
-        if (!may_show(server, list->peer, i))
+        if (!votes_in(server, list->peer, i))
             return QUO_BUSY;
+        /* Unlike BUSY, this tells the proxy that it is worth asking again in a moment. */
+        if (server->partitions[i].adopting != NULL)
+            return QUO_WRONG_EPOCH;
         if (!is_judged)
             digest = quo_entry_digest(digest, (uint16_t)i, entry);
     }

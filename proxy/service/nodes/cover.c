@@ -155,7 +155,7 @@ uint64_t quo_cover_digest_entries(const struct quo_service *service, const struc
 /* Until the first plan, a process that starts gives all entries the epoch of its map, and the
  * others adopt that from requests about keys. A quiet partition gets none, so a query is made up.
  */
-static bool send_epoch(struct quo_service *service, const struct quo_namespace *ns, uint32_t node,
+static void send_epoch(struct quo_service *service, const struct quo_namespace *ns, uint32_t node,
                        uint16_t partition, struct quo_slice bytes)
 {
     const struct quo_entry *ours = quo_routes_entry(&service->routes, partition);
@@ -163,7 +163,7 @@ static bool send_epoch(struct quo_service *service, const struct quo_namespace *
     struct quo_entry theirs;
 
     if (quo_entry_decode(bytes, &theirs) != QUO_OK || theirs.epoch >= ours->epoch)
-        return false;
+        return;
     theirs.epoch = ours->epoch;
     const struct quo_msg_query query = {
         .partition = partition,
@@ -172,16 +172,13 @@ static bool send_epoch(struct quo_service *service, const struct quo_namespace *
         .entry = quo_entry_bytes(ours, entry),
         .key = quo_slice_of("-"),
     };
-    return quo_entry_equal(&theirs, ours) &&
-           quo_send_query(service->transport, node, quo_asker_id(QUO_ASKER_COVER, 0), &query) ==
-               QUO_OK;
+    if (quo_entry_equal(&theirs, ours))
+        (void)quo_send_query(service->transport, node, quo_asker_id(QUO_ASKER_COVER, 0), &query);
 }
 
-bool quo_cover_align_entries(struct quo_service *service, const struct quo_namespace *ns,
+void quo_cover_align_entries(struct quo_service *service, const struct quo_namespace *ns,
                              uint32_t node, struct quo_slice entries)
 {
-    bool has_sent = false;
-
     for (size_t at = 0; at < entries.len;) {
         const size_t size = entries.data[at++];
         if (size < 2 || size > entries.len - at)
@@ -190,9 +187,8 @@ bool quo_cover_align_entries(struct quo_service *service, const struct quo_names
         const struct quo_slice entry = quo_slice(entries.data + at + 2, size - 2);
         if (partition < service->map->partition_count) {
             quo_routes_learn(&service->routes, &service->liveness, partition, entry);
-            has_sent |= send_epoch(service, ns, node, partition, entry);
+            send_epoch(service, ns, node, partition, entry);
         }
         at += size;
     }
-    return has_sent;
 }

@@ -32,9 +32,8 @@ uint64_t quo_cover_digest_entries(const struct quo_service *service, const struc
                                   uint32_t node);
 
 /* Takes the entries of a node whose digest differed from ours. Adopts those that are newer, and
- * sends ours where only the epoch is higher. Returns whether it has sent any: the node then agrees
- * with us once it has stored them. */
-bool quo_cover_align_entries(struct quo_service *service, const struct quo_namespace *ns,
+ * sends ours where only the epoch is higher. The node agrees with us once it has stored them. */
+void quo_cover_align_entries(struct quo_service *service, const struct quo_namespace *ns,
                              uint32_t node, struct quo_slice entries);
 
 #endif

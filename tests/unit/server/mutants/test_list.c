@@ -374,6 +374,15 @@ TEST(only_who_has_the_same_entries_is_answered)
     assert_string_equal(shown(), "a");
 }
 
+TEST(an_entry_that_is_still_being_stored_is_no_overload)
+{
+    h.entry.epoch = 2;
+    send_write(quo_slice_of("a"), 1, 0, 0);
+    ask(quo_slice_of(""), 1, START_MS, 2);
+    assert_int_equal(last_other(&h)->listed.status, QUO_WRONG_EPOCH);
+    settle(&h);
+}
+
 TEST(it_is_abandoned_when_the_proxy_waits_no_longer)
 {
     late.lazy = true;

@@ -227,6 +227,8 @@ static void answer_query(const struct fake_frame *frame)
     uint8_t bytes[100];
 
     assert_int_equal(quo_msg_query_decode(quo_slice(frame->body, frame->body_len), &asked), QUO_OK);
+    if (asked.key.len == 1) /* It only brings the node a higher epoch, and needs no answer. */
+        return;
     const uint64_t version = held[frame->peer][number_of(asked.key)];
     if (refuses[frame->peer]) {
         reply.status = QUO_BUSY;
@@ -668,6 +670,23 @@ TEST(nobody_shares_a_listing_that_began_before)
     wait_for_keys("a", is_news);
     serve();
     assert_int_equal(got.calls, 1);
+}
+
+/* Node 0 has restarted with a higher epoch. The others hear of it later than the proxy. */
+TEST(a_listing_waits_for_the_nodes_that_are_storing_a_newer_entry)
+{
+    epochs[0] = 2;
+    refuses[1] = true;
+    memset(&got, 0, sizeof got);
+    list_page("", 10, QUO_LEVEL_ALL);
+    assert_int_equal(got.calls, 0);
+    refuses[1] = false;
+    epochs[1] = epochs[2] = 2;
+    f.mono_us = quo_service_deadline(f.service);
+    quo_service_expire(f.service, f.mono_us);
+    serve();
+    assert_int_equal(got.calls, 1);
+    assert_int_equal(got.verdict, QUO_VERDICT_FOUND);
 }
 
 TEST(newer_entries_are_learnt)
