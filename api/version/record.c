@@ -125,7 +125,8 @@ enum quo_status quo_record_peek(struct quo_slice bytes, struct quo_version *ret_
     if (bytes.len < AT_REST || bytes.data[AT_FORMAT] != QUO_RECORD_FORMAT)
         return QUO_MALFORMED;
     uint8_t flags = bytes.data[AT_FLAGS];
-    if ((flags & ~QUO_RECORD_FLAGS_KNOWN) != 0 || (is_blind(flags) && has_intent(flags)))
+    if ((flags & ~QUO_RECORD_FLAGS_KNOWN) != 0 || (is_blind(flags) && has_intent(flags)) ||
+        (flags & QUO_RECORD_FLAGS_HELD) == QUO_RECORD_CONVOY)
         return QUO_MALFORMED;
     struct quo_version version = quo_version_decode(bytes.data + AT_VERSION);
     if (quo_version_is_none(version))

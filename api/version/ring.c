@@ -203,7 +203,7 @@ static bool has_room(const struct append *a, const uint8_t *entry)
 static bool leave_out(const struct append *a, enum class class, const uint8_t *entry)
 {
     const uint64_t at_ms = quo_version_ms(version_of(entry));
-    const uint64_t age_ms = a->now_ms - at_ms;
+    const uint64_t age_ms = a->now_ms - QUO_MIN(at_ms, a->now_ms);
 
     switch (class) {
     case UNKEYED:
@@ -359,11 +359,43 @@ static bool is_noted(const struct quo_ring_past *past, enum class class, struct 
     return class == KEYED && quo_version_compare(at, past->noted) <= 0;
 }
 
+size_t quo_ring_room(struct quo_slice ring)
+{
+    size_t room = QUO_RING_KEYED_MAX;
+
+    for (size_t i = 0; i < quo_ring_count(ring) && room > 0; i++)
+        room -= class_of(entry_bytes(ring, i)) != UNKEYED;
+    return room;
+}
+
 enum quo_status quo_ring_append(const struct quo_ring_past *past,
                                 const struct quo_ring_entry *entry, uint32_t retention_s,
                                 uint8_t *out, struct quo_ring_past *ret)
 {
+    const size_t count = quo_ring_count(past->ring);
+
     QUO_REQUIRE(quo_version_compare(entry->at, past->hist_from) > 0);
+    QUO_REQUIRE(count == 0 ||
+                quo_version_compare(entry->at, version_of(entry_bytes(past->ring, count - 1))) > 0);
+    return quo_ring_insert(past, entry, retention_s, out, ret);
+}
+
+/* Adds an entry to those from `out` to `end`, before all that are newer. */
+static void put_in_place(const uint8_t *out, uint8_t *end, const uint8_t *added)
+{
+    uint8_t *place = end;
+
+    while (place > out &&
+           quo_version_compare(version_of(place - QUO_RING_ENTRY_SIZE), version_of(added)) > 0)
+        place -= QUO_RING_ENTRY_SIZE;
+    memmove(place + QUO_RING_ENTRY_SIZE, place, (size_t)(end - place));
+    memcpy(place, added, QUO_RING_ENTRY_SIZE);
+}
+
+enum quo_status quo_ring_insert(const struct quo_ring_past *past,
+                                const struct quo_ring_entry *entry, uint32_t retention_s,
+                                uint8_t *out, struct quo_ring_past *ret)
+{
     QUO_REQUIRE(entry->code < QUO_CHANGE_STORED_COUNT);
     uint8_t added[QUO_RING_ENTRY_SIZE];
     encode_entry(entry, added);
@@ -376,8 +408,6 @@ enum quo_status quo_ring_append(const struct quo_ring_past *past,
     if (!quo_version_is_none(past->noted))
         quo_ring_has_notes(past->ring, past->keyed_from, &complete_from);
     const size_t count = quo_ring_count(past->ring);
-    QUO_REQUIRE(count == 0 ||
-                quo_version_compare(entry->at, version_of(entry_bytes(past->ring, count - 1))) > 0);
     for (size_t i = 0; i < count; i++) {
         const uint8_t *old = entry_bytes(past->ring, i);
         const struct quo_version at = version_of(old);
@@ -407,7 +437,7 @@ enum quo_status quo_ring_append(const struct quo_ring_past *past,
     }
     if (a.lasting > QUO_RING_KEYED_MAX)
         return QUO_BUSY;
-    memcpy(end, added, QUO_RING_ENTRY_SIZE);
+    put_in_place(out, end, added);
     end += QUO_RING_ENTRY_SIZE;
     made.ring = quo_slice(out, (size_t)(end - out));
     *ret = made;

@@ -193,11 +193,15 @@
            */
 #define QUO_FRESH_STALE_MIN_MS 1000u /* ...for bounds that are not shorter */
 #define QUO_ATTEMPTS_MAX 64u         /* restarts of one operation's protocol before it gives up */
-#define QUO_ATOMIC_MAX 16u        /* keys that are written all or none, or read as of one moment */
-#define QUO_OVERTAKEN_MAX 8u      /* how often such a write lets later ones have its keys first */
-#define QUO_HELD_TIMES_MAX 1000u  /* looks at a key that a write of several keys holds */
-#define QUO_HELD_UNIT_US 1000u    /* between them, at first */
-#define QUO_HELD_PATIENCE_MS 200u /* before whoever waits settles it himself, at least... */
+#define QUO_ATOMIC_MAX 16u         /* keys that are written all or none, or read as of one moment */
+#define QUO_CONVOY_MAX 64u         /* such batches that share their intents and one decision */
+#define QUO_CONVOY_BYTES_MAX 8192u /* of their lines for one key, unless there is only one */
+#define QUO_ABANDONED_MS 500u      /* An intent of this age counts as abandoned, or... */
+#define QUO_ABANDONED_TRIPS 10u    /* ...of so many phases of consensus, if that is longer. */
+#define QUO_OVERTAKEN_MAX 8u       /* how often such a write lets later ones have its keys first */
+#define QUO_HELD_TIMES_MAX 1000u   /* looks at a key that a write of several keys holds */
+#define QUO_HELD_UNIT_US 1000u     /* between them, at first */
+#define QUO_HELD_PATIENCE_MS 200u  /* before whoever waits settles it himself, at least... */
 #define QUO_HELD_PATIENCE_TRIPS 40u /* ...and so many phases of consensus */
 #define QUO_SETTLES_MAX 256u        /* such keys being settled on one loop */
 #define QUO_SETTLE_SLOTS 1024u      /* keys of which it knows when it began that last */

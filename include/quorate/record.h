@@ -37,9 +37,12 @@ enum quo_record_flag {
     /* A write of several keys is to change it (proxy/change/intent.h). Not of a BLIND record, and
      * refused by releases before QUO_PROTOCOL_INTENTS. */
     QUO_RECORD_INTENT = 1u << 3,
+    /* With INTENT: it is a convoy's, which releases before QUO_PROTOCOL_CONVOYS refuse. */
+    QUO_RECORD_CONVOY = 1u << 4,
 };
+#define QUO_RECORD_FLAGS_HELD (QUO_RECORD_INTENT | QUO_RECORD_CONVOY)
 #define QUO_RECORD_FLAGS_KNOWN                                                                     \
-    (QUO_RECORD_TOMBSTONE | QUO_RECORD_BLIND | QUO_RECORD_EXPIRES | QUO_RECORD_INTENT)
+    (QUO_RECORD_TOMBSTONE | QUO_RECORD_BLIND | QUO_RECORD_EXPIRES | QUO_RECORD_FLAGS_HELD)
 #define QUO_RECORD_TTL_MAX                                                                         \
     ((UINT64_C(1) << 48) - 1) /* as many bits as the milliseconds of an hlc */
 
@@ -111,6 +114,13 @@ static inline bool quo_record_expired(const struct quo_record *record, uint64_t 
 
 /* What a reader sees of an expired record: a tombstone with its version and its past. */
 void quo_record_bury(struct quo_record *record);
+
+/* Removes the record's intent, if it has one. */
+static inline void quo_record_release(struct quo_record *record)
+{
+    record->flags &= (uint8_t)~QUO_RECORD_FLAGS_HELD;
+    record->intent = quo_slice(NULL, 0);
+}
 
 /* quo_record_expires_ms of an encoded record, or of its first QUO_RECORD_EXPIRY_HEAD bytes. Returns
  * QUO_OK or QUO_MALFORMED, *ret untouched, as far as it looks. */

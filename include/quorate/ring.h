@@ -79,7 +79,8 @@ enum quo_change_code {
 };
 
 /* The writes of a bundle share a ballot. Each has a version of its own just below it, which is as
- * unique as the ballot: `place` counts back from 1, and is at most QUO_BUNDLE_MAX and the node. */
+ * unique as the ballot: `place` counts back from 1, and is at most the node. The lines of a
+ * convoy's intent have such versions too. */
 static inline struct quo_version quo_version_in_bundle(struct quo_version ballot, uint32_t place)
 {
     return (struct quo_version){.hlc = ballot.hlc, .node = ballot.node - place};
@@ -170,5 +171,11 @@ struct quo_ring_past {
 enum quo_status quo_ring_append(const struct quo_ring_past *past,
                                 const struct quo_ring_entry *entry, uint32_t retention_s,
                                 uint8_t *out, struct quo_ring_past *ret);
+/* The same for a keyed entry that may be older than others. Requires that its version is new. */
+enum quo_status quo_ring_insert(const struct quo_ring_past *past,
+                                const struct quo_ring_entry *entry, uint32_t retention_s,
+                                uint8_t *out, struct quo_ring_past *ret);
+/* Returns how many more keyed entries the ring takes, even if none leaves it. */
+size_t quo_ring_room(struct quo_slice ring);
 
 #endif

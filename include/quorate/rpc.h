@@ -38,6 +38,7 @@
 #define QUO_PROTOCOL_CONGESTED 6u /* From here on, proxies know CONGESTED. */
 #define QUO_PROTOCOL_DECISIONS 6u /* From here on, proxies take FORWARD_PART from each other. */
 #define QUO_PROTOCOL_PERIODS 7u   /* From here on, nodes know SLOT_UNTIL. */
+#define QUO_PROTOCOL_CONVOYS 7u   /* From here on, all know QUO_RECORD_CONVOY and FORWARD_BATCH. */
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_PERIODS
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */

@@ -50,7 +50,8 @@ static inline bool quo_scan_item_is_live(const struct quo_scan_item *item, uint6
            QUO_MAX(now_ms, quo_version_ms(item->version)) < item->expires_ms;
 }
 
-/* Whether it is live, or has an intent that may make it so. Only items of a snapshot show one. */
+/* Whether it is live, or has an intent that may make it so. Outside snapshots, items show only
+ * those of convoys. */
 static inline bool quo_scan_item_may_be_live(const struct quo_scan_item *item, uint64_t now_ms)
 {
     return (item->flags & QUO_RECORD_INTENT) != 0 || quo_scan_item_is_live(item, now_ms);

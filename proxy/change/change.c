@@ -17,6 +17,7 @@ void quo_changer_free(struct quo_changer *changer)
         return;
     free(changer->document);
     free(changer->intent);
+    quo_passage_end(&changer->passage);
     free(changer);
 }
 
@@ -128,7 +129,7 @@ enum quo_decision quo_changing_replay(const struct quo_changing *a,
     return QUO_DECISION_FOUND;
 }
 
-static enum quo_decision admit_ignorance(const struct quo_changing *a)
+enum quo_decision quo_changing_admit_ignorance(const struct quo_changing *a)
 {
     QUO_PROBE(RMW_UNPROVABLE);
     a->result->code = QUO_CHANGE_HISTORY_LOST;
@@ -234,6 +235,9 @@ enum quo_decision quo_change_make_room(struct quo_slice ring, const struct quo_n
 
 enum quo_decision quo_changing_make_room(const struct quo_changing *a)
 {
+    /* A convoy's lines will enter the ring below whatever is added while it holds the key [X4]. */
+    if ((a->identity->flags & QUO_RECORD_CONVOY) != 0 && !QUO_MUTANT(NOTED_ABOVE_INTENT))
+        return QUO_DECISION_WRITE;
     return quo_opid_is_keyed(&a->change->opid)
                ? quo_change_make_room(a->identity->ring, &a->context->notes, a->context->keyed_max)
                : QUO_DECISION_WRITE;
@@ -270,12 +274,17 @@ bool quo_changing_append(const struct quo_changing *a, const struct quo_ring_ent
         .keyed_from = made->keyed_from,
         .noted = a->context->noted,
     };
+    uint8_t *out = a->changer->rings[made->ring.data == a->changer->rings[0]];
     struct quo_ring_past with;
+    struct quo_intent intent;
 
     if (a->context->notes.noting == QUO_NOTING_DONE)
         past.noted = quo_ring_to_note(past.ring, a->context->keyed_max);
-
-    if (quo_ring_append(&past, entry, a->context->retention_s, a->changer->ring, &with) != QUO_OK)
+    if (quo_ring_insert(&past, entry, a->context->retention_s, out, &with) != QUO_OK)
+        return false;
+    /* The lines of a convoy that holds the key keep their room, and so does its decision. */
+    if ((made->flags & QUO_RECORD_CONVOY) != 0 && quo_intent_of(made, &intent) &&
+        quo_ring_room(with.ring) <= intent.count)
         return false;
     made->ring = with.ring;
     made->hist_from = with.hist_from;
@@ -314,7 +323,7 @@ static enum quo_decision resolve(const struct quo_changing *a, struct quo_record
     enum quo_change_code code = part != NULL ? part->code : QUO_CHANGE_FENCED;
 
     if (!is_shown && a->change->by == 0)
-        return admit_ignorance(a);
+        return quo_changing_admit_ignorance(a);
     /* Whoever asks says what is true. */
     if (!is_shown && a->change->by > 0)
         code = QUO_CHANGE_DONE;
@@ -333,7 +342,7 @@ static void forget_counter(const struct quo_changing *a)
 /* Nothing is decided by this; another proposer may yet decide otherwise. */
 static enum quo_decision give_up(const struct quo_changing *a, enum quo_change_code code)
 {
-    return may_be_elsewhere(a) ? admit_ignorance(a) : quo_changing_decline(a, code);
+    return may_be_elsewhere(a) ? quo_changing_admit_ignorance(a) : quo_changing_decline(a, code);
 }
 
 /* Every rule of an operation that the ring does not know, in the order in which they count. */
@@ -342,10 +351,11 @@ static enum quo_decision decide(const struct quo_changing *a, struct quo_record 
     if (a->change->type == QUO_CHANGE_RESOLVE)
         return resolve(a, made);
     if (!QUO_MUTANT(HIST_IGNORED) && (may_be_hidden(a) || may_be_fenced(a)))
-        return admit_ignorance(a);
+        return quo_changing_admit_ignorance(a);
     const bool sees_decision = !decides(a) || quo_part_sees_decision(a);
     if (!QUO_MUTANT(HIST_IGNORED) && (!sees_earlier_requests(a) || !sees_decision))
-        return a->context->sent ? admit_ignorance(a) : give_up(a, QUO_CHANGE_HISTORY_LOST);
+        return a->context->sent ? quo_changing_admit_ignorance(a)
+                                : give_up(a, QUO_CHANGE_HISTORY_LOST);
     if (a->change->only_replays)
         return give_up(a, QUO_CHANGE_IS_NEW);
     const bool holds = quo_changing_is(a, QUO_PART_HOLD);
@@ -381,6 +391,11 @@ static enum quo_decision apply(const struct quo_changing *a, struct quo_record *
 {
     struct quo_ring_entry entry;
 
+    if (quo_part_is_of_convoy(a->change->part))
+        return quo_convoy_step(a, made);
+    if (quo_convoy_blocks(a) && !find_entry(a, &entry))
+        return quo_part_gives_way(a->change->part) ? quo_changing_decline(a, QUO_CHANGE_HELD)
+                                                   : QUO_DECISION_HELD;
     if (quo_changing_is(a, QUO_PART_CARRY) || quo_changing_is(a, QUO_PART_DROP))
         return quo_part_settle(a, made);
     if (find_entry(a, &entry))

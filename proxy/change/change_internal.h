@@ -2,19 +2,21 @@
  *
  *   change.c    finds out whether the operation was decided before, and records it in the ring
  *   value.c     checks the condition, and makes the new value
- *   part.c      handles changes that are part of an atomic batch
+ *   convoy.c    handles the steps of convoys
+ *   part.c      handles the steps of atomic batches, as older releases take them
  */
 #ifndef QUORATE_PROXY_CHANGE_INTERNAL_H
 #define QUORATE_PROXY_CHANGE_INTERNAL_H
 
 #include "proxy/change/change.h"
-#include "proxy/change/counter.h"
+#include "proxy/change/convoy.h"
 
 struct quo_changer {
-    uint8_t ring[QUO_RING_BYTES_MAX]; /* The ring of the last record made. */
-    char counter[QUO_COUNTER_TEXT];   /* its value, if that is a counter */
-    char *document;                   /* its value, if it is a patched document */
-    uint8_t *intent;                  /* its intent, if it has a new one */
+    uint8_t rings[2][QUO_RING_BYTES_MAX]; /* One has the ring of the last record made. */
+    char counter[QUO_COUNTER_TEXT];       /* its value, if that is a counter */
+    char *document;                       /* its value, if it is a patched document */
+    uint8_t *intent;                      /* its intent, if it has a new one */
+    struct quo_passage passage;           /* its value, if a convoy's lines made that */
 };
 
 /* The state of one call of quo_change_apply. */
@@ -44,14 +46,28 @@ enum quo_decision quo_changing_replay(const struct quo_changing *a,
 /* Records the decision in the ring of the new record. Returns false if the ring is full. */
 bool quo_changing_remember(const struct quo_changing *a, enum quo_change_code code,
                            struct quo_record *made);
-/* The same for an entry that the caller has made, whose version is the ballot. */
+/* The same for an entry that the caller has made, whose version is at most the ballot. */
 bool quo_changing_append(const struct quo_changing *a, const struct quo_ring_entry *entry,
                          struct quo_record *made);
 /* Keyed entries must leave the ring as notes, or it would fill up. Returns the step that is needed
  * for that first, or WRITE if there is none. */
 enum quo_decision quo_changing_make_room(const struct quo_changing *a);
 
+/* Answers that the outcome cannot be told any more. */
+enum quo_decision quo_changing_admit_ignorance(const struct quo_changing *a);
+
+/* convoy.c */
+
+/* Applies a step of a convoy. */
+enum quo_decision quo_convoy_step(const struct quo_changing *a, struct quo_record *made);
+/* For other changes. Returns whether a convoy's intent makes them wait. */
+bool quo_convoy_blocks(const struct quo_changing *a);
+
 /* part.c */
+
+/* Makes the record found, with this intent. Returns DONE, NO_MEMORY or TOO_LARGE. */
+enum quo_change_code quo_part_set_intent(const struct quo_changing *a,
+                                         const struct quo_intent *intent, struct quo_record *made);
 
 static inline bool quo_changing_is(const struct quo_changing *a, enum quo_part_type type)
 {
@@ -66,13 +82,13 @@ bool quo_part_sees_decision(const struct quo_changing *a);
 bool quo_part_is_cut_off(const struct quo_changing *a);
 /* For DECIDE and REFUSE. Ensures that the ring has a cutoff, and puts its version in the result. */
 enum quo_decision quo_part_cut_off(const struct quo_changing *a, struct quo_record *made);
-/* For HOLD. Turns the changed record into an intent on the unchanged one [X1]. */
+/* For HOLD. Turns the changed record into an intent on the unchanged one [X21]. */
 enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record *made);
 /* For HOLD. The first returns whether the key already has this operation's intent; the second then
  * shares it with the attempt that set it. */
 bool quo_part_is_held(const struct quo_changing *a);
 enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record *made);
-/* For CARRY and DROP. Carries out or removes the intent [X4]. */
+/* For CARRY and DROP. Carries out or removes the intent [X24]. */
 enum quo_decision quo_part_settle(const struct quo_changing *a, struct quo_record *made);
 
 #endif

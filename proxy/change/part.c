@@ -12,12 +12,13 @@ bool quo_part_is_held(const struct quo_changing *a)
            quo_intent_find(a->identity, &a->change->opid, &intent);
 }
 
-/* An intent blocks writes, but other operations may still be resolved in the key's ring [X2]. */
+/* An intent blocks writes, but other operations may still be resolved in the key's ring [X22]. */
 bool quo_part_waits(const struct quo_changing *a)
 {
     struct quo_intent intent;
 
-    if ((a->identity->flags & QUO_RECORD_INTENT) == 0 || QUO_MUTANT(INTENT_IGNORED))
+    if ((a->identity->flags & QUO_RECORD_FLAGS_HELD) != QUO_RECORD_INTENT ||
+        QUO_MUTANT(INTENT_IGNORED))
         return false;
     if (a->change->type == QUO_CHANGE_RESOLVE)
         return a->change->part == NULL && quo_intent_find(a->identity, &a->change->opid, &intent);
@@ -70,9 +71,8 @@ enum quo_decision quo_part_cut_off(const struct quo_changing *a, struct quo_reco
     return QUO_DECISION_WRITE;
 }
 
-/* Puts an intent into the record made. */
-static enum quo_change_code set_intent(const struct quo_changing *a,
-                                       const struct quo_intent *intent, struct quo_record *made)
+enum quo_change_code quo_part_set_intent(const struct quo_changing *a,
+                                         const struct quo_intent *intent, struct quo_record *made)
 {
     const size_t size = quo_intent_size(intent);
     uint8_t *bytes = malloc(size);
@@ -83,13 +83,13 @@ static enum quo_change_code set_intent(const struct quo_changing *a,
     free(a->changer->intent);
     a->changer->intent = bytes;
     *made = *a->identity;
-    made->flags |= QUO_RECORD_INTENT;
+    made->flags |= intent->is_convoy ? QUO_RECORD_FLAGS_HELD : QUO_RECORD_INTENT;
     made->intent = quo_slice(bytes, size);
     return quo_record_size(made) <= QUO_RECORD_MAX ? QUO_CHANGE_DONE : QUO_CHANGE_TOO_LARGE;
 }
 
 /* Another attempt, perhaps through another proxy, has already set this intent. From now on both may
- * rely on it, and neither may remove it [X5]. If that attempt has lost its first intent, the value
+ * rely on it, and neither may remove it [X25]. If that attempt has lost its first intent, the value
  * gets the same expiry as the other values of this attempt. */
 enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record *made)
 {
@@ -108,7 +108,7 @@ enum quo_decision quo_part_share(const struct quo_changing *a, struct quo_record
                                          quo_opid_equal(&intent.attempt, &nobody)))
         return QUO_DECISION_FOUND;
     intent.attempt = QUO_MUTANT(INTENT_UNSHARED) ? part->attempt : nobody;
-    const enum quo_change_code code = set_intent(a, &intent, made);
+    const enum quo_change_code code = quo_part_set_intent(a, &intent, made);
     return code == QUO_CHANGE_DONE ? QUO_DECISION_WRITE : quo_changing_decline(a, code);
 }
 
@@ -137,7 +137,7 @@ enum quo_decision quo_part_hold(const struct quo_changing *a, struct quo_record 
     if (a->change->type == QUO_CHANGE_CHECK)
         intent.next =
             (struct quo_record){.flags = QUO_RECORD_TOMBSTONE, .version = a->context->ballot};
-    const enum quo_change_code code = set_intent(a, &intent, made);
+    const enum quo_change_code code = quo_part_set_intent(a, &intent, made);
     if (code != QUO_CHANGE_DONE)
         return quo_changing_decline(a, code);
     QUO_PROBE(INTENT_SET);
@@ -159,12 +159,6 @@ static void take_next_value(const struct quo_changing *a, const struct quo_recor
     made->changed = a->context->ballot;
 }
 
-static void remove_intent(struct quo_record *made)
-{
-    made->flags &= (uint8_t)~QUO_RECORD_INTENT;
-    made->intent = quo_slice(NULL, 0);
-}
-
 static enum quo_decision carry_out_intent(const struct quo_changing *a,
                                           const struct quo_intent *intent, struct quo_record *made)
 {
@@ -173,7 +167,7 @@ static enum quo_decision carry_out_intent(const struct quo_changing *a,
     if (first != QUO_DECISION_WRITE)
         return first;
     if (quo_intent_is_check(intent))
-        remove_intent(made);
+        quo_record_release(made);
     else
         take_next_value(a, &intent->next, made);
     a->result->has_counter = true;
@@ -190,7 +184,7 @@ static enum quo_decision carry_out_intent(const struct quo_changing *a,
 static enum quo_decision drop_intent(struct quo_record *made)
 {
     QUO_PROBE(INTENT_DROPPED);
-    remove_intent(made);
+    quo_record_release(made);
     return QUO_DECISION_WRITE;
 }
 

@@ -11,7 +11,7 @@
 
 enum quo_part_type {
     /* For every key but the last. If its conditions hold, the change becomes an intent; if not,
-     * nothing is recorded. With `code` HELD it is refused rather than wait for the key [X7]. */
+     * nothing is recorded. With `code` HELD it is refused rather than wait for the key [X27]. */
     QUO_PART_HOLD = 1,
     /* For the last key. The change is made or refused as usual, and that decides the batch. */
     QUO_PART_DECIDE,
@@ -21,7 +21,19 @@ enum quo_part_type {
     QUO_PART_REFUSE,
     QUO_PART_CARRY, /* The batch took effect: carries out its intent. */
     QUO_PART_DROP,  /* The batch never will: removes its intent. */
+    /* The steps of a convoy are of type RESOLVE too. They have the convoy's id, and stay on the
+     * event loop that began them. */
+    QUO_PART_CONVOY_HOLD,   /* Sets `intent`, unless the key has another [X2]. */
+    QUO_PART_CONVOY_DECIDE, /* Records `verdicts`, unless there is a decision [X5]. */
+    QUO_PART_CONVOY_CARRY,  /* Carries the intent out according to `verdicts` [X7]. */
 };
+
+/* The decision on a convoy, with a bit for each member. */
+struct quo_verdicts {
+    uint64_t judged, applied;
+};
+
+struct quo_intent;
 
 struct quo_part {
     enum quo_part_type type;
@@ -40,7 +52,19 @@ struct quo_part {
     enum quo_change_code code; /* For REFUSE and HOLD. */
     uint8_t line;    /* For DECIDE and REFUSE, the line at fault on failure, from 1; 0 if none. */
     int64_t counter; /* For REFUSE with BOUND, the counter's value. */
+    /* The rest is for convoys, whose DECIDE has their beginning in `from`, and `code` FENCED if it
+     * comes from a proxy that settles. */
+    const struct quo_intent *intent; /* It is borrowed until the step is answered. */
+    bool brings_data;                /* For HOLD: full disks are to refuse it. */
+    struct quo_verdicts verdicts;
+    struct quo_version noted; /* For CARRY: keyed entries up to this one have their notes. */
 };
+
+/* `part` may be NULL. */
+static inline bool quo_part_is_of_convoy(const struct quo_part *part)
+{
+    return part != NULL && part->type >= QUO_PART_CONVOY_HOLD;
+}
 
 /* Returns whether this is an intent that must not wait for its key. `part` may be NULL. */
 static inline bool quo_part_gives_way(const struct quo_part *part)

@@ -48,10 +48,11 @@ enum quo_decision {
      * answered. The record made is an identity. */
     QUO_DECISION_UNPROVABLE,
     /* Nothing is decided yet (notes.h), and the record made is an identity. First of all, */
-    QUO_DECISION_RECALL, /* ask whether the operation was noted; */
-    QUO_DECISION_NOTE,   /* or note those that are to leave the ring; */
-    QUO_DECISION_CHOOSE, /* or see to it that the record found is on a write quorum; */
-    QUO_DECISION_HELD,   /* or wait until a write of several keys has released this one */
+    QUO_DECISION_RECALL,    /* ask whether the operation was noted; */
+    QUO_DECISION_NOTE,      /* or note those that are to leave the ring; */
+    QUO_DECISION_CHOOSE,    /* or see to it that the record found is on a write quorum; */
+    QUO_DECISION_HELD,      /* or wait until a write of several keys has released this one */
+    QUO_DECISION_ELSEWHERE, /* As HELD, but the write had better wait at another proposer. */
 };
 
 /* The facts behind the answer; the receipt is made of them and claims nothing else. */

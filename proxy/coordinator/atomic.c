@@ -50,7 +50,7 @@ static void drop_held(struct quo_atomic *several, struct quo_atomic_effects *eff
             add_effect(several, QUO_ATOMIC_DROP, key, effects)->set = several->set[key];
 }
 
-/* Removes the intents from key `first` on, unless another attempt shares them [X5]. Those that the
+/* Removes the intents from key `first` on, unless another attempt shares them [X25]. Those that the
  * `cutoff` has made useless are removed even then. */
 static void drop_own(struct quo_atomic *several, uint8_t first, struct quo_version cutoff,
                      struct quo_atomic_effects *effects)
@@ -97,7 +97,7 @@ static void write_last_key(struct quo_atomic *several, struct quo_atomic_effects
     effect->set = several->set[0];
 }
 
-/* Sets the next intent, or all that are missing. Only a single one may wait for its key [X7]. */
+/* Sets the next intent, or all that are missing. Only a single one may wait for its key [X27]. */
 static void hold_keys(struct quo_atomic *several, bool is_single,
                       struct quo_atomic_effects *effects)
 {
@@ -157,7 +157,7 @@ static void note_hold(struct quo_atomic *several, const struct quo_atomic_event 
 }
 
 /* Once all HOLDs have ended, the result at the first key that got no intent decides the next step,
- * in whatever order the results have arrived [X1]. */
+ * in whatever order the results have arrived [X21]. */
 static void while_holding(struct quo_atomic *several, const struct quo_atomic_event *event,
                           struct quo_atomic_effects *effects)
 {
@@ -263,7 +263,7 @@ static void on_decided(struct quo_atomic *several, const struct quo_atomic_event
 }
 
 /*
- * The client is answered only after all keys have replied [X4]. A key that was not reached in time
+ * The client is answered only after all keys have replied [X24]. A key that was not reached in time
  * is then tried once more, so that later requests do not run into its intent.
  */
 static void on_carried(struct quo_atomic *several, const struct quo_atomic_event *event,

@@ -1,5 +1,5 @@
-/* Chooses the next step of an atomic batch (api/protocol/atomic.md). Each step is a consensus write
- * of one key, and the last key decides.
+/* Chooses the next step of an atomic batch (api/protocol/older-batches.md). Each step is a
+ * consensus write of one key, and the last key decides.
  *
  *   HOLD the keys ─▶ DECIDE at the last one ─▶ CARRY all others ─▶ answer
  *     │                  │           took effect ▲
@@ -7,7 +7,7 @@
  *     └─▶ REFUSE there ──┴───────────────────────┴─▶ answer, DROP what is held
  *
  * All HOLDs run at once. If one finds its key taken, the batch gives way: it DROPs the intents of
- * later keys, waits for that key, and then HOLDs the later ones again [X7].
+ * later keys, waits for that key, and then HOLDs the later ones again [X27].
  *
  * The answer to a refusal carries the operation id of the line that caused it. So before the
  * answer, a second REFUSE records the decision at that line's key.

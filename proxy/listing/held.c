@@ -32,7 +32,7 @@ static void take_value(struct held_key *one, struct quo_record record)
 {
     struct held *h = one->held;
 
-    record.flags &= (uint8_t)~QUO_RECORD_INTENT;
+    quo_record_release(&record);
     record.ring = quo_slice(NULL, 0);
     *one->key = (struct quo_listed_key){
         .key = one->key->key,

@@ -68,6 +68,9 @@ static void pass_guest_frame(void *receiver, uint64_t peer, const struct quo_fra
     if (guests->seats->is_draining &&
         (frame->type == QUO_MESSAGE_FORWARD || frame->type == QUO_MESSAGE_FORWARD_PART))
         turn_down(guests, peer, frame->id);
+    else if (guests->seats->is_draining && frame->type == QUO_MESSAGE_FORWARD_BATCH)
+        (void)quo_send_forwarded_batch(guests->transport, peer, frame->id,
+                                       &(struct quo_msg_forwarded_batch){.ending = 0});
     else
         pass_frame(receiver, peer, frame);
 }

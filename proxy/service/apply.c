@@ -1,5 +1,7 @@
 #include "proxy/service/apply.h"
 
+#include "proxy/service/forward/forward.h"
+
 struct quo_change_context quo_apply_context(const struct quo_service *service,
                                             const struct quo_op *op,
                                             const struct quo_effect *effect)
@@ -41,6 +43,20 @@ bool quo_apply_keep(struct quo_service *service, struct quo_op *op, const struct
     return true;
 }
 
+/* A write that finds a second convoy at its key could lose to the next one for ever. So it goes to
+ * where the convoys begin, and queues before the next hold [X11]. */
+static enum quo_decision meet_intent(struct quo_service *service, struct quo_op *op,
+                                     const struct quo_record *record)
+{
+    const struct quo_version before = op->held;
+
+    quo_settle_met(service, op, record);
+    if (quo_version_is_none(before) || quo_version_equal(before, op->held))
+        return QUO_DECISION_HELD;
+    quo_convoys_meet(service, op->name.hash, record);
+    return quo_proposer_follows_convoys(service, op) ? QUO_DECISION_ELSEWHERE : QUO_DECISION_HELD;
+}
+
 enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *op,
                                    const struct quo_effect *effect, struct quo_slice base)
 {
@@ -67,7 +83,7 @@ enum quo_decision quo_apply_change(struct quo_service *service, struct quo_op *o
         return fail(op);
     if (decision == QUO_DECISION_WRITE)
         quo_own_clocks_add(&op->own, effect->version);
-    if (decision == QUO_DECISION_HELD)
-        quo_settle_met(service, op, &made);
-    return decision;
+    if (decision == QUO_DECISION_WRITE && op->is_part && op->several.type == QUO_PART_CONVOY_HOLD)
+        quo_convoys_on_proposal(op, &made, effect->floor);
+    return decision == QUO_DECISION_HELD ? meet_intent(service, op, &made) : decision;
 }

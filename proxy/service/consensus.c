@@ -7,7 +7,8 @@ static bool is_plain_write(const struct quo_request *request)
 
 bool quo_request_is_consensus(const struct quo_request *request)
 {
-    if (request->type == QUO_REQUEST_GET || request->type == QUO_REQUEST_SETTLE)
+    if (request->type == QUO_REQUEST_GET || request->type == QUO_REQUEST_SETTLE ||
+        request->collection == QUO_COLLECTION_NOTES)
         return false;
     if (request->ns->kind == QUO_KIND_CAS)
         return true;

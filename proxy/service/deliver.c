@@ -20,6 +20,10 @@ static void count_change(struct quo_service *service, const struct quo_op *op,
         quo_count(&stats->warm_hits, 1);
     if (op->is_started)
         quo_count(&stats->preemptions, op->coordinator.rmw.preempted);
+    /* The rival is unknown, so the key's next batches go one step towards the first proposer. */
+    if (op->is_started && op->coordinator.rmw.preempted > 0 && quo_op_is_of_convoy(op))
+        quo_convoys_mark(service, op->name.hash,
+                         service->seats.loop == 0 ? QUO_RIVAL_PROXY : QUO_RIVAL_LOOP);
 }
 
 /* Whether the answer has a weaker level than the one asked for, which the requester takes. */
@@ -131,7 +135,8 @@ static void fill_record(struct quo_service *service, const struct quo_op *op,
     /* What a read kept before it found nothing. */
     if (response->verdict == QUO_VERDICT_ABSENT && quo_version_is_none(response->receipt.version))
         return;
-    if (quo_collection_of(op->ns) != QUO_COLLECTION_NOTES)
+    /* A convoy judges by the moment at which it began. */
+    if (quo_collection_of(op->ns) != QUO_COLLECTION_NOTES && !quo_op_is_of_convoy(op))
         judge_life(service, response, &record);
     response->record = record;
     response->receipt.version = record.changed;
@@ -143,18 +148,15 @@ static bool was_found(const struct quo_op *op)
     return op->type == QUO_REQUEST_ADD && op->coordinator.put.slot.found;
 }
 
-/* The moment of submission that the operation's link names. An operation that reached no replica
- * was named by a clock that nobody has judged: were it ahead, then once that moment has come the
- * history before it would seem to hold all that there was. */
-static uint64_t submission(struct quo_service *service, const struct quo_op *op)
+/* An operation that reached no replica was named by a clock that nobody has judged: were it ahead,
+ * then once that moment has come the history before it would seem to hold all that there was. */
+uint64_t quo_deliver_since(const struct quo_service *service, uint64_t since)
 {
-    if (op->type == QUO_REQUEST_RESOLVE)
-        return op->write.since;
     if (service->heard_us == 0)
         return QUO_SINCE_EVER;
     const uint64_t elapsed_us = quo_mono_us(service->env) - service->heard_us;
     const uint64_t latest_ms = service->heard_ms + elapsed_us / 1000 + QUO_SKEW_MAX_MS;
-    return QUO_MIN(op->write.since, latest_ms << 16);
+    return QUO_MIN(since, latest_ms << 16);
 }
 
 static void fill_change(struct quo_service *service, const struct quo_op *op,
@@ -169,7 +171,8 @@ static void fill_change(struct quo_service *service, const struct quo_op *op,
         return;
     }
     response->opid = op->write.opid;
-    response->since = submission(service, op);
+    response->since = op->type == QUO_REQUEST_RESOLVE ? op->write.since
+                                                      : quo_deliver_since(service, op->write.since);
     response->change = op->result;
     if (response->verdict == QUO_VERDICT_WRITTEN && op->result.code != QUO_CHANGE_DONE) {
         response->verdict = QUO_VERDICT_DECLINED;

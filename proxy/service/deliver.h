@@ -10,6 +10,9 @@
 void quo_deliver(struct quo_service *service, struct quo_op *op, const struct quo_outcome *outcome,
                  struct quo_slice record);
 
+/* Returns the hlc that the link of an operation names, if it was submitted at `since`. */
+uint64_t quo_deliver_since(const struct quo_service *service, uint64_t since);
+
 /* Of an operation that was never started. */
 void quo_deliver_timeout(struct quo_service *service, struct quo_op *op);
 

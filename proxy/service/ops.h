@@ -169,6 +169,11 @@ static inline bool quo_op_is_read(const struct quo_op *op)
     return op->type == QUO_REQUEST_GET || op->type == QUO_REQUEST_SETTLE;
 }
 
+static inline bool quo_op_is_of_convoy(const struct quo_op *op)
+{
+    return op->is_part && quo_part_is_of_convoy(&op->several);
+}
+
 /* Whether an ACC of a consensus write may have left before its own coordinator began. */
 static inline bool quo_op_was_sent(const struct quo_op *op)
 {

@@ -265,6 +265,8 @@ static void on_seat_frame(void *receiver, uint64_t peer, const struct quo_frame 
         quo_handed_on_frame(service, peer, frame);
     else if (frame->type == QUO_MESSAGE_FORWARDED)
         quo_forward_on_frame(service, peer, frame);
+    else if (frame->type == QUO_MESSAGE_FORWARD_BATCH || frame->type == QUO_MESSAGE_FORWARDED_BATCH)
+        quo_convoys_on_frame(service, peer, frame);
     else if (frame->type == QUO_MESSAGE_SHOWN)
         quo_audit_on_frame(service, frame);
 }
@@ -293,6 +295,7 @@ static void on_seat_down(void *receiver, uint64_t peer)
         return;
     service->seat_up[peer] = false;
     quo_forward_on_down(service, peer);
+    quo_convoys_on_down(service, peer);
 }
 
 const struct quo_transport_events quo_receive_seat_events = {

@@ -81,6 +81,7 @@ void quo_service_free(struct quo_service *service)
     quo_waits_free(service);
     quo_scans_free(service);
     quo_jobs_free(&service->jobs);
+    quo_convoys_free(&service->convoys);
     quo_snapshots_forget(service);
     quo_settles_free(&service->settles);
     quo_mends_free(&service->mends);

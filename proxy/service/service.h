@@ -263,6 +263,7 @@ struct quo_service_stats {
     /* Requests of several keys: written, refused by a condition, failed; read as of one moment. */
     _Atomic uint64_t atomic_written, atomic_refused, atomic_failed, atomic_read;
     _Atomic uint64_t atomic_looks; /* of the latter, times that all their keys were read */
+    _Atomic uint64_t convoys;      /* decisions that were begun for such requests */
     _Atomic uint64_t intents_read; /* reads that had to look up what became of an intent */
     _Atomic uint64_t snapshots_taken, snapshots_failed;           /* requests for one */
     _Atomic uint64_t change_pages, change_items, changes_too_old; /* answers to followers */

@@ -150,6 +150,10 @@ static struct quo_version take_warm(struct quo_service *service, struct quo_op *
 static bool may_forward(const struct quo_service *service, const struct quo_op *op,
                         const struct quo_plan *plan)
 {
+    /* A contended hold gives up in the same way, so that its batches can be forwarded [X9]. */
+    if (quo_op_is_of_convoy(op))
+        return op->several.type == QUO_PART_CONVOY_HOLD && service->seats.transport != NULL &&
+               quo_proposer_first(service, QUO_RIVAL_PROXY) != UINT32_MAX;
     if (op->bundle.count == 0)
         return quo_proposer_may_change(service, op);
     return plan->far_us != 0 && quo_proposer_may_change(service, op->turn.first) &&
@@ -208,7 +212,12 @@ static uint64_t held_until_us(struct quo_service *service, const struct quo_op *
     uint64_t since_us = 0;
     uint8_t flags;
 
-    if (!op->is_consensus || op->is_urgent || op->type == QUO_REQUEST_RESOLVE)
+    if (!op->is_consensus || op->is_urgent || quo_op_is_of_convoy(op))
+        return 0;
+    const uint64_t held_us = quo_convoys_held_us(service, &op->name);
+    if (held_us != 0)
+        return held_us + quo_settle_patience_us(service);
+    if (op->type == QUO_REQUEST_RESOLVE)
         return 0;
     const struct quo_slice record = quo_warm_record(&service->warm, &op->name, &since_us);
     const bool is_held = record.len > 0 && quo_record_peek(record, &version, &flags) == QUO_OK &&
@@ -246,7 +255,7 @@ static void start_or_put_off(struct quo_service *service, struct quo_op *op)
 }
 
 /* An intent that must not wait for its key cannot queue either, because a write ahead of it may be
- * waiting for another batch [X7]. Returns whether it was refused for that. */
+ * waiting for another batch [X27]. Returns whether it was refused for that. */
 static bool give_way(struct quo_service *service, struct quo_op *op)
 {
     if (!quo_part_gives_way(op->write.part) ||

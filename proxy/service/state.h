@@ -3,6 +3,7 @@
 #define QUORATE_SERVICE_STATE_H
 
 #include "proxy/coordinator/hedge.h"
+#include "proxy/service/atomic/convoys.h"
 #include "proxy/service/audit/audit.h"
 #include "proxy/service/bounds.h"
 #include "proxy/service/contended.h"
@@ -56,6 +57,7 @@ struct quo_service {
     struct quo_repairs repairs;
     struct quo_mends mends;
     struct quo_settles settles;
+    struct quo_convoys convoys;
     struct quo_atomic_turns turns;
     struct quo_sleepers sleepers;
     struct quo_hinter hints;

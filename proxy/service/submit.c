@@ -79,7 +79,7 @@ static enum quo_status make_record(struct quo_service *service, struct quo_op *o
     return status;
 }
 
-static enum quo_change_type change_type(enum quo_request_type type)
+enum quo_change_type quo_change_type_of(enum quo_request_type type)
 {
     switch (type) {
     case QUO_REQUEST_PUT:
@@ -142,7 +142,7 @@ static enum quo_status make_change(struct quo_service *service, struct quo_op *o
                                    const struct quo_request *request, bool is_handed)
 {
     op->write = request->write;
-    op->write.type = change_type(request->type);
+    op->write.type = quo_change_type_of(request->type);
     if (op->is_part) {
         op->several = *request->write.part;
         op->write.part = &op->several;
@@ -202,7 +202,9 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->version = request->version;
     op->is_part = op->is_consensus && request->write.part != NULL;
     op->decides = op->is_part && quo_part_decides(request->write.part, op->ns, request->key);
-    op->is_urgent = op->is_part && !op->decides && request->type == QUO_REQUEST_RESOLVE;
+    op->is_urgent = op->is_part && !op->decides && request->type == QUO_REQUEST_RESOLVE &&
+                    request->write.part->type != QUO_PART_CONVOY_HOLD;
+    op->uses_reserve &= !op->is_part || !request->write.part->brings_data;
     if (handed == NULL)
         return;
     op->origin.is_set = true;

@@ -19,6 +19,9 @@ enum quo_status quo_submit(struct quo_service *service, const struct quo_request
                            const struct quo_handed *handed, quo_answer_fn *answer, void *context,
                            quo_ticket *ret_ticket);
 
+/* Requires the type of a write. */
+enum quo_change_type quo_change_type_of(enum quo_request_type type);
+
 /* A consensus write that has had no effect goes on as a blind one: makes its record, without a
  * version, and gives up its turn. Without memory there is no record, and nothing will be sent. */
 void quo_submit_go_blind(struct quo_service *service, struct quo_op *op);

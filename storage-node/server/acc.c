@@ -9,11 +9,11 @@ static bool is_proper(const struct quo_msg_acc *message, const struct quo_record
 }
 
 /* A record with an intent would be shown to all who are connected, and passed on to them. As long
- * as one of them is of a release that knows none, there are no new ones. */
+ * as one of them is of a release that knows none of its kind, there are no new ones. */
 static bool is_unwanted_intent(const struct quo_server *server, const struct quo_record *record)
 {
     return (record->flags & QUO_RECORD_INTENT) != 0 &&
-           quo_server_oldest_peer(server) < QUO_PROTOCOL_INTENTS;
+           quo_server_oldest_peer(server) < quo_intent_protocol(record->flags);
 }
 
 /* `early` is NULL for a plain ACC. */

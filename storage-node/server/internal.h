@@ -307,6 +307,12 @@ static inline uint32_t quo_server_oldest_peer(const struct quo_server *server)
                                        : QUO_PROTOCOL_NEWEST;
 }
 
+/* Returns the QUO_PROTOCOL_... version that a peer needs for the intent of a record with one. */
+static inline uint32_t quo_intent_protocol(uint8_t flags)
+{
+    return (flags & QUO_RECORD_CONVOY) != 0 ? QUO_PROTOCOL_CONVOYS : QUO_PROTOCOL_INTENTS;
+}
+
 /* Returns NULL when there is none. */
 const struct quo_namespace *quo_request_namespace(const struct quo_server *server, uint32_t id);
 /* Completes what all data requests share: decodes the entry that the request carries, and makes the

@@ -1,6 +1,7 @@
 #include "storage-node/server/items.h"
 
 #include "quorate/record.h"
+#include "storage-node/server/passing.h"
 #include "storage-node/server/storage_key.h"
 
 /* Makes the item for a name from the record that shows whether the name exists. */
@@ -19,8 +20,7 @@ static bool read_name(const struct quo_range_entry *entry, struct quo_slice name
 
 /* Makes an item from an entry, whose record may be cut off within its value. Returns false if the
  * entry is not a record. A record with an intent is omitted as if it were too long, so that it is
- * fetched separately and older releases learn only that it exists. Only readers of a snapshot see
- * the intent flag. */
+ * fetched separately and older releases learn only that it exists. */
 static bool read_item(const struct quo_range *range, const struct quo_range_entry *entry,
                       uint32_t value_max, struct quo_scan_item *ret)
 {
@@ -34,8 +34,9 @@ static bool read_item(const struct quo_range *range, const struct quo_range_entr
         return false;
     quo_scan_item_of(key, &record, ret);
     ret->value_len = value_len;
-    if (range->snapshot == NULL)
-        ret->flags &= (uint8_t)~QUO_RECORD_INTENT;
+    ret->flags &= (uint8_t)~QUO_RECORD_FLAGS_HELD;
+    if (quo_passing_shows_intent(range, record.flags))
+        ret->flags |= QUO_RECORD_INTENT;
     if (entry->value_len <= value_max && entry->value_len == entry->value.len &&
         record.intent.len == 0)
         ret->record = entry->value;

@@ -18,8 +18,13 @@ bool quo_passing_shows(struct quo_slice record, uint64_t now_ms)
            QUO_MAX(now_ms, quo_version_ms(version)) < expires_ms;
 }
 
-/* A malformed record is not skipped, so that the reply reports it. In a snapshot, a deleted key
- * with an intent is not skipped either, because the intent may hold its value. */
+bool quo_passing_shows_intent(const struct quo_range *range, uint8_t flags)
+{
+    return (flags & (range->snapshot != NULL ? QUO_RECORD_INTENT : QUO_RECORD_CONVOY)) != 0;
+}
+
+/* A malformed record is not skipped, so that the reply reports it. A deleted key whose intent is
+ * shown is not skipped either, because the intent may hold its value. */
 static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice value)
 {
     struct quo_passing *passing = QUO_CONTAINER_OF(filter, struct quo_passing, filter);
@@ -28,7 +33,7 @@ static bool is_wanted(const struct quo_range_filter *filter, struct quo_slice va
 
     if (quo_passing_shows(value, filter->now_ms) ||
         quo_record_peek(value, &version, &flags) != QUO_OK ||
-        (passing->range->snapshot != NULL && (flags & QUO_RECORD_INTENT) != 0))
+        quo_passing_shows_intent(passing->range, flags))
         return true;
     passing->skipped++;
     if ((flags & QUO_RECORD_TOMBSTONE) == 0)

@@ -34,6 +34,10 @@ struct quo_passing {
     uint8_t top[QUO_KEY_MAX + 1]; /* storage for `hi`, if the range has no upper bound */
 };
 
+/* Returns whether a reader of this range learns of the intent of a record with these flags. A
+ * convoy answers before it carries its intents out, so those matter in the present too [X10]. */
+bool quo_passing_shows_intent(const struct quo_range *range, uint8_t flags);
+
 /* Returns whether the record is neither deleted nor expired at `now_ms`. */
 bool quo_passing_shows(struct quo_slice record, uint64_t now_ms);
 

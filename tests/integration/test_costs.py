@@ -128,15 +128,16 @@ class Costs(unittest.TestCase):
             (204, "PUT", b"2", {"Consistency": "eventual"}, (1, {"stores": 3, "syncs": 3})))
 
     def test_two_keys_all_or_none(self):
-        """Five phases, one after the other: two for the intent on the first key, two for the
-        decision on the last one, and one to carry out the intent."""
+        """Four phases, one after the other: two for the intents on both keys, one for the decision
+        at one key, and one to carry out the other's intent."""
         headers = {"Content-Type": "application/x-ndjson", "Idempotency-Key": '"transfer"'}
         lines = "".join(f'{{"op":"add","ns":"bank","key":"{name}","by":{by}}}\n'
                         for name, by in (("payer", -1), ("payee", 1))).encode()
         _, found = self.cost(200, "POST", "/v1/batch?atomic=1", lines, headers)
-        # The replica that no quorum has waited for may sync several phases at once.
-        self.assertIn(found.pop("syncs"), (7, 8, 9))
-        self.assertEqual(found, {"prepares": 6, "accepts": 9})
+        # Both intents may share a sync, and the replica that no quorum has waited for may sync
+        # several phases at once.
+        self.assertIn(found.pop("syncs"), range(7, 13))
+        self.assertEqual(found, {"prepares": 6, "accepts": 12})
 
     def test_last_writer_wins(self):
         self.assert_costs("cache", (204, "PUT", b"1", (2, {"queries": 2, "stores": 3, "syncs": 3})),

@@ -29,10 +29,10 @@ class Release(unittest.TestCase):
                     if self.look(key)["replicas"][0]["node"] == node.name)
 
     def hold(self, payer, payee):
-        """A transfer whose proxy dies before the second key has decided."""
+        """A transfer whose proxy dies before its first line's key has decided."""
         nodes, proxy = self.cluster.nodes, self.cluster.proxies[0]
-        lines = [{"op": "add", "ns": "bank", "key": payer, "by": -50},
-                 {"op": "add", "ns": "bank", "key": payee, "by": 50}]
+        lines = [{"op": "add", "ns": "bank", "key": payee, "by": 50},
+                 {"op": "add", "ns": "bank", "key": payer, "by": -50}]
         nodes[1].pause()
 
         def pay():
@@ -42,7 +42,7 @@ class Release(unittest.TestCase):
                                "\n".join(map(json.dumps, lines)), PATIENT)
         payment = threading.Thread(target=pay)
         payment.start()
-        wait_until(lambda: "held" in self.look(payer), 10, "the first key is held")
+        wait_until(lambda: "held" in self.look(payer), 10, "the payer is held")
         for process in (proxy, *nodes):
             process.kill()
         payment.join()

@@ -93,7 +93,7 @@ class RoundTrips(unittest.TestCase):
     def assert_one_trip_and_one_sync(self, write):
         self.assert_cost((1, [1, 1, 1]), self.count_trips_and_syncs, write)
 
-    def assert_transfer_takes_three_trips(self, accounts):
+    def assert_transfer_takes_two_trips(self, accounts):
         def transfer(client, key):
             lines = "".join(json.dumps({"op": "add", "ns": "bank", "key": f"{key}-{number}",
                                         "by": 1 if number else 1 - accounts}) + "\n"
@@ -101,7 +101,7 @@ class RoundTrips(unittest.TestCase):
             return client.request("POST", "/v1/batch?atomic=1", lines,
                                   {"Content-Type": "application/x-ndjson", **new_key()})
 
-        self.assert_cost(3, self.count_trips, transfer)
+        self.assert_cost(2, self.count_trips, transfer)
 
     def test_put(self):
         self.assert_one_trip_and_one_sync(lambda client, key: client.put(key, b"value"))
@@ -115,10 +115,10 @@ class RoundTrips(unittest.TestCase):
             lambda client, key: client.add(key, 1, namespace="bank", headers=new_key()))
 
     def test_transfer_of_two_keys(self):
-        self.assert_transfer_takes_three_trips(2)
+        self.assert_transfer_takes_two_trips(2)
 
     def test_transfer_of_five_keys(self):
-        self.assert_transfer_takes_three_trips(5)
+        self.assert_transfer_takes_two_trips(5)
 
 
 if __name__ == "__main__":

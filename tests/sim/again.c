@@ -4,6 +4,7 @@
  * be under way; now and then also when the answer has come. Anybody who was told the operation's
  * name asks for a decision, sometimes two at once. All answers that decide must agree; the history
  * has one operation, from its first call to the first answer that decides. */
+#include "proxy/service/atomic/atomic.h"
 #include "sim.h"
 
 #define TRIES_MAX 5u
@@ -50,6 +51,17 @@ static void note_decision(struct sim *sim, struct quo_slice body)
         first->forwarded_late_at = sim->stamp;
 }
 
+/* Its first line has that digest too, behind its length. */
+static void note_batch(struct sim *sim, struct quo_slice body)
+{
+    struct quo_msg_forward_batch batch;
+    struct quo_msg_forward line;
+    QUO_REQUIRE(quo_msg_forward_batch_decode(body, &batch) == QUO_OK);
+    const struct quo_slice first = quo_slice(batch.lines.data + 4, quo_get_u32(batch.lines.data));
+    if (quo_msg_forward_decode(first, &line) == QUO_OK && line.type != QUO_REQUEST_GET)
+        sim->transfers[(line.digest >> 8) - 1].forwarded_at = sim->stamp;
+}
+
 void sim_again_note_forward(struct sim *sim, const struct sim_frame *frame)
 {
     const struct quo_slice body = quo_slice(frame->body, frame->len);
@@ -58,6 +70,10 @@ void sim_again_note_forward(struct sim *sim, const struct sim_frame *frame)
     if (frame->type == QUO_MESSAGE_FORWARDED && quo_msg_forwarded_decode(body, &answer) == QUO_OK &&
         answer.outcome == QUO_UNKNOWN)
         sim->forward_failed_at = sim->stamp;
+    if (frame->type == QUO_MESSAGE_FORWARDED_BATCH && body.data[0] == QUO_ATOMIC_UNKNOWN)
+        sim->forward_failed_at = sim->stamp;
+    if (frame->type == QUO_MESSAGE_FORWARD_BATCH)
+        note_batch(sim, body);
     if (frame->type == QUO_MESSAGE_FORWARD_PART)
         note_decision(sim, body);
     /* The digest of a client's write is the id of its first request. */

@@ -6,6 +6,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "older.h"
 #include "sim.h"
 
 static const char *const mutant_names[QUO_MUTANT_COUNT] = {
@@ -49,6 +50,8 @@ enum {
     KEY_UNSAFE,
     KEY_RARE,
     KEY_FOLLOWERS,
+    KEY_ACCOUNTS,
+    KEY_OLDER,
     KEY_HASHES,
     KEY_CLIENTS,
     KEY_AUDIT,
@@ -60,7 +63,7 @@ enum {
 struct options {
     uint64_t seed, seeds, seconds;
     enum quo_kind kind; /* or KIND_OF_SEED */
-    bool trace, rare, hashes, clients_only, followers_only, audit_only;
+    bool trace, rare, hashes, clients_only, followers_only, accounts_only, audit_only;
     bool unsafe_disk, unsafe_amnesia;
     const char *history; /* a file */
     char replay[128];    /* arguments that a replay needs as well, each after a space */
@@ -195,6 +198,13 @@ static error_t parse(int key, char *arg, struct argp_state *state)
         options.audit_only = true;
         replay_with("--audit-only", "");
         return 0;
+    case KEY_ACCOUNTS:
+        options.accounts_only = true;
+        return 0;
+    case KEY_OLDER:
+        sim_is_all_older = true;
+        replay_with("--older", "");
+        return 0;
     case KEY_FOLLOWERS:
         options.followers_only = true;
         return 0;
@@ -228,6 +238,8 @@ static const struct argp_option known[] = {
      "judge by what proxies find wrong with their own answers, and by nothing else", 0},
     {"history", KEY_HISTORY, "FILE", 0,
      "write what clients saw in the last seed, as HISTORY.md says", 0},
+    {"accounts", KEY_ACCOUNTS, NULL, 0, "skip the seeds in which nobody moves money", 0},
+    {"older", KEY_OLDER, NULL, 0, "move it as releases without convoys do", 0},
     {"followers", KEY_FOLLOWERS, NULL, 0, "skip the seeds in which nobody follows changes", 0},
     {"hashes", KEY_HASHES, NULL, 0, "print the hash of every seed", 0},
     {"trace", KEY_TRACE, NULL, 0, "print what happens", 0},
@@ -248,6 +260,8 @@ static void run_seeds(void)
 {
     uint64_t undecided = 0;
     for (uint64_t i = 0; more(i) && !sim_failed(world); i++) {
+        if (options.accounts_only && sim_swarm_draw(options.seed + i, options.kind).accounts == 0)
+            continue;
         if (options.followers_only && sim_swarm_draw(options.seed + i, options.kind).follow_us == 0)
             continue;
         sim_run(world, options.seed + i, options.kind);

@@ -15,7 +15,6 @@ prints an expression for `ctest -R` that matches those tests.
 """
 import collections
 import concurrent.futures
-import json
 import os
 import pathlib
 import re
@@ -33,6 +32,8 @@ BUDGET_CLIENTS = 10000
 
 # Rules that need other seeds than lww's: their arguments, and their budgets (all, clients).
 LWW, CAS, MIXED, CRDT = (["--kind", kind] for kind in ("lww", "cas", "mixed", "crdt"))
+BANK = CAS + ["--accounts"]
+OLDER_BANK = BANK + ["--older"]
 SPECIAL = {
     "SUPERSEDED_NOT_RESTARTED": (LWW, 10000, 40000),
     "FALLBACK_RETAGS": (LWW, 3000, 10000),
@@ -51,24 +52,32 @@ SPECIAL = {
     "NO_RING": (CAS, 100, 100),
     "WARM_WITHOUT_RECALL": (CAS, 1000, 1000),
     "RECALL_BEFORE_PROMISES": (CAS, 7000, 0),
-    "NOTED_BY_ONE": (CAS, 30000, 0),
+    "NOTED_BY_ONE": (CAS + ["--older"], 30000, 0),
     "NOTED_UNCHOSEN": (CAS, 3000, 0),
-    "INTENT_IGNORED": (CAS, 300, 300),
-    "INTENT_UNFENCED": (CAS, 1000, 1000),
-    "CUTOFF_IGNORED": (CAS, 10000, 10000),
-    "DROPPED_INTENT_COUNTED": (CAS, 1000, 1000),
-    "DECISION_BELOW_INTENTS": (CAS, 3000, 3000),
-    "DECISION_UNREAD": (CAS, 1000, 1000),
+    "INTENT_IGNORED": (BANK, 300, 300),
+    "INTENT_UNFENCED": (OLDER_BANK, 1000, 1000),
+    "CUTOFF_IGNORED": (OLDER_BANK, 10000, 10000),
+    "DROPPED_INTENT_COUNTED": (OLDER_BANK, 1000, 1000),
+    "DECISION_BELOW_INTENTS": (OLDER_BANK, 3000, 3000),
+    "HOLD_REPLACES": (BANK, 1000, 1000),
+    "UNHELD_JUDGED": (BANK, 1000, 1000),
+    "CONVOY_SEES_BASE": (BANK, 1000, 1000),
+    "ONE_RING_ASKED": (BANK, 1000, 1000),
+    "NOTES_UNASKED": (BANK, 1000, 1000),
+    "CARRY_ALL_LINES": (BANK, 1000, 1000),
+    "CARRY_ANY_INTENT": (BANK, 1000, 1000),
+    "ETAG_OF_CARRY": (BANK, 1000, 1000),
+    "DECISION_UNREAD": (BANK, 1000, 1000),
     "SNAPSHOT_UNPAUSED": (CAS, 3000, 3000),
-    "SNAPSHOT_OF_RESUMED": (CAS, 20000, 20000),
+    "SNAPSHOT_OF_RESUMED": (OLDER_BANK, 20000, 20000),
     "SNAPSHOT_OF_ONE": (CAS, 1000, 1000),
     "SNAPSHOT_OF_ANY_QUORUM": (CAS, 1000, 1000),
-    "SNAPSHOT_IGNORES_INTENT": (CAS, 1000, 1000),
-    "COLLECTED_ONCE": (CAS, 300, 300),
-    "INTENT_UNSEEN": (CAS, 300, 300),
-    "INTENT_LEFT": (CAS, 300, 300),
-    "CARRIED_UNRECALLED": (CAS, 1000, 1000),
-    "CARRIED_SUM_LOST": (CAS, 300, 300),
+    "SNAPSHOT_IGNORES_INTENT": (BANK, 1000, 1000),
+    "COLLECTED_ONCE": (BANK, 300, 300),
+    "INTENT_UNSEEN": (BANK, 300, 300),
+    "INTENT_LEFT": (BANK, 300, 300),
+    "CARRIED_UNRECALLED": (OLDER_BANK, 1000, 1000),
+    "CARRIED_SUM_LOST": (OLDER_BANK, 300, 300),
     "OWN_BALLOT_REPLAYED": (CAS, 1000, 1000),
     "ELSE_SESSION_UNHELD": (LWW, 20000, 20000),
     "HOME_UNHEARD": (LWW, 10000, 10000),
@@ -191,7 +200,8 @@ HIDDEN_FROM_CLIENTS = {
 }
 
 # What proxies find by themselves when they check their own answers, and nobody else judges.
-AUDITED = {"READ_QUORUM_MINUS_ONE": LWW, "NO_WRITE_BACK": LWW, "VOTES_AT_ONCE": CAS,
+AUDITED = {"READ_QUORUM_MINUS_ONE": LWW, "NO_WRITE_BACK": LWW,
+           "VOTES_AT_ONCE": CAS + ["--older"],
            "BOUND_NOT_PROVEN": LWW, "SESSION_NOT_ESCALATED": LWW}
 SPECIAL |= {f"audit-{name}": (kind, 30000, 0) for name, kind in AUDITED.items()}
 HIDDEN_FROM_CLIENTS |= {f"audit-{name}" for name in AUDITED}
@@ -215,30 +225,26 @@ def left_to_tests(rules, stored, planters):
 
 
 def run(program, arguments, budget):
-    """Returns (seeds, what was found), seeds being None when nothing was."""
+    """Returns (the seed that failed, what was found), the seed being None when nothing was."""
     command = [program, "--seeds", str(budget)] + arguments
     done = subprocess.run(command, capture_output=True, text=True, check=False)
-    summary = json.loads(done.stdout.splitlines()[-1])
     if done.returncode not in VIOLATION:
         return None, ""
     found = [line for line in done.stdout.splitlines() if "violation:" in line]
-    return summary["seeds"], found[-1].split(": ", 1)[1]
+    seed, what = found[-1].split(": ", 1)
+    return int(seed.split()[-1]), what
 
 
 def find(program, arguments, budget, known):
     """Returns (the seed that shows it or None, what was found). The known seed comes first; without
     a budget there is no other."""
     if known is not None:
-        seeds, found = run(program, arguments + ["--seed", str(known)], 1)
-        if seeds is not None:
+        seed, found = run(program, arguments + ["--seed", str(known)], 1)
+        if seed is not None:
             return known, found
     if budget == 0:
         return None, ""
-    seeds, found = run(program, arguments, budget)
-    if seeds is None:
-        return None, found
-    first = int(arguments[arguments.index("--seed") + 1]) if "--seed" in arguments else 1
-    return first + seeds - 1, found
+    return run(program, arguments, budget)
 
 
 def judge(program, name, arguments, budgets, known):

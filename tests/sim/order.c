@@ -1,5 +1,5 @@
 /* One order across keys: of all that is strong, and of snapshots. */
-#include "proxy/atomic/atomic.h"
+#include "proxy/service/atomic/atomic.h"
 #include "sim.h"
 
 #define DEEDS_MAX (SIM_TRANSFERS_MAX + SIM_VIEWS_MAX * SIM_ACCOUNTS_MAX)

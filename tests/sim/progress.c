@@ -223,6 +223,18 @@ static bool is_fit(const struct sim *sim, const struct quo_entry *entry)
     return true;
 }
 
+/* Proxies that cannot forward still get through, but slowly where a round trip is long. */
+bool sim_progress_fits_crowd(struct sim *sim)
+{
+    const struct sim_swarm *s = &sim->swarm;
+
+    for (uint32_t p = 0; p < s->proxies; p++)
+        if (sim_proxy(sim, p)->service->clock.corrected)
+            return false;
+    return s->older_proxies == 0 && s->latency_max_us <= 5 * SIM_MS &&
+           (s->trips_us[0] == 0 || s->seats);
+}
+
 void sim_progress_demand(struct sim *sim)
 {
     const struct sim_swarm *s = &sim->swarm;

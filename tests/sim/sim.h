@@ -174,7 +174,7 @@ struct sim_cell {
     struct sim_blob *durable;
 };
 
-#define SIM_CELLS_MAX 1024u
+#define SIM_CELLS_MAX 2048u
 #define SIM_UNSYNCED_MAX 64u
 #define SIM_LOADS_MAX 1024u /* a healed partition lets hundreds of queries in at once */
 
@@ -460,10 +460,11 @@ struct sim_collection_op {
 #define SIM_ACCOUNTS_MAX 8u
 #define SIM_TRANSFERS_MAX 512u
 
-enum sim_teller_deed { SIM_TRANSFER = 1, SIM_AUDIT, SIM_TOUCH };
+enum sim_teller_deed { SIM_TRANSFER = 1, SIM_AUDIT, SIM_TOUCH, SIM_RESOLVE };
 
 /* What an answer says of a transfer that is decided. */
 struct sim_statement {
+    uint64_t told_at; /* a stamp */
     bool is_told;
     uint8_t code, line;             /* of a refusal */
     int64_t sums[SIM_ACCOUNTS_MAX]; /* of each line; of a refusal, the balance that refused */
@@ -481,9 +482,11 @@ struct sim_transfer {
     uint32_t count, accounts[SIM_ACCOUNTS_MAX];
     int64_t by; /* that each but the first gets */
     uint32_t tries;
-    bool is_decided, is_done;                 /* of the first attempt: what answers have said */
-    struct sim_statement statement;           /* likewise */
-    bool was_decided;                         /* when this attempt was sent */
+    bool is_decided, is_done;       /* of the first attempt: what answers have said */
+    struct sim_statement statement; /* likewise */
+    bool is_resolved;               /* Somebody has tried to resolve it. */
+    uint64_t sent_us, since; /* When it was submitted, by the world's clock and its proxy's hlc. */
+    bool was_decided;        /* when this attempt was sent */
     uint64_t forwarded_at, forwarded_late_at; /* These are for its decision, as in struct sim_op. */
     int64_t shown[SIM_ACCOUNTS_MAX];          /* by an audit, whose statement has the ETags */
     uint64_t call, ret; /* stamps; a transfer returns when it is first said to be done */
@@ -502,6 +505,7 @@ struct sim_look {
 struct sim_view {
     uint32_t id; /* its place in `views` */
     bool is_snapshot, is_listed;
+    bool is_quorum;         /* Without a snapshot, it reads and lists at level quorum. */
     enum quo_status status; /* of taking the snapshot... */
     uint64_t call, ret;     /* ...and its stamps */
     struct quo_version snapshot;
@@ -574,8 +578,10 @@ struct sim_swarm {
     bool deletes_collections;            /* they also delete, trim, and repeat keyed additions */
     uint32_t collection_wait_ms;         /* how long their reads wait at most */
     uint32_t transfer_ops, accounts;     /* on accounts; 0: there are none */
-    bool has_hot_account;                /* The last account is in most transfers. */
-    uint32_t view_us;                    /* between views, at most; 0: there are none */
+    /* For so long, each proxy with a bit here takes the nodes for those of an older release. */
+    uint32_t older_proxies, older_us;
+    bool has_hot_account; /* The last account is in most transfers. */
+    uint32_t view_us;     /* between views, at most; 0: there are none */
     uint32_t follow_us;   /* between requests for changes, at most; 0: nobody follows them */
     uint32_t changes_max; /* entries in a node's list; 0: it keeps none */
     /* between nodes */
@@ -995,6 +1001,10 @@ void sim_collection_verdict(struct sim *sim);
 void sim_collection_judge_answers(struct sim *sim);
 
 /* transfers.c */
+/* Returns the newest protocol version that a proxy believes all nodes to know. */
+uint32_t sim_transfer_oldest_node(struct quo_transport *transport);
+/* Returns whether the accounts' proxies can be expected to get a crowd through in time. */
+bool sim_progress_fits_crowd(struct sim *sim);
 void sim_transfer_next(struct sim *sim);
 void sim_transfer_submit(struct sim_process *proxy, uint32_t id);
 /* Has a transfer sent again a little later, if it was not sent often enough; sends it. */

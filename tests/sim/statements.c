@@ -1,6 +1,6 @@
 /* What the answers to a transfer may say: each the same, member by member, and all together what
  * has happened to the accounts. */
-#include "proxy/atomic/atomic.h"
+#include "proxy/service/atomic/atomic.h"
 #include "sim.h"
 
 static void accuse_transfer(struct sim *sim, const struct sim_transfer *op, const char *what)
@@ -9,19 +9,22 @@ static void accuse_transfer(struct sim *sim, const struct sim_transfer *op, cons
                 op->of, what);
 }
 
-/* As with a single write (again.c), the last proposer then cannot tell whose entry it finds. */
+/* As with a single write (again.c), the last proposer then cannot tell whose entry it finds. A
+ * batch is also taken back from a proxy that is silent. */
 static bool changed_proposers(const struct sim *sim, const struct sim_transfer *op)
 {
     const struct sim_transfer *first = &sim->transfers[op->of];
+    const bool has_waited = sim->now - op->sent_us >= QUO_STALLED_MS * SIM_MS * 9 / 10;
 
     return first->forwarded_late_at >= op->call ||
-           (first->forwarded_at >= op->call && sim->forward_failed_at >= op->call);
+           (first->forwarded_at >= op->call && (sim->forward_failed_at >= op->call || has_waited));
 }
 
 static void judge_repetition(struct sim *sim, const struct sim_transfer *op,
                              const struct quo_change_result *change)
 {
-    if (change->replayed && sim->transfers[op->of].tries == 1)
+    if (change->replayed && sim->transfers[op->of].tries == 1 &&
+        !sim->transfers[op->of].is_resolved)
         accuse_transfer(sim, op, "it was sent once, and is called a repetition");
     if (!change->replayed && op->was_decided && !changed_proposers(sim, op))
         accuse_transfer(sim, op, "it was decided before, and is not called a repetition");
@@ -31,16 +34,17 @@ static struct sim_statement read_statement(struct sim *sim, const struct sim_tra
                                            const struct quo_atomic_answer *answer)
 {
     const bool is_refused = answer->ending == QUO_ATOMIC_REFUSED;
-    struct sim_statement ret = {.is_told = true, .line = is_refused ? answer->line : 0};
+    struct sim_statement ret = {
+        .told_at = sim_stamp(sim), .is_told = true, .line = is_refused ? answer->line : 0};
 
     for (uint8_t i = 0; i < answer->count; i++) {
         const struct quo_response *response = answer->responses[i];
         if (is_refused && i != answer->line)
             continue;
         judge_repetition(sim, op, &response->change);
-        if (response->change.code == QUO_CHANGE_FENCED)
+        if (response->change.code == QUO_CHANGE_FENCED && !sim->transfers[op->of].is_resolved)
             accuse_transfer(sim, op, "it is fenced, though nobody has resolved it");
-        if (!response->change.has_counter)
+        if (!response->change.has_counter && response->change.code != QUO_CHANGE_FENCED)
             accuse_transfer(sim, op, "a line has no sum");
         ret.code = (uint8_t)response->change.code;
         ret.sums[i] = response->change.counter;

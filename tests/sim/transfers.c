@@ -2,7 +2,7 @@
  * What fails is sent again under its Idempotency-Key, through any proxy, perhaps while the first
  * attempt is still under way. The accounts begin empty, and each may be in debt by no more than a
  * limit. */
-#include "proxy/atomic/atomic.h"
+#include "proxy/service/atomic/atomic.h"
 #include "proxy/service/state.h"
 #include "quorate/note.h"
 #include "sim.h"
@@ -11,14 +11,17 @@
 #define DEBT_MAX 20
 #define TRIES_MAX 4u
 #define REPEATED_PERMILLE 200u
-#define HOT_PERMILLE 850u /* of the operations, where there is a hot account */
+#define RESOLVED_PERMILLE 200u /* of the further attempts */
+#define HOT_PERMILLE 850u      /* of the operations, where there is a hot account */
 #define DEMAND_TIMEOUT_MS 1000u
 #define DEMAND_TRIES 10u
 #define SETTLED_US (10 * SIM_S)
+#define CROWD 24u /* operations that begin at once in the end */
+#define CROWD_TIMEOUT_MS 3000u
 
 static const char *const names[SIM_ACCOUNTS_MAX] = {"\1alice", "\1bob",   "\1carol", "\1dave",
                                                     "\1erin",  "\1frank", "\1grace", "\1heidi"};
-static const char *const deeds[] = {"?", "transfer", "audit", "touch"};
+static const char *const deeds[] = {"?", "transfer", "audit", "touch", "resolve"};
 
 bool sim_is_account(struct quo_slice data_key)
 {
@@ -42,6 +45,16 @@ bool sim_is_account(struct quo_slice data_key)
 struct quo_slice sim_account(uint32_t account)
 {
     return quo_slice_of(names[account]);
+}
+
+uint32_t sim_transfer_oldest_node(struct quo_transport *transport)
+{
+    const struct sim_process *p = QUO_CONTAINER_OF(transport, struct sim_process, transport);
+    const struct sim_swarm *s = &sim_world->swarm;
+    const bool is_upgrading = s->older_us == UINT32_MAX || sim_world->now < s->older_us;
+
+    return is_upgrading && (s->older_proxies >> p->number & 1) != 0 ? QUO_PROTOCOL_CONVOYS - 1
+                                                                    : QUO_PROTOCOL_NEWEST;
 }
 
 /* ---- answers ---- */
@@ -150,7 +163,27 @@ static void on_touched(void *context, const struct quo_response *response)
     end_op(op, "touched");
 }
 
+static void on_resolved(void *context, const struct quo_response *response)
+{
+    struct sim_transfer *op = context;
+
+    if (response->verdict == QUO_VERDICT_WRITTEN ||
+        (response->verdict == QUO_VERDICT_DECLINED &&
+         response->change.code < QUO_CHANGE_STORED_COUNT))
+        learn_outcome(sim_world, op, response->verdict == QUO_VERDICT_WRITTEN);
+    end_op(op, "resolved");
+}
+
 /* ---- requests ---- */
+
+static struct quo_opid id_of(const struct sim_transfer *first)
+{
+    struct quo_opid opid = {{0}};
+
+    quo_put_u64(opid.bytes + 8, first->id + 1);
+    quo_opid_make_atomic(&opid);
+    return opid;
+}
 
 static struct quo_request request_of(const struct quo_namespace *ns, uint32_t account,
                                      enum quo_request_type type, uint32_t timeout_ms)
@@ -183,8 +216,7 @@ static enum quo_status submit_transfer(struct quo_service *service, const struct
         lines[i].write.has_min = i == 0;
         lines[i].write.min = -DEBT_MAX;
     }
-    quo_put_u64(request.opid.bytes + 8, first->id + 1);
-    quo_opid_make_atomic(&request.opid);
+    request.opid = id_of(first);
     request.digest = (uint64_t)(first->id + 1) << 8;
     return quo_service_write_atomic(service, &request, on_written, op, &job);
 }
@@ -205,10 +237,26 @@ static enum quo_status submit_audit(struct quo_service *service, const struct qu
 static enum quo_status submit_touch(struct quo_service *service, const struct quo_namespace *ns,
                                     struct sim_transfer *op)
 {
-    const struct quo_request request =
-        request_of(ns, op->accounts[0], QUO_REQUEST_ADD, op->timeout_ms);
+    struct quo_request request = request_of(ns, op->accounts[0], QUO_REQUEST_ADD, op->timeout_ms);
     quo_ticket ticket;
+    /* Without an Idempotency-Key, a write that was preempted may end as unknown even then. */
+    request.write.has_opid = sim_world->healing;
+    request.write.opid = quo_opid_of_key(quo_slice(&op->id, sizeof op->id));
     return quo_service_submit(service, &request, on_touched, op, &ticket);
+}
+
+/* It is always resolved at the same key, so that all answers name the same line. */
+static enum quo_status submit_resolve(struct quo_service *service, const struct quo_namespace *ns,
+                                      struct sim_transfer *op)
+{
+    struct sim_transfer *first = first_of(sim_world, op);
+    struct quo_request request =
+        request_of(ns, first->accounts[1], QUO_REQUEST_RESOLVE, op->timeout_ms);
+    quo_ticket ticket;
+    first->is_resolved = true;
+    request.write =
+        (struct quo_write){.has_opid = true, .opid = id_of(first), .since = first->since};
+    return quo_service_submit(service, &request, on_resolved, op, &ticket);
 }
 
 /* Proxies forward a key only after they have fought over it, for which most seeds are too short. */
@@ -217,6 +265,7 @@ static void mark_contended(struct quo_service *service, uint32_t account)
     const struct quo_name name = quo_name_of(service->name_seed, NAMESPACE, sim_account(account));
 
     quo_contended_mark(&service->contended, name.hash, quo_mono_us(service->env));
+    quo_convoys_mark(service, name.hash, QUO_RIVAL_PROXY);
 }
 
 void sim_transfer_submit(struct sim_process *proxy, uint32_t id)
@@ -225,10 +274,14 @@ void sim_transfer_submit(struct sim_process *proxy, uint32_t id)
     const struct quo_namespace *ns = quo_map_namespace_by_id(proxy->map, NAMESPACE);
     enum quo_status status;
     op->is_submitted = true;
+    op->sent_us = sim_world->now;
+    op->since = quo_service_now_ms(proxy->service) << 16;
     if (sim_world->swarm.has_hot_account && id % 8 == 0)
         mark_contended(proxy->service, sim_world->swarm.accounts - 1);
     if (op->deed == SIM_TRANSFER)
         status = submit_transfer(proxy->service, ns, op);
+    else if (op->deed == SIM_RESOLVE)
+        status = submit_resolve(proxy->service, ns, op);
     else
         status = op->deed == SIM_AUDIT ? submit_audit(proxy->service, ns, op)
                                        : submit_touch(proxy->service, ns, op);
@@ -252,7 +305,7 @@ static struct sim_transfer *start_op(struct sim *sim, enum sim_teller_deed deed,
                                 .proxy_life = sim_proxy(sim, proxy)->incarnation,
                                 .timeout_ms = timeout_ms,
                                 .call = sim_stamp(sim)};
-    first_of(sim, op)->tries++;
+    first_of(sim, op)->tries += deed != SIM_RESOLVE;
     op->was_decided = first_of(sim, op)->is_decided;
     sim_at(sim, sim->now + sim_below(&sim->rng, 100), SIM_EVENT_TRANSFER, sim_proxy(sim, proxy), id,
            NULL);
@@ -329,10 +382,13 @@ void sim_transfer_retry(struct sim *sim, uint32_t of)
     uint32_t proxy;
     if (sim->healing || sim->transfers[of].tries >= TRIES_MAX || !sim_choose_proxy(sim, &proxy))
         return;
-    const struct sim_transfer *op = start_op(sim, SIM_TRANSFER, of, proxy, any_timeout(sim));
+    const bool resolves = sim->transfers[of].is_submitted && sim->swarm.older_proxies == 0 &&
+                          sim_chance(&sim->rng, RESOLVED_PERMILLE);
+    const struct sim_transfer *op =
+        start_op(sim, resolves ? SIM_RESOLVE : SIM_TRANSFER, of, proxy, any_timeout(sim));
     if (op != NULL)
-        sim_note(sim, "accounts: operation %u: transfer %u again, through proxy%u", op->id, of,
-                 proxy);
+        sim_note(sim, "accounts: operation %u: %s %u again, through proxy%u", op->id,
+                 deeds[op->deed], of, proxy);
 }
 
 /* ---- all is healed ---- */
@@ -456,12 +512,42 @@ static void demand_settled(struct sim *sim)
     }
 }
 
+/* All proxies at once send transfers, single writes and audits that share an account. None may
+ * fail, whichever keys they have and wherever they are. */
+static void demand_crowd(struct sim *sim)
+{
+    const uint32_t first = sim->transfer_count, hot = sim->swarm.accounts - 1;
+
+    if (first > SIM_TRANSFERS_MAX / 2 || !sim_progress_fits_crowd(sim))
+        return;
+    for (uint32_t i = 0; i < CROWD; i++) {
+        const enum sim_teller_deed deed = i % 8 == 6   ? SIM_TOUCH
+                                          : i % 8 == 7 ? SIM_AUDIT
+                                                       : SIM_TRANSFER;
+        struct sim_transfer *op =
+            start_op(sim, deed, SIM_TRANSFERS_MAX, i % sim->swarm.proxies, CROWD_TIMEOUT_MS);
+        draw_hot_pair(sim, op);
+        op->accounts[0] = deed == SIM_TOUCH ? hot : op->accounts[0];
+        op->by = 1;
+    }
+    const uint64_t until = sim->now + (CROWD_TIMEOUT_MS + 100) * SIM_MS;
+    for (uint32_t id = first; id < first + CROWD; id++) {
+        const struct sim_transfer *op = &sim->transfers[id];
+        while (!op->is_answered && !sim_failed(sim) && sim_advance_one(sim, until))
+            continue;
+        if (op->ending != QUO_ATOMIC_WRITTEN && op->ending != QUO_ATOMIC_REFUSED)
+            sim_violate(sim, SIM_LIVENESS, SIM_KEYS_MAX, "%s %u fails beside others of its account",
+                        deeds[op->deed], op->id);
+    }
+}
+
 void sim_transfer_finish(struct sim *sim)
 {
-    const uint32_t count = sim->transfer_count;
     demand_settled(sim);
     if (audit_all(sim) == NULL || !remembers_keys(sim))
         return;
+    demand_crowd(sim);
+    const uint32_t count = sim->transfer_count;
     for (uint32_t i = 0; i < count && !sim_failed(sim); i++)
         if (sim->transfers[i].deed == SIM_TRANSFER && sim->transfers[i].of == i)
             decide_transfer(sim, i);

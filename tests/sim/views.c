@@ -1,5 +1,5 @@
-/* Clients who read several keys one after the other, each through any proxy: from a snapshot, or
- * strongly. The keys are the accounts, where there are any. */
+/* Clients who read several keys one after the other, each through any proxy: from a snapshot,
+ * strongly, or at level quorum. The keys are the accounts, where there are any. */
 #include "proxy/listing/list.h"
 #include "proxy/service/snapshots/snapshots.h"
 #include "sim.h"
@@ -68,13 +68,43 @@ static void on_ended(void *context, const struct quo_snapshot_answer *answer)
     advance_view(context);
 }
 
+/* A quorum read has every transfer that was answered before it began. */
+static void judge_quorum(const struct sim_view *view, uint32_t account, struct quo_version tag)
+{
+    const struct sim *sim = sim_world;
+
+    for (const struct sim_transfer *op = sim->transfers; op < sim->transfers + sim->transfer_count;
+         op++)
+        for (uint32_t k = 0; k < op->count && op->is_done && op->statement.is_told; k++)
+            if (op->accounts[k] == account && op->statement.told_at < view->asked &&
+                quo_version_compare(op->statement.tags[k], tag) > 0)
+                accuse_view(view, "a quorum read lacks a transfer that was answered");
+}
+
+static void on_quorum_listed(void *context, const struct quo_list_answer *answer)
+{
+    struct sim_view *view = context;
+
+    for (uint32_t item = 0; item < sim_world->swarm.accounts; item++) {
+        struct quo_version tag = QUO_VERSION_NONE;
+        for (uint32_t i = 0; i < answer->count; i++)
+            if (quo_slice_equal(answer->keys[i].key, sim_account(item)))
+                tag = answer->keys[i].changed;
+        if (answer->verdict == QUO_VERDICT_FOUND && !answer->more)
+            judge_quorum(view, item, tag);
+    }
+    advance_view(view);
+}
+
 static void on_read(void *context, const struct quo_response *response)
 {
     struct sim_view *view = context;
     const bool is_found = response->verdict == QUO_VERDICT_FOUND;
     struct sim_look *look = &view->looks[view->item];
 
-    if (is_found || response->verdict == QUO_VERDICT_ABSENT) {
+    if (view->is_quorum && (is_found || response->verdict == QUO_VERDICT_ABSENT)) {
+        judge_quorum(view, view->item, response->record.changed);
+    } else if (is_found || response->verdict == QUO_VERDICT_ABSENT) {
         const struct sim_look now = {
             .call = view->asked,
             .ret = sim_stamp(sim_world),
@@ -116,8 +146,8 @@ static enum quo_status submit_step(struct sim_process *proxy, struct sim_view *v
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(proxy->map, NAMESPACE);
     const struct quo_consistency want = {
-        .level = view->is_snapshot ? QUO_LEVEL_QUORUM : QUO_LEVEL_STRONG,
-        .strong = !view->is_snapshot,
+        .level = view->is_snapshot || view->is_quorum ? QUO_LEVEL_QUORUM : QUO_LEVEL_STRONG,
+        .strong = !view->is_snapshot && !view->is_quorum,
         .n = ns->n,
         .r = ns->rs,
         .w = ns->ws,
@@ -142,6 +172,8 @@ static enum quo_status submit_step(struct sim_process *proxy, struct sim_view *v
     if (view->is_snapshot && view->step == view->steps - 2)
         return quo_service_list(proxy->service, &list, 2 * SIM_VALUE_LEN_MAX, on_listed, view,
                                 &job);
+    if (view->is_quorum && view->step == 1)
+        return quo_service_list(proxy->service, &list, 0, on_quorum_listed, view, &job);
     return quo_service_submit(proxy->service, &get, on_read, view, &ticket);
 }
 
@@ -173,6 +205,8 @@ static const struct sim_view *start_view(struct sim *sim, bool is_snapshot, uint
 
     sim->views[id] = (struct sim_view){.id = id,
                                        .is_snapshot = is_snapshot,
+                                       .is_quorum = !is_snapshot && id % 3 == 0 &&
+                                                    sim->swarm.older_proxies != UINT32_MAX,
                                        .status = QUO_BUSY,
                                        .step = UINT32_MAX,
                                        .steps = is_snapshot ? 2 * width + 3 : width,

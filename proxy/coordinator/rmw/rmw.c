@@ -77,7 +77,9 @@ static void on_applied(struct quo_rmw *rmw, const struct quo_event *event,
     } else if (rmw->warm && decision != QUO_DECISION_WRITE) {
         QUO_PROBE(WARM_LOST);
         quo_rmw_begin(rmw, effects);
-    } else if (decision == QUO_DECISION_HELD) {
+    } else if (decision == QUO_DECISION_ELSEWHERE && !rmw->forwarded) {
+        quo_rmw_forward(rmw, event->now_us, effects);
+    } else if (decision == QUO_DECISION_HELD || decision == QUO_DECISION_ELSEWHERE) {
         quo_rmw_on_held(rmw, event->now_us, effects);
     } else if (decision == QUO_DECISION_UNPROVABLE) {
         quo_rmw_on_unprovable(rmw, effects);

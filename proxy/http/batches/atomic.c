@@ -1,10 +1,10 @@
 /* POST /v1/batch?atomic=1 parses its lines like any batch, but runs them as one operation. */
 #include <stdlib.h>
 
-#include "proxy/atomic/atomic.h"
 #include "proxy/http/batches/batches.h"
 #include "proxy/http/keys/keys.h"
 #include "proxy/http/server/exchange.h"
+#include "proxy/service/atomic/atomic.h"
 
 /* A line, while the request is being parsed. */
 struct line {

@@ -233,7 +233,6 @@ struct quo_request quo_request_submission(const struct quo_parsed *parsed, struc
         .key = quo_slice(parsed->key, parsed->key_len),
         .consistency = parsed->consistency,
         .write = parsed->write,
-        .shows_intent = parsed->route == QUO_ROUTE_OPERATION,
     };
 
     if (type == QUO_REQUEST_PUT)

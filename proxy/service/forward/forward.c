@@ -113,6 +113,8 @@ static enum quo_status hand_on(struct quo_service *service, struct quo_op *op,
 enum quo_forwarding quo_forward(struct quo_service *service, struct quo_op *op,
                                 const struct quo_effect *effect)
 {
+    if (quo_op_is_of_convoy(op))
+        return QUO_FORWARDING_REFUSED;
     enum quo_status status = hand_on(service, op, effect);
 
     if (status == QUO_OK) {
@@ -212,11 +214,11 @@ static bool is_code(uint8_t code)
 }
 
 /* Whether the answer is one that quo_handed_answer may have sent. */
-static bool is_sound(const struct quo_msg_forwarded *m)
+static bool is_sound(const struct quo_msg_forwarded *m, enum quo_verdict least)
 {
     struct quo_record record;
 
-    return m->verdict >= QUO_VERDICT_WRITTEN && m->verdict <= QUO_VERDICT_DECLINED &&
+    return m->verdict >= least && m->verdict <= QUO_VERDICT_DECLINED &&
            m->outcome >= QUO_NOT_APPLIED && m->outcome <= QUO_UNKNOWN && is_code(m->code) &&
            (m->outcome != QUO_UNKNOWN || m->verdict == QUO_VERDICT_TIMEOUT) &&
            m->level >= QUO_LEVEL_EVENTUAL && m->level <= QUO_LEVEL_ALL &&
@@ -251,17 +253,44 @@ static struct quo_outcome outcome_of(const struct quo_msg_forwarded *m)
     return outcome;
 }
 
-static void take_result(struct quo_op *op, const struct quo_msg_forwarded *m)
+static struct quo_change_result result_of(const struct quo_msg_forwarded *m)
 {
-    op->no_memory = false;
-    op->result = (struct quo_change_result){
+    return (struct quo_change_result){
         .code = (enum quo_change_code)m->code,
         .replayed = (m->flags & QUO_FORWARD_REPLAYED) != 0,
         .has_counter = (m->flags & QUO_FORWARD_HAS_COUNTER) != 0,
         .counter = (int64_t)m->counter,
         .changed = m->changed,
-        .line = op->is_part && m->verdict == QUO_VERDICT_DECLINED ? m->refusal : (uint8_t)0,
     };
+}
+
+static void take_result(struct quo_op *op, const struct quo_msg_forwarded *m)
+{
+    op->no_memory = false;
+    op->result = result_of(m);
+    op->result.line = op->is_part && m->verdict == QUO_VERDICT_DECLINED ? m->refusal : (uint8_t)0;
+}
+
+bool quo_forward_read_response(struct quo_service *service, struct quo_slice body,
+                               struct quo_response *ret)
+{
+    struct quo_msg_forwarded m;
+
+    if (quo_msg_forwarded_decode(body, &m) != QUO_OK || !is_sound(&m, QUO_VERDICT_FOUND))
+        return false;
+    const struct quo_outcome outcome = outcome_of(&m);
+    *ret = (struct quo_response){.verdict = outcome.verdict,
+                                 .outcome = outcome.effect,
+                                 .refusal = outcome.refusal,
+                                 .receipt = outcome.receipt,
+                                 .change = result_of(&m)};
+    quo_hlc_observe(&service->clock, m.version.hlc, quo_wall_ms(service->env));
+    if (m.record.len > 0 && quo_record_decode(m.record, &ret->record) == QUO_OK &&
+        (ret->record.flags & QUO_RECORD_EXPIRES) != 0) {
+        const uint64_t end_ms = quo_record_expires_ms(&ret->record);
+        ret->left_ms = end_ms - QUO_MIN(quo_now_ms(service), end_ms - 1);
+    }
+    return true;
 }
 
 /* Reads the replicas' time from a write that they just accepted. A replayed one may be old. */
@@ -318,7 +347,7 @@ void quo_forward_on_frame(struct quo_service *service, uint64_t seat, const stru
         come_back(service, op, true);
     else if (message.status != QUO_OK)
         on_refusal(service, op, (enum quo_status)message.status);
-    else if (!is_sound(&message))
+    else if (!is_sound(&message, QUO_VERDICT_WRITTEN))
         come_back(service, op, true);
     else if (is_worth_retrying(service, op, &message))
         come_back(service, op, message.outcome == QUO_UNKNOWN);

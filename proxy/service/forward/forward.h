@@ -26,6 +26,10 @@ void quo_forward_go_on(struct quo_service *service, struct quo_op *op);
 /* Handles a FORWARDED frame from this seat. */
 void quo_forward_on_frame(struct quo_service *service, uint64_t seat,
                           const struct quo_frame *frame);
+/* Reads a FORWARDED that answers a line of an atomic batch. Returns false if it is malformed. *ret
+ * borrows from `body`. */
+bool quo_forward_read_response(struct quo_service *service, struct quo_slice body,
+                               struct quo_response *ret);
 void quo_forward_on_down(struct quo_service *service, uint64_t seat);
 
 /* Choosing the proxy for a key's writes when proposers contend for it. */
@@ -60,6 +64,18 @@ struct quo_part quo_forward_read_part(const struct quo_msg_forward_part *message
  * that it was not accepted. */
 void quo_handed_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame);
 
+/* Reads a FORWARD that is a line of an atomic batch. Returns false if it must not be run. *ret
+ * borrows from `body`. */
+bool quo_handed_read_line(struct quo_service *service, uint64_t peer, struct quo_slice body,
+                          struct quo_request *ret, uint8_t *ret_hops);
+
+#define QUO_FORWARD_ANSWERED_SIZE (QUO_MEMBERS_MAX * sizeof(uint64_t))
+
+/* Returns the message for a response, which borrows `answered` and the encoded `record`. */
+struct quo_msg_forwarded quo_handed_message(const struct quo_response *response,
+                                            struct quo_slice record,
+                                            uint8_t answered[QUO_FORWARD_ANSWERED_SIZE]);
+
 /* Answers the proposer that forwarded the operation. `record` is the response's encoded record. */
 void quo_handed_answer(struct quo_service *service, const struct quo_op *op,
                        const struct quo_response *response, struct quo_slice record);
@@ -77,6 +93,13 @@ uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo
  * does. */
 void quo_proposer_note_sent(struct quo_service *service, uint32_t seat);
 void quo_proposer_note_decided(struct quo_service *service, uint32_t seat);
+
+bool quo_proposer_is_stalled(const struct quo_service *service, uint32_t seat);
+/* Returns the seat that gathers the batches of a key with such a rival, or UINT32_MAX for this loop
+ * [X9]. Requires that there are seats. */
+uint32_t quo_proposer_first(const struct quo_service *service, enum quo_rival rival);
+/* Returns whether a write should go to that seat. */
+bool quo_proposer_follows_convoys(const struct quo_service *service, const struct quo_op *op);
 
 /* Returns where a consensus write should start, considering only reachable seats. */
 enum quo_proposer quo_proposer_choose(const struct quo_service *service, const struct quo_op *op);

@@ -87,6 +87,10 @@ struct quo_part quo_forward_read_part(const struct quo_msg_forward_part *message
         (enum quo_change_code)message->code,
         message->line,
         (int64_t)message->counter,
+        NULL, /* The steps of convoys are never forwarded. */
+        false,
+        {0, 0},
+        QUO_VERSION_NONE,
     };
 
     quo_put_u64(ret.attempt.bytes, message->attempt_high);

@@ -38,7 +38,7 @@ static bool is_sound(const struct quo_msg_forward *m, const struct quo_namespace
     char why[128];
 
     return ns != NULL && (ns->kind == QUO_KIND_CAS || ns->kind == QUO_KIND_MIXED) &&
-           is_write(m->type) && m->condition <= QUO_CONDITION_ABSENT && m->key.len > 0 &&
+           m->condition <= QUO_CONDITION_ABSENT && m->key.len > 0 &&
            m->tags.len % QUO_VERSION_SIZE == 0 && m->level >= QUO_LEVEL_STRONG &&
            m->level <= QUO_LEVEL_ALL && m->w <= ns->n && m->timeout_ms >= QUO_TIMEOUT_MIN_MS &&
            m->timeout_ms <= QUO_TIMEOUT_MAX_MS && m->ttl_ms <= QUO_TTL_MAX_MS &&
@@ -130,7 +130,8 @@ static enum quo_status take(struct quo_service *service, uint64_t peer, uint64_t
     if (quo_msg_forward_decode(body, &m) != QUO_OK)
         return QUO_MALFORMED;
     const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, m.ns);
-    if (!is_sound(&m, ns, is_checked) || (m.type == QUO_REQUEST_CHECK && part == NULL))
+    if (!is_write(m.type) || !is_sound(&m, ns, is_checked) ||
+        (m.type == QUO_REQUEST_CHECK && part == NULL))
         return QUO_MALFORMED;
     if (part != NULL && !is_checked && !is_sound_decision(&m, ns, part))
         return QUO_MALFORMED;
@@ -154,6 +155,26 @@ static enum quo_status take(struct quo_service *service, uint64_t peer, uint64_t
     return quo_submit(service, &request, &handed, NULL, NULL, &ticket);
 }
 
+bool quo_handed_read_line(struct quo_service *service, uint64_t peer, struct quo_slice body,
+                          struct quo_request *ret, uint8_t *ret_hops)
+{
+    const bool is_checked = peer < service->seats.loops;
+    struct quo_msg_forward m;
+
+    if (quo_msg_forward_decode(body, &m) != QUO_OK)
+        return false;
+    const struct quo_namespace *ns = quo_map_namespace_by_id(service->map, m.ns);
+    if ((is_write(m.type) ? m.type == QUO_REQUEST_RESOLVE : m.type != QUO_REQUEST_GET) ||
+        !is_sound(&m, ns, is_checked) || ns->kind != QUO_KIND_CAS ||
+        is_late(service, &m, is_checked))
+        return false;
+    *ret = request_of(&m, ns);
+    *ret_hops = m.hops;
+    if (is_checked)
+        ret->consistency.timeout_ms = time_left_ms(service, &m);
+    return is_checked || reaches_quorum(service, ret);
+}
+
 static enum quo_status take_part(struct quo_service *service, uint64_t peer,
                                  const struct quo_frame *frame)
 {
@@ -162,6 +183,8 @@ static enum quo_status take_part(struct quo_service *service, uint64_t peer,
     if (quo_msg_forward_part_decode(frame->body, &m) != QUO_OK)
         return QUO_MALFORMED;
     const struct quo_part part = quo_forward_read_part(&m);
+    if (quo_part_is_of_convoy(&part))
+        return QUO_MALFORMED;
     return take(service, peer, frame->id, m.forward, &part);
 }
 
@@ -194,13 +217,13 @@ static uint8_t flags_of(const struct quo_response *response)
                      (response->receipt.stable ? QUO_FORWARD_STABLE : 0));
 }
 
-static void send_answer(struct quo_service *service, const struct quo_op *op,
-                        const struct quo_response *response, struct quo_slice record)
+struct quo_msg_forwarded quo_handed_message(const struct quo_response *response,
+                                            struct quo_slice record,
+                                            uint8_t answered[QUO_FORWARD_ANSWERED_SIZE])
 {
     const struct quo_receipt *receipt = &response->receipt;
     bool has_record = !quo_version_is_none(response->record.version);
     uint8_t replies = QUO_MIN(receipt->replies, QUO_MEMBERS_MAX);
-    uint8_t answered[QUO_MEMBERS_MAX * sizeof(uint64_t)];
     const struct quo_msg_forwarded message = {
         .status = QUO_OK,
         .verdict = (uint8_t)response->verdict,
@@ -227,15 +250,18 @@ static void send_answer(struct quo_service *service, const struct quo_op *op,
 
     for (uint8_t i = 0; i < replies; i++)
         quo_put_u64(answered + i * sizeof(uint64_t), receipt->answered[i]);
-    send(service, op->origin.peer, op->origin.id, &message);
+    return message;
 }
 
 void quo_handed_answer(struct quo_service *service, const struct quo_op *op,
                        const struct quo_response *response, struct quo_slice record)
 {
+    uint8_t answered[QUO_FORWARD_ANSWERED_SIZE];
+    const struct quo_msg_forwarded message = quo_handed_message(response, record, answered);
+
     /* It was begun by a clock that is ahead, which its own proposer can set right. */
     if (response->verdict == QUO_VERDICT_REFUSED && response->refusal == QUO_SKEW)
         refuse(service, op->origin.peer, op->origin.id, QUO_SKEW);
     else
-        send_answer(service, op, response, record);
+        send(service, op->origin.peer, op->origin.id, &message);
 }

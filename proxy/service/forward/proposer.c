@@ -10,8 +10,19 @@ static bool has_seats(const struct quo_service *service)
     return service->seats.transport != NULL;
 }
 
+/* Single writes follow the convoys of their key [X11]. */
+static enum quo_rival rival_of(const struct quo_service *service, const struct quo_op *op)
+{
+    const enum quo_rival rival =
+        op->is_part ? QUO_RIVAL_NONE : quo_convoys_rival(service, op->name.hash);
+
+    return op->origin.hops > 0 ? QUO_MIN(rival, QUO_RIVAL_LOOP) : rival;
+}
+
 uint32_t quo_proposer_owner(const struct quo_service *service, const struct quo_op *op)
 {
+    if (rival_of(service, op) != QUO_RIVAL_NONE)
+        return 0;
     return quo_service_owner(op->partition, service->seats.loops);
 }
 
@@ -35,7 +46,7 @@ static bool has_owner(const struct quo_service *service, const struct quo_op *op
 static bool must_stay(const struct quo_op *op)
 {
     return op->want.fallback != 0 || op->bundled.sent || op->settles_removed ||
-           op->write.only_replays || quo_op_has_period(op);
+           op->write.only_replays || quo_op_has_period(op) || quo_op_is_of_convoy(op);
 }
 
 bool quo_proposer_may_change(const struct quo_service *service, const struct quo_op *op)
@@ -45,7 +56,7 @@ bool quo_proposer_may_change(const struct quo_service *service, const struct quo
 }
 
 /* A proxy that is connected may still be unable to reach the nodes, and may not know it yet. */
-static bool is_stalled(const struct quo_service *service, uint32_t seat)
+bool quo_proposer_is_stalled(const struct quo_service *service, uint32_t seat)
 {
     const uint64_t since_us = service->seat_owes_us[seat];
 
@@ -69,13 +80,31 @@ void quo_proposer_note_decided(struct quo_service *service, uint32_t seat)
     service->seat_owes_us[seat] = 0;
 }
 
-static bool can_take(const struct quo_service *service, uint32_t proxy, const struct quo_op *op)
+/* `version` is the QUO_PROTOCOL_... that it must know, or 0. */
+static bool can_take(const struct quo_service *service, uint32_t proxy, uint32_t version)
 {
     const uint32_t seat = service->seats.loops + proxy;
 
-    return service->seat_up[seat] && !is_stalled(service, seat) &&
-           (!op->is_part || service->node_knows == NULL ||
-            service->node_knows(service->seats.proxies, proxy, QUO_PROTOCOL_DECISIONS));
+    return service->seat_up[seat] && !quo_proposer_is_stalled(service, seat) &&
+           (version == 0 || service->node_knows == NULL ||
+            service->node_knows(service->seats.proxies, proxy, version));
+}
+
+uint32_t quo_proposer_first(const struct quo_service *service, enum quo_rival rival)
+{
+    const struct quo_seats *seats = &service->seats;
+    const uint32_t before = QUO_MIN(seats->proxy, service->map->proxy_count);
+
+    for (uint32_t i = 0; rival == QUO_RIVAL_PROXY && i < before; i++)
+        if (can_take(service, i, QUO_PROTOCOL_CONVOYS))
+            return seats->loops + i;
+    return rival != QUO_RIVAL_NONE && seats->loop != 0 && service->seat_up[0] ? 0 : UINT32_MAX;
+}
+
+bool quo_proposer_follows_convoys(const struct quo_service *service, const struct quo_op *op)
+{
+    return has_seats(service) && !must_stay(op) && op->origin.hops < QUO_FORWARD_HOPS_MAX &&
+           quo_proposer_first(service, rival_of(service, op)) != UINT32_MAX;
 }
 
 uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo_op *op)
@@ -83,8 +112,11 @@ uint32_t quo_proposer_affine(const struct quo_service *service, const struct quo
     const struct quo_seats *seats = &service->seats;
     bool is_up[QUO_PROXIES_MAX];
 
+    if (rival_of(service, op) != QUO_RIVAL_NONE)
+        return quo_proposer_first(service, rival_of(service, op));
     for (uint32_t i = 0; i < service->map->proxy_count; i++)
-        is_up[i] = i == seats->proxy || can_take(service, i, op);
+        is_up[i] =
+            i == seats->proxy || can_take(service, i, op->is_part ? QUO_PROTOCOL_DECISIONS : 0);
     uint32_t proxy = quo_affinity(service->map, is_up, op->ns, op->part[QUO_OP_KEY]);
     return proxy == UINT32_MAX || proxy == seats->proxy ? UINT32_MAX : seats->loops + proxy;
 }
@@ -93,6 +125,8 @@ enum quo_proposer quo_proposer_choose(const struct quo_service *service, const s
 {
     if (must_stay(op))
         return QUO_PROPOSER_HERE;
+    if (quo_proposer_follows_convoys(service, op))
+        return quo_proposer_affine(service, op) == 0 ? QUO_PROPOSER_OWNER : QUO_PROPOSER_AFFINE;
     if (has_owner(service, op))
         return QUO_PROPOSER_OWNER;
     if (quo_proposer_may_change(service, op) &&

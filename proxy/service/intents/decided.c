@@ -47,6 +47,27 @@ struct quo_atomic_event quo_atomic_held(const struct quo_response *response)
     return event_of_undecided(response);
 }
 
+bool quo_convoy_is_decided(const struct quo_response *response)
+{
+    return response->verdict == QUO_VERDICT_WRITTEN || (response->verdict == QUO_VERDICT_DECLINED &&
+                                                        response->change.code == QUO_CHANGE_FENCED);
+}
+
+struct quo_request quo_convoy_request(const struct quo_namespace *ns, struct quo_slice key,
+                                      const struct quo_opid *id, const struct quo_part *part)
+{
+    return (struct quo_request){
+        .type = QUO_REQUEST_RESOLVE,
+        .ns = ns,
+        .key = key,
+        .consistency = quo_atomic_consistency(ns, QUO_MAX(ns->timeout_ms, QUO_TIMEOUT_DEFAULT_MS)),
+        .write = {.has_opid = true, .opid = *id, .since = QUO_SINCE_EVER, .part = part},
+        .settles_batch = part->type != QUO_PART_CONVOY_HOLD,
+        /* A decision is above the convoy's beginning, whatever the clocks say [X5]. */
+        .above = QUO_MUTANT(DECISION_BELOW_CONVOY) ? 0 : part->from,
+    };
+}
+
 struct quo_consistency quo_atomic_consistency(const struct quo_namespace *ns, uint32_t timeout_ms)
 {
     return (struct quo_consistency){.level = QUO_LEVEL_STRONG,

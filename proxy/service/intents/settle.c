@@ -17,6 +17,8 @@ struct quo_settle {
     struct quo_settle *next, *previous; /* The list of all settlements. */
     struct quo_settle *next_wanted;
     struct quo_service *service;
+    /* For a convoy's intent: its decision is being written, or waits for such a write. */
+    bool is_deciding, is_parked;
     uint32_t ns;
     struct quo_slice key;
     struct quo_intent intent; /* borrows from `bytes` */
@@ -41,7 +43,7 @@ static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_sl
 
     if (ns == NULL || ns->kind != QUO_KIND_CAS)
         return false;
-    const struct quo_request request = {
+    struct quo_request request = {
         .type = QUO_REQUEST_RESOLVE,
         .ns = ns,
         .key = key,
@@ -55,6 +57,8 @@ static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_sl
         /* A cutoff must be newer than the intent, whatever the clocks say. */
         .above = part->code == QUO_CHANGE_CUT_OFF ? part->from : 0,
     };
+    if (settle->intent.is_convoy)
+        request = quo_convoy_request(ns, key, &settle->intent.opid, part);
     return quo_service_submit(settle->service, &request, answer, settle, &ticket) == QUO_OK;
 }
 
@@ -84,12 +88,83 @@ static void on_decided(void *context, const struct quo_response *response)
         end_settle(settle);
 }
 
+static void add_wanted(struct quo_settle *settle)
+{
+    struct quo_settles *settles = &settle->service->settles;
+
+    settle->next_wanted = settles->wanted;
+    settles->wanted = settle;
+}
+
+static void carry_convoy(struct quo_settle *settle, struct quo_verdicts verdicts)
+{
+    const struct quo_part part = {.type = QUO_PART_CONVOY_CARRY, .verdicts = verdicts};
+
+    if (!submit_step(settle, settle->ns, settle->key, &part, on_settled))
+        end_settle(settle);
+}
+
+static bool has_same_decider(const struct quo_settle *a, const struct quo_settle *b)
+{
+    return a->intent.ns == b->intent.ns && quo_slice_equal(a->intent.key, b->intent.key);
+}
+
+/* The decision serves all intents of the convoy that have waited for this write. */
+static void on_convoy_decided(void *context, const struct quo_response *response)
+{
+    struct quo_settle *settle = context, *served = settle;
+
+    settle->is_deciding = false;
+    settle->next_wanted = NULL;
+    for (struct quo_settle *at = settle->service->settles.first; at != NULL; at = at->next) {
+        if (!at->is_parked || !has_same_decider(at, settle))
+            continue;
+        at->is_parked = false;
+        if (quo_opid_equal(&at->intent.opid, &settle->intent.opid)) {
+            at->next_wanted = served;
+            served = at;
+        } else {
+            add_wanted(at);
+        }
+    }
+    while ((settle = served) != NULL) {
+        served = settle->next_wanted;
+        if (quo_convoy_is_decided(response))
+            carry_convoy(settle, response->change.verdicts);
+        else
+            end_settle(settle);
+    }
+}
+
+/* A dead convoy may have left a hundred intents, whose decisions would preempt each other [X8]. */
+static void decide_convoy(struct quo_settle *settle)
+{
+    const struct quo_part part = {
+        .type = QUO_PART_CONVOY_DECIDE, .from = settle->intent.from, .code = QUO_CHANGE_FENCED};
+
+    if (QUO_MUTANT(SETTLED_UNDECIDED)) {
+        carry_convoy(settle, (struct quo_verdicts){0, 0});
+        return;
+    }
+    for (const struct quo_settle *at = settle->service->settles.first; at != NULL; at = at->next)
+        settle->is_parked |=
+            at->is_deciding && has_same_decider(at, settle) && !QUO_MUTANT(SETTLERS_DUEL);
+    settle->is_deciding = !settle->is_parked;
+    if (settle->is_deciding &&
+        !submit_step(settle, settle->intent.ns, settle->intent.key, &part, on_convoy_decided))
+        end_settle(settle);
+}
+
 void quo_settle_begin(struct quo_service *service)
 {
     struct quo_settle *settle;
 
     while ((settle = service->settles.wanted) != NULL) {
         service->settles.wanted = settle->next_wanted;
+        if (settle->intent.is_convoy) {
+            decide_convoy(settle);
+            continue;
+        }
         const struct quo_part part = {.type = QUO_PART_REFUSE,
                                       .from = settle->intent.next.version.hlc,
                                       .code = quo_intent_heeds_cutoff(&settle->intent)
@@ -104,7 +179,7 @@ static struct quo_settle *make_settle(struct quo_service *service, uint32_t ns,
                                       struct quo_slice key, const struct quo_record *record)
 {
     struct quo_settle *settle = malloc(sizeof *settle + key.len + record->intent.len);
-    struct quo_record copy = {.flags = QUO_RECORD_INTENT};
+    struct quo_record copy = {.flags = record->flags};
 
     if (settle == NULL)
         return NULL;
@@ -119,14 +194,6 @@ static struct quo_settle *make_settle(struct quo_service *service, uint32_t ns,
         return settle;
     free(settle);
     return NULL;
-}
-
-static void add_wanted(struct quo_settle *settle)
-{
-    struct quo_settles *settles = &settle->service->settles;
-
-    settle->next_wanted = settles->wanted;
-    settles->wanted = settle;
 }
 
 static void end_pause(struct quo_sleeper *sleeper)
@@ -174,10 +241,28 @@ void quo_settle_want_later(struct quo_service *service, const struct quo_namespa
     want_settled(service, ns->id, key, record, 1 + quo_random(service->env) % longest_us);
 }
 
+/* Returns the age at which any intent counts as abandoned. */
+static uint64_t abandoned_us(const struct quo_service *service)
+{
+    return QUO_MAX(QUO_ABANDONED_MS * UINT64_C(1000),
+                   QUO_ABANDONED_TRIPS * quo_hedge_typical_us(&service->phases));
+}
+
 uint64_t quo_settle_patience_us(const struct quo_service *service)
 {
-    return QUO_MAX(QUO_HELD_PATIENCE_MS * UINT64_C(1000),
-                   QUO_HELD_PATIENCE_TRIPS * quo_hedge_typical_us(&service->phases));
+    const uint64_t trips_us = QUO_HELD_PATIENCE_TRIPS * quo_hedge_typical_us(&service->phases);
+
+    return QUO_MIN(QUO_MAX(QUO_HELD_PATIENCE_MS * UINT64_C(1000), trips_us), abandoned_us(service));
+}
+
+/* Only a convoy's intent tells its age: the version of another may have been promised in advance.
+ */
+bool quo_settle_is_due(const struct quo_service *service, const struct quo_intent *intent,
+                       uint64_t met_us)
+{
+    return quo_mono_us(service->env) - met_us >= quo_settle_patience_us(service) ||
+           (intent->is_convoy &&
+            intent->begun_ms + abandoned_us(service) / 1000 <= quo_now_ms(service));
 }
 
 void quo_settle_met(struct quo_service *service, struct quo_op *op, const struct quo_record *record)
@@ -190,9 +275,10 @@ void quo_settle_met(struct quo_service *service, struct quo_op *op, const struct
     if (!quo_version_equal(op->held, intent.next.version)) {
         op->held = intent.next.version;
         op->held_us = now_us;
-    } else if (now_us - op->held_us >= op->coordinator.rmw.options.patience_us) {
-        want_settled(service, op->ns, op->part[QUO_OP_KEY], record, 0);
     }
+    if (now_us - op->held_us >= op->coordinator.rmw.options.patience_us ||
+        quo_settle_is_due(service, &intent, op->held_us))
+        want_settled(service, op->ns, op->part[QUO_OP_KEY], record, 0);
 }
 
 void quo_settles_free(struct quo_settles *settles)

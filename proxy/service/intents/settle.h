@@ -2,10 +2,10 @@
  * Settles the intents of an atomic batch whose proxy has died or takes too long
  * (api/protocol/atomic.md).
  *
- * The deciding key is asked for the decision. If there is none, it gets a cutoff, so that no
- * attempt that relies on the intent can succeed. Then the intent is carried out or removed. A proxy
- * does this after waiting too long for a held key, or when a node asks it to. If settling fails,
- * the proxy or a node starts it again.
+ * The deciding key is asked for the decision. If there is none, it gets an empty one, or a cutoff,
+ * so that nothing that relies on the intent can succeed. Then the intent is carried out or removed.
+ * A proxy does this after waiting too long for a held key, or when a node asks it to. If settling
+ * fails, the proxy or a node starts it again.
  */
 #ifndef QUORATE_SERVICE_INTENTS_SETTLE_H
 #define QUORATE_SERVICE_INTENTS_SETTLE_H
@@ -14,6 +14,7 @@
 #include "quorate/limits.h"
 #include "quorate/record.h"
 
+struct quo_intent;
 struct quo_op;
 struct quo_service;
 struct quo_settle;
@@ -43,6 +44,9 @@ void quo_settle_want_later(struct quo_service *service, const struct quo_namespa
 void quo_settle_begin(struct quo_service *service);
 /* Returns how long an intent may stay before it counts as abandoned, in microseconds. */
 uint64_t quo_settle_patience_us(const struct quo_service *service);
+/* Returns whether an intent that was first met at this monotonic time counts as abandoned [X8]. */
+bool quo_settle_is_due(const struct quo_service *service, const struct quo_intent *intent,
+                       uint64_t met_us);
 void quo_settles_free(struct quo_settles *settles);
 
 #endif

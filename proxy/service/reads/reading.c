@@ -2,7 +2,7 @@
 
 #include <stdlib.h>
 
-#include "proxy/change/intent.h"
+#include "proxy/change/convoy.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/snapshots/fetch.h"
 #include "proxy/service/submit.h"
@@ -24,7 +24,9 @@ struct reading {
     struct quo_response met; /* The response that had the intent; it points into `kept`. */
     uint8_t *kept;
     struct quo_intent intent;
-    struct quo_version decided; /* When the batch took effect. */
+    struct quo_version decided;   /* When the batch took effect. */
+    struct quo_verdicts verdicts; /* The same for a convoy. */
+    struct quo_passage passage;
     uint32_t looks;
     uint8_t round_trips;
     struct quo_snapshot_fetch fetch;
@@ -34,7 +36,10 @@ struct reading {
 
 static void release_reading(struct quo_job *job)
 {
-    free(QUO_CONTAINER_OF(job, struct reading, job)->kept);
+    struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
+
+    quo_passage_end(&r->passage);
+    free(r->kept);
 }
 
 static bool is_of_snapshot(const struct reading *r)
@@ -86,22 +91,29 @@ static void finish_reading(struct reading *r, const struct quo_response *last)
     quo_job_end(&r->job);
 }
 
+/* Returns the level of the value beside the intent. A convoy may have answered its clients. */
+static enum quo_level level_beside(const struct reading *r)
+{
+    return r->intent.is_convoy ? QUO_LEVEL_EVENTUAL : QUO_LEVEL_QUORUM;
+}
+
 static bool may_fall_back(const struct reading *r)
 {
     const enum quo_level fallback = r->request.consistency.fallback;
 
-    return fallback != 0 && fallback <= QUO_LEVEL_QUORUM;
+    return fallback != 0 && fallback <= level_beside(r);
 }
 
-/* If the request may fall back, it gets the value beside the intent, as a quorum read would. */
+/* If the request may fall back, it gets the value beside the intent. */
 static void fail_reading(struct reading *r, const struct quo_response *failure)
 {
     if (!may_fall_back(r)) {
         finish_reading(r, failure);
         return;
     }
-    quo_count(&r->job.service->stats.fallbacks[r->request.consistency.level][QUO_LEVEL_QUORUM], 1);
-    r->met.receipt.level = QUO_LEVEL_QUORUM;
+    quo_count(&r->job.service->stats.fallbacks[r->request.consistency.level][level_beside(r)], 1);
+    r->met.receipt.level = level_beside(r);
+    r->met.receipt.is_bounded = false;
     finish_reading(r, &r->met);
 }
 
@@ -171,6 +183,13 @@ static void reread_key(struct quo_sleeper *sleeper)
     struct reading *r = QUO_CONTAINER_OF(sleeper, struct reading, job.sleeper);
     struct quo_request request = r->request;
 
+    /* One replica might still show the intent, and the read has no use for a lesser level now. */
+    if (!request.consistency.strong || r->met.receipt.level < QUO_LEVEL_STRONG) {
+        request.consistency = quo_atomic_consistency(request.ns, 0);
+        request.consistency.r = QUO_MAX(request.ns->rs, r->met.receipt.need);
+        request.consistency.level = QUO_LEVEL_QUORUM;
+        request.consistency.strong = false;
+    }
     r->looks++;
     submit_step(r, &request, on_looked);
 }
@@ -197,7 +216,10 @@ static void on_carried(void *context, const struct quo_response *response)
 
 static void carry_intent(struct reading *r)
 {
-    const struct quo_part part = {.type = QUO_PART_CARRY, .decided = r->decided};
+    const struct quo_part part = {.type =
+                                      r->intent.is_convoy ? QUO_PART_CONVOY_CARRY : QUO_PART_CARRY,
+                                  .decided = r->decided,
+                                  .verdicts = r->verdicts};
     struct quo_request request = {
         .type = QUO_REQUEST_RESOLVE,
         .ns = r->request.ns,
@@ -234,15 +256,35 @@ static void on_looked(void *context, const struct quo_response *response)
 
 /* ---- the decision ---- */
 
-/* `decision` is NULL if the batch is undecided. A snapshot shows an applied intent's value [I5]. */
+/* A snapshot shows what an applied intent makes of its key [I5]. */
+static void show_intent(struct reading *r)
+{
+    QUO_PROBE(SNAPSHOT_SHOWED_INTENT);
+    quo_passage_begin(&r->passage, r->intent.is_convoy ? &r->met.record : &r->intent.next);
+    if (!quo_passage_run_all(&r->passage, r->job.service->changer, &r->intent, r->verdicts)) {
+        stop_reading(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
+        return;
+    }
+    r->met.record = r->passage.record;
+    finish_reading(r, &r->met);
+}
+
+/* A refused line changes no value, but the lookup of its operation needs its entry. */
+static bool changes_key(struct reading *r, const struct quo_ring_entry *decision)
+{
+    if (!r->intent.is_convoy)
+        return quo_intent_counts(&r->intent, decision);
+    r->verdicts = quo_verdicts_of(decision);
+    return quo_convoy_has_line(&r->intent, r->verdicts.judged);
+}
+
+/* `decision` is NULL if there is none yet. */
 static void follow_decision(struct reading *r, const struct quo_ring_entry *decision)
 {
-    if (decision == NULL || !quo_intent_counts(&r->intent, decision)) {
+    if (decision == NULL || !changes_key(r, decision)) {
         finish_reading(r, &r->met);
     } else if (is_of_snapshot(r)) {
-        QUO_PROBE(SNAPSHOT_SHOWED_INTENT);
-        r->met.record = r->intent.next;
-        finish_reading(r, &r->met);
+        show_intent(r);
     } else {
         r->decided = decision->at;
         reread_key(&r->job.sleeper);
@@ -261,7 +303,7 @@ static void on_note(void *context, const struct quo_response *response)
     follow_decision(r, is_noted ? &entry : NULL);
 }
 
-/* Reads the deciding key, or its note for the operation [X6]. */
+/* Reads the deciding key, or its note for the operation [X10]. */
 static void read_decision(struct reading *r, enum quo_collection collection, quo_answer_fn *answer)
 {
     const struct quo_namespace *ns = quo_map_namespace_by_id(r->job.service->map, r->intent.ns);
@@ -296,7 +338,8 @@ static void on_deciding_key(void *context, const struct quo_response *response)
         return;
     if (quo_ring_find(response->record.ring, &r->intent.opid, &entry))
         follow_decision(r, &entry);
-    else if (response->record.keyed_from.hlc > r->intent.next.version.hlc)
+    else if (response->record.keyed_from.hlc >
+             (r->intent.is_convoy ? r->intent.from : r->intent.next.version.hlc))
         read_decision(r, QUO_COLLECTION_NOTES, on_note);
     else
         follow_decision(r, NULL);
@@ -305,11 +348,12 @@ static void on_deciding_key(void *context, const struct quo_response *response)
 static void meet_intent(struct reading *r, const struct quo_response *response)
 {
     struct quo_record *record = &r->met.record;
-    struct quo_slice *parts[] = {&record->content_type, &record->value, &record->intent};
+    struct quo_slice *parts[] = {&record->ring, &record->content_type, &record->value,
+                                 &record->intent};
 
     r->met = *response;
-    record->ring = quo_slice(NULL, 0);
-    const size_t size = record->content_type.len + record->value.len + record->intent.len;
+    const size_t size =
+        record->ring.len + record->content_type.len + record->value.len + record->intent.len;
     uint8_t *at = r->kept = quo_job_hold(&r->job, size) ? malloc(size) : NULL;
     if (at == NULL) {
         stop_reading(r, QUO_VERDICT_REFUSED, QUO_NO_MEMORY);
@@ -346,15 +390,30 @@ static enum quo_status make_reading(struct quo_service *service, const struct qu
     return QUO_OK;
 }
 
+/* Returns whether the read must learn what became of the intent [X10]. A convoy answers before it
+ * carries its intents out, so the weaker levels that promise to show answered writes ask too. */
+static bool must_follow(const struct quo_op *op, const struct quo_response *response,
+                        const struct quo_intent *intent)
+{
+    const enum quo_level level = response->receipt.level;
+
+    if (op->want.strong && level >= QUO_LEVEL_STRONG && QUO_MUTANT(DECISION_UNREAD))
+        return false;
+    if (!intent->is_convoy || QUO_MUTANT(QUORUM_IGNORES_INTENT))
+        return op->want.strong && level >= QUO_LEVEL_STRONG;
+    /* The decision would have removed the deciding key's own intent. */
+    return level >= QUO_LEVEL_BOUNDED && intent->count > 0 &&
+           (intent->ns != op->ns || !quo_slice_equal(intent->key, op->part[QUO_OP_KEY]));
+}
+
 bool quo_reading_take_over(struct quo_service *service, const struct quo_op *op,
                            quo_answer_fn *answer, const struct quo_response *response)
 {
     struct quo_intent intent;
     struct reading *r = NULL;
 
-    if (op->type != QUO_REQUEST_GET || op->shows_intent || !op->want.strong ||
-        response->receipt.level < QUO_LEVEL_STRONG || !find_intent(response, &intent) ||
-        QUO_MUTANT(DECISION_UNREAD))
+    if (op->type != QUO_REQUEST_GET || op->shows_intent || !find_intent(response, &intent) ||
+        !must_follow(op, response, &intent))
         return false;
     const struct quo_request request = {
         .type = QUO_REQUEST_GET,

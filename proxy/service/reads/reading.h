@@ -1,6 +1,5 @@
-/* Reads that must not show half of an atomic batch: strong reads that found an intent
- * (api/protocol/atomic.md, X6), and all GETs from a snapshot. They ask the deciding key whether an
- * intent has taken effect. */
+/* Reads that must not show half of an atomic batch: those above level session that found an intent
+ * [X10], and all GETs from a snapshot. They ask the deciding key whether it has taken effect. */
 #ifndef QUORATE_SERVICE_READS_READING_H
 #define QUORATE_SERVICE_READS_READING_H
 

@@ -85,6 +85,7 @@ static void submit_read(struct quo_mend *mend, enum quo_request_type type, quo_a
         .ns = ns,
         .key = quo_slice(mend->key, mend->key_len),
         .consistency = quo_atomic_consistency(ns, QUO_TIMEOUT_DEFAULT_MS),
+        .shows_intent = true,
     };
     if (type == QUO_REQUEST_GET) {
         request.consistency.level = QUO_LEVEL_QUORUM;

@@ -190,7 +190,7 @@ static bool may_be_unknown(const struct quo_server *server, struct quo_slice rec
     uint8_t flags;
     return quo_record_peek(record, &version, &flags) == QUO_OK &&
            (flags & QUO_RECORD_INTENT) != 0 &&
-           quo_server_oldest_peer(server) < QUO_PROTOCOL_INTENTS;
+           quo_server_oldest_peer(server) < quo_intent_protocol(flags);
 }
 
 static void push_found(struct quo_copying *copying, const struct quo_found *found)

@@ -1,5 +1,5 @@
 /* What an atomic batch answers, line by line, and how the intents that it leaves are settled. */
-#include "proxy/atomic/atomic.h"
+#include "proxy/service/atomic/atomic.h"
 #include "proxy/service/intents/settle.h"
 #include "proxy/service/state.h"
 #include "tests/unit/heap.h"
@@ -186,6 +186,7 @@ TEST(keys_are_ordered_by_namespace_bytes_and_length)
     static const char *const keys[] = {"b", "ba", "ab", "a"};
     struct quo_namespace *later = small_map_add_kind(&w.map, 9, QUO_KIND_CAS, 1000);
 
+    w.has_older_nodes = true;
     for (uint8_t count = 3; count <= 4; count++) {
         make_batch(QUO_REQUEST_ADD, count == 3 ? "xyz" : "wxyz");
         for (uint8_t i = 0; i < count; i++)
@@ -229,6 +230,7 @@ TEST(an_intent_without_an_answer_applies_nothing)
 
 TEST(a_batch_that_is_decided_and_not_carried_out_in_time_is_applied)
 {
+    w.has_older_nodes = true;
     make_batch(QUO_REQUEST_ADD, "ab");
     submit_batch();
     while (quo_version_is_none(world_key(&w, 2, 0, "b")->held.version))
@@ -255,6 +257,7 @@ TEST(a_batch_that_is_decided_and_not_carried_out_in_time_is_applied)
 
 TEST(a_read_looks_again_until_nothing_has_changed)
 {
+    w.has_older_nodes = true;
     add_to_key("a", 1);
     make_batch(QUO_REQUEST_GET, "ab");
     submit_batch();
@@ -345,6 +348,7 @@ TEST(a_batch_that_gets_no_turn_times_out_and_blocks_nobody)
 {
     struct quo_atomic_turns *turns = &w.services[0].service->turns;
 
+    w.has_older_nodes = true;
     make_batch(QUO_REQUEST_ADD, "ab");
     submit_batch();
     quo_job_abandon(job);
@@ -358,9 +362,10 @@ TEST(a_batch_that_gets_no_turn_times_out_and_blocks_nobody)
     assert_int_equal(w.services[0].service->jobs.count, 0);
 }
 
-/* The batch's proxy dies when all keys but the last have their intents. */
+/* The batch takes the older steps. Its proxy dies when all keys but the last have their intents. */
 static void abandon_intents(const char *keys)
 {
+    w.has_older_nodes = true;
     make_batch(QUO_REQUEST_ADD, keys);
     submit_batch();
     for (int i = 0; i < WORLD_REPLICAS; i++)

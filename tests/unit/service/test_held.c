@@ -1,6 +1,6 @@
 /* A key that a write of several keys holds: other writes begin when it is released, or when nobody
  * releases it. */
-#include "proxy/atomic/atomic.h"
+#include "proxy/service/atomic/atomic.h"
 #include "tests/unit/service/world.h"
 
 static struct world w;

@@ -45,6 +45,8 @@ struct world {
     struct replica replicas[WORLD_REPLICAS];
     struct world_service services[WORLD_SERVICES];
     bool refuses_intents;                    /* as nodes do while an older release is connected */
+    bool refuses_convoys;                    /* The same for release 0.2.0. */
+    bool has_older_nodes;                    /* The services know that nodes are of that release. */
     enum quo_status refuse_seat;             /* what reserve returns for every seat */
     struct quo_audit_options audit;          /* of services that are started from now on */
     struct world_frame frames[WORLD_FRAMES]; /* under way, in the order in which they were sent */
@@ -175,13 +177,13 @@ static inline void world_set_epoch(struct world *w, uint32_t epoch)
         w->replicas[i].epoch = epoch;
 }
 
-static inline bool world_brings_intent(const struct quo_frame *frame)
+static inline bool world_brings_flag(const struct quo_frame *frame, uint8_t flag)
 {
     struct quo_msg_acc acc;
     struct quo_record record;
 
     return frame->type == QUO_MESSAGE_ACC && quo_msg_acc_decode(frame->body, &acc) == QUO_OK &&
-           quo_record_decode(acc.record, &record) == QUO_OK && record.intent.len > 0;
+           quo_record_decode(acc.record, &record) == QUO_OK && (record.flags & flag) != 0;
 }
 
 /* Requests for a key begin with its partition, its namespace and the kind. */
@@ -206,7 +208,8 @@ static inline void world_answer(struct world *w, const struct world_frame *to)
 
     *nacks -= is_nacked;
     replica->refusal = is_nacked ? QUO_NACK : refusal;
-    if (w->refuses_intents && world_brings_intent(&asked))
+    if ((w->refuses_intents && world_brings_flag(&asked, QUO_RECORD_INTENT)) ||
+        (w->refuses_convoys && world_brings_flag(&asked, QUO_RECORD_CONVOY)))
         replica->refusal = QUO_BAD_KIND;
     if (world_is_for_removed(w, &asked))
         replica->refusal = QUO_REMOVED;
@@ -357,6 +360,13 @@ static inline void world_init_map(struct quo_map *map, uint32_t proxies)
         snprintf(map->proxies[i].name, sizeof map->proxies[i].name, "proxy-%u", (unsigned)i);
 }
 
+static inline uint32_t world_oldest_node(struct quo_transport *t)
+{
+    const struct world *w = QUO_CONTAINER_OF(t, struct world_service, transport)->world;
+
+    return w->has_older_nodes ? QUO_PROTOCOL_CONVOYS - 1 : QUO_PROTOCOL_NEWEST;
+}
+
 static inline void world_start(struct world *w, int index, uint32_t ops_max)
 {
     struct world_service *s = &w->services[index];
@@ -369,6 +379,7 @@ static inline void world_start(struct world *w, int index, uint32_t ops_max)
     struct quo_service_options options = {
         .env = &s->env,
         .transport = &s->transport,
+        .oldest_node = world_oldest_node,
         .map = &w->map,
         .ops_max = ops_max,
         .node_clocks = s->clocks,

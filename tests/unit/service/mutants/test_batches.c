@@ -1,6 +1,6 @@
-/* Atomic batches that meet each other: at a key that is held, and at a hot last key. Each test also
- * shows what goes wrong when its rule is switched off. */
-#include "proxy/atomic/atomic.h"
+/* Atomic batches that meet each other beside an older release: at a key that is held, and at a hot
+ * last key. Each test also shows what goes wrong when its rule is switched off. */
+#include "proxy/service/atomic/atomic.h"
 #include "proxy/service/forward/forward.h"
 #include "quorate/testpoints.h"
 #include "tests/unit/service/world.h"
@@ -21,6 +21,7 @@ static void begin_world(uint32_t proxies, uint32_t loops, enum quo_mutant mutant
 {
     world_free(&w);
     world_init(&w, proxies, loops);
+    w.has_older_nodes = true;
     memset(batches, 0, sizeof batches);
     quo_mutant_planted = mutant;
 }
@@ -29,6 +30,7 @@ static int start(void **state)
 {
     (void)state;
     world_init(&w, 1, 1);
+    w.has_older_nodes = true;
     return 0;
 }
 

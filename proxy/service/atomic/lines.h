@@ -2,7 +2,7 @@
 #ifndef QUORATE_ATOMIC_LINES_H
 #define QUORATE_ATOMIC_LINES_H
 
-#include "proxy/atomic/atomic.h"
+#include "proxy/service/atomic/atomic.h"
 
 struct quo_atomic_line {
     struct quo_request request;   /* Its slices point into the memory of `list`. */
@@ -17,6 +17,7 @@ struct quo_atomic_line {
 
 struct quo_atomic_lines {
     uint8_t count;
+    uint8_t order[QUO_ATOMIC_MAX]; /* The line numbers, sorted by namespace and key. */
     const struct quo_response *responses[QUO_ATOMIC_MAX];
     struct quo_atomic_line *list;
 };

@@ -1,4 +1,4 @@
-#include "proxy/atomic/lines.h"
+#include "proxy/service/atomic/lines.h"
 
 #include <stdlib.h>
 
@@ -14,6 +14,35 @@ size_t quo_atomic_lines_size(const struct quo_atomic_request *request)
     for (uint8_t i = 0; i < request->count; i++)
         size += size_of(&request->lines[i]);
     return size;
+}
+
+static int compare_keys(const struct quo_request *a, const struct quo_request *b)
+{
+    const size_t len = QUO_MIN(a->key.len, b->key.len);
+
+    if (a->ns->id != b->ns->id)
+        return a->ns->id < b->ns->id ? -1 : 1;
+    const int order = memcmp(a->key.data, b->key.data, len);
+    if (order != 0)
+        return order;
+    return a->key.len < b->key.len ? -1 : a->key.len > b->key.len;
+}
+
+static void put_in_order(struct quo_atomic_lines *lines)
+{
+    for (uint8_t i = 0; i < lines->count; i++) {
+        uint8_t at = i;
+
+        for (; at > 0; at--) {
+            const int order =
+                compare_keys(&lines->list[lines->order[at - 1]].request, &lines->list[i].request);
+            QUO_REQUIRE(order != 0);
+            if (order < 0)
+                break;
+            lines->order[at] = lines->order[at - 1];
+        }
+        lines->order[at] = i;
+    }
 }
 
 enum quo_status quo_atomic_lines_copy(const struct quo_atomic_request *request,
@@ -34,6 +63,7 @@ enum quo_status quo_atomic_lines_copy(const struct quo_atomic_request *request,
         line->write.value = quo_slice_put(&at, line->write.value);
         ret->responses[i] = &list[i].response;
     }
+    put_in_order(ret);
     return QUO_OK;
 }
 
@@ -68,8 +98,8 @@ void quo_atomic_keep(struct quo_job *job, struct quo_atomic_line *line,
     struct quo_record *ours = &line->response.record;
 
     line->response = *response;
-    ours->ring = ours->intent = quo_slice(NULL, 0);
-    ours->flags &= (uint8_t)~QUO_RECORD_INTENT;
+    ours->ring = quo_slice(NULL, 0);
+    quo_record_release(ours);
     if (record->content_type.len + record->value.len == 0)
         return;
     if (!make_room(job, line, record->content_type.len + record->value.len)) {

@@ -1,9 +1,7 @@
-/* The driver of an atomic batch of writes. proxy/coordinator/atomic.h decides the next step, and
- * each step runs as an operation of the service. */
-#include "proxy/atomic/atomic.h"
-
-#include "proxy/atomic/lines.h"
-#include "proxy/change/intent.h"
+/* Runs an atomic batch as releases up to 0.2.0 do, for as long as one of them is connected
+ * (api/protocol/older-batches.md). proxy/coordinator/atomic.h decides the next step, and each step
+ * runs as an operation of the service. */
+#include "proxy/service/atomic/internal.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/intents/turns.h"
 #include "quorate/testpoints.h"
@@ -32,7 +30,6 @@ struct several {
     uint32_t attempts;
     uint64_t above; /* The hlc of the last cutoff that was met. */
     struct quo_atomic_lines lines;
-    uint8_t order[QUO_ATOMIC_MAX]; /* The line numbers, sorted by key. */
     struct step steps[QUO_ATOMIC_MAX];
     struct quo_atomic_turn turn;
     uint32_t depth; /* The nesting depth of perform_effects(). */
@@ -42,7 +39,7 @@ struct several {
 
 static struct quo_atomic_line *line_of(struct several *s, uint8_t key)
 {
-    return &s->lines.list[s->order[key]];
+    return &s->lines.list[s->lines.order[key]];
 }
 
 static void release(struct quo_job *job)
@@ -52,23 +49,11 @@ static void release(struct quo_job *job)
 
 /* ---- the answer ---- */
 
-static void count_ending(struct several *s, enum quo_atomic_ending ending)
-{
-    struct quo_service_stats *stats = s->job.stats;
-
-    if (ending == QUO_ATOMIC_WRITTEN)
-        quo_count(&stats->atomic_written, 1);
-    else if (ending == QUO_ATOMIC_REFUSED)
-        quo_count(&stats->atomic_refused, 1);
-    else
-        quo_count(&stats->atomic_failed, 1);
-}
-
 /* Returns the line that was refused. If another attempt made the refusal, the line's response is
  * taken from what the deciding key remembers. */
 static uint8_t refused_line(struct several *s, const struct quo_atomic_effect *effect)
 {
-    const uint8_t home = s->order[s->lines.count - 1];
+    const uint8_t home = s->lines.order[s->lines.count - 1];
     const uint8_t line =
         effect->line > 0 && effect->line <= s->lines.count ? (uint8_t)(effect->line - 1) : home;
     struct quo_atomic_line *refused = &s->lines.list[line];
@@ -122,7 +107,7 @@ static void hide_checks(struct several *s)
 
 static uint8_t explain_ending(struct several *s, const struct quo_atomic_effect *effect)
 {
-    const uint8_t line = s->order[effect->key];
+    const uint8_t line = s->lines.order[effect->key];
     struct quo_response *response = &s->lines.list[line].response;
 
     switch (effect->ending) {
@@ -165,7 +150,6 @@ static void deliver_answer(struct several *s, const struct quo_atomic_effect *ef
         .responses = s->lines.responses,
     };
 
-    count_ending(s, effect->ending);
     s->is_answered = true;
     if (quo_job_answers(&s->job))
         s->answer(s->context, &answer);
@@ -185,7 +169,7 @@ static void on_step(void *context, const struct quo_response *response)
     switch (step->type) {
     case QUO_ATOMIC_HOLD:
         event = quo_atomic_held(response);
-        event.line = (uint8_t)(s->order[step->key] + 1);
+        event.line = (uint8_t)(s->lines.order[step->key] + 1);
         break;
     case QUO_ATOMIC_DECIDE:
     case QUO_ATOMIC_REFUSE:
@@ -223,9 +207,9 @@ static struct quo_part part_of(const struct several *s, const struct quo_atomic_
         [QUO_ATOMIC_REFUSE] = QUO_PART_REFUSE, [QUO_ATOMIC_CARRY] = QUO_PART_CARRY,
         [QUO_ATOMIC_DROP] = QUO_PART_DROP,
     };
-    const uint8_t home = s->order[s->lines.count - 1];
+    const uint8_t home = s->lines.order[s->lines.count - 1];
     const bool decides = effect->step == QUO_ATOMIC_DECIDE;
-    const struct quo_response *refusal = &s->lines.list[s->order[s->course.held]].response;
+    const struct quo_response *refusal = &s->lines.list[s->lines.order[s->course.held]].response;
 
     return (struct quo_part){
         .type = types[effect->step],
@@ -328,36 +312,6 @@ static void begin_course(struct quo_atomic_turn *turn)
     perform_effects(s, &effects);
 }
 
-static int compare_keys(const struct quo_request *a, const struct quo_request *b)
-{
-    const size_t len = QUO_MIN(a->key.len, b->key.len);
-
-    if (a->ns->id != b->ns->id)
-        return a->ns->id < b->ns->id ? -1 : 1;
-    const int order = memcmp(a->key.data, b->key.data, len);
-    if (order != 0)
-        return order;
-    return a->key.len < b->key.len ? -1 : a->key.len > b->key.len;
-}
-
-/* All batches wait for their keys in this order, so they cannot deadlock [X7]. */
-static void put_in_order(struct several *s)
-{
-    for (uint8_t i = 0; i < s->lines.count; i++) {
-        uint8_t at = i;
-
-        for (; at > 0; at--) {
-            const int order =
-                compare_keys(&s->lines.list[s->order[at - 1]].request, &s->lines.list[i].request);
-            QUO_REQUIRE(order != 0);
-            if (order < 0)
-                break;
-            s->order[at] = s->order[at - 1];
-        }
-        s->order[at] = i;
-    }
-}
-
 static void join_turns(struct several *s)
 {
     s->turn.count = s->lines.count;
@@ -379,10 +333,9 @@ static void retry_batch(struct several *s)
         give_up_waiting(&s->job.sleeper);
 }
 
-enum quo_status quo_service_write_atomic(struct quo_service *service,
-                                         const struct quo_atomic_request *request,
-                                         quo_atomic_fn *answer, void *context,
-                                         struct quo_job **ret_job)
+enum quo_status quo_older_write(struct quo_service *service,
+                                const struct quo_atomic_request *request, quo_atomic_fn *answer,
+                                void *context, struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
     enum quo_status status = quo_job_new(service, sizeof(struct several),
@@ -401,9 +354,7 @@ enum quo_status quo_service_write_atomic(struct quo_service *service,
         s->ttls += request->lines[i].write.ttl_ms != 0;
     quo_job_begin(job, ret_job);
     status = quo_atomic_lines_copy(request, &s->lines);
-    if (status == QUO_OK) {
-        put_in_order(s);
+    if (status == QUO_OK)
         join_turns(s);
-    }
     return quo_job_begun(ret_job, status);
 }

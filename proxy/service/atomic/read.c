@@ -1,12 +1,11 @@
 /* Reads several keys as of one moment. All keys are read, and after the last response all are read
  * again; each round is called a look. A key's version never repeats, so if none has changed, all
  * values existed together between the two rounds. If no key has an intent either, no atomic batch
- * was half done then. Otherwise the second round becomes the first of the next attempt. */
+ * was half done then. Otherwise the second round becomes the first of the next attempt.
+ * Busy keys would never pass that test, so after the first attempt the read joins a convoy [X11].
+ */
 
-#include "proxy/atomic/lines.h"
-#include "proxy/change/intent.h"
-#include "proxy/service/intents/settle.h"
-#include "quorate/testpoints.h"
+#include "proxy/service/atomic/internal.h"
 
 /* The pause before the next round, if a key has an intent. */
 #define PAUSE_US 1000u
@@ -51,6 +50,37 @@ static void wake_reading(struct quo_sleeper *sleeper)
     look_at_keys(QUO_CONTAINER_OF(sleeper, struct reading, job.sleeper));
 }
 
+static void on_convoy(void *context, const struct quo_atomic_answer *answer)
+{
+    struct reading *r = context;
+
+    if (answer->ending != QUO_ATOMIC_WRITTEN) {
+        quo_job_sleep(&r->job, quo_mono_us(r->job.env), wake_reading);
+        return;
+    }
+    for (uint8_t i = 0; i < r->lines.count; i++) {
+        quo_atomic_keep(&r->job, &r->lines.list[i], answer->responses[i]);
+        r->failed = r->lines.responses[i]->verdict == QUO_VERDICT_REFUSED ? i : r->failed;
+    }
+    finish_reading(r, r->failed < 0 ? QUO_ATOMIC_WRITTEN : QUO_ATOMIC_UNDONE,
+                   (uint8_t)QUO_MAX(r->failed, 0));
+}
+
+/* A convoy needs to write. If it fails, the time that it has left is used for more rounds. */
+static void join_convoy(struct reading *r)
+{
+    struct quo_request lines[QUO_ATOMIC_MAX];
+    const uint32_t left_ms = quo_job_left_ms(&r->job);
+    const struct quo_atomic_request request = {
+        .lines = lines, .count = r->lines.count, .timeout_ms = left_ms - left_ms / 4};
+    struct quo_job *job;
+
+    for (uint8_t i = 0; i < r->lines.count; i++)
+        lines[i] = r->lines.list[i].request;
+    if (quo_member_submit(r->job.service, &request, on_convoy, r, &job) != QUO_OK)
+        look_at_keys(r);
+}
+
 static void end_look(struct reading *r)
 {
     const uint64_t now_us = quo_mono_us(r->job.env);
@@ -62,6 +92,8 @@ static void end_look(struct reading *r)
         finish_reading(r, QUO_ATOMIC_WRITTEN, 0);
     else if (now_us >= r->job.deadline_us)
         finish_reading(r, QUO_ATOMIC_LATE, 0);
+    else if (r->looks == 2 && quo_convoys_are_known(r->job.service))
+        join_convoy(r);
     else if (r->is_held)
         quo_job_sleep(&r->job, QUO_MIN(now_us + PAUSE_US, r->job.deadline_us), wake_reading);
     else
@@ -82,9 +114,9 @@ static void meet_intent(struct reading *r, struct quo_atomic_line *line,
     if (!quo_version_equal(line->held, intent.next.version)) {
         line->held = intent.next.version;
         line->held_us = now_us;
-    } else if (now_us - line->held_us >= quo_settle_patience_us(service)) {
-        quo_settle_want(service, line->request.ns, line->request.key, &response->record);
     }
+    if (quo_settle_is_due(service, &intent, line->held_us))
+        quo_settle_want(service, line->request.ns, line->request.key, &response->record);
 }
 
 static void take_response(struct reading *r, uint8_t number, const struct quo_response *response)

@@ -1,0 +1,599 @@
+/* The steps of a convoy. Each is a consensus write of one key.
+ *
+ *   HOLD all keys ─▶ judge the members ─▶ DECIDE at one key ─▶ answer ─▶ CARRY out the others
+ *
+ * The convoy owns each key on this loop until its last step there has ended. If a rival holds the
+ * key, it watches that instead, so that the batches behind it do not preempt the rival. */
+#include "proxy/service/atomic/internal.h"
+#include "proxy/service/forward/forward.h"
+#include "proxy/service/intents/decided.h"
+#include "proxy/service/submit.h"
+
+/* The timer ends every so many phases of consensus, or so often if that is rarer. At its second
+ * end after the first hold, the convoy goes on without the keys that are late [X2]. */
+#define TICK_PHASES 3u
+#define TICK_MIN_US 40000u
+/* That time doubles so often for members that were left out before. */
+#define TICK_DOUBLINGS_MAX 4u
+/* How long older steps are used after a node has refused the intent of a convoy. */
+#define OLDER_US 5000000u
+
+static void release_convoy(struct quo_job *job)
+{
+    struct quo_convoy *c = QUO_CONTAINER_OF(job, struct quo_convoy, job);
+
+    for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
+        quo_passage_end(&slot->passage);
+}
+
+/* ---- operations ---- */
+
+void quo_slot_submit(struct quo_convoy_slot *slot, const struct quo_request *request,
+                     quo_answer_fn *answer, void *context)
+{
+    quo_ticket ticket;
+
+    slot->pending++;
+    const enum quo_status status =
+        quo_service_submit(slot->convoy->job.service, request, answer, context, &ticket);
+    if (status != QUO_OK)
+        answer(context, &(struct quo_response){.verdict = QUO_VERDICT_REFUSED,
+                                               .outcome = QUO_NOT_APPLIED,
+                                               .refusal = status,
+                                               .receipt.level = QUO_LEVEL_STRONG});
+}
+
+void quo_slot_end_operation(struct quo_convoy_slot *slot)
+{
+    struct quo_convoy *c = slot->convoy;
+
+    if (--slot->pending > 0)
+        return;
+    c->unsettled -= !slot->has_settled;
+    slot->has_settled = true;
+    quo_convoy_make_due(c);
+    quo_convoys_advance(c->job.service);
+}
+
+void quo_slot_fail(struct quo_convoy_slot *slot, const struct quo_response *response)
+{
+    slot->state = QUO_SLOT_FAILED;
+    slot->response = *response;
+    slot->response.record = (struct quo_record){.flags = 0};
+    if (response->verdict == QUO_VERDICT_WRITTEN) {
+        slot->response.verdict = QUO_VERDICT_REFUSED;
+        slot->response.refusal = QUO_NO_MEMORY;
+    }
+}
+
+static void submit_step(struct quo_convoy_slot *slot, const struct quo_part *part,
+                        quo_answer_fn *answer)
+{
+    const struct quo_convoy *c = slot->convoy;
+    struct quo_request request = quo_convoy_request(slot->ns, slot->key->name.key, &c->id, part);
+    /* Members have their own timers, and what was begun should be finished. */
+    const uint32_t least_ms =
+        part->type == QUO_PART_CONVOY_HOLD ? 0 : request.consistency.timeout_ms;
+
+    request.consistency = slot->want;
+    request.consistency.timeout_ms = QUO_MAX(quo_job_left_ms(&c->job), least_ms);
+    quo_slot_submit(slot, &request, answer, slot);
+}
+
+static void on_tick(struct quo_sleeper *sleeper);
+
+static void set_timer(struct quo_convoy *c)
+{
+    const uint64_t tick_us = QUO_MAX(TICK_PHASES * quo_job_phase_us(&c->job), TICK_MIN_US);
+
+    quo_job_cancel_sleep(&c->job);
+    quo_job_sleep(&c->job,
+                  quo_mono_us(c->job.env) + (tick_us << QUO_MIN(c->tries, TICK_DOUBLINGS_MAX)),
+                  on_tick);
+}
+
+static void on_tick(struct quo_sleeper *sleeper)
+{
+    struct quo_convoy *c = QUO_CONTAINER_OF(sleeper, struct quo_convoy, job.sleeper);
+
+    c->is_late = c->job.service->convoys.may_gather = true;
+    c->ticks = (uint8_t)QUO_MIN(c->ticks + (c->unsettled < c->slot_count), 2);
+    if (c->phase == QUO_CONVOY_HOLDING)
+        set_timer(c);
+    quo_convoy_make_due(c);
+    quo_convoys_advance(c->job.service);
+}
+
+/* ---- ending ---- */
+
+static void on_carried(void *context, const struct quo_response *response)
+{
+    struct quo_convoy_slot *slot = context;
+
+    slot->convoy->has_failed_carry |= response->verdict != QUO_VERDICT_WRITTEN;
+    slot->held_us = 0;
+    quo_slot_end_operation(slot);
+}
+
+/* Keeps the slot TAKEN while the key has the same intent, and has that settled in the end. */
+static void on_watched(void *context, const struct quo_response *response)
+{
+    struct quo_convoy_slot *slot = context;
+    struct quo_service *service = slot->convoy->job.service;
+    struct quo_intent intent;
+
+    if (!quo_intent_of(&response->record, &intent) ||
+        !quo_version_equal(intent.next.version, slot->rival))
+        slot->state = QUO_SLOT_CLEARED;
+    else if (quo_settle_is_due(service, &intent, slot->rival_us))
+        quo_settle_want(service, slot->ns, slot->key->name.key, &response->record);
+    quo_slot_end_operation(slot);
+}
+
+static bool is_watching(const struct quo_convoy_slot *slot)
+{
+    return slot->state == QUO_SLOT_TAKEN && slot->key->users > 1;
+}
+
+static void watch_rivals(struct quo_sleeper *sleeper)
+{
+    struct quo_convoy *c = QUO_CONTAINER_OF(sleeper, struct quo_convoy, job.sleeper);
+    struct quo_convoys *convoys = &c->job.service->convoys;
+
+    convoys->is_advancing = true;
+    for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next) {
+        if (!is_watching(slot) || slot->pending > 0)
+            continue;
+        struct quo_request request = quo_slot_read(slot, slot->key->name.key);
+        request.shows_intent = true;
+        quo_slot_submit(slot, &request, on_watched, slot);
+    }
+    convoys->is_advancing = false;
+    quo_convoy_make_due(c);
+    quo_convoys_advance(c->job.service);
+}
+
+/* The pause is random, so that rivals do not meet again, and grows with the intent's age. */
+static void plan_watch(struct quo_convoy *c, const struct quo_convoy_slot *slot)
+{
+    const uint64_t now_us = quo_mono_us(c->job.env);
+    const uint64_t unit_us = QUO_MAX(quo_job_phase_us(&c->job), QUO_HELD_UNIT_US);
+    const uint64_t window_us = unit_us << QUO_MIN(c->tries + 1u, TICK_DOUBLINGS_MAX - 1);
+    const uint64_t grown_us = QUO_MIN((now_us - slot->rival_us) / 8, TICK_MIN_US);
+
+    if (c->job.sleeper.sleeps && c->job.sleeper.wake == watch_rivals)
+        return;
+    quo_job_cancel_sleep(&c->job);
+    c->is_late = true;
+    quo_job_sleep(&c->job, now_us + 1 + quo_random(c->job.env) % window_us + grown_us,
+                  watch_rivals);
+}
+
+/* Takes the next step on a key that has no operation under way. */
+static void finish_slot(struct quo_convoy *c, struct quo_convoy_slot *slot)
+{
+    const struct quo_part part = {
+        .type = QUO_PART_CONVOY_CARRY, .verdicts = c->verdicts, .noted = slot->noted};
+
+    if (slot->held_us != 0 && !c->is_in_doubt) {
+        submit_step(slot, &part, on_carried);
+    } else if (is_watching(slot)) {
+        plan_watch(c, slot);
+    } else {
+        slot->state = QUO_SLOT_FREE;
+        c->slot_count--;
+        quo_gather_release(c->job.service, slot->key);
+    }
+}
+
+static void finish_slots(struct quo_convoy *c)
+{
+    for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
+        if (slot->state != QUO_SLOT_FREE && slot->pending == 0)
+            finish_slot(c, slot);
+    /* Only a batch at level all is still there, and it is alone. */
+    struct quo_convoy_member *m = c->members[0];
+    if (c->slot_count > 0 || c->is_due)
+        return;
+    if (m != NULL)
+        quo_member_answer(m, c->has_failed_carry ? QUO_ATOMIC_LATE : m->ending, m->fault);
+    quo_job_end(&c->job);
+}
+
+static void enter_ending(struct quo_convoy *c)
+{
+    c->phase = QUO_CONVOY_ENDING;
+    c->is_late = false;
+    set_timer(c);
+}
+
+/* ---- deciding ---- */
+
+static void leave_out_member(struct quo_convoy_member *m)
+{
+    m->convoy->members[m->number] = NULL;
+    m->convoy = NULL;
+    m->tries += m->tries < UINT8_MAX;
+    quo_member_queue(m);
+}
+
+static void on_decided(void *context, const struct quo_response *response)
+{
+    struct quo_convoy_slot *slot = context;
+    struct quo_convoy *c = slot->convoy;
+    struct quo_service *service = c->job.service;
+
+    c->decision = *response;
+    c->has_decision = true;
+    /* The same write has carried this key's intent out. Only noted entries may be left to drop. */
+    if (quo_convoy_is_decided(response) && quo_version_is_none(slot->noted))
+        slot->held_us = 0;
+    quo_convoy_make_due(c);
+    quo_slot_end_operation(slot);
+    quo_convoys_advance(service);
+}
+
+static uint8_t find_deciding_line(const struct quo_convoy_member *m)
+{
+    for (uint8_t i = 0; i < m->lines.count; i++)
+        if (m->keys[i]->owner == m->convoy->decider)
+            return i;
+    return 0;
+}
+
+static void answer_judged(struct quo_convoy_member *m)
+{
+    const struct quo_receipt *decision = &m->convoy->decision.receipt;
+
+    for (uint8_t i = 0; i < m->lines.count; i++)
+        quo_receipt_count(&m->lines.list[i].response.receipt.round_trips, decision->round_trips);
+    if (!m->needs_all || m->is_read || m->ending != QUO_ATOMIC_WRITTEN)
+        quo_member_answer(m, m->ending, m->fault);
+}
+
+/* Members are answered only now, for only the decision proves that all their keys were held at one
+ * moment [X6]. If it may yet be made, the intents must stay for whichever proxy meets them [X5]. */
+static void follow_decision(struct quo_convoy *c)
+{
+    const struct quo_response *response = &c->decision;
+    const bool is_decided = quo_convoy_is_decided(response);
+    const bool is_ours = response->verdict == QUO_VERDICT_WRITTEN &&
+                         response->change.verdicts.judged == c->verdicts.judged &&
+                         response->change.verdicts.applied == c->verdicts.applied;
+    const bool is_unsent = response->outcome == QUO_NOT_APPLIED &&
+                           response->verdict != QUO_VERDICT_DECLINED &&
+                           response->refusal != QUO_NO_MEMORY;
+
+    c->verdicts = is_decided ? response->change.verdicts : (struct quo_verdicts){0, 0};
+    c->is_in_doubt = !is_decided && !is_unsent && !QUO_MUTANT(RELEASED_IN_DOUBT);
+    enter_ending(c);
+    for (uint8_t i = 0; i < c->count; i++) {
+        struct quo_convoy_member *m = c->members[i];
+
+        if (m != NULL && is_ours) {
+            answer_judged(m);
+        } else if (m != NULL && is_decided && response->change.code == QUO_CHANGE_FENCED) {
+            QUO_PROBE(CONVOY_FENCED);
+            leave_out_member(m);
+        } else if (m != NULL) {
+            quo_member_fail(m, is_unsent ? QUO_ATOMIC_UNDONE : QUO_ATOMIC_UNKNOWN,
+                            find_deciding_line(m), response);
+        }
+    }
+}
+
+static bool is_held(const struct quo_convoy_slot *slot)
+{
+    return slot->state == QUO_SLOT_HELD && slot->has_settled;
+}
+
+/* Deals with a member whose key has failed. If it shared that key, the cause may be another
+ * member's line, so it tries once more by itself. */
+static void blame_line(struct quo_convoy_member *m, uint8_t line)
+{
+    const struct quo_convoy_slot *slot = m->keys[line]->owner;
+    const struct quo_response *response = &slot->response;
+
+    if (response->refusal == QUO_BAD_KIND) {
+        m->job.service->convoys.older_until_us = quo_mono_us(m->job.env) + OLDER_US;
+        quo_member_run_older(m);
+    } else if (slot->users > 1 && quo_mono_us(m->job.env) < m->job.deadline_us) {
+        m->is_alone = true;
+        leave_out_member(m);
+    } else if (response->change.code == QUO_CHANGE_TOO_LARGE) {
+        /* The older steps have a smaller intent, and none at the last key. */
+        quo_member_run_older(m);
+    } else {
+        quo_member_fail(m, QUO_ATOMIC_UNDONE, line, response);
+    }
+}
+
+/* Returns whether the member can be judged. Otherwise it has left the convoy. */
+static bool sort_member(const struct quo_convoy *c, struct quo_convoy_member *m)
+{
+    bool is_whole = is_held(c->decider);
+
+    for (uint8_t i = 0; i < m->lines.count; i++) {
+        const struct quo_convoy_slot *slot = m->keys[m->lines.order[i]]->owner;
+
+        if (slot->state == QUO_SLOT_FAILED) {
+            blame_line(m, m->lines.order[i]);
+            return false;
+        }
+        m->has_met_rival |= slot->state == QUO_SLOT_TAKEN;
+        is_whole &= is_held(slot) || (slot->state == QUO_SLOT_TAKEN && QUO_MUTANT(UNHELD_JUDGED));
+    }
+    if (!is_whole)
+        leave_out_member(m);
+    return is_whole;
+}
+
+static bool is_answered_early(const struct quo_convoy_member *m)
+{
+    if (m->is_read)
+        return QUO_MUTANT(READ_BEFORE_DECISION);
+    if (m->lines.list[m->fault].response.change.replayed)
+        return QUO_MUTANT(REPLAY_BEFORE_DECISION);
+    return m->ending == QUO_ATOMIC_WRITTEN ? QUO_MUTANT(WRITE_BEFORE_DECISION)
+                                           : QUO_MUTANT(REFUSAL_BEFORE_DECISION);
+}
+
+static void judge_members(struct quo_convoy *c)
+{
+    uint8_t count = 0;
+    bool has_memory = true;
+
+    for (uint8_t i = 0; i < c->count; i++) {
+        struct quo_convoy_member *m = c->members[i];
+
+        if (m == NULL || !sort_member(c, m))
+            continue;
+        has_memory = has_memory && quo_convoy_judge(m);
+        count++;
+        if (has_memory && is_answered_early(m))
+            quo_member_answer(m, m->ending, m->fault);
+    }
+    if (count == 0 || !has_memory) {
+        c->verdicts = (struct quo_verdicts){0, 0};
+        enter_ending(c);
+        for (uint8_t i = 0; i < c->count; i++)
+            if (c->members[i] != NULL)
+                quo_member_refuse(c->members[i], QUO_NO_MEMORY);
+        return;
+    }
+    if (count > 1)
+        QUO_PROBE(CONVOY_SHARED);
+    quo_count(&c->job.stats->convoys, 1);
+    c->phase = QUO_CONVOY_DECIDING;
+    c->is_late = false;
+    set_timer(c);
+    for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
+        if (is_held(slot))
+            quo_slot_note(slot);
+    const struct quo_part part = {
+        .type = QUO_PART_CONVOY_DECIDE, .from = c->from, .verdicts = c->verdicts};
+    submit_step(c->decider, &part, on_decided);
+}
+
+/* A single batch waits for its late keys, unless others wait for those that it has. */
+static bool must_go_on(const struct quo_convoy *c)
+{
+    for (const struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next)
+        if (slot->has_settled && (c->count > 1 || slot->key->users > 2 || !is_held(slot)))
+            return true;
+    return false;
+}
+
+void quo_convoy_advance(struct quo_convoy *c)
+{
+    if (c->phase == QUO_CONVOY_HOLDING && (c->unsettled == 0 || (c->ticks > 1 && must_go_on(c)))) {
+        if (c->unsettled > 0)
+            QUO_PROBE(CONVOY_WENT_ON);
+        judge_members(c);
+    }
+    if (c->phase == QUO_CONVOY_DECIDING && c->has_decision)
+        follow_decision(c);
+    if (c->phase == QUO_CONVOY_ENDING)
+        finish_slots(c);
+}
+
+/* ---- holding ---- */
+
+static bool keep_record(struct quo_convoy_slot *slot, const struct quo_response *response)
+{
+    struct quo_record *record = &slot->response.record;
+
+    slot->response = *response;
+    quo_record_release(record);
+    uint8_t *at = quo_job_alloc(&slot->convoy->job,
+                                record->ring.len + record->content_type.len + record->value.len);
+    if (at == NULL)
+        return false;
+    record->ring = quo_slice_put(&at, record->ring);
+    record->content_type = quo_slice_put(&at, record->content_type);
+    record->value = quo_slice_put(&at, record->value);
+    quo_passage_begin(&slot->passage, record);
+    return true;
+}
+
+/* Returns whether a hold that has failed gave way to a rival's ballot. */
+static bool has_given_way(const struct quo_convoy_slot *slot, const struct quo_response *response)
+{
+    const struct quo_service *service = slot->convoy->job.service;
+
+    return response->refusal == QUO_BUSY && service->seats.transport != NULL &&
+           quo_proposer_first(service, quo_convoys_rival(service, slot->key->name.hash)) !=
+               UINT32_MAX;
+}
+
+/* The batches that are waiting would meet the same rival. */
+static void hand_on_waiting(struct quo_convoys *convoys)
+{
+    for (struct quo_convoy_member *m = convoys->first, *next; m != NULL; m = next) {
+        next = m->next;
+        if (m->convoy == NULL)
+            (void)quo_handing_try(m);
+    }
+}
+
+static void meet_rival(struct quo_convoy_slot *slot, const struct quo_response *response)
+{
+    struct quo_service *service = slot->convoy->job.service;
+    struct quo_intent intent;
+
+    slot->state = QUO_SLOT_TAKEN;
+    slot->rival_us = quo_mono_us(service->env);
+    if (quo_intent_of(&response->record, &intent))
+        slot->rival = intent.next.version;
+    if (QUO_MUTANT(UNHELD_JUDGED) && keep_record(slot, response))
+        slot->intent.next.version = response->record.version;
+    quo_convoys_meet(service, slot->key->name.hash, &response->record);
+    hand_on_waiting(&service->convoys);
+}
+
+static void on_held(void *context, const struct quo_response *response)
+{
+    struct quo_convoy_slot *slot = context;
+    struct quo_intent intent;
+
+    if (response->outcome != QUO_NOT_APPLIED)
+        slot->held_us = QUO_MAX(quo_mono_us(slot->convoy->job.env), 1);
+    if ((response->verdict == QUO_VERDICT_DECLINED && response->change.code == QUO_CHANGE_HELD) ||
+        has_given_way(slot, response)) {
+        meet_rival(slot, response);
+    } else if (response->verdict != QUO_VERDICT_WRITTEN) {
+        quo_slot_fail(slot, response);
+    } else if (slot->state == QUO_SLOT_HOLDING) {
+        slot->state = QUO_SLOT_HELD;
+        if (quo_intent_find(&response->record, &slot->convoy->id, &intent) &&
+            keep_record(slot, response)) {
+            slot->intent.next.version = intent.next.version;
+            quo_slot_recall(slot, &response->record);
+        } else {
+            quo_slot_fail(slot, response);
+        }
+    }
+    quo_slot_end_operation(slot);
+}
+
+void quo_convoys_on_proposal(struct quo_op *op, const struct quo_record *made,
+                             struct quo_version floor)
+{
+    struct quo_convoy_slot *slot = op->context;
+
+    slot->floor = quo_version_max(slot->floor, floor);
+    quo_slot_recall(slot, made);
+    slot->has_proposed = true;
+}
+
+/* Returns false when out of memory. */
+static bool add_slot(struct quo_convoy *c, struct quo_convoy_key *key,
+                     const struct quo_request *line)
+{
+    const size_t size = sizeof(struct quo_convoy_slot) + key->lines * sizeof(struct quo_slot_line);
+    struct quo_convoy_slot *slot = quo_job_alloc(&c->job, size + key->bytes);
+
+    if (slot == NULL)
+        return false;
+    memset(slot, 0, size);
+    slot->next = c->slots;
+    slot->convoy = c;
+    slot->key = key;
+    slot->ns = line->ns;
+    slot->want = quo_atomic_consistency(line->ns, 0);
+    if (line->consistency.level == QUO_LEVEL_ALL)
+        slot->want = line->consistency;
+    slot->intent = (struct quo_intent){.opid = c->id,
+                                       .is_convoy = true,
+                                       .from = c->from,
+                                       .begun_ms = c->begun_ms,
+                                       .proxy = c->job.service->seats.proxy,
+                                       .value_max = line->ns->value_max,
+                                       .ttl_s = line->ns->ttl_s,
+                                       .lines = quo_slice((uint8_t *)slot + size, 0)};
+    c->slots = key->owner = slot;
+    c->slot_count++;
+    key->users++;
+    return true;
+}
+
+static void add_line(struct quo_convoy_member *m, uint8_t number)
+{
+    const struct quo_request *request = &m->lines.list[number].request;
+    struct quo_convoy_slot *slot = m->keys[number]->owner;
+    struct quo_intent *intent = &slot->intent;
+    struct quo_intent_line line = {request->write, m->number};
+
+    slot->users++;
+    if (m->convoy->decider == NULL || slot->users > m->convoy->decider->users)
+        m->convoy->decider = slot;
+    if (m->is_read)
+        return;
+    line.write.type = quo_change_type_of(request->type);
+    line.write.opid = m->opid;
+    line.write.digest = m->digest | (number + 1u);
+    slot->brings_data |= request->type != QUO_REQUEST_DELETE && request->type != QUO_REQUEST_CHECK;
+    m->places[number] = intent->count;
+    slot->lines[intent->count++] =
+        (struct quo_slot_line){.slot = slot, .at = intent->lines.len, .note.opid = m->opid};
+    quo_intent_line_encode(&line, (uint8_t *)(slot->lines + slot->key->lines) + intent->lines.len);
+    intent->lines.len += quo_intent_line_size(&line.write);
+}
+
+/* Returns false when out of memory. */
+static bool add_member(struct quo_convoy *c, struct quo_convoy_member *m)
+{
+    m->convoy = c;
+    m->number = c->count;
+    c->members[c->count++] = m;
+    c->tries = QUO_MAX(c->tries, m->tries);
+    c->job.deadline_us = QUO_MAX(c->job.deadline_us, m->job.deadline_us);
+    for (uint8_t i = 0; i < m->lines.count; i++) {
+        if (m->keys[i]->owner == NULL && !add_slot(c, m->keys[i], &m->lines.list[i].request))
+            return false;
+        add_line(m, i);
+    }
+    return true;
+}
+
+static void hold_keys(struct quo_convoy *c)
+{
+    c->unsettled = c->slot_count;
+    set_timer(c);
+    for (struct quo_convoy_slot *slot = c->slots; slot != NULL; slot = slot->next) {
+        const struct quo_part part = {.type = QUO_PART_CONVOY_HOLD,
+                                      .intent = &slot->intent,
+                                      .brings_data = slot->brings_data};
+
+        slot->intent.ns = c->decider->ns->id;
+        slot->intent.key = quo_slice(c->deciding_key, c->decider->key->name.key.len);
+        submit_step(slot, &part, on_held);
+    }
+}
+
+void quo_convoy_begin(struct quo_service *service, struct quo_convoy_member *const *members,
+                      uint8_t count)
+{
+    struct quo_job *job = NULL;
+    enum quo_status status = quo_job_new(service, sizeof(struct quo_convoy), 0, 0, &job);
+
+    if (status == QUO_OK) {
+        struct quo_convoy *c = QUO_CONTAINER_OF(job, struct quo_convoy, job);
+        job->release = release_convoy;
+        c->id = quo_opid_make(quo_random(service->env), quo_random(service->env));
+        quo_opid_make_atomic(&c->id);
+        c->from = quo_job_tick(job).hlc;
+        c->begun_ms = quo_now_ms(service);
+        for (uint8_t i = 0; i < count && status == QUO_OK; i++)
+            status = add_member(c, members[i]) ? QUO_OK : QUO_BUSY;
+        if (status == QUO_OK) {
+            quo_slice_copy(c->deciding_key, c->decider->key->name.key);
+            hold_keys(c);
+            return;
+        }
+        enter_ending(c);
+        quo_convoy_make_due(c);
+    }
+    for (uint8_t i = 0; i < count; i++)
+        quo_member_refuse(members[i], status);
+}

@@ -1,0 +1,252 @@
+/* Chooses the waiting batches that leave together as a convoy [X1]. */
+#include <stdlib.h>
+
+#include "api/list.h"
+#include "proxy/service/atomic/internal.h"
+
+/* ---- keys ---- */
+
+static struct quo_convoy_key **find_link(struct quo_convoys *convoys, const struct quo_name *name)
+{
+    struct quo_convoy_key **link = &convoys->keys[name->hash % QUO_CONVOY_BUCKETS];
+
+    while (*link != NULL && !quo_name_equal(&(*link)->name, name))
+        link = &(*link)->next;
+    return link;
+}
+
+/* Returns NULL when out of memory. */
+static struct quo_convoy_key *use_key(struct quo_service *service, const struct quo_request *line)
+{
+    const struct quo_name name = quo_name_of(service->name_seed, line->ns->id, line->key);
+    struct quo_convoy_key **link = find_link(&service->convoys, &name), *key = *link;
+
+    if (key == NULL) {
+        key = *link = calloc(1, sizeof *key + name.key.len);
+        if (key == NULL)
+            return NULL;
+        key->name = name;
+        key->name.key = quo_slice_copy(key->name_bytes, name.key);
+    }
+    key->users++;
+    return key;
+}
+
+static void drop_key(struct quo_convoys *convoys, struct quo_convoy_key *key)
+{
+    if (--key->users > 0) {
+        convoys->may_gather |= key->owner == NULL;
+        return;
+    }
+    *find_link(convoys, &key->name) = key->next;
+    free(key);
+}
+
+void quo_gather_release(struct quo_service *service, struct quo_convoy_key *key)
+{
+    key->owner = NULL;
+    drop_key(&service->convoys, key);
+}
+
+uint64_t quo_convoys_held_us(struct quo_service *service, const struct quo_name *name)
+{
+    const struct quo_convoy_key *key = *find_link(&service->convoys, name);
+
+    return key != NULL && key->owner != NULL ? key->owner->held_us : 0;
+}
+
+void quo_convoys_free(struct quo_convoys *convoys)
+{
+    for (uint32_t i = 0; i < QUO_CONVOY_BUCKETS; i++)
+        QUO_CHAIN_FREE(convoys->keys[i]);
+}
+
+/* ---- waiting ---- */
+
+/* Returns whether the key's owner will hardly release it soon. */
+static bool is_stuck(const struct quo_convoy_key *key)
+{
+    return key->owner != NULL &&
+           (key->owner->state == QUO_SLOT_TAKEN || key->owner->convoy->is_late);
+}
+
+bool quo_gather_join(struct quo_convoy_member *m)
+{
+    struct quo_service *service = m->job.service;
+    struct quo_convoys *convoys = &service->convoys;
+    bool is_owned = false;
+
+    for (uint8_t i = 0; i < m->lines.count; i++) {
+        m->keys[i] = use_key(service, &m->lines.list[i].request);
+        if (m->keys[i] == NULL) {
+            while (i > 0)
+                drop_key(convoys, m->keys[--i]);
+            return false;
+        }
+        is_owned |= m->keys[i]->owner != NULL;
+        m->shared |= (uint16_t)((m->keys[i]->users > 1) << i);
+        /* The key's single writes then stay with its convoys [X11]. */
+        if (m->keys[i]->users > 1 && service->seats.loop == 0)
+            quo_convoys_mark(service, m->keys[i]->name.hash, QUO_RIVAL_LOOP);
+    }
+    QUO_QUEUE_APPEND(convoys->first, convoys->last, m);
+    m->place = QUO_MEMBER_HERE;
+    convoys->may_gather |= !is_owned;
+    return true;
+}
+
+void quo_gather_leave(struct quo_convoy_member *m)
+{
+    struct quo_convoys *convoys = &m->job.service->convoys;
+
+    if (m->convoy != NULL)
+        m->convoy->members[m->number] = NULL;
+    m->convoy = NULL;
+    for (uint8_t i = 0; i < m->lines.count; i++)
+        drop_key(convoys, m->keys[i]);
+    QUO_QUEUE_REMOVE(convoys->first, convoys->last, m);
+    m->place = QUO_MEMBER_NOWHERE;
+}
+
+/* ---- gathering ---- */
+
+static bool needs_reserved(const struct quo_convoy_member *m, uint64_t pass)
+{
+    for (uint8_t i = 0; i < m->lines.count; i++)
+        if (m->keys[i]->reserved == pass)
+            return true;
+    return false;
+}
+
+static void reserve_keys(struct quo_convoy_member *m, uint64_t pass)
+{
+    m->is_free = false;
+    for (uint8_t i = 0; i < m->lines.count; i++)
+        m->keys[i]->reserved = pass;
+}
+
+/* Finds the batches whose keys are free. The others reserve theirs against later ones, unless they
+ * wait for a key that is stuck. Returns how many have reserved. */
+static uint32_t find_free(struct quo_convoys *convoys)
+{
+    uint32_t blocked = 0;
+
+    for (struct quo_convoy_member *m = convoys->first; m != NULL; m = m->next) {
+        bool may_reserve = m->convoy == NULL;
+
+        m->is_free =
+            m->convoy == NULL && (!needs_reserved(m, convoys->pass) || QUO_MUTANT(NO_RESERVATION));
+        for (uint8_t i = 0; may_reserve && i < m->lines.count; i++) {
+            m->is_free &= m->keys[i]->owner == NULL;
+            may_reserve = !is_stuck(m->keys[i]);
+        }
+        if (!m->is_free && may_reserve) {
+            reserve_keys(m, convoys->pass);
+            blocked++;
+        }
+    }
+    return blocked;
+}
+
+/* Returns whether the batches that could leave with keys that others wait for are the fewer ones.
+ * If they left now, the two groups would take turns for good. */
+static bool is_worth_waiting(const struct quo_convoys *convoys, uint32_t blocked)
+{
+    uint32_t ahead = 0;
+
+    for (const struct quo_convoy_member *m = convoys->first; m != NULL; m = m->next)
+        ahead += m->is_free && needs_reserved(m, convoys->pass);
+    return ahead < QUO_MIN(blocked, QUO_CONVOY_MAX) && !QUO_MUTANT(NO_GATHERING);
+}
+
+static bool has_twin(struct quo_convoy_member *const *members, uint8_t count,
+                     const struct quo_convoy_member *m)
+{
+    for (uint8_t i = 0; i < count && !m->is_read; i++)
+        if (quo_opid_equal(&members[i]->opid, &m->opid))
+            return !QUO_MUTANT(TWICE_IN_CONVOY);
+    return false;
+}
+
+/* Adds its lines to the load of its keys, unless an intent would get too large. */
+static bool load_lines(const struct quo_convoy_member *m, uint64_t pass)
+{
+    size_t sizes[QUO_ATOMIC_MAX];
+
+    for (uint8_t i = 0; i < m->lines.count; i++) {
+        struct quo_convoy_key *key = m->keys[i];
+
+        if (key->loaded != pass)
+            key->bytes = key->lines = 0;
+        key->loaded = pass;
+        sizes[i] = m->is_read ? 0 : quo_intent_line_size(&m->lines.list[i].request.write);
+        if (key->bytes > 0 && key->bytes + sizes[i] > QUO_CONVOY_BYTES_MAX)
+            return false;
+    }
+    for (uint8_t i = 0; i < m->lines.count; i++) {
+        m->keys[i]->bytes += sizes[i];
+        m->keys[i]->lines += !m->is_read;
+    }
+    return true;
+}
+
+static void gather_convoy(struct quo_service *service)
+{
+    struct quo_convoys *convoys = &service->convoys;
+    struct quo_convoy_member *members[QUO_CONVOY_MAX];
+    const uint64_t pass = ++convoys->pass;
+    const bool waits = is_worth_waiting(convoys, find_free(convoys));
+    uint8_t count = 0;
+
+    convoys->may_gather = false;
+    for (struct quo_convoy_member *m = convoys->first; m != NULL; m = m->next) {
+        if (m->is_free && waits && needs_reserved(m, pass))
+            reserve_keys(m, pass);
+        if (!m->is_free)
+            continue;
+        if (has_twin(members, count, m)) {
+            convoys->may_gather = true;
+            continue;
+        }
+        if (count == QUO_CONVOY_MAX || (count > 0 && (m->is_alone || members[0]->is_alone)) ||
+            !load_lines(m, pass)) {
+            convoys->may_gather = true;
+            break;
+        }
+        members[count++] = m;
+    }
+    if (count > 0)
+        quo_convoy_begin(service, members, count);
+}
+
+void quo_convoy_make_due(struct quo_convoy *convoy)
+{
+    struct quo_convoys *convoys = &convoy->job.service->convoys;
+
+    if (convoy->is_due)
+        return;
+    convoy->is_due = true;
+    convoy->next_due = convoys->due;
+    convoys->due = convoy;
+}
+
+void quo_convoys_advance(struct quo_service *service)
+{
+    struct quo_convoys *convoys = &service->convoys;
+
+    if (convoys->is_advancing)
+        return;
+    convoys->is_advancing = true;
+    while (convoys->due != NULL || convoys->may_gather) {
+        struct quo_convoy *convoy = convoys->due;
+
+        if (convoy == NULL) {
+            gather_convoy(service);
+            continue;
+        }
+        convoys->due = convoy->next_due;
+        convoy->is_due = false;
+        quo_convoy_advance(convoy);
+    }
+    convoys->is_advancing = false;
+}

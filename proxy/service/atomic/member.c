@@ -1,0 +1,270 @@
+/* An atomic batch, from its request to its answer. */
+#include "api/list.h"
+#include "proxy/service/atomic/internal.h"
+#include "proxy/service/deliver.h"
+
+/* A step that ends at the same deadline can say which replicas were missing, so it goes first. */
+#define STEP_LEAD_US 2000u
+/* The newest batch is one of so many in the moving average. */
+#define SHARING_WEIGHT 16u
+
+static void release_member(struct quo_job *job)
+{
+    quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct quo_convoy_member, job)->lines);
+}
+
+static void leave_place(struct quo_convoy_member *m)
+{
+    if (m->place == QUO_MEMBER_HERE)
+        quo_gather_leave(m);
+    else if (m->place == QUO_MEMBER_AWAY)
+        QUO_LIST_REMOVE(m->job.service->convoys.away, m);
+    m->place = QUO_MEMBER_NOWHERE;
+}
+
+/* ---- the answer ---- */
+
+/* Gives a line the id by which the batch can be looked up at its key. A check has none, and no
+ * ETag, because it writes no value. */
+static void name_line(const struct quo_convoy_member *m, enum quo_atomic_ending ending,
+                      struct quo_atomic_line *line)
+{
+    struct quo_response *response = &line->response;
+    const bool is_idle_check =
+        ending == QUO_ATOMIC_WRITTEN && line->request.type == QUO_REQUEST_CHECK;
+    const bool is_open = ending == QUO_ATOMIC_UNKNOWN || ending == QUO_ATOMIC_UNDONE;
+
+    response->is_consensus =
+        !m->is_read && !is_idle_check &&
+        (ending != QUO_ATOMIC_UNDONE || response->verdict == QUO_VERDICT_DECLINED);
+    response->opid = response->is_consensus ? m->opid : (struct quo_opid){{0}};
+    response->since = is_open ? quo_deliver_since(m->job.service, m->since) : QUO_SINCE_EVER;
+    response->elapsed_us = quo_job_elapsed_us(&m->job);
+    if (is_idle_check)
+        response->receipt.version = response->change.changed = QUO_VERSION_NONE;
+}
+
+static void count_ending(const struct quo_convoy_member *m, enum quo_atomic_ending ending)
+{
+    struct quo_service_stats *stats = m->job.stats;
+    uint32_t *sharing = &m->job.service->convoys.sharing;
+
+    *sharing = (*sharing * (SHARING_WEIGHT - 1) + (m->has_met_rival ? 1000 : 0)) / SHARING_WEIGHT;
+    if (m->is_read)
+        return;
+    if (ending == QUO_ATOMIC_WRITTEN)
+        quo_count(&stats->atomic_written, 1);
+    else
+        quo_count(ending == QUO_ATOMIC_REFUSED ? &stats->atomic_refused : &stats->atomic_failed, 1);
+}
+
+void quo_member_answer(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line)
+{
+    struct quo_response *blamed = &m->lines.list[line].response;
+
+    if (ending == QUO_ATOMIC_UNDONE && m->may_be_applied &&
+        blamed->change.code != QUO_CHANGE_KEY_REUSED)
+        ending = QUO_ATOMIC_UNKNOWN;
+    if (ending == QUO_ATOMIC_UNKNOWN || ending == QUO_ATOMIC_LATE) {
+        blamed->verdict = QUO_VERDICT_TIMEOUT;
+        blamed->outcome = ending == QUO_ATOMIC_LATE ? QUO_APPLIED : QUO_UNKNOWN;
+    }
+    leave_place(m);
+    for (uint8_t i = 0; i < m->lines.count; i++)
+        name_line(m, ending, &m->lines.list[i]);
+    const struct quo_atomic_answer answer = {ending, line, m->lines.count, m->lines.responses};
+    if (m->origin.is_set) {
+        quo_handing_answer(m, ending, line);
+    } else {
+        count_ending(m, ending);
+        if (quo_job_answers(&m->job))
+            m->answer(m->context, &answer);
+    }
+    quo_job_end(&m->job);
+}
+
+void quo_member_fail(struct quo_convoy_member *m, enum quo_atomic_ending ending, uint8_t line,
+                     const struct quo_response *response)
+{
+    struct quo_response *blamed = &m->lines.list[line].response;
+
+    *blamed = *response;
+    blamed->record = (struct quo_record){.flags = 0};
+    blamed->outcome = QUO_NOT_APPLIED;
+    quo_member_answer(m, m->is_read ? QUO_ATOMIC_UNDONE : ending, line);
+}
+
+void quo_member_refuse(struct quo_convoy_member *m, enum quo_status why)
+{
+    quo_atomic_keep_failure(&m->job, &m->lines.list[0], QUO_VERDICT_REFUSED, why);
+    quo_member_answer(m, QUO_ATOMIC_UNDONE, 0);
+}
+
+/* ---- the deadline ---- */
+
+/* Returns the first line whose key has kept it waiting. */
+static uint8_t find_busy_line(const struct quo_convoy_member *m)
+{
+    for (uint8_t i = 0; m->place == QUO_MEMBER_HERE && i < m->lines.count; i++) {
+        const struct quo_convoy_slot *owner = m->keys[i]->owner;
+
+        if (owner != NULL && (owner->convoy != m->convoy || owner->pending > 0))
+            return i;
+    }
+    return 0;
+}
+
+static void time_out_member(struct quo_convoy_member *m)
+{
+    const uint8_t line = find_busy_line(m);
+    enum quo_atomic_ending ending = QUO_ATOMIC_UNDONE;
+
+    if (m->convoy != NULL && m->convoy->phase == QUO_CONVOY_ENDING) {
+        quo_member_answer(m, QUO_ATOMIC_LATE, line);
+        return;
+    }
+    if (!m->is_read && (m->ending != 0 || m->place == QUO_MEMBER_AWAY))
+        ending = QUO_ATOMIC_UNKNOWN;
+    quo_atomic_keep_failure(&m->job, &m->lines.list[line], QUO_VERDICT_TIMEOUT, QUO_OK);
+    quo_member_answer(m, ending, line);
+}
+
+static void wake_member(struct quo_sleeper *sleeper)
+{
+    struct quo_convoy_member *m = QUO_CONTAINER_OF(sleeper, struct quo_convoy_member, job.sleeper);
+    struct quo_service *service = m->job.service;
+
+    if (m->place == QUO_MEMBER_AWAY && quo_mono_us(m->job.env) < m->job.deadline_us)
+        quo_handing_check(m);
+    else
+        time_out_member(m);
+    quo_convoys_advance(service);
+}
+
+void quo_member_sleep(struct quo_convoy_member *m, uint64_t until_us)
+{
+    quo_job_cancel_sleep(&m->job);
+    quo_job_sleep(&m->job, QUO_MIN(until_us, m->job.deadline_us + STEP_LEAD_US), wake_member);
+}
+
+/* ---- older releases ---- */
+
+bool quo_convoys_are_known(const struct quo_service *service)
+{
+    return quo_mono_us(service->env) >= service->convoys.older_until_us &&
+           (service->oldest_node == NULL ||
+            service->oldest_node(service->transport) >= QUO_PROTOCOL_CONVOYS);
+}
+
+static void on_older(void *context, const struct quo_atomic_answer *answer)
+{
+    struct quo_convoy_member *m = context;
+
+    for (uint8_t i = 0; i < m->lines.count; i++) {
+        quo_atomic_keep(&m->job, &m->lines.list[i], answer->responses[i]);
+        m->lines.list[i].response.change.replayed &= !m->may_be_applied;
+    }
+    quo_member_answer(m, answer->ending, answer->line);
+}
+
+void quo_member_run_older(struct quo_convoy_member *m)
+{
+    struct quo_request lines[QUO_ATOMIC_MAX];
+    const struct quo_atomic_request request = {lines, m->lines.count, quo_job_left_ms(&m->job),
+                                               m->opid, m->digest};
+    struct quo_job *job;
+
+    leave_place(m);
+    quo_job_cancel_sleep(&m->job);
+    for (uint8_t i = 0; i < m->lines.count; i++)
+        lines[i] = m->lines.list[i].request;
+    const enum quo_status status =
+        m->is_read ? QUO_BAD_KIND : quo_older_write(m->job.service, &request, on_older, m, &job);
+    if (status != QUO_OK)
+        quo_member_refuse(m, status);
+}
+
+/* ---- beginning ---- */
+
+void quo_member_queue(struct quo_convoy_member *m)
+{
+    m->ending = 0;
+    if (m->place == QUO_MEMBER_AWAY)
+        leave_place(m);
+    if (quo_mono_us(m->job.env) >= m->job.deadline_us) {
+        time_out_member(m);
+    } else if (!quo_convoys_are_known(m->job.service)) {
+        quo_member_run_older(m);
+    } else if (!quo_handing_try(m)) {
+        quo_member_sleep(m, UINT64_MAX);
+        if (m->place == QUO_MEMBER_HERE)
+            m->job.service->convoys.may_gather = true;
+        else if (!quo_gather_join(m))
+            quo_member_refuse(m, QUO_NO_MEMORY);
+    }
+}
+
+enum quo_status quo_member_new(struct quo_service *service,
+                               const struct quo_atomic_request *request,
+                               struct quo_convoy_member **ret)
+{
+    struct quo_job *job = NULL;
+    enum quo_status status = quo_job_new(service, sizeof **ret, quo_atomic_lines_size(request),
+                                         request->timeout_ms, &job);
+
+    if (status != QUO_OK)
+        return status;
+    struct quo_convoy_member *m = QUO_CONTAINER_OF(job, struct quo_convoy_member, job);
+    job->release = release_member;
+    status = quo_atomic_lines_copy(request, &m->lines);
+    if (status != QUO_OK) {
+        quo_job_end(job);
+        return status;
+    }
+    m->is_read = request->lines[0].type == QUO_REQUEST_GET;
+    m->opid = request->opid;
+    m->digest = request->digest;
+    /* Its entries get versions from the holds' ballots, which may have been promised in advance. */
+    const uint64_t now = quo_job_tick(job).hlc;
+    m->since = now - QUO_MIN(now - 1, (uint64_t)QUO_WARM_IDLE_MS << 16);
+    for (uint8_t i = 0; i < request->count; i++) {
+        m->needs_all |= request->lines[i].consistency.level == QUO_LEVEL_ALL;
+        m->must_stay |= request->lines[i].write.only_replays; /* No message says that. */
+    }
+    m->is_alone = m->needs_all;
+    *ret = m;
+    return QUO_OK;
+}
+
+void quo_member_begin(struct quo_convoy_member *m)
+{
+    struct quo_service *service = m->job.service;
+
+    quo_member_queue(m);
+    quo_convoys_advance(service);
+}
+
+enum quo_status quo_member_submit(struct quo_service *service,
+                                  const struct quo_atomic_request *request, quo_atomic_fn *answer,
+                                  void *context, struct quo_job **ret_job)
+{
+    struct quo_convoy_member *m = NULL;
+    const enum quo_status status = quo_member_new(service, request, &m);
+
+    if (status != QUO_OK)
+        return status;
+    m->answer = answer;
+    m->context = context;
+    quo_job_begin(&m->job, ret_job);
+    quo_member_begin(m);
+    return quo_job_begun(ret_job, QUO_OK);
+}
+
+enum quo_status quo_service_write_atomic(struct quo_service *service,
+                                         const struct quo_atomic_request *request,
+                                         quo_atomic_fn *answer, void *context,
+                                         struct quo_job **ret_job)
+{
+    QUO_REQUIRE(quo_opid_is_atomic(&request->opid) && (request->digest & QUO_PART_LINES) == 0);
+    return quo_member_submit(service, request, answer, context, ret_job);
+}
