@@ -15,6 +15,10 @@ data:
         {"name": "quorate-node-1", "replica": "81bd04e7f6a2c935", "host": "quorate-node-1.quorate-node", "port": 7101},
         {"name": "quorate-node-2", "replica": "c07e3db9514fa826", "host": "quorate-node-2.quorate-node", "port": 7101}
       ],
+      "proxies": [
+        {"name": "quorate-proxy-0", "host": "quorate-proxy-0.quorate-proxy", "port": 7201},
+        {"name": "quorate-proxy-1", "host": "quorate-proxy-1.quorate-proxy", "port": 7201}
+      ],
       "namespaces": [{"id": 1, "name": "default", "kind": "mixed"}]
     }
 ---
@@ -139,12 +143,26 @@ spec:
   ports:
     - {name: http, port: 8080}
 ---
-apiVersion: apps/v1
-kind: Deployment
+# Gives each proxy the name at which the others hand it the writes of busy keys.
+apiVersion: v1
+kind: Service
 metadata:
   name: quorate-proxy
 spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app: quorate-proxy}
+  ports:
+    - {name: peers, port: 7201}
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  name: quorate-proxy
+spec:
+  serviceName: quorate-proxy
   replicas: 2
+  podManagementPolicy: Parallel
   selector:
     matchLabels: {app: quorate-proxy}
   template:
@@ -156,7 +174,6 @@ spec:
       securityContext:
         runAsNonRoot: true
         seccompProfile: {type: RuntimeDefault}
-      # The nodes need three machines anyway, so a rolling update finds one for its third proxy.
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
@@ -172,8 +189,11 @@ spec:
             capabilities: {drop: [ALL]}
           env:
             - {name: QUORATE_PROXY_MAP, value: /map/map.json}
+            - {name: QUORATE_PROXY_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: QUORATE_PROXY_PEERS_HOST, value: 0.0.0.0}
           ports:
             - {name: http, containerPort: 8080}
+            - {name: peers, containerPort: 7201}
           livenessProbe:
             httpGet: {path: /livez, port: http}
             timeoutSeconds: 5

@@ -64,7 +64,7 @@ def probes(name: str) -> list[tuple[str, str]]:
     """(path, scheme) of those by which Kubernetes asks a program."""
     found = []
     for (kind, own_name), one in objects().items():
-        if kind in ("StatefulSet", "Deployment") and own_name == name:
+        if kind == "StatefulSet" and own_name == name:
             container = one["spec"]["template"]["spec"]["containers"][0]
             found = [probe["httpGet"] for key, probe in container.items() if key.endswith("Probe")]
     assert len(found) > 1
@@ -137,7 +137,7 @@ class Kubernetes(unittest.TestCase):
         self.map = json.loads(self.objects["ConfigMap", "quorate-map"]["data"]["map.json"])
 
     def test_parts_fit_each_other(self) -> None:
-        for kind, name in (("StatefulSet", "quorate-node"), ("Deployment", "quorate-proxy")):
+        for kind, name in (("StatefulSet", "quorate-node"), ("StatefulSet", "quorate-proxy")):
             spec = self.objects[kind, name]["spec"]
             labels = spec["template"]["metadata"]["labels"]
             self.assertEqual(spec["selector"]["matchLabels"], labels)
@@ -151,8 +151,15 @@ class Kubernetes(unittest.TestCase):
         # Without this, variables of services are taken for settings.
         self.assertIs(self.node["enableServiceLinks"], False)
 
+    def test_the_map_lists_every_proxy_under_the_name_of_its_pod(self) -> None:
+        spec = self.objects["StatefulSet", "quorate-proxy"]["spec"]
+        port = self.objects["Service", spec["serviceName"]]["spec"]["ports"][0]["port"]
+        pods = [f"quorate-proxy-{number}" for number in range(spec["replicas"])]
+        self.assertEqual(self.map["proxies"], [
+            {"name": pod, "host": f"{pod}.{spec['serviceName']}", "port": port} for pod in pods])
+
     def test_one_machine_takes_one_node_and_one_proxy_at_most(self) -> None:
-        for kind, name in (("StatefulSet", "quorate-node"), ("Deployment", "quorate-proxy")):
+        for kind, name in (("StatefulSet", "quorate-node"), ("StatefulSet", "quorate-proxy")):
             spec = self.objects[kind, name]["spec"]
             apart = spec["template"]["spec"]["affinity"]["podAntiAffinity"]
             self.assertEqual(apart["requiredDuringSchedulingIgnoredDuringExecution"], [

@@ -42,7 +42,8 @@ def check_stopped(processes: Processes, names: List[str]) -> None:
     """Checks the ports of the processes that are about to start. Another program on such a port
     would answer in their place."""
     folder = processes.folder
-    mapped = {node["name"]: node["port"] for node in folder.map()["nodes"]}
+    mapped = {one["name"]: one["port"] for kind in ("nodes", "proxies")
+              for one in folder.map().get(kind, ())}
     for name in (name for name in names if not processes.pid(name)):
         for port in (mapped.get(name), *(folder.port(name, setting)
                                          for setting in ("listen", "admin", "tls"))):

@@ -79,6 +79,8 @@ def _node_lines(folder: Folder, name: str, guard: bool, admin: Optional[int],
 def _proxy_lines(folder: Folder, name: str, spec: Spec) -> List[str]:
     """Returns a proxy's settings. With access control, HTTPS replaces HTTP on the same port."""
     lines, offset = [f"map = {_path(folder, 'map.json')};"], number_of(name) - 1
+    if any(proxy["name"] == name for proxy in folder.map().get("proxies", ())):
+        lines.append(f'name = "{name}";')
     if spec.guard:
         lines += ['listen : { host = "127.0.0.1"; plain = false; };',
                   f"access = {_path(folder, 'access.conf')};", _membership(folder, "proxy")]
@@ -119,11 +121,15 @@ def _create_cluster(folder: Folder, spec: Spec, free: Iterator[int]) -> None:
         _write_settings(folder, name, _node_lines(folder, name, False, next(free)))
     namespaces = [{"id": number, "name": name, "kind": kind, "timeout_ms": TIMEOUT_MS}
                   for number, (name, kind) in enumerate(NAMESPACES.items(), 1)]
-    node_lines, namespace_lines = (",\n".join(f"    {json.dumps(row)}" for row in rows)
-                                   for rows in (nodes, namespaces))
+    proxies = [{"name": f"proxy-{number + 1}", "host": "127.0.0.1", "port": next(free)}
+               for number in range(spec.proxies)]
+    node_lines, proxy_lines, namespace_lines = (
+        ",\n".join(f"    {json.dumps(row)}" for row in rows)
+        for rows in (nodes, proxies, namespaces))
     folder.write("map.json",
                  f'{{"cluster": "{cluster}", "epoch": 1, "replicas": {min(spec.nodes, 3)},\n'
-                 f' "nodes": [\n{node_lines}\n ],\n "namespaces": [\n{namespace_lines}\n ]}}\n')
+                 f' "nodes": [\n{node_lines}\n ],\n "proxies": [\n{proxy_lines}\n ],\n'
+                 f' "namespaces": [\n{namespace_lines}\n ]}}\n')
 
 
 def create_node(folder: Folder, name: str, port: int, admin: int) -> None:
