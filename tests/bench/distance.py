@@ -89,7 +89,9 @@ class Run:
             clients, seconds = len(range(place, row.clients, len(PLACES))), self.layout.many_seconds
         return self.generate(
             system, place, "--workload", row.workload, "--level", row.level, *keys, *row.options,
-            *(("--fee", prefix + row.fee) if row.fee else ()), "--clients", clients,
+            *(("--fee", prefix + row.fee) if row.fee else ()),
+            *(("--settlement", prefix + row.settlement) if row.settlement else ()),
+            "--clients", clients,
             "--seconds", self.seconds or seconds, "--ramp", self.layout.ramp_ms)
 
     def measure_row(self, system: Spread, row: Row) -> None:

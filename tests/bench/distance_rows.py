@@ -41,6 +41,7 @@ class Row:
     options: tuple[str, ...] = ()
     clients: int = 1  # 1 means one in each place; more are divided among the places.
     fee: str = ""  # The name of the fee account is this, after the prefix of the row.
+    settlement: str = ""  # The same for an account that takes the place of a customer.
     has_etcd: bool = True
 
 
@@ -80,6 +81,10 @@ ROWS = [
     # The other accounts continue with a digit.
     _transfer_row("with a fee account that sorts last", 2, 64, fee="fee"),
     _transfer_row("with a fee account that sorts first", 2, 64, fee="-fee"),
+    dataclasses.replace(_transfer_row("transfers among ten accounts", 2, 64), count=10),
+    dataclasses.replace(_transfer_row("transfers of Zipfian payers", 2, 64), options=()),
+    dataclasses.replace(_transfer_row("with a settlement and a fee account", 2, 64, fee="fee"),
+                        settlement="bank"),
 ]
 
 

@@ -39,7 +39,7 @@ static struct {
     enum level level;
     unsigned ports[PORTS_MAX], port_count, clients, keys, seconds, patience_ms, ramp_ms, accounts;
     bool is_uniform, is_sequential, is_keyed;
-    const char *command, *prefix, *fee;
+    const char *command, *prefix, *fee, *settlement;
 } options = {.dialect = &quorate_dialect,
              .workload = workloads,
              .clients = 64,
@@ -105,6 +105,9 @@ static void choose_accounts(struct client *client)
     for (; count < options.accounts; count++)
         name_key(client->accounts[count].name,
                  (uint32_t)((client->key + count * spacing) % options.keys));
+    if (options.settlement != NULL)
+        snprintf(client->accounts[judge_draw(run.judge) % count].name, NAME_SIZE, "%s",
+                 options.settlement);
     if (options.fee != NULL)
         snprintf(client->accounts[count++].name, NAME_SIZE, "%s", options.fee);
     for (unsigned i = 0; i < count; i++)
@@ -296,6 +299,7 @@ static const struct argp_option argp_options[] = {
     {"sequential", 'q', 0, 0, "use the keys in order", 0},
     {"prefix", 'n', "TEXT", 0, "with which all keys begin (user)", 0},
     {"accounts", 'a', "N", 0, "in each transfer (2)", 0},
+    {"settlement", 'S', "KEY", 0, "takes the place of one account in every transfer", 0},
     {"fee", 'f', "KEY", 0, "one more account, which takes part in every transfer", 0},
     {"keyed", 'i', 0, 0, "Quorate: writes have an Idempotency-Key", 0},
     {"seconds", 's', "N", 0, "to measure (1)", 0},
@@ -340,8 +344,9 @@ static void check_options(struct argp_state *state)
     if (options.level >= LEVEL_SESSION && options.dialect != &quorate_http2_dialect)
         argp_error(state, "only quorate-http2 has this level");
     if (strlen(options.prefix) + NUMBER_DIGITS >= NAME_SIZE ||
-        (options.fee != NULL && strlen(options.fee) >= NAME_SIZE))
-        argp_error(state, "--prefix or --fee is too long: a key has at most %u bytes",
+        (options.fee != NULL && strlen(options.fee) >= NAME_SIZE) ||
+        (options.settlement != NULL && strlen(options.settlement) >= NAME_SIZE))
+        argp_error(state, "a prefix or account is too long: a key has at most %u bytes",
                    NAME_SIZE - 1);
     if (options.workload->step == STEP_TRANSFER &&
         (options.accounts < 2 || options.accounts >= ACCOUNTS_MAX ||
@@ -375,6 +380,8 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.accounts = number(value);
     else if (key == 'f')
         options.fee = value;
+    else if (key == 'S')
+        options.settlement = value;
     else if (key == 'r')
         options.ramp_ms = number(value);
     else if (key == 'i')

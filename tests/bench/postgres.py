@@ -1,0 +1,78 @@
+"""Debian's PostgreSQL with one synchronous standby, for `run --bank`."""
+import os
+import pathlib
+import re
+import shutil
+import signal
+import subprocess
+import tempfile
+import typing
+
+from systems import HERE, quorate_cluster
+
+PROGRAMS = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"), default=None)
+# PostgreSQL refuses to run as root.
+USER = "nobody" if os.geteuid() == 0 else None
+
+
+class Postgres:
+    def __init__(self) -> None:
+        self.folder = pathlib.Path(tempfile.mkdtemp(prefix="postgres-"))
+        self.ports = quorate_cluster.Ports()
+        self.port, self.servers = self.ports.take(), list[subprocess.Popen[bytes]]()
+        self.address = ("-h", "127.0.0.1", "-p", self.port, "-U", "bank")
+
+    def command(self, program: str, *arguments: object) -> dict[str, typing.Any]:
+        return {"args": [f"{PROGRAMS}/{program}", *map(str, arguments)], "cwd": "/", "user": USER}
+
+    def call(self, program: str, *arguments: object, text: str = "") -> str:
+        run = subprocess.run(**self.command(program, *arguments), input=text, text=True,
+                             capture_output=True, check=False)
+        if run.returncode != 0:
+            raise RuntimeError(f"{program} failed: {run.stderr[-1000:]}")
+        return str(run.stdout)
+
+    def ask(self, sql: str) -> str:
+        return self.call("psql", *self.address, "-Atq", "-v", "ON_ERROR_STOP=1", "postgres",
+                         text=sql).strip()
+
+    def serve(self, name: str, port: int, *settings: str) -> None:
+        self.servers.append(subprocess.Popen(
+            **self.command("postgres", "-D", self.folder / name, "-p", port, "-k", "", "-h",
+                           "127.0.0.1", "--shared_buffers=256MB", *settings),
+            stderr=subprocess.DEVNULL, preexec_fn=quorate_cluster.die_with_parent))
+
+    def is_ready(self) -> bool:
+        return subprocess.run(**self.command("pg_isready", "-q", *self.address),
+                              check=False).returncode == 0
+
+    def start(self) -> None:
+        if USER:
+            shutil.chown(self.folder, USER)
+        self.call("initdb", "--no-sync", "-U", "bank", "-A", "trust", self.folder / "primary")
+        self.serve("primary", self.port, "--synchronous_standby_names=*")
+        quorate_cluster.wait_until(self.is_ready, 60, "PostgreSQL is ready")
+        self.call("pg_basebackup", *self.address, "-R", "-c", "fast", "-D", self.folder / "standby")
+        self.serve("standby", self.ports.take())
+        quorate_cluster.wait_until(
+            lambda: self.ask("select sync_state from pg_stat_replication") == "sync", 60,
+            "the standby is synchronous")
+        self.ask((HERE / "bank.sql").read_text())
+
+    def transfer(self, script: str, clients: int, seconds: int) -> float:
+        """Runs a script of pgbench, and returns its transactions a second."""
+        total = self.ask("select sum(balance) from accounts")
+        output = self.call("pgbench", *self.address, "-n", "-M", "prepared", "-f", "-", "-c",
+                           clients, "-T", seconds, "postgres", text=script)
+        if self.ask("select sum(balance) from accounts") != total:
+            raise RuntimeError("the accounts of PostgreSQL do not add up")
+        # There is no rate if connecting took all the time.
+        rate = re.search(r"tps = ([\d.]+)", output)
+        return float(rate[1]) if rate else 0.0
+
+    def remove(self) -> None:
+        for server in self.servers:
+            server.send_signal(signal.SIGQUIT)
+            server.wait(60)
+        self.ports.release()
+        shutil.rmtree(self.folder, ignore_errors=True)
