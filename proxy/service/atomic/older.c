@@ -116,6 +116,9 @@ static uint8_t explain_ending(struct several *s, const struct quo_atomic_effect 
         hide_checks(s);
         break;
     case QUO_ATOMIC_REFUSED:
+        /* A convoy records a refusal only at its line's key, so the last key takes it for new. */
+        line_of(s, s->lines.count - 1)->response.change.replayed |=
+            line_of(s, s->course.held)->response.change.replayed;
         share_decision(s);
         return refused_line(s, effect);
     case QUO_ATOMIC_UNDONE:
