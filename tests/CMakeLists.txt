@@ -86,7 +86,7 @@ quo_tests(unit/collections quo_collection_rules)
 quo_tests(unit/change quo_change)
 quo_heap_tests(unit.change.memory)
 quo_tests(unit/change/mutants quo_change_t)
-quo_tests(unit/changes quo_changes_t quo_replica_t quo_gc_t)
+quo_tests(unit/changes quo_change_feed_t quo_replica_t quo_gc_t)
 quo_heap_tests(unit.changes.memory)
 quo_tests(unit/service quo_deletion quo_replica quo_gc)
 quo_heap_tests(unit.service.memory unit.service.memory_consensus unit.service.memory_scan

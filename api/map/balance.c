@@ -12,12 +12,12 @@ static bool holds(const struct quo_balance *b, uint32_t partition, uint32_t numb
 }
 
 /* Compares the loads relative to size, as if each node had half a replica less. */
-static bool is_fuller(const struct quo_load *a, const struct quo_load *b)
+static bool is_fuller(const struct quo_node_load *a, const struct quo_node_load *b)
 {
     return (2 * (uint64_t)a->held - 1) * b->size > (2 * (uint64_t)b->held - 1) * a->size;
 }
 
-static bool is_emptier(const struct quo_load *a, const struct quo_load *b)
+static bool is_emptier(const struct quo_node_load *a, const struct quo_node_load *b)
 {
     return (2 * (uint64_t)a->held + 1) * b->size < (2 * (uint64_t)b->held + 1) * a->size;
 }
@@ -114,7 +114,7 @@ static void inherit(const struct quo_balance *b)
 {
     for (uint32_t i = 0; i < b->partition_count; i++) {
         for (uint8_t place = 0; place < b->spread.replicas; place++) {
-            const struct quo_load *node = load_of(b, b->holders[i][place]);
+            const struct quo_node_load *node = load_of(b, b->holders[i][place]);
             if (node->weight == 0 && node->heir != 0 && !holds(b, i, node->heir))
                 replace(b, i, place, node->heir);
         }
@@ -130,7 +130,7 @@ static uint32_t find_emptiest(const struct quo_balance *b, uint32_t partition, u
     uint32_t emptiest = 0, fitting = 0;
 
     for (uint32_t number = 1; number <= b->node_count; number++) {
-        const struct quo_load *node = load_of(b, number);
+        const struct quo_node_load *node = load_of(b, number);
         if (node->weight == 0 || holds(b, partition, number))
             continue;
         if (emptiest == 0 || is_emptier(node, load_of(b, emptiest)))
@@ -191,7 +191,7 @@ static uint32_t find_newcomer(const struct quo_balance *b, uint32_t partition, u
 static void empty_who_leaves(const struct quo_balance *b, uint32_t partition)
 {
     for (uint8_t place = 0; place < b->spread.replicas; place++) {
-        const struct quo_load *node = load_of(b, b->holders[partition][place]);
+        const struct quo_node_load *node = load_of(b, b->holders[partition][place]);
         if (node->weight == 0)
             replace(b, partition, place,
                     node->is_vacancy ? find_newcomer(b, partition, place)
@@ -205,9 +205,9 @@ static bool choose_newcomers_again(const struct quo_balance *b, uint32_t partiti
     bool has_changed = false;
 
     for (uint8_t place = b->entries[partition].n; place < b->spread.replicas; place++) {
-        const struct quo_load *from = load_of(b, b->holders[partition][place]);
+        const struct quo_node_load *from = load_of(b, b->holders[partition][place]);
         const uint32_t number = find_emptiest(b, partition, place);
-        struct quo_load with_it = *load_of(b, number);
+        struct quo_node_load with_it = *load_of(b, number);
         with_it.held++;
         if (is_fuller(from, &with_it) && fits_list(b, partition, place, number)) {
             replace(b, partition, place, number);
@@ -282,8 +282,8 @@ static void mend_list(const struct quo_balance *b, uint32_t partition)
 /* ---- how many to move ---- */
 
 /* A replica can move between zones only if one has a replica to spare and the other has room. */
-static bool may_give(const struct quo_balance *b, const struct quo_load *from,
-                     const struct quo_load *to)
+static bool may_give(const struct quo_balance *b, const struct quo_node_load *from,
+                     const struct quo_node_load *to)
 {
     const struct quo_zone *a = &b->spread.zones[from->zone - 1];
     const struct quo_zone *other = &b->spread.zones[to->zone - 1];
@@ -292,12 +292,13 @@ static bool may_give(const struct quo_balance *b, const struct quo_load *from,
 }
 
 /* Returns the fullest node that can give a replica to `poor`, or NULL if there is none. */
-static struct quo_load *find_giver_for(const struct quo_balance *b, const struct quo_load *poor)
+static struct quo_node_load *find_giver_for(const struct quo_balance *b,
+                                            const struct quo_node_load *poor)
 {
-    struct quo_load *giver = NULL;
+    struct quo_node_load *giver = NULL;
 
     for (uint32_t i = 0; i < b->node_count; i++) {
-        struct quo_load *node = &b->nodes[i];
+        struct quo_node_load *node = &b->nodes[i];
         if (node->weight != 0 && node->held > node->least &&
             (giver == NULL || is_fuller(node, giver)) && may_give(b, node, poor))
             giver = node;
@@ -305,12 +306,13 @@ static struct quo_load *find_giver_for(const struct quo_balance *b, const struct
     return giver;
 }
 
-static struct quo_load *find_taker_for(const struct quo_balance *b, const struct quo_load *rich)
+static struct quo_node_load *find_taker_for(const struct quo_balance *b,
+                                            const struct quo_node_load *rich)
 {
-    struct quo_load *taker = NULL;
+    struct quo_node_load *taker = NULL;
 
     for (uint32_t i = 0; i < b->node_count; i++) {
-        struct quo_load *node = &b->nodes[i];
+        struct quo_node_load *node = &b->nodes[i];
         if (node->weight != 0 && node->held < node->most &&
             (taker == NULL || is_emptier(node, taker)) && may_give(b, rich, node))
             taker = node;
@@ -318,7 +320,8 @@ static struct quo_load *find_taker_for(const struct quo_balance *b, const struct
     return taker;
 }
 
-static void count_move(const struct quo_balance *b, struct quo_load *from, struct quo_load *to)
+static void count_move(const struct quo_balance *b, struct quo_node_load *from,
+                       struct quo_node_load *to)
 {
     count_change(b, (uint32_t)(from - b->nodes) + 1, (uint32_t)(to - b->nodes) + 1);
     if (from->takes > 0)
@@ -335,10 +338,10 @@ static void count_move(const struct quo_balance *b, struct quo_load *from, struc
  * served first, from the fullest node; then nodes with too many give to the emptiest. */
 static bool count_next(const struct quo_balance *b)
 {
-    struct quo_load *poorest = NULL, *richest = NULL;
+    struct quo_node_load *poorest = NULL, *richest = NULL;
 
     for (uint32_t i = 0; i < b->node_count; i++) {
-        struct quo_load *node = &b->nodes[i];
+        struct quo_node_load *node = &b->nodes[i];
         if (node->weight == 0)
             continue;
         if (node->held > node->most && (richest == NULL || is_fuller(node, richest)))
@@ -346,8 +349,9 @@ static bool count_next(const struct quo_balance *b)
         if (node->held < node->least && (poorest == NULL || is_emptier(node, poorest)))
             poorest = node;
     }
-    struct quo_load *giver = poorest != NULL ? find_giver_for(b, poorest) : NULL;
-    struct quo_load *taker = giver == NULL && richest != NULL ? find_taker_for(b, richest) : NULL;
+    struct quo_node_load *giver = poorest != NULL ? find_giver_for(b, poorest) : NULL;
+    struct quo_node_load *taker =
+        giver == NULL && richest != NULL ? find_taker_for(b, richest) : NULL;
     if (giver != NULL)
         count_move(b, giver, poorest);
     else if (taker != NULL)
@@ -422,7 +426,7 @@ static void find_next(const struct quo_balance *b, struct search *search, uint32
         if (place == b->spread.replicas || is_passed_on(b, search, from, partition))
             continue;
         for (uint32_t number = 1; number <= b->node_count; number++) {
-            struct quo_load *node = load_of(b, number);
+            struct quo_node_load *node = load_of(b, number);
             if (node->chain.from != 0 || node->weight == 0 ||
                 !fits_list(b, partition, place, number))
                 continue;

@@ -12,7 +12,7 @@
 #include "api/map/spread.h"
 
 /* A node. Its number is its index in the list plus 1. */
-struct quo_load {
+struct quo_node_load {
     uint32_t weight; /* 0 if the node is leaving, and gives away all its replicas. */
     uint32_t heir;   /* The number of the node that replaces this leaving one, or 0. */
     uint16_t zone;   /* The number of its zone (spread.h). */
@@ -33,7 +33,7 @@ struct quo_load {
 };
 
 struct quo_balance {
-    struct quo_load *nodes;
+    struct quo_node_load *nodes;
     uint32_t node_count;
     uint32_t partition_count;              /* a power of two */
     struct quo_spread spread;              /* Has no more replicas than there are staying nodes. */
@@ -43,7 +43,7 @@ struct quo_balance {
     uint64_t seed; /* Breaks ties between partitions. */
 };
 
-static inline struct quo_load *load_of(const struct quo_balance *b, uint32_t number)
+static inline struct quo_node_load *load_of(const struct quo_balance *b, uint32_t number)
 {
     return &b->nodes[number - 1];
 }

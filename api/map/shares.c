@@ -6,7 +6,7 @@
 /* Returns whether the node stays and is in this zone. Zone 0 means any unsettled zone. */
 static bool takes_part(const struct quo_balance *b, uint32_t number, uint32_t zone)
 {
-    const struct quo_load *node = load_of(b, number);
+    const struct quo_node_load *node = load_of(b, number);
 
     return node->weight != 0 && (zone != 0 ? node->zone == zone : !zone_of(b, number)->is_settled);
 }
@@ -29,7 +29,7 @@ static void share_replicas(const struct quo_balance *b, uint32_t zone, uint64_t 
     while (has_changed) {
         has_changed = false;
         for (uint32_t number = 1; number <= b->node_count; number++) {
-            struct quo_load *node = load_of(b, number);
+            struct quo_node_load *node = load_of(b, number);
             if (!takes_part(b, number, zone) || node->share != 0 ||
                 replicas * node->weight < all * weight)
                 continue;
@@ -40,7 +40,7 @@ static void share_replicas(const struct quo_balance *b, uint32_t zone, uint64_t 
         }
     }
     for (uint32_t number = 1; number <= b->node_count; number++) {
-        struct quo_load *node = load_of(b, number);
+        struct quo_node_load *node = load_of(b, number);
         if (takes_part(b, number, zone) && node->share == 0)
             node->share = (PARTS * replicas * node->weight + weight / 2) / weight;
     }
@@ -100,7 +100,7 @@ void quo_balance_set_shares(const struct quo_balance *b)
         settled = settle_zones(b);
     } while (settled > 0);
     for (uint32_t i = 0; i < b->node_count; i++) {
-        struct quo_load *node = &b->nodes[i];
+        struct quo_node_load *node = &b->nodes[i];
         /* Unless a zone limits a share, weights give the same proportions without rounding. */
         node->size = quo_balance_has_zones(b) ? node->share : node->weight;
         const uint64_t below = node->share / PARTS, above = (node->share + PARTS - 1) / PARTS;

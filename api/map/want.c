@@ -51,7 +51,7 @@ static void write_holders(struct quo_map *map)
 static void add_vacancies(struct quo_balance *balance, uint8_t count)
 {
     for (; count > 0; count--) {
-        balance->nodes[balance->node_count++] = (struct quo_load){
+        balance->nodes[balance->node_count++] = (struct quo_node_load){
             .is_vacancy = true, .zone = (uint16_t)(balance->spread.zone_count + 1)};
         balance->spread.zones[balance->spread.zone_count++] = (struct quo_zone){0};
     }
@@ -60,7 +60,7 @@ static void add_vacancies(struct quo_balance *balance, uint8_t count)
 void quo_map_want(struct quo_map *map, bool evenly)
 {
     const uint8_t replicas = quo_map_planned_replicas(map);
-    struct quo_load nodes[QUO_NODES_MAX + QUO_REPLICAS_MAX] = {0};
+    struct quo_node_load nodes[QUO_NODES_MAX + QUO_REPLICAS_MAX] = {0};
     struct quo_zone zones[QUO_NODES_MAX + QUO_REPLICAS_MAX];
     uint16_t numbers[QUO_NODES_MAX];
     struct quo_balance balance = {

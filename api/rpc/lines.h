@@ -26,8 +26,8 @@ enum quo_changes_mode {
  * answer has FORGOT if the cursor is void, and the node knows of no loss that explains it [Y9]. */
 enum quo_line_flag {
     QUO_LINE_INTENT = 1u << 0, /* the record has an intent */
-    QUO_LINE_JOINED = 1u << 1, /* a mark: the node has become a replica of some partition */
-    QUO_LINE_FORGOT = 1u << 2, /* a mark: its store may have forgotten something */
+    QUO_LINE_JOINED = 1u << 1, /* a gap: the node has become a replica of some partition */
+    QUO_LINE_FORGOT = 1u << 2, /* a gap: its store may have forgotten something */
     QUO_LINE_BREAK = 1u << 3,  /* the list may lack anything before this line */
 };
 
@@ -44,7 +44,7 @@ struct quo_line {
     struct quo_slice key;
 };
 
-/* [Y8] In a mark with FORGOT, byte n of the version's hlc says how many of some partition's first n
+/* [Y8] In a gap with FORGOT, byte n of the version's hlc says how many of some partition's first n
  * replicas had lost data at the same time. */
 static inline uint8_t quo_line_count_lost(uint64_t losses, uint8_t n)
 {

@@ -13,9 +13,9 @@
 #include "quorate/base.h"
 #include "quorate/log.h"
 
-enum state { STARTING, SERVING, STOPPING };
+enum service_state { STARTING, SERVING, STOPPING };
 
-static _Atomic enum state state = STARTING;
+static _Atomic enum service_state state = STARTING;
 
 /* Returns the length of the service manager's socket address, or 0 if the name is unusable. */
 static socklen_t find_manager(const char *name, struct sockaddr_un *ret)
@@ -59,7 +59,7 @@ static void tell(const char *message)
 
 void quo_notify_ready(void)
 {
-    enum state before = STARTING;
+    enum service_state before = STARTING;
 
     if (atomic_compare_exchange_strong(&state, &before, SERVING))
         tell("READY=1");

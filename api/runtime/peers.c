@@ -4,7 +4,7 @@
 #include <stdlib.h>
 
 #include "api/runtime/link.h"
-#include "api/runtime/twice_told.h"
+#include "api/runtime/log_once.h"
 #include "quorate/log.h"
 #include "quorate/member_tls.h"
 #include "quorate/net.h"
@@ -123,8 +123,9 @@ static enum quo_log_level grade_absence(struct peer *peer)
 
 static bool is_told(const struct peer *peer, const char *event, struct quo_slice why)
 {
-    return quo_is_twice_told(peer->peers->options.told, peer->peers, event, peer->target.name, why,
-                             quo_mono_us(quo_loop_env(peer->peers->loop)));
+    return quo_log_once_is_repeated(peer->peers->options.told, peer->peers, event,
+                                    peer->target.name, why,
+                                    quo_mono_us(quo_loop_env(peer->peers->loop)));
 }
 
 static void complain(struct peer *peer, enum quo_log_level level, const char *event,

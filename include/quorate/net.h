@@ -34,7 +34,7 @@ struct quo_member_tls;
 /* What the loops of a program have logged last of their peers, so that one line of them is enough.
  * Zero-initialise. */
 #define QUO_TOLD_SLOTS 256u
-struct quo_twice_told {
+struct quo_log_once {
     _Atomic uint64_t slots[QUO_TOLD_SLOTS];
 };
 struct quo_peers_options {
@@ -46,7 +46,7 @@ struct quo_peers_options {
     uint64_t self; /* replica id to present, of a node that is never connected; 0 for a proxy */
     bool proxies;  /* the peers are the proxies of the map, else its nodes */
     uint32_t own;  /* of the proxies the one that this is: never connected; UINT32_MAX: none */
-    struct quo_twice_told *told; /* shared by the loops of a program; borrowed; NULL: it has one */
+    struct quo_log_once *told; /* shared by the loops of a program; borrowed; NULL: it has one */
 };
 /* Returns NULL when out of memory. Starts to connect in the first turn. */
 struct quo_peers *quo_peers_new(const struct quo_peers_options *options);

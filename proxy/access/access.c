@@ -15,7 +15,8 @@ const char *quo_refusal_name(enum quo_refusal refusal)
 
 /* Returns the token's identity, or NULL. Only hashes are compared, so the time taken reveals
  * nothing about a token. */
-static const struct quo_identity *find_token(const struct quo_access *access, const uint8_t *sha256)
+static const struct quo_access_identity *find_token(const struct quo_access *access,
+                                                    const uint8_t *sha256)
 {
     uint32_t low = 0, high = access->token_count;
 
@@ -33,8 +34,8 @@ static const struct quo_identity *find_token(const struct quo_access *access, co
     return NULL;
 }
 
-static const struct quo_identity *find_certificate(const struct quo_access *access,
-                                                   const struct quo_shown *shown)
+static const struct quo_access_identity *find_certificate(const struct quo_access *access,
+                                                          const struct quo_shown *shown)
 {
     for (uint32_t i = 0; i < access->certificate_count; i++) {
         if (shown->has_name(shown->certificate, access->certificates[i].name))
@@ -44,9 +45,9 @@ static const struct quo_identity *find_certificate(const struct quo_access *acce
 }
 
 enum quo_refusal quo_access_identify(const struct quo_access *access, const struct quo_shown *shown,
-                                     const struct quo_identity **ret)
+                                     const struct quo_access_identity **ret)
 {
-    const struct quo_identity *who = NULL;
+    const struct quo_access_identity *who = NULL;
 
     if (shown->sha256 != NULL) {
         who = find_token(access, shown->sha256);
@@ -102,8 +103,8 @@ static bool covers(const struct quo_grant *grant, struct quo_slice ns, bool has_
     return !has_key || begins_with(key, grant->prefix) || QUO_MUTANT(ACCESS_ANY_KEY);
 }
 
-bool quo_identity_may(const struct quo_identity *who, enum quo_right right, struct quo_slice ns,
-                      bool has_key, struct quo_slice key)
+bool quo_identity_may(const struct quo_access_identity *who, enum quo_right right,
+                      struct quo_slice ns, bool has_key, struct quo_slice key)
 {
     for (uint32_t i = 0; i < who->grant_count; i++) {
         const struct quo_grant *grant = &who->grants[i];

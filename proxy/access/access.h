@@ -34,7 +34,7 @@ struct quo_identity_meter {
     _Atomic uint64_t due_ns, bytes_due_ns; /* see quo_rate_take */
 };
 
-struct quo_identity {
+struct quo_access_identity {
     const char *name; /* letters, digits and . _ - @ */
     const struct quo_grant *grants;
     uint32_t grant_count;
@@ -47,20 +47,21 @@ struct quo_identity {
 
 struct quo_access_token {
     uint8_t sha256[QUO_SHA256_SIZE];
-    const struct quo_identity *of;
+    const struct quo_access_identity *of;
 };
 struct quo_access_certificate {
     const char *name;
-    const struct quo_identity *of;
+    const struct quo_access_identity *of;
 };
 
 /* All identities. */
 struct quo_access {
-    const struct quo_identity *identities;
+    const struct quo_access_identity *identities;
     const struct quo_access_token *tokens; /* Sorted by hash. */
     const struct quo_access_certificate *certificates;
     uint32_t identity_count, token_count, certificate_count;
-    const struct quo_identity *anyone;    /* For clients without credentials; NULL refuses them. */
+    const struct quo_access_identity
+        *anyone;                          /* For clients without credentials; NULL refuses them. */
     char sha256[2 * QUO_SHA256_SIZE + 1]; /* The file's hash, in hexadecimal. */
 };
 
@@ -92,22 +93,22 @@ const char *quo_refusal_name(enum quo_refusal refusal);
  * identity is anonymous, because clients send theirs to any server that asks. Returns NONE with
  * *ret set, or NOTHING_SHOWN, TOKEN or CERTIFICATE. */
 enum quo_refusal quo_access_identify(const struct quo_access *access, const struct quo_shown *shown,
-                                     const struct quo_identity **ret);
+                                     const struct quo_access_identity **ret);
 
 /* Returns whether the identity may read or write the key, and so all keys with that prefix. Without
  * `has_key`, a right to any key in the namespace is enough. */
-bool quo_identity_may(const struct quo_identity *who, enum quo_right right, struct quo_slice ns,
-                      bool has_key, struct quo_slice key);
+bool quo_identity_may(const struct quo_access_identity *who, enum quo_right right,
+                      struct quo_slice ns, bool has_key, struct quo_slice key);
 
 /* Returns whether the identity has the right, which is WATCH or OPERATE. */
-static inline bool quo_identity_has(const struct quo_identity *who, enum quo_right right)
+static inline bool quo_identity_has(const struct quo_access_identity *who, enum quo_right right)
 {
     return (who->rights & right) != 0;
 }
 
 /* Describes all rights in printable ASCII, cut to fit: "write bank, default/shop/; read social;
  * watch". Returns `out`. */
-const char *quo_identity_describe(const struct quo_identity *who, char *out, size_t size);
+const char *quo_identity_describe(const struct quo_access_identity *who, char *out, size_t size);
 
 /* Returns whether `count` more requests or bytes fit within `rate` per second, and if so counts
  * them. Bursts of `rate` are allowed. A larger count passes after a quiet second, and is paid off

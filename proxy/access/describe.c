@@ -29,7 +29,7 @@ static void put_printable(struct out *out, struct quo_slice bytes)
     }
 }
 
-static void put_grants(struct out *out, const struct quo_identity *who, enum quo_right right,
+static void put_grants(struct out *out, const struct quo_access_identity *who, enum quo_right right,
                        const char *name)
 {
     const char *before = name;
@@ -45,7 +45,7 @@ static void put_grants(struct out *out, const struct quo_identity *who, enum quo
     }
 }
 
-static void put_right(struct out *out, const struct quo_identity *who, enum quo_right right,
+static void put_right(struct out *out, const struct quo_access_identity *who, enum quo_right right,
                       const char *name)
 {
     if (!quo_identity_has(who, right))
@@ -54,7 +54,7 @@ static void put_right(struct out *out, const struct quo_identity *who, enum quo_
     put(out, name);
 }
 
-const char *quo_identity_describe(const struct quo_identity *who, char *text, size_t size)
+const char *quo_identity_describe(const struct quo_access_identity *who, char *text, size_t size)
 {
     struct out out = {.text = text, .size = size};
 

@@ -6,7 +6,7 @@
 
 #define TIMEOUT_MS 3000u
 
-struct call {
+struct survivors_call {
     struct quo_survivors *survivors;
     quo_state_fn *done;
     void *context;
@@ -16,23 +16,23 @@ struct call {
     size_t len;
 };
 
-static void answer(struct call *call, const struct quo_state_answer *answer)
+static void answer(struct survivors_call *call, const struct quo_state_answer *answer)
 {
-    const struct call last = *call;
+    const struct survivors_call last = *call;
 
     free(call);
     last.done(last.context, answer);
     free(last.text);
 }
 
-static void fail(struct call *call, enum quo_state_result result)
+static void fail(struct survivors_call *call, enum quo_state_result result)
 {
     answer(call, &(struct quo_state_answer){.result = result});
 }
 
 /* Asks nodes for a map newer than `epoch`, or sends them `text`, the map of that epoch. */
-static enum quo_status ask(struct call *call, const uint32_t *nodes, uint32_t count, uint32_t epoch,
-                           struct quo_slice text, quo_survey_fn *done)
+static enum quo_status ask(struct survivors_call *call, const uint32_t *nodes, uint32_t count,
+                           uint32_t epoch, struct quo_slice text, quo_survey_fn *done)
 {
     const struct quo_msg_map message = {.epoch = epoch, .text = text};
     const struct quo_survey_question question = {.answer_type = QUO_MESSAGE_MAPPED,
@@ -47,7 +47,7 @@ static enum quo_status ask(struct call *call, const uint32_t *nodes, uint32_t co
 
 static void on_maps(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
-    struct call *call = context;
+    struct survivors_call *call = context;
     const struct quo_map_snapshot *own = *call->survivors->newest;
     struct quo_state_answer newest = {.result = QUO_STATE_AWAY, .bytes = own->text};
     uint32_t epoch = own->map.epoch;
@@ -71,14 +71,14 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
 {
     struct quo_survivors *survivors = QUO_CONTAINER_OF(state, struct quo_survivors, state);
     const uint32_t epoch = (*survivors->newest)->map.epoch;
-    struct call *call = calloc(1, sizeof *call);
+    struct survivors_call *call = calloc(1, sizeof *call);
 
     QUO_REQUIRE(key == QUO_STATE_MAP);
     if (call == NULL) {
         done(context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
         return;
     }
-    *call = (struct call){.survivors = survivors, .done = done, .context = context};
+    *call = (struct survivors_call){.survivors = survivors, .done = done, .context = context};
     if (ask(call, NULL, 0, epoch, quo_slice(NULL, 0), on_maps) != QUO_OK)
         fail(call, QUO_STATE_AWAY);
 }
@@ -88,7 +88,7 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
 /* Checks that the node stored our map. Another proxy may have been first with the same epoch. */
 static void on_read_back(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
-    struct call *call = context;
+    struct survivors_call *call = context;
     struct quo_msg_mapped mapped;
 
     if (count != 1 || !answers[0].is_there ||
@@ -103,7 +103,7 @@ static void on_read_back(void *context, const struct quo_survey_answer *answers,
 
 static void on_brought(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
-    struct call *call = context;
+    struct survivors_call *call = context;
 
     if (count != 1 || !answers[0].is_there)
         fail(call, QUO_STATE_UNKNOWN);
@@ -121,7 +121,7 @@ static bool is_given_up(const struct quo_map *newest, const struct quo_node_info
 }
 
 /* Finds the node that decides [G2]. All proxies find the same one, in this map and later ones. */
-static bool find_judge(struct call *call)
+static bool find_judge(struct survivors_call *call)
 {
     const struct quo_map *own = call->survivors->map;
     struct quo_map_snapshot *next;
@@ -146,7 +146,7 @@ static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct 
                 struct quo_slice bytes, quo_state_fn *done, void *context)
 {
     struct quo_survivors *survivors = QUO_CONTAINER_OF(state, struct quo_survivors, state);
-    struct call *call = calloc(1, sizeof *call);
+    struct survivors_call *call = calloc(1, sizeof *call);
     uint8_t *text = malloc(bytes.len);
 
     (void)version; /* The next map's epoch follows from the version, and serves the same purpose. */
@@ -158,7 +158,7 @@ static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct 
         return;
     }
     memcpy(text, bytes.data, bytes.len);
-    *call = (struct call){
+    *call = (struct survivors_call){
         .survivors = survivors, .done = done, .context = context, .text = text, .len = bytes.len};
     if (!find_judge(call) ||
         ask(call, &call->judge, 1, call->epoch, quo_slice(text, bytes.len), on_brought) != QUO_OK)

@@ -397,3 +397,14 @@ enum quo_status quo_consistency_resolve(const struct quo_namespace *ns, const st
         *ret = c;
     return status;
 }
+
+struct quo_consistency quo_strong_consistency(const struct quo_namespace *ns, uint32_t timeout_ms)
+{
+    return (struct quo_consistency){.level = QUO_LEVEL_STRONG,
+                                    .strong = true,
+                                    .n = ns->n,
+                                    .r = ns->rs,
+                                    .w = ns->ws,
+                                    .dw = ns->ws,
+                                    .timeout_ms = timeout_ms};
+}

@@ -74,4 +74,7 @@ enum quo_status quo_consistency_resolve(const struct quo_namespace *ns, const st
                                         bool is_write, struct quo_consistency *ret, char *why,
                                         size_t why_size);
 
+/* Returns level strong in this namespace, for the operations that a proxy begins by itself. */
+struct quo_consistency quo_strong_consistency(const struct quo_namespace *ns, uint32_t timeout_ms);
+
 #endif

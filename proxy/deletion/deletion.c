@@ -20,7 +20,7 @@
 struct deletion;
 
 /* A record that is to be deleted. */
-struct target {
+struct doomed_record {
     struct deletion *deletion;
     struct quo_slice key;
     struct quo_version version; /* The version of its tombstone or mark; none to use the clock. */
@@ -37,7 +37,7 @@ struct deletion {
     struct quo_deletion_request request; /* Each page updates `before` and `keep`. */
     uint64_t started_ms;
 
-    struct target *targets; /* Their keys follow them in the same memory. */
+    struct doomed_record *targets; /* Their keys follow them in the same memory. */
     uint8_t *keys_end;
     uint32_t count, next, pending, deleted;
     bool is_beginning, more, may_have_effect;
@@ -101,7 +101,8 @@ static void end_target(struct deletion *d)
         begin_targets(d);
 }
 
-static void submit_step(struct target *target, struct quo_request *request, quo_answer_fn *answer)
+static void submit_step(struct doomed_record *target, struct quo_request *request,
+                        quo_answer_fn *answer)
 {
     struct deletion *d = target->deletion;
     quo_ticket ticket;
@@ -120,11 +121,11 @@ static void submit_step(struct target *target, struct quo_request *request, quo_
     end_target(d);
 }
 
-static void write_target(struct target *target);
+static void write_target(struct doomed_record *target);
 
 static void on_written(void *context, const struct quo_response *response)
 {
-    struct target *target = context;
+    struct doomed_record *target = context;
     struct deletion *d = target->deletion;
 
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
@@ -142,7 +143,7 @@ static void on_written(void *context, const struct quo_response *response)
     end_target(d);
 }
 
-static void write_target(struct target *target)
+static void write_target(struct doomed_record *target)
 {
     const struct deletion *d = target->deletion;
     uint8_t key[2 + QUO_COLLECTION_NAME_MAX + QUO_MARK_KEY_SUFFIX], value[QUO_SLOT_HEADER];
@@ -170,7 +171,7 @@ static void write_target(struct target *target)
 /* The strong read has put the slot on a write quorum, so a mark may now subtract it. */
 static void on_slot(void *context, const struct quo_response *response)
 {
-    struct target *target = context;
+    struct doomed_record *target = context;
     struct deletion *d = target->deletion;
     struct quo_slot slot;
 
@@ -202,7 +203,7 @@ static void on_slot(void *context, const struct quo_response *response)
 
 static void on_claim_closed(void *context, const struct quo_response *response)
 {
-    struct target *target = context;
+    struct doomed_record *target = context;
     struct deletion *d = target->deletion;
 
     d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
@@ -218,7 +219,7 @@ static void on_claim_closed(void *context, const struct quo_response *response)
  * can find the claim only through the entry. */
 static void on_claim(void *context, const struct quo_response *response)
 {
-    struct target *target = context;
+    struct doomed_record *target = context;
     struct deletion *d = target->deletion;
     struct quo_claim claim;
     struct quo_entry_id id;
@@ -247,7 +248,7 @@ static void on_claim(void *context, const struct quo_response *response)
     quo_claim_close(&target->closing);
 }
 
-static void begin_target(struct target *target)
+static void begin_target(struct doomed_record *target)
 {
     const struct quo_deletion_request *of = &target->deletion->request;
     struct quo_request read = {.type = QUO_REQUEST_GET, .key = target->key};
@@ -311,12 +312,12 @@ static bool make_targets(struct deletion *d, uint32_t count, size_t key_bytes)
     return true;
 }
 
-static struct target *add_target(struct deletion *d, struct quo_slice key)
+static struct doomed_record *add_target(struct deletion *d, struct quo_slice key)
 {
-    struct target *target = &d->targets[d->count++];
+    struct doomed_record *target = &d->targets[d->count++];
 
-    *target =
-        (struct target){.deletion = d, .key = quo_slice_put(&d->keys_end, key), .counts = true};
+    *target = (struct doomed_record){
+        .deletion = d, .key = quo_slice_put(&d->keys_end, key), .counts = true};
     return target;
 }
 
@@ -339,7 +340,7 @@ static void take_records(struct deletion *d, const struct quo_scan_answer *page)
     struct quo_version dot;
 
     for (const struct quo_scan_item *item = page->items; item < page->items + page->count; item++) {
-        struct target *target = add_target(d, item->key);
+        struct doomed_record *target = add_target(d, item->key);
         const bool is_deleted = (item->flags & QUO_RECORD_TOMBSTONE) != 0;
         if (d->request.consistency.period.not_before_ms == 0)
             target->version =
@@ -365,7 +366,7 @@ static void take_slots(struct deletion *d, const struct quo_scan_answer *page)
         struct quo_slot slot;
         if (item->key.len != len)
             continue;
-        struct target *target = add_target(d, item->key);
+        struct doomed_record *target = add_target(d, item->key);
         for (const struct quo_scan_item *mark = page->items; mark->key.len > len; mark++) {
             if (quo_get_u64(mark->key.data + mark->key.len - QUO_SLOT_KEY_SUFFIX) !=
                 quo_get_u64(item->key.data + len - QUO_SLOT_KEY_SUFFIX))

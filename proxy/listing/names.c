@@ -21,7 +21,7 @@
 
 struct names;
 
-struct candidate {
+struct name_candidate {
     struct names *names;
     struct quo_slice name;
     bool is_open;             /* A read must decide whether it exists. */
@@ -37,7 +37,7 @@ struct names {
     uint32_t limit, count, rounds;
     struct quo_listed_key *keys; /* [limit] */
 
-    struct candidate *candidates; /* The names that the current listing has returned. */
+    struct name_candidate *candidates; /* The names that the current listing has returned. */
     uint32_t candidate_count, next, pending;
     bool is_asking;
 
@@ -119,7 +119,7 @@ static void take_key(struct names *n, const struct quo_listed_key *key, uint8_t 
 
     if (is_plain(n) && !judge_value(key, &is_open))
         return;
-    n->candidates[n->candidate_count++] = (struct candidate){
+    n->candidates[n->candidate_count++] = (struct name_candidate){
         .names = n,
         .name = quo_slice_put(out, key->key),
         .is_open = is_open,
@@ -152,7 +152,7 @@ static void look(struct names *n);
 
 static void on_presence(void *context, const struct quo_presence *found)
 {
-    struct candidate *candidate = context;
+    struct name_candidate *candidate = context;
     struct names *n = candidate->names;
 
     candidate->verdict = found->verdict;
@@ -164,7 +164,7 @@ static void on_presence(void *context, const struct quo_presence *found)
         look(n);
 }
 
-static void look_at(struct candidate *candidate)
+static void look_at(struct name_candidate *candidate)
 {
     struct names *n = candidate->names;
     struct quo_presence_request request = {
@@ -192,7 +192,7 @@ static void look(struct names *n)
 {
     n->is_asking = true;
     while (n->next < n->candidate_count && n->pending < QUO_LIST_WINDOW) {
-        struct candidate *candidate = &n->candidates[n->next++];
+        struct name_candidate *candidate = &n->candidates[n->next++];
         if (candidate->is_open)
             look_at(candidate);
     }
@@ -222,7 +222,7 @@ static void judge(struct names *n)
     n->looks = (struct quo_receipt){.n = 0};
     n->more = true;
     for (uint32_t i = 0; i < n->candidate_count; i++) {
-        const struct candidate *candidate = &n->candidates[i];
+        const struct name_candidate *candidate = &n->candidates[i];
         if (candidate->verdict != QUO_VERDICT_FOUND && candidate->verdict != QUO_VERDICT_ABSENT) {
             finish(n, candidate->verdict, candidate->refusal);
             return;
@@ -279,7 +279,7 @@ enum quo_status quo_service_names(struct quo_service *service,
     struct quo_job *job = NULL;
     enum quo_status status = quo_job_new(service, sizeof(struct names),
                                          request->limit * sizeof(struct quo_listed_key) +
-                                             QUO_SCAN_COUNT_MAX * sizeof(struct candidate),
+                                             QUO_SCAN_COUNT_MAX * sizeof(struct name_candidate),
                                          request->consistency.timeout_ms, &job);
 
     if (status != QUO_OK)

@@ -29,7 +29,7 @@
 #define PAUSE_MIN_US UINT64_C(1000)
 
 /* One node's answer in the current round. */
-struct page {
+struct node_page {
     struct quo_slice items;
     struct quo_slice last; /* The last key, if `more` is set. */
     size_t at;             /* The offset of the next item. */
@@ -73,7 +73,7 @@ struct sorted_list {
     bool more;
     bool is_skipping;        /* The round ended where a node stopped skipping deleted keys. */
     enum quo_status refusal; /* a node's refusal in this round, or QUO_OK */
-    struct page *pages;      /* By the node's index in the map. */
+    struct node_page *pages; /* By the node's index in the map. */
     const struct quo_read_set_row *read_set; /* the snapshot's read set, while a round is merged */
     struct quo_listed_key *keys;             /* [limit] */
     struct look looks[QUO_LIST_READS_MAX];
@@ -344,7 +344,7 @@ static void ask_again(struct sorted_list *l)
 
 /* What the nodes say */
 
-static void next_item(struct page *page)
+static void next_item(struct node_page *page)
 {
     page->has_item = quo_scan_item_next(page->items, &page->at, &page->item);
 }
@@ -361,10 +361,10 @@ static struct quo_slice last_key(struct quo_slice items)
 
 static void take_page(struct sorted_list *l, const struct quo_survey_answer *answer)
 {
-    struct page *page = &l->pages[answer->node];
+    struct node_page *page = &l->pages[answer->node];
     struct quo_msg_listed message;
 
-    *page = (struct page){.is_there = false};
+    *page = (struct node_page){.is_there = false};
     if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK)
         return;
     l->has_new_entries |= message.status == QUO_WRONG_EPOCH;
@@ -392,7 +392,7 @@ static struct quo_slice find_end(const struct sorted_list *l)
     struct quo_slice end = {NULL, 0};
 
     for (uint32_t i = 0; i < l->job.map->node_count; i++) {
-        const struct page *page = &l->pages[i];
+        const struct node_page *page = &l->pages[i];
         if (page->is_there && page->more &&
             (end.len == 0 || quo_scan_key_compare(page->last, end) < 0))
             end = page->last;
@@ -407,7 +407,7 @@ static bool find_next(const struct sorted_list *l, struct quo_scan_item *ret)
     bool found = false;
 
     for (uint32_t i = 0; i < l->job.map->node_count; i++) {
-        const struct page *page = &l->pages[i];
+        const struct node_page *page = &l->pages[i];
         const int order = !page->has_item ? 1
                           : !found        ? -1
                                           : quo_scan_key_compare(page->item.key, ret->key);
@@ -449,7 +449,7 @@ static void pass(struct sorted_list *l, const struct quo_scan_item *item, struct
     ret->there = ret->showing = ret->holders = 0;
     for (uint8_t i = 0; i < ret->plan.count; i++) {
         const int node = quo_liveness_find(l->job.liveness, ret->plan.replica[i]);
-        const struct page *page = node >= 0 ? &l->pages[node] : NULL;
+        const struct node_page *page = node >= 0 ? &l->pages[node] : NULL;
         if (page == NULL || !page->is_there)
             continue;
         ret->there |= QUO_MEMBER(i);

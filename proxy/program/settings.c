@@ -57,7 +57,8 @@ void quo_proxy_parse_arguments(int argc, char **argv, struct quo_program *ret)
 #define WHY_MAX 1024u
 
 /* A right to an unknown namespace is only a warning: it may be a typo, or meant for later. */
-static void warn_of_namespaces(const struct quo_identity *identity, const struct quo_map *map)
+static void warn_of_namespaces(const struct quo_access_identity *identity,
+                               const struct quo_map *map)
 {
     char quoted[2 * QUO_NAME_MAX];
 

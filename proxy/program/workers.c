@@ -16,7 +16,7 @@
 static const struct quo_proxy_settings *const settings = &quo_proxy_settings;
 
 /* The stages of startup, which all loops pass together. */
-enum stage {
+enum startup_stage {
     STAGE_LOOPS, /* Each thread creates its loop, which then has a mailbox. */
     STAGE_PARTS, /* Each thread creates everything else. */
     STAGE_SERVE,
@@ -26,7 +26,7 @@ enum stage {
 static struct {
     pthread_mutex_t mutex;
     pthread_cond_t changed;
-    enum stage stage;
+    enum startup_stage stage;
     uint32_t arrived; /* loops that have done the stage's work */
     bool failed;      /* one of them could not */
     uint32_t drained; /* loops without connections and operations */
@@ -71,7 +71,7 @@ static struct quo_map_snapshot *newest_map; /* changed under progress.mutex once
 static struct quo_map_snapshot *map_in_force;
 static struct quo_mover mover;       /* Used only by the first loop. */
 static struct quo_map_keeper keeper; /* The first loop learns of new maps for all. */
-static struct quo_twice_told told;   /* Suppresses duplicate log lines about unreachable peers. */
+static struct quo_log_once told;     /* Suppresses duplicate log lines about unreachable peers. */
 
 static void count_progress(uint32_t *counter)
 {
@@ -92,7 +92,7 @@ static void arrive(bool well)
 }
 
 /* Called by a loop. */
-static void await_stage(enum stage stage)
+static void await_stage(enum startup_stage stage)
 {
     pthread_mutex_lock(&progress.mutex);
     while (progress.stage != stage)
@@ -115,7 +115,7 @@ static void await_arrivals(void)
 }
 
 /* Called by the main thread. */
-static void enter(enum stage stage)
+static void enter(enum startup_stage stage)
 {
     pthread_mutex_lock(&progress.mutex);
     progress.arrived = 0;

@@ -4,7 +4,7 @@
 #include "quorate/note.h"
 
 /* The address of one operation's note on a replica, as a request needs it. */
-struct place {
+struct note_address {
     uint16_t peer;
     uint32_t ns;
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
@@ -12,7 +12,8 @@ struct place {
     uint8_t key[QUO_NOTE_KEY_SIZE];
 };
 
-static void find_place(const struct quo_op *op, const struct quo_effect *effect, struct place *ret)
+static void find_place(const struct quo_op *op, const struct quo_effect *effect,
+                       struct note_address *ret)
 {
     const struct quo_plan *plan = quo_coordinator_plan(&op->coordinator);
 
@@ -23,7 +24,7 @@ static void find_place(const struct quo_op *op, const struct quo_effect *effect,
 }
 
 static bool ask(struct quo_service *service, const struct quo_op *op, uint16_t round,
-                struct place *place, const struct quo_opid *opid)
+                struct note_address *place, const struct quo_opid *opid)
 {
     quo_note_key(op->ns, op->part[QUO_OP_KEY], opid, place->key);
     const struct quo_msg_query query = {
@@ -42,7 +43,7 @@ bool quo_notes_ask(struct quo_service *service, const struct quo_op *op,
 {
     const struct quo_op *write = op->turn.first;
     uint16_t round = effect->round;
-    struct place place;
+    struct note_address place;
 
     find_place(op, effect, &place);
     if (op->bundle.count == 0)
@@ -56,7 +57,7 @@ bool quo_notes_ask(struct quo_service *service, const struct quo_op *op,
 }
 
 static bool send_note(struct quo_service *service, const struct quo_op *op,
-                      const struct quo_effect *effect, struct place *place,
+                      const struct quo_effect *effect, struct note_address *place,
                       const struct quo_ring_entry *entry)
 {
     uint8_t record[QUO_NOTE_RECORD_SIZE];
@@ -132,7 +133,7 @@ bool quo_notes_send(struct quo_service *service, const struct quo_op *op,
 {
     struct leaving leaving = leaving_of(service, op);
     struct quo_ring_entry entry;
-    struct place place;
+    struct note_address place;
 
     find_place(op, effect, &place);
     while (next_leaving(&leaving, &entry))

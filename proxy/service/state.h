@@ -4,12 +4,12 @@
 
 #include "proxy/coordinator/hedge.h"
 #include "proxy/service/atomic/convoys.h"
+#include "proxy/service/atomic/older_turns.h"
 #include "proxy/service/audit/audit.h"
 #include "proxy/service/bounds.h"
 #include "proxy/service/contended.h"
 #include "proxy/service/forward/warm.h"
 #include "proxy/service/intents/settle.h"
-#include "proxy/service/intents/turns.h"
 #include "proxy/service/jobs.h"
 #include "proxy/service/nodes/behind.h"
 #include "proxy/service/nodes/surveys.h"

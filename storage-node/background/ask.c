@@ -68,7 +68,7 @@ struct quo_question *quo_ask_find(const struct quo_server *server, uint64_t id)
     return question;
 }
 
-void quo_ask_on_answer(struct quo_server *server, uint64_t id, const struct quo_answer *answer)
+void quo_ask_on_answer(struct quo_server *server, uint64_t id, const struct quo_peer_answer *answer)
 {
     struct quo_question *question = quo_ask_find(server, id);
     if (question == NULL)
@@ -79,12 +79,13 @@ void quo_ask_on_answer(struct quo_server *server, uint64_t id, const struct quo_
 
 void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_msg_reply *reply)
 {
-    quo_ask_on_answer(server, id, &(struct quo_answer){.type = QUO_MESSAGE_REPLY, .reply = reply});
+    quo_ask_on_answer(server, id,
+                      &(struct quo_peer_answer){.type = QUO_MESSAGE_REPLY, .reply = reply});
 }
 
 static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
-    struct quo_answer answer = {.type = frame->type, .body = frame->body};
+    struct quo_peer_answer answer = {.type = frame->type, .body = frame->body};
     struct quo_msg_reply reply;
     (void)peer;
     if (frame->type == QUO_MESSAGE_REPLY && quo_msg_reply_decode(frame->body, &reply) == QUO_OK)
@@ -122,7 +123,7 @@ static void end_expired(struct quo_server *server)
             continue;
         }
         quo_ask_end(server, question);
-        question->answered(server, question, &(struct quo_answer){.type = 0});
+        question->answered(server, question, &(struct quo_peer_answer){.type = 0});
         question = server->background->questions;
     }
 }

@@ -24,7 +24,7 @@ enum quo_mesh_part {
     QUO_MESH_MAPS = 255,    /* map_sharing.h, which takes the answers */
 };
 
-struct quo_answer {
+struct quo_peer_answer {
     uint8_t type;                      /* The message type; 0 after a timeout. */
     struct quo_slice body;             /* Empty if this node answered itself. */
     const struct quo_msg_reply *reply; /* if it is a REPLY, else NULL */
@@ -33,7 +33,7 @@ struct quo_answer {
 struct quo_question;
 /* When this is called the question has ended, unless it awaits more answers, and may be reused. */
 typedef void quo_answered_fn(struct quo_server *server, struct quo_question *question,
-                             const struct quo_answer *answer);
+                             const struct quo_peer_answer *answer);
 
 /* A question is embedded in the struct that waits for the answer, which the callback finds with
  * QUO_CONTAINER_OF. It starts zeroed. While it is pending, only these functions change it. */
@@ -65,7 +65,8 @@ void quo_ask_learn(struct quo_server *server, uint32_t partition, struct quo_sli
 
 extern const struct quo_transport_events quo_mesh_events;
 /* Passes an answer to the question with this id, if that is still under way. */
-void quo_ask_on_answer(struct quo_server *server, uint64_t id, const struct quo_answer *answer);
+void quo_ask_on_answer(struct quo_server *server, uint64_t id,
+                       const struct quo_peer_answer *answer);
 /* Delivers the reply to a write that this node sent to itself. */
 void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_msg_reply *reply);
 

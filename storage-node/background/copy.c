@@ -203,7 +203,7 @@ static void take_list(struct quo_copy_side *side, const struct quo_msg_leaf_keys
 }
 
 static void on_list(struct quo_server *server, struct quo_question *question,
-                    const struct quo_answer *answer)
+                    const struct quo_peer_answer *answer)
 {
     struct quo_copy_side *side = QUO_CONTAINER_OF(question, struct quo_copy_side, question);
     struct quo_msg_leaf_keys page;

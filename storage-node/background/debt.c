@@ -1,5 +1,5 @@
 /* Answers DEBT with what this node still has to deliver, compare and collect, and GAUGE with its
- * measurements. Its task also serves board.c and slow_disk.c. */
+ * measurements. Its task also serves traffic.c and slow_disk.c. */
 #include "quorate/gauge.h"
 #include "storage-node/background/internal.h"
 
@@ -186,13 +186,13 @@ static void handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id,
 static const struct quo_message_handler messages[] = {
     {QUO_MESSAGE_DEBT, handle_debt},
     {QUO_MESSAGE_GAUGE, handle_gauge},
-    {QUO_MESSAGE_TRAFFIC, quo_board_handle_traffic},
+    {QUO_MESSAGE_TRAFFIC, quo_traffic_reports_exchange},
     {0, NULL},
 };
 
 const struct quo_node_task quo_debt_task = {
     .messages = messages,
-    .free = quo_board_free,
+    .free = quo_traffic_reports_free,
     .on_disk = quo_slow_disk_note_commit,
     .turn = note_progress,
 };

@@ -6,7 +6,6 @@
 #include "storage-node/background/antientropy/exchanges.h"
 #include "storage-node/background/ask.h"
 #include "storage-node/background/background.h"
-#include "storage-node/background/board.h"
 #include "storage-node/background/catch_up/heal.h"
 #include "storage-node/background/catch_up/missed.h"
 #include "storage-node/background/catch_up/voting.h"
@@ -16,6 +15,7 @@
 #include "storage-node/background/intents/intents.h"
 #include "storage-node/background/moves/moves.h"
 #include "storage-node/background/slow_disk.h"
+#include "storage-node/background/traffic_reports.h"
 #include "storage-node/background/trees/trees.h"
 #include "storage-node/server/internal.h"
 
@@ -32,15 +32,15 @@ struct quo_background {
     uint64_t progress_us;                       /* when to take the next samples */
     struct quo_voting *voting;                  /* NULL: boots are not numbered */
     struct quo_floor_question floor_questions[QUO_FLOOR_QUESTIONS_MAX];
-    struct quo_board board;
+    struct quo_traffic_reports traffic;
     struct quo_slow_disk slow_disk;
     struct quo_moves moves;
     struct quo_changes changes;
     struct quo_intents intents;
-    struct quo_noting *notings;    /* slots whose older keys are being moved to notes */
-    struct quo_dropping *dropping; /* NULL: no namespace was removed */
-    struct quo_usage *usage;       /* NULL: there is no mesh */
-    struct quo_listing *listings;  /* listings in progress */
+    struct quo_slot_noting *notings; /* slots whose older keys are being moved to notes */
+    struct quo_dropping *dropping;   /* NULL: no namespace was removed */
+    struct quo_usage *usage;         /* NULL: there is no mesh */
+    struct quo_listing *listings;    /* listings in progress */
     uint32_t listing_count;
     struct quo_digesting *digesting; /* NULL: none is under way */
     uint64_t namespaces_digest;      /* a digest of the namespaces' ids and numbers of replicas */

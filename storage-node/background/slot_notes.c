@@ -12,19 +12,19 @@
 #define NOTINGS_MAX 256u
 #define ANSWER_US 1000000u /* the timeout of each step, and the pause after a failure */
 
-enum step { BEGIN, ASK, COPY, NOTE, PAUSE };
+enum noting_step { BEGIN, ASK, COPY, NOTE, PAUSE };
 
 /* One replica that takes part. The first is this node. */
 struct side {
-    struct quo_noting *noting;
+    struct quo_slot_noting *noting;
     struct quo_question question;
     uint64_t replica;
     bool has_failed; /* in this step */
 };
 
-struct quo_noting {
-    struct quo_noting *next;
-    enum step step;
+struct quo_slot_noting {
+    struct quo_slot_noting *next;
+    enum noting_step step;
     uint64_t pause_us;      /* when the pause ends */
     uint64_t asked_ms;      /* the proxy's clock at the addition that triggered this */
     struct quo_entry entry; /* all steps run under this entry */
@@ -37,10 +37,10 @@ struct quo_noting {
 };
 
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     struct side *side = QUO_CONTAINER_OF(question, struct side, question);
-    struct quo_noting *noting = side->noting;
+    struct quo_slot_noting *noting = side->noting;
     const struct quo_msg_reply *reply = answer->reply;
     (void)server;
     if (reply == NULL || (reply->status != QUO_OK && reply->status != QUO_SUPERSEDED)) {
@@ -54,7 +54,8 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
 
 /* Steps */
 
-static void begin_step(struct quo_server *server, struct quo_noting *noting, enum step step)
+static void begin_step(struct quo_server *server, struct quo_slot_noting *noting,
+                       enum noting_step step)
 {
     noting->step = step;
     for (uint8_t i = 0; i < noting->side_count; i++) {
@@ -63,7 +64,7 @@ static void begin_step(struct quo_server *server, struct quo_noting *noting, enu
     }
 }
 
-static void ask_for_slot(struct quo_server *server, struct quo_noting *noting)
+static void ask_for_slot(struct quo_server *server, struct quo_slot_noting *noting)
 {
     begin_step(server, noting, ASK);
     const uint64_t id =
@@ -102,7 +103,7 @@ static void store_record(struct quo_server *server, struct side *side, struct qu
         side->has_failed = true;
 }
 
-static void copy_slot(struct quo_server *server, struct quo_noting *noting)
+static void copy_slot(struct quo_server *server, struct quo_slot_noting *noting)
 {
     begin_step(server, noting, COPY);
     for (struct side *side = noting->sides + 1; side < noting->sides + noting->side_count; side++) {
@@ -113,7 +114,7 @@ static void copy_slot(struct quo_server *server, struct quo_noting *noting)
 }
 
 /* Stores the slot's older keys as notes [Q2]. Returns false if the slot is already short enough. */
-static bool store_notes(struct quo_server *server, struct quo_noting *noting)
+static bool store_notes(struct quo_server *server, struct quo_slot_noting *noting)
 {
     uint8_t key[QUO_SLOT_NOTE_KEY_SIZE], note[QUO_NOTE_RECORD_SIZE];
     struct quo_ring_entry entry;
@@ -144,7 +145,7 @@ static bool store_notes(struct quo_server *server, struct quo_noting *noting)
 }
 
 /* Advances through the steps whose replies have arrived. Returns false when the work is over. */
-static bool take_steps(struct quo_server *server, struct quo_noting *noting)
+static bool take_steps(struct quo_server *server, struct quo_slot_noting *noting)
 {
     while (noting->step != PAUSE) {
         uint8_t done = 0, failed = 0;
@@ -196,7 +197,7 @@ static bool find_sides(struct quo_server *server, const struct quo_data_request 
 static bool shorten_slot(struct quo_server *server, const struct quo_data_request *request)
 {
     uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
-    struct quo_noting *noting;
+    struct quo_slot_noting *noting;
     uint32_t under_way = 0;
     uint8_t count, need;
     for (noting = server->background->notings; noting != NULL; noting = noting->next, under_way++)
@@ -223,8 +224,8 @@ static bool shorten_slot(struct quo_server *server, const struct quo_data_reques
 
 static void end_notings(struct quo_server *server, bool all)
 {
-    for (struct quo_noting **at = &server->background->notings; *at != NULL;) {
-        struct quo_noting *noting = *at;
+    for (struct quo_slot_noting **at = &server->background->notings; *at != NULL;) {
+        struct quo_slot_noting *noting = *at;
         if (!all && take_steps(server, noting)) {
             at = &noting->next;
             continue;

@@ -6,7 +6,7 @@
 /* How much of a record is returned. It covers all fields that precede the record's value. */
 #define HEAD_MAX 512u
 
-struct reading {
+struct name_reader {
     struct quo_merge *merge;
     const struct quo_cursor *cursor;
     struct quo_slice head;
@@ -14,7 +14,7 @@ struct reading {
 };
 
 /* Seeks to the first name of this length that is not below `from`, or else to a longer name. */
-static void seek_name(struct reading *r, size_t length, struct quo_slice from)
+static void seek_name(struct name_reader *r, size_t length, struct quo_slice from)
 {
     const size_t len = QUO_MIN(from.len, length);
 
@@ -25,7 +25,7 @@ static void seek_name(struct reading *r, size_t length, struct quo_slice from)
 }
 
 /* Seeks past all names of this length that begin with `name`. */
-static void seek_past(struct reading *r, size_t length, struct quo_slice name)
+static void seek_past(struct name_reader *r, size_t length, struct quo_slice name)
 {
     uint8_t *bytes = r->at + r->head.len;
     size_t len = 2 + name.len;
@@ -39,13 +39,13 @@ static void seek_past(struct reading *r, size_t length, struct quo_slice name)
 }
 
 /* The entry at the cursor. */
-struct place {
+struct name_entry {
     struct quo_slice key, value; /* the key without the head */
     struct quo_slice name, tail;
 };
 
 /* Returns false at the end of the run. */
-static bool read_place(const struct reading *r, struct place *ret)
+static bool read_place(const struct name_reader *r, struct name_entry *ret)
 {
     const struct quo_slice head = r->head;
 
@@ -59,7 +59,7 @@ static bool read_place(const struct reading *r, struct place *ret)
     return true;
 }
 
-static bool is_name(const struct place *place)
+static bool is_name(const struct name_entry *place)
 {
     return place->name.len > 0 && place->name.len <= QUO_COLLECTION_NAME_MAX &&
            quo_get_u16(place->key.data) == place->name.len;
@@ -67,7 +67,8 @@ static bool is_name(const struct place *place)
 
 /* Advances through the name's records until one shows that the name exists, or looks_max of them
  * have not. Returns false if the records run out first. */
-static bool find_record(const struct reading *r, struct quo_slice name, struct place *place)
+static bool find_record(const struct name_reader *r, struct quo_slice name,
+                        struct name_entry *place)
 {
     const struct quo_range_names *names = r->merge->range->names;
     uint32_t looks = 0;
@@ -86,7 +87,7 @@ static bool find_record(const struct reading *r, struct quo_slice name, struct p
 }
 
 /* Adds the name to the merge. Like quo_merge_add, returns false if no greater name is needed. */
-static bool add(const struct reading *r, struct quo_slice name, const struct place *place)
+static bool add(const struct name_reader *r, struct quo_slice name, const struct name_entry *place)
 {
     uint8_t key[QUO_STORAGE_KEY_PREFIX + QUO_COLLECTION_NAME_MAX], value[2 + HEAD_MAX];
     const size_t len = QUO_MIN(place->value.len, HEAD_MAX);
@@ -100,11 +101,11 @@ static bool add(const struct reading *r, struct quo_slice name, const struct pla
 }
 
 /* Takes the name that the cursor stands at, and moves past it. */
-static void take(struct reading *r, struct quo_slice found)
+static void take(struct name_reader *r, struct quo_slice found)
 {
     uint8_t bytes[QUO_COLLECTION_NAME_MAX];
     const struct quo_slice name = quo_slice(bytes, found.len);
-    struct place place;
+    struct name_entry place;
 
     memcpy(bytes, found.data, found.len);
     if (find_record(r, name, &place) && !add(r, name, &place)) {
@@ -120,9 +121,9 @@ static void take(struct reading *r, struct quo_slice found)
 
 void quo_names_read(struct quo_merge *merge, uint32_t run, const struct quo_cursor *cursor)
 {
-    struct reading r = {.merge = merge, .cursor = cursor, .head = quo_merge_head(merge, run)};
+    struct name_reader r = {.merge = merge, .cursor = cursor, .head = quo_merge_head(merge, run)};
     const struct quo_slice lo = merge->range->lo, hi = merge->range->hi;
-    struct place place;
+    struct name_entry place;
 
     QUO_REQUIRE(r.head.len <= QUO_STORAGE_KEY_PREFIX);
     memcpy(r.at, r.head.data, r.head.len);

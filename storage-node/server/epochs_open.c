@@ -7,7 +7,7 @@
 
 #include "storage-node/server/internal.h"
 
-struct opening {
+struct epochs_load {
     struct quo_server *server;
     const struct quo_map *map;
     uint32_t stored;
@@ -16,10 +16,10 @@ struct opening {
     size_t why_size;
 };
 
-static bool stop(struct opening *opening, enum quo_status status, const char *format, ...)
+static bool stop(struct epochs_load *opening, enum quo_status status, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 
-static bool stop(struct opening *opening, enum quo_status status, const char *format, ...)
+static bool stop(struct epochs_load *opening, enum quo_status status, const char *format, ...)
 {
     va_list arguments;
     opening->status = status;
@@ -29,7 +29,7 @@ static bool stop(struct opening *opening, enum quo_status status, const char *fo
     return false;
 }
 
-static bool stop_for_count(struct opening *opening)
+static bool stop_for_count(struct epochs_load *opening)
 {
     const uint32_t count = opening->map->partition_count;
     return stop(opening, QUO_INVALID,
@@ -40,7 +40,7 @@ static bool stop_for_count(struct opening *opening)
 
 static bool visit(void *context, struct quo_slice key, struct quo_slice value)
 {
-    struct opening *opening = context;
+    struct epochs_load *opening = context;
     struct quo_server *server = opening->server;
     struct quo_entry entry;
     if (quo_slice_equal(key, quo_slice_of(QUO_HORIZON_KEY)))
@@ -94,7 +94,7 @@ static bool keeps_writes(const struct quo_map *map, const struct quo_entry *ours
     return true;
 }
 
-static bool stop_for_replicas(struct opening *opening, uint32_t partition,
+static bool stop_for_replicas(struct epochs_load *opening, uint32_t partition,
                               const struct quo_entry *from_map)
 {
     const struct quo_entry *ours = &opening->server->partitions[partition].entry;
@@ -115,7 +115,7 @@ static bool stop_for_replicas(struct opening *opening, uint32_t partition,
 
 /* Compares the map's entry of a partition with the stored one, whose epoch is 0 when there is none.
  */
-static bool take_from_map(struct opening *opening, uint32_t partition,
+static bool take_from_map(struct epochs_load *opening, uint32_t partition,
                           const struct quo_entry *from_map)
 {
     struct quo_server *server = opening->server;
@@ -144,7 +144,7 @@ static bool take_from_map(struct opening *opening, uint32_t partition,
 }
 
 /* Requires that the server's partitions have the entries that the node had before. */
-static enum quo_status take_map(struct opening *opening)
+static enum quo_status take_map(struct epochs_load *opening)
 {
     struct quo_server *server = opening->server;
     const struct quo_map *map = opening->map;
@@ -163,7 +163,7 @@ enum quo_status quo_epochs_open(struct quo_server *server, const struct quo_map 
                                 size_t why_size)
 {
     static const uint8_t past_prefix[] = {'e', 'p', 'o', 'c', 'h' + 1};
-    struct opening opening = {
+    struct epochs_load opening = {
         .server = server, .map = map, .status = QUO_OK, .why = why, .why_size = why_size};
     struct quo_store *store = server->store;
     enum quo_status status =
@@ -223,12 +223,12 @@ enum quo_status quo_server_check_next_map(const struct quo_map *current, const s
     struct quo_server *server = make_checker(map, replica, new_replicas, why, why_size);
     if (server == NULL)
         return QUO_NO_MEMORY;
-    struct opening opening = {.server = server,
-                              .map = map,
-                              .stored = current->partition_count,
-                              .status = QUO_OK,
-                              .why = why,
-                              .why_size = why_size};
+    struct epochs_load opening = {.server = server,
+                                  .map = map,
+                                  .stored = current->partition_count,
+                                  .status = QUO_OK,
+                                  .why = why,
+                                  .why_size = why_size};
     for (uint32_t i = 0; i < QUO_MIN(current->partition_count, map->partition_count); i++)
         server->partitions[i].entry = current->entries[i];
     const enum quo_status status = take_map(&opening);

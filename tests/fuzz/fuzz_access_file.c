@@ -15,7 +15,7 @@ const char *__lsan_default_suppressions(void)
 static void judge(const struct quo_access *access)
 {
     const struct quo_slice ns = quo_slice_of("default"), key = quo_slice_of("key");
-    const struct quo_identity *who;
+    const struct quo_access_identity *who;
     char text[64];
 
     for (uint32_t i = 0; i < access->token_count; i++) {

@@ -2,7 +2,7 @@
  * must come back from its text as it went, and only in its own scope. */
 #include "tests/fuzz/fuzz.h"
 
-#include "proxy/changes/lines.h"
+#include "proxy/change_feed/lines.h"
 
 static void check_round_trip(const struct quo_position *position, struct quo_position_scope scope)
 {

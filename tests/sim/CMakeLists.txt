@@ -35,7 +35,7 @@ add_library(quo_sim STATIC again.c choose.c claims.c client.c collections.c coll
     ${CMAKE_SOURCE_DIR}/proxy/cluster/inquiry.c ${CMAKE_SOURCE_DIR}/proxy/cluster/mover.c ${CMAKE_SOURCE_DIR}/proxy/cluster/update.c
     ${map_io}/map_file.c ${map_io}/map_json.c ${map_io}/map_memory.c ${map_io}/map_sharing.c ${map_io}/map_text.c
     ${CMAKE_SOURCE_DIR}/api/runtime/metrics.c ${CMAKE_SOURCE_DIR}/api/runtime/read_file.c)
-target_link_libraries(quo_sim PUBLIC quo_collections_t quo_listing_t quo_deletion_t quo_changes_t quo_cluster_rules_t quo_background_t quo_checker PkgConfig::XXHASH)
+target_link_libraries(quo_sim PUBLIC quo_collections_t quo_listing_t quo_deletion_t quo_change_feed_t quo_cluster_rules_t quo_background_t quo_checker PkgConfig::XXHASH)
 target_compile_options(quo_sim PRIVATE ${QUO_SIMULATED_OPTIONS})
 
 add_executable(quorate-sim main.c)
@@ -70,7 +70,7 @@ set_tests_properties(sim.mutants PROPERTIES LABELS "long;mutants" TIMEOUT 1800)
 # compilers decide. Once is enough, and not with sanitizers.
 if(NOT QUO_SANITIZE)
     set(plain_sources)
-    foreach(layer quo_base_t quo_version_t quo_map_t quo_rpc_t quo_change_t quo_coordinator_t quo_collection_rules_t quo_text_t quo_service_t quo_collections_t quo_listing_t quo_deletion_t quo_changes_t quo_cluster_rules_t
+    foreach(layer quo_base_t quo_version_t quo_map_t quo_rpc_t quo_change_t quo_coordinator_t quo_collection_rules_t quo_text_t quo_service_t quo_collections_t quo_listing_t quo_deletion_t quo_change_feed_t quo_cluster_rules_t
             quo_replica_t quo_antientropy_t quo_handoff_t quo_gc_t quo_catch_up_t quo_server_t quo_background_t quo_checker quo_sim quorate-sim)
         get_target_property(sources ${layer} SOURCES)
         get_target_property(folder ${layer} SOURCE_DIR)

@@ -2,7 +2,7 @@
 #ifndef QUORATE_SIM_FOLLOWED_H
 #define QUORATE_SIM_FOLLOWED_H
 
-#include "proxy/changes/lines.h"
+#include "proxy/change_feed/lines.h"
 #include "sim.h"
 
 #define SIM_FOLLOWED_NAMESPACE 1u

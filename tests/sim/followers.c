@@ -440,7 +440,7 @@ static enum quo_status submit_step(struct sim_process *proxy, struct client *cli
     struct sim *sim = sim_world;
     const struct quo_namespace *ns = quo_map_namespace_by_id(proxy->map, SIM_FOLLOWED_NAMESPACE);
     const uint32_t timeout_ms = is_demanded ? DEMAND_TIMEOUT_MS : 2 * sim->swarm.timeout_max_ms;
-    const struct quo_consistency want = quo_atomic_consistency(ns, timeout_ms);
+    const struct quo_consistency want = quo_strong_consistency(ns, timeout_ms);
     const bool ends = client->step == STEP_END;
     const struct quo_snapshot_request snapshot = {ends ? QUO_SNAPSHOT_END : QUO_SNAPSHOT_PAUSE,
                                                   ends ? client->snapshot : QUO_VERSION_NONE,

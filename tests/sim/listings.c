@@ -2,7 +2,7 @@
  * their live index under all faults. Nobody looks at the answers: each read of a disk is checked
  * instead, because a quorum would hide most mistakes of a single node. After repair, listings and
  * pages of changes must succeed in every seed. */
-#include "proxy/changes/changes.h"
+#include "proxy/change_feed/changes.h"
 #include "proxy/listing/list.h"
 #include "quorate/scan.h"
 #include "sim.h"

@@ -65,7 +65,7 @@ static bool write_to_all(struct sim *sim)
     struct quo_request request = {
         .type = QUO_REQUEST_PUT, .ns = followed_namespace(sim), .key = quo_slice_of(KEY)};
     quo_ticket ticket;
-    request.consistency = quo_atomic_consistency(request.ns, TIMEOUT_MS);
+    request.consistency = quo_strong_consistency(request.ns, TIMEOUT_MS);
     request.consistency.w = request.consistency.dw = request.ns->n;
     client.is_answered = client.is_done = false;
     await_answer(

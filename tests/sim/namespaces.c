@@ -75,7 +75,7 @@ static void submit_request(struct sim_process *proxy, enum quo_request_type type
     const struct quo_request submission = {.type = type,
                                            .ns = ns,
                                            .key = quo_slice_of(name),
-                                           .consistency = quo_atomic_consistency(ns, TIMEOUT_MS),
+                                           .consistency = quo_strong_consistency(ns, TIMEOUT_MS),
                                            .write = {.value = quo_slice_of("sold")}};
     history.pending++;
     if (quo_service_submit(proxy->service, &submission, on_answer, request, &ticket) != QUO_OK)

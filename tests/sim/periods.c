@@ -92,7 +92,7 @@ static enum quo_status submit_write(struct sim_process *proxy, enum thing thing,
         .type = is_late || sim_chance(&rng, 700) ? QUO_REQUEST_PUT : QUO_REQUEST_DELETE,
         .ns = ns,
         .key = name,
-        .consistency = quo_atomic_consistency(ns, TIMEOUT_MS),
+        .consistency = quo_strong_consistency(ns, TIMEOUT_MS),
         .write.value = quo_slice_of(is_late ? "late" : "new"),
     };
     struct quo_job *job;
@@ -137,7 +137,7 @@ static enum quo_status submit_read(struct sim_process *proxy, enum thing thing,
     const struct quo_request get = {.type = QUO_REQUEST_GET,
                                     .ns = ns,
                                     .key = name,
-                                    .consistency = quo_atomic_consistency(ns, TIMEOUT_MS)};
+                                    .consistency = quo_strong_consistency(ns, TIMEOUT_MS)};
     struct quo_job *job;
     quo_ticket ticket;
     if (thing == SET)

@@ -16,7 +16,7 @@
 
 /* The anonymous identity is recognised by name, so that removing another identity's last token does
  * not make that one anonymous. */
-static bool is_anyone(const struct quo_identity *identity)
+static bool is_anyone(const struct quo_access_identity *identity)
 {
     return strcmp(identity->name, "anyone") == 0;
 }
@@ -29,7 +29,7 @@ static const char *find_name(const config_setting_t *identity)
 }
 
 static bool take_name(const struct quo_access_reader *r, const config_setting_t *identity,
-                      struct quo_identity *ret)
+                      struct quo_access_identity *ret)
 {
     static const char allowed[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
@@ -49,7 +49,7 @@ static bool take_name(const struct quo_access_reader *r, const config_setting_t 
 }
 
 static bool take_right(const struct quo_access_reader *r, const config_setting_t *setting,
-                       enum quo_right right, struct quo_identity *ret)
+                       enum quo_right right, struct quo_access_identity *ret)
 {
     if (config_setting_type(setting) != CONFIG_TYPE_BOOL)
         return quo_access_refuse(r, setting, "'%s' must be true or false",
@@ -77,7 +77,7 @@ static bool take_rate(const struct quo_access_reader *r, const config_setting_t 
 }
 
 static bool take_member(const struct quo_access_reader *r, const config_setting_t *setting,
-                        struct quo_identity *ret)
+                        struct quo_access_identity *ret)
 {
     const char *name = config_setting_name(setting);
 
@@ -106,7 +106,7 @@ static bool take_member(const struct quo_access_reader *r, const config_setting_
 }
 
 static bool check_shown(const struct quo_access_reader *r, const config_setting_t *setting,
-                        const struct quo_identity *identity)
+                        const struct quo_access_identity *identity)
 {
     const bool shows = config_setting_get_member(setting, "tokens") != NULL ||
                        config_setting_get_member(setting, "certificate") != NULL;
@@ -124,7 +124,7 @@ static bool check_shown(const struct quo_access_reader *r, const config_setting_
 static bool take_identity(const struct quo_access_reader *r, const config_setting_t *setting)
 {
     struct quo_access_file *file = r->file;
-    struct quo_identity *identity = &file->identities[file->access.identity_count];
+    struct quo_access_identity *identity = &file->identities[file->access.identity_count];
 
     if (!config_setting_is_group(setting))
         return quo_access_refuse(r, setting, "an identity is a group: { name = \"shop\"; ... }");
@@ -321,7 +321,7 @@ static struct quo_access_file *file_of(struct quo_access *access)
 void quo_access_succeed(struct quo_access *next, struct quo_access *before)
 {
     for (uint32_t i = 0; i < next->identity_count; i++) {
-        struct quo_identity *mine = &file_of(next)->identities[i];
+        struct quo_access_identity *mine = &file_of(next)->identities[i];
 
         for (uint32_t j = 0; j < before->identity_count; j++) {
             if (strcmp(before->identities[j].name, mine->name) != 0)

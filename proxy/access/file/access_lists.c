@@ -20,7 +20,7 @@ bool quo_access_refuse(const struct quo_access_reader *r, const config_setting_t
 }
 
 bool quo_access_take_list(const struct quo_access_reader *r, const config_setting_t *setting,
-                          quo_access_take_fn *take, struct quo_identity *ret)
+                          quo_access_take_fn *take, struct quo_access_identity *ret)
 {
     const char *text = config_setting_get_string(setting);
     const int count = config_setting_length(setting);
@@ -69,7 +69,7 @@ static const uint8_t of_nothing[QUO_SHA256_SIZE] = {
 };
 
 bool quo_access_take_token(const struct quo_access_reader *r, const config_setting_t *at,
-                           const char *text, struct quo_identity *ret)
+                           const char *text, struct quo_access_identity *ret)
 {
     struct quo_access_file *file = r->file;
     struct quo_access_token *token = &file->tokens[file->access.token_count];
@@ -94,7 +94,7 @@ bool quo_access_take_token(const struct quo_access_reader *r, const config_setti
 /* Certificates */
 
 bool quo_access_take_certificate(const struct quo_access_reader *r, const config_setting_t *at,
-                                 const char *text, struct quo_identity *ret)
+                                 const char *text, struct quo_access_identity *ret)
 {
     struct quo_access_file *file = r->file;
     struct quo_access_certificate *certificate =
@@ -117,7 +117,7 @@ bool quo_access_take_certificate(const struct quo_access_reader *r, const config
 /* Rights */
 
 static bool take_grant(const struct quo_access_reader *r, const config_setting_t *at,
-                       const char *text, enum quo_right right, struct quo_identity *ret)
+                       const char *text, enum quo_right right, struct quo_access_identity *ret)
 {
     const char *slash = strchr(text, '/');
     const size_t ns_len = slash != NULL ? (size_t)(slash - text) : strlen(text);
@@ -145,13 +145,13 @@ static bool take_grant(const struct quo_access_reader *r, const config_setting_t
 }
 
 bool quo_access_take_read(const struct quo_access_reader *r, const config_setting_t *at,
-                          const char *text, struct quo_identity *ret)
+                          const char *text, struct quo_access_identity *ret)
 {
     return take_grant(r, at, text, QUO_RIGHT_READ, ret);
 }
 
 bool quo_access_take_write(const struct quo_access_reader *r, const config_setting_t *at,
-                           const char *text, struct quo_identity *ret)
+                           const char *text, struct quo_access_identity *ret)
 {
     return take_grant(r, at, text, QUO_RIGHT_WRITE, ret);
 }

@@ -10,7 +10,7 @@
 struct quo_access_file {
     struct quo_access access;
     config_t config; /* Owns all strings. */
-    struct quo_identity *identities;
+    struct quo_access_identity *identities;
     struct quo_grant *grants;
     struct quo_access_token *tokens;
     struct quo_access_certificate *certificates;
@@ -30,10 +30,10 @@ bool quo_access_refuse(const struct quo_access_reader *r, const config_setting_t
 
 /* Handles one string of a list. `at` gives the line for error messages. */
 typedef bool quo_access_take_fn(const struct quo_access_reader *r, const config_setting_t *at,
-                                const char *text, struct quo_identity *ret);
+                                const char *text, struct quo_access_identity *ret);
 /* Calls `take` for each string of a list, or for a single string without brackets. */
 bool quo_access_take_list(const struct quo_access_reader *r, const config_setting_t *setting,
-                          quo_access_take_fn *take, struct quo_identity *ret);
+                          quo_access_take_fn *take, struct quo_access_identity *ret);
 
 quo_access_take_fn quo_access_take_token, quo_access_take_certificate, quo_access_take_read,
     quo_access_take_write;

@@ -1,11 +1,11 @@
 #include "proxy/cluster/rules/partition.h"
 
-struct list {
+struct wait_list {
     struct quo_move_wait *waits;
     uint32_t count, max;
 };
 
-static void add(struct list *list, const struct quo_move_wait *wait)
+static void add(struct wait_list *list, const struct quo_move_wait *wait)
 {
     if (list->count < list->max)
         list->waits[list->count] = *wait;
@@ -29,7 +29,8 @@ static uint64_t records_of(const struct quo_move_reports *reports, const struct 
 }
 
 static void explain_partitions(const struct quo_map *map, struct quo_move_reports *reports,
-                               bool moving, struct quo_move_progress *progress, struct list *list)
+                               bool moving, struct quo_move_progress *progress,
+                               struct wait_list *list)
 {
     const struct quo_move_quorums quorums = quo_move_quorums_of(map);
     struct quo_entry next;
@@ -52,7 +53,7 @@ static void explain_partitions(const struct quo_map *map, struct quo_move_report
 }
 
 static void explain_nodes(const struct quo_map *map, const struct quo_move_reports *reports,
-                          struct list *list)
+                          struct wait_list *list)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
         struct quo_move_wait wait = {.replica = map->nodes[i].replica};
@@ -67,7 +68,7 @@ uint32_t quo_move_explain(const struct quo_map *map, struct quo_move_reports *re
                           struct quo_move_progress *ret_progress, struct quo_move_wait *ret,
                           uint32_t max)
 {
-    struct list list = {.waits = ret, .max = max};
+    struct wait_list list = {.waits = ret, .max = max};
 
     *ret_progress = (struct quo_move_progress){0};
     explain_partitions(map, reports, true, ret_progress, &list);

@@ -5,7 +5,7 @@
 #define LOOKS_MAX 4096u
 
 /* One step for all partitions. */
-struct round {
+struct move_round {
     const struct quo_map *map;
     struct quo_move_reports *reports;
     struct quo_map *next;
@@ -16,7 +16,7 @@ struct round {
     uint16_t coming[QUO_NODES_MAX]; /* partitions that move to a node, by its index */
 };
 
-static void change(struct round *round, uint32_t partition, const struct quo_entry *entry)
+static void change(struct move_round *round, uint32_t partition, const struct quo_entry *entry)
 {
     if (!round->has_changed) {
         quo_map_copy(round->next, round->map);
@@ -28,7 +28,7 @@ static void change(struct round *round, uint32_t partition, const struct quo_ent
 }
 
 /* Returns whether the limits on concurrent moves, in total and per new replica, allow one more. */
-static bool has_room(struct round *round, const struct quo_entry *entry)
+static bool has_room(struct move_round *round, const struct quo_entry *entry)
 {
     if (round->moving >= QUO_MOVES_MAX)
         return false;
@@ -40,7 +40,7 @@ static bool has_room(struct round *round, const struct quo_entry *entry)
     return true;
 }
 
-static void count_moving(struct round *round, const struct quo_entry *entry)
+static void count_moving(struct move_round *round, const struct quo_entry *entry)
 {
     round->moving += entry->state != QUO_ENTRY_NORMAL;
     for (uint8_t i = 0; i < entry->n_next; i++) {
@@ -50,7 +50,7 @@ static void count_moving(struct round *round, const struct quo_entry *entry)
     }
 }
 
-static void go_on(struct round *round)
+static void go_on(struct move_round *round)
 {
     struct quo_entry next;
     struct quo_move_wait wait;
@@ -68,7 +68,7 @@ static void go_on(struct round *round)
     }
 }
 
-static bool has_silent(const struct round *round, const struct quo_entry *entry)
+static bool has_silent(const struct move_round *round, const struct quo_entry *entry)
 {
     for (uint8_t i = 0; i < entry->n; i++) {
         const int node = quo_map_node(round->map, entry->replicas[i]);
@@ -79,7 +79,7 @@ static bool has_silent(const struct round *round, const struct quo_entry *entry)
 }
 
 /* Starts moving the partition if it needs other replicas and the limits allow it. */
-static void consider(struct round *round, uint32_t partition)
+static void consider(struct move_round *round, uint32_t partition)
 {
     struct quo_entry next;
     struct quo_move_wait wait;
@@ -96,7 +96,7 @@ static void consider(struct round *round, uint32_t partition)
 }
 
 /* Partitions with a silent replica go first, because they are closer to losing data. */
-static void begin(struct round *round, bool silent)
+static void begin(struct move_round *round, bool silent)
 {
     for (uint32_t i = 0; i < round->map->partition_count; i++) {
         const struct quo_entry *entry = &round->map->entries[i];
@@ -121,7 +121,7 @@ bool quo_move_may_leave(const struct quo_map *map, const struct quo_move_reports
 }
 
 /* All partitions are at their target, so the leaving nodes hold nothing any more. */
-static enum quo_move_step end_plan(struct round *round)
+static enum quo_move_step end_plan(struct move_round *round)
 {
     const struct quo_map *map = round->map;
     struct quo_map *next = round->next;
@@ -150,7 +150,7 @@ static enum quo_move_step end_plan(struct round *round)
 enum quo_move_step quo_move_step(const struct quo_map *map, struct quo_move_reports *reports,
                                  struct quo_map *next)
 {
-    struct round round = {
+    struct move_round round = {
         .map = map, .reports = reports, .next = next, .quorums = quo_move_quorums_of(map)};
 
     go_on(&round);

@@ -7,15 +7,15 @@
 
 #define TIMEOUT_MS 3000u
 
-struct call {
+struct embedded_call {
     struct quo_embedded_state *embedded;
     quo_state_fn *done;
     void *context;
 };
 
-static void answer(struct call *call, const struct quo_state_answer *answer)
+static void answer(struct embedded_call *call, const struct quo_state_answer *answer)
 {
-    const struct call last = *call;
+    const struct embedded_call last = *call;
 
     free(call);
     last.done(last.context, answer);
@@ -83,7 +83,7 @@ static void heed_mark(struct quo_embedded_state *embedded, struct quo_state_answ
 
 static void on_response(void *context, const struct quo_response *response)
 {
-    struct call *call = context;
+    struct embedded_call *call = context;
     struct quo_state_answer said = {.result = result_of(response)};
 
     if (said.result == QUO_STATE_DONE && response->verdict != QUO_VERDICT_ABSENT)
@@ -102,7 +102,7 @@ static void submit(struct quo_cluster_state *state, enum quo_state_key key,
     const struct quo_ask ask = quo_ask_of_level(QUO_LEVEL_STRONG, TIMEOUT_MS);
     const struct quo_state_answer away = {.result = QUO_STATE_AWAY};
     const bool is_write = request->type != QUO_REQUEST_GET;
-    struct call *call = malloc(sizeof *call);
+    struct embedded_call *call = malloc(sizeof *call);
     quo_ticket ticket;
     char why[256];
 
@@ -110,7 +110,7 @@ static void submit(struct quo_cluster_state *state, enum quo_state_key key,
         done(context, &away);
         return;
     }
-    *call = (struct call){embedded, done, context};
+    *call = (struct embedded_call){embedded, done, context};
     request->ns = quo_map_cluster_namespace(embedded->map);
     request->key = quo_slice_of(names[key]);
     if (request->ns == NULL ||

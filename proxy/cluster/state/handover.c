@@ -9,7 +9,7 @@
 #define ROUNDS_MAX 4u
 
 /* A read of the map, which first checks what the nodes have stored. */
-struct call {
+struct handover_read {
     struct quo_handover *handover;
     quo_state_fn *done;
     void *context;
@@ -20,13 +20,13 @@ struct call {
     uint32_t rounds;
 };
 
-static void look(struct call *call);
-static void learn_id(struct call *call);
+static void look(struct handover_read *call);
+static void learn_id(struct handover_read *call);
 
 /* From here on, the external service holds the authoritative state. */
-static void read_service(struct call *call)
+static void read_service(struct handover_read *call)
 {
-    const struct call last = *call;
+    const struct handover_read last = *call;
     struct quo_cluster_state *service = last.handover->service;
 
     last.handover->checked_us = quo_mono_us(last.handover->nodes->env);
@@ -35,16 +35,16 @@ static void read_service(struct call *call)
     service->ops->get(service, QUO_STATE_MAP, last.done, last.context);
 }
 
-static void give_up(struct call *call)
+static void give_up(struct handover_read *call)
 {
-    const struct call last = *call;
+    const struct handover_read last = *call;
 
     free(last.text);
     free(call);
     last.done(last.context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
 }
 
-static void look_again(struct call *call)
+static void look_again(struct handover_read *call)
 {
     free(call->text);
     call->text = NULL;
@@ -62,7 +62,7 @@ static void on_marked(void *context, const struct quo_state_answer *answer)
         look_again(context);
 }
 
-static void mark(struct call *call)
+static void mark(struct handover_read *call)
 {
     struct quo_cluster_state *nodes = &call->handover->nodes->state;
 
@@ -93,7 +93,7 @@ static uint32_t epoch_of(struct quo_slice text)
 
 static void on_service_read(void *context, const struct quo_state_answer *answer)
 {
-    struct call *call = context;
+    struct handover_read *call = context;
     struct quo_cluster_state *service = call->handover->service;
 
     if (answer->result != QUO_STATE_DONE)
@@ -105,7 +105,7 @@ static void on_service_read(void *context, const struct quo_state_answer *answer
                           on_copied, call);
 }
 
-static void take_over(struct call *call, struct quo_slice text)
+static void take_over(struct handover_read *call, struct quo_slice text)
 {
     struct quo_cluster_state *service = call->handover->service;
 
@@ -122,7 +122,7 @@ static void take_over(struct call *call, struct quo_slice text)
 
 static void on_nodes_read(void *context, const struct quo_state_answer *answer)
 {
-    struct call *call = context;
+    struct handover_read *call = context;
 
     call->version = answer->version;
     if (quo_state_is_elsewhere(&call->handover->nodes->state))
@@ -136,7 +136,7 @@ static void on_nodes_read(void *context, const struct quo_state_answer *answer)
         take_over(call, answer->bytes);
 }
 
-static void look(struct call *call)
+static void look(struct handover_read *call)
 {
     struct quo_cluster_state *nodes = &call->handover->nodes->state;
 
@@ -147,7 +147,7 @@ static void look(struct call *call)
 
 static void on_id_drawn(void *context, const struct quo_state_answer *answer)
 {
-    struct call *call = context;
+    struct handover_read *call = context;
 
     if (answer->result == QUO_STATE_AWAY || ++call->rounds == ROUNDS_MAX)
         give_up(call);
@@ -157,7 +157,7 @@ static void on_id_drawn(void *context, const struct quo_state_answer *answer)
 
 static void on_id_read(void *context, const struct quo_state_answer *answer)
 {
-    struct call *call = context;
+    struct handover_read *call = context;
     struct quo_handover *handover = call->handover;
     struct quo_cluster_state *service = handover->service;
     char id[17];
@@ -175,7 +175,7 @@ static void on_id_read(void *context, const struct quo_state_answer *answer)
     }
 }
 
-static void learn_id(struct call *call)
+static void learn_id(struct handover_read *call)
 {
     struct quo_cluster_state *service = call->handover->service;
 
@@ -193,7 +193,7 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
 {
     struct quo_handover *handover = QUO_CONTAINER_OF(state, struct quo_handover, state);
     const uint64_t now_us = quo_mono_us(handover->nodes->env);
-    struct call *call;
+    struct handover_read *call;
 
     if (key != QUO_STATE_MAP && is_elsewhere(state)) {
         done(context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
@@ -210,7 +210,7 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
         done(context, &(struct quo_state_answer){.result = QUO_STATE_AWAY});
         return;
     }
-    *call = (struct call){.handover = handover, .done = done, .context = context};
+    *call = (struct handover_read){.handover = handover, .done = done, .context = context};
     if (strcmp(handover->nodes->mark, QUO_STATE_ELSEWHERE) == 0)
         learn_id(call);
     else

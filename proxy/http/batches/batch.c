@@ -13,7 +13,7 @@
 
 enum line_state { LINE_FREE = 0, LINE_RUNNING, LINE_DONE };
 
-struct quo_line {
+struct quo_batch_slot {
     struct quo_http_batch *batch;
     enum line_state state;
     struct quo_http_exchange *exchange; /* Set while it is RUNNING. */
@@ -28,7 +28,7 @@ struct quo_http_batch {
     struct quo_period period; /* It holds for every line that writes. */
     uint32_t begun, told;     /* The lines begun, and those whose answer went to `out`. */
     uint32_t running;
-    struct quo_line lines[QUO_HTTP_BATCH_WINDOW];
+    struct quo_batch_slot lines[QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_sum sum;
     struct quo_text out;
     struct quo_text sending; /* The library uses it while `is_sending`. */
@@ -43,7 +43,7 @@ struct quo_http_batch {
 /* A line has its answer, in http->answer. */
 static void on_line_answered(struct quo_http_exchange *exchange)
 {
-    struct quo_line *line = exchange->line;
+    struct quo_batch_slot *line = exchange->line;
     struct quo_http_batch *batch = line->batch;
     struct quo_http *http = batch->exchange->http;
     bool is_write = quo_method_is_write(exchange->operation.method);
@@ -61,14 +61,14 @@ static void on_line_answered(struct quo_http_exchange *exchange)
 
 static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
 {
-    struct quo_line *line = &batch->lines[batch->begun % QUO_HTTP_BATCH_WINDOW];
+    struct quo_batch_slot *line = &batch->lines[batch->begun % QUO_HTTP_BATCH_WINDOW];
     struct quo_batch_line parsed;
     struct quo_problem problem;
 
     QUO_INVARIANT(line->state == LINE_FREE);
     batch->begun++;
     quo_count(&batch->exchange->http->stats.lines, 1);
-    *line = (struct quo_line){.batch = batch};
+    *line = (struct quo_batch_slot){.batch = batch};
     line->exchange = quo_pieces_new_line(batch->exchange, line);
     line->state = LINE_RUNNING;
     batch->running++;
@@ -91,7 +91,7 @@ static void begin_line(struct quo_http_batch *batch, struct quo_slice text)
 static void collect(struct quo_http_batch *batch)
 {
     for (; batch->told < batch->begun; batch->told++) {
-        struct quo_line *line = &batch->lines[batch->told % QUO_HTTP_BATCH_WINDOW];
+        struct quo_batch_slot *line = &batch->lines[batch->told % QUO_HTTP_BATCH_WINDOW];
 
         if (line->state != LINE_DONE || batch->out.size >= HELD_HIGH)
             return;
@@ -166,7 +166,7 @@ static bool on_request_gone(struct quo_http_exchange *exchange)
     bool is_open = !batch->is_complete;
 
     for (size_t i = 0; i < QUO_HTTP_BATCH_WINDOW; i++) {
-        struct quo_line *line = &batch->lines[i];
+        struct quo_batch_slot *line = &batch->lines[i];
 
         if (line->state == LINE_RUNNING) {
             line->exchange->request = NULL;

@@ -10,7 +10,7 @@
     "something stands behind an object, and each needs a line of its own. curl -d removes the "    \
     "ends of lines; --data-binary keeps them"
 
-struct reader {
+struct member_reader {
     struct quo_json_reader reader;
     struct quo_batch_object *object;
     uint8_t *arena;
@@ -22,7 +22,7 @@ struct reader {
 };
 
 /* Copies text into the arena. Unescaping never lengthens text, so a line's members always fit. */
-static struct quo_slice keep(struct reader *r, const void *text, size_t len)
+static struct quo_slice keep(struct member_reader *r, const void *text, size_t len)
 {
     uint8_t *out = r->arena + r->used;
 
@@ -33,7 +33,7 @@ static struct quo_slice keep(struct reader *r, const void *text, size_t len)
 }
 
 /* Writes a JSON string in its shortest form, so that it takes no more room than in the line. */
-static void keep_quoted(struct reader *r, const unsigned char *text, size_t len)
+static void keep_quoted(struct member_reader *r, const unsigned char *text, size_t len)
 {
     static const char letters[] = "btn\0fr"; /* The escapes for the bytes 8 to 13. */
     char escape[8];
@@ -53,7 +53,7 @@ static void keep_quoted(struct reader *r, const unsigned char *text, size_t len)
     keep(r, "\"", 1);
 }
 
-static bool take_name(struct reader *r, struct quo_slice name)
+static bool take_name(struct member_reader *r, struct quo_slice name)
 {
     for (size_t i = 0; i < r->object->count; i++) {
         if (quo_slice_equal(r->object->members[i].name, name))
@@ -65,13 +65,13 @@ static bool take_name(struct reader *r, struct quo_slice name)
     return true;
 }
 
-static bool add_member(struct reader *r, enum quo_json_part type, struct quo_slice value)
+static bool add_member(struct member_reader *r, enum quo_json_part type, struct quo_slice value)
 {
     r->object->members[r->object->count++] = (struct quo_batch_member){r->name, type, value};
     return true;
 }
 
-static bool take_listed(struct reader *r, enum quo_json_part part, struct quo_slice text)
+static bool take_listed(struct member_reader *r, enum quo_json_part part, struct quo_slice text)
 {
     if (part == QUO_JSON_PART_LIST_END) {
         keep(r, "]", 1);
@@ -91,7 +91,7 @@ static bool take_listed(struct reader *r, enum quo_json_part part, struct quo_sl
 static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
                       struct quo_slice text)
 {
-    struct reader *r = QUO_CONTAINER_OF(reader, struct reader, reader);
+    struct member_reader *r = QUO_CONTAINER_OF(reader, struct member_reader, reader);
 
     if (r->in_list)
         return take_listed(r, part, text);
@@ -118,7 +118,7 @@ static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
 bool quo_batch_json_parse(struct quo_slice line, uint8_t *arena, struct quo_batch_object *ret,
                           struct quo_problem *problem)
 {
-    struct reader r = {
+    struct member_reader r = {
         .reader = {.what = "line", .wanted = WANTED, .take = take_part, .problem = problem},
         .object = ret,
         .arena = arena};

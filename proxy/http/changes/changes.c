@@ -1,5 +1,5 @@
-/* Serves GET /v1/changes/{ns}. The work is done in proxy/changes/. */
-#include "proxy/changes/changes.h"
+/* Serves GET /v1/changes/{ns}. The work is done in proxy/change_feed/. */
+#include "proxy/change_feed/changes.h"
 
 #include "proxy/http/common/page.h"
 #include "proxy/http/server/exchange.h"
@@ -169,7 +169,7 @@ static bool parse_changes(struct quo_parsed *ret, struct quo_problem *problem)
     ret->limit = paging.limit;
     ret->key_len = paging.prefix_len;
     memcpy(ret->key, paging.prefix, paging.prefix_len);
-    ret->consistency = quo_atomic_consistency(
+    ret->consistency = quo_strong_consistency(
         ret->ns, ret->ask.timeout_ms != 0 ? ret->ask.timeout_ms : ret->ns->timeout_ms);
     ret->consistency.snapshot = ret->ask.snapshot;
     return true;

@@ -44,7 +44,7 @@ static void look_at(const struct quo_http *http, uint32_t index, struct quo_node
     const uint64_t now_us = quo_mono_us(http->env);
 
     if (is_up(http->options.sources, index)) {
-        ret->state = quo_pace_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
+        ret->state = quo_node_timings_is_slow(&http->pace, index) ? QUO_NODE_SLOW : QUO_NODE_UP;
         ret->latency_us = quo_service_latency_us(http->options.service, index);
     } else {
         ret->silent_s =

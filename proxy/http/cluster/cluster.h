@@ -99,7 +99,8 @@ void quo_equality_render(const struct quo_equality *equality, const struct quo_m
  * % of eventual reads were up to date; the others were a median of 4 ms behind." It is empty while
  * nothing has been checked. Returns `out`. It is pure. */
 #define QUO_PROMISES_TEXT_MAX 320u
-const char *quo_promises_text(const struct quo_promises *promises, char out[QUO_PROMISES_TEXT_MAX]);
+const char *quo_promises_text(const struct quo_audit_report *promises,
+                              char out[QUO_PROMISES_TEXT_MAX]);
 
 /* GET /v1/cluster shows the cluster's status as this proxy sees it, and whether an operator has to
  * act. These functions are pure. */
@@ -151,7 +152,7 @@ struct quo_overview {
     const char *state_service;
     bool is_elsewhere; /* Other proxies keep that state in a service that this one does not use. */
     struct quo_state_trouble state_trouble;
-    struct quo_promises promises;
+    struct quo_audit_report promises;
     const struct quo_traffic_sum *traffic; /* The reports of all proxies, this one's first. */
     bool has_all_reports;                  /* All nodes that were asked for them have answered. */
     struct quo_listed_proxy listed[QUO_PROXIES_MAX]; /* By index in the map. */

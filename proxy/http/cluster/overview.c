@@ -241,7 +241,7 @@ static void put_repair(struct quo_json_writer *w, const struct quo_overview *ove
 
 static void put_promises(struct quo_json_writer *w, const struct quo_overview *overview)
 {
-    const struct quo_promises *promises = &overview->promises;
+    const struct quo_audit_report *promises = &overview->promises;
     char text[QUO_PROMISES_TEXT_MAX];
 
     quo_json_number(w, "answers_checked", promises->checked);

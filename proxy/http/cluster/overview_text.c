@@ -401,7 +401,7 @@ void quo_overview_describe_repair(const struct quo_overview *overview, uint64_t 
         quo_text_add(text, "All will be equal in about %s. ", quo_duration_text(*seconds, amount));
 }
 
-static size_t tell_checks(const struct quo_promises *promises, char out[QUO_PROMISES_TEXT_MAX])
+static size_t tell_checks(const struct quo_audit_report *promises, char out[QUO_PROMISES_TEXT_MAX])
 {
     const bool is_one = promises->checked == 1;
     char checked[GROUPED_MAX], wrong[GROUPED_MAX];
@@ -421,7 +421,7 @@ static size_t tell_checks(const struct quo_promises *promises, char out[QUO_PROM
 }
 
 /* The share is rounded down, so that it is never 100 % if a read was behind. */
-static size_t tell_reads(const struct quo_promises *promises, char *out, size_t size)
+static size_t tell_reads(const struct quo_audit_report *promises, char *out, size_t size)
 {
     const uint64_t all = promises->current + promises->behind;
     const uint64_t share = all > 0 ? promises->current * UINT64_C(10000) / all : 0;
@@ -437,7 +437,8 @@ static size_t tell_reads(const struct quo_promises *promises, char *out, size_t 
                             share / 100, share % 100, (promises->behind_us + 999) / 1000);
 }
 
-const char *quo_promises_text(const struct quo_promises *promises, char out[QUO_PROMISES_TEXT_MAX])
+const char *quo_promises_text(const struct quo_audit_report *promises,
+                              char out[QUO_PROMISES_TEXT_MAX])
 {
     size_t len = tell_checks(promises, out);
 

@@ -9,14 +9,15 @@
 #include "proxy/text/base64.h"
 #include "proxy/text/json/text.h"
 
-struct reader {
+struct plan_reader {
     struct quo_plan_spec *spec;
     struct quo_problem *problem;
 };
 
 #define REFUSE(r, ...) QUO_FAIL((r)->problem, QUO_PROBLEM_BAD_BODY, __VA_ARGS__)
 
-static bool take_text(struct reader *r, const char *member, yajl_val value, char *out, size_t size)
+static bool take_text(struct plan_reader *r, const char *member, yajl_val value, char *out,
+                      size_t size)
 {
     const char *text = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
 
@@ -28,7 +29,7 @@ static bool take_text(struct reader *r, const char *member, yajl_val value, char
 
 /* `of` names the member's owner in the problem, and is NULL for the plan. `size` is that of *out.
  */
-static bool take_number(struct reader *r, const char *member, const char *of, yajl_val value,
+static bool take_number(struct plan_reader *r, const char *member, const char *of, yajl_val value,
                         uint32_t max, void *out, size_t size)
 {
     const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : 0;
@@ -40,7 +41,7 @@ static bool take_number(struct reader *r, const char *member, const char *of, ya
     return true;
 }
 
-static bool take_replica(struct reader *r, yajl_val value, uint64_t *ret)
+static bool take_replica(struct plan_reader *r, yajl_val value, uint64_t *ret)
 {
     const char *text = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
 
@@ -51,7 +52,7 @@ static bool take_replica(struct reader *r, yajl_val value, uint64_t *ret)
            REFUSE(r, "The replica of a node must be 1 to 16 hexadecimal digits, not all 0.");
 }
 
-static bool take_zone(struct reader *r, const char *text, char ret[QUO_NAME_MAX + 1])
+static bool take_zone(struct plan_reader *r, const char *text, char ret[QUO_NAME_MAX + 1])
 {
     if (strlen(text) <= QUO_NAME_MAX)
         memcpy(ret, text, strlen(text) + 1);
@@ -62,7 +63,7 @@ static bool take_zone(struct reader *r, const char *text, char ret[QUO_NAME_MAX 
                   QUO_QUOTE(quo_slice_of(text)), QUO_NAME_MAX);
 }
 
-static bool take_member(struct reader *r, const char *name, yajl_val value,
+static bool take_member(struct plan_reader *r, const char *name, yajl_val value,
                         struct quo_node_info *ret)
 {
     if (strcmp(name, "name") == 0)
@@ -84,7 +85,7 @@ static bool take_member(struct reader *r, const char *name, yajl_val value,
     return take_number(r, name, "node", value, UINT16_MAX, &ret->port, sizeof ret->port);
 }
 
-static bool take_node(struct reader *r, yajl_val value, struct quo_node_info *ret)
+static bool take_node(struct plan_reader *r, yajl_val value, struct quo_node_info *ret)
 {
     if (!YAJL_IS_OBJECT(value))
         return REFUSE(r, "A node that comes must be an object with name, host and port.");
@@ -100,7 +101,7 @@ static bool take_node(struct reader *r, yajl_val value, struct quo_node_info *re
 }
 
 /* Adds a change to the plan. Returns NULL with the problem if there are too many. */
-static struct quo_plan_change *next_change(struct reader *r, enum quo_plan_change_type type)
+static struct quo_plan_change *next_change(struct plan_reader *r, enum quo_plan_change_type type)
 {
     if (r->spec->count == QUO_PLAN_CHANGES_MAX) {
         quo_problem_set(r->problem, QUO_PROBLEM_BAD_BODY,
@@ -112,7 +113,7 @@ static struct quo_plan_change *next_change(struct reader *r, enum quo_plan_chang
     return change;
 }
 
-static bool take_named(struct reader *r, enum quo_plan_change_type type, const char *name,
+static bool take_named(struct plan_reader *r, enum quo_plan_change_type type, const char *name,
                        yajl_val value)
 {
     struct quo_plan_change *change = next_change(r, type);
@@ -137,7 +138,7 @@ static bool has_zone(const struct quo_plan_spec *spec, const char *node)
     return false;
 }
 
-static bool take_nodes_of_zone(struct reader *r, const char *name, yajl_val nodes)
+static bool take_nodes_of_zone(struct plan_reader *r, const char *name, yajl_val nodes)
 {
     char zone[QUO_NAME_MAX + 1] = {0};
 
@@ -159,7 +160,7 @@ static bool take_nodes_of_zone(struct reader *r, const char *name, yajl_val node
     return true;
 }
 
-static bool take_zones(struct reader *r, yajl_val value)
+static bool take_zones(struct plan_reader *r, yajl_val value)
 {
     if (!YAJL_IS_OBJECT(value))
         return REFUSE(r, "zones must be an object whose members are named as zones.");
@@ -171,7 +172,7 @@ static bool take_zones(struct reader *r, yajl_val value)
     return true;
 }
 
-static bool take_all(struct reader *r, const char *member, enum quo_plan_change_type type,
+static bool take_all(struct plan_reader *r, const char *member, enum quo_plan_change_type type,
                      yajl_val value)
 {
     if (type == QUO_PLAN_REPLACE || type == QUO_PLAN_WEIGH) {
@@ -200,7 +201,7 @@ static bool take_all(struct reader *r, const char *member, enum quo_plan_change_
     return true;
 }
 
-static bool take_switch(struct reader *r, const char *member, yajl_val value, bool *ret)
+static bool take_switch(struct plan_reader *r, const char *member, yajl_val value, bool *ret)
 {
     if (!YAJL_IS_TRUE(value) && !YAJL_IS_FALSE(value))
         return REFUSE(r, "%s must be true or false.", member);
@@ -208,7 +209,8 @@ static bool take_switch(struct reader *r, const char *member, yajl_val value, bo
     return true;
 }
 
-static bool take_namespace_name(yajl_val value, struct quo_namespace_spec *ret, struct reader *r)
+static bool take_namespace_name(yajl_val value, struct quo_namespace_spec *ret,
+                                struct plan_reader *r)
 {
     const char *name = YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "";
 
@@ -218,7 +220,7 @@ static bool take_namespace_name(yajl_val value, struct quo_namespace_spec *ret, 
     return true;
 }
 
-static bool take_setting(struct reader *r, const struct quo_map_member *member, yajl_val value,
+static bool take_setting(struct plan_reader *r, const struct quo_map_member *member, yajl_val value,
                          void *out)
 {
     const long long number = YAJL_IS_INTEGER(value) ? YAJL_GET_INTEGER(value) : -1;
@@ -232,7 +234,7 @@ static bool take_setting(struct reader *r, const struct quo_map_member *member, 
 }
 
 static bool take_namespace_value(const struct quo_map_member *member, yajl_val value, void *out,
-                                 struct reader *r)
+                                 struct plan_reader *r)
 {
     const struct quo_slice text = quo_slice_of(YAJL_IS_STRING(value) ? YAJL_GET_STRING(value) : "");
 
@@ -257,7 +259,7 @@ static bool take_namespace_value(const struct quo_map_member *member, yajl_val v
     }
 }
 
-static bool refuse_namespace_member(const char *name, struct reader *r)
+static bool refuse_namespace_member(const char *name, struct plan_reader *r)
 {
     char names[256];
     int at = 0;
@@ -270,7 +272,7 @@ static bool refuse_namespace_member(const char *name, struct reader *r)
 }
 
 static bool take_namespace_member(const char *name, yajl_val value, struct quo_namespace_spec *ret,
-                                  struct reader *r)
+                                  struct plan_reader *r)
 {
     if (strcmp(name, "name") == 0)
         return take_namespace_name(value, ret, r);
@@ -286,7 +288,7 @@ static bool take_namespace_member(const char *name, yajl_val value, struct quo_n
 
 /* quo_namespace_change later checks whether the numbers and levels fit together. */
 static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
-                           struct quo_namespace_spec *ret, struct reader *r)
+                           struct quo_namespace_spec *ret, struct plan_reader *r)
 {
     if (!YAJL_IS_OBJECT(value))
         return REFUSE(r, "A namespace must be an object with its name.");
@@ -308,7 +310,7 @@ static bool take_namespace(yajl_val value, enum quo_namespace_verb verb,
            REFUSE(r, "Nothing of the namespace is to change.");
 }
 
-static bool take_spec(struct reader *r, const char *name, yajl_val value)
+static bool take_spec(struct plan_reader *r, const char *name, yajl_val value)
 {
     static const struct {
         const char *name;
@@ -344,7 +346,7 @@ static bool take_spec(struct reader *r, const char *name, yajl_val value)
         QUO_QUOTE(quo_slice_of(name)));
 }
 
-static bool take_document(struct reader *r, yajl_val document)
+static bool take_document(struct plan_reader *r, yajl_val document)
 {
     if (!YAJL_IS_OBJECT(document))
         return REFUSE(r, "The body must be an object like {\"remove\": [\"node-2\"]}.");
@@ -362,7 +364,7 @@ static bool take_document(struct reader *r, yajl_val document)
 bool quo_plan_body_parse(struct quo_slice body, struct quo_plan_spec *ret,
                          struct quo_problem *problem)
 {
-    struct reader r = {ret, problem};
+    struct plan_reader r = {ret, problem};
     const struct quo_slice json = quo_json_text(body);
     char text[QUO_PLAN_BODY_MAX + 1], why[200];
 

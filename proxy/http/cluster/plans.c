@@ -16,7 +16,7 @@
 #define GAUGES_MS 1000u
 
 /* The work for one request. It lives until its last step has ended, even if the request is gone. */
-struct work {
+struct plan_work {
     struct quo_http *http;
     struct quo_http_exchange *exchange; /* NULL once nobody waits for the answer. */
     enum quo_route route;
@@ -39,12 +39,12 @@ struct work {
     char why[QUO_PROBLEM_DETAIL_MAX];
 };
 
-static bool changes_namespace(const struct work *work)
+static bool changes_namespace(const struct plan_work *work)
 {
     return work->spec.ns.verb != QUO_NAMESPACE_KEEP;
 }
 
-static void free_work(struct work *work)
+static void free_work(struct plan_work *work)
 {
     quo_inquiry_free(&work->inquiry);
     quo_map_free(work->next);
@@ -54,7 +54,7 @@ static void free_work(struct work *work)
 /* Answers */
 
 /* Frees the work. Returns the exchange to answer, or NULL if nobody waits any more. */
-static struct quo_http_exchange *end_work(struct work *work)
+static struct quo_http_exchange *end_work(struct plan_work *work)
 {
     struct quo_http_exchange *exchange = work->exchange;
 
@@ -62,7 +62,7 @@ static struct quo_http_exchange *end_work(struct work *work)
     return exchange != NULL && quo_http_exchange_resume(exchange, NULL) ? exchange : NULL;
 }
 
-static void refuse(struct work *work, const struct quo_problem *problem)
+static void refuse(struct plan_work *work, const struct quo_problem *problem)
 {
     struct quo_http_exchange *exchange = end_work(work);
 
@@ -71,7 +71,7 @@ static void refuse(struct work *work, const struct quo_problem *problem)
 }
 
 /* Sends http->text. */
-static void respond(struct work *work, int status, const char *name)
+static void respond(struct plan_work *work, int status, const char *name)
 {
     struct quo_http *http = work->http;
     char location[sizeof PATH + QUO_PLAN_NAME_MAX];
@@ -89,7 +89,7 @@ static void respond(struct work *work, int status, const char *name)
     quo_http_reply(exchange, 0);
 }
 
-static void refuse_plan(struct work *work)
+static void refuse_plan(struct plan_work *work)
 {
     static const enum quo_problem_type types[] = {
         [QUO_PLAN_BUSY] = QUO_PROBLEM_PLAN_UNDER_WAY,
@@ -125,7 +125,7 @@ static void refuse_plan(struct work *work)
 /* Beginning and stopping */
 
 /* Sets, for each node of `map`, whether it has confirmed a map of this epoch or a newer one. */
-static void find_informed(const struct work *work, const struct quo_map *map, uint32_t epoch,
+static void find_informed(const struct plan_work *work, const struct quo_map *map, uint32_t epoch,
                           bool ret[QUO_NODES_MAX])
 {
     const struct quo_updates *updates = work->http->options.updates;
@@ -136,7 +136,7 @@ static void find_informed(const struct work *work, const struct quo_map *map, ui
     }
 }
 
-static void answer_begun(struct work *work, uint32_t id)
+static void answer_begun(struct plan_work *work, uint32_t id)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool informed[QUO_NODES_MAX];
@@ -172,7 +172,7 @@ static void explain_service(struct quo_cluster_state *state, struct quo_problem 
 }
 
 /* Refuses the request because the store of the cluster's state did not confirm the change. */
-static void refuse_unkept(struct work *work, enum quo_update_result result)
+static void refuse_unkept(struct plan_work *work, enum quo_update_result result)
 {
     struct quo_cluster_state *state = work->http->options.updates->state;
     const char *service = state->service;
@@ -199,7 +199,7 @@ static void refuse_unkept(struct work *work, enum quo_update_result result)
 
 /* [C9] Before a namespace is added, checks that enough nodes know of all earlier removals. A node
  * that has confirmed an older map does, unless a namespace was removed since. */
-static enum quo_plan_fault check_removals(struct work *work, const struct quo_map *map)
+static enum quo_plan_fault check_removals(struct plan_work *work, const struct quo_map *map)
 {
     const bool is_announced =
         work->announced_epoch != 0 && work->announced_removals == quo_removal_count(map);
@@ -211,7 +211,7 @@ static enum quo_plan_fault check_removals(struct work *work, const struct quo_ma
 
 static bool start_plan(void *context, const struct quo_map *map, struct quo_map *next)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
 
     work->fault = quo_plan_start(map, &work->spec, next, work->why, sizeof work->why);
     work->joined = map->plan.id;
@@ -233,13 +233,13 @@ static bool start_plan(void *context, const struct quo_map *map, struct quo_map 
 static void on_started(void *context, enum quo_update_result result, uint32_t epoch);
 
 /* If the cluster's nodes keep its state, that state may itself have lost its quorum. */
-static bool may_start_alone(const struct work *work)
+static bool may_start_alone(const struct plan_work *work)
 {
     return work->spec.accept_loss && work->size.lacking > 0 && !work->is_alone &&
            work->http->options.updates->survivors != NULL;
 }
 
-static void start_alone(struct work *work)
+static void start_alone(struct plan_work *work)
 {
     work->is_alone = true;
     quo_update_begin_alone(work->http->options.updates, start_plan, on_started, work);
@@ -247,14 +247,14 @@ static void start_alone(struct work *work)
 
 static void on_prepared(void *context, enum quo_update_result result, uint32_t epoch)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
 
     (void)result, (void)epoch;
     quo_update_begin(work->http->options.updates, start_plan, on_started, work);
 }
 
 /* A node may seem uninformed only because this loop has not asked which map it has. */
-static void announce_and_retry(struct work *work)
+static void announce_and_retry(struct plan_work *work)
 {
     work->announced_epoch = work->next->epoch;
     work->announced_removals = quo_removal_count(work->next);
@@ -263,7 +263,7 @@ static void announce_and_retry(struct work *work)
 
 static void on_started(void *context, enum quo_update_result result, uint32_t epoch)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
 
     if (result == QUO_UPDATE_AWAY && may_start_alone(work))
         start_alone(work);
@@ -279,10 +279,10 @@ static void on_started(void *context, enum quo_update_result result, uint32_t ep
 
 static bool stop_plan(void *context, const struct quo_map *map, struct quo_map *next)
 {
-    return quo_plan_stop(map, ((struct work *)context)->number, next);
+    return quo_plan_stop(map, ((struct plan_work *)context)->number, next);
 }
 
-static void refuse_number(struct work *work)
+static void refuse_number(struct plan_work *work)
 {
     struct quo_problem problem;
 
@@ -293,7 +293,7 @@ static void refuse_number(struct work *work)
 
 static void on_stopped(void *context, enum quo_update_result result, uint32_t epoch)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
 
     (void)epoch;
     if (result == QUO_UPDATE_DONE)
@@ -306,7 +306,7 @@ static void on_stopped(void *context, enum quo_update_result result, uint32_t ep
 
 /* Reports from the nodes */
 
-static void show_progress(struct work *work)
+static void show_progress(struct plan_work *work)
 {
     const struct quo_http *http = work->http;
     const struct quo_map *map = &(*http->options.snapshot)->map;
@@ -338,7 +338,7 @@ static void show_progress(struct work *work)
 }
 
 /* Returns the name of a reachable node whose release does not know plans, or NULL. */
-static const char *find_old_release(const struct work *work)
+static const char *find_old_release(const struct plan_work *work)
 {
     const struct quo_map *map = work->http->options.map;
 
@@ -359,7 +359,7 @@ static bool lacks_records(const struct quo_http *http, uint32_t node)
 }
 
 /* New nodes count as up, because they answered the greeting a moment ago. */
-static void note_who_answers(const struct work *work, bool up[QUO_NODES_MAX])
+static void note_who_answers(const struct plan_work *work, bool up[QUO_NODES_MAX])
 {
     for (uint32_t i = 0; i < work->next->node_count; i++) {
         const int own = quo_map_node(work->http->options.map, work->next->nodes[i].replica);
@@ -369,7 +369,7 @@ static void note_who_answers(const struct work *work, bool up[QUO_NODES_MAX])
 }
 
 /* A new node has reported its gauges in the greeting. Those of the others are in the cache. */
-static uint64_t find_gauge(const struct work *work, uint32_t node, enum quo_gauge gauge)
+static uint64_t find_gauge(const struct plan_work *work, uint32_t node, enum quo_gauge gauge)
 {
     const uint64_t replica = work->next->nodes[node].replica;
     const int own = quo_map_node(work->http->options.map, replica);
@@ -384,7 +384,7 @@ static uint64_t find_gauge(const struct work *work, uint32_t node, enum quo_gaug
     return quo_node_gauge(&work->http->options.shared->gauges, (uint32_t)own, gauge);
 }
 
-static void check_releases(struct work *work)
+static void check_releases(struct plan_work *work)
 {
     uint64_t known[QUO_NODES_MAX];
 
@@ -397,7 +397,7 @@ static void check_releases(struct work *work)
         work->fault = fault;
 }
 
-static void check_room(struct work *work, struct quo_plan_size *size)
+static void check_room(struct plan_work *work, struct quo_plan_size *size)
 {
     struct quo_plan_disk disks[QUO_NODES_MAX];
 
@@ -407,7 +407,7 @@ static void check_room(struct work *work, struct quo_plan_size *size)
     work->fault = quo_plan_check_room(work->next, size, disks, work->why, sizeof work->why);
 }
 
-static void judge_proposal(struct work *work, struct quo_plan_size *ret)
+static void judge_proposal(struct plan_work *work, struct quo_plan_size *ret)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool up[QUO_NODES_MAX];
@@ -430,7 +430,7 @@ static void judge_proposal(struct work *work, struct quo_plan_size *ret)
         work->fault = QUO_PLAN_FINE;
 }
 
-static void answer_proposal(struct work *work)
+static void answer_proposal(struct plan_work *work)
 {
     quo_plan_render_proposal(work->name, work->next, &work->size, &work->http->text);
     respond(work, work->route == QUO_ROUTE_PLANS ? 201 : 200, work->name);
@@ -438,7 +438,7 @@ static void answer_proposal(struct work *work)
 
 static void on_sampled(void *context)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
 
     quo_sample_estimate(&work->sample, work->next->node_count, &work->size);
     answer_proposal(work);
@@ -446,7 +446,7 @@ static void on_sampled(void *context)
 
 static void on_safety(void *context)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
     struct quo_env *env = work->http->options.updates->env;
 
     quo_safety_describe(&work->safety, quo_wall_ms(env), work->why, sizeof work->why);
@@ -455,7 +455,7 @@ static void on_safety(void *context)
 
 /* The first change of a cluster creates its stored state, which also needs a quorum. If a service
  * keeps the state, the nodes need one too, to name that service (handover.h). */
-static void start(struct work *work)
+static void start(struct plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
@@ -470,7 +470,7 @@ static void start(struct work *work)
 
 static void on_asked(void *context)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
     const struct quo_http_options *options = &work->http->options;
     const char *old = find_old_release(work);
     struct quo_problem problem;
@@ -498,7 +498,7 @@ static void on_asked(void *context)
                          work);
 }
 
-static void ask_for_moves(struct work *work)
+static void ask_for_moves(struct plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
@@ -507,13 +507,13 @@ static void ask_for_moves(struct work *work)
 
 static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
 
     quo_node_gauges_hear(&work->http->options.shared->gauges, answers, count);
     ask_for_moves(work);
 }
 
-static void ask_nodes(struct work *work)
+static void ask_nodes(struct plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
@@ -524,11 +524,11 @@ static void ask_nodes(struct work *work)
 
 /* Identifying new nodes */
 
-static void greet_next(struct work *work);
+static void greet_next(struct plan_work *work);
 
 static void on_greeted(void *context, const struct quo_greeted *greeted)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
     struct quo_node_info *node = &work->spec.changes[work->greeted].node;
     struct quo_problem problem;
 
@@ -551,7 +551,7 @@ static void on_greeted(void *context, const struct quo_greeted *greeted)
 }
 
 /* Repeating a command joins its running plan, even if the new node has died since. */
-static bool comes_already(const struct work *work, struct quo_node_info *node)
+static bool comes_already(const struct plan_work *work, struct quo_node_info *node)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
@@ -566,7 +566,7 @@ static bool comes_already(const struct work *work, struct quo_node_info *node)
     return false;
 }
 
-static void greet_next(struct work *work)
+static void greet_next(struct plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
     struct quo_problem problem;
@@ -596,7 +596,8 @@ static void greet_next(struct work *work)
 
 /* Requests */
 
-static bool read_proposal(struct work *work, struct quo_slice body, struct quo_problem *problem)
+static bool read_proposal(struct plan_work *work, struct quo_slice body,
+                          struct quo_problem *problem)
 {
     if (!quo_plan_body_parse(body, &work->spec, problem))
         return false;
@@ -604,7 +605,7 @@ static bool read_proposal(struct work *work, struct quo_slice body, struct quo_p
     return true;
 }
 
-static bool read_name(struct work *work, struct quo_slice name, struct quo_problem *problem)
+static bool read_name(struct plan_work *work, struct quo_slice name, struct quo_problem *problem)
 {
     uint8_t body[QUO_PLAN_BODY_ROOM];
     size_t len;
@@ -619,7 +620,7 @@ static bool read_name(struct work *work, struct quo_slice name, struct quo_probl
 
 static void on_newest_known(void *context, enum quo_update_result result, uint32_t epoch)
 {
-    struct work *work = context;
+    struct plan_work *work = context;
 
     if (result == QUO_UPDATE_NOTHING && epoch < work->number)
         refuse_number(work);
@@ -628,7 +629,7 @@ static void on_newest_known(void *context, enum quo_update_result result, uint32
 }
 
 /* A plan has the number of its first map, which this proxy may not have yet. */
-static void show_plan(struct work *work)
+static void show_plan(struct plan_work *work)
 {
     struct quo_updates *updates = work->http->options.updates;
 
@@ -639,7 +640,7 @@ static void show_plan(struct work *work)
 }
 
 /* Returns whether the plan is wrong whatever the new nodes say, so that they need not be asked. */
-static bool is_hopeless(struct work *work)
+static bool is_hopeless(struct plan_work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
@@ -648,7 +649,7 @@ static bool is_hopeless(struct work *work)
            (work->fault != QUO_PLAN_INVALID || changes_namespace(work));
 }
 
-static void begin(struct work *work)
+static void begin(struct plan_work *work)
 {
     if (work->route == QUO_ROUTE_PLAN_CANCEL && !quo_updates_keep_map(work->http->options.updates))
         refuse_number(work);
@@ -669,7 +670,7 @@ static void begin(struct work *work)
 static void begin_plan(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
-    struct work *work = calloc(1, sizeof *work);
+    struct plan_work *work = calloc(1, sizeof *work);
     struct quo_problem problem;
 
     if (work == NULL || (work->next = quo_map_new()) == NULL) {

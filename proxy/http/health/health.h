@@ -67,7 +67,7 @@ void quo_http_shortage(const struct quo_http_sources *sources, struct quo_shorta
 uint64_t quo_http_map_refused(const struct quo_http_sources *sources);
 
 /* The results of the proxy's audit of its own answers against the guarantees of their levels. */
-struct quo_promises {
+struct quo_audit_report {
     uint64_t checked;    /* The answers that were compared with earlier ones. */
     uint64_t violations; /* Those among them that were older than their level allows. */
     /* The rest describes eventual reads that were compared with all replicas. */
@@ -75,7 +75,7 @@ struct quo_promises {
     uint64_t behind;    /* The reads that missed a write. */
     uint64_t behind_us; /* The median age of the missed writes. */
 };
-struct quo_promises quo_http_promises(const struct quo_http_sources *sources);
+struct quo_audit_report quo_http_promises(const struct quo_http_sources *sources);
 
 /* Writes /metrics, summed over all loops. Any thread may call it, with its own map and env. */
 void quo_http_exposition(const struct quo_http_sources *sources, const struct quo_map *map,
@@ -150,7 +150,7 @@ void quo_node_gauges_hear(struct quo_node_gauges *gauges, const struct quo_surve
 #define QUO_PACE_WAY_US 300000000u
 
 /* One loop's measurements of the nodes, by index in the map. Zero-initialise it. */
-struct quo_pace {
+struct quo_node_timings {
     uint64_t looked_us;
     uint32_t latency_us[QUO_NODES_MAX]; /* At the last check. */
     uint8_t late[QUO_NODES_MAX];        /* The late checks in a row. */
@@ -161,10 +161,10 @@ struct quo_pace {
 /* Checks each node's latency against `way_us`, the last round-trip time of a message that had
  * nothing to wait for. In both, 0 means unknown or unreachable. A latency that has not changed
  * since the last check comes from no new answer, and does not count. */
-void quo_pace_look(struct quo_pace *pace, const uint32_t *latency_us, const uint32_t *way_us,
-                   uint32_t count, uint64_t now_us);
+void quo_node_timings_look(struct quo_node_timings *pace, const uint32_t *latency_us,
+                           const uint32_t *way_us, uint32_t count, uint64_t now_us);
 
-static inline bool quo_pace_is_slow(const struct quo_pace *pace, uint32_t node)
+static inline bool quo_node_timings_is_slow(const struct quo_node_timings *pace, uint32_t node)
 {
     return pace->late[node] >= QUO_PACE_LOOKS;
 }
@@ -188,7 +188,7 @@ uint64_t quo_sights_silent_s(const struct quo_sights *sights, uint32_t node, uin
 /* Updates `pace` with the latencies that the service's loop sees. Call it at least once a second.
  */
 void quo_http_view_pace(const struct quo_service *service, const struct quo_peers *nodes,
-                        const struct quo_map *map, uint64_t now_us, struct quo_pace *pace);
+                        const struct quo_map *map, uint64_t now_us, struct quo_node_timings *pace);
 
 /* Writes the metrics for the gauges that nodes have reported. */
 void quo_node_gauges_exposition(const struct quo_node_gauges *gauges, const struct quo_map *map,

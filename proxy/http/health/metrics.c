@@ -246,9 +246,9 @@ static uint64_t median_us(const uint64_t counts[QUO_HISTOGRAM_BUCKETS], uint64_t
     return quo_histogram_bounds_us[bucket];
 }
 
-struct quo_promises quo_http_promises(const struct quo_http_sources *sources)
+struct quo_audit_report quo_http_promises(const struct quo_http_sources *sources)
 {
-    struct quo_promises ret = {
+    struct quo_audit_report ret = {
         .checked = sum(sources, SERVICE(audit_checked), 0),
         .violations = sum(sources, SERVICE(audit_violations), 0),
         .current = sum(sources, SERVICE(not_behind), QUO_LEVEL_EVENTUAL),
@@ -435,7 +435,7 @@ static void add_identities(const struct quo_access *access, struct quo_text *tex
                     "Requests, and lines of batches, by the identity that sent them, refused ones "
                     "as well.");
     for (uint32_t i = 0; i < access->identity_count; i++) {
-        const struct quo_identity *identity = &access->identities[i];
+        const struct quo_access_identity *identity = &access->identities[i];
 
         snprintf(labels, sizeof labels, "identity=\"%s\"", identity->name);
         quo_metric_value(text, name, labels,

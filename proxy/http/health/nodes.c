@@ -65,7 +65,7 @@ static uint32_t choose_way(uint32_t a, uint32_t b)
     return a == 0 || (b != 0 && b < a) ? b : a;
 }
 
-static void note_ways(struct quo_pace *pace, const uint32_t *way_us, uint32_t count,
+static void note_ways(struct quo_node_timings *pace, const uint32_t *way_us, uint32_t count,
                       uint64_t now_us)
 {
     if (now_us - pace->way_since_us >= QUO_PACE_WAY_US) {
@@ -77,8 +77,8 @@ static void note_ways(struct quo_pace *pace, const uint32_t *way_us, uint32_t co
         pace->way_us[i] = choose_way(pace->way_us[i], way_us[i]);
 }
 
-void quo_pace_look(struct quo_pace *pace, const uint32_t *latency_us, const uint32_t *way_us,
-                   uint32_t count, uint64_t now_us)
+void quo_node_timings_look(struct quo_node_timings *pace, const uint32_t *latency_us,
+                           const uint32_t *way_us, uint32_t count, uint64_t now_us)
 {
     uint64_t best_us = UINT32_MAX;
 
@@ -123,7 +123,7 @@ uint64_t quo_sights_silent_s(const struct quo_sights *sights, uint32_t node, uin
 }
 
 void quo_http_view_pace(const struct quo_service *service, const struct quo_peers *nodes,
-                        const struct quo_map *map, uint64_t now_us, struct quo_pace *pace)
+                        const struct quo_map *map, uint64_t now_us, struct quo_node_timings *pace)
 {
     const struct quo_service_stats *stats = quo_service_stats(service);
     uint32_t latency_us[QUO_NODES_MAX] = {0}, way_us[QUO_NODES_MAX] = {0};
@@ -134,5 +134,5 @@ void quo_http_view_pace(const struct quo_service *service, const struct quo_peer
         latency_us[i] = quo_service_latency_us(service, i);
         way_us[i] = quo_peers_way_us(nodes, i);
     }
-    quo_pace_look(pace, latency_us, way_us, map->node_count, now_us);
+    quo_node_timings_look(pace, latency_us, way_us, map->node_count, now_us);
 }

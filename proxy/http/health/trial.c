@@ -3,7 +3,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "proxy/changes/changes.h"
+#include "proxy/change_feed/changes.h"
 #include "proxy/listing/list.h"
 #include "proxy/service/intents/decided.h"
 
@@ -86,7 +86,7 @@ static enum quo_status begin_attempt(struct chain *chain)
         const struct quo_request read = {.type = QUO_REQUEST_GET,
                                          .ns = ns,
                                          .key = key,
-                                         .consistency = quo_atomic_consistency(ns, ask.timeout_ms)};
+                                         .consistency = quo_strong_consistency(ns, ask.timeout_ms)};
         return quo_service_submit(trial->job.service, &read, on_read, chain, &ticket);
     }
     if (chain == &trial->chains[QUO_TRIAL_CHANGES]) {

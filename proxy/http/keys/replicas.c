@@ -11,7 +11,7 @@
  * entries. */
 #define ENTRIES_MAX 4u
 
-struct work {
+struct replicas_work {
     struct quo_key_replicas replicas;
     struct quo_entry entry;
     uint32_t entries; /* The number of entries used so far. */
@@ -27,7 +27,7 @@ struct work {
 static void finish_exchange(struct quo_http_exchange *exchange)
 {
     struct quo_http *http = exchange->http;
-    const struct work *work = exchange->work;
+    const struct replicas_work *work = exchange->work;
 
     if (!quo_http_exchange_resume(exchange, NULL))
         return;
@@ -37,7 +37,8 @@ static void finish_exchange(struct quo_http_exchange *exchange)
 }
 
 /* Starts afresh with the replicas that the entry names. */
-static void use_entry(struct work *work, const struct quo_entry *entry, const struct quo_map *map)
+static void use_entry(struct replicas_work *work, const struct quo_entry *entry,
+                      const struct quo_map *map)
 {
     struct quo_plan plan;
 
@@ -60,7 +61,7 @@ static bool ask_rest(struct quo_http_exchange *exchange);
 static void on_answers(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_http_exchange *exchange = context;
-    struct work *work = exchange->work;
+    struct replicas_work *work = exchange->work;
     struct quo_entry newer = work->entry, entry;
     struct quo_slice bytes;
 
@@ -82,7 +83,7 @@ static void on_answers(void *context, const struct quo_survey_answer *answers, u
  * another one for the whole record. */
 static uint32_t wait_ms(const struct quo_http_exchange *exchange, bool in_full)
 {
-    const struct work *work = exchange->work;
+    const struct replicas_work *work = exchange->work;
     const uint64_t now_us = quo_mono_us(exchange->http->env);
     const uint64_t left_us = now_us < work->deadline_us ? work->deadline_us - now_us : 0;
 
@@ -92,7 +93,7 @@ static uint32_t wait_ms(const struct quo_http_exchange *exchange, bool in_full)
 /* Queries the replicas at the first `count` indices in work->asked. */
 static void ask_replicas(struct quo_http_exchange *exchange, uint32_t count, bool in_full)
 {
-    struct work *work = exchange->work;
+    struct replicas_work *work = exchange->work;
     uint8_t entry[QUO_ENTRY_SIZE_MAX];
     uint32_t nodes[QUO_MEMBERS_MAX];
     struct quo_begun begun = {0};
@@ -119,7 +120,7 @@ static void ask_replicas(struct quo_http_exchange *exchange, uint32_t count, boo
 
 static void ask_all(struct quo_http_exchange *exchange)
 {
-    struct work *work = exchange->work;
+    struct replicas_work *work = exchange->work;
     uint32_t count = 0;
 
     for (uint8_t i = 0; i < work->replicas.count; i++) {
@@ -134,7 +135,7 @@ static void ask_all(struct quo_http_exchange *exchange)
 
 static bool ask_rest(struct quo_http_exchange *exchange)
 {
-    struct work *work = exchange->work;
+    struct replicas_work *work = exchange->work;
     const int unknown = quo_key_replicas_unknown(&work->replicas);
 
     if (unknown < 0 || quo_mono_us(exchange->http->env) >= work->deadline_us)
@@ -163,12 +164,12 @@ static void begin_replicas(struct quo_http_exchange *exchange)
 
     if (!quo_http_exchange_has_room(exchange))
         return;
-    struct work *work = malloc(sizeof *work + key.len);
+    struct replicas_work *work = malloc(sizeof *work + key.len);
     if (work == NULL) {
         quo_http_refuse_for_memory(exchange);
         return;
     }
-    *work = (struct work){
+    *work = (struct replicas_work){
         .ns = parsed->ns,
         .partition = quo_map_partition(http->options.map, parsed->ns->id, key),
         .deadline_us = exchange->started_us + parsed->ask.timeout_ms * UINT64_C(1000),

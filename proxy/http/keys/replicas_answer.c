@@ -7,7 +7,7 @@
 #include "proxy/http/keys/replicas.h"
 #include "proxy/text/digits.h"
 
-enum state {
+enum replica_state {
     STATE_NEWEST,
     STATE_DELETED,
     STATE_EXPIRED,
@@ -156,8 +156,8 @@ static bool is_same_value(const struct quo_key_replica *a, const struct quo_key_
            (a->is_known && b->is_known && quo_version_equal(a->changed, b->changed));
 }
 
-static enum state state_of(const struct quo_key_replica *one, const struct quo_key_replica *newest,
-                           uint64_t now_ms)
+static enum replica_state state_of(const struct quo_key_replica *one,
+                                   const struct quo_key_replica *newest, uint64_t now_ms)
 {
     if (!one->is_heard)
         return STATE_SILENT;
@@ -175,10 +175,10 @@ static enum state state_of(const struct quo_key_replica *one, const struct quo_k
 }
 
 struct findings {
-    enum state of[QUO_MEMBERS_MAX];
+    enum replica_state of[QUO_MEMBERS_MAX];
     uint8_t counts[STATE_COUNT];
-    enum state best; /* The state of the newest record. */
-    uint8_t agree;   /* The replicas that would answer a read as the newest does. */
+    enum replica_state best; /* The state of the newest record. */
+    uint8_t agree;           /* The replicas that would answer a read as the newest does. */
 };
 
 static struct findings judge_replicas(const struct quo_key_replicas *replicas, uint64_t now_ms)
@@ -212,7 +212,8 @@ static const char *name_of(const struct quo_key_replica *one, const struct quo_m
 
 /* Appends a clause such as "; node-2 and node-3 have something older". */
 static void say_others(struct quo_text *sentence, const struct quo_key_replicas *replicas,
-                       const struct findings *found, enum state state, const struct quo_map *map)
+                       const struct findings *found, enum replica_state state,
+                       const struct quo_map *map)
 {
     const uint8_t count = found->counts[state];
     uint8_t said = 0;
@@ -241,7 +242,7 @@ static void write_summary(struct quo_text *sentence, const struct quo_key_replic
         quo_text_add(sentence, "%u of %u replicas %s", like_best, replicas->count,
                      like_best == 1 ? states[found->best].one : states[found->best].many);
     for (int state = 0; state < STATE_COUNT; state++)
-        say_others(sentence, replicas, found, (enum state)state, map);
+        say_others(sentence, replicas, found, (enum replica_state)state, map);
     quo_text_add(sentence, ".");
     /* Most people look here because a read has surprised them. */
     const unsigned others = found->counts[STATE_OLDER] +
@@ -264,7 +265,7 @@ static void put_value(struct quo_json_writer *w, const struct quo_key_replica *o
 }
 
 static void put_replica(struct quo_json_writer *w, const struct quo_map *map,
-                        const struct quo_key_replica *one, enum state state)
+                        const struct quo_key_replica *one, enum replica_state state)
 {
     char text[QUO_HEX_TEXT + 1], ms[32];
 

@@ -6,14 +6,14 @@
 
 /* A page being written. Its text begins with the value of the Link header, and then has the body.
  */
-struct page {
+struct listing_body {
     const struct quo_operation *operation;
     const struct quo_list_answer *list;
     char cursor[QUO_LIST_CURSOR_MAX];
     size_t cursor_len; /* 0 if this is the last page. */
 };
 
-static void make_cursor(struct page *page, const struct quo_map *map)
+static void make_cursor(struct listing_body *page, const struct quo_map *map)
 {
     const struct quo_operation *operation = page->operation;
     const struct quo_list_scope scope = {
@@ -75,7 +75,7 @@ static const char *listed_name(const struct quo_operation *operation)
 
 /* The Link */
 
-static void add_link(struct quo_text *text, const struct page *page)
+static void add_link(struct quo_text *text, const struct listing_body *page)
 {
     const struct quo_operation *operation = page->operation;
     char prefix[3 * QUO_KEY_MAX], ask[QUO_ASK_TEXT_MAX];
@@ -104,7 +104,7 @@ static void put_key(struct quo_json_writer *w, const struct quo_listed_key *key,
     quo_value_put(w, key->value_len, key->expires_ms, key->record, as_bytes);
 }
 
-static void put_cursor(struct quo_json_writer *w, const struct page *page)
+static void put_cursor(struct quo_json_writer *w, const struct listing_body *page)
 {
     if (page->cursor_len > 0)
         quo_json_bytes(w, "cursor", quo_slice(page->cursor, page->cursor_len));
@@ -114,7 +114,7 @@ static void put_cursor(struct quo_json_writer *w, const struct page *page)
 
 /* Writes for each key the batch line that restores it or, if its value is not shown, its ordinary
  * listing. The last line has all that a backup needs to know, so it need not parse the others. */
-static void put_lines(struct quo_json_writer *w, const struct page *page)
+static void put_lines(struct quo_json_writer *w, const struct listing_body *page)
 {
     uint32_t largest = 0;
 
@@ -137,7 +137,7 @@ static void put_lines(struct quo_json_writer *w, const struct page *page)
     quo_json_number(w, "largest", largest);
 }
 
-static void put_page(struct quo_json_writer *w, const struct page *page)
+static void put_page(struct quo_json_writer *w, const struct listing_body *page)
 {
     const bool is_of_keys = page->operation->route == QUO_ROUTE_LIST;
 
@@ -159,7 +159,7 @@ void quo_answer_list(const struct quo_operation *operation, const struct quo_lis
                      struct quo_text *text, struct quo_answer *ret)
 {
     const struct quo_answer_case of = {operation, &QUO_RESPONSE_OF_PAGE(list), map, facts};
-    struct page page = {.operation = operation, .list = list};
+    struct listing_body page = {.operation = operation, .list = list};
     struct quo_json_writer w;
 
     if (!quo_answer_begin_page(&of, ret) ||

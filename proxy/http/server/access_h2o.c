@@ -130,7 +130,7 @@ RARE static enum quo_refusal identify_anew(struct quo_connection *connection,
 
 static enum quo_refusal identify(struct quo_connection *connection,
                                  const struct quo_http_request *input,
-                                 const struct quo_identity **ret)
+                                 const struct quo_access_identity **ret)
 {
     struct quo_credential *credential = connection->credential;
     size_t count;
@@ -157,7 +157,7 @@ static bool is_line(const struct quo_http_exchange *exchange)
 
 /* A line has the identity of its batch, with that identity's current rights. */
 static enum quo_refusal identify_line(struct quo_http_exchange *exchange,
-                                      const struct quo_identity **ret)
+                                      const struct quo_access_identity **ret)
 {
     struct quo_caller *caller = &exchange->caller;
     enum quo_refusal refusal = QUO_REFUSAL_NONE;
@@ -219,7 +219,7 @@ RARE static struct want want_of_target(const struct quo_http_request *input,
     return ret;
 }
 
-static bool has_right(const struct quo_identity *who, const struct want *want)
+static bool has_right(const struct quo_access_identity *who, const struct want *want)
 {
     switch (want->access) {
     case QUO_ROUTE_IS_OPEN:
@@ -268,8 +268,8 @@ static const char *describe_want(const struct want *want, char out[WHAT_MAX])
     return out;
 }
 
-static void describe_lack(const struct quo_identity *who, bool is_anyone, const struct want *want,
-                          struct quo_problem *problem)
+static void describe_lack(const struct quo_access_identity *who, bool is_anyone,
+                          const struct want *want, struct quo_problem *problem)
 {
     const char *right = right_texts[want->right].name;
     char what[WHAT_MAX], rights[256];
@@ -289,7 +289,7 @@ static void describe_lack(const struct quo_identity *who, bool is_anyone, const 
     problem->challenge = right_texts[want->right].challenge;
 }
 
-static void describe_rate(const struct quo_identity *who, struct quo_problem *problem)
+static void describe_rate(const struct quo_access_identity *who, struct quo_problem *problem)
 {
     char requests[32] = "", bytes[32] = "";
 
@@ -302,7 +302,7 @@ static void describe_rate(const struct quo_identity *who, struct quo_problem *pr
 }
 
 static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_refusal refusal,
-                             const struct quo_identity *who, const struct want *want,
+                             const struct quo_access_identity *who, const struct want *want,
                              struct quo_problem *problem)
 {
     switch (refusal) {
@@ -340,7 +340,7 @@ static void describe_refusal(const struct quo_http_exchange *exchange, enum quo_
 
 static void log_refusal(const struct quo_http_exchange *exchange,
                         const struct quo_http_request *input, enum quo_refusal refusal,
-                        const struct quo_identity *who, const struct want *want)
+                        const struct quo_access_identity *who, const struct want *want)
 {
     struct quo_http *http = exchange->http;
     char from[QUO_FROM_MAX], method[32], ns[2 * QUO_NAME_MAX];
@@ -372,7 +372,7 @@ static enum quo_refusal judge_request(struct quo_http_exchange *exchange,
     const enum quo_refusal refusal = is_line(exchange)
                                          ? identify_line(exchange, &http->who)
                                          : identify(exchange->connection, input, &http->who);
-    const struct quo_identity *who = http->who;
+    const struct quo_access_identity *who = http->who;
 
     if (refusal != QUO_REFUSAL_NONE)
         return refusal;
@@ -437,7 +437,7 @@ bool quo_http_shows(const struct quo_http *http, const struct quo_namespace *ns)
 bool quo_access_may_read(struct quo_http_exchange *exchange, const struct quo_namespace *ns,
                          struct quo_slice key)
 {
-    const struct quo_identity *who;
+    const struct quo_access_identity *who;
 
     return exchange->http->access == NULL ||
            (identify_line(exchange, &who) == QUO_REFUSAL_NONE &&

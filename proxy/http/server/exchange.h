@@ -46,7 +46,7 @@ struct quo_http {
     struct quo_env *env;
     uint64_t began_us;
     bool draining;
-    struct quo_pace pace; /* Which nodes this loop finds slow. */
+    struct quo_node_timings pace; /* Which nodes this loop finds slow. */
     struct quo_key_sampler sampler;
     uint32_t lines_refused; /* The lines of batches that were refused in this turn of the loop. */
     struct quo_http_stats stats;
@@ -54,14 +54,14 @@ struct quo_http {
 
     /* These belong to the request that is being parsed or answered. */
     struct quo_parsed parsed;
-    const struct quo_identity *who; /* The sender; NULL if it was not identified. */
+    const struct quo_access_identity *who; /* The sender; NULL if it was not identified. */
     struct quo_answer answer;
     struct quo_text text; /* For a long body; empty until the answer is made. */
 };
 
 /* The identity of a request's sender, and the token that proved it. */
 struct quo_caller {
-    const struct quo_identity *who;
+    const struct quo_access_identity *who;
     uint32_t table; /* The server's access_table when `who` was found; 0 if it was not. */
     bool has_token;
     uint8_t sha256[QUO_SHA256_SIZE]; /* The hash of the token. */

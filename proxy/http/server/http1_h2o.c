@@ -18,7 +18,7 @@
 #define HEAD_FIXED_MAX 160u /* The bytes of a response's first lines, without the reason. */
 #define PIECES_MAX 8u       /* The buffers of one write; the library's filters add at most three. */
 
-enum stage {
+enum http1_stage {
     STAGE_HEAD = 0,  /* The connection waits for a request. */
     STAGE_BODY,      /* The request's head is at the start of the buffer. */
     STAGE_ANSWERING, /* `request` exists. */
@@ -28,7 +28,7 @@ struct quo_http1 {
     h2o_conn_t super;
     struct quo_connection *connection;
     h2o_ostream_t last; /* The last output stream, which writes to the socket. */
-    enum stage stage;
+    enum http1_stage stage;
     bool has_begun;    /* The response's head was written. */
     bool has_ended;    /* The client sends no more. */
     bool may_send;     /* The client may still be sending when the connection ends. */

@@ -14,14 +14,14 @@
 #define SILENCE_STOPPING_US 500000u
 #define TAKEN_AT_ONCE (4u * 1024 * 1024) /* The bytes to discard before others get a turn. */
 
-struct ending {
+struct closing_socket {
     struct quo_http *http;
     h2o_linklist_t link; /* In http->server->lingering, oldest first. */
     h2o_socket_t *socket;
     uint64_t begun_us, heard_us;
 };
 
-static void end(struct ending *ending)
+static void end(struct closing_socket *ending)
 {
     struct quo_http *http = ending->http;
 
@@ -33,7 +33,7 @@ static void end(struct ending *ending)
 
 static void on_bytes(h2o_socket_t *socket, const char *err)
 {
-    struct ending *ending = socket->data;
+    struct closing_socket *ending = socket->data;
     const int fd = h2o_socket_get_fd(socket);
     ssize_t len = 0;
 
@@ -64,7 +64,7 @@ void quo_connection_close_in_stages(struct quo_connection *connection)
 
 void quo_linger_begin(struct quo_http *http, int fd)
 {
-    struct ending *ending = h2o_mem_alloc(sizeof *ending);
+    struct closing_socket *ending = h2o_mem_alloc(sizeof *ending);
 
     shutdown(fd, SHUT_WR);
     ending->http = http;
@@ -85,7 +85,7 @@ void quo_linger_sweep(struct quo_http *http, uint64_t now_us)
     h2o_linklist_t *at = http->server->lingering.next;
 
     while (at != &http->server->lingering) {
-        struct ending *ending = QUO_CONTAINER_OF(at, struct ending, link);
+        struct closing_socket *ending = QUO_CONTAINER_OF(at, struct closing_socket, link);
 
         at = at->next;
         if (now_us - ending->heard_us >= silence_us || now_us - ending->begun_us >= whole_us)

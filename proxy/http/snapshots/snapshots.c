@@ -153,7 +153,7 @@ static bool find_quorums(const struct quo_http *http, quo_quorums *ret, struct q
 }
 
 /* All proxies compute the same hash, so an identity's limit holds for the whole cluster. */
-static uint16_t owner_of(const struct quo_identity *who)
+static uint16_t owner_of(const struct quo_access_identity *who)
 {
     uint8_t hash[QUO_SHA256_SIZE];
 

@@ -500,7 +500,7 @@ static bool add_slot(struct quo_convoy *c, struct quo_convoy_key *key,
     slot->convoy = c;
     slot->key = key;
     slot->ns = line->ns;
-    slot->want = quo_atomic_consistency(line->ns, 0);
+    slot->want = quo_strong_consistency(line->ns, 0);
     if (line->consistency.level == QUO_LEVEL_ALL)
         slot->want = line->consistency;
     slot->intent = (struct quo_intent){.opid = c->id,

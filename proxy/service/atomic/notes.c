@@ -10,7 +10,7 @@ struct quo_request quo_slot_read(const struct quo_convoy_slot *slot, struct quo_
         .type = QUO_REQUEST_GET,
         .ns = slot->ns,
         .key = key,
-        .consistency = quo_atomic_consistency(slot->ns, QUO_MAX(left_ms, QUO_TIMEOUT_DEFAULT_MS)),
+        .consistency = quo_strong_consistency(slot->ns, QUO_MAX(left_ms, QUO_TIMEOUT_DEFAULT_MS)),
     };
 
     request.consistency.level = QUO_LEVEL_QUORUM;

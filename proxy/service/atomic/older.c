@@ -2,8 +2,8 @@
  * (api/protocol/older-batches.md). proxy/coordinator/atomic.h decides the next step, and each step
  * runs as an operation of the service. */
 #include "proxy/service/atomic/internal.h"
+#include "proxy/service/atomic/older_turns.h"
 #include "proxy/service/intents/decided.h"
-#include "proxy/service/intents/turns.h"
 #include "quorate/testpoints.h"
 
 /* The timeout of steps that run after the client has been answered. */
@@ -11,47 +11,47 @@
 /* The most attempts per request. An attempt is repeated if it took too long and met a cutoff. */
 #define ATTEMPTS_MAX 8u
 
-struct several;
+struct older_write;
 
 /* The step that is running on a key. Steps on the same key run one after the other. */
-struct step {
-    struct several *several;
+struct key_step {
+    struct older_write *several;
     uint8_t key; /* Its position in the order of keys. */
     enum quo_atomic_step type;
 };
 
-struct several {
+struct older_write {
     struct quo_job job;
     quo_atomic_fn *answer;
     void *context;
-    struct quo_atomic course;
+    struct quo_atomic machine;
     struct quo_opid opid, attempt;
     uint64_t digest;
     uint32_t attempts;
     uint64_t above; /* The hlc of the last cutoff that was met. */
     struct quo_atomic_lines lines;
-    struct step steps[QUO_ATOMIC_MAX];
+    struct key_step steps[QUO_ATOMIC_MAX];
     struct quo_atomic_turn turn;
     uint32_t depth; /* The nesting depth of perform_effects(). */
     uint8_t ttls;   /* How many lines have a ttl. */
     bool is_answered;
 };
 
-static struct quo_atomic_line *line_of(struct several *s, uint8_t key)
+static struct quo_atomic_line *line_of(struct older_write *s, uint8_t key)
 {
     return &s->lines.list[s->lines.order[key]];
 }
 
 static void release(struct quo_job *job)
 {
-    quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct several, job)->lines);
+    quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct older_write, job)->lines);
 }
 
 /* ---- the answer ---- */
 
 /* Returns the line that was refused. If another attempt made the refusal, the line's response is
  * taken from what the deciding key remembers. */
-static uint8_t refused_line(struct several *s, const struct quo_atomic_effect *effect)
+static uint8_t refused_line(struct older_write *s, const struct quo_atomic_effect *effect)
 {
     const uint8_t home = s->lines.order[s->lines.count - 1];
     const uint8_t line =
@@ -79,7 +79,7 @@ static void hide_operation(struct quo_response *response)
 }
 
 /* The decision applies to all lines, whichever step produced each line's response. */
-static void share_decision(struct several *s)
+static void share_decision(struct older_write *s)
 {
     struct quo_change_result *decided = &line_of(s, s->lines.count - 1)->response.change;
 
@@ -93,7 +93,7 @@ static void share_decision(struct several *s)
 }
 
 /* A check writes no value, so it has no ETag to report or to look up. */
-static void hide_checks(struct several *s)
+static void hide_checks(struct older_write *s)
 {
     for (uint8_t i = 0; i < s->lines.count; i++) {
         struct quo_response *response = &s->lines.list[i].response;
@@ -105,7 +105,7 @@ static void hide_checks(struct several *s)
     }
 }
 
-static uint8_t explain_ending(struct several *s, const struct quo_atomic_effect *effect)
+static uint8_t explain_ending(struct older_write *s, const struct quo_atomic_effect *effect)
 {
     const uint8_t line = s->lines.order[effect->key];
     struct quo_response *response = &s->lines.list[line].response;
@@ -118,7 +118,7 @@ static uint8_t explain_ending(struct several *s, const struct quo_atomic_effect 
     case QUO_ATOMIC_REFUSED:
         /* A convoy records a refusal only at its line's key, so the last key takes it for new. */
         line_of(s, s->lines.count - 1)->response.change.replayed |=
-            line_of(s, s->course.held)->response.change.replayed;
+            line_of(s, s->machine.held)->response.change.replayed;
         share_decision(s);
         return refused_line(s, effect);
     case QUO_ATOMIC_UNDONE:
@@ -144,7 +144,7 @@ static uint8_t explain_ending(struct several *s, const struct quo_atomic_effect 
     return line;
 }
 
-static void deliver_answer(struct several *s, const struct quo_atomic_effect *effect)
+static void deliver_answer(struct older_write *s, const struct quo_atomic_effect *effect)
 {
     const struct quo_atomic_answer answer = {
         .ending = effect->ending,
@@ -160,12 +160,12 @@ static void deliver_answer(struct several *s, const struct quo_atomic_effect *ef
 
 /* ---- steps ---- */
 
-static void perform_effects(struct several *s, const struct quo_atomic_effects *effects);
+static void perform_effects(struct older_write *s, const struct quo_atomic_effects *effects);
 
 static void on_step(void *context, const struct quo_response *response)
 {
-    const struct step *step = context;
-    struct several *s = step->several;
+    const struct key_step *step = context;
+    struct older_write *s = step->several;
     struct quo_atomic_effects effects;
     struct quo_atomic_event event;
 
@@ -184,17 +184,17 @@ static void on_step(void *context, const struct quo_response *response)
         break;
     }
     event.key = step->key;
-    if (!s->is_answered && s->course.phase != QUO_ATOMIC_REMEMBERING)
+    if (!s->is_answered && s->machine.phase != QUO_ATOMIC_REMEMBERING)
         quo_atomic_keep(&s->job, line_of(s, step->key), response);
     /* No more steps run on the deciding key, so other batches may have it. */
     if (step->key == s->lines.count - 1)
         quo_turns_free_last_key(quo_service_turns(s->job.service), &s->turn);
-    quo_atomic_step(&s->course, &event, &effects);
+    quo_atomic_step(&s->machine, &event, &effects);
     perform_effects(s, &effects);
 }
 
 /* Reports a step that could not be started. */
-static void fail_step(struct step *step, enum quo_status status)
+static void fail_step(struct key_step *step, enum quo_status status)
 {
     struct quo_response response = {
         .verdict = QUO_VERDICT_REFUSED, .outcome = QUO_NOT_APPLIED, .refusal = status};
@@ -203,7 +203,7 @@ static void fail_step(struct step *step, enum quo_status status)
     on_step(step, &response);
 }
 
-static struct quo_part part_of(const struct several *s, const struct quo_atomic_effect *effect)
+static struct quo_part part_of(const struct older_write *s, const struct quo_atomic_effect *effect)
 {
     static const enum quo_part_type types[] = {
         [QUO_ATOMIC_HOLD] = QUO_PART_HOLD,     [QUO_ATOMIC_DECIDE] = QUO_PART_DECIDE,
@@ -212,7 +212,7 @@ static struct quo_part part_of(const struct several *s, const struct quo_atomic_
     };
     const uint8_t home = s->lines.order[s->lines.count - 1];
     const bool decides = effect->step == QUO_ATOMIC_DECIDE;
-    const struct quo_response *refusal = &s->lines.list[s->lines.order[s->course.held]].response;
+    const struct quo_response *refusal = &s->lines.list[s->lines.order[s->machine.held]].response;
 
     return (struct quo_part){
         .type = types[effect->step],
@@ -228,19 +228,19 @@ static struct quo_part part_of(const struct several *s, const struct quo_atomic_
     };
 }
 
-static void submit_step(struct several *s, const struct quo_atomic_effect *effect)
+static void submit_step(struct older_write *s, const struct quo_atomic_effect *effect)
 {
-    struct step *step = &s->steps[effect->key];
+    struct key_step *step = &s->steps[effect->key];
     struct quo_request request = line_of(s, effect->key)->request;
     const struct quo_part part = part_of(s, effect);
     const bool is_change = effect->step == QUO_ATOMIC_HOLD || effect->step == QUO_ATOMIC_DECIDE;
     quo_ticket ticket;
 
-    *step = (struct step){s, effect->key, effect->step};
+    *step = (struct key_step){s, effect->key, effect->step};
     if (!is_change) {
         request.type = QUO_REQUEST_RESOLVE;
         request.write =
-            (struct quo_write){.since = QUO_MAX(effect->from, s->course.set[effect->key].hlc)};
+            (struct quo_write){.since = QUO_MAX(effect->from, s->machine.set[effect->key].hlc)};
     }
     request.write.has_opid = true;
     request.write.opid = s->opid;
@@ -260,10 +260,10 @@ static void submit_step(struct several *s, const struct quo_atomic_effect *effec
         fail_step(step, status);
 }
 
-static void retry_batch(struct several *s);
+static void retry_batch(struct older_write *s);
 
 /* Steps that end at once call this recursively, so only the outermost call may end the job. */
-static void perform_effects(struct several *s, const struct quo_atomic_effects *effects)
+static void perform_effects(struct older_write *s, const struct quo_atomic_effects *effects)
 {
     s->depth++;
     for (uint8_t i = 0; i < effects->count; i++) {
@@ -273,7 +273,7 @@ static void perform_effects(struct several *s, const struct quo_atomic_effects *
             submit_step(s, &effects->list[i]);
     }
     s->depth--;
-    if (s->depth > 0 || !quo_atomic_is_over(&s->course))
+    if (s->depth > 0 || !quo_atomic_is_over(&s->machine))
         return;
     quo_turns_leave(quo_service_turns(s->job.service), &s->turn);
     if (s->is_answered)
@@ -286,7 +286,7 @@ static void perform_effects(struct several *s, const struct quo_atomic_effects *
 
 static void give_up_waiting(struct quo_sleeper *sleeper)
 {
-    struct several *s = QUO_CONTAINER_OF(sleeper, struct several, job.sleeper);
+    struct older_write *s = QUO_CONTAINER_OF(sleeper, struct older_write, job.sleeper);
     const struct quo_atomic_effect effect = {.step = QUO_ATOMIC_ANSWER,
                                              .ending = QUO_ATOMIC_UNDONE};
 
@@ -296,9 +296,9 @@ static void give_up_waiting(struct quo_sleeper *sleeper)
     quo_job_end(&s->job);
 }
 
-static void begin_course(struct quo_atomic_turn *turn)
+static void start_machine(struct quo_atomic_turn *turn)
 {
-    struct several *s = QUO_CONTAINER_OF(turn, struct several, turn);
+    struct older_write *s = QUO_CONTAINER_OF(turn, struct older_write, turn);
     struct quo_atomic_effects effects;
 
     quo_job_cancel_sleep(&s->job);
@@ -311,14 +311,14 @@ static void begin_course(struct quo_atomic_turn *turn)
     const uint64_t now = quo_job_tick(&s->job).hlc;
     s->attempt = quo_opid_make(now, quo_random(s->job.env));
     s->attempt.bytes[0] |= QUO_ATTEMPT_HEEDS_CUTOFF;
-    quo_atomic_start(&s->course, s->lines.count, s->ttls, QUO_MAX(now, s->above), &effects);
+    quo_atomic_start(&s->machine, s->lines.count, s->ttls, QUO_MAX(now, s->above), &effects);
     perform_effects(s, &effects);
 }
 
-static void join_turns(struct several *s)
+static void join_turns(struct older_write *s)
 {
     s->turn.count = s->lines.count;
-    s->turn.come = begin_course;
+    s->turn.come = start_machine;
     for (uint8_t i = 0; i < s->lines.count; i++) {
         const struct quo_request *request = &line_of(s, i)->request;
         s->turn.keys[i] = quo_job_hash(&s->job, request->ns->id, request->key);
@@ -327,9 +327,9 @@ static void join_turns(struct several *s)
     quo_turns_join(quo_service_turns(s->job.service), &s->turn);
 }
 
-static void retry_batch(struct several *s)
+static void retry_batch(struct older_write *s)
 {
-    s->above = s->course.cutoff.hlc;
+    s->above = s->machine.cutoff.hlc;
     if (++s->attempts < ATTEMPTS_MAX && quo_mono_us(s->job.env) < s->job.deadline_us)
         join_turns(s);
     else
@@ -341,13 +341,13 @@ enum quo_status quo_older_write(struct quo_service *service,
                                 void *context, struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
-    enum quo_status status = quo_job_new(service, sizeof(struct several),
+    enum quo_status status = quo_job_new(service, sizeof(struct older_write),
                                          quo_atomic_lines_size(request), request->timeout_ms, &job);
 
     QUO_REQUIRE(quo_opid_is_atomic(&request->opid) && (request->digest & QUO_PART_LINES) == 0);
     if (status != QUO_OK)
         return status;
-    struct several *s = QUO_CONTAINER_OF(job, struct several, job);
+    struct older_write *s = QUO_CONTAINER_OF(job, struct older_write, job);
     job->release = release;
     s->answer = answer;
     s->context = context;

@@ -10,13 +10,13 @@
 /* The pause before the next round, if a key has an intent. */
 #define PAUSE_US 1000u
 
-struct reading {
+struct atomic_read {
     struct quo_job job;
     quo_atomic_fn *answer;
     void *context;
     struct quo_atomic_lines lines;
     struct read {
-        struct reading *reading;
+        struct atomic_read *reading;
         uint8_t line;
     } reads[QUO_ATOMIC_MAX];
     uint32_t looks;
@@ -27,10 +27,10 @@ struct reading {
 
 static void release(struct quo_job *job)
 {
-    quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct reading, job)->lines);
+    quo_atomic_lines_free(&QUO_CONTAINER_OF(job, struct atomic_read, job)->lines);
 }
 
-static void finish_reading(struct reading *r, enum quo_atomic_ending ending, uint8_t line)
+static void finish_reading(struct atomic_read *r, enum quo_atomic_ending ending, uint8_t line)
 {
     struct quo_service_stats *stats = r->job.stats;
     const struct quo_atomic_answer answer = {
@@ -43,16 +43,16 @@ static void finish_reading(struct reading *r, enum quo_atomic_ending ending, uin
     quo_job_end(&r->job);
 }
 
-static void look_at_keys(struct reading *r);
+static void look_at_keys(struct atomic_read *r);
 
 static void wake_reading(struct quo_sleeper *sleeper)
 {
-    look_at_keys(QUO_CONTAINER_OF(sleeper, struct reading, job.sleeper));
+    look_at_keys(QUO_CONTAINER_OF(sleeper, struct atomic_read, job.sleeper));
 }
 
 static void on_convoy(void *context, const struct quo_atomic_answer *answer)
 {
-    struct reading *r = context;
+    struct atomic_read *r = context;
 
     if (answer->ending != QUO_ATOMIC_WRITTEN) {
         quo_job_sleep(&r->job, quo_mono_us(r->job.env), wake_reading);
@@ -67,7 +67,7 @@ static void on_convoy(void *context, const struct quo_atomic_answer *answer)
 }
 
 /* A convoy needs to write. If it fails, the time that it has left is used for more rounds. */
-static void join_convoy(struct reading *r)
+static void join_convoy(struct atomic_read *r)
 {
     struct quo_request lines[QUO_ATOMIC_MAX];
     const uint32_t left_ms = quo_job_left_ms(&r->job);
@@ -81,7 +81,7 @@ static void join_convoy(struct reading *r)
         look_at_keys(r);
 }
 
-static void end_look(struct reading *r)
+static void end_look(struct atomic_read *r)
 {
     const uint64_t now_us = quo_mono_us(r->job.env);
     const bool is_compared = r->looks > 1 || QUO_MUTANT(COLLECTED_ONCE);
@@ -101,7 +101,7 @@ static void end_look(struct reading *r)
 }
 
 /* An intent that stays too long is considered abandoned, and is settled. */
-static void meet_intent(struct reading *r, struct quo_atomic_line *line,
+static void meet_intent(struct atomic_read *r, struct quo_atomic_line *line,
                         const struct quo_response *response)
 {
     struct quo_service *service = r->job.service;
@@ -119,7 +119,8 @@ static void meet_intent(struct reading *r, struct quo_atomic_line *line,
         quo_settle_want(service, line->request.ns, line->request.key, &response->record);
 }
 
-static void take_response(struct reading *r, uint8_t number, const struct quo_response *response)
+static void take_response(struct atomic_read *r, uint8_t number,
+                          const struct quo_response *response)
 {
     struct quo_atomic_line *line = &r->lines.list[number];
     const struct quo_version version = response->record.version;
@@ -140,14 +141,14 @@ static void take_response(struct reading *r, uint8_t number, const struct quo_re
 static void on_read(void *context, const struct quo_response *response)
 {
     const struct read *read = context;
-    struct reading *r = read->reading;
+    struct atomic_read *r = read->reading;
 
     take_response(r, read->line, response);
     if (--r->waiting == 0)
         end_look(r);
 }
 
-static void look_at_keys(struct reading *r)
+static void look_at_keys(struct atomic_read *r)
 {
     r->looks++;
     r->has_changed = r->is_held = false;
@@ -178,12 +179,12 @@ enum quo_status quo_service_read_atomic(struct quo_service *service,
                                         struct quo_job **ret_job)
 {
     struct quo_job *job = NULL;
-    enum quo_status status = quo_job_new(service, sizeof(struct reading),
+    enum quo_status status = quo_job_new(service, sizeof(struct atomic_read),
                                          quo_atomic_lines_size(request), request->timeout_ms, &job);
 
     if (status != QUO_OK)
         return status;
-    struct reading *r = QUO_CONTAINER_OF(job, struct reading, job);
+    struct atomic_read *r = QUO_CONTAINER_OF(job, struct atomic_read, job);
     job->release = release;
     r->answer = answer;
     r->context = context;

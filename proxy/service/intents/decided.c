@@ -60,21 +60,10 @@ struct quo_request quo_convoy_request(const struct quo_namespace *ns, struct quo
         .type = QUO_REQUEST_RESOLVE,
         .ns = ns,
         .key = key,
-        .consistency = quo_atomic_consistency(ns, QUO_MAX(ns->timeout_ms, QUO_TIMEOUT_DEFAULT_MS)),
+        .consistency = quo_strong_consistency(ns, QUO_MAX(ns->timeout_ms, QUO_TIMEOUT_DEFAULT_MS)),
         .write = {.has_opid = true, .opid = *id, .since = QUO_SINCE_EVER, .part = part},
         .settles_batch = part->type != QUO_PART_CONVOY_HOLD,
         /* A decision is above the convoy's beginning, whatever the clocks say [X5]. */
         .above = QUO_MUTANT(DECISION_BELOW_CONVOY) ? 0 : part->from,
     };
-}
-
-struct quo_consistency quo_atomic_consistency(const struct quo_namespace *ns, uint32_t timeout_ms)
-{
-    return (struct quo_consistency){.level = QUO_LEVEL_STRONG,
-                                    .strong = true,
-                                    .n = ns->n,
-                                    .r = ns->rs,
-                                    .w = ns->ws,
-                                    .dw = ns->ws,
-                                    .timeout_ms = timeout_ms};
 }

@@ -16,7 +16,4 @@ bool quo_convoy_is_decided(const struct quo_response *response);
 struct quo_request quo_convoy_request(const struct quo_namespace *ns, struct quo_slice key,
                                       const struct quo_opid *id, const struct quo_part *part);
 
-/* Returns the consistency that the steps of a batch need in this namespace. */
-struct quo_consistency quo_atomic_consistency(const struct quo_namespace *ns, uint32_t timeout_ms);
-
 #endif

@@ -47,7 +47,7 @@ static bool submit_step(struct quo_settle *settle, uint32_t ns_id, struct quo_sl
         .type = QUO_REQUEST_RESOLVE,
         .ns = ns,
         .key = key,
-        .consistency = quo_atomic_consistency(ns, QUO_TIMEOUT_DEFAULT_MS),
+        .consistency = quo_strong_consistency(ns, QUO_TIMEOUT_DEFAULT_MS),
         .write = {.has_opid = true,
                   .opid = settle->intent.opid,
                   .digest = settle->intent.digest,

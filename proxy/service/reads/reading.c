@@ -185,7 +185,7 @@ static void reread_key(struct quo_sleeper *sleeper)
 
     /* One replica might still show the intent, and the read has no use for a lesser level now. */
     if (!request.consistency.strong || r->met.receipt.level < QUO_LEVEL_STRONG) {
-        request.consistency = quo_atomic_consistency(request.ns, 0);
+        request.consistency = quo_strong_consistency(request.ns, 0);
         request.consistency.r = QUO_MAX(request.ns->rs, r->met.receipt.need);
         request.consistency.level = QUO_LEVEL_QUORUM;
         request.consistency.strong = false;
@@ -224,7 +224,7 @@ static void carry_intent(struct reading *r)
         .type = QUO_REQUEST_RESOLVE,
         .ns = r->request.ns,
         .key = r->request.key,
-        .consistency = quo_atomic_consistency(r->request.ns, 0),
+        .consistency = quo_strong_consistency(r->request.ns, 0),
         .write = {.has_opid = true,
                   .opid = r->intent.opid,
                   .digest = r->intent.digest,
@@ -316,7 +316,7 @@ static void read_decision(struct reading *r, enum quo_collection collection, quo
                                   .ns = ns,
                                   .collection = collection,
                                   .key = r->intent.key,
-                                  .consistency = quo_atomic_consistency(ns, 0),
+                                  .consistency = quo_strong_consistency(ns, 0),
                                   .settles_batch = true};
     if (collection == QUO_COLLECTION_NOTES) {
         quo_note_key(ns->id, r->intent.key, &r->intent.opid, r->note_key);

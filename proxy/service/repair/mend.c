@@ -9,8 +9,8 @@
 #include "proxy/service/service.h"
 #include "proxy/service/state.h"
 
-struct quo_mend {
-    struct quo_mend *next, *previous;
+struct quo_mend_request {
+    struct quo_mend_request *next, *previous;
     struct quo_service *service; /* It is NULL while the mend waits for its turn. */
     uint64_t peer, id;           /* The sender and frame id of the MEND. */
     uint32_t ns;
@@ -37,7 +37,7 @@ static void answer_node(struct quo_service *service, uint64_t peer, uint64_t id,
 
 static void start_waiting(struct quo_service *service);
 
-static void end(struct quo_mend *mend, enum quo_status status)
+static void end(struct quo_mend_request *mend, enum quo_status status)
 {
     struct quo_service *service = mend->service;
 
@@ -71,7 +71,8 @@ static bool has_succeeded(const struct quo_response *response)
     return response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
 }
 
-static void submit_read(struct quo_mend *mend, enum quo_request_type type, quo_answer_fn *answer)
+static void submit_read(struct quo_mend_request *mend, enum quo_request_type type,
+                        quo_answer_fn *answer)
 {
     const struct quo_namespace *ns = find_namespace(mend->service, mend->ns);
     quo_ticket ticket;
@@ -84,7 +85,7 @@ static void submit_read(struct quo_mend *mend, enum quo_request_type type, quo_a
         .type = type,
         .ns = ns,
         .key = quo_slice(mend->key, mend->key_len),
-        .consistency = quo_atomic_consistency(ns, QUO_TIMEOUT_DEFAULT_MS),
+        .consistency = quo_strong_consistency(ns, QUO_TIMEOUT_DEFAULT_MS),
         .shows_intent = true,
     };
     if (type == QUO_REQUEST_GET) {
@@ -95,7 +96,7 @@ static void submit_read(struct quo_mend *mend, enum quo_request_type type, quo_a
         end(mend, QUO_BUSY);
 }
 
-static void settle_intent(const struct quo_mend *mend, const struct quo_record *record)
+static void settle_intent(const struct quo_mend_request *mend, const struct quo_record *record)
 {
     const struct quo_namespace *ns = find_namespace(mend->service, mend->ns);
 
@@ -113,7 +114,7 @@ static void on_shown(void *context, const struct quo_response *response)
  * again. Reading it is enough to have the intent settled. */
 static void ended(void *context, const struct quo_response *response)
 {
-    struct quo_mend *mend = context;
+    struct quo_mend_request *mend = context;
 
     if (response->refusal == QUO_BAD_KIND) {
         submit_read(mend, QUO_REQUEST_GET, on_shown);
@@ -133,7 +134,7 @@ static void start_waiting(struct quo_service *service)
         return;
     mends->is_starting = true;
     while (mends->oldest != NULL && mends->under_way < QUO_MENDS_MAX) {
-        struct quo_mend *mend = mends->oldest;
+        struct quo_mend_request *mend = mends->oldest;
         QUO_QUEUE_REMOVE(mends->oldest, mends->newest, mend);
         QUO_INVARIANT(mends->oldest != mend);
         mends->waiting--;
@@ -165,7 +166,7 @@ void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_
 {
     struct quo_mends *mends = &service->mends;
     struct quo_msg_mend message;
-    struct quo_mend *mend = NULL;
+    struct quo_mend_request *mend = NULL;
 
     if (quo_msg_mend_decode(frame->body, &message) != QUO_OK || message.key.len == 0)
         return;
@@ -175,7 +176,7 @@ void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_
         answer_node(service, peer, frame->id, QUO_BUSY);
         return;
     }
-    *mend = (struct quo_mend){
+    *mend = (struct quo_mend_request){
         .peer = peer, .id = frame->id, .ns = message.ns, .key_len = message.key.len};
     memcpy(mend->key, message.key.data, message.key.len);
     QUO_QUEUE_APPEND(mends->oldest, mends->newest, mend);

@@ -11,14 +11,14 @@
 #include "quorate/limits.h"
 #include "quorate/rpc.h"
 
-struct quo_mend;
+struct quo_mend_request;
 struct quo_service;
 
 struct quo_mends {
     uint32_t under_way;
-    struct quo_mend *first; /* of those */
+    struct quo_mend_request *first; /* of those */
     uint32_t waiting;
-    struct quo_mend *oldest, *newest; /* of those */
+    struct quo_mend_request *oldest, *newest; /* of those */
     bool is_starting;
     /* Recent keys, by the hash of quo_name. Keys that meet in a slot drive each other out. */
     struct {

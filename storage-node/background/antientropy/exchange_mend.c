@@ -67,13 +67,13 @@ void quo_handle_mended(struct quo_server *server, uint64_t peer, uint64_t id, st
     (void)peer;
     if (id >> QUO_MESH_PART_SHIFT == QUO_MESH_MENDS)
         quo_ask_on_answer(server, id,
-                          &(struct quo_answer){.type = QUO_MESSAGE_MENDED, .body = body});
+                          &(struct quo_peer_answer){.type = QUO_MESSAGE_MENDED, .body = body});
 }
 
 /* The proxy's quorum may have left out either replica, so the key is mended once more. Only that
  * shows that both have its record, which a replica that is catching up needs before it votes. */
 static void on_settled(struct quo_server *server, struct quo_question *question,
-                       const struct quo_answer *answer)
+                       const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     struct quo_msg_mended mended;
@@ -115,7 +115,7 @@ static void note_record(struct quo_copying *copying, struct quo_version version,
 }
 
 /* Returns whether the peer knows a newer entry of the partition: that ends the comparison. */
-static bool is_outdated(const struct quo_copying *copying, const struct quo_answer *answer)
+static bool is_outdated(const struct quo_copying *copying, const struct quo_peer_answer *answer)
 {
     struct quo_copy *copy = copying->copy;
     if (answer->body.len == 0 || answer->reply == NULL || answer->reply->status != QUO_WRONG_EPOCH)
@@ -127,7 +127,7 @@ static bool is_outdated(const struct quo_copying *copying, const struct quo_answ
 
 /* Handles the peer's reply to a record that was sent, or this node's reply to its own write. */
 static void on_status(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     const struct quo_msg_reply *reply = answer->reply;
@@ -269,7 +269,7 @@ static void push_record(struct quo_copying *copying)
 
 /* Applies the peer's record to this node, under the ordinary rules. */
 static void on_record(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     const struct quo_msg_reply *reply = answer->reply;

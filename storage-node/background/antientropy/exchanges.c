@@ -310,7 +310,7 @@ static uint8_t level_of(enum quo_exchange_effect effect)
 }
 
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer);
+                      const struct quo_peer_answer *answer);
 
 static void ask_hashes(struct quo_server *server, struct quo_comparison *c,
                        enum quo_exchange_effect effect)
@@ -480,7 +480,7 @@ static void on_hashes(struct quo_server *server, struct quo_comparison *c,
 }
 
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     struct quo_comparison *c = QUO_CONTAINER_OF(question, struct quo_comparison, question);
     struct quo_msg_tree_hashes hashes;

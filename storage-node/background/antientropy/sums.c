@@ -72,7 +72,7 @@ static bool wants_sums(const struct quo_server *server, const struct quo_exchang
 }
 
 static void on_sums(struct quo_server *server, struct quo_question *question,
-                    const struct quo_answer *answer);
+                    const struct quo_peer_answer *answer);
 
 static void ask(struct quo_server *server, uint32_t number, uint64_t now_us)
 {
@@ -112,7 +112,7 @@ uint64_t quo_sums_deadline(const struct quo_server *server)
 }
 
 static void on_sums(struct quo_server *server, struct quo_question *question,
-                    const struct quo_answer *answer)
+                    const struct quo_peer_answer *answer)
 {
     struct quo_exchange_peer *peer = QUO_CONTAINER_OF(question, struct quo_exchange_peer, sums);
     struct quo_msg_summed theirs;

@@ -49,7 +49,7 @@ static void learn_boot(struct quo_server *server, struct quo_acquaintance *peer,
 }
 
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     struct quo_acquaintance *peer = QUO_CONTAINER_OF(question, struct quo_acquaintance, question);
     const struct quo_msg_reply *reply = answer->reply;

@@ -102,7 +102,7 @@ static void end_key(struct quo_copying *copying, bool is_done)
 }
 
 static void on_written(struct quo_server *server, struct quo_question *question,
-                       const struct quo_answer *answer)
+                       const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     const struct quo_msg_reply *reply = answer->reply;
@@ -129,7 +129,7 @@ static void write_key(struct quo_copying *copying, struct quo_slice record,
 }
 
 static void on_record(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     const struct quo_msg_reply *reply = answer->reply;

@@ -112,7 +112,7 @@ static bool is_below_horizon(const struct quo_server *server, const struct quo_m
 
 /* If the proxy has failed, the comparison that follows finds the key again. */
 static void on_settled(struct quo_server *server, struct quo_question *question,
-                       const struct quo_answer *answer)
+                       const struct quo_peer_answer *answer)
 {
     struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
     if (answer->type != QUO_MESSAGE_MENDED)
@@ -121,7 +121,7 @@ static void on_settled(struct quo_server *server, struct quo_question *question,
 }
 
 static void on_written(struct quo_server *server, struct quo_question *question,
-                       const struct quo_answer *answer)
+                       const struct quo_peer_answer *answer)
 {
     struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
     const struct quo_msg_reply *reply = answer->reply;
@@ -154,7 +154,7 @@ static void write_record(struct quo_server *server, struct quo_missed_slot *slot
 }
 
 static void on_record(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
     if (answer->reply != NULL && answer->reply->status == QUO_OK) {
@@ -210,7 +210,7 @@ static bool is_proper_page(const struct quo_missed_lane *lane, const struct quo_
 }
 
 static void on_page(struct quo_server *server, struct quo_question *question,
-                    const struct quo_answer *answer)
+                    const struct quo_peer_answer *answer)
 {
     struct quo_missed_lane *lane = QUO_CONTAINER_OF(question, struct quo_missed_lane, question);
     struct quo_msg_missing page;

@@ -48,7 +48,7 @@ static bool is_asked(const struct quo_server *server, uint32_t partition, uint64
  * keys are damaged reports no gate. A partition that has forgotten data does without it; a new
  * replica waits, because no partition moves before those keys are healed. */
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     const struct quo_floor_question *asked =
         QUO_CONTAINER_OF(question, struct quo_floor_question, question);

@@ -24,14 +24,14 @@ static bool may_return(const struct quo_server *server, uint32_t partition)
 
 /* Reading */
 
-struct opening {
+struct voting_load {
     struct quo_server *server;
     enum quo_status status;
 };
 
 static bool visit_boots(void *context, struct quo_slice key, struct quo_slice value)
 {
-    struct opening *opening = context;
+    struct voting_load *opening = context;
     (void)key;
     opening->status = quo_boots_decode(value, &opening->server->background->voting->boots);
     return false;
@@ -39,7 +39,7 @@ static bool visit_boots(void *context, struct quo_slice key, struct quo_slice va
 
 static bool visit_returns(void *context, struct quo_slice key, struct quo_slice value)
 {
-    struct opening *opening = context;
+    struct voting_load *opening = context;
     struct quo_server *server = opening->server;
     struct quo_voting *v = server->background->voting;
     (void)key;
@@ -58,7 +58,7 @@ static bool visit_returns(void *context, struct quo_slice key, struct quo_slice 
 
 static bool visit_peer(void *context, struct quo_slice key, struct quo_slice value)
 {
-    struct opening *opening = context;
+    struct voting_load *opening = context;
     const struct quo_voting *v = opening->server->background->voting;
     if (key.len != PEER_KEY_LEN || value.len != QUO_BOOT_SIZE) {
         opening->status = QUO_CORRUPT;
@@ -175,7 +175,7 @@ void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
     const bool had_lost = quo_voting_has_lost(server);
     uint32_t stopped = 0;
     quo_changes_note_vote(server);
-    quo_changes_mark(server, QUO_LINE_FORGOT);
+    quo_changes_interrupt(server, QUO_LINE_FORGOT);
     for (uint32_t i = 0; i < server->partition_count; i++) {
         if (server->partitions[i].has_forgotten || !may_return(server, i))
             continue;
@@ -279,7 +279,7 @@ static enum quo_status open_voting(struct quo_server *server,
     if (v->peers == NULL || v->returning == NULL)
         return QUO_NO_MEMORY;
     add_peers(server, options->map);
-    struct opening opening = {.server = server, .status = QUO_OK};
+    struct voting_load opening = {.server = server, .status = QUO_OK};
     enum quo_status status = quo_tasks_read(server, BOOTS, visit_boots, &opening);
     if (status == QUO_OK && opening.status == QUO_OK)
         status = quo_tasks_read(server, RETURNS, visit_returns, &opening);

@@ -254,14 +254,14 @@ static void on_entries(struct quo_load *load)
     free_read(read);
 }
 
-/* [Y6] Deletes that were collected before a mark are missing from the list. If the namespace has
+/* [Y6] Deletes that were collected before a gap are missing from the list. If the namespace has
  * only one replica, what that one forgot is lost. */
 static uint8_t find_refused(const struct quo_server *server, const struct quo_msg_changes *asked)
 {
     const struct quo_collector *collector = server->background->collector;
     const uint64_t grace_ms = collector != NULL ? collector->grace_ms : QUO_DELETE_GRACE_MS;
     if (quo_wall_ms(server->env) > asked->complete_ms + grace_ms / 4 * 3 &&
-        !QUO_MUTANT(MARK_ALWAYS_PASSED))
+        !QUO_MUTANT(GAP_ALWAYS_PASSED))
         return QUO_LINE_BREAK | QUO_LINE_FORGOT | QUO_LINE_JOINED;
     return QUO_LINE_BREAK |
            (quo_request_namespace(server, asked->ns)->n == 1 ? QUO_LINE_FORGOT : 0);
@@ -373,7 +373,7 @@ static void answer_mode(struct quo_server *server, uint64_t peer, uint64_t id,
 }
 
 /* [Y8] A node without a vote shows no lines. But it can tell that a cursor from before its start
- * will not pass its mark, which spares the client waiting for nodes that are down. */
+ * will not pass its gap, which spares the client waiting for nodes that are down. */
 static bool is_from_before_loss(const struct quo_server *server,
                                 const struct quo_msg_changes *asked, struct quo_line_cursor cursor)
 {

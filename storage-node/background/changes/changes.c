@@ -1,4 +1,4 @@
-/* Adds the lines of each group of writes to that same group [Y1], and writes marks and breaks. */
+/* Adds the lines of each group of writes to that same group [Y1], and writes gaps and breaks. */
 #include "storage-node/background/changes/changes.h"
 
 #include <stdlib.h>
@@ -15,14 +15,14 @@
 #define CLAIM_TAIL (1u + sizeof(struct quo_opid)) /* bytes of a claim's key after the name */
 #define CLAIM_MARK 2u
 
-/* A pending mark counts as the next line, because a snapshot's tail has to include it. */
+/* A pending gap counts as the next line, because a snapshot's tail has to include it. */
 static void publish_end(struct quo_server *server)
 {
     const struct quo_changes *changes = &server->background->changes;
     server->last_line = changes->stored.number + (changes->due != 0);
 }
 
-void quo_changes_mark(struct quo_server *server, enum quo_line_flag flag)
+void quo_changes_interrupt(struct quo_server *server, enum quo_line_flag flag)
 {
     server->background->changes.due |= (uint8_t)flag;
     server->background->changes.must_note = true;
@@ -38,7 +38,7 @@ void quo_changes_note_losses(struct quo_server *server, const uint8_t lost[QUO_R
         if (lost[n] <= known)
             continue;
         changes->losses += (uint64_t)(lost[n] - known) << 8 * n;
-        quo_changes_mark(server, QUO_LINE_FORGOT);
+        quo_changes_interrupt(server, QUO_LINE_FORGOT);
     }
 }
 
@@ -54,14 +54,14 @@ void quo_changes_note_vote(struct quo_server *server)
 
 /* ---- writing ---- */
 
-struct writer {
+struct line_writer {
     struct quo_group *group;
     struct quo_changes *changes;
     size_t len;
     uint16_t count;
 };
 
-static void put_entry(struct writer *w)
+static void put_entry(struct line_writer *w)
 {
     uint8_t key[8], *entry = w->changes->entry;
     if (w->count == 0)
@@ -77,7 +77,7 @@ static void put_entry(struct writer *w)
     w->count = 0;
 }
 
-static void add_line(struct writer *w, const struct quo_line *line)
+static void add_line(struct line_writer *w, const struct quo_line *line)
 {
     if (w->len + QUO_LINE_HEAD + line->key.len > ENTRY_MAX)
         put_entry(w);
@@ -94,7 +94,7 @@ static bool is_claim(const struct quo_line *line)
 
 /* When a claim replaces another, the entry that the old one named vanishes without a write. So the
  * old claim gets a line too. */
-static void add_record(struct writer *w, const struct quo_unsynced *record)
+static void add_record(struct line_writer *w, const struct quo_unsynced *record)
 {
     const struct quo_slice key = record->entry.key;
     const bool is_dropped = quo_version_is_none(record->view.version);
@@ -146,7 +146,7 @@ static void commit_lines(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
     const struct quo_voting *voting = group->server->background->voting;
-    struct writer w = {group, changes, QUO_CHANGES_ENTRY_HEAD, 0};
+    struct line_writer w = {group, changes, QUO_CHANGES_ENTRY_HEAD, 0};
     if (changes->entry == NULL)
         return;
     if (changes->due != 0)
@@ -187,7 +187,7 @@ static void revert_lost(struct quo_group *group)
     publish_end(group->server);
 }
 
-/* Proxies get no answer until a mark is on disk, so it does not wait for other writes. */
+/* Proxies get no answer until a gap is on disk, so it does not wait for other writes. */
 static void start_group(struct quo_server *server)
 {
     const struct quo_changes *changes = &server->background->changes;
@@ -199,20 +199,20 @@ static void start_group(struct quo_server *server)
         put_note(group);
 }
 
-/* ---- marks and breaks ---- */
+/* ---- gaps and breaks ---- */
 
 static void follow_entry(struct quo_group *group, uint32_t partition,
                          const struct quo_entry *previous, const struct quo_entry *next)
 {
     (void)partition;
     if (quo_replica_arrives(previous, next, group->server->replica))
-        quo_changes_mark(group->server, QUO_LINE_JOINED);
+        quo_changes_interrupt(group->server, QUO_LINE_JOINED);
 }
 
 static void start_entry(struct quo_group *group, uint32_t partition)
 {
     if (group->server->fresh || group->server->partitions[partition].has_leftovers)
-        quo_changes_mark(group->server, QUO_LINE_JOINED);
+        quo_changes_interrupt(group->server, QUO_LINE_JOINED);
 }
 
 static void follow_plan(struct quo_server *server, const struct quo_map_plan *plan)
@@ -220,7 +220,7 @@ static void follow_plan(struct quo_server *server, const struct quo_map_plan *pl
     if (!plan->accept_loss || plan->id == server->background->changes.lossy_plan)
         return;
     server->background->changes.lossy_plan = plan->id;
-    quo_changes_mark(server, QUO_LINE_BREAK);
+    quo_changes_interrupt(server, QUO_LINE_BREAK);
 }
 
 static void follow_map(struct quo_server *server, const struct quo_map_change *change)
@@ -303,7 +303,7 @@ static enum quo_status open_changes(struct quo_server *server,
     (void)quo_tasks_read(server, NOTE, visit_note, &note);
     (void)quo_tasks_read(server, FORGOT, visit_forgot, changes);
     if (!find_end(server, note.line) || !was_kept(server, &note) || options->accepts_loss)
-        quo_changes_mark(server, QUO_LINE_BREAK);
+        quo_changes_interrupt(server, QUO_LINE_BREAK);
     changes->committed = changes->stored.number;
     follow_plan(server, &options->map->plan);
     publish_end(server);

@@ -21,7 +21,7 @@ struct quo_changes {
     uint32_t boot;
     struct quo_line_cursor stored; /* The last line on disk. */
     uint64_t committed;            /* The last line of the commit under way, or else as `stored`. */
-    uint8_t due, committing;       /* The flags of a mark or break that is not on disk yet. */
+    uint8_t due, committing;       /* The flags of a gap or break that is not on disk yet. */
     uint64_t noted;                /* The line that META names. */
     bool must_note;                /* META has to be written with the next group. */
     uint32_t lossy_plan;           /* The last plan that accepted a loss. */
@@ -42,10 +42,10 @@ struct quo_changes {
 /* changes.c */
 
 extern const struct quo_node_task quo_changes_task;
-/* Has the next group write a mark or a break [Y6]. It may be called before the task is opened. */
-void quo_changes_mark(struct quo_server *server, enum quo_line_flag flag);
+/* Has the next group write a gap or a break [Y6]. It may be called before the task is opened. */
+void quo_changes_interrupt(struct quo_server *server, enum quo_line_flag flag);
 /* Notes that `lost[n]` of a partition's first n replicas have lost data at the same time, and
- * writes a mark if that is more than was known [Y8]. */
+ * writes a gap if that is more than was known [Y8]. */
 void quo_changes_note_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1]);
 /* Notes that the node stops voting, or votes everywhere again. */
 void quo_changes_note_vote(struct quo_server *server);

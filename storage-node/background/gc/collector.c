@@ -96,7 +96,7 @@ void quo_collector_stop(struct quo_server *server)
 }
 
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     const struct quo_collect_question *asked =
         QUO_CONTAINER_OF(question, struct quo_collect_question, question);

@@ -27,7 +27,7 @@ struct quo_dropping {
 };
 
 static void ignore_answer(struct quo_server *server, struct quo_question *question,
-                          const struct quo_answer *answer)
+                          const struct quo_peer_answer *answer)
 {
     (void)server;
     (void)question;

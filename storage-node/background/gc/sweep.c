@@ -76,7 +76,7 @@ static void take_entry(struct quo_server *server, const struct quo_range_entry *
 }
 
 static void on_dropped(struct quo_server *server, struct quo_question *question,
-                       const struct quo_answer *answer)
+                       const struct quo_peer_answer *answer)
 {
     struct quo_sweep *sweep = QUO_CONTAINER_OF(question, struct quo_sweep, dropping);
     if (answer->reply->status == QUO_OK)

@@ -44,7 +44,7 @@ static struct quo_slice user_key_of(struct quo_slice key)
 }
 
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer);
+                      const struct quo_peer_answer *answer);
 
 /* Returns the id under which the hint is to be sent, to another node or to this one. */
 static uint64_t note_sent(struct quo_server *server, struct quo_hint_lane *lane,
@@ -287,7 +287,7 @@ static void take_answer(struct quo_server *server, struct quo_hint_lane *lane,
 /* This node may answer while go_on() still hands the hint over to it, and that goes on by itself.
  */
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     const struct quo_hint_sent *sent = QUO_CONTAINER_OF(question, struct quo_hint_sent, question);
     struct quo_hint_lane *lane = sent->lane;

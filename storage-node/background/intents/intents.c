@@ -117,14 +117,14 @@ bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us)
     return intents->table.count >= QUO_NODE_INTENTS_MAX;
 }
 
-struct opening {
+struct intents_load {
     struct quo_server *server;
     enum quo_status status;
 };
 
 static bool visit_name(void *context, struct quo_slice name, struct quo_slice value)
 {
-    struct opening *opening = context;
+    struct intents_load *opening = context;
     (void)value;
     opening->status = QUO_CORRUPT;
     if (name.len < PREFIX_LEN + QUO_STORAGE_KEY_PREFIX ||
@@ -139,7 +139,7 @@ static enum quo_status open_intents(struct quo_server *server,
                                     const struct quo_server_options *options, char *why,
                                     size_t why_size)
 {
-    struct opening opening = {.server = server, .status = QUO_OK};
+    struct intents_load opening = {.server = server, .status = QUO_OK};
     (void)options;
     if (quo_overlay_init(&server->background->intents.table) != QUO_OK)
         return QUO_NO_MEMORY;

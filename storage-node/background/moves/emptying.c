@@ -204,7 +204,7 @@ static bool is_being_read(const struct quo_server *server, uint32_t partition)
     return false;
 }
 
-static void go_through(struct quo_server *server)
+static void empty_next_page(struct quo_server *server)
 {
     struct quo_emptying *emptying = &server->background->moves.emptying;
     const struct quo_partition *ours = &server->partitions[emptying->partition];
@@ -233,7 +233,7 @@ void quo_emptying_go_on(struct quo_server *server)
     else if (quo_tasks_yield(server))
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else
-        go_through(server);
+        empty_next_page(server);
 }
 
 uint64_t quo_emptying_deadline(const struct quo_server *server)

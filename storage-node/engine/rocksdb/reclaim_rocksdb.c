@@ -162,7 +162,7 @@ static void find_old_tables(struct quo_reclaim *reclaim, const struct quo_databa
 }
 
 /* Accounts that are compacted together: partitions of DATA, or one other family. */
-struct span {
+struct compacted_span {
     uint32_t first, end;
 };
 
@@ -216,7 +216,7 @@ static bool has_settled(uint64_t amount, uint64_t *seen)
 
 static bool choose_partitions(const struct quo_reclaim *reclaim,
                               const struct quo_database *database, bool is_settled,
-                              struct span *ret)
+                              struct compacted_span *ret)
 {
     const struct layout layout = measure_data(reclaim, database);
     const uint64_t due = QUO_MAX(reclaim->least, layout.raw_bytes / reclaim->share);
@@ -231,7 +231,7 @@ static bool choose_partitions(const struct quo_reclaim *reclaim,
             flags |= amount & URGENT;
         }
         if (flags != 0 || (is_settled && sum >= due)) {
-            *ret = (struct span){first, end};
+            *ret = (struct compacted_span){first, end};
             return true;
         }
     }
@@ -250,7 +250,7 @@ static uint64_t family_figure(const struct quo_database *database, uint32_t fami
 
 /* Sets *is_growing if a family may become due without further deletes. */
 static bool choose_family(struct quo_reclaim *reclaim, const struct quo_database *database,
-                          bool *is_growing, struct span *ret)
+                          bool *is_growing, struct compacted_span *ret)
 {
     for (uint32_t family = QUO_MAX(reclaim->next, QUO_FAMILY_DATA + 1u); family < QUO_FAMILY_COUNT;
          family++) {
@@ -261,7 +261,7 @@ static bool choose_family(struct quo_reclaim *reclaim, const struct quo_database
                             count * SHARE_OF_ENTRIES >=
                                 family_figure(database, family, "rocksdb.estimate-num-keys");
         if (amount >= URGENT || (is_due && is_settled)) {
-            *ret = (struct span){family, family + 1};
+            *ret = (struct compacted_span){family, family + 1};
             return true;
         }
         *is_growing |= is_due;
@@ -285,7 +285,7 @@ static bool flush_all(const struct quo_database *database)
     return is_flushed;
 }
 
-static void compact_span(const struct quo_database *database, struct span span)
+static void compact_span(const struct quo_database *database, struct compacted_span span)
 {
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
     const bool is_data = span.first >= QUO_FAMILY_COUNT;
@@ -321,7 +321,7 @@ static bool has_room(const struct quo_reclaim *reclaim, const struct quo_databas
 
 /* Returns false if it has to be done again. RocksDB does not say how a compaction has ended. */
 static bool reclaim_span(struct quo_reclaim *reclaim, const struct quo_database *database,
-                         struct span span)
+                         struct compacted_span span)
 {
     const uint64_t errors = quo_database_figure(database, "rocksdb.background-errors");
     uint64_t *amounts = calloc(span.end - span.first, sizeof *amounts);
@@ -354,7 +354,7 @@ static int fall_asleep(struct quo_reclaim *reclaim)
 
 int quo_reclaim_step(struct quo_reclaim *reclaim, const struct quo_database *database)
 {
-    struct span span;
+    struct compacted_span span;
 
     if (reclaim->accounts == NULL)
         return -1;

@@ -7,13 +7,13 @@
 #define DISK_SHARE 16u   /* the family takes at most this fraction of the disk */
 #define TABLES_MAX 4096u /* among large values, each flush makes a tiny table */
 
-struct table {
+struct trimmed_table {
     uint64_t last, bytes; /* `last` is its highest key */
 };
 
 static int compare_newest_first(const void *one, const void *other)
 {
-    const struct table *a = one, *b = other;
+    const struct trimmed_table *a = one, *b = other;
 
     return (a->last < b->last) - (a->last > b->last);
 }
@@ -22,7 +22,8 @@ static int compare_newest_first(const void *one, const void *other)
  * table stays, because it may hold the end of the list. */
 static uint64_t find_excess(const rocksdb_livefiles_t *files, uint64_t bytes_max)
 {
-    struct table *tables = calloc((size_t)rocksdb_livefiles_count(files) + 1, sizeof *tables);
+    struct trimmed_table *tables =
+        calloc((size_t)rocksdb_livefiles_count(files) + 1, sizeof *tables);
     size_t count = 0, kept = 0, len;
 
     if (tables == NULL)
@@ -31,7 +32,8 @@ static uint64_t find_excess(const rocksdb_livefiles_t *files, uint64_t bytes_max
         const uint8_t *key = (const uint8_t *)rocksdb_livefiles_largestkey(files, i, &len);
         const char *family = rocksdb_livefiles_column_family_name(files, i);
         if (quo_database_family_of(family) == QUO_FAMILY_CHANGES && len == 8)
-            tables[count++] = (struct table){quo_get_u64(key), rocksdb_livefiles_size(files, i)};
+            tables[count++] =
+                (struct trimmed_table){quo_get_u64(key), rocksdb_livefiles_size(files, i)};
     }
     qsort(tables, count, sizeof *tables, compare_newest_first);
     for (uint64_t bytes = 0; kept < QUO_MIN(count, (size_t)TABLES_MAX); kept++) {

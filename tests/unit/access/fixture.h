@@ -20,7 +20,7 @@ static const struct quo_grant ops_grants[] = {
 
 enum { SHOP, OPS, ANYONE, IDENTITIES };
 
-static const struct quo_identity identities[IDENTITIES] = {
+static const struct quo_access_identity identities[IDENTITIES] = {
     [SHOP] = {.name = "shop", .grants = shop_grants, .grant_count = QUO_COUNT(shop_grants)},
     [OPS] = {.name = "ops",
              .grants = ops_grants,

@@ -18,7 +18,7 @@ AROUND_ALL_TESTS(setup, NULL);
 static void expect(const struct quo_access *access, const struct quo_shown *shown,
                    enum quo_refusal refusal, int who)
 {
-    const struct quo_identity *found = NULL;
+    const struct quo_access_identity *found = NULL;
 
     assert_int_equal(quo_access_identify(access, shown, &found), refusal);
     assert_ptr_equal(found, refusal == QUO_REFUSAL_NONE ? &identities[who] : NULL);
@@ -93,7 +93,7 @@ TEST(every_letter_of_a_right_counts)
     for (size_t len = 1; len < sizeof text; len++) {
         const struct quo_slice right = {(const uint8_t *)text, len};
         const struct quo_grant grant = {.right = QUO_RIGHT_READ, .ns = right, .prefix = right};
-        const struct quo_identity who = {.name = "x", .grants = &grant, .grant_count = 1};
+        const struct quo_access_identity who = {.name = "x", .grants = &grant, .grant_count = 1};
 
         assert_true(quo_identity_may(&who, QUO_RIGHT_READ, right, true, right));
         for (size_t i = 0; i < len; i++) {
@@ -123,7 +123,7 @@ TEST(who_writes_reads_and_not_the_other_way)
 TEST(rights_are_described)
 {
     static const struct quo_grant odd = GRANT(READ, "default", "\x01\\\xe4");
-    const struct quo_identity identity = {.name = "odd", .grants = &odd, .grant_count = 1};
+    const struct quo_access_identity identity = {.name = "odd", .grants = &odd, .grant_count = 1};
     char text[80];
 
     assert_string_equal(quo_identity_describe(&identities[SHOP], text, sizeof text),

@@ -2,7 +2,7 @@
 #ifndef QUORATE_TESTS_CHANGES_LISTS_H
 #define QUORATE_TESTS_CHANGES_LISTS_H
 
-#include "proxy/changes/changes.h"
+#include "proxy/change_feed/changes.h"
 #include "proxy/service/state.h"
 #include "tests/unit/service/world.h"
 

@@ -1,5 +1,5 @@
 /* What a line names, and when a cursor may pass a line [Y4]. */
-#include "proxy/changes/lines.h"
+#include "proxy/change_feed/lines.h"
 #include "proxy/collections/rules/set.h"
 #include "quorate/testpoints.h"
 #include "tests/support/test.h"

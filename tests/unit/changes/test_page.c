@@ -1,7 +1,7 @@
 /* Which cursors a complete page keeps when a node leaves the map while the page is being made. */
 #include "tests/unit/service/fake.h"
 
-#include "proxy/changes/changes.h"
+#include "proxy/change_feed/changes.h"
 #include "quorate/snapshot.h"
 
 enum { LEAVING = 101, STAYING = 102, LAST_LINE = 5 };

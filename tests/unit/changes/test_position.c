@@ -1,5 +1,5 @@
 /* A follower's position and its text. */
-#include "proxy/changes/position.h"
+#include "proxy/change_feed/position.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
 

@@ -28,7 +28,7 @@ TEST(a_page_has_a_receipt_and_is_counted)
     assert_int_equal(WORLD_COUNTED(&w, 0, changes_too_old), 2);
 }
 
-/* A follower that never gets to the end must not pass marks for ever. */
+/* A follower that never gets to the end must not pass gaps for ever. */
 TEST(only_a_complete_page_renews_the_position_and_by_the_slowest_clock)
 {
     add_line(ALL_NODES, write_key("a", "1"));

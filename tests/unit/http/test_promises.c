@@ -5,7 +5,7 @@
 TEST(sentences_say_what_was_found)
 {
     static const struct {
-        struct quo_promises promises;
+        struct quo_audit_report promises;
         const char *text;
     } rows[] = {
         {{0}, ""},

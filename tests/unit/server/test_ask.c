@@ -12,7 +12,7 @@ struct asker {
 };
 
 static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_answer *answer)
+                      const struct quo_peer_answer *answer)
 {
     struct asker *asker = QUO_CONTAINER_OF(question, struct asker, question);
     if (answer->type == 0) {

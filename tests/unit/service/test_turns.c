@@ -1,5 +1,5 @@
 /* Turns of writes of several keys: which of them run side by side. */
-#include "proxy/service/intents/turns.h"
+#include "proxy/service/atomic/older_turns.h"
 #include "tests/support/test.h"
 
 static struct quo_atomic_turns turns;

@@ -17,9 +17,9 @@
 #define REVISION_OF_NONE ((uint64_t)INT64_MAX)
 
 /* A call belongs to its event loop, except while it is queued for or served by the thread. */
-struct call {
+struct etcd_call {
     struct quo_task task;
-    struct call *next;
+    struct etcd_call *next;
     struct quo_mailbox *mailbox;
     enum quo_state_key key;
     bool is_cas;
@@ -40,7 +40,7 @@ struct quo_etcd {
     pthread_mutex_t mutex;          /* Protects everything below. */
     pthread_cond_t changed;
     struct quo_etcd_condition condition;
-    struct call *first, **last;
+    struct etcd_call *first, **last;
     uint32_t waiting;
     bool ends;
 };
@@ -55,14 +55,14 @@ static uint64_t now_us(void)
 
 /* One call */
 
-static bool is_ours(const struct call *call)
+static bool is_ours(const struct etcd_call *call)
 {
     return call->value.revision != 0 && call->value.len == call->len &&
            memcmp(call->value.bytes, call->bytes, call->len) == 0;
 }
 
 /* `is_unsure` means that the change may have taken effect through an earlier endpoint. */
-static bool take_answer(struct call *call, const char *text, bool is_unsure)
+static bool take_answer(struct etcd_call *call, const char *text, bool is_unsure)
 {
     if (!call->is_cas) {
         call->result = QUO_STATE_DONE;
@@ -85,7 +85,7 @@ static void write_key(const struct quo_etcd *etcd, enum quo_state_key key, char 
     snprintf(out, 64, "/quorate/%016" PRIx64 "/%s", etcd->cluster, names[key]);
 }
 
-static enum quo_etcd_reply ask(struct quo_etcd *etcd, const struct call *call,
+static enum quo_etcd_reply ask(struct quo_etcd *etcd, const struct etcd_call *call,
                                struct quo_text *answer)
 {
     struct quo_text question = {0};
@@ -118,7 +118,7 @@ static void note_failure(const struct quo_etcd *etcd, bool is_garbled, struct qu
 }
 
 /* Tries the endpoints in turn until one serves the call. Returns the worst of the failures. */
-static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct call *call,
+static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct etcd_call *call,
                                    struct quo_etcd_end *end, char why[QUO_ETCD_ERROR_MAX])
 {
     enum quo_etcd_reply worst = QUO_ETCD_NONE;
@@ -144,9 +144,9 @@ static enum quo_etcd_reply ask_all(struct quo_etcd *etcd, struct call *call,
 }
 
 /* Reads the value, to find out whether a change with an unknown outcome took effect. */
-static enum quo_state_result look(struct quo_etcd *etcd, struct call *call)
+static enum quo_state_result look(struct quo_etcd *etcd, struct etcd_call *call)
 {
-    struct call read = {.key = call->key, .until_us = now_us() + CALL_US};
+    struct etcd_call read = {.key = call->key, .until_us = now_us() + CALL_US};
     char why[QUO_ETCD_ERROR_MAX];
     struct quo_etcd_end end;
 
@@ -160,7 +160,7 @@ static enum quo_state_result look(struct quo_etcd *etcd, struct call *call)
 }
 
 /* On failure, `why` holds the reason, and the result points to it. */
-static struct quo_etcd_end serve(struct quo_etcd *etcd, struct call *call,
+static struct quo_etcd_end serve(struct quo_etcd *etcd, struct etcd_call *call,
                                  char why[QUO_ETCD_ERROR_MAX])
 {
     struct quo_etcd_end end;
@@ -197,7 +197,7 @@ static void note(struct quo_etcd *etcd, const struct quo_etcd_end *end)
 /* Sends a change that can never match, to test whether etcd has room for it and permits it. */
 static void try_change(struct quo_etcd *etcd)
 {
-    struct call call = {.key = QUO_STATE_MAP, .is_cas = true, .revision = REVISION_OF_NONE};
+    struct etcd_call call = {.key = QUO_STATE_MAP, .is_cas = true, .revision = REVISION_OF_NONE};
     char why[QUO_ETCD_ERROR_MAX];
     struct quo_etcd_end end;
 
@@ -214,12 +214,12 @@ static void try_change(struct quo_etcd *etcd)
 }
 
 /* Waits for the next call. Returns NULL when the thread must end. */
-static struct call *take_call(struct quo_etcd *etcd)
+static struct etcd_call *take_call(struct quo_etcd *etcd)
 {
     pthread_mutex_lock(&etcd->mutex);
     while (etcd->first == NULL && !etcd->ends)
         pthread_cond_wait(&etcd->changed, &etcd->mutex);
-    struct call *call = etcd->first;
+    struct etcd_call *call = etcd->first;
     if (call != NULL) {
         etcd->first = call->next;
         if (etcd->first == NULL)
@@ -234,7 +234,7 @@ static void *run(void *context)
 {
     struct quo_etcd *etcd = context;
     char why[QUO_ETCD_ERROR_MAX];
-    struct call *call;
+    struct etcd_call *call;
 
     while ((call = take_call(etcd)) != NULL) {
         if (now_us() < call->until_us) {
@@ -249,7 +249,7 @@ static void *run(void *context)
 
 /* The loops */
 
-static void free_call(struct call *call)
+static void free_call(struct etcd_call *call)
 {
     free(call->bytes);
     free(call->value.bytes);
@@ -258,7 +258,7 @@ static void free_call(struct call *call)
 
 static void answer_call(struct quo_task *task)
 {
-    struct call *call = QUO_CONTAINER_OF(task, struct call, task);
+    struct etcd_call *call = QUO_CONTAINER_OF(task, struct etcd_call, task);
     struct quo_state_answer said = {.result = call->result};
 
     if (call->result == QUO_STATE_DONE) {
@@ -270,7 +270,7 @@ static void answer_call(struct quo_task *task)
     free_call(call);
 }
 
-static bool enqueue(struct quo_etcd *etcd, struct call *call)
+static bool enqueue(struct quo_etcd *etcd, struct etcd_call *call)
 {
     pthread_mutex_lock(&etcd->mutex);
     const bool has_room = etcd->waiting < QUO_ETCD_CALLS_MAX;
@@ -284,12 +284,12 @@ static bool enqueue(struct quo_etcd *etcd, struct call *call)
     return has_room;
 }
 
-static void submit(struct quo_cluster_state *state, const struct call *wanted,
+static void submit(struct quo_cluster_state *state, const struct etcd_call *wanted,
                    struct quo_slice bytes)
 {
     struct quo_etcd_state *own = QUO_CONTAINER_OF(state, struct quo_etcd_state, state);
     const struct quo_state_answer away = {.result = QUO_STATE_AWAY};
-    struct call *call = malloc(sizeof *call);
+    struct etcd_call *call = malloc(sizeof *call);
 
     if (call != NULL) {
         *call = *wanted;
@@ -311,7 +311,7 @@ static void submit(struct quo_cluster_state *state, const struct call *wanted,
 static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_state_fn *done,
                 void *context)
 {
-    const struct call call = {.key = key, .done = done, .context = context};
+    const struct etcd_call call = {.key = key, .done = done, .context = context};
 
     submit(state, &call, quo_slice(NULL, 0));
 }
@@ -319,7 +319,7 @@ static void get(struct quo_cluster_state *state, enum quo_state_key key, quo_sta
 static void cas(struct quo_cluster_state *state, enum quo_state_key key, struct quo_version version,
                 struct quo_slice bytes, quo_state_fn *done, void *context)
 {
-    const struct call call = {
+    const struct etcd_call call = {
         .key = key, .is_cas = true, .revision = version.hlc, .done = done, .context = context};
 
     submit(state, &call, bytes);

@@ -23,11 +23,11 @@ static enum quo_status parse(const char *text, struct quo_access **ret)
     return quo_access_parse("access.conf", quo_slice_of(text), ret, why, sizeof why);
 }
 
-static const struct quo_identity *find(const struct quo_access *access, const char *token)
+static const struct quo_access_identity *find(const struct quo_access *access, const char *token)
 {
     uint8_t sha256[QUO_SHA256_SIZE];
     const struct quo_shown shown = {.sha256 = token != NULL ? sha256 : NULL};
-    const struct quo_identity *who = NULL;
+    const struct quo_access_identity *who = NULL;
 
     assert_true(quo_sha256(quo_slice_of(token != NULL ? token : ""), sha256));
     quo_access_identify(access, &shown, &who);
@@ -47,7 +47,7 @@ static void check_whole(const char *text)
 {
     const struct quo_slice key = quo_slice_of("shop/x"), other = quo_slice_of("x");
     struct quo_access *access = NULL;
-    const struct quo_identity *shop, *anyone;
+    const struct quo_access_identity *shop, *anyone;
 
     assert_int_equal(parse(text, &access), QUO_OK);
     assert_int_equal(access->identity_count, 4);

@@ -28,7 +28,7 @@ TEST(a_right_is_one_to_its_prefix)
 TEST(a_certificate_must_be_trusted)
 {
     const struct quo_shown shown = {.certificate = "ops.test", .has_name = has_name};
-    const struct quo_identity *who;
+    const struct quo_access_identity *who;
 
     assert_int_equal(quo_access_identify(&closed, &shown, &who), QUO_REFUSAL_CERTIFICATE);
     quo_mutant_planted = QUO_MUTANT_CERTIFICATE_UNTRUSTED;

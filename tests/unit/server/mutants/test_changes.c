@@ -102,7 +102,7 @@ static void lose_line(uint64_t number)
     delete_entry(QUO_FAMILY_CHANGES, quo_slice(key, sizeof key));
 }
 
-/* The list begins with the mark of a new store, which the cursor has passed. */
+/* The list begins with the gap of a new store, which the cursor has passed. */
 static int setup(void **state)
 {
     (void)state;
@@ -194,18 +194,18 @@ TEST(a_cursor_of_another_boot_starts_at_the_first_line)
     expect_keys("b", false);
 }
 
-TEST(only_a_recent_position_passes_a_mark)
+TEST(only_a_recent_position_passes_a_gap)
 {
-    const struct quo_line_cursor before_the_mark = {0};
+    const struct quo_line_cursor before_the_gap = {0};
 
     h.wall_ms += 18 * HOUR_MS;
-    cursor = before_the_mark;
+    cursor = before_the_gap;
     expect_keys("", false);
     h.wall_ms++;
     expect_keys("", false);
-    cursor = before_the_mark;
+    cursor = before_the_gap;
     assert_int_equal(ask_changes(), QUO_TOO_OLD);
-    quo_mutant_planted = QUO_MUTANT_MARK_ALWAYS_PASSED;
+    quo_mutant_planted = QUO_MUTANT_GAP_ALWAYS_PASSED;
     expect_keys("", false);
 }
 
@@ -245,7 +245,7 @@ TEST(a_break_outlasts_a_failed_commit_and_nobody_is_answered_before_it)
 {
     *quo_store_memory_faults(h.store) =
         (struct quo_store_faults){.commit_in = 1, .commit_status = QUO_DISK_FULL};
-    quo_changes_mark(h.server, QUO_LINE_BREAK);
+    quo_changes_interrupt(h.server, QUO_LINE_BREAK);
     assert_int_equal(h.server->last_line, cursor.number + 1);
     quo_server_end_turn(h.server);
     send_question();
@@ -259,7 +259,7 @@ TEST(a_break_outlasts_a_failed_commit_and_nobody_is_answered_before_it)
 
 TEST(a_break_that_is_on_disk_does_not_come_back_with_a_failed_commit)
 {
-    quo_changes_mark(h.server, QUO_LINE_BREAK);
+    quo_changes_interrupt(h.server, QUO_LINE_BREAK);
     turn(&h);
     expect_break();
     *quo_store_memory_faults(h.store) =
@@ -310,7 +310,7 @@ TEST(what_an_only_replica_has_forgotten_ends_a_position)
     h.map->namespaces[1].n = 1;
     restart_node();
     const struct quo_line_cursor before = cursor;
-    quo_changes_mark(h.server, QUO_LINE_FORGOT);
+    quo_changes_interrupt(h.server, QUO_LINE_FORGOT);
     turn(&h);
     assert_int_equal(ask_changes(), QUO_TOO_OLD);
     cursor = before;
@@ -326,7 +326,7 @@ static void adopt_entry(struct quo_entry entry)
     turn(&h);
 }
 
-TEST(a_partition_that_arrives_makes_a_mark_and_one_that_leaves_does_not)
+TEST(a_partition_that_arrives_makes_a_gap_and_one_that_leaves_does_not)
 {
     asked.complete_ms = 0;
     adopt_entry(entry_of(3, SECOND, THIRD, STRANGER));
@@ -431,7 +431,7 @@ TEST(a_node_without_a_list_says_so)
 {
     h.keeps_changes = false;
     restart_node();
-    quo_changes_mark(h.server, QUO_LINE_JOINED);
+    quo_changes_interrupt(h.server, QUO_LINE_JOINED);
     const uint64_t commits = quo_store_memory_commits(h.store);
     turn(&h);
     assert_int_equal(ask_changes(), QUO_CHANGES_OFF);

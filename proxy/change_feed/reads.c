@@ -1,7 +1,7 @@
 /* Reads the records that the nodes' lines name, and moves the cursors past those lines. */
 #include <stdlib.h>
 
-#include "proxy/changes/page.h"
+#include "proxy/change_feed/page.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/nodes/survey.h"
 #include "quorate/testpoints.h"
@@ -226,7 +226,7 @@ static void start_read(struct quo_changes_record *record)
         .ns = page->request.ns,
         .collection = record->item.collection,
         .key = record->line.key,
-        .consistency = quo_atomic_consistency(page->request.ns, quo_job_left_ms(&page->job)),
+        .consistency = quo_strong_consistency(page->request.ns, quo_job_left_ms(&page->job)),
     };
     quo_ticket ticket;
 

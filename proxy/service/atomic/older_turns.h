@@ -1,15 +1,16 @@
 /*
- * Schedules the atomic batches of one event loop. Batches that share a key run one after the other,
- * so that none waits while it holds keys. Batches of other loops and proxies are not scheduled
- * here, and find the intents. A last key gets no intent, so any number of batches may share it.
+ * Schedules the batches of one event loop that take the older steps. Batches that share a key run
+ * one after the other, so that none waits while it holds keys. Batches of other loops and proxies
+ * are not scheduled here, and find the intents. A last key gets no intent, so any number of batches
+ * may share it.
  *
  * A batch whose keys are free may overtake earlier ones that still wait; otherwise few would run at
  * once when many use the same few keys. But no batch is overtaken for ever.
  *
  * Keys are compared by a few bits of their hash, so some batches wait needlessly, which is safe.
  */
-#ifndef QUORATE_SERVICE_INTENTS_TURNS_H
-#define QUORATE_SERVICE_INTENTS_TURNS_H
+#ifndef QUORATE_SERVICE_ATOMIC_OLDER_TURNS_H
+#define QUORATE_SERVICE_ATOMIC_OLDER_TURNS_H
 
 #include "quorate/base.h"
 #include "quorate/limits.h"

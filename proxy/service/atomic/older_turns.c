@@ -1,4 +1,4 @@
-#include "proxy/service/intents/turns.h"
+#include "proxy/service/atomic/older_turns.h"
 
 #include "api/list.h"
 #include "proxy/service/state.h"

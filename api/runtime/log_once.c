@@ -1,4 +1,4 @@
-#include "api/runtime/twice_told.h"
+#include "api/runtime/log_once.h"
 
 #include <stdio.h>
 
@@ -38,12 +38,12 @@ static bool is_recent(uint64_t news, uint64_t last)
 {
     const uint64_t passed = (news - last) & SECOND_MASK;
 
-    return passed < QUO_TWICE_TOLD_S || passed > SECOND_MASK - QUO_TWICE_TOLD_S;
+    return passed < QUO_LOG_ONCE_S || passed > SECOND_MASK - QUO_LOG_ONCE_S;
 }
 
 /* A slot holds the last line that hashed to it. A collision costs only a redundant log line. */
-bool quo_is_twice_told(struct quo_twice_told *told, const void *loop, const char *event,
-                       const char *peer, struct quo_slice why, uint64_t mono_us)
+bool quo_log_once_is_repeated(struct quo_log_once *told, const void *loop, const char *event,
+                              const char *peer, struct quo_slice why, uint64_t mono_us)
 {
     const uint64_t hash = hash_words(event, peer, why);
     const uint64_t news = make_news(hash, loop, mono_us / 1000000);

@@ -2,7 +2,7 @@
 #ifndef QUORATE_CHANGES_PAGE_H
 #define QUORATE_CHANGES_PAGE_H
 
-#include "proxy/changes/lines.h"
+#include "proxy/change_feed/lines.h"
 
 /* This holds one node's answer in the current round. */
 struct quo_changes_source {

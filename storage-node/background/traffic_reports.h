@@ -1,12 +1,12 @@
 /* A node keeps the latest traffic report of each proxy for a few seconds, and hands the reports to
  * any proxy that asks. It does not read them. */
-#ifndef QUORATE_NODE_BACKGROUND_BOARD_H
-#define QUORATE_NODE_BACKGROUND_BOARD_H
+#ifndef QUORATE_NODE_BACKGROUND_TRAFFIC_REPORTS_H
+#define QUORATE_NODE_BACKGROUND_TRAFFIC_REPORTS_H
 
 #include "storage-node/server/tasks.h"
 
 /* Zero-initialise it. */
-struct quo_board {
+struct quo_traffic_reports {
     struct quo_posted_report {
         uint64_t proxy;
         uint64_t expires_us;
@@ -16,7 +16,7 @@ struct quo_board {
 };
 
 /* Handles TRAFFIC. */
-quo_message_fn quo_board_handle_traffic;
-void quo_board_free(struct quo_server *server);
+quo_message_fn quo_traffic_reports_exchange;
+void quo_traffic_reports_free(struct quo_server *server);
 
 #endif

@@ -1,4 +1,4 @@
-#include "proxy/changes/position.h"
+#include "proxy/change_feed/position.h"
 
 /* Inlined so that this object needs no symbol of a library. */
 #define XXH_INLINE_ALL

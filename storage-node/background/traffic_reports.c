@@ -1,4 +1,4 @@
-#include "storage-node/background/board.h"
+#include "storage-node/background/traffic_reports.h"
 
 #include <stdlib.h>
 
@@ -7,16 +7,16 @@
 #define KEEP_US UINT64_C(5000000)
 
 /* A report replaces the proxy's earlier one, or else the oldest. */
-static void keep_report(struct quo_board *board, const struct quo_msg_traffic *message,
+static void keep_report(struct quo_traffic_reports *traffic, const struct quo_msg_traffic *message,
                         uint64_t now_us)
 {
-    struct quo_posted_report *place = board->reports;
+    struct quo_posted_report *place = traffic->reports;
     uint8_t *bytes = malloc(message->report.len);
 
     if (bytes == NULL)
         return;
-    for (size_t i = 1; i < QUO_COUNT(board->reports) && place->proxy != message->proxy; i++) {
-        struct quo_posted_report *other = &board->reports[i];
+    for (size_t i = 1; i < QUO_COUNT(traffic->reports) && place->proxy != message->proxy; i++) {
+        struct quo_posted_report *other = &traffic->reports[i];
 
         if (other->proxy == message->proxy || other->expires_us < place->expires_us)
             place = other;
@@ -28,12 +28,12 @@ static void keep_report(struct quo_board *board, const struct quo_msg_traffic *m
 }
 
 /* Returns the size of the current reports, and copies them if `out` is not NULL. */
-static size_t copy_reports(const struct quo_board *board, uint64_t now_us, uint8_t *out)
+static size_t copy_reports(const struct quo_traffic_reports *traffic, uint64_t now_us, uint8_t *out)
 {
     size_t len = 0;
 
-    for (size_t i = 0; i < QUO_COUNT(board->reports); i++) {
-        const struct quo_posted_report *report = &board->reports[i];
+    for (size_t i = 0; i < QUO_COUNT(traffic->reports); i++) {
+        const struct quo_posted_report *report = &traffic->reports[i];
 
         if (report->expires_us <= now_us)
             continue;
@@ -44,10 +44,10 @@ static size_t copy_reports(const struct quo_board *board, uint64_t now_us, uint8
     return len;
 }
 
-void quo_board_handle_traffic(struct quo_server *server, uint64_t peer, uint64_t id,
-                              struct quo_slice body)
+void quo_traffic_reports_exchange(struct quo_server *server, uint64_t peer, uint64_t id,
+                                  struct quo_slice body)
 {
-    struct quo_board *board = &server->background->board;
+    struct quo_traffic_reports *traffic = &server->background->traffic;
     const uint64_t now_us = quo_mono_us(server->env);
     struct quo_msg_traffic message;
     struct quo_msg_reports answer = {{NULL, 0}};
@@ -58,17 +58,17 @@ void quo_board_handle_traffic(struct quo_server *server, uint64_t peer, uint64_t
         return;
     }
     if (message.report.len > 0)
-        keep_report(board, &message, now_us);
+        keep_report(traffic, &message, now_us);
     else
-        all = malloc(copy_reports(board, now_us, NULL) + 1);
+        all = malloc(copy_reports(traffic, now_us, NULL) + 1);
     if (all != NULL)
-        answer.reports = quo_slice(all, copy_reports(board, now_us, all));
+        answer.reports = quo_slice(all, copy_reports(traffic, now_us, all));
     quo_send_reports(server->transport, peer, id, &answer);
     free(all);
 }
 
-void quo_board_free(struct quo_server *server)
+void quo_traffic_reports_free(struct quo_server *server)
 {
     for (size_t i = 0; i < QUO_PROXIES_MAX; i++)
-        free(server->background->board.reports[i].bytes);
+        free(server->background->traffic.reports[i].bytes);
 }

@@ -1,4 +1,4 @@
-#include "proxy/changes/lines.h"
+#include "proxy/change_feed/lines.h"
 
 #include "proxy/collections/rules/set.h"
 #include "quorate/testpoints.h"

@@ -2,7 +2,7 @@
 #ifndef QUORATE_CHANGES_LINES_H
 #define QUORATE_CHANGES_LINES_H
 
-#include "proxy/changes/changes.h"
+#include "proxy/change_feed/changes.h"
 
 /* Reads the sent line at *at and moves past it. Returns false at the end, or if it is malformed. */
 bool quo_sent_line_next(struct quo_slice lines, size_t *at, struct quo_line *ret,

@@ -3,7 +3,7 @@
 #ifndef QUORATE_CHANGES_CHANGES_H
 #define QUORATE_CHANGES_CHANGES_H
 
-#include "proxy/changes/position.h"
+#include "proxy/change_feed/position.h"
 #include "proxy/collections/rules/timeline.h"
 #include "proxy/service/jobs.h"
 

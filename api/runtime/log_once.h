@@ -4,17 +4,17 @@
  *
  * Threads: any.
  */
-#ifndef QUORATE_RUNTIME_TWICE_TOLD_H
-#define QUORATE_RUNTIME_TWICE_TOLD_H
+#ifndef QUORATE_RUNTIME_LOG_ONCE_H
+#define QUORATE_RUNTIME_LOG_ONCE_H
 
 #include "quorate/net.h"
 
 /* For this many seconds, other loops do not repeat a line. */
-#define QUO_TWICE_TOLD_S 30u
+#define QUO_LOG_ONCE_S 30u
 
 /* Returns whether another loop has recently logged the same about this peer. If not, the caller
  * must log it. `loop` only tells the loops apart. Returns false if `told` is NULL. */
-bool quo_is_twice_told(struct quo_twice_told *told, const void *loop, const char *event,
-                       const char *peer, struct quo_slice why, uint64_t mono_us);
+bool quo_log_once_is_repeated(struct quo_log_once *told, const void *loop, const char *event,
+                              const char *peer, struct quo_slice why, uint64_t mono_us);
 
 #endif

@@ -1,6 +1,6 @@
 /* Makes one page of changes, in rounds. Each round asks the nodes for their lines, has reads.c read
  * what these name, and moves the cursors. Rounds go on until there is something to tell. */
-#include "proxy/changes/page.h"
+#include "proxy/change_feed/page.h"
 
 #include <stdlib.h>
 
@@ -221,7 +221,7 @@ void quo_changes_on_read(struct quo_changes_page *page)
 /* ---- what the nodes say ---- */
 
 /* Returns whether the lines are well-formed, were asked for, and end with one that has no key. */
-static bool are_proper(const struct quo_changes_request *request, struct quo_slice lines)
+static bool lines_are_valid(const struct quo_changes_request *request, struct quo_slice lines)
 {
     struct quo_line_cursor cursor;
     struct quo_line line;
@@ -249,7 +249,7 @@ static size_t take_answer(struct quo_changes_page *page, const struct quo_survey
         source->status = QUO_UNSUPPORTED;
     if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK ||
         !quo_status_on_wire(message.status) ||
-        (message.status == QUO_OK && !are_proper(&page->request, message.items)))
+        (message.status == QUO_OK && !lines_are_valid(&page->request, message.items)))
         return 0;
     source->status = (enum quo_status)message.status;
     if (message.status == QUO_WRONG_EPOCH)
