@@ -6,9 +6,11 @@ import argparse
 import contextlib
 import dataclasses
 import pathlib
+import statistics
 import tempfile
 
 import generators
+import machine
 import postgres
 from distance import check_books
 from distance_rows import RECORDS, Result, count_failed
@@ -28,12 +30,14 @@ class Case:
     accounts: int = RECORDS
     is_skewed: bool = False
     is_old: bool = False
+    is_poor: bool = False  # Many transfers lack the money. Only Quorate runs this case.
     fee: str = ""  # The name of an account that is in every transfer.
     settlement: str = ""  # The same, in place of a customer.
 
     def options(self, prefix: str) -> list[object]:
         return ["--keys", self.accounts, "--prefix", prefix, "--clients", CLIENTS,
                 *(() if self.is_skewed else ("--uniform",)),
+                *(("--poor",) if self.is_poor else ()),
                 *(("--fee", prefix + self.fee) if self.fee else ()),
                 *(("--settlement", prefix + self.settlement) if self.settlement else ())]
 
@@ -50,6 +54,7 @@ class Case:
 # The customers' names continue with a digit, which sorts between "-" and "f".
 CASES = [Case("random accounts"), Case("old accounts", RECORDS // 32, is_old=True),
          Case("Zipfian payers", is_skewed=True), Case("ten accounts", 10),
+         Case("ten accounts with little money", 10, is_poor=True),
          Case("fee account, sorts last", fee="fee"), Case("fee account, sorts first", fee="-fee"),
          Case("settlement and fee", fee="fee", settlement="bank")]
 
@@ -70,21 +75,52 @@ class Proxies:
     def addresses(self) -> list[int]:
         return [proxy.http_port for proxy in self.cluster.proxies]
 
+    def pids(self) -> list[int]:
+        return [process.pid for process in self.cluster.processes()]
 
-def run_case(system: Proxies | Etcd, case: Case, prefix: str, seconds: int) -> list[Result]:
-    """Returns the results of all runs on the case's accounts. The last is the measurement."""
-    options = case.options(prefix)
+    def transfer(self, case: Case, prefix: str, seconds: int) -> Result:
+        before = machine.cpu_seconds(self.pids())
+        result: Result = generators.ycsb(self, "transfer", *case.options(prefix), "--spread",
+                                         "--seconds", seconds)
+        machine.settle(self.pids())
+        used = machine.cpu_seconds(self.pids()) - before
+        return {**result, "cpu_us": 1e6 * used / max(result["applied"] + result["conflicts"], 1)}
+
+
+def age_accounts(ours: Proxies, case: Case, prefix: str) -> list[Result]:
     results: list[Result] = []
-    while case.is_old and 2 * sum(one["applied"] for one in results) < HISTORY * case.accounts:
-        results.append(generators.ycsb(system, "transfer", *options, "--seconds", 1))
+    while 2 * sum(one["applied"] for one in results) < HISTORY * case.accounts:
+        results.append(ours.transfer(case, prefix, 2))
         if not results[-1]["applied"]:
             raise RuntimeError("no transfer succeeds")
-    return [*results, generators.ycsb(system, "transfer", *options, "--seconds", seconds)]
+    return results
+
+
+def measure_case(ours: Proxies, theirs: postgres.Postgres, case: Case, prefix: str,
+                 arguments: argparse.Namespace) -> tuple[list[str], str | None]:
+    """Returns the case's cells for these two systems, and what is wrong with Quorate's results."""
+    earlier = age_accounts(ours, case, prefix) if case.is_old else []
+    results, rates = [], []
+    # The systems take turns, so that a slow minute hits both.
+    for _ in range(arguments.rounds):
+        results.append(ours.transfer(case, prefix, arguments.seconds))
+        rates.append([0 if case.is_poor else theirs.transfer(case.script(), one, arguments.seconds)
+                      for one in POSTGRES_CLIENTS])
+    rate, cpu = (statistics.median(one[name] for one in results)
+                 for name in ("per_second", "cpu_us"))
+    best = max(map(statistics.median, zip(*rates)))
+    results += earlier
+    fault = check_books(read_balances(ours.addresses()[0], prefix), case.fee and prefix + case.fee,
+                        results)
+    return ([f"{rate:,.0f}", f"{cpu:,.0f}", *([f"{best:,.0f}", f"{rate / best:.2f}"] if best
+                                              else ["", ""])],
+            fault or (f"{count_failed(results)} failed" if count_failed(results) else None))
 
 
 def main(words: list[str]) -> int:
     parser = argparse.ArgumentParser(prog="run --bank", description=__doc__)
-    parser.add_argument("--seconds", type=int, default=3, help="of each measurement (3)")
+    parser.add_argument("--seconds", type=int, default=2, help="of each measurement (2)")
+    parser.add_argument("--rounds", type=int, default=3, help="of Quorate and PostgreSQL (3)")
     parser.add_argument("--folder", type=pathlib.Path, default=pathlib.Path("/var/tmp"),
                         help="on the disk to measure, and open to PostgreSQL's user (/var/tmp)")
     arguments = parser.parse_args(words)
@@ -99,23 +135,18 @@ def main(words: list[str]) -> int:
         stack.callback(etcd.remove)
         stack.enter_context(ours.cluster)
         theirs.start()
-        etcd.start()
-        # The systems take turns within each case, so that a slow minute hits all of them.
         for number, case in enumerate(CASES):
-            prefix = f"case{number}."
-            results = run_case(ours, case, prefix, arguments.seconds)
-            fault = check_books(read_balances(ours.addresses()[0], prefix),
-                                case.fee and prefix + case.fee, results)
-            if fault or count_failed(results):
-                faults.append(f"{case.name}: {fault or f'{count_failed(results)} failed'}")
-            rate = results[-1]["per_second"]
-            best = max(theirs.transfer(case.script(), clients, arguments.seconds)
-                       for clients in POSTGRES_CLIENTS)
-            slow = run_case(etcd, dataclasses.replace(case, is_old=False), prefix,
-                            arguments.seconds)
-            lines.append([case.name, f"{rate:,.0f}", f"{best:,.0f}", f"{rate / max(best, 1):.2f}",
-                          f"{slow[-1]['per_second']:,.0f}"])
-    print(markdown_table(["per second", "Quorate", "PostgreSQL", "ratio", "etcd"], lines, True))
+            cells, fault = measure_case(ours, theirs, case, f"case{number}.", arguments)
+            lines.append([case.name, *cells])
+            faults += [f"{case.name}: {fault}"] if fault else []
+        # It comes last, because it stays busy for a while after its conflicts.
+        etcd.start()
+        for number, case in enumerate(CASES):
+            lines[number].append("" if case.is_poor else "{per_second:,.0f}".format(
+                **generators.ycsb(etcd, "transfer", *case.options(f"case{number}."), "--seconds",
+                                  arguments.seconds)))
+    print(markdown_table(["per second", "Quorate", "its CPU µs", "PostgreSQL", "ratio", "etcd"],
+                         lines, True))
     for fault in faults:
         print(f"FAULT: {fault}")
     return 1 if faults else 0

@@ -60,6 +60,7 @@ struct client {
     char tag[VALUE_HEAD + 16]; /* what the dialect keeps of a READ for the SWAP after it */
     struct account accounts[ACCOUNTS_MAX]; /* of TRANSFER; ADD has one */
     unsigned account_count;
+    bool is_poor; /* The first account must not fall below -1. */
 
     /* The link's and the dialect's. */
     uint8_t body[BODY_BYTES], reply[REPLY_BYTES];
@@ -92,9 +93,10 @@ void client_answered(struct client *client, enum outcome outcome, struct bytes v
  * the measurement is over, and the dialect ends the step with OUTCOME_CONFLICT. */
 bool client_may_continue(struct client *client);
 
-/* For these clients, which have it from now on. It goes to the next port whenever it breaks. */
+/* For these clients, which have it from now on. It begins at the port with index `first`, and goes
+ * to the next whenever it breaks. */
 struct link *link_new(const struct dialect *dialect, const unsigned *ports, size_t port_count,
-                      struct client *clients, size_t count);
+                      size_t first, struct client *clients, size_t count);
 /* Queues bytes of a protocol other than HTTP/2. */
 void link_send(struct link *link, const void *bytes, size_t size);
 /* Queues a request of HTTP/2 with the client's body. `headers`: names and values in turns, at most

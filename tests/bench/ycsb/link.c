@@ -22,7 +22,7 @@ struct buffer {
 struct link {
     const struct dialect *dialect;
     const unsigned *ports;
-    size_t port_count, breaks;
+    size_t port_count, first, breaks;
     struct client *clients;
     size_t count;
     int fd; /* -1: the next request connects */
@@ -126,7 +126,7 @@ static void connect_if_needed(struct link *link)
 {
     const struct sockaddr_in address = {
         .sin_family = AF_INET,
-        .sin_port = htons((uint16_t)link->ports[link->breaks % link->port_count]),
+        .sin_port = htons((uint16_t)link->ports[(link->first + link->breaks) % link->port_count]),
         .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
     };
     const int on = 1;
@@ -144,7 +144,7 @@ static void connect_if_needed(struct link *link)
 }
 
 struct link *link_new(const struct dialect *dialect, const unsigned *ports, size_t port_count,
-                      struct client *clients, size_t count)
+                      size_t first, struct client *clients, size_t count)
 {
     struct link *link = calloc(1, sizeof *link);
 
@@ -155,6 +155,7 @@ struct link *link_new(const struct dialect *dialect, const unsigned *ports, size
     link->dialect = dialect;
     link->ports = ports;
     link->port_count = port_count;
+    link->first = first;
     link->clients = clients;
     link->count = count;
     link->fd = -1;

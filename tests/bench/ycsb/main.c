@@ -38,7 +38,7 @@ static struct {
     const struct workload *workload;
     enum level level;
     unsigned ports[PORTS_MAX], port_count, clients, keys, seconds, patience_ms, ramp_ms, accounts;
-    bool is_uniform, is_sequential, is_keyed;
+    bool is_uniform, is_sequential, is_keyed, is_spread, is_poor;
     const char *command, *prefix, *fee, *settlement;
 } options = {.dialect = &quorate_dialect,
              .workload = workloads,
@@ -198,6 +198,12 @@ void client_answered(struct client *client, enum outcome outcome, struct bytes v
     }
     if (client->step == STEP_CREATE && outcome == OUTCOME_CONFLICT)
         outcome = OUTCOME_FAILED;
+    /* A transfer that lacked the money has its answer too. */
+    if (client->is_poor && outcome == OUTCOME_CONFLICT) {
+        run.conflicts++;
+        client->modifies = false;
+        outcome = OUTCOME_DONE;
+    }
     const bool has_read = outcome == OUTCOME_DONE && client->step == STEP_READ;
     if (has_read)
         client->count = judge_read(run.judge, client->key, client->floor, value.at, value.size) + 1;
@@ -239,7 +245,9 @@ static void look_after(struct client *client, bool is_shared)
 static void run_clients(void)
 {
     const bool is_shared = options.dialect->is_http2;
-    const unsigned each = is_shared ? STREAMS_MAX : 1;
+    const unsigned ports = options.is_spread ? options.port_count : 1;
+    const unsigned share = (options.clients + ports - 1) / ports;
+    const unsigned each = !is_shared ? 1 : share < STREAMS_MAX ? share : STREAMS_MAX;
     uint64_t next_look = 0;
 
     run.clients = calloc(options.clients, sizeof *run.clients);
@@ -249,9 +257,10 @@ static void run_clients(void)
         const unsigned left = options.clients - i;
         run.clients[i].level = options.level;
         run.clients[i].command = options.command;
+        run.clients[i].is_poor = options.is_poor;
         if (i % each == 0)
-            link_new(options.dialect, options.ports, options.port_count, &run.clients[i],
-                     left < each ? left : each);
+            link_new(options.dialect, options.ports, options.port_count, i / each % ports,
+                     &run.clients[i], left < each ? left : each);
     }
     run.now = now_ns();
     run.last_write = run.start = run.now + options.ramp_ms * MS;
@@ -289,6 +298,7 @@ static void report(void)
 static const struct argp_option argp_options[] = {
     {"system", 'y', "NAME", 0, "quorate, quorate-http2, etcd, mongodb or redis (quorate)", 0},
     {"port", 'p', "PORT", 0, "on loopback; a client that fails goes on to the next one given", 0},
+    {"spread", 'd', 0, 0, "the clients are divided among the ports from the start", 0},
     {"workload", 'w', "NAME", 0,
      "A, B, C, F, put, add, create, transfer or list; fill or warm, each key once (A)", 0},
     {"level", 'l', "NAME", 0,
@@ -301,6 +311,7 @@ static const struct argp_option argp_options[] = {
     {"accounts", 'a', "N", 0, "in each transfer (2)", 0},
     {"settlement", 'S', "KEY", 0, "takes the place of one account in every transfer", 0},
     {"fee", 'f', "KEY", 0, "one more account, which takes part in every transfer", 0},
+    {"poor", 'o', 0, 0, "Quorate: a transfer is refused if its payer would owe more than 1", 0},
     {"keyed", 'i', 0, 0, "Quorate: writes have an Idempotency-Key", 0},
     {"seconds", 's', "N", 0, "to measure (1)", 0},
     {"ramp", 'r', "MS", 0, "not measured; the clients begin during its first half (0)", 0},
@@ -384,6 +395,10 @@ static error_t parse_option(int key, char *value, struct argp_state *state)
         options.settlement = value;
     else if (key == 'r')
         options.ramp_ms = number(value);
+    else if (key == 'd')
+        options.is_spread = true;
+    else if (key == 'o')
+        options.is_poor = true;
     else if (key == 'i')
         options.is_keyed = true;
     else if (key == 'x')

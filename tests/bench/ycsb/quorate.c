@@ -49,8 +49,9 @@ static const char *make_body(struct client *client)
         for (unsigned i = 0; i < client->account_count; i++)
             client->body_size +=
                 (size_t)snprintf(body + client->body_size, BODY_BYTES - client->body_size,
-                                 "{\"op\":\"add\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":%d}\n",
-                                 client->accounts[i].name, client->accounts[i].by);
+                                 "{\"op\":\"add\",\"ns\":\"bank\",\"key\":\"%s\",\"by\":%d%s}\n",
+                                 client->accounts[i].name, client->accounts[i].by,
+                                 i == 0 && client->is_poor ? ",\"min\":-1" : "");
         return "POST";
     }
     client->body_size = VALUE_SIZE;
