@@ -157,6 +157,7 @@ static void measure(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUN
     ret[QUO_GAUGE_DAMAGED] = 0;
     for (const struct quo_lost *hole = server->holes; hole != NULL; hole = hole->next)
         ret[QUO_GAUGE_DAMAGED]++;
+    ret[QUO_GAUGE_STUCK] = quo_intents_count_stuck(server);
     measure_links(server, ret);
     if (server->build != NULL)
         memcpy(build, server->build, QUO_MIN(strlen(server->build), sizeof build));

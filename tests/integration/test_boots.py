@@ -243,6 +243,7 @@ class Twins(BootsTest):
         first = self.cluster.nodes[0]
         self.logs(first, "event=identity.refused node=node-3")
         self.assertTrue(node.is_ready())
+        self.write("as before", "level=all")
 
 
 class Moved(BootsTest):

@@ -441,8 +441,13 @@ int fsync(int fd)
     SYNC(fsync, fd);
 }
 
+/* TEST_SYNC_MS makes the disk slow, with or without TEST_CLOCK. */
 int fdatasync(int fd)
 {
+    const char *delay_ms = getenv("TEST_SYNC_MS");
+
+    if (delay_ms != NULL)
+        usleep((useconds_t)strtoul(delay_ms, NULL, 10) * 1000);
     SYNC(fdatasync, fd);
 }
 

@@ -303,6 +303,29 @@ static void add_quotas(struct quo_troubles *troubles, const struct quo_overview 
     }
 }
 
+/* Each replica reports the same keys, so only the node with the most is named. */
+static void add_stuck_keys(struct quo_troubles *troubles, const struct quo_overview *overview)
+{
+    uint64_t most = 0;
+    const char *name = NULL;
+
+    for (uint32_t i = 0; i < overview->map->node_count; i++) {
+        const uint64_t count = overview->nodes[i].gauges[QUO_GAUGE_STUCK];
+
+        if (quo_overview_has(overview, i) && !is_silent(overview, i) &&
+            count != QUO_GAUGE_UNKNOWN && count > most) {
+            most = count;
+            name = overview->map->nodes[i].name;
+        }
+    }
+    if (most > 0)
+        QUO_TROUBLE_FAILS(troubles,
+                          "An atomic batch that cannot be settled still holds %" PRIu64
+                          " key%s on %s. For each key whose writes get 504: quorate release "
+                          "NAMESPACE/KEY.",
+                          most, quo_plural_ending(most), name);
+}
+
 /* Returns whether enough nodes are silent, or refuse to write or vote, to break a majority. */
 static bool may_lack_writers(const struct quo_overview *overview)
 {
@@ -358,6 +381,8 @@ void quo_troubles_find(struct quo_troubles *troubles, const struct quo_overview 
                                             : "etcd, and this one does not");
     quo_troubles_add_processes(troubles, overview);
     add_quotas(troubles, overview);
+    if (overview->shortage.partitions == 0) /* Otherwise the lost quorum is the cause. */
+        add_stuck_keys(troubles, overview);
     if (quo_overview_is_stalled(overview))
         quo_troubles_add(
             troubles,

@@ -10,6 +10,8 @@
 #define PREFIX "intent"
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define ASKS_PER_TURN 16u
+/* A key is stuck if it is still held when the node asks for the third time. */
+#define STUCK_ASKS 3u
 #define ASK_AFTER_US (QUO_INTENT_ASK_MS * UINT64_C(1000))
 
 struct quo_intent_note {
@@ -17,6 +19,7 @@ struct quo_intent_note {
     struct quo_intent_note *previous, *next;
     uint64_t ask_us;    /* when to ask a proxy to settle it, by the monotonic clock */
     uint64_t stored_us; /* when its newest record reached the disk; 0 if that is unknown */
+    uint32_t asks;      /* how often it has asked */
     uint8_t bytes[];
 };
 
@@ -52,6 +55,7 @@ static void remember_key(struct quo_server *server, struct quo_slice key)
         return;
     memcpy(note->bytes, key.data, key.len);
     note->stored_us = 0;
+    note->asks = 0;
     note->entry = (struct quo_overlay_entry){.key = quo_slice(note->bytes, key.len)};
     quo_overlay_insert(&intents->table, &note->entry);
     add_newest(intents, note, ask_us);
@@ -105,16 +109,32 @@ static void forget_released(struct quo_group *group)
     }
 }
 
+static bool is_ours(const struct quo_server *server, const struct quo_intent_note *note)
+{
+    const uint16_t partition = quo_get_u16(note->bytes);
+
+    return partition < server->partition_count &&
+           quo_entry_votes(&server->partitions[partition].entry, server->replica);
+}
+
 bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us)
 {
     const struct quo_intents *intents = &server->background->intents;
     for (const struct quo_intent_note *note = intents->oldest; note != NULL; note = note->next) {
-        const uint16_t partition = quo_get_u16(note->bytes);
-        if (note->stored_us <= mono_us && partition < server->partition_count &&
-            quo_entry_votes(&server->partitions[partition].entry, server->replica))
+        if (note->stored_us <= mono_us && is_ours(server, note))
             return true;
     }
     return intents->table.count >= QUO_NODE_INTENTS_MAX;
+}
+
+uint64_t quo_intents_count_stuck(const struct quo_server *server)
+{
+    const struct quo_intent_note *note = server->background->intents.oldest;
+    uint64_t count = 0;
+
+    for (; note != NULL; note = note->next)
+        count += note->asks >= STUCK_ASKS && is_ours(server, note);
+    return count;
 }
 
 struct intents_load {
@@ -211,6 +231,7 @@ static void ask_in_turn(struct quo_server *server)
             return; /* the next turn comes at once */
         QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
         add_newest(intents, note, now_us + ASK_AFTER_US);
+        note->asks = has_ended ? 0 : note->asks + 1;
         if (!has_ended)
             ask_proxy(server, note);
     }
