@@ -1,6 +1,6 @@
 /* A write of several keys of which nobody knows any more whether it took effect: somebody says it,
  * at the key that decides, and a proxy that settles the other keys goes by that. */
-#include "proxy/change/change.h"
+#include "proxy/change/intent.h"
 #include "tests/support/test.h"
 
 #define START_MS UINT64_C(1700000000000)
@@ -91,6 +91,24 @@ TEST(what_is_said_decides_when_nobody_knows)
     assert_int_equal(ask_for_decision(50), QUO_DECISION_FOUND);
     assert_int_equal(result.code, QUO_CHANGE_DONE);
     assert_true(quo_part_counts((struct quo_version){hlc_at(1), 1}, result.changed));
+}
+
+/* The proxy that settles the intent would otherwise wait for itself. */
+TEST(a_client_that_resolves_waits_for_the_intent_but_a_step_of_the_batch_does_not)
+{
+    static uint8_t encoded[256];
+    const struct quo_intent intent = {
+        .opid = opid,
+        .ns = 1,
+        .key = quo_slice_of("z"),
+        .next = {.flags = QUO_RECORD_BLIND, .version = {hlc_at(1), 1}},
+    };
+
+    quo_intent_encode(&intent, encoded);
+    record.flags = QUO_RECORD_INTENT;
+    record.intent = quo_slice(encoded, quo_intent_size(&intent));
+    assert_int_equal(resolve_transfer(0, 2), QUO_DECISION_HELD);
+    assert_int_not_equal(ask_for_decision(2), QUO_DECISION_HELD);
 }
 
 TEST(it_can_be_said_that_nothing_happened)

@@ -140,15 +140,25 @@ TEST(records_that_merge_are_sealed_although_nothing_is_deleted)
     assert_true(quo_version_is_none(quo_server_sealed(c.nodes[2].server, 3)));
 }
 
-TEST(nothing_is_begun_while_a_replica_is_away)
+static void expect_waiting_for_link(uint32_t from, uint32_t to)
 {
     start_nodes();
     delete_keys(ALL_NODES, 2, 1);
-    link_set(&c, 0, 2, false);
+    link_set(&c, from, to, false);
     cluster_run(&c, 20 * SECOND_US);
     assert_int_equal(SUM(&c, collections_given_up) + SUM(&c, collections_done), 0);
-    link_set(&c, 0, 2, true);
+    link_set(&c, from, to, true);
     RUN_UNTIL(count_records(2) == 0);
+}
+
+TEST(nothing_is_begun_while_a_replica_is_away)
+{
+    expect_waiting_for_link(0, 2);
+}
+
+TEST(nor_while_the_second_replica_is_away_from_the_first)
+{
+    expect_waiting_for_link(0, 1);
 }
 
 TEST(an_only_replica_needs_no_peer)
