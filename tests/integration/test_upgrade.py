@@ -24,12 +24,16 @@ JSON = {"Content-Type": "application/json"}
 PAYMENT = {"payer": -5, "payee": 5}
 
 
+def write_transfer(amounts):
+    lines = [json.dumps({"op": "add", "ns": "bank", "key": key, "by": by})
+             for key, by in amounts.items()]
+    return "POST", "/v1/batch?atomic=1", "\n".join(lines), {
+        "Content-Type": "application/x-ndjson", "Idempotency-Key": f'"{uuid.uuid4()}"'}
+
+
 def pay(client):
     """The answer to an atomic batch."""
-    lines = [json.dumps({"op": "add", "ns": "bank", "key": key, "by": by})
-             for key, by in PAYMENT.items()]
-    return client.request("POST", "/v1/batch?atomic=1", "\n".join(lines), {
-        "Content-Type": "application/x-ndjson", "Idempotency-Key": f'"{uuid.uuid4()}"'})
+    return client.request(*write_transfer(PAYMENT))
 
 
 def payments_begun(proxy):
@@ -41,7 +45,8 @@ class Customer:
     """A client with keys of its own. When one proxy does not do what it is asked, the other one is
     asked the same."""
 
-    def __init__(self, cluster, number):
+    def __init__(self, cluster, number, has_batches):
+        self.has_batches = has_batches
         self.name = f"customer-{number}"
         self.clients = [cluster.client(proxy, contract=None) for proxy in range(2)]
         self.turn = number
@@ -92,10 +97,19 @@ class Customer:
                 self.write_value(namespace, number)
             for namespace in ("default", "bank", "social"):
                 self.count(namespace, number)
+            if self.has_batches:
+                self.transfer(number)
             self.use_collections(number)
             self.use_session(number)
             self.rounds += 1
             time.sleep(0.01)
+
+    def transfer(self, number):
+        """All customers share two of the accounts: one that sorts first, and one that sorts last."""
+        amounts = {"a-fee": 1, f"{self.name}/account": -3 - number, "~till": 2 + number}
+        self.additions.append(self.change(*write_transfer(amounts))[1])
+        for key, by in amounts.items():
+            self.sums["bank", key] = self.sums.get(("bank", key), 0) + by
 
     def write_value(self, namespace, number):
         key = f"{self.name}/{number % KEYS}"
@@ -143,7 +157,7 @@ class Customer:
 
 
 class Upgrade(unittest.TestCase):
-    release = FIRST
+    release, has_batches = FIRST, False
 
     def setUp(self):
         if why_impossible(self.release):
@@ -157,7 +171,8 @@ class Upgrade(unittest.TestCase):
                             "port": self.cluster.ports.take()})
         self.cluster.write_map(proxies=proxies, partitions=64)
         self.enterContext(self.cluster)
-        self.customers = [Customer(self.cluster, number) for number in range(CUSTOMERS)]
+        self.customers = [Customer(self.cluster, number, self.has_batches)
+                          for number in range(CUSTOMERS)]
         self.restarts = []  # (process, from when, until when)
 
     def go_on(self):

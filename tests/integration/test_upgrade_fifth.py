@@ -5,8 +5,9 @@ changes goes on from the position that the old programs gave out, and misses not
 import unittest
 import urllib.parse
 
+import test_release
 import test_upgrade_fourth
-from first_release import FIFTH
+from first_release import FIFTH, build
 
 
 class UpgradeFifth(test_upgrade_fourth.UpgradeFourth):
@@ -25,6 +26,13 @@ class UpgradeFifth(test_upgrade_fourth.UpgradeFourth):
         written = {key for customer in self.customers for namespace, key in customer.values
                    if namespace == "bank"}
         self.assertEqual(written - changed, set())
+
+
+class IntentsLeftBehind(test_release.Release):
+    """The old programs were killed in the middle of a transfer."""
+
+    def first_programs(self):
+        return build(FIFTH)
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ from first_release import THIRD, build
 
 
 class UpgradeThird(test_upgrade.Upgrade):
-    release = THIRD
+    release, has_batches = THIRD, True
 
     def refuse_zones(self):
         pass
