@@ -236,14 +236,21 @@ static bool lines_are_valid(const struct quo_changes_request *request, struct qu
     return false;
 }
 
+static bool has_void_cursor(struct quo_slice lines)
+{
+    struct quo_line_cursor cursor;
+    struct quo_line line;
+
+    return quo_sent_line_next(lines, &(size_t){0}, &line, &cursor) &&
+           (line.flags & QUO_LINE_FORGOT) != 0;
+}
+
 /* Copies the answer's lines to `out`. Returns their length. */
 static size_t take_answer(struct quo_changes_page *page, const struct quo_survey_answer *answer,
                           uint8_t *out)
 {
     struct quo_changes_source *source = &page->sources[answer->node];
     struct quo_msg_listed message;
-    struct quo_line_cursor cursor;
-    struct quo_line line;
 
     if (answer->is_strange)
         source->status = QUO_UNSUPPORTED;
@@ -257,8 +264,7 @@ static size_t take_answer(struct quo_changes_page *page, const struct quo_survey
     if (message.status != QUO_OK)
         return 0;
     source->more = message.more != 0;
-    source->is_unexplained = quo_sent_line_next(message.items, &(size_t){0}, &line, &cursor) &&
-                             (line.flags & QUO_LINE_FORGOT) != 0;
+    source->is_unexplained = has_void_cursor(message.items);
     source->lines = quo_slice_copy(out, message.items);
     page->now_ms = QUO_MIN(page->now_ms, message.now_ms);
     return message.items.len;
@@ -346,6 +352,24 @@ static void on_lines(void *context, const struct quo_survey_answer *answers, uin
 
 /* ---- asking ---- */
 
+/* Late nodes keep their cursors, like silent ones [Y2]. But a new position needs a cursor for every
+ * node that can give one, and a void cursor can be judged only beside all others [Y9]. */
+static bool can_spare(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    const struct quo_changes_page *page = context;
+    bool nodes[QUO_NODES_MAX] = {false};
+    struct quo_msg_listed message;
+
+    for (uint32_t i = 0; i < count; i++) {
+        nodes[answers[i].node] = answers[i].is_there &&
+                                 quo_msg_listed_decode(answers[i].body, &message) == QUO_OK &&
+                                 message.status == QUO_OK;
+        if (nodes[answers[i].node] && has_void_cursor(message.items))
+            return false;
+    }
+    return page->request.mode == QUO_CHANGES_FOLLOW && is_enough(page, nodes);
+}
+
 static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_asked)
 {
     struct quo_service *service = page->job.service;
@@ -354,7 +378,8 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
     uint32_t nodes[QUO_NODES_MAX];
     struct quo_survey_question question = {.answer_type = QUO_MESSAGE_LISTED,
                                            .nodes = nodes,
-                                           .timeout_ms = (quo_job_left_ms(&page->job) + 1) / 2};
+                                           .timeout_ms = (quo_job_left_ms(&page->job) + 1) / 2,
+                                           .can_spare = can_spare};
 
     for (uint32_t i = 0; i < page->node_count; i++) {
         const uint64_t replica = page->job.map->nodes[i].replica;

@@ -157,8 +157,9 @@ static bool fall_back(struct sorted_list *l)
 /* Pages may be filled by deleted keys, so each further round asks for twice as many. */
 static uint16_t count_wanted(const struct sorted_list *l)
 {
-    return (uint16_t)QUO_MIN((l->limit - l->now.count) << QUO_MIN(l->rounds, 10u),
-                             QUO_SCAN_COUNT_MAX);
+    const uint32_t share = quo_cover_share(l->job.service, l->ns, l->limit - l->now.count);
+
+    return (uint16_t)QUO_MIN(share << QUO_MIN(l->rounds, 10u), QUO_SCAN_COUNT_MAX);
 }
 
 /* Writes the `entries` field of LIST: whether deleted keys may be left out, and a digest of each
@@ -240,6 +241,19 @@ static uint32_t patience_ms(const struct sorted_list *l)
     return l->is_wide && l->acks == 0 ? left_ms : half_ms;
 }
 
+static bool has_quorum(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    const struct sorted_list *l = context;
+    bool nodes[QUO_NODES_MAX] = {false};
+    struct quo_msg_listed message;
+
+    for (uint32_t i = 0; i < count; i++)
+        nodes[answers[i].node] = answers[i].is_there &&
+                                 quo_msg_listed_decode(answers[i].body, &message) == QUO_OK &&
+                                 message.status == QUO_OK;
+    return quo_cover_count_least(l->job.service, l->ns, l->want.r, nodes) > 0;
+}
+
 static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint32_t count)
 {
     const bool is_of_keys = l->collection == QUO_COLLECTION_NONE;
@@ -263,6 +277,8 @@ static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint
         .node_count = count,
         .nodes = nodes,
         .timeout_ms = timeout_ms,
+        /* A snapshot needs all its nodes, and a deletion wants to see what each one lacks. */
+        .can_spare = is_of_snapshot(l) || l->acks > 0 ? NULL : has_quorum,
     };
     const enum quo_status status =
         is_of_snapshot(l)

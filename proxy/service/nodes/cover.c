@@ -138,6 +138,30 @@ bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_
     return true;
 }
 
+uint32_t quo_cover_share(const struct quo_service *service, const struct quo_namespace *ns,
+                         uint32_t count)
+{
+    const struct quo_map *map = service->map;
+    uint32_t held[QUO_NODES_MAX], most = 0, deviation = 0;
+    struct quo_plan plan;
+
+    if (map->node_count <= ns->n)
+        return count;
+    memset(held, 0, sizeof held);
+    for (uint32_t p = 0; p < map->partition_count; p++) {
+        quo_plan_init(&plan, quo_routes_entry(&service->routes, (uint16_t)p), ns);
+        for (uint8_t i = 0; i < plan.count; i++) {
+            const int node = quo_liveness_find(&service->liveness, plan.replica[i]);
+            if (node >= 0 && ++held[node] > most)
+                most = held[node];
+        }
+    }
+    const uint32_t mean = (uint32_t)((uint64_t)count * most / map->partition_count) + 1;
+    while (deviation * deviation < mean)
+        deviation++;
+    return QUO_MIN(count, mean + 3 * deviation + 1);
+}
+
 uint64_t quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
                                   uint32_t node)
 {

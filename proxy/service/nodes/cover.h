@@ -27,6 +27,12 @@ bool quo_cover_has_write_quorum(const struct quo_service *service, const struct 
 void quo_cover_note_shortage(struct quo_service *service, const struct quo_namespace *ns, uint8_t r,
                              const bool *nodes, bool have_answered, struct quo_receipt *receipt);
 
+/* Returns how many of the first `count` keys of a namespace the fullest node will have at most, but
+ * for rare chance. Keys are placed by their hashes, so each node has about its share of any range.
+ */
+uint32_t quo_cover_share(const struct quo_service *service, const struct quo_namespace *ns,
+                         uint32_t count);
+
 /* Returns a digest of the entries in which the node holds the namespace. */
 uint64_t quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
                                   uint32_t node);

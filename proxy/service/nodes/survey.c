@@ -6,12 +6,21 @@
 #include "proxy/service/asker.h"
 #include "proxy/service/state.h"
 
+/* A node is late once the others have answered this long ago, beyond what its distance explains.
+ * For a while it then gets only half as long again as the others took. That ends by itself, or a
+ * node that is only a little slower than the others would never be heard again. */
+#define LATE_US 50000u
+#define LATE_AGAIN_MIN_US 1000u
+#define LATE_REMEMBERED_US 5000000u
+
 struct quo_survey {
     struct quo_survey *next;
     uint64_t id;
     uint8_t answer_type;
     bool (*is_enough)(struct quo_slice body);
+    bool (*can_spare)(void *context, const struct quo_survey_answer *answers, uint32_t count);
     uint64_t started_us, deadline_us;
+    uint64_t late_us; /* when all that are still awaited count as late; UINT64_MAX: never */
     quo_survey_fn *done;
     void *context;
     uint32_t waiting;
@@ -105,6 +114,8 @@ enum quo_status quo_service_survey(struct quo_service *service,
     survey->id = quo_asker_id(QUO_ASKER_SURVEY, ++surveys->last_id);
     survey->answer_type = question->answer_type;
     survey->is_enough = question->is_enough;
+    survey->can_spare = question->can_spare;
+    survey->late_us = UINT64_MAX;
     survey->started_us = quo_mono_us(service->env);
     survey->deadline_us = survey->started_us + question->timeout_ms * UINT64_C(1000);
     survey->done = done;
@@ -156,6 +167,24 @@ static uint32_t place_of(const struct quo_survey *survey, uint64_t peer)
     return i;
 }
 
+/* Requires that the last answer has just come, after `took_us`. */
+static uint64_t find_late_us(const struct quo_service *service, const struct quo_survey *survey,
+                             uint64_t took_us)
+{
+    uint64_t wait_us = 0;
+
+    for (uint32_t i = 0; i < survey->count; i++) {
+        const uint32_t node = survey->answers[i].node;
+        const uint64_t trip_us = service->liveness.peers[node].distance.least_us;
+        const bool was_late = survey->started_us < service->surveys.late_until_us[node];
+        const uint64_t grace_us = QUO_MAX(took_us / 2, was_late ? LATE_AGAIN_MIN_US : LATE_US);
+
+        if (survey->awaited[i])
+            wait_us = QUO_MAX(wait_us, QUO_MAX(took_us, trip_us + trip_us / 2) + grace_us);
+    }
+    return survey->started_us + wait_us;
+}
+
 /* Nothing more is awaited of it. */
 static void settle(struct quo_service *service, struct quo_survey *survey, uint32_t place)
 {
@@ -165,6 +194,8 @@ static void settle(struct quo_service *service, struct quo_survey *survey, uint3
     if (survey->waiting == 0 ||
         (survey->is_enough != NULL && survey->is_enough(survey->answers[place].body)))
         finish(service, survey);
+    else if (survey->can_spare != NULL)
+        survey->late_us = find_late_us(service, survey, survey->answers[place].took_us);
 }
 
 bool quo_surveys_own(const struct quo_frame *frame)
@@ -219,7 +250,7 @@ static struct quo_survey *first_due(const struct quo_service *service, uint64_t 
 {
     struct quo_survey *survey = service->surveys.first;
 
-    while (survey != NULL && survey->deadline_us > mono_us)
+    while (survey != NULL && QUO_MIN(survey->deadline_us, survey->late_us) > mono_us)
         survey = survey->next;
     return survey;
 }
@@ -230,14 +261,31 @@ uint64_t quo_surveys_deadline(const struct quo_service *service)
 
     for (const struct quo_survey *survey = service->surveys.first; survey != NULL;
          survey = survey->next)
-        deadline = QUO_MIN(deadline, survey->deadline_us);
+        deadline = QUO_MIN(deadline, QUO_MIN(survey->deadline_us, survey->late_us));
     return deadline;
+}
+
+/* Returns whether the survey can go on without the nodes that are late, and then remembers them. */
+static bool spare_late_nodes(struct quo_service *service, struct quo_survey *survey)
+{
+    survey->late_us = UINT64_MAX;
+    if (!survey->can_spare(survey->context, survey->answers, survey->count))
+        return false;
+    for (uint32_t i = 0; i < survey->count; i++) {
+        uint64_t *until_us = &service->surveys.late_until_us[survey->answers[i].node];
+
+        if (survey->awaited[i] && *until_us <= survey->started_us)
+            *until_us = quo_mono_us(service->env) + LATE_REMEMBERED_US;
+    }
+    return true;
 }
 
 void quo_surveys_expire(struct quo_service *service, uint64_t mono_us)
 {
     struct quo_survey *survey;
 
-    while ((survey = first_due(service, mono_us)) != NULL)
-        finish(service, survey);
+    while ((survey = first_due(service, mono_us)) != NULL) {
+        if (survey->deadline_us <= mono_us || spare_late_nodes(service, survey))
+            finish(service, survey);
+    }
 }

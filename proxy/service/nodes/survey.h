@@ -7,6 +7,8 @@
 
 #include "proxy/service/service.h"
 
+struct quo_survey_answer;
+
 struct quo_survey_question {
     uint8_t type;        /* The request's message type. */
     uint8_t answer_type; /* The expected type of the reply. */
@@ -16,6 +18,9 @@ struct quo_survey_question {
     uint32_t timeout_ms;
     /* Optional. Returns true if this reply is enough, and other nodes need not be awaited. */
     bool (*is_enough)(struct quo_slice body);
+    /* Optional. Asked when only late nodes have not answered: returns true to go on without them.
+     */
+    bool (*can_spare)(void *context, const struct quo_survey_answer *answers, uint32_t count);
 };
 
 /* One node's reply. */

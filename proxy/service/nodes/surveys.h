@@ -10,6 +10,7 @@ struct quo_surveys {
     struct quo_survey *first;
     uint32_t count;
     uint64_t last_id;
+    uint64_t late_until_us[QUO_NODES_MAX]; /* Until then, the node is expected to be late again. */
 };
 
 void quo_surveys_free(struct quo_service *service);

@@ -92,6 +92,22 @@ TEST(a_quorum_is_enough_and_less_is_not)
     assert_int_equal(lists[2].asked, 0);
 }
 
+TEST(a_late_node_is_hardly_awaited_but_gets_its_chance_again)
+{
+    add_line(ALL_NODES, write_key("a", "1"));
+    lists[0].is_silent = true;
+    expect_page("a", true);
+    assert_in_range(page.elapsed_us, 50000, 60000);
+    expect_page("", true);
+    assert_in_range(page.elapsed_us, 1000, 3000);
+    world_skip(&w, 5000);
+    expect_page("", true);
+    assert_in_range(page.elapsed_us, 50000, 60000);
+    request.mode = QUO_CHANGES_NOW;
+    expect_page("", true);
+    assert_true(page.elapsed_us >= TIMEOUT_MS * 1000 / 2);
+}
+
 TEST(a_page_is_not_complete_while_a_quorum_has_more)
 {
     const struct quo_line line = write_key("a", "1");
