@@ -53,6 +53,8 @@ struct quo_map_sharing {
     uint64_t confirm_us;                /* when to ask all nodes again, for on_current */
     uint64_t compare_us;                /* when to check whether others have the same map */
     uint32_t told;                      /* the epoch last announced to all nodes */
+    uint32_t received;                  /* the last epoch that came from another process, ... */
+    uint64_t received_us;               /* ...and when */
     uint32_t refused;                   /* the last epoch that was refused */
     struct quo_map_snapshot *candidate; /* in a proxy: a map that too few nodes use yet, or NULL */
     struct {

@@ -9,6 +9,8 @@
 
 #define SETTLED_US 3000000u  /* The time that a new map needs to reach all processes. */
 #define COMPARE_US 60000000u /* How often our map is compared with that of a node. */
+/* A node leaves the process that sent it a map this long to send it to the other nodes too. */
+#define RELAY_AFTER_US 200000u
 
 static uint32_t epoch_of(const struct quo_map_sharing *sharing)
 {
@@ -134,6 +136,8 @@ static void offer(struct quo_map_sharing *sharing, struct quo_map_snapshot *snap
     const uint32_t epoch = snapshot->map.epoch;
 
     sharing->options.on_map(sharing->options.context, snapshot, from, in_force);
+    sharing->received = epoch;
+    sharing->received_us = quo_mono_us(sharing->options.env);
     if (epoch_of(sharing) < epoch)
         sharing->refused = epoch;
     else if (in_force)
@@ -219,6 +223,14 @@ static void consider(struct quo_map_sharing *sharing, struct quo_map_snapshot *n
     offer(sharing, newer, from, true);
 }
 
+/* If each node passed a new map on at once, the last ones would get it from all others. */
+static bool may_offer(const struct quo_map_sharing *sharing, uint32_t node, uint64_t asked_us)
+{
+    return sharing->nodes[node].offered < epoch_of(sharing) &&
+           (sharing->options.asked == NULL || sharing->received != epoch_of(sharing) ||
+            asked_us >= sharing->received_us + RELAY_AFTER_US);
+}
+
 static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, uint64_t asked_us,
                       struct quo_slice body)
 {
@@ -235,7 +247,7 @@ static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, uint64_t a
         consider(sharing, newer, from);
     else if (newer != NULL)
         offer(sharing, newer, from, false);
-    if (message.epoch < epoch_of(sharing) && sharing->nodes[node].offered < epoch_of(sharing))
+    if (message.epoch < epoch_of(sharing) && may_offer(sharing, node, asked_us))
         ask(sharing, node, true, question_id(sharing));
 }
 

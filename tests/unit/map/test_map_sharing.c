@@ -349,6 +349,18 @@ TEST(who_is_behind_is_sent_the_map_once)
     expect_sent(4, 1, QUO_MESSAGE_MAP, 5, true);
 }
 
+TEST(a_node_does_not_pass_on_a_map_that_it_has_just_received)
+{
+    up(1);
+    receive(&bed.asked, 9, QUO_MESSAGE_MAP, 6, true);
+    expect_sent(2, 9, QUO_MESSAGE_MAPPED, 6, false);
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 5, false);
+    assert_int_equal(bed.sent_count, 2);
+    pass_second();
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 5, false);
+    expect_sent(4, 1, QUO_MESSAGE_MAP, 6, true);
+}
+
 TEST(what_cannot_be_taken_is_looked_at_once)
 {
     bed.takes = false;
