@@ -48,6 +48,7 @@ static struct node {
     struct quo_member_tls *links; /* their TLS; NULL: none */
     struct quo_tls *tls;          /* of the admin's port; NULL: none */
     struct quo_acceptor *acceptor;
+    uint32_t more_connections;         /* as in struct quo_acceptor_options */
     struct quo_map_snapshot *snapshot; /* the newest map... */
     struct quo_map *map;               /* ...as the loop follows it */
     struct quo_map_keeper keeper;
@@ -321,6 +322,7 @@ static void make_acceptor(void)
         .cluster = node.identity.cluster,
         .replica = node.identity.replica,
         .epoch = node.map->epoch,
+        .more = node.more_connections,
     };
 
     warn_of_strangers(host, &options.listeners);
@@ -707,19 +709,23 @@ static void *wait_for_signals(void *context)
 }
 
 /* Returns how many tables the store may keep open. A read of one that is closed loads its whole
- * index, so that should be all of them; but each takes a little of the cache for good. */
+ * index, so that should be all of them; but each takes a little of the cache for good. Up to half
+ * of the spare descriptors go to further connections. */
 static uint32_t raise_descriptors(void)
 {
-    const uint64_t wanted = QUO_NODE_CONNS_MAX + OTHER_DESCRIPTORS;
+    const uint64_t wanted = QUO_NODE_CONNS_MAX + QUO_NODES_MAX + OTHER_DESCRIPTORS;
     const uint64_t more = node.sizes.cache_bytes / CACHE_BYTES_PER_TABLE;
-    const uint64_t allowed = quo_program_raise_descriptors(wanted + more);
+    const uint64_t allowed =
+        quo_program_raise_descriptors(wanted + more + UINT64_C(2) * QUO_ACCEPTOR_MORE_MAX);
+    const uint64_t spare = allowed - QUO_MIN(allowed, wanted);
 
     if (allowed < wanted)
         quo_log(QUO_LOG_WARN, "program.descriptors",
                 "allowed=%" PRIu64 " wanted=%" PRIu64
                 " do=\"raise the limit: LimitNOFILE of a service, ulimit -n\"",
                 allowed, wanted);
-    return (uint32_t)(QUO_ENGINE_OPEN_TABLES + allowed - QUO_MIN(allowed, wanted));
+    node.more_connections = (uint32_t)QUO_MIN(spare / 2, QUO_ACCEPTOR_MORE_MAX);
+    return (uint32_t)(QUO_ENGINE_OPEN_TABLES + QUO_MIN(spare - node.more_connections, more));
 }
 
 static void start(struct quo_node_arguments *arguments)

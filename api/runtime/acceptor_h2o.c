@@ -14,7 +14,8 @@
 #define EXHAUSTED_PAUSE_US 1000000u
 /* A peer number is a count of connections, so that none comes twice, above its slot. */
 #define SLOT_BITS 16
-_Static_assert(QUO_NODE_CONNS_MAX <= 1u << SLOT_BITS, "a slot fits in a peer number");
+#define SLOTS_MAX (QUO_NODE_CONNS_MAX + QUO_ACCEPTOR_MORE_MAX + QUO_NODES_MAX)
+_Static_assert(SLOTS_MAX <= 1u << SLOT_BITS, "a slot fits in a peer number");
 
 struct connection {
     struct quo_link link;
@@ -41,11 +42,12 @@ struct quo_acceptor {
     struct quo_net_stats stats;
     struct quo_link_gate gate, plain_gate;
     uint64_t accepted;
-    uint32_t free_count;
-    uint16_t free_slots[QUO_NODE_CONNS_MAX];
+    uint32_t slot_count, free_count;
+    uint32_t proxy_count; /* of the connections that are up */
+    uint16_t free_slots[SLOTS_MAX];
     uint32_t last_proxy;                    /* slot of the one that was named last */
     uint32_t know[QUO_PROTOCOL_NEWEST + 1]; /* connections that are up, by `newest` */
-    struct connection *slots[QUO_NODE_CONNS_MAX];
+    struct connection *slots[SLOTS_MAX];
 };
 
 static uint64_t now_us(struct quo_acceptor *acceptor)
@@ -65,8 +67,25 @@ static uint32_t slot_of(uint64_t peer)
     return (uint32_t)(peer & ((1u << SLOT_BITS) - 1));
 }
 
+static void log_refused(struct quo_acceptor *acceptor)
+{
+    if (quo_link_gate_open(&acceptor->gate, now_us(acceptor)))
+        quo_log(
+            QUO_LOG_WARN, "connection.refused",
+            "why=\"too many connections\" limit=%u do=\"look for programs that should not be "
+            "connecting; otherwise give the proxies fewer loops, or this node more descriptors\"",
+            acceptor->slot_count - QUO_NODES_MAX);
+}
+
+/* Proxies must leave room for the other nodes, or replicas would no longer be repaired. */
 static enum quo_status on_hello(struct quo_link *link, const struct quo_msg_hello *hello)
 {
+    struct quo_acceptor *acceptor = connection_of(link)->acceptor;
+
+    if (hello->replica == 0 && acceptor->proxy_count >= acceptor->slot_count - QUO_NODES_MAX) {
+        log_refused(acceptor); /* The link counts it. */
+        return QUO_BUSY;
+    }
     connection_of(link)->replica = hello->replica;
     connection_of(link)->newest = QUO_MIN(hello->version_max, (uint8_t)QUO_PROTOCOL_NEWEST);
     return hello->cluster == link->hello.cluster ? QUO_OK : QUO_WRONG_CLUSTER;
@@ -104,6 +123,7 @@ static void on_up(struct quo_link *link)
         log_plain(connection->acceptor, connection);
     connection->is_up = true;
     connection->acceptor->know[connection->newest]++;
+    connection->acceptor->proxy_count += connection->replica == 0;
     log_older(connection);
     transport->events->on_up(transport->receiver, connection->peer);
 }
@@ -136,6 +156,7 @@ static void free_connection(struct connection *connection)
     struct quo_acceptor *acceptor = connection->acceptor;
     const uint32_t slot = slot_of(connection->peer);
     acceptor->know[connection->newest] -= connection->is_up;
+    acceptor->proxy_count -= connection->is_up && connection->replica == 0;
     acceptor->slots[slot] = NULL;
     acceptor->free_slots[acceptor->free_count++] = (uint16_t)slot;
     free(connection);
@@ -187,11 +208,7 @@ static bool add_connection(struct quo_acceptor *acceptor, h2o_socket_t *socket)
 static void count_refused(struct quo_acceptor *acceptor)
 {
     quo_stat_add(&acceptor->stats.refused, 1);
-    if (quo_link_gate_open(&acceptor->gate, now_us(acceptor)))
-        quo_log(QUO_LOG_WARN, "connection.refused",
-                "why=\"too many connections\" limit=%u do=\"look for programs that should not be "
-                "connecting; otherwise spread the proxies\"",
-                QUO_NODE_CONNS_MAX);
+    log_refused(acceptor);
 }
 
 /* Hangs up on the oldest connection that has not greeted, if all slots are taken: whoever only
@@ -201,7 +218,7 @@ static void make_room(struct quo_acceptor *acceptor)
     struct connection *oldest = NULL;
     if (acceptor->free_count > 0)
         return;
-    for (uint32_t i = 0; i < QUO_NODE_CONNS_MAX; i++) {
+    for (uint32_t i = 0; i < acceptor->slot_count; i++) {
         struct connection *connection = acceptor->slots[i];
         if (!connection->is_up &&
             (oldest == NULL || connection->link.opened_us < oldest->link.opened_us))
@@ -259,7 +276,7 @@ static void on_accept(h2o_socket_t *listener, const char *err)
 static uint64_t deadline(struct quo_timed *timed)
 {
     const struct quo_acceptor *acceptor = QUO_CONTAINER_OF(timed, struct quo_acceptor, timed);
-    uint64_t tick_us = acceptor->free_count < QUO_NODE_CONNS_MAX ? acceptor->tick_us : UINT64_MAX;
+    uint64_t tick_us = acceptor->free_count < acceptor->slot_count ? acceptor->tick_us : UINT64_MAX;
     return acceptor->paused ? QUO_MIN(tick_us, acceptor->resume_us) : tick_us;
 }
 
@@ -274,7 +291,7 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
     if (mono_us < acceptor->tick_us)
         return;
     acceptor->tick_us = mono_us + QUO_LINK_TICK_US;
-    for (uint32_t i = 0; i < QUO_NODE_CONNS_MAX; i++) {
+    for (uint32_t i = 0; i < acceptor->slot_count; i++) {
         if (acceptor->slots[i] != NULL)
             quo_link_tick(&acceptor->slots[i]->link, mono_us);
     }
@@ -286,7 +303,7 @@ static struct connection *find(struct quo_transport *transport, uint64_t peer)
 {
     struct quo_acceptor *acceptor = QUO_CONTAINER_OF(transport, struct quo_acceptor, transport);
     const uint32_t slot = slot_of(peer);
-    struct connection *connection = slot < QUO_NODE_CONNS_MAX ? acceptor->slots[slot] : NULL;
+    struct connection *connection = slot < acceptor->slot_count ? acceptor->slots[slot] : NULL;
     return connection != NULL && connection->peer == peer ? connection : NULL;
 }
 
@@ -308,8 +325,8 @@ static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, u
 
 static bool find_proxy(struct quo_acceptor *acceptor, uint32_t protocol, uint64_t *ret_peer)
 {
-    for (uint32_t i = 1; i <= QUO_NODE_CONNS_MAX; i++) {
-        uint32_t slot = (acceptor->last_proxy + i) % QUO_NODE_CONNS_MAX;
+    for (uint32_t i = 1; i <= acceptor->slot_count; i++) {
+        uint32_t slot = (acceptor->last_proxy + i) % acceptor->slot_count;
         const struct connection *connection = acceptor->slots[slot];
         if (connection == NULL || !connection->is_up || connection->replica != 0 ||
             connection->newest < protocol)
@@ -379,9 +396,11 @@ static void init(struct quo_acceptor *acceptor, const struct quo_acceptor_option
     acceptor->hello.cluster = options->cluster;
     acceptor->hello.replica = options->replica;
     acceptor->hello.epoch = options->epoch;
-    for (uint32_t i = 0; i < QUO_NODE_CONNS_MAX; i++)
-        acceptor->free_slots[i] = (uint16_t)(QUO_NODE_CONNS_MAX - 1 - i);
-    acceptor->free_count = QUO_NODE_CONNS_MAX;
+    QUO_REQUIRE(options->more <= QUO_ACCEPTOR_MORE_MAX);
+    acceptor->slot_count = QUO_NODE_CONNS_MAX + options->more + QUO_NODES_MAX;
+    for (uint32_t i = 0; i < acceptor->slot_count; i++)
+        acceptor->free_slots[i] = (uint16_t)(acceptor->slot_count - 1 - i);
+    acceptor->free_count = acceptor->slot_count;
     acceptor->timed.deadline = deadline;
     acceptor->timed.expire = expire;
 }
@@ -412,7 +431,7 @@ void quo_acceptor_close_listeners(struct quo_acceptor *acceptor)
 
 bool quo_acceptor_busy(const struct quo_acceptor *acceptor)
 {
-    for (uint32_t i = 0; i < QUO_NODE_CONNS_MAX; i++) {
+    for (uint32_t i = 0; i < acceptor->slot_count; i++) {
         if (acceptor->slots[i] != NULL && quo_outbox_size(&acceptor->slots[i]->link.outbox) > 0)
             return true;
     }
@@ -425,7 +444,7 @@ void quo_acceptor_free(struct quo_acceptor *acceptor)
         return;
     quo_loop_remove_timed(acceptor->loop, &acceptor->timed);
     quo_acceptor_close_listeners(acceptor);
-    for (uint32_t i = 0; i < QUO_NODE_CONNS_MAX; i++) {
+    for (uint32_t i = 0; i < acceptor->slot_count; i++) {
         if (acceptor->slots[i] == NULL)
             continue;
         quo_link_close(&acceptor->slots[i]->link);

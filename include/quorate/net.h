@@ -80,7 +80,11 @@ struct quo_acceptor_options {
     uint64_t cluster;
     uint64_t replica; /* 0 for a proxy */
     uint32_t epoch;
+    /* It takes QUO_NODE_CONNS_MAX connections from proxies, and so many more. Nodes have places of
+     * their own. At most QUO_ACCEPTOR_MORE_MAX. */
+    uint32_t more;
 };
+#define QUO_ACCEPTOR_MORE_MAX 3072u
 /* Returns NULL when out of memory. */
 struct quo_acceptor *quo_acceptor_new(const struct quo_acceptor_options *options);
 struct quo_transport *quo_acceptor_transport(struct quo_acceptor *acceptor);

@@ -683,18 +683,19 @@ static bool has_ended(struct stranger *stranger)
     return stranger->ended;
 }
 
-static size_t hello_from_to(uint8_t *out, uint8_t oldest, uint8_t newest, uint64_t cluster)
+static size_t put_hello(uint8_t *out, struct quo_msg_hello hello)
 {
-    const struct quo_msg_hello hello = {
-        .version_min = oldest,
-        .version_max = newest,
-        .cluster = cluster,
-        .epoch = 1,
-    };
     const size_t len = quo_msg_hello_size(&hello);
+    hello.epoch = 1;
     quo_msg_hello_encode(&hello, out + QUO_FRAME_HEADER);
     quo_frame_seal(out, QUO_MESSAGE_HELLO, 0, len);
     return QUO_FRAME_HEADER + len;
+}
+
+static size_t hello_from_to(uint8_t *out, uint8_t oldest, uint8_t newest, uint64_t cluster)
+{
+    return put_hello(out, (struct quo_msg_hello){
+                              .version_min = oldest, .version_max = newest, .cluster = cluster});
 }
 
 static size_t hello_frame(uint8_t *out, uint8_t version, uint64_t cluster)
@@ -1106,43 +1107,59 @@ static bool raise_limit(rlim_t need)
     return limit.rlim_max >= need && setrlimit(RLIMIT_NOFILE, &limit) == 0;
 }
 
-/* Strangers take all places but the proxy's, and greet or do not. Returns whether the node lets in
- * one who comes then, and greets. */
+#define PLACES (QUO_NODE_CONNS_MAX + QUO_NODES_MAX)
+
+/* Returns whether the node lets in a proxy, or the node with this id. */
+static bool is_let_in(struct bed *bed, uint64_t replica)
+{
+    const uint32_t ups = bed->nodes[0].ups;
+    struct stranger late = meet(bed->nodes[0].port);
+    uint8_t hello[512];
+    say(bed, &late, hello,
+        put_hello(hello, (struct quo_msg_hello){.version_min = QUO_PROTOCOL_VERSION,
+                                                .version_max = QUO_PROTOCOL_VERSION,
+                                                .cluster = CLUSTER,
+                                                .replica = replica}));
+    TURN_UNTIL(bed, has_ended(&late) || bed->nodes[0].ups > ups);
+    close(late.fd);
+    return bed->nodes[0].ups > ups;
+}
+
+/* Strangers greet as proxies and take all places for those, or say nothing and take all places.
+ * Returns whether the node lets in a proxy that comes then. */
 static bool has_room_behind_a_crowd(struct bed *bed, bool greeting)
 {
-    static struct stranger crowd[QUO_NODE_CONNS_MAX - 1];
+    static struct stranger crowd[PLACES];
+    const uint32_t count = (greeting ? QUO_NODE_CONNS_MAX : PLACES) - 1;
     const struct quo_net_stats *stats = quo_acceptor_stats(bed->nodes[0].acceptor);
     const uint64_t connects = stat(&stats->connects);
     const uint32_t ups = bed->nodes[0].ups;
     uint8_t hello[512];
     const size_t len = hello_frame(hello, QUO_PROTOCOL_VERSION, CLUSTER);
-    for (uint32_t i = 0; i < QUO_COUNT(crowd); i++) {
+    for (uint32_t i = 0; i < count; i++) {
         crowd[i] = meet(bed->nodes[0].port);
         if (greeting)
             say(bed, &crowd[i], hello, len);
         if (i % 50 == 0)
             quo_loop_turn(bed->loop, 0);
     }
-    TURN_UNTIL(bed, stat(&stats->connects) == connects + QUO_COUNT(crowd));
-    TURN_UNTIL(bed, bed->nodes[0].ups == ups + (greeting ? QUO_COUNT(crowd) : 0));
-    struct stranger late = meet(bed->nodes[0].port);
-    say(bed, &late, hello, len);
-    TURN_UNTIL(bed, has_ended(&late) || late.got > 0);
-    const bool is_in = late.got > 0;
-    close(late.fd);
-    assert_true(stat(&stats->connects) - stat(&stats->disconnects) <= QUO_NODE_CONNS_MAX);
+    TURN_UNTIL(bed, stat(&stats->connects) == connects + count);
+    TURN_UNTIL(bed, bed->nodes[0].ups == ups + (greeting ? count : 0));
+    const bool is_in = is_let_in(bed, 0);
+    assert_true(is_let_in(bed, REPLICA + 9));
+    assert_true(stat(&stats->connects) - stat(&stats->disconnects) <= PLACES);
     assert_echoes(bed, 0);
-    for (uint32_t i = 0; i < QUO_COUNT(crowd); i++)
+    for (uint32_t i = 0; i < count; i++)
         close(crowd[i].fd);
     TURN_UNTIL(bed, stat(&stats->connects) - stat(&stats->disconnects) == 1);
     return is_in;
 }
 
-TEST(connections_over_the_limit_are_turned_away)
+TEST(proxies_over_the_limit_are_turned_away_and_nodes_are_not)
 {
     struct bed *bed = *state;
     const struct quo_net_stats *stats = quo_acceptor_stats(bed->nodes[0].acceptor);
-    if (!raise_limit(2 * QUO_NODE_CONNS_MAX + 100))
+    if (!raise_limit(2 * PLACES + 100))
         skip();
     /* On a machine so busy that the first are dropped for their silence before the last came there
      * is room for all: then again. */
@@ -1154,7 +1171,7 @@ TEST(connections_over_the_limit_are_turned_away)
 
 TEST(who_does_not_greet_keeps_nobody_out)
 {
-    if (!raise_limit(2 * QUO_NODE_CONNS_MAX + 100))
+    if (!raise_limit(2 * PLACES + 100))
         skip();
     assert_true(has_room_behind_a_crowd(*state, false));
 }
