@@ -7,7 +7,7 @@ import shlex
 import sys
 import time
 import urllib.parse
-from typing import Any, Callable, Dict
+from typing import Any, Callable, Dict, Tuple
 
 from client import Client, Failure, Misuse, Refused, add_options, printable
 from status import duration, size, table
@@ -32,6 +32,8 @@ NUMBERS = {
     "idempotency_retention": "seconds for which an Idempotency-Key is remembered",
     "weight": "its share of the cluster under overload, from 1 (the default) to 1000",
 }
+# `set` still takes these, because the proxy's refusal explains why they cannot change.
+FIXED = ("n", "rs", "ws", "idempotency_retention")
 BYTES = {"b": 1, **{prefix + ending: base ** power for power, prefix in enumerate("kmgt", 1)
                     for ending, base in (("b", 1000), ("ib", 1024))}}
 SECONDS = {"s": 1, "m": 60, "minutes": 60, "h": 3600, "hours": 3600, "d": 86400, "days": 86400}
@@ -72,15 +74,16 @@ def register(subparsers) -> None:
     remove.add_argument("name", metavar="NAME")
     remove.add_argument("--yes", "-y", action="store_true", help="do not ask")
     remove.set_defaults(run=run_remove)
-    for command in (add, change):
-        _add_members(command)
+    _add_members(add, hidden=())
+    _add_members(change, hidden=FIXED)
     for command in (every, add, change, remove):
         add_options(command, default=argparse.SUPPRESS)
 
 
-def _add_members(parser: argparse.ArgumentParser) -> None:
+def _add_members(parser: argparse.ArgumentParser, hidden: Tuple[str, ...]) -> None:
     for member, text in NUMBERS.items():
-        parser.add_argument(_option(member), type=int, metavar="NUMBER", help=text)
+        parser.add_argument(_option(member), type=int, metavar="NUMBER",
+                            help=argparse.SUPPRESS if member in hidden else text)
     parser.add_argument("--bytes-max", type=_with_unit(BYTES, "500MB or 20GiB"), metavar="SIZE",
                         help="its quota, such as 20GB, or none")
     parser.add_argument("--ttl", type=_with_unit(SECONDS, "90s or 12h"), metavar="DURATION",

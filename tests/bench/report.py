@@ -91,9 +91,9 @@ class Results:
         rows = []
         for goal in GOALS:
             value, reached = judge(goal, self.median)
-            rows.append([goal.text, f"{goal.sign} {goal.limit:.3g}{goal.unit}",
-                         "not measured" if value is None else f"{value:.3g}{goal.unit}",
-                         {None: "", True: "reached", False: "not reached"}[reached]])
+            if value is not None:
+                rows.append([goal.text, f"{goal.sign} {goal.limit:.3g}{goal.unit}",
+                             f"{value:.3g}{goal.unit}", "reached" if reached else "not reached"])
         return rows
 
 
@@ -128,7 +128,7 @@ def markdown_table(head, rows, ends_with_number=False):
 def as_text(results, facts):
     parts = [", ".join(f"{name} {fact}" for name, fact in facts.items())]
     parts += [f"{title}\n{plain_table(head, rows)}" for title, head, rows in results.tables()]
-    if any(row[-1] for row in results.goal_rows()):
+    if results.goal_rows():
         parts.append(f"Goals\n{plain_table(GOAL_HEAD, results.goal_rows())}")
     return "\n\n".join(parts)
 

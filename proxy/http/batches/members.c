@@ -22,7 +22,7 @@ struct member_reader {
 };
 
 /* Copies text into the arena. Unescaping never lengthens text, so a line's members always fit. */
-static struct quo_slice keep(struct member_reader *r, const void *text, size_t len)
+static struct quo_slice keep_text(struct member_reader *r, const void *text, size_t len)
 {
     uint8_t *out = r->arena + r->used;
 
@@ -38,19 +38,20 @@ static void keep_quoted(struct member_reader *r, const unsigned char *text, size
     static const char letters[] = "btn\0fr"; /* The escapes for the bytes 8 to 13. */
     char escape[8];
 
-    keep(r, "\"", 1);
+    keep_text(r, "\"", 1);
     for (size_t i = 0; i < len; i++) {
         const unsigned char c = text[i];
         if (c == '"' || c == '\\')
-            keep(r, escape, (size_t)snprintf(escape, sizeof escape, "\\%c", c));
+            keep_text(r, escape, (size_t)snprintf(escape, sizeof escape, "\\%c", c));
         else if (c >= '\b' && c <= '\r' && letters[c - '\b'] != 0)
-            keep(r, escape, (size_t)snprintf(escape, sizeof escape, "\\%c", letters[c - '\b']));
+            keep_text(r, escape,
+                      (size_t)snprintf(escape, sizeof escape, "\\%c", letters[c - '\b']));
         else if (c < ' ')
-            keep(r, escape, (size_t)snprintf(escape, sizeof escape, "\\u%04x", c));
+            keep_text(r, escape, (size_t)snprintf(escape, sizeof escape, "\\u%04x", c));
         else
-            keep(r, &c, 1);
+            keep_text(r, &c, 1);
     }
-    keep(r, "\"", 1);
+    keep_text(r, "\"", 1);
 }
 
 static bool take_name(struct member_reader *r, struct quo_slice name)
@@ -61,7 +62,7 @@ static bool take_name(struct member_reader *r, struct quo_slice name)
     }
     if (r->object->count == QUO_BATCH_MEMBERS_MAX)
         return QUO_JSON_FAIL(&r->reader, "%s", "it has too many members");
-    r->name = keep(r, name.data, name.len);
+    r->name = keep_text(r, name.data, name.len);
     return true;
 }
 
@@ -74,7 +75,7 @@ static bool add_member(struct member_reader *r, enum quo_json_part type, struct 
 static bool take_listed(struct member_reader *r, enum quo_json_part part, struct quo_slice text)
 {
     if (part == QUO_JSON_PART_LIST_END) {
-        keep(r, "]", 1);
+        keep_text(r, "]", 1);
         r->in_list = false;
         return add_member(r, QUO_JSON_PART_LIST,
                           quo_slice(r->arena + r->list_at, r->used - r->list_at));
@@ -83,7 +84,7 @@ static bool take_listed(struct member_reader *r, enum quo_json_part part, struct
         return QUO_JSON_FAIL(&r->reader, "%s is a list with items that are not strings",
                              QUO_QUOTE(r->name));
     if (r->used > r->list_at + 1)
-        keep(r, ",", 1);
+        keep_text(r, ",", 1);
     keep_quoted(r, text.data, text.len);
     return true;
 }
@@ -108,10 +109,10 @@ static bool take_part(struct quo_json_reader *reader, enum quo_json_part part,
     case QUO_JSON_PART_LIST:
         r->in_list = true;
         r->list_at = r->used;
-        keep(r, "[", 1);
+        keep_text(r, "[", 1);
         return true;
     default:
-        return add_member(r, part, keep(r, text.data, text.len));
+        return add_member(r, part, keep_text(r, text.data, text.len));
     }
 }
 
