@@ -34,7 +34,7 @@ class Release(unittest.TestCase):
                     if self.look(key)["replicas"][0]["node"] == node.name)
 
     def hold(self):
-        """Kills all processes before a transfer's first line's key has decided. Returns its payer,
+        """Kills all processes before a transfer's last key has decided. Returns its payer,
         payee and body."""
         payer, payee = (self.key_on(node, letter)
                         for node, letter in zip(self.cluster.nodes, "ab"))
@@ -42,7 +42,7 @@ class Release(unittest.TestCase):
         self.client.put(payee, b"0")
         nodes, proxy = self.cluster.nodes, self.cluster.proxies[0]
         body = "\n".join(json.dumps({"op": "add", "ns": "bank", "key": key, "by": by})
-                         for key, by in ((payee, 50), (payer, -50)))
+                         for key, by in ((payer, -50), (payee, 50)))
         nodes[1].pause()
 
         def pay():

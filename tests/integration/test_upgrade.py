@@ -105,7 +105,7 @@ class Customer:
             time.sleep(0.01)
 
     def transfer(self, number):
-        """All customers share two of the accounts: one that sorts first, and one that sorts last."""
+        """All customers share two accounts: one that sorts first, and one that sorts last."""
         amounts = {"a-fee": 1, f"{self.name}/account": -3 - number, "~till": 2 + number}
         self.additions.append(self.change(*write_transfer(amounts))[1])
         for key, by in amounts.items():

@@ -525,7 +525,7 @@ static void add_line(struct quo_convoy_member *m, uint8_t number)
     struct quo_intent_line line = {request->write, m->number};
 
     slot->users++;
-    if (m->convoy->decider == NULL || slot->users > m->convoy->decider->users)
+    if (m->convoy->decider == NULL || slot->users >= m->convoy->decider->users)
         m->convoy->decider = slot;
     if (m->is_read)
         return;

@@ -65,7 +65,8 @@ static void keep_batch(void *context, const struct quo_atomic_answer *ended)
         batch->results[i] = ended->responses[i]->change;
 }
 
-/* Makes a line for each character of `keys`. Additions add 1. */
+/* Makes a line for each character of `keys`. Additions add 1. In a convoy of one, the last key
+ * decides. */
 static uint8_t make_lines(enum quo_request_type type, const char *keys)
 {
     for (size_t i = 0; i < strlen(keys); i++) {
@@ -211,16 +212,16 @@ TEST(each_kind_of_line_sees_what_the_members_before_it_made)
 
 static bool waits_in_order(void)
 {
-    pay_keys(0, 0, "ab");
-    pay_keys(0, 1, "bc");
-    pay_keys(0, 2, "cd");
+    pay_keys(0, 0, "ba");
+    pay_keys(0, 1, "cb");
+    pay_keys(0, 2, "dc");
     world_run(&w);
-    return batches[1].results[1].counter == 1;
+    return batches[1].results[0].counter == 1;
 }
 
 static bool waits_for_the_many(void)
 {
-    static const char *const keys[] = {"ab", "cd", "ae", "de", "df"};
+    static const char *const keys[] = {"ba", "dc", "ea", "ed", "fd"};
 
     for (int i = 0; i < 5; i++)
         pay_keys(0, i, keys[i]);
@@ -270,7 +271,7 @@ TEST(a_key_that_is_late_holds_up_only_its_own_batches)
 static void age_accounts(int count)
 {
     for (int i = 0; i < count; i++) {
-        pay_keys(0, i, "ab");
+        pay_keys(0, i, "ba");
         run_trips(i == 0 ? 3 : 2);
         assert_int_equal(batches[i].ending, QUO_ATOMIC_WRITTEN);
         world_run(&w);
@@ -279,7 +280,7 @@ static void age_accounts(int count)
 
 static bool remembers_first_batch(void)
 {
-    submit_lines(0, BATCHES - 1, 0, make_lines(QUO_REQUEST_ADD, "ab"));
+    submit_lines(0, BATCHES - 1, 0, make_lines(QUO_REQUEST_ADD, "ba"));
     return await_batch(BATCHES - 1) == QUO_ATOMIC_WRITTEN &&
            batches[BATCHES - 1].results[0].counter == 1 &&
            batches[BATCHES - 1].results[1].counter == 1;
@@ -300,7 +301,7 @@ static bool keeps_entries_without_notes(void)
     for (int i = 0; i < WORLD_REPLICAS; i++)
         w.replicas[i].keeps_notes = false;
     age_accounts(33);
-    pay_keys(0, 33, "ab");
+    pay_keys(0, 33, "ba");
     world_run(&w);
     return quo_version_is_none(stored_record("a").keyed_from);
 }
@@ -311,7 +312,7 @@ static bool recalls_newer_notes(void)
     age_accounts(100);
     w.refuse_seat = QUO_UNAVAILABLE;
     for (int i = 100; i < 190; i++) {
-        pay_keys(1, i, "ab");
+        pay_keys(1, i, "ba");
         assert_int_equal(await_batch(i), QUO_ATOMIC_WRITTEN);
     }
     world_skip(&w, 1);
@@ -367,9 +368,9 @@ static bool refusal_waits(void)
 static bool read_waits(void)
 {
     age_accounts(1);
-    submit_lines(0, 1, 0, make_lines(QUO_REQUEST_GET, "ab"));
+    submit_lines(0, 1, 0, make_lines(QUO_REQUEST_GET, "ba"));
     run_trip();
-    pay_keys(0, 2, "ab");
+    pay_keys(0, 2, "ba");
     world_run_but(&w, QUO_MESSAGE_QUERY);
     run_trips(2);
     assert_true(stored_record("a").intent.len > 0);
@@ -406,7 +407,7 @@ static bool shows_answered_batch(void)
 {
     struct quo_request get = world_request(&w, 0, QUO_REQUEST_GET, "b", NULL);
 
-    pay_keys(0, 0, "ab");
+    pay_keys(0, 0, "ba");
     run_trips(3);
     assert_int_equal(batches[0].ending, QUO_ATOMIC_WRITTEN);
     kill_service(0);
@@ -414,7 +415,7 @@ static bool shows_answered_batch(void)
     get.consistency.strong = false;
     world_do(&w, 0, &get, &answer);
     return answer.response.verdict == QUO_VERDICT_FOUND &&
-           quo_version_equal(answer.response.record.changed, batches[0].results[1].changed);
+           quo_version_equal(answer.response.record.changed, batches[0].results[0].changed);
 }
 
 TEST(a_quorum_read_shows_a_batch_whose_proxy_died_after_the_answer)
@@ -442,7 +443,7 @@ static bool settles_with_one_decision(void)
     static const char *const keys[] = {"b", "c", "d", "e"};
     static struct kept_answer answers[QUO_COUNT(keys)];
 
-    pay_keys(0, 0, "abcde");
+    pay_keys(0, 0, "bcdea");
     run_trips(2);
     kill_service(0);
     world_skip(&w, QUO_ABANDONED_MS);
@@ -455,7 +456,7 @@ static bool settles_with_one_decision(void)
     for (size_t i = 0; i < QUO_COUNT(keys); i++)
         assert_int_equal(answers[i].response.verdict, QUO_VERDICT_WRITTEN);
     const bool is_calm = WORLD_COUNTED(&w, 0, preemptions) == 0;
-    pay_keys(0, 0, "abcde");
+    pay_keys(0, 0, "bcdea");
     assert_int_equal(await_batch(0), QUO_ATOMIC_WRITTEN);
     assert_int_equal(balance_of("e"), 1);
     return is_calm;
@@ -473,7 +474,7 @@ static bool heeds_settlement(void)
     struct quo_request add = world_request(&w, 0, QUO_REQUEST_ADD, "b", NULL);
     struct world_frame late[WORLD_REPLICAS];
 
-    pay_keys(0, 0, "ab");
+    pay_keys(0, 0, "ba");
     run_trips(2);
     for (int i = 0; i < WORLD_REPLICAS; i++)
         late[i] = world_take(&w, world_find(&w, QUO_MESSAGE_ACC));
@@ -483,13 +484,13 @@ static bool heeds_settlement(void)
     for (int i = 0; i < WORLD_REPLICAS; i++)
         world_arrive(&w, &late[i]);
     assert_int_equal(await_batch(0), QUO_ATOMIC_WRITTEN);
-    return batches[0].results[1].counter == 11 && balance_of("b") == 11;
+    return batches[0].results[0].counter == 11 && balance_of("b") == 11;
 }
 
 /* The batch is answered, and its proxy dies before it has carried out the intent of b. */
 static void die_after_answer(void)
 {
-    pay_keys(0, 0, "ab");
+    pay_keys(0, 0, "ba");
     run_trips(3);
     assert_int_equal(batches[0].ending, QUO_ATOMIC_WRITTEN);
     kill_service(0);
@@ -500,7 +501,7 @@ static bool finds_noted_decision(void)
 {
     die_after_answer();
     for (int i = 1; i < 50; i++) {
-        pay_keys(0, i, "ac");
+        pay_keys(0, i, "ca");
         world_run(&w);
     }
     return balance_of("b") == 1;
