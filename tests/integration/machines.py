@@ -84,6 +84,7 @@ class Machine:
         self.write("etc/apt/apt.conf.d/90yes", 'APT::Get::Assume-Yes "true";\n')
         self.write("etc/dpkg/dpkg.cfg.d/quick", "force-unsafe-io\n")
         self.write("root/.curlrc", "silent\nshow-error\n")
+        self.write("etc/hostname", f"{self.name}\n")
         self.write("etc/machine-id", f"{os.urandom(16).hex()}\n")
         self.write("usr/local/bin/scp", SCP)
         (self.root / "usr/local/bin/scp").chmod(0o755)

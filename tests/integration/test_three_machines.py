@@ -139,13 +139,14 @@ class Page(unittest.TestCase):
 
     def test_every_command(self) -> None:
         self.lay_packages(self.first_release)
-        last = {}
+        last, everything = {}, ""
         for heading, printed in self.follow_page():
             if heading not in last and heading.startswith("2."):
                 self.look_at_one_that_is_not_set_up()
             if heading not in last and heading.startswith("9."):
                 self.machines[2].switch_off()
             last[heading] = printed
+            everything += printed
             if heading.startswith("5."):
                 self.lay_packages(self.next_release)
         # curl has reported each try that came too early.
@@ -156,7 +157,8 @@ class Page(unittest.TestCase):
         self.assertEqual(last["6. Back up and restore"].splitlines()[-1], "blue")
         self.assertIn("\nnode-3 ", last["7. Upgrade"])
         self.assertRegex(self.type(0, "dpkg-query -W quorate-node"), r"\.1$")
-        self.assertIn("node-4 takes the place of node-3", last["9. Replace a machine"])
+        self.assertIn("node-4 takes the place of node-3", everything)
+        self.assertIn("All is well", last["9. Replace a machine"])
         self.assertRegex(self.type(0, "quorate status"), r"(?m)^node-5 .*machine-1")
         self.look_at_a_further_node()
         self.use_from_python()
