@@ -95,10 +95,12 @@ class Overload(unittest.TestCase):
             self.assertRegex(self.answer(link), "^HTTP/1.1 20")
 
     def test_a_request_that_cannot_end_in_time_is_not_begun(self):
+        """A window grows with the round trip to the nodes, which is long on a busy machine. So
+        the flood is more than any window holds."""
         with beat.standing():
-            feed, _ = self.flood(100)
-            late = self.send("PUT", "/v1/kv/feed/late?timeout=400ms", "x")
-            self.wait_for_waiting(101)
+            feed, _ = self.flood(18, value="x" * 500000)
+            late = self.send("PUT", "/v1/kv/feed/late?timeout=400ms", "x" * 500000)
+            self.wait_for_waiting(19)
         head, _, body = self.answer(late).partition("\r\n\r\n")
         self.resume_nodes()
         self.assertRegex(head, r"(?s)^HTTP/1.1 503.*retry-after: 1\b")
