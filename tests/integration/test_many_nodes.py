@@ -11,6 +11,8 @@ KEYS = [f"key-{number:04}" for number in range(1000)]
 
 
 class ManyNodes(unittest.TestCase):
+    cluster: Cluster
+
     @classmethod
     def setUpClass(cls) -> None:
         cls.cluster = cls.enterClassContext(Cluster(nodes=12, replicas=3))

@@ -441,13 +441,13 @@ int fsync(int fd)
     SYNC(fsync, fd);
 }
 
-/* TEST_SYNC_MS makes the disk slow, with or without TEST_CLOCK. */
+/* TEST_SYNC_MS, under 1000, makes the disk slow, with or without TEST_CLOCK. */
 int fdatasync(int fd)
 {
     const char *delay_ms = getenv("TEST_SYNC_MS");
 
     if (delay_ms != NULL)
-        usleep((useconds_t)strtoul(delay_ms, NULL, 10) * 1000);
+        nanosleep(&(struct timespec){.tv_nsec = strtol(delay_ms, NULL, 10) * 1000000}, NULL);
     SYNC(fdatasync, fd);
 }
 

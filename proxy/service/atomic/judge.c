@@ -114,10 +114,11 @@ static void replay_refusal(struct quo_convoy_member *m, uint8_t line,
 static bool replay_member(struct quo_convoy_member *m)
 {
     struct quo_ring_entry entry, best = {.code = QUO_CHANGE_DONE};
+    const uint8_t count = QUO_MUTANT(ONE_RING_ASKED) ? 1 : m->lines.count;
     uint8_t line = 0;
     int rank = 0;
 
-    for (uint8_t i = 0; i < (QUO_MUTANT(ONE_RING_ASKED) ? 1 : m->lines.count); i++) {
+    for (uint8_t i = 0; i < count; i++) {
         if (!find_entry(m, m->lines.order[i], &entry) || rank_entry(m, &entry) <= rank)
             continue;
         rank = rank_entry(m, &entry);

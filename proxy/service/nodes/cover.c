@@ -145,6 +145,7 @@ uint32_t quo_cover_share(const struct quo_service *service, const struct quo_nam
     uint32_t held[QUO_NODES_MAX], most = 0, deviation = 0;
     struct quo_plan plan;
 
+    QUO_REQUIRE(map->partition_count > 0);
     if (map->node_count <= ns->n)
         return count;
     memset(held, 0, sizeof held);
