@@ -41,8 +41,8 @@ class ManyNodes(unittest.TestCase):
         self.assertEqual(client.put(KEYS[0], b"2").status, 204)
         downs = proxy.log().count("event=peer.down")
         with self.cluster.paused(self.cluster.nodes[:1]):
-            self.assertEqual(self.list_keys("limit=10&timeout=30s"), KEYS[:10])
-            page = client.request("GET", f"/v1/changes/default?timeout=30s&since={position}").json
+            self.assertEqual(self.list_keys("limit=10&timeout=6s"), KEYS[:10])
+            page = client.request("GET", f"/v1/changes/default?timeout=6s&since={position}").json
             self.assertEqual(proxy.log().count("event=peer.down"), downs)
         self.assertEqual([item["key"] for item in page["changes"]], KEYS[:1])
         self.assertTrue(page["complete"])

@@ -10,6 +10,8 @@
  * For a while it then gets only half as long again as the others took. That ends by itself, or a
  * node that is only a little slower than the others would never be heard again. */
 #define LATE_US 50000u
+#define LATE_ONE_IN 20u /* A patient request waits for this part of its time, if that is longer.   \
+                         */
 #define LATE_AGAIN_MIN_US 1000u
 #define LATE_REMEMBERED_US 5000000u
 
@@ -171,13 +173,15 @@ static uint32_t place_of(const struct quo_survey *survey, uint64_t peer)
 static uint64_t find_late_us(const struct quo_service *service, const struct quo_survey *survey,
                              uint64_t took_us)
 {
+    const uint64_t first_us =
+        QUO_MAX(LATE_US, (survey->deadline_us - survey->started_us) / LATE_ONE_IN);
     uint64_t wait_us = 0;
 
     for (uint32_t i = 0; i < survey->count; i++) {
         const uint32_t node = survey->answers[i].node;
         const uint64_t trip_us = service->liveness.peers[node].distance.least_us;
         const bool was_late = survey->started_us < service->surveys.late_until_us[node];
-        const uint64_t grace_us = QUO_MAX(took_us / 2, was_late ? LATE_AGAIN_MIN_US : LATE_US);
+        const uint64_t grace_us = QUO_MAX(took_us / 2, was_late ? LATE_AGAIN_MIN_US : first_us);
 
         if (survey->awaited[i])
             wait_us = QUO_MAX(wait_us, QUO_MAX(took_us, trip_us + trip_us / 2) + grace_us);
