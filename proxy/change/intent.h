@@ -49,7 +49,7 @@ struct quo_intent {
     struct quo_slice lines;
 };
 
-/* What one member of a convoy does to one key. */
+/* A line says what one member of a convoy does to one key. */
 struct quo_intent_line {
     /* It has the batch's id, and a digest whose QUO_PART_LINES are the line's number, from 1. */
     struct quo_write write;

@@ -12,7 +12,7 @@
 struct quo_op;
 struct quo_service;
 
-/* Who else has lately needed a key of an atomic batch [X9]. */
+/* A rival is another proposer that has lately needed a key of an atomic batch [X9]. */
 enum quo_rival { QUO_RIVAL_NONE = 0, QUO_RIVAL_LOOP, QUO_RIVAL_PROXY };
 
 struct quo_convoys {

@@ -94,7 +94,7 @@ struct quo_convoy_slot {
     bool brings_data, has_proposed, has_settled;
     uint64_t held_us; /* Since when the key may have the intent; 0: it surely has none. */
     struct quo_intent intent;
-    struct quo_response response; /* Of the hold. Its record is a copy. */
+    struct quo_response response; /* It answered the hold, and its record is a copy. */
     struct quo_passage passage;
     struct quo_version floor;
     struct quo_version asked_from; /* The key's keyed_from when its notes were asked, or none. */
