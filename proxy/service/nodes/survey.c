@@ -10,8 +10,9 @@
  * For a while it then gets only half as long again as the others took. That ends by itself, or a
  * node that is only a little slower than the others would never be heard again. */
 #define LATE_US 50000u
-#define LATE_ONE_IN 20u /* A patient request waits for this part of its time, if that is longer.   \
-                         */
+#define LATE_ONE_IN                                                                                \
+    20u /* A patient request waits for this part of its time, if that is longer.                   \
+         */
 #define LATE_AGAIN_MIN_US 1000u
 #define LATE_REMEMBERED_US 5000000u
 
