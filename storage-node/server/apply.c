@@ -29,13 +29,15 @@ static struct quo_replica_verdict judge(const struct quo_held *held,
         return quo_replica_prep(held->view, request->version, request->value_max);
     if (request->op == QUO_OP_DROP)
         return quo_replica_drop(held->view, request->version);
+    /* A note repeats an entry that was chosen long ago, perhaps before the gate. */
+    const bool is_copy = request->copy || quo_collection_of(request->ns_id) == QUO_COLLECTION_NOTES;
     struct quo_replica_incoming incoming = {
         .version = request->version,
         .record_size = (uint32_t)request->record.len,
         .promises = quo_replica_kind_promises(request->ns->kind),
         .same_bytes = same_record(held, request),
-        .copy = request->copy,
-        .gone = request->copy && quo_floors_cover(held->view->sealed, request->record),
+        .copy = is_copy,
+        .gone = is_copy && quo_floors_cover(held->view->sealed, request->record),
     };
     if (request->op == QUO_OP_HEAL) {
         quo_record_peek(request->record, &version, &flags);

@@ -10,8 +10,9 @@ import unittest
 import uuid
 
 from client import new_key
-from cluster import ClusterTest, Threads, in_threads, wait_until
+from cluster import Cluster, ClusterTest, Threads, in_threads, wait_until
 from test_batch import LINES
+from test_deletes import metric, with_grace
 
 ACCOUNTS, START = 4, 100
 
@@ -307,6 +308,28 @@ class Killed(AtomicTest):
         # Also what nobody asks for any more is released.
         wait_until(lambda: all(client.add(account, 0, "timeout=100ms").status == 200
                                for account in accounts), 30, "no account is held")
+
+
+class SlowAccounts(AtomicTest):
+    """Entries of batches stay in a record for a day, which may be longer than the grace period."""
+
+    @classmethod
+    def setUpClass(cls):
+        bank = {"id": 1, "name": "bank", "kind": "cas", "timeout_ms": 10000,
+                "idempotency_retention": 1}
+        cls.cluster = Cluster(namespaces=[bank], **with_grace(12))
+        cls.cluster.write_map(partitions=1)
+        cls.cluster.__enter__()
+
+    def test_entries_older_than_the_grace_period_make_room(self):
+        for _ in range(20):
+            self.done(add("ada", -1), add("bob", 1))
+        self.assertEqual(self.client.delete("marker").status, 204)
+        wait_until(lambda: all(metric(node, "collected_total") for node in self.cluster.nodes), 60,
+                   "the gate has passed these transfers")
+        for _ in range(230):
+            self.done(add("ada", -1), add("bob", 1))
+        self.assertEqual((self.balance("ada"), self.balance("bob")), (-250, 250))
 
 
 if __name__ == "__main__":

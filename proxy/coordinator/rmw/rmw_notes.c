@@ -60,9 +60,9 @@ void quo_rmw_begin_note(struct quo_rmw *rmw, uint16_t count, uint64_t now_us,
     }
 }
 
-/* Two refusals are harmless. A node that does not support notes refuses their namespace id, and a
- * note below a floor is older than any Idempotency-Key is kept. Any other refusal would also apply
- * to the ACC. */
+/* Two refusals are harmless. A node that does not support notes refuses their namespace id, and
+ * nodes up to release 0.2.0 refuse a note below their gate. Any other refusal would also apply to
+ * the ACC. */
 static bool may_go_on(const struct quo_tally *noted)
 {
     return quo_tally_blame(noted) == QUO_VERDICT_REFUSED &&
