@@ -43,6 +43,8 @@ struct quo_linear {
     bool *idle;          /* per operation: it says nothing that another does not */
     size_t depth;        /* operations taken */
     size_t required;     /* operations that still have to be */
+    size_t closed;       /* operations that may not be left out */
+    size_t open_max;     /* how many of the others an order may include */
     int64_t state;
     uint64_t *taken;   /* bits */
     uint64_t *scratch; /* one configuration */
@@ -50,6 +52,7 @@ struct quo_linear {
 };
 
 #define TABLE_START 1024u
+#define FEW_OPEN 3u
 #define NO_TWIN UINT32_MAX
 #define ANYTHING INT64_MIN /* a value that nobody names */
 
@@ -544,7 +547,7 @@ static bool worth_trying(const struct quo_linear *l, const struct item *item)
     int64_t left = leaves(item, l->state);
     if (says_sum(op) && left != op->value)
         return false;
-    if (item->open && left == l->state)
+    if (item->open && (left == l->state || l->depth + l->required - l->closed >= l->open_max))
         return false;
     uint32_t twin = item->twin;
     return twin == NO_TWIN || ((l->taken[twin / 64] >> (twin % 64)) & 1) != 0;
@@ -633,7 +636,7 @@ static enum quo_linear_verdict search(struct quo_linear *l)
 }
 
 static enum quo_linear_verdict judge(struct quo_linear *l, const struct quo_history_op *ops,
-                                     size_t count)
+                                     size_t count, size_t open_max)
 {
     collect(l, ops, count);
     if (l->item_count == 0)
@@ -644,6 +647,8 @@ static enum quo_linear_verdict judge(struct quo_linear *l, const struct quo_hist
     l->state = 0;
     for (size_t i = 0; i < l->item_count; i++)
         l->required += !l->items[i].open;
+    l->closed = l->required;
+    l->open_max = open_max;
     l->words = l->item_count / 64 + 2;
     memset(l->taken, 0, (l->words - 1) * sizeof *l->taken);
     l->config_count = 0;
@@ -652,15 +657,20 @@ static enum quo_linear_verdict judge(struct quo_linear *l, const struct quo_hist
 }
 
 /* An answer that comes late, after an outage, makes its write concurrent with everything meanwhile.
- * Versions tell where to look first; only the search without them may say no. */
+ * Versions tell where to look first; only the search without them may say no. Dozens of additions
+ * with unknown outcomes have too many combinations, but usually few of them took effect. */
 enum quo_linear_verdict quo_linear_check(struct quo_linear *l, const struct quo_history_op *ops,
                                          size_t count)
 {
     make_room(l, count);
     if (quo_versions_narrow(ops, count, l->narrowed) &&
-        judge(l, l->narrowed, count) == QUO_LINEAR_OK)
+        judge(l, l->narrowed, count, SIZE_MAX) == QUO_LINEAR_OK)
         return QUO_LINEAR_OK;
-    return judge(l, ops, count);
+    const enum quo_linear_verdict verdict = judge(l, ops, count, SIZE_MAX);
+    for (size_t open_max = 0; verdict == QUO_LINEAR_UNDECIDED && open_max <= FEW_OPEN; open_max++)
+        if (judge(l, l->narrowed, count, open_max) == QUO_LINEAR_OK)
+            return QUO_LINEAR_OK;
+    return verdict;
 }
 
 /* Marks `at` and what rests on it: who must or may have seen its value, and who rests on those.
