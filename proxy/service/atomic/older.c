@@ -162,6 +162,16 @@ static void deliver_answer(struct older_write *s, const struct quo_atomic_effect
 
 static void perform_effects(struct older_write *s, const struct quo_atomic_effects *effects);
 
+/* A convoy may have refused the batch at this key since its hold failed, and has then answered with
+ * the sum of that moment. Later convoys will find that entry first, so it counts. */
+static void take_earlier_sum(struct older_write *s, const struct quo_response *response)
+{
+    struct quo_change_result *decided = &line_of(s, s->lines.count - 1)->response.change;
+
+    if (response->verdict == QUO_VERDICT_DECLINED && response->change.code == decided->code)
+        decided->counter = response->change.counter;
+}
+
 static void on_step(void *context, const struct quo_response *response)
 {
     const struct key_step *step = context;
@@ -186,6 +196,8 @@ static void on_step(void *context, const struct quo_response *response)
     event.key = step->key;
     if (!s->is_answered && s->machine.phase != QUO_ATOMIC_REMEMBERING)
         quo_atomic_keep(&s->job, line_of(s, step->key), response);
+    else if (!s->is_answered && step->type == QUO_ATOMIC_REFUSE)
+        take_earlier_sum(s, response);
     /* No more steps run on the deciding key, so other batches may have it. */
     if (step->key == s->lines.count - 1)
         quo_turns_free_last_key(quo_service_turns(s->job.service), &s->turn);
@@ -212,7 +224,10 @@ static struct quo_part part_of(const struct older_write *s, const struct quo_ato
     };
     const uint8_t home = s->lines.order[s->lines.count - 1];
     const bool decides = effect->step == QUO_ATOMIC_DECIDE;
-    const struct quo_response *refusal = &s->lines.list[s->lines.order[s->machine.held]].response;
+    /* The line's key records what the last key has recorded, perhaps for another attempt. */
+    const uint8_t source =
+        s->machine.phase == QUO_ATOMIC_REMEMBERING ? home : s->lines.order[s->machine.held];
+    const struct quo_response *refusal = &s->lines.list[source].response;
 
     return (struct quo_part){
         .type = types[effect->step],
