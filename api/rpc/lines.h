@@ -12,7 +12,7 @@
 
 #define QUO_LINE_HEAD (7u + QUO_VERSION_SIZE)
 #define QUO_CURSOR_SIZE 12u
-/* CHANGES has this for each node: be64 replica | be64 digest of its entries | its cursor. */
+/* CHANGES has this for the node: be64 replica | be64 digest of its entries | its cursor. */
 #define QUO_CHANGES_NODE_SIZE (16u + QUO_CURSOR_SIZE)
 
 enum quo_changes_mode {

@@ -48,6 +48,7 @@ struct quo_changes_answer {
     uint32_t count;
     const struct quo_position *position;
     bool is_complete;
+    uint32_t lacking; /* The partitions whose changes are left out, because they have no quorum. */
 };
 typedef void quo_changes_fn(void *context, const struct quo_changes_answer *answer);
 

@@ -47,11 +47,8 @@ static void finish_page(struct quo_changes_page *page, struct quo_changes_answer
 /* Counts, for the partition that has the fewest, the replicas whose lists the last round read. */
 static struct quo_receipt receipt_of_lists(const struct quo_changes_page *page)
 {
-    bool has_answered[QUO_NODES_MAX] = {false};
+    const bool *has_answered = page->has_answered;
     struct quo_receipt receipt = {.epoch = page->job.map->epoch};
-
-    for (uint32_t i = 0; i < page->node_count; i++)
-        has_answered[i] = page->sources[i].status == QUO_OK;
     const uint8_t least =
         quo_cover_count_least(page->job.service, page->request.ns, 1, has_answered);
     for (uint32_t i = 0; receipt.replies < least; i++) {
@@ -70,7 +67,8 @@ static void answer_items(struct quo_changes_page *page, uint32_t count, bool is_
                                                    .items = page->items,
                                                    .count = count,
                                                    .position = &page->position,
-                                                   .is_complete = is_complete});
+                                                   .is_complete = is_complete,
+                                                   .lacking = page->lacking});
 }
 
 static void refuse_page(struct quo_changes_page *page, enum quo_status refusal, uint32_t node)
@@ -142,6 +140,16 @@ static bool is_enough(const struct quo_changes_page *page, const bool *nodes)
                                  nodes) > 0;
 }
 
+/* [Y10] Returns how many partitions lack a read quorum among these nodes, if a follower can go on
+ * with the others. Otherwise returns 0. */
+static uint32_t count_left_out(const struct quo_changes_page *page, const bool *nodes)
+{
+    if (page->request.mode != QUO_CHANGES_FOLLOW || quo_changes_is_tail(page))
+        return 0;
+    const uint32_t lacking = quo_cover_count_lacking(page->job.service, page->request.ns, nodes);
+    return lacking < page->job.map->partition_count ? lacking : 0;
+}
+
 /* Prepares the failure that explains why `nodes` are not enough. With `have_answered` they are the
  * nodes that answered, and otherwise those that can be reached. */
 static void note_shortage(struct quo_changes_page *page, const bool *nodes, bool have_answered)
@@ -179,7 +187,9 @@ static void wake_page(struct quo_sleeper *sleeper)
 /* No round starts in the last third of the time, so that it can finish. */
 static void repeat_round(struct quo_changes_page *page, bool pauses)
 {
-    const uint64_t pause_us = pauses ? (uint64_t)PAUSE_US << page->pauses : 0;
+    /* A lost quorum takes far longer to come back than a write to finish. */
+    const uint32_t doublings = page->lacking > 0 ? PAUSE_DOUBLINGS : page->pauses;
+    const uint64_t pause_us = pauses ? (uint64_t)PAUSE_US << doublings : 0;
 
     page->pauses += pauses && page->pauses < PAUSE_DOUBLINGS;
     if (!page->job.is_wanted ||
@@ -328,16 +338,20 @@ static uint32_t find_obstacle(const struct quo_changes_page *page)
 static void on_lines(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
     struct quo_changes_page *page = context;
-    bool has_answered[QUO_NODES_MAX] = {false};
+    bool *has_answered = page->has_answered, will_answer[QUO_NODES_MAX] = {false};
 
     if (!take_answers(page, answers, count)) {
         refuse_page(page, QUO_NO_MEMORY, 0);
         return;
     }
     judge_void_cursors(page);
-    for (uint32_t i = 0; i < page->node_count; i++)
+    for (uint32_t i = 0; i < page->node_count; i++) {
         has_answered[i] = page->sources[i].status == QUO_OK;
+        will_answer[i] = has_answered[i] || page->sources[i].status == QUO_WRONG_EPOCH;
+    }
     const uint32_t obstacle = find_obstacle(page);
+    const bool is_left_out = page->lacking > 0;
+    page->lacking = 0;
     if (obstacle < page->node_count) {
         refuse_page(page, page->sources[obstacle].status, obstacle);
     } else if (is_enough(page, has_answered)) {
@@ -345,8 +359,13 @@ static void on_lines(void *context, const struct quo_survey_answer *answers, uin
             (struct quo_changes_answer){.verdict = QUO_VERDICT_TIMEOUT, .refusal = QUO_NACK};
         quo_changes_read(page);
     } else {
-        note_shortage(page, has_answered, true);
-        repeat_round(page, true);
+        if (!is_left_out)
+            note_shortage(page, has_answered, true);
+        page->lacking = count_left_out(page, will_answer);
+        if (page->lacking > 0)
+            quo_changes_read(page);
+        else
+            repeat_round(page, true);
     }
 }
 
@@ -367,6 +386,8 @@ static bool can_spare(void *context, const struct quo_survey_answer *answers, ui
         if (nodes[answers[i].node] && has_void_cursor(message.items))
             return false;
     }
+    if (page->lacking > 0)
+        return count_left_out(page, nodes) == page->lacking;
     return page->request.mode == QUO_CHANGES_FOLLOW && is_enough(page, nodes);
 }
 
@@ -376,18 +397,25 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
     const struct quo_changes_request *request = &page->request;
     uint8_t bytes[QUO_NODES_MAX * QUO_CHANGES_NODE_SIZE], *out = bytes;
     uint32_t nodes[QUO_NODES_MAX];
+    uint64_t digests[QUO_NODES_MAX];
+    /* Only the prefix and its length follow a node's own part. */
     struct quo_survey_question question = {.answer_type = QUO_MESSAGE_LISTED,
                                            .nodes = nodes,
+                                           .own = bytes,
+                                           .own_size = QUO_CHANGES_NODE_SIZE,
+                                           .own_from_end =
+                                               QUO_CHANGES_NODE_SIZE + 4 + request->prefix.len,
                                            .timeout_ms = (quo_job_left_ms(&page->job) + 1) / 2,
                                            .can_spare = can_spare};
 
+    quo_cover_digest_entries(service, request->ns, digests);
     for (uint32_t i = 0; i < page->node_count; i++) {
         const uint64_t replica = page->job.map->nodes[i].replica;
         if (!is_asked[i])
             continue;
         nodes[question.node_count++] = i;
         quo_put_u64(out, replica);
-        quo_put_u64(out + 8, quo_cover_digest_entries(service, request->ns, i));
+        quo_put_u64(out + 8, digests[i]);
         quo_line_cursor_put(out + 16, quo_position_find(&page->position, replica));
         out += QUO_CHANGES_NODE_SIZE;
     }
@@ -399,7 +427,7 @@ static enum quo_status ask_nodes(struct quo_changes_page *page, const bool *is_a
                                        LINES_MAX / QUO_MAX(question.node_count, 1u)),
         .complete_ms = page->position.complete_ms,
         .snapshot = request->snapshot,
-        .nodes = quo_slice(bytes, (size_t)(out - bytes)),
+        .nodes = quo_slice(bytes, QUO_CHANGES_NODE_SIZE),
         .prefix = request->prefix,
     };
     quo_receipt_count(&page->rounds, 1);
@@ -458,9 +486,13 @@ static enum quo_status ask_chosen(struct quo_changes_page *page)
             page->sources[i].status = QUO_UNSUPPORTED;
     }
     page->epochs = sum_epochs(&page->job);
+    page->lacking = 0;
     if (is_enough(page, is_asked))
         return ask_nodes(page, is_asked);
     note_shortage(page, is_asked, false);
+    page->lacking = count_left_out(page, is_asked);
+    if (page->lacking > 0)
+        return ask_nodes(page, is_asked);
     give_up_page(page);
     return QUO_OK;
 }

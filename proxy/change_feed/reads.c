@@ -3,6 +3,7 @@
 
 #include "proxy/change_feed/page.h"
 #include "proxy/service/intents/decided.h"
+#include "proxy/service/nodes/cover.h"
 #include "proxy/service/nodes/survey.h"
 #include "quorate/testpoints.h"
 
@@ -36,7 +37,17 @@ static struct quo_changes_record *find_record(const struct quo_changes_page *pag
     return quo_line_name(line, &item) ? &page->records[*find_slot(page, line, &item) - 1] : NULL;
 }
 
-/* Takes the source's next line. Returns false if there is none, or no room for its record. */
+/* [Y10] Returns whether the line's record cannot be read, so that its cursor has to stop. */
+static bool is_left_out(const struct quo_changes_page *page, const struct quo_line *line)
+{
+    return page->lacking > 0 &&
+           !quo_cover_has_quorum(page->job.service, page->request.ns,
+                                 quo_map_partition(page->job.map, line->ns, line->key),
+                                 page->has_answered);
+}
+
+/* Takes the source's next line. Returns false if there is none, if it is left out, or if there is
+ * no room for its record. */
 static bool take_line(struct quo_changes_page *page, struct quo_changes_source *source)
 {
     struct quo_line_cursor cursor;
@@ -48,7 +59,7 @@ static bool take_line(struct quo_changes_page *page, struct quo_changes_source *
         return false;
     uint16_t *slot = quo_line_name(&line, &item) ? find_slot(page, &line, &item) : NULL;
     if (slot != NULL && *slot == 0) {
-        if (page->record_count == page->request.limit)
+        if (page->record_count == page->request.limit || is_left_out(page, &line))
             return false;
         page->records[page->record_count++] = (struct quo_changes_record){
             .page = page, .line = line, .item = item, .is_due = !quo_changes_is_tail(page)};

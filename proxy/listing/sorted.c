@@ -27,6 +27,8 @@
 /* The time limit for a page while nodes keep finding more deleted keys than one answer may skip. */
 #define SKIPPING_MAX_US 50000u
 #define PAUSE_MIN_US UINT64_C(1000)
+#define DIGEST_SIZE 16u
+#define DIGEST_AT 9u /* In LIST and NAMES, the namespace, its kind and a length come first. */
 
 /* One node's answer in the current round. */
 struct node_page {
@@ -142,7 +144,7 @@ static void fail(struct sorted_list *l, const bool *nodes, bool have_answered)
 
 /* Falls back to one reply per partition, if the request allows it. Returns whether the level
  * changed. */
-static bool fall_back(struct sorted_list *l)
+static bool lower_level(struct sorted_list *l)
 {
     if (l->want.fallback == 0)
         return false;
@@ -162,21 +164,17 @@ static uint16_t count_wanted(const struct sorted_list *l)
     return (uint16_t)QUO_MIN(share << QUO_MIN(l->rounds, 10u), QUO_SCAN_COUNT_MAX);
 }
 
-/* Writes the `entries` field of LIST: whether deleted keys may be left out, and a digest of each
- * node's entries. Returns its length. */
-static size_t put_digests(const struct sorted_list *l, const uint32_t *nodes, uint32_t count,
-                          uint8_t *out)
+/* Writes each node's own part of the `entries` field: its id and a digest of its entries. */
+static void put_digests(const struct sorted_list *l, const uint32_t *nodes, uint32_t count,
+                        uint8_t *out)
 {
-    if (!l->shows_deleted) {
-        quo_put_u64(out, 0);
-        quo_put_u64(out + 8, quo_scan_now_ms(l->job.service, &l->want));
-        out += 16;
-    }
-    for (uint32_t i = 0; i < count; i++, out += 16) {
+    uint64_t digests[QUO_NODES_MAX];
+
+    quo_cover_digest_entries(l->job.service, l->ns, digests);
+    for (uint32_t i = 0; i < count; i++, out += DIGEST_SIZE) {
         quo_put_u64(out, l->job.map->nodes[nodes[i]].replica);
-        quo_put_u64(out + 8, quo_cover_digest_entries(l->job.service, l->ns, nodes[i]));
+        quo_put_u64(out + 8, digests[nodes[i]]);
     }
-    return (count + !l->shows_deleted) * (size_t)16;
 }
 
 static void on_survey(void *context, const struct quo_survey_answer *answers, uint32_t count);
@@ -257,15 +255,17 @@ static bool has_quorum(void *context, const struct quo_survey_answer *answers, u
 static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint32_t count)
 {
     const bool is_of_keys = l->collection == QUO_COLLECTION_NONE;
-    uint8_t digests[QUO_NODES_MAX * 16];
-    struct quo_slice entries = quo_slice(digests, put_digests(l, nodes, count, digests));
+    uint8_t digests[QUO_NODES_MAX * DIGEST_SIZE], field[2 * DIGEST_SIZE + 4] = {0};
+    const struct quo_slice entries =
+        quo_slice(field, sizeof field - (l->shows_deleted ? DIGEST_SIZE : 0));
     const uint32_t timeout_ms = patience_ms(l);
-    /* The timeout is sent too, so that nodes stop when the proxy no longer waits. */
-    if (entries.len < sizeof digests) {
-        quo_put_u32(digests + entries.len, timeout_ms);
-        entries.len += sizeof timeout_ms;
-    }
     size_t len;
+
+    put_digests(l, nodes, count, digests);
+    /* After the node's own digest comes the time by which it may leave out deleted keys. The
+     * timeout is sent too, so that nodes stop when the proxy no longer waits. */
+    quo_put_u64(field + DIGEST_SIZE + 8, quo_scan_now_ms(l->job.service, &l->want));
+    quo_put_u32(field + entries.len - 4, timeout_ms);
     uint8_t *body = is_of_keys ? ask_for_keys(l, entries, &len) : ask_for_names(l, entries, &len);
 
     if (body == NULL)
@@ -276,6 +276,9 @@ static enum quo_status survey(struct sorted_list *l, const uint32_t *nodes, uint
         .body = quo_slice(body, len),
         .node_count = count,
         .nodes = nodes,
+        .own = digests,
+        .own_size = DIGEST_SIZE,
+        .own_from_end = len - DIGEST_AT,
         .timeout_ms = timeout_ms,
         /* A snapshot needs all its nodes, and a deletion wants to see what each one lacks. */
         .can_spare = is_of_snapshot(l) || l->acks > 0 ? NULL : has_quorum,
@@ -337,7 +340,7 @@ static enum quo_status ask(struct sorted_list *l)
             return QUO_OK;
         }
     } else if (!quo_cover_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked) &&
-               (!fall_back(l) ||
+               (!lower_level(l) ||
                 !quo_cover_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked))) {
         fail(l, is_asked, false);
         return QUO_OK;
@@ -346,7 +349,6 @@ static enum quo_status ask(struct sorted_list *l)
         if (is_asked[i])
             nodes[count++] = i;
     }
-    l->shows_deleted |= count == QUO_NODES_MAX; /* No room is left for the flag. */
     return survey(l, nodes, count);
 }
 
@@ -531,7 +533,7 @@ static void repair(struct sorted_list *l, const struct shown *shown, struct quo_
 }
 
 /* Takes the keys in the range that all pages cover, up to the limit. `out` has room for them. */
-static void merge(struct sorted_list *l, uint8_t *out)
+static void merge_pages(struct sorted_list *l, uint8_t *out)
 {
     const uint64_t now_ms = quo_scan_now_ms(l->job.service, &l->want);
     const struct quo_slice end = find_end(l);
@@ -822,7 +824,7 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
     for (uint32_t i = 0; i < count; i++)
         take_page(l, &answers[i]);
     bool is_enough = note_round(l, answers, count, nodes);
-    if (!is_enough && (l->is_wide || within_left_ms(l) == 0) && fall_back(l)) {
+    if (!is_enough && (l->is_wide || within_left_ms(l) == 0) && lower_level(l)) {
         l->now.receipt.round_trips--; /* The round was already counted. */
         is_enough = note_round(l, answers, count, nodes);
     }
@@ -837,7 +839,7 @@ static void on_survey(void *context, const struct quo_survey_answer *answers, ui
         return;
     }
     l->before = l->now;
-    merge(l, block);
+    merge_pages(l, block);
     if (l->collection == QUO_COLLECTION_NONE)
         look(l);
     else

@@ -70,6 +70,8 @@ static void add_page(struct quo_http_exchange *exchange, const struct quo_change
     quo_json_bytes(&w, "position",
                    quo_slice(position, quo_position_format(page->position, &scope, position)));
     quo_json_bool(&w, "complete", page->is_complete);
+    if (page->lacking > 0)
+        quo_json_number(&w, "partitions_without_quorum", page->lacking);
     const size_t len = quo_json_finish(&w, "\n");
     quo_answer_add_json(&exchange->http->answer, quo_slice(exchange->http->text.data, len));
 }

@@ -38,6 +38,26 @@ uint8_t quo_cover_count_least(const struct quo_service *service, const struct qu
     return least;
 }
 
+bool quo_cover_has_quorum(const struct quo_service *service, const struct quo_namespace *ns,
+                          uint16_t partition, const bool *nodes)
+{
+    struct quo_plan plan;
+
+    quo_plan_init(&plan, quo_routes_entry(&service->routes, partition), ns);
+    return quo_tally_would_win(plan.sets, members_among(service, &plan, nodes), ns->rs) ==
+           QUO_VOTE_WON;
+}
+
+uint32_t quo_cover_count_lacking(const struct quo_service *service, const struct quo_namespace *ns,
+                                 const bool *nodes)
+{
+    uint32_t count = 0;
+
+    for (uint32_t p = 0; p < service->map->partition_count; p++)
+        count += !quo_cover_has_quorum(service, ns, (uint16_t)p, nodes);
+    return count;
+}
+
 bool quo_cover_has_write_quorum(const struct quo_service *service, const struct quo_namespace *ns,
                                 const bool *nodes)
 {
@@ -163,18 +183,20 @@ uint32_t quo_cover_share(const struct quo_service *service, const struct quo_nam
     return QUO_MIN(count, mean + 3 * deviation + 1);
 }
 
-uint64_t quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
-                                  uint32_t node)
+void quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
+                              uint64_t ret[QUO_NODES_MAX])
 {
-    const uint64_t replica = service->map->nodes[node].replica;
-    uint64_t digest = 0;
+    uint64_t members[QUO_ENTRY_MEMBERS_MAX];
 
+    memset(ret, 0, service->map->node_count * sizeof *ret);
     for (uint32_t p = 0; p < service->map->partition_count; p++) {
         const struct quo_entry *entry = quo_routes_entry(&service->routes, (uint16_t)p);
-        if (quo_entry_holds(entry, replica, ns->n))
-            digest = quo_entry_digest(digest, (uint16_t)p, entry);
+        for (uint8_t i = quo_entry_members(entry, members); i-- > 0;) {
+            const int node = quo_liveness_find(&service->liveness, members[i]);
+            if (node >= 0 && quo_entry_holds(entry, members[i], ns->n))
+                ret[node] = quo_entry_digest(ret[node], (uint16_t)p, entry);
+        }
     }
-    return digest;
 }
 
 /* Until the first plan, a process that starts gives all entries the epoch of its map, and the

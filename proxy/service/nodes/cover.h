@@ -17,6 +17,12 @@ bool quo_cover_choose_nodes(const struct quo_service *service, const struct quo_
 uint8_t quo_cover_count_least(const struct quo_service *service, const struct quo_namespace *ns,
                               uint8_t r, const bool *nodes);
 
+/* Returns whether the nodes hold a read quorum of this partition, and in how many they do not. */
+bool quo_cover_has_quorum(const struct quo_service *service, const struct quo_namespace *ns,
+                          uint16_t partition, const bool *nodes);
+uint32_t quo_cover_count_lacking(const struct quo_service *service, const struct quo_namespace *ns,
+                                 const bool *nodes);
+
 /* Returns whether the nodes hold a write quorum of some partition, in either of its lists. */
 bool quo_cover_has_write_quorum(const struct quo_service *service, const struct quo_namespace *ns,
                                 const bool *nodes);
@@ -33,9 +39,9 @@ void quo_cover_note_shortage(struct quo_service *service, const struct quo_names
 uint32_t quo_cover_share(const struct quo_service *service, const struct quo_namespace *ns,
                          uint32_t count);
 
-/* Returns a digest of the entries in which the node holds the namespace. */
-uint64_t quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
-                                  uint32_t node);
+/* Writes, for each node of the map, a digest of the entries in which it holds the namespace. */
+void quo_cover_digest_entries(const struct quo_service *service, const struct quo_namespace *ns,
+                              uint64_t ret[QUO_NODES_MAX]);
 
 /* Takes the entries of a node whose digest differed from ours. Adopts those that are newer, and
  * sends ours where only the epoch is higher. The node agrees with us once it has stored them. */

@@ -10,9 +10,8 @@
  * For a while it then gets only half as long again as the others took. That ends by itself, or a
  * node that is only a little slower than the others would never be heard again. */
 #define LATE_US 50000u
-#define LATE_ONE_IN                                                                                \
-    20u /* A patient request waits for this part of its time, if that is longer.                   \
-         */
+/* A patient request waits for this part of its time, if that is longer. */
+#define LATE_ONE_IN 20u
 #define LATE_AGAIN_MIN_US 1000u
 #define LATE_REMEMBERED_US 5000000u
 
@@ -29,6 +28,7 @@ struct quo_survey {
     uint32_t waiting;
     uint32_t turn; /* how many have answered */
     uint32_t count;
+    size_t bytes;                /* of the answers */
     bool awaited[QUO_NODES_MAX]; /* by place among the answers */
     struct quo_survey_answer answers[];
 };
@@ -44,6 +44,7 @@ static void leave(struct quo_surveys *surveys, struct quo_survey *survey)
 {
     QUO_CHAIN_REMOVE(surveys->first, survey);
     surveys->count--;
+    surveys->bytes -= survey->bytes;
 }
 
 void quo_surveys_free(struct quo_service *service)
@@ -78,15 +79,19 @@ static struct quo_survey *find(const struct quo_service *service, uint64_t id)
 
 /* Starting */
 
-static bool ask(struct quo_service *service, const struct quo_survey *survey, uint32_t node,
+static bool ask(struct quo_service *service, const struct quo_survey *survey, uint32_t place,
                 const struct quo_survey_question *question)
 {
+    const uint32_t node = question->nodes[place];
     struct quo_transport *t = service->transport;
     uint8_t *out;
 
     if (t->ops->reserve(t, node, question->body.len, &out) != QUO_OK)
         return false;
     quo_slice_copy(out, question->body);
+    if (question->own != NULL)
+        memcpy(out + question->body.len - question->own_from_end,
+               question->own + place * question->own_size, question->own_size);
     t->ops->seal(t, node, question->type, survey->id);
     return true;
 }
@@ -129,7 +134,7 @@ enum quo_status quo_service_survey(struct quo_service *service,
     surveys->count++;
     for (uint32_t i = 0; i < survey->count; i++) {
         survey->answers[i].node = question->nodes[i];
-        survey->awaited[i] = ask(service, survey, question->nodes[i], question);
+        survey->awaited[i] = ask(service, survey, i, question);
         survey->waiting += survey->awaited[i];
     }
     if (ret_ticket != NULL)
@@ -209,6 +214,31 @@ bool quo_surveys_own(const struct quo_frame *frame)
            frame->type == QUO_MESSAGE_LISTED || quo_asker_of(frame->id) == QUO_ASKER_SURVEY;
 }
 
+/* When the loop's surveys hold too much, a large page counts as a refusal by a busy node. The
+ * oldest survey is exempt, so that some request always succeeds. */
+static void keep_answer(struct quo_surveys *surveys, struct quo_survey *survey, uint32_t place,
+                        struct quo_slice body)
+{
+    const struct quo_msg_listed busy = {.status = QUO_BUSY};
+    const bool is_refused = survey->answer_type == QUO_MESSAGE_LISTED && survey->next != NULL &&
+                            body.len > QUO_INLINE_VALUE_MAX &&
+                            surveys->bytes + body.len > QUO_SCAN_MEMORY_MAX;
+    const size_t len = is_refused ? quo_msg_listed_size(&busy) : body.len;
+    uint8_t *copy = malloc(len + 1);
+
+    if (copy == NULL)
+        return;
+    if (is_refused)
+        quo_msg_listed_encode(&busy, copy);
+    else
+        quo_slice_copy(copy, body);
+    survey->answers[place].body = quo_slice(copy, len);
+    survey->answers[place].is_there = true;
+    survey->answers[place].turn = ++survey->turn;
+    survey->bytes += len;
+    surveys->bytes += len;
+}
+
 void quo_surveys_on_frame(struct quo_service *service, uint64_t peer, const struct quo_frame *frame)
 {
     struct quo_survey *survey = find(service, frame->id);
@@ -216,17 +246,10 @@ void quo_surveys_on_frame(struct quo_service *service, uint64_t peer, const stru
 
     if (survey == NULL || place == survey->count)
         return;
-    if (frame->type == survey->answer_type) {
-        uint8_t *copy = malloc(frame->body.len + 1);
-        if (copy != NULL) {
-            memcpy(copy, frame->body.data, frame->body.len);
-            survey->answers[place].body = quo_slice(copy, frame->body.len);
-            survey->answers[place].is_there = true;
-            survey->answers[place].turn = ++survey->turn;
-        }
-    } else {
+    if (frame->type == survey->answer_type)
+        keep_answer(&service->surveys, survey, place, frame->body);
+    else
         survey->answers[place].is_strange = true;
-    }
     settle(service, survey, place);
 }
 

@@ -15,6 +15,10 @@ struct quo_survey_question {
     struct quo_slice body;
     uint32_t node_count;   /* 1 to QUO_NODES_MAX */
     const uint32_t *nodes; /* Distinct indices in the map; NULL for all its nodes. */
+    /* Optional. Each node gets its own `own_size` of these bytes, in the order of `nodes`. They
+     * replace those that begin `own_from_end` bytes before the end of the body. */
+    const uint8_t *own;
+    size_t own_size, own_from_end;
     uint32_t timeout_ms;
     /* Optional. Returns true if this reply is enough, and other nodes need not be awaited. */
     bool (*is_enough)(struct quo_slice body);

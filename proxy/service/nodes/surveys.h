@@ -9,6 +9,7 @@ struct quo_survey;
 struct quo_surveys {
     struct quo_survey *first;
     uint32_t count;
+    size_t bytes; /* of their answers */
     uint64_t last_id;
     uint64_t late_until_us[QUO_NODES_MAX]; /* Until then, the node is expected to be late again. */
 };

@@ -177,3 +177,54 @@ TEST(ends_may_begin_others)
     assert_in_range(heard[1].calls, 1, 2);
     ask(&heard[0]); /* left under way at the end */
 }
+
+static uint8_t page[8u << 20];
+
+/* Asks for a page, and lets two of the three nodes send one. Returns the id of the question. */
+static uint64_t fill_survey(struct heard *heard)
+{
+    static const uint32_t nodes[] = {0, 1, 2};
+    const struct quo_survey_question question = {.type = QUO_MESSAGE_LIST,
+                                                 .answer_type = QUO_MESSAGE_LISTED,
+                                                 .node_count = QUO_COUNT(nodes),
+                                                 .nodes = nodes,
+                                                 .timeout_ms = 1000};
+    struct quo_frame frame = {QUO_MESSAGE_LISTED, 0, quo_slice(page, sizeof page)};
+
+    assert_int_equal(quo_service_survey(f.service, &question, on_done, heard, NULL), QUO_OK);
+    for (int i = 0; i < 3; i++)
+        frame.id = fake_next(&f, QUO_MESSAGE_LIST).id;
+    for (uint64_t peer = 0; peer < 2; peer++)
+        f.transport.events->on_frame(f.transport.receiver, peer, &frame);
+    return frame.id;
+}
+
+/* Lets the third node send a page too. Returns whether that was kept. */
+static bool keeps_last_page(const struct heard *heard, uint64_t id)
+{
+    struct quo_frame frame = {QUO_MESSAGE_LISTED, id, quo_slice(page, sizeof page)};
+    struct quo_msg_listed listed;
+
+    f.transport.events->on_frame(f.transport.receiver, 2, &frame);
+    assert_int_equal(heard->calls, 1);
+    if (heard->answers[2].body.len == sizeof page)
+        return true;
+    assert_int_equal(
+        quo_msg_listed_decode(quo_slice(heard->bodies[2], heard->answers[2].body.len), &listed),
+        QUO_OK);
+    assert_int_equal(listed.status, QUO_BUSY);
+    return false;
+}
+
+TEST(only_the_oldest_survey_may_exceed_the_memory_for_pages)
+{
+    enum { FITTING = QUO_SCAN_MEMORY_MAX / sizeof page / 2 };
+    struct heard heard[FITTING + 1] = {{0}};
+    uint64_t ids[FITTING + 1];
+
+    for (size_t i = 0; i < QUO_COUNT(ids); i++)
+        ids[i] = fill_survey(&heard[i]);
+    assert_false(keeps_last_page(&heard[FITTING], ids[FITTING]));
+    assert_true(keeps_last_page(&heard[0], ids[0]));
+    assert_true(keeps_last_page(&heard[2], ids[2]));
+}
