@@ -142,9 +142,8 @@
 #define QUO_WAIT_MAX_MS 300000u /* the longest */
 #define QUO_WAITS_MAX 10000u    /* on one loop of a proxy */
 #define QUO_WAIT_READ_MS 10000u /* how often they read although nothing was heard of a change */
-#define QUO_WATCHES_MAX 65536u  /* keys that a node watches for proxies; it forgets the oldest */
-#define QUO_PREFIX_WATCHES_MAX 256u /* beginnings of keys, likewise */
-#define QUO_WATCH_MS 30000u         /* for which it does */
+#define QUO_WATCHES_MAX 65536u  /* keys that a node watches for proxies, and as many prefixes */
+#define QUO_WATCH_MS 30000u     /* for which it watches a key; a prefix, for the longest wait */
 
 /* Scans and collections */
 #define QUO_SCAN_COUNT_MAX 1000u          /* records in one answer to SCAN */

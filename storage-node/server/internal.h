@@ -200,15 +200,17 @@ struct quo_followed {
 
 struct quo_key_list;
 struct quo_watch;
-struct quo_prefix_watch;
 
-/* Keys of whose changes proxies want to hear. */
-struct quo_watches {
+struct quo_watch_table {
     struct quo_watch **buckets; /* NULL: nobody has watched yet */
     struct quo_watch *oldest, *newest;
     uint32_t count;
-    struct quo_prefix_watch *prefixes; /* newest first */
-    uint32_t prefix_count;
+    uint32_t *of_length; /* For prefixes, how many there are of each length; otherwise NULL. */
+};
+
+/* Keys and prefixes of whose changes proxies want to hear. */
+struct quo_watches {
+    struct quo_watch_table keys, prefixes;
 };
 
 struct quo_server {

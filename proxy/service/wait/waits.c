@@ -10,6 +10,7 @@
 #define BUCKET_BITS 12u
 #define BUCKETS (1u << BUCKET_BITS)
 #define MS UINT64_C(1000)
+#define ROUTINE_PER_SECOND 2000u /* Requests to nodes, by the routine reads of prefixes. */
 #define SOON_MS 1000u /* The pause after a read that failed, or missed a reported change. */
 /* The interval between checks whether a wait or its value has expired. */
 #define LOOK_US (100 * MS)
@@ -147,12 +148,23 @@ static enum quo_status start_read(struct quo_wait *wait)
     return status;
 }
 
+/* A read of a prefix asks every node. With many such waits, their routine reads are spread out, or
+ * they would leave no time for the reads that changes cause. */
+static uint64_t find_routine_ms(const struct quo_wait *wait)
+{
+    const struct quo_service *service = wait->service;
+    const uint64_t requests = (uint64_t)service->waits.prefix_count * service->map->node_count;
+
+    return wait->is_prefix ? QUO_MAX(QUO_WAIT_READ_MS, requests * 1000 / ROUTINE_PER_SECOND)
+                           : QUO_WAIT_READ_MS;
+}
+
 /* Schedules the next read, in case no node reports a change. It comes sooner if this read missed a
  * reported change, as reads at level bounded or eventual may. */
 static void hold_wait(struct quo_wait *wait, bool has_seen, uint64_t left_ms)
 {
     const bool is_behind = wait->was_told && !QUO_MUTANT(WAIT_SLEEPS_ON);
-    uint64_t pause_ms = has_seen && !is_behind ? QUO_WAIT_READ_MS : SOON_MS;
+    uint64_t pause_ms = has_seen && !is_behind ? find_routine_ms(wait) : SOON_MS;
 
     wait->is_first = false;
     if (QUO_MUTANT(WATCH_AFTER_READ))
@@ -185,6 +197,7 @@ static enum quo_status enter(struct quo_wait *wait, uint32_t wait_ms)
     wait->in_bucket = waits->buckets[bucket];
     waits->buckets[bucket] = wait;
     waits->count++;
+    waits->prefix_count += wait->is_prefix;
     quo_count(&service->stats.waits, 1);
     return QUO_OK;
 }
@@ -196,6 +209,7 @@ static void leave_waits(struct quo_wait *wait)
     release(wait);
     *link_of(waits, wait->id) = wait->in_bucket;
     waits->count--;
+    waits->prefix_count -= wait->is_prefix;
 }
 
 bool quo_wait_ends(struct quo_wait *wait, bool has_seen, bool is_news, uint64_t left_ms)

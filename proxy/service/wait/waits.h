@@ -49,7 +49,7 @@ struct quo_wait {
 struct quo_waits {
     struct quo_wait **buckets;     /* A hash table by name; NULL until the first wait. */
     struct quo_wait *first, *last; /* The held waits, in the order of their next check. */
-    uint32_t count;
+    uint32_t count, prefix_count;
     uint64_t last_id;
 };
 

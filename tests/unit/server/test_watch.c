@@ -90,7 +90,7 @@ TEST(so_are_those_who_watch_how_it_begins)
     write_key(h, "app/colour", 2);
     assert_int_equal(h->other_count, 2);
     send_watch(h, ALICE, "first", true);
-    for (uint32_t i = 0; i < QUO_PREFIX_WATCHES_MAX; i++) {
+    for (uint32_t i = 0; i < QUO_WATCHES_MAX; i++) {
         char prefix[16];
         snprintf(prefix, sizeof prefix, "p%u", i);
         send_watch(h, ALICE, prefix, true);
