@@ -329,6 +329,7 @@ static void make_acceptor(void)
     node.acceptor = quo_acceptor_new(&options);
     if (node.acceptor == NULL)
         quo_fail("out of memory");
+    quo_acceptor_set_slack(node.acceptor, node.map);
 }
 
 static void make_peers(void)
@@ -638,9 +639,11 @@ static void follow_map(void *context, struct quo_map_snapshot *newer)
         settings->delete_grace_ms =
             QUO_MAX(settings->delete_grace_ms, quo_grace_default_ms(&newer->map));
     quo_map_snapshot_follow(node.map, &node.snapshot, newer);
-    quo_server_follow_map(node.server, node.map, settings->delete_grace_ms);
+    /* The server must hear that a link is down before another node takes its index. */
     quo_peers_follow_map(node.peers);
+    quo_server_follow_map(node.server, node.map, settings->delete_grace_ms);
     quo_acceptor_set_epoch(node.acceptor, node.map->epoch);
+    quo_acceptor_set_slack(node.acceptor, node.map);
     if (is_news)
         write_map();
     tell_of_address();

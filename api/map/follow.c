@@ -174,18 +174,6 @@ static enum quo_status check_replicas(const struct quo_map *map, const struct qu
     return QUO_OK;
 }
 
-static enum quo_status check_room(const struct quo_map *map, const struct quo_map *newer, char *why,
-                                  size_t why_size)
-{
-    uint32_t count = map->node_count;
-    for (uint32_t i = 0; i < newer->node_count; i++)
-        count += quo_map_node(map, newer->nodes[i].replica) < 0;
-    if (count > QUO_NODES_MAX)
-        return refuse_number(why, why_size, "nodes: this process has met more than ", QUO_NODES_MAX,
-                             " since its start; restart it with this map");
-    return QUO_OK;
-}
-
 /* Some refusals advise a restart with this map. So the errors that a restart cannot fix are checked
  * first. */
 enum quo_status quo_map_may_follow(const struct quo_map *map, const struct quo_map *newer,
@@ -198,23 +186,42 @@ enum quo_status quo_map_may_follow(const struct quo_map *map, const struct quo_m
         status = check_replicas(map, newer, why, why_size);
     else if (status == QUO_OK && !in_force && newer->epoch == map->epoch + 1)
         status = check_leavers(map, newer, why, why_size);
-    if (status == QUO_OK)
-        status = check_namespaces(map, newer, why, why_size);
-    return status == QUO_OK ? check_room(map, newer, why, why_size) : status;
+    return status == QUO_OK ? check_namespaces(map, newer, why, why_size) : status;
+}
+
+/* Requires that the map is full, and so has a node that has left. */
+static uint32_t find_first_leaver(const struct quo_map *map)
+{
+    uint32_t first = QUO_NODES_MAX;
+
+    for (uint32_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].port == 0 &&
+            (first == QUO_NODES_MAX || map->nodes[i].since < map->nodes[first].since))
+            first = i;
+    }
+    QUO_INVARIANT(first < QUO_NODES_MAX);
+    return first;
 }
 
 static void follow_nodes(struct quo_map *map, const struct quo_map *newer)
 {
     for (uint32_t i = 0; i < map->node_count; i++) {
         const int next = quo_map_node(newer, map->nodes[i].replica);
+        const bool leaves = next < 0 && map->nodes[i].port != 0;
+        const uint32_t since = leaves ? newer->epoch : map->nodes[i].since;
         if (next >= 0)
             map->nodes[i] = newer->nodes[next];
         else
             map->nodes[i].port = 0;
+        map->nodes[i].since = since;
     }
     for (uint32_t i = 0; i < newer->node_count; i++) {
-        if (quo_map_node(map, newer->nodes[i].replica) < 0)
-            map->nodes[map->node_count++] = newer->nodes[i];
+        if (quo_map_node(map, newer->nodes[i].replica) >= 0)
+            continue;
+        const uint32_t at =
+            map->node_count < QUO_NODES_MAX ? map->node_count++ : find_first_leaver(map);
+        map->nodes[at] = newer->nodes[i];
+        map->nodes[at].since = newer->epoch;
     }
 }
 
@@ -258,21 +265,21 @@ bool quo_map_is_step(const struct quo_map *map, const struct quo_map *newer)
                   map->namespace_count * sizeof *map->namespaces) == 0;
 }
 
-static bool has_known(const struct quo_map *map, const struct quo_entry *entry, uint32_t known)
+static bool has_known(const struct quo_map *map, const struct quo_entry *entry)
 {
     for (uint8_t i = 0; i < entry->n; i++) {
         const int node = quo_map_node(map, entry->replicas[i]);
-        if (node >= 0 && (uint32_t)node < known)
+        if (node >= 0 && (map->nodes[node].since != map->epoch || map->nodes[node].port == 0))
             return true;
     }
     return false;
 }
 
-void quo_map_defer_moves(struct quo_map *map, uint32_t known)
+void quo_map_defer_moves(struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         struct quo_entry *entry = &map->entries[i];
-        if (entry->state != QUO_ENTRY_JOINT || has_known(map, entry, known))
+        if (entry->state != QUO_ENTRY_JOINT || has_known(map, entry))
             continue;
         entry->state = QUO_ENTRY_NORMAL;
         entry->n_next = 0;

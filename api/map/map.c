@@ -10,7 +10,7 @@ static bool is_power_of_two(uint32_t v)
     return v != 0 && (v & (v - 1)) == 0;
 }
 
-static uint32_t count_leaving(const struct quo_map *map)
+uint32_t quo_map_count_leaving(const struct quo_map *map)
 {
     uint32_t count = 0;
 
@@ -21,7 +21,7 @@ static uint32_t count_leaving(const struct quo_map *map)
 
 static const char *check_replicas(const struct quo_map *map)
 {
-    const uint32_t leaving = count_leaving(map);
+    const uint32_t leaving = quo_map_count_leaving(map);
 
     if (map->replicas < 1 || map->replicas > QUO_REPLICAS_MAX)
         return "replicas must be from 1 to 7";

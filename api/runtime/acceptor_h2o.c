@@ -43,6 +43,7 @@ struct quo_acceptor {
     struct quo_link_gate gate, plain_gate;
     uint64_t accepted;
     uint32_t slot_count, free_count;
+    uint64_t slack_us;    /* for links from nodes */
     uint32_t proxy_count; /* of the connections that are up */
     uint16_t free_slots[SLOTS_MAX];
     uint32_t last_proxy;                    /* slot of the one that was named last */
@@ -115,6 +116,18 @@ static void log_older(const struct connection *connection)
                 (unsigned)connection->newest, QUO_PROTOCOL_NEWEST);
 }
 
+/* A node that connects again may have lost power. Its old connection must end soon, or the node
+ * would be taken for a second process with the same identity. */
+static void doubt_older_links(const struct connection *connection)
+{
+    const struct quo_acceptor *acceptor = connection->acceptor;
+    for (uint32_t i = 0; connection->replica != 0 && i < acceptor->slot_count; i++) {
+        struct connection *other = acceptor->slots[i];
+        if (other != NULL && other != connection && other->replica == connection->replica)
+            quo_link_await(&other->link);
+    }
+}
+
 static void on_up(struct quo_link *link)
 {
     struct connection *connection = connection_of(link);
@@ -125,6 +138,7 @@ static void on_up(struct quo_link *link)
     connection->acceptor->know[connection->newest]++;
     connection->acceptor->proxy_count += connection->replica == 0;
     log_older(connection);
+    doubt_older_links(connection);
     transport->events->on_up(transport->receiver, connection->peer);
 }
 
@@ -292,8 +306,12 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
         return;
     acceptor->tick_us = mono_us + QUO_LINK_TICK_US;
     for (uint32_t i = 0; i < acceptor->slot_count; i++) {
-        if (acceptor->slots[i] != NULL)
-            quo_link_tick(&acceptor->slots[i]->link, mono_us);
+        struct connection *connection = acceptor->slots[i];
+        if (connection == NULL)
+            continue;
+        /* With more slack than the other end, this one leaves the pings to it. */
+        connection->link.slack_us = connection->replica != 0 ? acceptor->slack_us / 4 * 5 : 0;
+        quo_link_tick(&connection->link, mono_us);
     }
 }
 
@@ -415,6 +433,11 @@ struct quo_acceptor *quo_acceptor_new(const struct quo_acceptor_options *options
         listen_on(acceptor, options->listeners.at[i]);
     quo_loop_add_timed(acceptor->loop, &acceptor->timed);
     return acceptor;
+}
+
+void quo_acceptor_set_slack(struct quo_acceptor *acceptor, const struct quo_map *map)
+{
+    acceptor->slack_us = quo_link_slack_us(map);
 }
 
 void quo_acceptor_set_epoch(struct quo_acceptor *acceptor, uint32_t epoch)

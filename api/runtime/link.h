@@ -107,6 +107,7 @@ struct quo_link {
     bool is_server;
     struct quo_member_tls *tls; /* borrowed; NULL: no TLS */
     bool plain;                 /* connects without TLS all the same */
+    uint64_t slack_us;          /* While no reply is awaited, this much silence does not count. */
 
     /* The link's own */
     enum quo_link_state state;
@@ -123,6 +124,7 @@ struct quo_link {
     uint64_t opened_us, wrote_us, ticked_us;
     /* By a clock that stands still when the loop does: then nobody is heard, whoever speaks. */
     uint64_t awake_us, heard_us;
+    uint64_t awaited_us;      /* Since when a frame is awaited; UINT64_MAX if none is. */
     uint64_t pinged_us;       /* the last PING */
     uint64_t first_pinged_us; /* since something was heard; 0: none */
     uint32_t way_us;          /* from the last PING to its PONG; 0: there was none */
@@ -143,6 +145,12 @@ void quo_link_close(struct quo_link *link);
  */
 enum quo_status quo_link_reserve(struct quo_link *link, size_t body_len, uint8_t **ret_body);
 void quo_link_seal(struct quo_link *link, uint8_t type, uint64_t id);
+
+/* Returns the slack for links between the nodes of this map. It grows with their number, so that a
+ * node of a large cluster sends no more PINGs than one of a small cluster. */
+uint64_t quo_link_slack_us(const struct quo_map *map);
+/* Makes silence count from now on, until the peer is heard. */
+void quo_link_await(struct quo_link *link);
 
 /* Sends PINGs and ends links that timed out. Call about every QUO_LINK_TICK_US. */
 void quo_link_tick(struct quo_link *link, uint64_t mono_us);

@@ -7,6 +7,8 @@
 #include "quorate/member_tls.h"
 
 #define TLS_FIRST_BYTE 0x16 /* of a frame it is 0 or 1: the length comes first, and has a limit */
+#define SLACK_FROM_NODES 7u
+#define SLACK_PER_NODE_US 400000u
 #define SHORTEST_PERIOD_US 60000000u
 
 static void on_read(h2o_socket_t *socket, const char *err);
@@ -156,6 +158,7 @@ static void end(struct quo_link *link, enum quo_link_fate fate, enum quo_status 
 static void heard(struct quo_link *link)
 {
     link->heard_us = link->awake_us;
+    link->awaited_us = UINT64_MAX;
     link->first_pinged_us = 0;
 }
 
@@ -447,6 +450,7 @@ static void open_link(struct quo_link *link, h2o_socket_t *socket)
     link->in_flight = 0;
     link->opened_us = link->ticked_us = now_us(link);
     link->wrote_us = link->awake_us = link->heard_us = 0;
+    link->awaited_us = UINT64_MAX;
     link->pinged_us = link->first_pinged_us = 0;
     link->way_us = 0;
     link->probed_us = 0;
@@ -525,6 +529,20 @@ enum quo_status quo_link_reserve(struct quo_link *link, size_t body_len, uint8_t
     return QUO_OK;
 }
 
+uint64_t quo_link_slack_us(const struct quo_map *map)
+{
+    uint64_t count = 0;
+
+    for (uint32_t i = 0; i < map->node_count; i++)
+        count += map->nodes[i].port != 0;
+    return count > SLACK_FROM_NODES ? (count - SLACK_FROM_NODES) * SLACK_PER_NODE_US : 0;
+}
+
+void quo_link_await(struct quo_link *link)
+{
+    link->awaited_us = QUO_MIN(link->awaited_us, link->awake_us);
+}
+
 void quo_link_seal(struct quo_link *link, uint8_t type, uint64_t id)
 {
     if (!link->is_server && quo_link_is_request(type))
@@ -537,8 +555,9 @@ static bool is_ping_due(const struct quo_link *link, uint64_t silent_us)
 {
     const uint64_t since_us = link->awake_us - link->pinged_us;
 
-    return silent_us >= QUO_LINK_PING_US ? since_us >= QUO_LINK_PING_US
-                                         : !link->is_server && since_us >= QUO_LINK_WAY_US;
+    return silent_us >= QUO_LINK_PING_US
+               ? since_us >= QUO_LINK_PING_US
+               : !link->is_server && since_us >= QUO_LINK_WAY_US + 2 * link->slack_us;
 }
 
 void quo_link_tick(struct quo_link *link, uint64_t mono_us)
@@ -547,7 +566,10 @@ void quo_link_tick(struct quo_link *link, uint64_t mono_us)
 
     link->awake_us += QUO_MIN(mono_us - link->ticked_us, 2 * QUO_LINK_TICK_US);
     link->ticked_us = mono_us;
-    const uint64_t silent_us = link->awake_us - link->heard_us;
+    if (link->in_flight > 0)
+        quo_link_await(link);
+    const uint64_t from_us = QUO_MIN(link->heard_us + link->slack_us, link->awaited_us);
+    const uint64_t silent_us = link->awake_us - QUO_MIN(from_us, link->awake_us);
     switch (link->state) {
     case QUO_LINK_CLOSED:
         break;

@@ -412,6 +412,7 @@ static void init_peer(struct quo_peers *peers, uint32_t index,
     peer->link.hello.cluster = options->map->cluster;
     peer->link.hello.replica = options->self;
     peer->link.hello.epoch = options->map->epoch;
+    peer->link.slack_us = options->self != 0 ? quo_link_slack_us(options->map) : 0;
 }
 
 struct quo_peers *quo_peers_new(const struct quo_peers_options *options)
@@ -437,15 +438,34 @@ struct quo_peers *quo_peers_new(const struct quo_peers_options *options)
     return peers;
 }
 
+/* Another node has taken the index of one that has left, which may still be connected. */
+static void replace_peer(struct peer *peer)
+{
+    struct quo_peers *peers = peer->peers;
+    const uint32_t index = peer->index;
+    const bool was_up = peer->link.state == QUO_LINK_UP;
+
+    quo_link_close(&peer->link);
+    quo_lookup_free(peer->lookup);
+    memset(peer, 0, sizeof *peer);
+    init_peer(peers, index, &peers->options);
+    if (was_up)
+        peers->transport.events->on_down(peers->transport.receiver, index);
+}
+
 void quo_peers_follow_map(struct quo_peers *peers)
 {
     const struct quo_map *map = peers->options.map;
+    const uint64_t slack_us = quo_link_slack_us(map);
     QUO_REQUIRE(!peers->options.proxies);
     for (uint32_t i = 0; i < peers->count; i++) {
         struct peer *peer = &peers->at[i];
+        if (peer->target.replica != map->nodes[i].replica)
+            replace_peer(peer);
         const uint16_t port = peer->target.port;
         peer->target = target_of(&peers->options, i);
         peer->link.hello.epoch = map->epoch;
+        peer->link.slack_us = peers->options.self != 0 ? slack_us : 0;
         if (!is_self(&peers->options, peer) &&
             (peer->target.port != port || strcmp(peer->target.host, peer->aimed_at) != 0))
             aim(peer);

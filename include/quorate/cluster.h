@@ -130,6 +130,8 @@ struct quo_node_info {
     bool leaving; /* it gives its partitions away and gets none; maps with entries only */
     /* What fails as a whole, such as a room or a region. Empty: the node is a zone of its own. */
     char zone[QUO_NAME_MAX + 1];
+    /* In a process's own map, the epoch at which it saw the node come or leave; otherwise 0. */
+    uint32_t since;
 };
 
 /* Whether two nodes can fail together. */
@@ -196,6 +198,8 @@ static inline uint8_t quo_map_planned_replicas(const struct quo_map *map)
 {
     return map->plan.replicas != 0 ? map->plan.replicas : map->replicas;
 }
+
+uint32_t quo_map_count_leaving(const struct quo_map *map);
 
 /* Whether nodes that stay have zones: then each of them has one. */
 bool quo_map_has_zones(const struct quo_map *map);
@@ -267,9 +271,10 @@ enum quo_status quo_map_knows_moves(const struct quo_map *map, const struct quo_
                                     char *why, size_t why_size);
 
 /* Makes a process's own map what `newer` says, in place and between operations: nodes and
- * namespaces keep their indices, new ones come behind them. A partition whose replicas stay keeps
- * its entry, epoch included, so that nothing that is under way notices. Of a map that names its
- * entries those of a higher epoch are taken over. The list of proxies stays.
+ * namespaces keep their indices, new ones come behind them. If there is no room, a new node takes
+ * the index of the one that left first. A partition whose replicas stay keeps its entry, epoch
+ * included, so that nothing that is under way notices. Of a map that names its entries those of a
+ * higher epoch are taken over. The list of proxies stays.
  * Requires that quo_map_may_follow has allowed it. */
 void quo_map_follow(struct quo_map *map, const struct quo_map *newer);
 
@@ -277,9 +282,9 @@ void quo_map_follow(struct quo_map *map, const struct quo_map *newer);
  * alone. Both were parsed into zeroed memory. */
 bool quo_map_is_step(const struct quo_map *map, const struct quo_map *newer);
 
-/* For a proxy, right afterwards: `known` is how many nodes the map had before. Partitions that move
- * from replicas of which none was among them rest as they did before, since nobody could say yet
- * whether one has let in who comes. Those replicas tell of the move when they have it on disk. */
-void quo_map_defer_moves(struct quo_map *map, uint32_t known);
+/* For a proxy, right afterwards. Partitions that move from replicas of which it knew none rest as
+ * they did before, since nobody could say yet whether one has let in who comes. Those replicas tell
+ * of the move when they have it on disk. */
+void quo_map_defer_moves(struct quo_map *map);
 
 #endif

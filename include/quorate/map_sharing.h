@@ -55,6 +55,8 @@ struct quo_map_sharing {
     uint32_t told;                      /* the epoch last announced to all nodes */
     uint32_t received;                  /* the last epoch that came from another process, ... */
     uint64_t received_us;               /* ...and when */
+    uint32_t fetched;                   /* the last epoch whose text was asked for, ... */
+    uint64_t fetched_us;                /* ...and when */
     uint32_t refused;                   /* the last epoch that was refused */
     struct quo_map_snapshot *candidate; /* in a proxy: a map that too few nodes use yet, or NULL */
     struct {

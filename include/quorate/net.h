@@ -66,7 +66,7 @@ uint32_t quo_peers_way_us(const struct quo_peers *peers, uint32_t index);
 bool quo_peers_probe(struct quo_peers *peers, uint32_t delay_us, uint32_t *ret_best_us);
 /* Call when the map has changed in place, as quo_map_follow does it: attempts go to the nodes' new
  * addresses, new nodes are connected, those that left are not tried again. What is connected stays
- * so. Requires peers that are nodes. */
+ * so, unless another node has taken its index. Requires peers that are nodes. */
 void quo_peers_follow_map(struct quo_peers *peers);
 /* Closes everything. No events come any more. */
 void quo_peers_free(struct quo_peers *peers);
@@ -102,6 +102,8 @@ bool quo_acceptor_knows(struct quo_transport *transport, uint64_t peer, uint32_t
 const struct quo_net_stats *quo_acceptor_stats(const struct quo_acceptor *acceptor);
 /* From here on connections are greeted with this epoch of the map. */
 void quo_acceptor_set_epoch(struct quo_acceptor *acceptor, uint32_t epoch);
+/* Lets idle links from nodes stay silent for as long as suits the size of this cluster. */
+void quo_acceptor_set_slack(struct quo_acceptor *acceptor, const struct quo_map *map);
 /* Stops accepting; existing connections go on. */
 void quo_acceptor_close_listeners(struct quo_acceptor *acceptor);
 /* Whether some outbox still holds bytes. */

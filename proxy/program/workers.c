@@ -370,10 +370,8 @@ static void build_updates(struct worker *worker)
 /* Runs between two events of this loop. Only the list of proxies stays as it was at startup. */
 static void follow_map(struct worker *worker, struct quo_map_snapshot *newer)
 {
-    const uint32_t known = worker->map->node_count;
-
     quo_map_snapshot_follow(worker->map, &worker->snapshot, newer);
-    quo_map_defer_moves(worker->map, known);
+    quo_map_defer_moves(worker->map);
     quo_peers_follow_map(worker->nodes);
     quo_service_follow_map(worker->service);
     if (worker->acceptor != NULL)

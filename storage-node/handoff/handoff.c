@@ -15,14 +15,22 @@ void quo_handoff_set_grace(struct quo_handoff *handoff, uint64_t grace_ms)
     handoff->ttl_ms = QUO_MIN(grace_ms, QUO_HINT_TTL_MS);
 }
 
-void quo_handoff_add(struct quo_handoff *handoff, uint64_t replica)
+void quo_handoff_reuse(struct quo_handoff_target *target, uint64_t replica)
 {
-    QUO_REQUIRE(handoff->target_count < QUO_NODES_MAX);
-    handoff->targets[handoff->target_count++] = (struct quo_handoff_target){
+    if (target->replica == replica || target->busy || target->count > 0)
+        return;
+    *target = (struct quo_handoff_target){
         .replica = replica,
+        .up = target->up,
         .oldest_ms = UINT64_MAX,
         .pause_ms = QUO_HINT_PAUSE_MS,
     };
+}
+
+void quo_handoff_add(struct quo_handoff *handoff, uint64_t replica)
+{
+    QUO_REQUIRE(handoff->target_count < QUO_NODES_MAX);
+    quo_handoff_reuse(&handoff->targets[handoff->target_count++], replica);
 }
 
 struct quo_handoff_target *quo_handoff_find(struct quo_handoff *handoff, uint64_t replica)

@@ -68,6 +68,8 @@ void quo_handoff_init(struct quo_handoff *handoff, uint64_t now_us);
 void quo_handoff_set_grace(struct quo_handoff *handoff, uint64_t grace_ms);
 /* Adds a node. Requires less than QUO_NODES_MAX of them. */
 void quo_handoff_add(struct quo_handoff *handoff, uint64_t replica);
+/* Gives the place of a node that has left to this replica, unless hints are still kept there. */
+void quo_handoff_reuse(struct quo_handoff_target *target, uint64_t replica);
 /* Returns NULL for one that was not added. */
 struct quo_handoff_target *quo_handoff_find(struct quo_handoff *handoff, uint64_t replica);
 

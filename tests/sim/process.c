@@ -237,7 +237,6 @@ static void take_map(struct sim_process *p, uint32_t epoch)
 void sim_process_follow(struct sim_process *p, const struct quo_map *newer)
 {
     struct sim *sim = sim_world;
-    const uint32_t known = p->map->node_count;
     quo_map_follow(p->map, newer);
     if (p->is_node) {
         p->disk->map = newer->epoch;
@@ -245,7 +244,7 @@ void sim_process_follow(struct sim_process *p, const struct quo_map *newer)
         quo_server_follow_map(p->server, p->map, grace_ms != 0 ? grace_ms : QUO_DELETE_GRACE_MS);
     } else {
         sim->map_in_force = QUO_MAX(sim->map_in_force, newer->epoch);
-        quo_map_defer_moves(p->map, known);
+        quo_map_defer_moves(p->map);
         quo_service_follow_map(p->service);
     }
     if (p->is_node)

@@ -53,12 +53,29 @@ static void ask_for_same(struct quo_map_sharing *sharing, uint32_t node)
     (void)quo_send_map(sharing->options.nodes, node, question_id(sharing), &message);
 }
 
+/* Asks only for epochs, by claiming the highest one. Otherwise every node would send its map. */
 static void ask_all(struct quo_map_sharing *sharing)
 {
+    const struct quo_msg_map message = {.epoch = UINT32_MAX};
     const uint64_t id = question_id(sharing);
 
-    for (uint32_t i = 0; i < sharing->options.map->node_count; i++)
-        ask(sharing, i, false, id);
+    for (uint32_t i = 0; i < sharing->options.map->node_count; i++) {
+        if (sharing->nodes[i].up && !sharing->nodes[i].deaf)
+            (void)quo_send_map(sharing->options.nodes, i, id, &message);
+    }
+}
+
+/* Asks a node that has a newer map for its text, unless another node was just asked for it. */
+static void fetch_map(struct quo_map_sharing *sharing, uint32_t node)
+{
+    const uint64_t now_us = quo_mono_us(sharing->options.env);
+
+    if (sharing->nodes[node].has <= known(sharing) ||
+        (sharing->fetched > known(sharing) && now_us < sharing->fetched_us + RELAY_AFTER_US))
+        return;
+    sharing->fetched = sharing->nodes[node].has;
+    sharing->fetched_us = now_us;
+    ask(sharing, node, false, question_id(sharing));
 }
 
 /* Returns a reference to the parsed map, or NULL if it is already known or cannot be parsed. */
@@ -249,6 +266,8 @@ static void on_mapped(struct quo_map_sharing *sharing, uint32_t node, uint64_t a
         offer(sharing, newer, from, false);
     if (message.epoch < epoch_of(sharing) && may_offer(sharing, node, asked_us))
         ask(sharing, node, true, question_id(sharing));
+    if (message.text.len == 0)
+        fetch_map(sharing, node);
 }
 
 static int compare_latest_first(const void *a, const void *b)

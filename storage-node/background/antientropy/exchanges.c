@@ -24,11 +24,15 @@ static uint64_t us_of(uint32_t ms, uint32_t otherwise_ms)
 static void add_peers(struct quo_server *server, const struct quo_map *map)
 {
     struct quo_exchanges *x = server->background->exchanges;
-    for (; x != NULL && x->peer_count < map->node_count; x->peer_count++)
-        x->peers[x->peer_count] =
-            (struct quo_exchange_peer){.replica = map->nodes[x->peer_count].replica,
-                                       .down_us = quo_mono_us(server->env),
-                                       .due = server->partition_count};
+    for (uint32_t i = 0; x != NULL && i < map->node_count; i++) {
+        if (x->peers[i].replica == map->nodes[i].replica)
+            continue;
+        quo_ask_end(server, &x->peers[i].sums);
+        x->peers[i] = (struct quo_exchange_peer){.replica = map->nodes[i].replica,
+                                                 .down_us = quo_mono_us(server->env),
+                                                 .due = server->partition_count};
+        x->peer_count = map->node_count;
+    }
 }
 
 static void follow_map(struct quo_server *server, const struct quo_map_change *change)

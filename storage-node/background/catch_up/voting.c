@@ -256,8 +256,13 @@ static void begin(struct quo_server *server, const struct quo_server_options *op
 static void add_peers(struct quo_server *server, const struct quo_map *map)
 {
     struct quo_voting *v = server->background->voting;
-    for (; v != NULL && v->peer_count < map->node_count; v->peer_count++)
-        v->peers[v->peer_count].replica = map->nodes[v->peer_count].replica;
+    for (uint32_t i = 0; v != NULL && i < map->node_count; i++) {
+        if (v->peers[i].replica == map->nodes[i].replica)
+            continue;
+        quo_ask_end(server, &v->peers[i].question);
+        v->peers[i] = (struct quo_acquaintance){.replica = map->nodes[i].replica};
+        v->peer_count = map->node_count;
+    }
 }
 
 static void follow_map(struct quo_server *server, const struct quo_map_change *change)

@@ -15,6 +15,8 @@ static void configure(struct quo_server *server, const struct quo_map *map, uint
         return;
     struct quo_handoff *handoff = &server->background->hints->handoff;
     quo_handoff_set_grace(handoff, grace_ms != 0 ? grace_ms : QUO_DELETE_GRACE_MS);
+    for (uint32_t i = 0; i < handoff->target_count; i++)
+        quo_handoff_reuse(&handoff->targets[i], map->nodes[i].replica);
     while (handoff->target_count < map->node_count)
         quo_handoff_add(handoff, map->nodes[handoff->target_count].replica);
 }

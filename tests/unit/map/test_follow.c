@@ -243,7 +243,7 @@ TEST(moves_among_strangers_are_deferred)
     newer.entries[4].replicas[2] = 13; /* which was there before */
     newer.entries_digest = quo_map_digest_entries(&newer);
     quo_map_follow(&map, &newer);
-    quo_map_defer_moves(&map, 3);
+    quo_map_defer_moves(&map);
     assert_int_equal(map.entries[3].state, QUO_ENTRY_NORMAL);
     assert_int_equal(map.entries[3].epoch, 7);
     assert_memory_equal(map.entries[3].replicas, joint.replicas, 3 * sizeof *joint.replicas);
@@ -251,25 +251,26 @@ TEST(moves_among_strangers_are_deferred)
     /* With the next map they are no strangers any more. */
     newer.epoch = 10;
     quo_map_follow(&map, &newer);
-    quo_map_defer_moves(&map, map.node_count);
+    quo_map_defer_moves(&map);
     assert_true(quo_entry_equal(&map.entries[3], &joint));
 }
 
-TEST(numbers_run_out)
+TEST(a_new_node_takes_the_index_of_the_one_that_left_first)
 {
     char why[300];
-    for (uint32_t epoch = 2; epoch < 2 + QUO_NODES_MAX; epoch++) {
+    for (uint32_t epoch = 2; epoch < 1002; epoch++) {
         fill(&newer, epoch);
         newer.nodes[1].replica = 1000 + epoch;
         quo_map_place(&newer);
-        if (quo_map_may_follow(&map, &newer, true, why, sizeof why) != QUO_OK) {
-            assert_non_null(strstr(why, "restart it with this map"));
-            assert_int_equal(map.node_count, QUO_NODES_MAX);
-            return;
-        }
+        assert_int_equal(quo_map_may_follow(&map, &newer, true, why, sizeof why), QUO_OK);
         quo_map_follow(&map, &newer);
+        assert_int_not_equal(map.nodes[quo_map_node(&map, 1000 + epoch)].port, 0);
     }
-    fail_msg("more than %u nodes", QUO_NODES_MAX);
+    assert_int_equal(map.node_count, QUO_NODES_MAX);
+    assert_int_equal(quo_map_node(&map, newer.nodes[0].replica), 0);
+    assert_int_equal(quo_map_node(&map, newer.nodes[2].replica), 2);
+    for (uint32_t age = 0; age < QUO_NODES_MAX - 2; age++)
+        assert_true(quo_map_node(&map, 2001 - age) >= 0);
 }
 
 TEST(a_step_of_a_plan_changes_entries_alone)

@@ -216,7 +216,7 @@ TEST(a_newer_map_is_learned_and_told)
     assert_int_equal(bed.newest->map.epoch, 6);
     assert_int_equal(bed.sharing.timed.deadline(&bed.sharing.timed), 0);
     pass_second(); /* all hear of it, who can be reached */
-    expect_sent(4, 2, QUO_MESSAGE_MAP, 6, false);
+    expect_sent(4, 2, QUO_MESSAGE_MAP, UINT32_MAX, false);
     assert_int_equal(bed.sent[2].peer, 0);
     pass_second(); /* and then one is asked at a time */
     assert_int_equal(bed.sent_count, 5);
@@ -231,7 +231,7 @@ TEST_WITH(a_proxy_follows_most_nodes, set_up_proxy, tear_down)
     up(2);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 9, true); /* it alone has that */
     assert_int_equal(bed.offered, 0);
-    expect_sent(6, 2, QUO_MESSAGE_MAP, 9, false); /* all were asked at once */
+    expect_sent(6, 2, QUO_MESSAGE_MAP, UINT32_MAX, false); /* all were asked at once */
     receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 5, false);
     receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 5, false);
     assert_int_equal(bed.offered, 0);
@@ -239,6 +239,18 @@ TEST_WITH(a_proxy_follows_most_nodes, set_up_proxy, tear_down)
     assert_int_equal(bed.offered, 1);
     assert_true(bed.in_force);
     assert_int_equal(bed.newest->map.epoch, 9);
+}
+
+TEST_WITH(only_one_node_at_a_time_is_asked_for_the_text, set_up_proxy, tear_down)
+{
+    for (uint64_t node = 0; node < 3; node++)
+        up(node);
+    receive(&bed.nodes, 1, QUO_MESSAGE_MAPPED, 6, false);
+    receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 6, false);
+    expect_sent(4, 1, QUO_MESSAGE_MAP, 5, false);
+    bed.mono_us += QUO_MAP_SHARING_US;
+    receive(&bed.nodes, 2, QUO_MESSAGE_MAPPED, 6, false);
+    expect_sent(5, 2, QUO_MESSAGE_MAP, 5, false);
 }
 
 /* A file that only this proxy has read may be wrong. */
@@ -265,7 +277,7 @@ TEST_WITH(a_proxy_has_its_map_confirmed_every_second, set_up_proxy, tear_down)
     for (uint64_t node = 0; node < 3; node++)
         up(node);
     pass_second();
-    expect_sent(6, 2, QUO_MESSAGE_MAP, 5, false);
+    expect_sent(6, 2, QUO_MESSAGE_MAP, UINT32_MAX, false);
     assert_int_equal(bed.sent[3].id, QUO_MAP_SHARING_ID | bed.mono_us);
     receive(&bed.nodes, 0, QUO_MESSAGE_MAPPED, 5, false);
     assert_int_equal(bed.current_us, 0);

@@ -1056,13 +1056,11 @@ static void take_end(struct quo_link *link, const struct quo_link_end *end, bool
     assert_true(was_up);
 }
 
-/* Its loop does not turn, so it hears nothing; the time is made up. */
-TEST_WITH(who_stood_still_gives_nobody_up, set_up_nodes, tear_down)
+static void connect_link(struct bed *bed, struct quo_link *link)
 {
     static const struct quo_link_ops ops = {take_hello, take_up, NULL, take_end};
-    struct bed *bed = *state;
-    struct quo_net_stats stats = {0};
-    struct quo_link link = {
+    static struct quo_net_stats stats;
+    *link = (struct quo_link){
         .ops = &ops, .loop = bed->loop, .stats = &stats, .hello = {.cluster = CLUSTER, .epoch = 1}};
     struct quo_address address = {.len = sizeof(struct sockaddr_in)};
     const struct sockaddr_in at = {
@@ -1071,8 +1069,41 @@ TEST_WITH(who_stood_still_gives_nobody_up, set_up_nodes, tear_down)
         .sin_addr.s_addr = htonl(INADDR_LOOPBACK),
     };
     memcpy(&address.sa, &at, sizeof at);
-    assert_true(quo_link_connect(&link, &address));
-    TURN_UNTIL(bed, link.state == QUO_LINK_UP);
+    assert_true(quo_link_connect(link, &address));
+    TURN_UNTIL(bed, link->state == QUO_LINK_UP);
+}
+
+/* Returns after how many ticks a link that hears nothing is given up. */
+static uint32_t count_ticks(struct bed *bed, uint64_t slack_us, bool asks)
+{
+    struct quo_link link;
+    uint32_t ticks = 0;
+    uint8_t *body;
+    connect_link(bed, &link);
+    link.slack_us = slack_us;
+    if (asks) {
+        assert_int_equal(quo_link_reserve(&link, 0, &body), QUO_OK);
+        quo_link_seal(&link, QUO_MESSAGE_QUERY, 1);
+    }
+    for (uint64_t mono_us = quo_mono_us(quo_loop_env(bed->loop)); link.state == QUO_LINK_UP;
+         ticks++)
+        quo_link_tick(&link, mono_us += QUO_LINK_TICK_US);
+    return ticks;
+}
+
+TEST_WITH(slack_lets_only_an_idle_link_stay_silent, set_up_nodes, tear_down)
+{
+    const uint32_t usual = QUO_LINK_SILENCE_US / QUO_LINK_TICK_US;
+    assert_in_range(count_ticks(*state, 100 * QUO_LINK_TICK_US, false), 98 + usual, 101 + usual);
+    assert_in_range(count_ticks(*state, 100 * QUO_LINK_TICK_US, true), usual - 2, usual + 2);
+}
+
+/* Its loop does not turn, so it hears nothing; the time is made up. */
+TEST_WITH(who_stood_still_gives_nobody_up, set_up_nodes, tear_down)
+{
+    struct bed *bed = *state;
+    struct quo_link link;
+    connect_link(bed, &link);
     uint64_t mono_us = quo_mono_us(quo_loop_env(bed->loop));
     while (quo_link_answers(&link))
         quo_link_tick(&link, mono_us += QUO_LINK_TICK_US);
