@@ -3139,7 +3139,7 @@ paths:
       description: |
         One plan is carried out at a time, by whichever proxy comes first; reads and writes go on. If the plan
         under way does all that this one wants, the answer is that plan, so the request may be repeated.
-        `destroyed` is added to it.
+        `destroyed` is added to it. A request that only replaces or removes unreachable nodes amends that plan.
       responses:
         '202':
           description: It was taken up.
@@ -4409,6 +4409,12 @@ components:
         complete:
           description: If false, more changes are waiting; ask again at once.
           type: boolean
+        partitions_without_quorum:
+          description: |
+            Only in a page that is not complete. The changes of so many partitions are left out, and come in later
+            pages when enough of their replicas are back.
+          type: integer
+          minimum: 1
     KeyPage:
       description: Some keys, and where the next page begins.
       type: object

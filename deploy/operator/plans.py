@@ -333,9 +333,9 @@ def _warn_of_silence(client: Client, plan: Dict[str, Any]) -> None:
         if node["state"] == "silent" and node["name"] not in leaving:
             name = printable(node["name"])
             print(f"{name} has been silent for {duration(node['silent_seconds'])}: the plan will "
-                  "stop at partitions that it holds, and wait for it.\n  What to do: start it "
-                  "first. If it is gone for good, first let a new node take its place: quorate "
-                  f"replace {name} NEW=HOST:PORT")
+                  "stop at partitions that it holds, and wait for it.\n  What to do: start it. "
+                  "If it is gone for good, let a new node take its place, now or during the plan: "
+                  f"quorate replace {name} NEW=HOST:PORT")
 
 
 def _agrees(args: argparse.Namespace) -> bool:

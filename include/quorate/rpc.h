@@ -34,11 +34,12 @@
 /* From here on, a map may give namespaces a weight, a bytes_max and a ttl, and nodes know USAGE and
  * QUO_KIND_USES_RESERVE. */
 #define QUO_PROTOCOL_QUOTAS 6u
-#define QUO_PROTOCOL_CHANGES 6u   /* From here on, nodes answer CHANGES. */
-#define QUO_PROTOCOL_CONGESTED 6u /* From here on, proxies know CONGESTED. */
-#define QUO_PROTOCOL_DECISIONS 6u /* From here on, proxies take FORWARD_PART from each other. */
-#define QUO_PROTOCOL_PERIODS 7u   /* From here on, nodes know SLOT_UNTIL. */
-#define QUO_PROTOCOL_CONVOYS 7u   /* From here on, all know QUO_RECORD_CONVOY and FORWARD_BATCH. */
+#define QUO_PROTOCOL_CHANGES 6u    /* From here on, nodes answer CHANGES. */
+#define QUO_PROTOCOL_CONGESTED 6u  /* From here on, proxies know CONGESTED. */
+#define QUO_PROTOCOL_DECISIONS 6u  /* From here on, proxies take FORWARD_PART from each other. */
+#define QUO_PROTOCOL_PERIODS 7u    /* From here on, nodes know SLOT_UNTIL. */
+#define QUO_PROTOCOL_CONVOYS 7u    /* From here on, all know QUO_RECORD_CONVOY and FORWARD_BATCH. */
+#define QUO_PROTOCOL_AMENDMENTS 7u /* From here on, movers notice that a plan was amended. */
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_PERIODS
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */

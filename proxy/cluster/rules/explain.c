@@ -71,6 +71,7 @@ uint32_t quo_move_explain(const struct quo_map *map, struct quo_move_reports *re
     struct wait_list list = {.waits = ret, .max = max};
 
     *ret_progress = (struct quo_move_progress){0};
+    quo_move_follow_target(map, reports);
     explain_partitions(map, reports, true, ret_progress, &list);
     explain_partitions(map, reports, false, ret_progress, &list);
     if (ret_progress->left == 0 && map->plan.id != 0)

@@ -40,7 +40,7 @@ struct quo_move_reports {
         uint8_t count; /* 0 if this slot is unused. */
         struct quo_move_item items[QUO_ENTRY_MEMBERS_MAX];
     } heard[QUO_MOVES_MAX];
-    uint32_t plan;                           /* The plan to which `settled` applies. */
+    uint64_t target;                         /* Names the target to which `settled` applies. */
     uint8_t settled[QUO_PARTITIONS_MAX / 8]; /* A bit for each partition at its target. */
 };
 

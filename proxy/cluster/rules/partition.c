@@ -16,11 +16,21 @@ struct quo_move_quorums quo_move_quorums_of(const struct quo_map *map)
     return quorums;
 }
 
-bool quo_move_was_settled(const struct quo_map *map, const struct quo_move_reports *reports,
-                          uint32_t partition)
+/* An amendment keeps the plan's id, but always makes another node leave [K4]. */
+void quo_move_follow_target(const struct quo_map *map, struct quo_move_reports *reports)
 {
-    return reports->plan == map->plan.id &&
-           (reports->settled[partition / 8] >> partition % 8 & 1) != 0;
+    uint64_t target = map->plan.id;
+
+    for (uint32_t i = 0; i < map->node_count; i++)
+        target = target * 1000003 + (map->nodes[i].leaving ? map->nodes[i].replica : 0);
+    if (reports->target != target)
+        memset(reports->settled, 0, sizeof reports->settled);
+    reports->target = target;
+}
+
+bool quo_move_was_settled(const struct quo_move_reports *reports, uint32_t partition)
+{
+    return (reports->settled[partition / 8] >> partition % 8 & 1) != 0;
 }
 
 bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *reports,
@@ -31,15 +41,11 @@ bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *rep
 
     if (entry->state != QUO_ENTRY_NORMAL)
         return false;
-    if (map->plan.id == 0 || quo_move_was_settled(map, reports, partition))
+    if (map->plan.id == 0 || quo_move_was_settled(reports, partition))
         return true;
     quo_map_target(map, partition, &target);
     if (!quo_entry_same_replicas(entry, &target))
         return false;
-    if (reports->plan != map->plan.id) {
-        memset(reports->settled, 0, sizeof reports->settled);
-        reports->plan = map->plan.id;
-    }
     reports->settled[partition / 8] |= (uint8_t)(1u << partition % 8);
     return true;
 }

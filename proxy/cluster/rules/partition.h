@@ -13,13 +13,15 @@ struct quo_move_quorums {
 
 struct quo_move_quorums quo_move_quorums_of(const struct quo_map *map);
 
+/* Empties the cache of the next two functions if this map has another target than the last. */
+void quo_move_follow_target(const struct quo_map *map, struct quo_move_reports *reports);
+
 /* Returns whether the partition is at its target and not moving, and caches a true result. */
 bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *reports,
                          uint32_t partition);
 
 /* The same, but only from that cache. */
-bool quo_move_was_settled(const struct quo_map *map, const struct quo_move_reports *reports,
-                          uint32_t partition);
+bool quo_move_was_settled(const struct quo_move_reports *reports, uint32_t partition);
 
 /* Requires a partition that is not settled. Returns true with its next entry in *ret, except for
  * the epoch, or false with the reason for waiting in *ret_wait. */

@@ -75,7 +75,8 @@ static enum quo_plan_fault add_node(struct draft *draft, const struct quo_plan_c
                       "There is a node %s already; give the one that comes another name.",
                       node.name);
     if (map->node_count == QUO_NODES_MAX)
-        return REFUSE(draft, QUO_PLAN_INVALID, "There are %u nodes, which is the most.",
+        return REFUSE(draft, QUO_PLAN_INVALID,
+                      "There are %u nodes, which is the most. Remove one before you add another.",
                       QUO_NODES_MAX);
     map->nodes[map->node_count++] = node;
     return QUO_PLAN_FINE;
@@ -259,18 +260,9 @@ static enum quo_plan_fault change_replicas(struct draft *draft, uint8_t replicas
     return QUO_PLAN_FINE;
 }
 
-static uint32_t count_staying(const struct quo_map *map)
-{
-    uint32_t count = 0;
-
-    for (uint32_t i = 0; i < map->node_count; i++)
-        count += !map->nodes[i].leaving;
-    return count;
-}
-
 static enum quo_plan_fault check_count(struct draft *draft)
 {
-    const unsigned staying = count_staying(draft->map);
+    const unsigned staying = draft->map->node_count - quo_map_count_leaving(draft->map);
     const unsigned replicas = quo_map_planned_replicas(draft->map);
 
     if (staying >= replicas)
@@ -350,7 +342,8 @@ static enum quo_plan_fault change_namespace(struct draft *draft, const struct qu
 {
     bool changes = false;
 
-    if (map->plan.id != 0)
+    /* A plan's target and its checks depend on which namespaces exist, but on no setting. */
+    if (map->plan.id != 0 && spec->verb != QUO_NAMESPACE_SET)
         return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
     switch (quo_namespace_change(draft->map, spec, map->epoch + 1, &changes, draft->why,
                                  draft->why_size)) {
@@ -364,6 +357,37 @@ static enum quo_plan_fault change_namespace(struct draft *draft, const struct qu
     }
 }
 
+/* [K4] Returns whether the request amends the running plan. One that accepts a loss must keep its
+ * leaving nodes, because they determine which node decides its maps [G2]. */
+static bool amends_plan(struct quo_map *map, const struct quo_plan_spec *spec)
+{
+    for (uint32_t i = 0; i < spec->count; i++) {
+        const struct quo_plan_change *change = &spec->changes[i];
+        const struct quo_node_info *node = find_node(map, change->name);
+        if ((change->type != QUO_PLAN_REPLACE && change->type != QUO_PLAN_REMOVE) || node == NULL ||
+            node->leaving)
+            return false;
+    }
+    return spec->may_amend && spec->count > 0 && spec->replicas == 0 && !spec->accept_loss &&
+           map->plan.id != 0 && !map->plan.accept_loss;
+}
+
+/* Returns whether the running plan moves more than the leaving nodes' partitions. `copy` begins as
+ * a copy of the map, and ends with another target. */
+static bool is_balancing(const struct quo_map *map, struct quo_map *copy)
+{
+    struct quo_entry wanted, least;
+
+    quo_map_want(copy, false);
+    for (uint32_t i = 0; i < map->partition_count; i++) {
+        quo_map_target(map, i, &wanted);
+        quo_map_target(copy, i, &least);
+        if (!quo_entry_same_replicas(&wanted, &least))
+            return true;
+    }
+    return false;
+}
+
 enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_spec *spec,
                                    struct quo_map *next, char *why, size_t why_size)
 {
@@ -374,8 +398,10 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     quo_map_copy(next, map);
     if (spec->ns.verb != QUO_NAMESPACE_KEEP)
         return change_namespace(&draft, map, &spec->ns);
-    if (map->plan.id != 0)
+    const bool amends = amends_plan(next, spec);
+    if (map->plan.id != 0 && !amends)
         return join_plan(&draft, spec);
+    const bool was_balancing = amends && is_balancing(map, next);
     for (uint32_t i = 0; i < spec->count && fault == QUO_PLAN_FINE; i++)
         fault = make_change(&draft, &spec->changes[i]);
     if (fault == QUO_PLAN_FINE)
@@ -387,13 +413,13 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     if (fault != QUO_PLAN_FINE)
         return fault;
     next->epoch = map->epoch + 1;
-    next->plan.id = next->epoch;
+    next->plan.id = amends ? map->plan.id : next->epoch;
     next->plan.destroyed = spec->destroyed;
     next->plan.accept_loss = spec->accept_loss;
     next->entries_digest = quo_map_digest_entries(next);
     if (quo_map_check(next, trouble, sizeof trouble) != QUO_OK)
         return REFUSE(&draft, QUO_PLAN_INVALID, "The cluster map would not be valid: %s.", trouble);
-    quo_map_want(next, changes_shares(next, spec));
+    quo_map_want(next, was_balancing || changes_shares(next, spec));
     if (!fits_map_file(next))
         return REFUSE(&draft, QUO_PLAN_INVALID,
                       "So much would move that the cluster map would be too large; change fewer "

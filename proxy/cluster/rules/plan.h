@@ -28,6 +28,7 @@ struct quo_plan_spec {
     uint8_t replicas;             /* The new number of replicas; 0 leaves it unchanged. */
     struct quo_namespace_spec ns; /* A change of a namespace, instead of the above. */
     bool accept_loss, destroyed;  /* As in struct quo_map_plan. */
+    bool may_amend; /* The nodes that it replaces or removes are down, so it cannot wait [K4]. */
 };
 
 static inline bool quo_plan_brings_node(const struct quo_plan_change *change)
@@ -51,8 +52,9 @@ enum quo_plan_fault {
 /* Makes the map that starts the plan. Its epoch is the plan's id, and its entries are unchanged. A
  * change of a namespace needs no plan: it is complete with this map, or was made before. If the
  * running plan already covers the request, its id stays, and so does the epoch unless the request
- * adds something. `next` must be zeroed before its first use. Returns the fault, with a message in
- * `why`. The replica ids of new nodes may be 0, but then QUO_PLAN_INVALID is meaningless. */
+ * adds something. A request that amends it keeps the id too. `next` must be zeroed before its first
+ * use. Returns the fault, with a message in `why`. The replica ids of new nodes may be 0, but then
+ * QUO_PLAN_INVALID is meaningless. */
 enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_plan_spec *spec,
                                    struct quo_map *next, char *why, size_t why_size);
 

@@ -119,7 +119,8 @@ static enum quo_plan_fault check_news(const struct news *one, const struct quo_m
 static bool is_checked(const struct news *one, const struct quo_map *map,
                        const struct quo_map *next)
 {
-    const bool is_plan = next->plan.id != 0 || quo_removal_count(next) > quo_removal_count(map);
+    const bool is_plan =
+        next->plan.id != map->plan.id || quo_removal_count(next) > quo_removal_count(map);
 
     return one->is_in(next) && (is_plan || !one->is_in(map));
 }

@@ -100,8 +100,7 @@ static void begin(struct move_round *round, bool silent)
 {
     for (uint32_t i = 0; i < round->map->partition_count; i++) {
         const struct quo_entry *entry = &round->map->entries[i];
-        if (entry->state != QUO_ENTRY_NORMAL ||
-            quo_move_was_settled(round->map, round->reports, i) ||
+        if (entry->state != QUO_ENTRY_NORMAL || quo_move_was_settled(round->reports, i) ||
             has_silent(round, entry) != silent)
             continue;
         if (round->moving >= QUO_MOVES_MAX || round->looks >= LOOKS_MAX) {
@@ -153,6 +152,7 @@ enum quo_move_step quo_move_step(const struct quo_map *map, struct quo_move_repo
     struct move_round round = {
         .map = map, .reports = reports, .next = next, .quorums = quo_move_quorums_of(map)};
 
+    quo_move_follow_target(map, reports);
     go_on(&round);
     if (map->plan.id != 0) {
         begin(&round, true);

@@ -75,9 +75,10 @@ static const char *const causes[] = {
     [QUO_MOVE_FOR_NOTHING] = "is about to move on",
     [QUO_MOVE_FOR_ITS_TURN] = "waits for its turn",
     [QUO_MOVE_FOR_STAYING] = "waits for %s, which does not answer; start it, or if it is gone for "
-                             "good, cancel the plan and replace this node first",
-    [QUO_MOVE_FOR_COMING] = "waits for the new node %s, which does not answer; start it, or cancel "
-                            "the plan and name another",
+                             "good, replace or remove it, which amends the plan",
+    [QUO_MOVE_FOR_COMING] =
+        "waits for the new node %s, which does not answer; start it, or replace "
+        "it, which amends the plan",
     [QUO_MOVE_FOR_LEAVING] = "waits for %s, which is being removed and has just stopped answering",
     [QUO_MOVE_FOR_ADOPTION] = "waits for %s to know of the move",
     [QUO_MOVE_FOR_EMPTYING] = "waits for %s to delete its old records",

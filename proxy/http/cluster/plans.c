@@ -62,7 +62,7 @@ static struct quo_http_exchange *end_work(struct plan_work *work)
     return exchange != NULL && quo_http_exchange_resume(exchange, NULL) ? exchange : NULL;
 }
 
-static void refuse(struct plan_work *work, const struct quo_problem *problem)
+static void refuse_work(struct plan_work *work, const struct quo_problem *problem)
 {
     struct quo_http_exchange *exchange = end_work(work);
 
@@ -71,7 +71,7 @@ static void refuse(struct plan_work *work, const struct quo_problem *problem)
 }
 
 /* Sends http->text. */
-static void respond(struct plan_work *work, int status, const char *name)
+static void answer_work(struct plan_work *work, int status, const char *name)
 {
     struct quo_http *http = work->http;
     char location[sizeof PATH + QUO_PLAN_NAME_MAX];
@@ -119,7 +119,7 @@ static void refuse_plan(struct plan_work *work)
     if (work->fault == QUO_PLAN_TOO_FEW)
         problem.advice = "Add a node first, or put a new one in its place: quorate replace.";
     quo_http_doubt_namespace(work->http, &problem);
-    refuse(work, &problem);
+    refuse_work(work, &problem);
 }
 
 /* Beginning and stopping */
@@ -151,7 +151,7 @@ static void answer_begun(struct plan_work *work, uint32_t id)
         quo_plan_render_unreached(work->next, work->changed, informed, &work->http->text);
     }
     quo_text_add(&work->http->text, "}\n");
-    respond(work, 202, name);
+    answer_work(work, 202, name);
 }
 
 /* Sets the problem for a change that the service with the cluster's state did not take. */
@@ -194,7 +194,7 @@ static void refuse_unkept(struct plan_work *work, enum quo_update_result result)
         quo_problem_set(
             &problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
             "The state of the cluster, which is kept by its own nodes, lacks a quorum.");
-    refuse(work, &problem);
+    refuse_work(work, &problem);
 }
 
 /* [C9] Before a namespace is added, checks that enough nodes know of all earlier removals. A node
@@ -214,7 +214,7 @@ static bool start_plan(void *context, const struct quo_map *map, struct quo_map 
     struct plan_work *work = context;
 
     work->fault = quo_plan_start(map, &work->spec, next, work->why, sizeof work->why);
-    work->joined = map->plan.id;
+    work->joined = changes_namespace(work) ? 0 : map->plan.id;
     work->changed = 0;
     if (work->fault != QUO_PLAN_FINE || next->epoch <= map->epoch)
         return false;
@@ -288,7 +288,7 @@ static void refuse_number(struct plan_work *work)
 
     quo_problem_set(&problem, QUO_PROBLEM_PLAN_NOT_FOUND, "Plan %u is not under way.",
                     (unsigned)work->number);
-    refuse(work, &problem);
+    refuse_work(work, &problem);
 }
 
 static void on_stopped(void *context, enum quo_update_result result, uint32_t epoch)
@@ -334,7 +334,7 @@ static void show_progress(struct plan_work *work)
                                  &work->http->text);
     }
     free(reports);
-    respond(work, 200, "");
+    answer_work(work, 200, "");
 }
 
 /* Returns the name of a reachable node whose release does not know plans, or NULL. */
@@ -407,11 +407,33 @@ static void check_room(struct plan_work *work, struct quo_plan_size *size)
     work->fault = quo_plan_check_room(work->next, size, disks, work->why, sizeof work->why);
 }
 
+/* [K4] Returns whether the request is only about nodes that this loop cannot reach. A mover of an
+ * earlier release would not notice an amendment, so no node may be connected with one. */
+static bool may_amend(const struct plan_work *work)
+{
+    const struct quo_http_options *options = &work->http->options;
+    const struct quo_service_stats *stats = quo_service_stats(options->service);
+
+    for (uint32_t node = 0; node < options->map->node_count; node++) {
+        if (options->map->nodes[node].port == 0 || quo_counted(&stats->node_up[node]) == 0)
+            continue;
+        if (quo_node_gauge(&options->shared->gauges, node, QUO_GAUGE_OLDEST_PEER) <
+            QUO_PROTOCOL_AMENDMENTS)
+            return false;
+        for (uint32_t i = 0; i < work->spec.count; i++) {
+            if (strcmp(work->spec.changes[i].name, options->map->nodes[node].name) == 0)
+                return false;
+        }
+    }
+    return true;
+}
+
 static void judge_proposal(struct plan_work *work, struct quo_plan_size *ret)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool up[QUO_NODES_MAX];
 
+    work->spec.may_amend = may_amend(work);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     if (work->fault != QUO_PLAN_FINE)
         return;
@@ -426,14 +448,15 @@ static void judge_proposal(struct plan_work *work, struct quo_plan_size *ret)
         check_room(work, ret);
     if (work->fault == QUO_PLAN_FINE)
         check_releases(work);
-    if (map->plan.id != 0) /* A running plan was checked before it began. */
+    /* A running plan was checked before it began, unless this request makes more nodes leave. */
+    if (map->plan.id != 0 && quo_map_count_leaving(work->next) == quo_map_count_leaving(map))
         work->fault = QUO_PLAN_FINE;
 }
 
 static void answer_proposal(struct plan_work *work)
 {
     quo_plan_render_proposal(work->name, work->next, &work->size, &work->http->text);
-    respond(work, work->route == QUO_ROUTE_PLANS ? 201 : 200, work->name);
+    answer_work(work, work->route == QUO_ROUTE_PLANS ? 201 : 200, work->name);
 }
 
 static void on_sampled(void *context)
@@ -455,7 +478,7 @@ static void on_safety(void *context)
 
 /* The first change of a cluster creates its stored state, which also needs a quorum. If a service
  * keeps the state, the nodes need one too, to name that service (handover.h). */
-static void start(struct plan_work *work)
+static void prepare_state(struct plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
@@ -481,7 +504,7 @@ static void on_asked(void *context)
     }
     if (old != NULL) {
         quo_problem_set(&problem, QUO_PROBLEM_RELEASE_TOO_OLD, "%s does not know of plans.", old);
-        refuse(work, &problem);
+        refuse_work(work, &problem);
         return;
     }
     judge_proposal(work, &work->size);
@@ -490,7 +513,7 @@ static void on_asked(void *context)
     else if (work->fault != QUO_PLAN_FINE)
         refuse_plan(work);
     else if (work->route == QUO_ROUTE_PLAN_APPLY)
-        start(work);
+        prepare_state(work);
     else if (changes_namespace(work))
         answer_proposal(work);
     else
@@ -535,14 +558,14 @@ static void on_greeted(void *context, const struct quo_greeted *greeted)
     if (greeted->replica == 0) {
         quo_problem_set(&problem, QUO_PROBLEM_NODE_UNREACHABLE, "%s at %s port %u: %s.", node->name,
                         node->host, (unsigned)node->port, greeted->why);
-        refuse(work, &problem);
+        refuse_work(work, &problem);
         return;
     }
     if (node->replica != 0 && node->replica != greeted->replica) {
         quo_problem_set(&problem, QUO_PROBLEM_NODE_UNREACHABLE,
                         "%s at %s port %u: it is another replica than the plan names.", node->name,
                         node->host, (unsigned)node->port);
-        refuse(work, &problem);
+        refuse_work(work, &problem);
         return;
     }
     node->replica = greeted->replica;
@@ -591,7 +614,7 @@ static void greet_next(struct plan_work *work)
     if (quo_greet(&greeting, on_greeted, work))
         return;
     (void)QUO_FAIL_FOR_MEMORY(&problem);
-    refuse(work, &problem);
+    refuse_work(work, &problem);
 }
 
 /* Requests */
@@ -644,12 +667,13 @@ static bool is_hopeless(struct plan_work *work)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
+    work->spec.may_amend = may_amend(work);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     return work->fault != QUO_PLAN_FINE &&
            (work->fault != QUO_PLAN_INVALID || changes_namespace(work));
 }
 
-static void begin(struct plan_work *work)
+static void dispatch_work(struct plan_work *work)
 {
     if (work->route == QUO_ROUTE_PLAN_CANCEL && !quo_updates_keep_map(work->http->options.updates))
         refuse_number(work);
@@ -686,9 +710,9 @@ static void begin_plan(struct quo_http_exchange *exchange)
     if (parsed->route == QUO_ROUTE_PLANS ? quo_json_type_check(parsed->request, "plan", &problem) &&
                                                read_proposal(work, parsed->request->body, &problem)
                                          : read_name(work, parsed->target.captures[0], &problem))
-        begin(work);
+        dispatch_work(work);
     else
-        refuse(work, &problem);
+        refuse_work(work, &problem);
 }
 
 const struct quo_handler quo_plan_handler = {NULL, begin_plan};

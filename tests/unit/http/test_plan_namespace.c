@@ -146,11 +146,13 @@ TEST(only_some_of_it_can_change)
                      QUO_PLAN_NO_NAMESPACE);
 }
 
-TEST(it_waits_for_no_plan)
+TEST(only_its_settings_can_change_during_a_plan)
 {
     map.plan.id = 3;
     assert_int_equal(start_plan("{\"set_namespace\":{\"name\":\"default\",\"timeout_ms\":9}}"),
-                     QUO_PLAN_BUSY);
+                     QUO_PLAN_FINE);
+    assert_int_equal(next.plan.id, 3);
+    assert_int_equal(start_plan("{\"remove_namespace\":{\"name\":\"default\"}}"), QUO_PLAN_BUSY);
 }
 
 /* Nothing moves, so there is nothing to say of zones. */

@@ -135,6 +135,28 @@ TEST(test_a_replacement_moves_nothing_else)
     free(before);
 }
 
+/* The mover remembers which partitions are at their target, which an amendment changes. */
+TEST(test_an_amended_plan_ends_only_when_the_dead_node_holds_nothing)
+{
+    struct quo_map *map = make_map(5, REPLICAS, 64), *next = new_map();
+    struct quo_move_reports *reports = calloc(1, sizeof *reports);
+    plan(map, 1, 6);
+    everybody_is_ready(reports, map);
+    assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+    quo_map_copy(map, next);
+    const uint32_t id = map->plan.id;
+    plan(map, 2, 7);
+    for (map->plan.id = id; map->plan.id != 0; quo_map_copy(map, next)) {
+        everybody_is_ready(reports, map);
+        assert_int_equal(quo_move_step(map, reports, next), QUO_MOVE_PUBLISH);
+    }
+    for (uint32_t i = 0; i < map->partition_count; i++)
+        assert_false(quo_entry_has(&map->entries[i], 1) || quo_entry_has(&map->entries[i], 2));
+    free(reports);
+    free(map);
+    free(next);
+}
+
 /* What has moved before a cancel is not moved again: both plans together move what one would. */
 TEST(test_a_cancelled_plan_is_taken_up)
 {

@@ -335,6 +335,57 @@ TEST(the_same_spec_joins_its_plan)
 }
 
 /* A client that is told that a plan does what it asked for stops asking. */
+/* Makes the plan in `next` the running one, and asks for the replacement of a node that is down. */
+static enum quo_plan_fault amend(const char *name)
+{
+    quo_map_copy(&map, &next);
+    spec = (struct quo_plan_spec){.may_amend = true};
+    want(QUO_PLAN_REPLACE, name)->node =
+        (struct quo_node_info){.replica = 300, .name = "heir", .host = "10.0.0.1", .port = 7005};
+    return start();
+}
+
+TEST(an_amendment_keeps_what_the_plan_was_to_do)
+{
+    want(QUO_PLAN_ADD, "");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(amend("node-2"), QUO_PLAN_FINE);
+    assert_int_equal(next.plan.id, map.plan.id);
+    assert_int_equal(next.epoch, map.epoch + 1);
+    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(size.holds[1], 0);
+    assert_in_range(size.holds[3], 46, 50);
+    assert_in_range(size.holds[4], 46, 50);
+    assert_int_equal(amend("node-2"), QUO_PLAN_FINE);
+    assert_int_equal(next.epoch, map.epoch);
+}
+
+TEST(an_amended_replacement_moves_nothing_else)
+{
+    add_others(8);
+    quo_map_place(&map);
+    want(QUO_PLAN_REPLACE, "node-2");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(amend("node-4"), QUO_PLAN_FINE);
+    assert_int_equal(quo_plan_measure(&next, up, &size, why, sizeof why), QUO_PLAN_FINE);
+    assert_int_equal(size.holds[8], 0);
+    assert_int_equal(size.gets[9], size.gives[1]);
+    assert_int_equal(size.moving, size.gives[1]);
+}
+
+TEST(an_amendment_extends_no_promise_and_accepts_no_loss)
+{
+    spec.destroyed = true;
+    want(QUO_PLAN_REPLACE, "node-2");
+    assert_int_equal(start(), QUO_PLAN_FINE);
+    assert_int_equal(amend("node-3"), QUO_PLAN_FINE);
+    assert_false(next.plan.destroyed);
+    spec.accept_loss = true;
+    assert_int_equal(start(), QUO_PLAN_BUSY);
+    next.plan.accept_loss = true;
+    assert_int_equal(amend("node-3"), QUO_PLAN_BUSY);
+}
+
 TEST(a_spec_joins_no_plan_that_does_something_else)
 {
     want(QUO_PLAN_REPLACE, "node-1");
