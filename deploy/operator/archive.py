@@ -23,6 +23,7 @@ from files import create_file, lock_folder, make_folder, names_in, replace_file,
 MANIFEST = "manifest.json"
 FORMAT = "quorate-backup-1"
 INCREMENT = "quorate-increment-1"  # older releases must not take it for a full backup
+PARTIAL = "quorate-partial-1"  # nor this one, which lacks some partitions
 BLOCK, SAMPLE, PACKED_BLOCK = 1 << 20, 1 << 14, 1 << 16
 GZIP = 31  # this selects the format for zlib
 
@@ -40,6 +41,11 @@ def pack(block: bytes) -> bytes:
     packer = zlib.compressobj(1, zlib.DEFLATED, GZIP,
                               strategy=zlib.Z_HUFFMAN_ONLY if is_dense else zlib.Z_DEFAULT_STRATEGY)
     return packer.compress(block) + packer.flush()
+
+
+def report_no_room(folder: pathlib.Path, error: OSError) -> Failure:
+    return Failure(f"{folder} cannot take the backup: {error.strerror}; nothing is left of it\n"
+                   "  What to do: choose a directory with more free space.")
 
 
 class Part:
@@ -60,10 +66,7 @@ class Part:
                 file.flush()
                 os.fsync(file.fileno())
         except OSError as error:
-            raise Failure(f"{self.path.parent} cannot take the backup: {error.strerror}; nothing "
-                          "is left of it\n"
-                          "  What to do: choose a directory with more free space."
-                          ) from None
+            raise report_no_room(self.path.parent, error) from None
 
 
 class NewArchive:
@@ -100,12 +103,17 @@ class NewArchive:
         part.write(members)
         return {"file": name, "bytes": part.size, "sha256": part.sha.hexdigest()}
 
+    def start_again(self) -> None:
+        while self.parts:
+            self.parts.popitem()[1].path.unlink(missing_ok=True)
+
     def finish(self, manifest: Dict[str, Any]) -> None:
         for part in self.parts.values():
             part.path.rename(part.path.with_suffix(""))
         sync_folder(self.folder)
-        text = json.dumps({"format": INCREMENT if "since" in manifest else FORMAT, **manifest},
-                          indent=2) + "\n"
+        is_partial = any("missing_partitions" in entry for entry in manifest["namespaces"])
+        name = PARTIAL if is_partial else INCREMENT if "since" in manifest else FORMAT
+        text = json.dumps({"format": name, **manifest}, indent=2) + "\n"
         replace_file(self.folder / MANIFEST, text)
         self.is_finished = True
 
@@ -146,7 +154,7 @@ class Archive:
                           ) from None
         except (ValueError, TypeError, KeyError):
             raise self._damaged(path, "is not a backup manifest") from None
-        if name not in (FORMAT, INCREMENT):
+        if name not in (FORMAT, INCREMENT, PARTIAL):
             raise Damaged(f"{path} has format {name}, which this program does not know\n"
                           "  What to do: restore with the release that made the backup.")
         return manifest

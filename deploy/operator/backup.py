@@ -9,7 +9,9 @@ import sqlite3
 import stat
 import sys
 import time
+from collections import deque
 from itertools import chain
+from itertools import count as count_from
 from typing import Any, Callable, Dict, Iterable, Iterator, List, Optional, Tuple, TypeVar
 
 import gauges
@@ -17,13 +19,15 @@ import rotation
 from archive import Archive, Damaged, NewArchive, pack
 from client import Client, Failure, Misuse, Refused
 from connections import Connections, SnapshotLost, connect, read_clock
+from drafts import Draft, Drafts
 from increments import OPEN, ChainBroken, ChangeReader, Tracker, read_tail, settle_all
 from index import Index, temporary_database
 from progress import Progress, amount, quantity
 from ranges import Piece
 from records import Reader, in_pieces, moment, now
+from skipping import find_missing, skip_missing, tell_missing
 
-ATTEMPTS = 5  # a backup starts over if its snapshot is lost
+ATTEMPTS = 5  # a copy ends when so many in a row have lost their snapshots and got no further
 # A backup records these settings of a namespace. The values are their defaults.
 SETTINGS: Dict[str, Any] = {"read": "strong", "write": "strong", "timeout_ms": 1000,
                             "max_stale_ms": None, "read_else": None, "read_within_ms": None,
@@ -40,7 +44,7 @@ def register(subparsers) -> None:
         "backup", help="back up the cluster into a directory",
         description="Copies all namespaces as of one moment, while the cluster keeps serving. "
                     "Needs the right to read them all. Exit status: 0 if the backup is complete, "
-                    "else 1.")
+                    "3 if --skip-unavailable has left something out, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="a new or empty directory; with --keep, always the same one")
     add_choice(parser)
@@ -51,6 +55,9 @@ def register(subparsers) -> None:
     rotation.add_options(parser)
     gauges.add_option(parser)
     add_no_snapshot(parser)
+    parser.add_argument("--skip-unavailable", action="store_true",
+                        help="if some partitions have no quorum, copy the others, without a "
+                             "snapshot")
     parser.set_defaults(run=run_backup, outlasts_proxies=True)
     parser = subparsers.add_parser(
         "export", help="print a namespace as JSON lines",
@@ -156,6 +163,8 @@ def one_moment(connections: Connections, names: Optional[List[str]], is_wanted: 
 def run_backup(client: Client, args: argparse.Namespace) -> int:
     if args.no_snapshot and (args.chain or args.keep or args.since is not None):
         raise Misuse("a chain needs snapshots; leave out --no-snapshot")
+    if args.skip_unavailable and (args.chain or args.keep or args.since is not None):
+        raise Misuse("a chain needs all partitions; leave out --skip-unavailable")
     if args.keep and args.since is not None:
         raise Misuse("--keep finds the earlier backup by itself; leave out --since")
     if args.base_every and not args.keep:
@@ -169,6 +178,8 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
         manifest, progress = back_up(client, args, is_base=bool(kept and kept.is_base_due()))
         print(f"{args.directory}: {tell(manifest['namespaces'])}: {amount(progress.size)} as JSON "
               f"lines, in {progress.seconds():.1f} s")
+        if status := tell_missing(manifest["namespaces"]):
+            return status
         print("It has every strong write that was completed before "
               f"{manifest['contains_writes_before']}, by the clock of this machine.")
         print("It is a point-in-time copy." if manifest["one_moment"] else
@@ -183,13 +194,17 @@ def run_backup(client: Client, args: argparse.Namespace) -> int:
     return 0
 
 
-def with_attempts(connections: Connections, attempt: Callable[[Connections], T]) -> T:
-    """Starts over, with new connections, whenever the attempt loses its snapshot."""
-    for number in range(1, ATTEMPTS + 1):
+def with_attempts(connections: Connections, attempt: Callable[[Connections], T],
+                  count_done: Callable[[], int] = int) -> T:
+    """Tries again, with new connections, whenever the attempt loses its snapshot. An attempt that
+    has raised `count_done` above all earlier ones starts the count of attempts again."""
+    number = most = 0
+    while number < ATTEMPTS:
         try:
             with connections.again() as own:
                 return attempt(own)
         except SnapshotLost as lost:
+            number, most = 1 if count_done() > most else number + 1, max(most, count_done())
             print(f"quorate: attempt {number} of {ATTEMPTS} has lost its snapshot: {lost}",
                   file=sys.stderr)
     raise Failure("no snapshot lasted until the copy was complete\n"
@@ -205,25 +220,41 @@ def back_up(client: Client, args: argparse.Namespace, is_base: bool = False) \
     if earlier and "cluster" not in earlier.manifest:
         raise Misuse(f"{args.since} is not part of a chain\n  What to do: begin one with --chain.")
     tails = find_tails(earlier, args.namespace) if earlier and not is_base else {}
+    attempts = count_from()
 
     def attempt(connections: Connections) -> Tuple[Dict[str, Any], Progress]:
-        with NewArchive(args.directory) as archive, Progress() as progress, \
-                temporary_database() as database:
+        archive.start_again()
+        is_again = next(attempts) > 0
+        with Progress() as progress:
             namespaces, origin = prepare(connections, args, earlier)
             trackers = {one["name"]: Tracker(connections, one["name"], progress)
                         for one in namespaces if origin}
+            if origin:
+                drafts.resume(trackers)
             if earlier:
-                resume_all(trackers, earlier, tails, database)
+                resume_all({name: one for name, one in trackers.items() if name not in drafts.of},
+                           earlier, tails, database)
             settle_all(trackers.values())
+            if is_again and origin:
+                drafts.begin(namespaces, trackers)
+            elif is_again:
+                drafts.track(connections, namespaces, progress)
+            for one in namespaces if args.skip_unavailable else []:
+                one["missing"] = find_missing(connections, one)
+            has_snapshot = not args.no_snapshot and not any(
+                one.get("missing") for one in namespaces)
             manifest = {**copy_all(connections, namespaces, trackers, archive, progress,
-                                   is_all=not args.namespace, has_snapshot=not args.no_snapshot),
-                        **origin}
-            if earlier and any("changes" in entry for entry in manifest["namespaces"]):
-                path = os.path.relpath(earlier.folder.resolve(), archive.folder.resolve())
-                manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
-            archive.finish(manifest)
-            return manifest, progress
-    return with_attempts(connect(client, args), attempt)
+                                   not args.namespace, has_snapshot, drafts), **origin}
+        if earlier and any("changes" in entry for entry in manifest["namespaces"]):
+            path = os.path.relpath(earlier.folder.resolve(), archive.folder.resolve())
+            manifest["since"] = {"id": earlier.manifest["id"], "directory": path}
+        return manifest, progress
+    source = connect(client, args)
+    with NewArchive(args.directory) as archive, temporary_database() as database:
+        with Drafts(archive, database) as drafts:
+            manifest, progress = with_attempts(source, attempt, drafts.count_done)
+        archive.finish(manifest)
+    return manifest, progress
 
 
 def find_tails(earlier: Archive, names: Optional[List[str]]) -> Dict[str, Dict[str, Any]]:
@@ -270,7 +301,8 @@ def prepare(connections: Connections, args: argparse.Namespace, earlier: Optiona
 
 def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
              trackers: Dict[str, Tracker], archive: NewArchive, progress: Progress,
-             is_all: bool = False, has_snapshot: bool = True) -> Dict[str, Any]:
+             is_all: bool = False, has_snapshot: bool = True, drafts: Optional[Drafts] = None) \
+        -> Dict[str, Any]:
     """Copies the namespaces as of one moment, and returns the manifest. `is_all` says that they are
     meant to be all that the cluster has."""
     names = [one["name"] for one in namespaces]
@@ -283,11 +315,16 @@ def copy_all(connections: Connections, namespaces: List[Dict[str, Any]],
         check_namespaces(connections, namespaces, is_all)
         # The tails are saved first, because nodes may drop old changes during a long copy.
         links = {name: tracker.save(snapshot["id"], archive) for name, tracker in trackers.items()}
+        for tracker in drafts.trackers.values() if drafts and snapshot and not trackers else []:
+            deque(tracker.tail(snapshot["id"]), 0)
         entries = []
         for namespace, name in zip(namespaces, names):
             changed = trackers[name].changed if trackers and not trackers[name].is_full else None
-            entries.append({**copy_namespace(connections, namespace, snapshot, changed, archive,
-                                             progress), **links.get(name, {})})
+            draft = drafts.of.get(name) if drafts and snapshot else None
+            entries.append({**(
+                copy_draft(connections, namespace, snapshot, draft, archive, progress) if draft else
+                copy_namespace(connections, namespace, snapshot, changed, archive, progress)
+            ), **links.get(name, {})})
     return {"id": secrets.token_hex(8), "contains_writes_before": moment(start),
             "one_moment": bool(snapshot), "ended": moment(now()), "namespaces": entries}
 
@@ -310,16 +347,30 @@ def copy_namespace(connections: Connections, namespace: Dict[str, Any], snapshot
     progress.begin(namespace["name"])
     before = progress.lines
     reader: Reader
+    file: Dict[str, Any] = {}
     if changed:
         reader = ChangeReader(connections, namespace, snapshot)
         pieces = in_pieces(reader.changes(subject for subject, _ in changed), pack)
     else:
         reader = Reader(connections, namespace, snapshot.get("id"))
+        if missing := namespace.get("missing"):
+            skip_missing(reader, missing)
+            file = {"missing_partitions": missing}
         pieces = chain(reader.keys(progress.reach, pack), in_pieces(reader.collections(), pack))
-    file = archive.write(f"{namespace['name']}.ndjson.gz", counted(pieces, progress))
+    file |= archive.write(f"{namespace['name']}.ndjson.gz", counted(pieces, progress))
     lines = progress.lines - before
     return {**describe(namespace), "largest_value": reader.largest, "lines": lines,
             **({"changes": lines} if changed else reader.counts), **file}
+
+
+def copy_draft(connections: Connections, namespace: Dict[str, Any], snapshot: Dict[str, Any],
+               draft: Draft, archive: NewArchive, progress: Progress) -> Dict[str, Any]:
+    """Like copy_namespace(), for a namespace of which earlier attempts may have copied a part."""
+    progress.begin(namespace["name"])
+    contents = draft.finish(connections, namespace, snapshot, progress)
+    file = archive.write(f"{namespace['name']}.ndjson.gz",
+                         counted(in_pieces(contents.lines(), pack), progress))
+    return {**contents.entry, **describe(namespace), **file}
 
 
 def describe(namespace: Dict[str, Any]) -> Dict[str, Any]:

@@ -24,7 +24,7 @@ from connections import Connections, SnapshotLost
 from index import COUNTER, KEY, SET, TIMELINE, Index, Subject, deletion
 from library import is_passing
 from lines import body_of
-from progress import Progress
+from progress import Progress, quantity
 from records import (AHEAD_BYTES, ANY_TYPE, Coming, Reader, dump, in_pieces, moment, parse_moment,
                      short_hash)
 
@@ -61,11 +61,19 @@ def read_tail(archive: Archive, entry: Document) -> Iterator[Subject]:
 
 def read_pages(connections: Connections, name: str, position: str, query: str,
                patience: Optional[float] = None) -> Iterator[Document]:
-    """Yields the pages of changes after the position, up to the first complete one."""
+    """Yields the pages of changes after the position, up to the first complete one. A copy is of no
+    use without all partitions, so a page that leaves some out counts as a refusal."""
     page: Document = {"position": position, "complete": False}
+
+    def read(client: Client) -> Document:
+        answer: Document = client.get(f"/v1/changes/{name}?since={page['position']}&{query}")
+        if count := answer.get("partitions_without_quorum"):
+            raise Refused(name, 503, {
+                "type": "/problems/quorum-unavailable", "title": "Too few replicas are available",
+                "detail": f"{name} has no quorum in {quantity(count, 'partitions')}."}, "")
+        return answer
     while not page["complete"]:
-        target = f"/v1/changes/{name}?since={page['position']}&{query}"
-        page = connections.call(lambda client: client.get(target), patience)
+        page = connections.call(read, patience)
         yield page
 
 
@@ -78,10 +86,12 @@ def warn_of_full_copies(name: str, why: str) -> None:
 
 class Tracker:
     """Follows the feed of one namespace. `changed` has what has changed since the earlier backup,
-    if that is known. The namespace is copied in full if `is_full` is set."""
+    if that is known. The namespace is copied in full if `is_full` is set. `warn` is told why the
+    position does not settle."""
 
-    def __init__(self, connections: Connections, name: str, progress: Progress) -> None:
-        self.connections, self.name, self.progress = connections, name, progress
+    def __init__(self, connections: Connections, name: str, progress: Progress,
+                 warn: Callable[[str, str], None] = warn_of_full_copies) -> None:
+        self.connections, self.name, self.progress, self._warn = connections, name, progress, warn
         self.position, self.stage, self.is_full = "now", OPEN, True
         self.changed: Optional[Index] = None
 
@@ -144,7 +154,7 @@ class Tracker:
             if not is_passing(refused.status, refused.kind):
                 raise
             self.position = self.probe()
-            warn_of_full_copies(self.name, refused.problem.get("detail", str(refused)))
+            self._warn(self.name, refused.problem.get("detail", str(refused)))
 
     def settle(self, end: float) -> None:
         """Waits until the writes from before begin() can no longer change what a snapshot shows,
@@ -165,7 +175,7 @@ class Tracker:
                 raise
             why = refused.problem.get("detail", str(refused))
         if seconds and self.stage != SETTLED:
-            warn_of_full_copies(self.name, why)
+            self._warn(self.name, why)
 
     def tail(self, snapshot: str) -> Iterator[Document]:
         """Yields the items of the tail, and adds them to `changed`."""

@@ -7,7 +7,8 @@ import json
 import re
 from collections import deque
 from concurrent.futures import Future
-from typing import Any, Callable, Deque, Dict, Iterator, List, NamedTuple, Optional, Tuple
+from typing import (Any, Callable, Container, Deque, Dict, Iterator, List, NamedTuple, Optional,
+                    Tuple)
 
 from client import Client, Failure, Refused
 from connections import Connections
@@ -95,24 +96,31 @@ class Range:
 
 
 def read_ranges(connections: Connections, source: Source, partitions: int,
-                reach: Callable[[float], None]) -> Iterator[Piece]:
+                reach: Callable[[float], None], left_out: Container[int] = ()) -> Iterator[Piece]:
     """Yields the pieces in the order of the partitions, so that the same data gives the same
-    output. Calls `reach` with the share of the partitions that is done."""
+    output. Calls `reach` with the share of the partitions whose pieces have all been yielded."""
     coming: Deque[Tuple[Range, "Future[List[Piece]]"]] = deque()
-    first, width, keys, size = 0, 1, 0, 0
+    first, width, done, keys, size = 0, 1, 0, 0, 0
     while coming or first < partitions:
         while first < partitions and len(coming) < AT_ONCE:
-            one = Range(source, first, min(first + width, partitions))
-            coming.append((one, connections.submit(one.read)))
-            first = one.end
+            end = min(first + width, partitions)
+            end = next((number for number in range(first, end) if number in left_out), end)
+            if end > first:
+                one = Range(source, first, end)
+                coming.append((one, connections.submit(one.read)))
+            first = max(end, first + 1)
+        if not coming:
+            break
         one, future = coming.popleft()
         pieces = future.result()
         keys += sum(piece.lines for piece in pieces)
         size += sum(piece.size for piece in pieces)
-        if one.is_over():
-            fitting = min(RANGE_KEYS / (keys + 1), RANGE_BYTES / (size + 1)) * one.end
+        if is_over := one.is_over():
+            done += one.end - one.first
+            fitting = min(RANGE_KEYS / (keys + 1), RANGE_BYTES / (size + 1)) * done
             width = max(1, min(int(fitting), partitions // RANGES_MIN))
-            reach(one.end / partitions)
         else:
             coming.appendleft((one, connections.submit(one.read)))
         yield from pieces
+        if is_over:
+            reach(one.end / partitions)

@@ -14,7 +14,8 @@ import urllib.parse
 from collections import deque
 from concurrent.futures import Future
 from functools import partial
-from typing import Any, Callable, Deque, Dict, Iterable, Iterator, List, Optional, Tuple, Union
+from typing import (Any, Callable, Container, Deque, Dict, Iterable, Iterator, List, Optional,
+                    Tuple, Union)
 
 from client import Client, Failure, Refused
 from connections import Connections
@@ -73,7 +74,8 @@ def in_pieces(lines: Iterable[bytes], pack: Callable[[bytes], bytes] = bytes) ->
 class Reader:
     """Reads one namespace, from a snapshot if one is given. `counts` has the number of keys,
     timelines and so on that were read, and `largest` the size of the longest value. `prefix` limits
-    it to the keys and collections whose names begin with that."""
+    it to the keys and collections whose names begin with that. `left_out` has the partitions whose
+    keys are not read, and `is_wanted` chooses the collections by their kind and encoded name."""
 
     def __init__(self, connections: Connections, namespace: Dict[str, Any],
                  snapshot: Optional[str] = None, prefix: bytes = b"") -> None:
@@ -85,6 +87,9 @@ class Reader:
         self.partitions = namespace.get("partitions")
         self.counts: Dict[str, int] = {"keys": 0}
         self.largest = 0
+        self.left_out: Container[int] = ()
+        self.is_wanted: Callable[[str, str], bool] = lambda kind, name: True
+        self.names_query = "limit=1000" + self._prefix
         self._run = secrets.token_hex(8)
 
     def sorted_keys(self) -> Iterator[bytes]:
@@ -95,7 +100,7 @@ class Reader:
         """Yields the keys in the cheapest order that the proxy offers. Calls `reach` with the share
         that is done, if that is known."""
         source = Source(f"/v1/kv/{self.name}?{self._ask}{self._prefix}", self._long_key, pack)
-        for piece in read_ranges(self.connections, source, self.partitions, reach) \
+        for piece in read_ranges(self.connections, source, self.partitions, reach, self.left_out) \
                 if self.partitions else in_pieces(self.sorted_keys(), pack):
             self.counts["keys"] += piece.lines
             self.largest = max(self.largest, piece.largest)
@@ -147,9 +152,9 @@ class Reader:
     def _names(self, kind: str) -> Iterator[str]:
         """Yields the names of all timelines, sets or counters, percent-encoded."""
         try:
-            for page in self._pages(f"/v1/{kind}/{self.name}", "limit=1000" + self._prefix, kind):
-                for item in page[kind]:
-                    yield item["name"]
+            for page in self._pages(f"/v1/{kind}/{self.name}", self.names_query, kind):
+                yield from filter(partial(self.is_wanted, kind),
+                                  (item["name"] for item in page[kind]))
         except Refused as refused:
             if refused.kind != "not-found":
                 raise

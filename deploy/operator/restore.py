@@ -20,6 +20,7 @@ from present import Present, find_other_collection, find_other_keys
 from progress import Progress, amount, quantity
 from records import Reader, moment, now
 from sending import CONDITIONAL, LINE_MAX, Sender
+from skipping import tell_missing
 
 AGAIN = "Restore again%s: it continues where it stopped."
 MERGE = ("restore into an empty namespace, or add --merge: the backup's keys are then overwritten, "
@@ -38,7 +39,7 @@ def register(subparsers) -> None:
         "restore", help="restore a backup",
         description="Restores a backup into a cluster of any size that has the backup's "
                     "namespaces. Run it again if it was interrupted. Exit status: 0 if everything "
-                    "is restored, 1 if not.")
+                    "is restored, 3 if the backup is incomplete, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY",
                         help="made by quorate backup; for an increment, the earlier backups are "
                              "restored too")
@@ -202,4 +203,4 @@ def run_restore(client: Client, args: argparse.Namespace) -> int:
         print(f"Left out, because they have expired since: {quantity(expired, 'values')}.")
     for namespace, contents, _ in plan if not args.prefix else []:
         tell_quota(client, namespace, contents.entry)
-    return 0
+    return tell_missing(choose_entries(archive, args))

@@ -24,6 +24,7 @@ from mirror_folder import check_target, is_mirror
 from progress import Progress, quantity
 from records import Reader, in_pieces
 from second_cluster import find_expiry_limit
+from skipping import tell_missing
 
 NAMED_MAX = 100  # differences of each namespace
 Document = Dict[str, Any]
@@ -43,7 +44,8 @@ def register(subparsers) -> None:
         "verify", help="check a backup, or compare a backup or a mirror with the cluster",
         description="Checks that a backup and the earlier ones that it needs are undamaged. With "
                     "--cluster or --to, it compares every record with the cluster, while that "
-                    "serves clients. Exit status: 0 if nothing is damaged or differs, else 1.")
+                    "serves clients. Exit status: 0 if nothing is damaged or differs, 3 if the "
+                    "backup is incomplete, else 1.")
     parser.add_argument("directory", metavar="DIRECTORY", help="of a backup, or of a mirror")
     parser.add_argument("--cluster", action="store_true", help="compare a backup with the cluster")
     second_cluster.add_options(parser, is_required=False)
@@ -133,7 +135,7 @@ def verify_backup(client: Client, args: argparse.Namespace) -> int:
               f"{archive.manifest['contains_writes_before']}. Its files are undamaged"
               + (f", and so are those that it needs of {quantity(len(earlier), 'earlier backups')}."
                  if earlier else "."))
-        return 0
+        return tell_missing(entries)
 
     def read(files: Any) -> Iterator[bytes]:
         with temporary_database() as database:
@@ -147,11 +149,12 @@ def verify_backup(client: Client, args: argparse.Namespace) -> int:
     faults = with_attempts(source, attempt)
     if not args.namespace:
         tell_uncopied(source, (entry["name"] for entry in entries), "backup")
+    status = tell_missing(entries)
     if faults:
         raise Failure("the backup and the cluster differ\n  What to do: if the cluster is right, "
                       "keep this backup and begin a new chain. To look at the backup's values, "
                       "restore it with --into.")
-    return 0
+    return status
 
 
 def verify_mirror(client: Client, args: argparse.Namespace) -> int:

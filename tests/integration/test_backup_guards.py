@@ -1,18 +1,21 @@
 #!/usr/bin/env python3
 # labels: integration long
 """Backups that run by themselves, verify, and what backup, restore and import refuse to claim."""
+import collections
 import gzip
 import hashlib
 import json
 import os
+import random
 import re
 import shutil
 import stat
+import threading
 import unittest
 from typing import Any, Callable
 
 from cluster import Threads, wait_until
-from copies import read_backup
+from copies import Writer, read_backup, read_cluster
 from faulty_relay import FaultyRelay
 from test_access import TOKENS, identity
 from test_backup import COMMAND, deliver
@@ -98,6 +101,36 @@ class Backups(GuardTest):
         self.said("verify", "one")
         self.said("backup", "two", once(lambda: self.said("namespace", "add", "new", "--kind=cas")))
         self.assertIn("new", read_backup(self.folder / "two"))
+
+    def test_a_backup_ends_although_no_snapshot_lasts_long_enough(self) -> None:
+        def rewrite(path: str) -> str:
+            """Ends each snapshot after some reads, and changes the data before the next."""
+            if snapshot := re.search("/v1/(?:kv|sets|timelines|counters)/.*snapshot=([^&]+)", path):
+                with lock:
+                    reads[snapshot[1]] += 1
+                    if reads[snapshot[1]] == 32:
+                        deliver(relay.proxy_port, ("DELETE", f"/v1/snapshots/{snapshot[1]}"))
+                        for _ in range(5):
+                            writer.write(data, kinds)
+            return path
+        kinds = {one["name"]: str(one["kind"]) for one in self.namespaces}
+        self.q.batch({"op": "add", "ns": "social", "key": f"likes/{i}", "by": 1} for i in range(99))
+        self.q.batch({"op": "put", "ns": "cache", "key": f"{i}", "value": "1"} for i in range(999))
+        data, writer = read_cluster(self.q, list(kinds)), Writer(self.q, random.Random(1))
+        relay, lock = self.relay(self.source), threading.Lock()
+        reads: dict[str, int] = collections.Counter()
+        relay.rewrite = rewrite
+        for words in ["plain"], ["base", "--chain"]:
+            reads.clear()
+            self.said("backup", *words, relay.option)
+            self.assertGreater(len(reads), 5)
+            self.assertEqual(read_backup(self.folder / words[0]), data)
+            self.assertIn("undamaged", self.said("verify", words[0]))
+            self.assertEqual(list((self.folder / words[0]).glob("*.part")), [])
+        writer.write(data, kinds)
+        self.said("backup", "next", "--since=base")
+        self.said("restore", "next", cluster=self.target)
+        self.assertEqual(self.contents(self.target), self.contents(self.source))
 
     def test_a_bad_gateway_and_a_rate_are_waited_out(self) -> None:
         relay = FaultyRelay(self.source.proxies[0].http_port)
