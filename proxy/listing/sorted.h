@@ -1,0 +1,82 @@
+/* The state of a sorted listing. sorted.c runs its rounds, sorted_survey.c asks the nodes, and
+ * sorted_merge.c merges their pages. No other file includes this header. */
+#ifndef QUORATE_LISTING_SORTED_H
+#define QUORATE_LISTING_SORTED_H
+
+#include "proxy/listing/held.h"
+#include "proxy/service/nodes/survey.h"
+#include "proxy/service/scan/scans.h"
+#include "proxy/service/snapshots/known.h"
+
+/* One node's answer in the current round. */
+struct quo_sorted_page {
+    struct quo_slice items;
+    struct quo_slice last; /* The last key, if `more` is set. */
+    size_t at;             /* The offset of the next item. */
+    bool is_there, more, has_item;
+    struct quo_scan_item item;
+};
+
+struct quo_sorted_list;
+
+/* A key that needs its own read, because only some replicas have returned it. */
+struct quo_sorted_look {
+    struct quo_sorted_list *list;
+    struct quo_listed_key *key;
+};
+
+/* How far the listing has come. */
+struct quo_sorted_progress {
+    struct quo_receipt receipt;
+    struct quo_version newest;
+    uint32_t count;
+    bool has_moved; /* `after` has advanced since the request began. */
+    size_t after_len;
+    uint8_t after[QUO_KEY_MAX];
+};
+
+struct quo_sorted_list {
+    struct quo_job job;
+    quo_list_fn *answer;
+    void *context;
+    const struct quo_namespace *ns;
+    enum quo_collection collection;
+    struct quo_consistency want;
+    uint32_t limit, value_max, rounds;
+    uint8_t acks;                           /* As in struct quo_list_request. */
+    bool is_first_try;                      /* With `acks`, only this round shows deletes. */
+    struct quo_sorted_progress now, before; /* the progress now, and before the current round */
+    bool is_wide;                           /* All nodes are asked. */
+    bool shows_deleted;                     /* The nodes include deleted keys. */
+    bool is_sparse;                         /* Many keys are deleted, but few differ. */
+    bool has_new_entries; /* Entries are changing, and nodes refuse until they are stored. */
+    bool more;
+    bool is_skipping;              /* The round ended where a node stopped skipping deleted keys. */
+    enum quo_status refusal;       /* a node's refusal in this round, or QUO_OK */
+    struct quo_sorted_page *pages; /* By the node's index in the map. */
+    const struct quo_read_set_row *read_set; /* the snapshot's read set, while a round is merged */
+    struct quo_listed_key *keys;             /* [limit] */
+    struct quo_sorted_look looks[QUO_LIST_READS_MAX];
+    uint32_t look_count, looks_pending;
+    bool is_looking, looks_failed;
+    uint8_t look_trips;
+    size_t prefix_len;
+    uint8_t prefix[QUO_KEY_MAX];
+};
+
+static inline bool quo_sorted_is_snapshot(const struct quo_sorted_list *l)
+{
+    return !quo_version_is_none(l->want.snapshot);
+}
+
+/* Asks these nodes for their next pages. Fails as quo_service_survey does. */
+enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nodes, uint32_t count,
+                                  uint32_t timeout_ms, quo_survey_fn *on_survey);
+
+/* Keeps a node's page for the merge, or notes its refusal. The page points into the answer. */
+void quo_sorted_take_page(struct quo_sorted_list *l, const struct quo_survey_answer *answer);
+
+/* Adds the keys of this round's pages to the listing. Returns false if there is no memory. */
+bool quo_sorted_merge(struct quo_sorted_list *l);
+
+#endif

@@ -1,0 +1,235 @@
+/* Merges the nodes' pages of a sorted listing, in which the newest version of each key wins. */
+#include "proxy/listing/sorted.h"
+#include "proxy/service/nodes/cover.h"
+#include "quorate/testpoints.h"
+
+static void next_item(struct quo_sorted_page *page)
+{
+    page->has_item = quo_scan_item_next(page->items, &page->at, &page->item);
+}
+
+static struct quo_slice last_key(struct quo_slice items)
+{
+    struct quo_scan_item item = {.key = {.len = 0}};
+    size_t at = 0;
+
+    while (quo_scan_item_next(items, &at, &item))
+        ;
+    return item.key;
+}
+
+void quo_sorted_take_page(struct quo_sorted_list *l, const struct quo_survey_answer *answer)
+{
+    struct quo_sorted_page *page = &l->pages[answer->node];
+    struct quo_msg_listed message;
+
+    *page = (struct quo_sorted_page){.is_there = false};
+    if (!answer->is_there || quo_msg_listed_decode(answer->body, &message) != QUO_OK)
+        return;
+    l->has_new_entries |= message.status == QUO_WRONG_EPOCH;
+    if (message.status == QUO_WRONG_EPOCH)
+        quo_cover_align_entries(l->job.service, l->ns, answer->node, message.entries);
+    else if (quo_status_on_wire(message.status) && message.status != QUO_OK)
+        l->refusal = (enum quo_status)message.status;
+    if (message.status != QUO_OK || (message.more != 0 && message.items.len == 0) ||
+        !quo_scan_items_check(message.items, quo_slice(l->prefix, l->prefix_len),
+                              quo_slice(l->now.after, l->now.after_len)))
+        return;
+    page->is_there = true;
+    page->items = message.items;
+    page->more = message.more != 0;
+    next_item(page);
+    if (page->more)
+        page->last = last_key(message.items);
+}
+
+/* Returns the last key that all pages cover, or an empty slice if they all reach the end. */
+static struct quo_slice find_end(const struct quo_sorted_list *l)
+{
+    struct quo_slice end = {NULL, 0};
+
+    for (uint32_t i = 0; i < l->job.map->node_count; i++) {
+        const struct quo_sorted_page *page = &l->pages[i];
+        if (page->is_there && page->more &&
+            (end.len == 0 || quo_scan_key_compare(page->last, end) < 0))
+            end = page->last;
+    }
+    return end;
+}
+
+/* Finds the smallest key that any page shows next, in its newest version. Returns false when all
+ * pages are used up. */
+static bool find_next(const struct quo_sorted_list *l, struct quo_scan_item *ret)
+{
+    bool found = false;
+
+    for (uint32_t i = 0; i < l->job.map->node_count; i++) {
+        const struct quo_sorted_page *page = &l->pages[i];
+        const int order = !page->has_item ? 1
+                          : !found        ? -1
+                                          : quo_scan_key_compare(page->item.key, ret->key);
+        if (order < 0 || (order == 0 && quo_version_compare(page->item.version, ret->version) > 0))
+            *ret = page->item;
+        found = found || page->has_item;
+    }
+    return found;
+}
+
+/* Among the replicas of a key's partition, `there` has those that answered, `showing` those that
+ * returned the key, and `holders` those that returned its newest version. */
+struct shown {
+    struct quo_plan plan;
+    uint16_t partition;
+    quo_members there, showing, holders;
+};
+
+static uint16_t partition_of(const struct quo_sorted_list *l, struct quo_slice key)
+{
+    const struct quo_map *map = l->job.map;
+    uint8_t prefix[2 + QUO_COLLECTION_NAME_MAX];
+
+    if (l->collection == QUO_COLLECTION_NONE)
+        return quo_map_partition(map, l->ns->id, key);
+    return quo_map_partition(map, quo_collection_ns(l->ns->id, l->collection),
+                             quo_slice(prefix, quo_collection_prefix(key, prefix)));
+}
+
+/* Notes in *ret which replicas show the key, and then moves past it on all pages. */
+static void pass_key(struct quo_sorted_list *l, const struct quo_scan_item *item, struct shown *ret)
+{
+    struct quo_service *service = l->job.service;
+
+    ret->partition = partition_of(l, item->key);
+    if (l->read_set == NULL ||
+        quo_snapshot_plan(service, &l->read_set[ret->partition], l->ns, &ret->plan) != QUO_OK)
+        quo_plan_init(&ret->plan, quo_service_replicas(service, ret->partition), l->ns);
+    ret->there = ret->showing = ret->holders = 0;
+    for (uint8_t i = 0; i < ret->plan.count; i++) {
+        const int node = quo_liveness_find(l->job.liveness, ret->plan.replica[i]);
+        const struct quo_sorted_page *page = node >= 0 ? &l->pages[node] : NULL;
+        if (page == NULL || !page->is_there)
+            continue;
+        ret->there |= QUO_MEMBER(i);
+        if (!page->has_item || !quo_slice_equal(page->item.key, item->key))
+            continue;
+        ret->showing |= QUO_MEMBER(i);
+        if (quo_version_equal(page->item.version, item->version))
+            ret->holders |= QUO_MEMBER(i);
+    }
+    const struct quo_slice key = item->key;
+    for (uint32_t i = 0; i < l->job.map->node_count; i++) {
+        if (l->pages[i].has_item && quo_slice_equal(l->pages[i].item.key, key))
+            next_item(&l->pages[i]);
+    }
+}
+
+/* The page's receipt may claim only what is true of every key in it. */
+static void note_holders(struct quo_sorted_list *l, const struct shown *shown)
+{
+    struct quo_receipt *receipt = &l->now.receipt;
+
+    receipt->acks = receipt->disk = QUO_MIN(receipt->acks, quo_members_count(shown->holders));
+    receipt->stable &=
+        quo_tally_would_win(shown->plan.sets, shown->holders, shown->plan.ws) == QUO_VOTE_WON;
+}
+
+static void stand_after(struct quo_sorted_list *l, struct quo_slice key)
+{
+    memcpy(l->now.after, key.data, key.len);
+    l->now.after_len = key.len;
+    l->now.has_moved = true;
+}
+
+/* Returns whether the item is sure to agree with a read of its key. It is not if some replica has
+ * left the key out, which may mean that it has a newer delete. */
+static bool is_certain(const struct quo_sorted_list *l, const struct shown *shown, bool is_live)
+{
+    if (l->collection != QUO_COLLECTION_NONE)
+        return is_live && shown->holders == shown->there;
+    return !is_live || l->shows_deleted || shown->showing == shown->there ||
+           QUO_MUTANT(KEY_OF_ONE_REPLICA);
+}
+
+/* Returns whether the item is a delete that fewer than `acks` replicas are known to have. While
+ * nodes leave out deletes, only a replica that shows an older version proves that. The dummy delete
+ * with which a node may end a page has time 0, and never counts. */
+static bool is_half_deleted(const struct quo_sorted_list *l, const struct shown *shown,
+                            const struct quo_scan_item *item)
+{
+    return l->acks > 0 && quo_version_ms(item->version) > 0 &&
+           (l->shows_deleted || shown->showing != shown->holders) &&
+           quo_tally_would_win(shown->plan.sets, shown->holders, l->acks) != QUO_VOTE_WON;
+}
+
+/* Requests repair of a key whose replicas differ. The caller leaves out keys that differ only
+ * because a replica has dropped a delete. */
+static void repair_key(struct quo_sorted_list *l, const struct shown *shown, struct quo_slice key)
+{
+    if (l->collection != QUO_COLLECTION_NONE || shown->holders == shown->there ||
+        quo_sorted_is_snapshot(l))
+        return;
+    quo_count(&l->job.stats->scan_differences, 1);
+    quo_scan_repair_key(l->job.service, l->ns, QUO_COLLECTION_NONE, shown->partition, key);
+}
+
+/* Takes the keys in the range that all pages cover, up to the limit. `out` has room for them. */
+static void merge_pages(struct quo_sorted_list *l, uint8_t *out)
+{
+    const uint64_t now_ms = quo_scan_now_ms(l->job.service, &l->want);
+    const struct quo_slice end = find_end(l);
+    struct quo_scan_item item = {.flags = 0};
+    struct shown shown;
+    uint32_t open = 0, differing = 0, deleted = 0;
+
+    l->more = end.len > 0;
+    l->is_skipping = false;
+    while (find_next(l, &item) && (end.len == 0 || quo_scan_key_compare(item.key, end) <= 0)) {
+        if (l->now.count == l->limit || (l->is_sparse && open == QUO_LIST_READS_MAX)) {
+            l->more = true;
+            return;
+        }
+        pass_key(l, &item, &shown);
+        quo_job_observe(&l->job, item.version);
+        l->now.newest = quo_version_max(l->now.newest, item.version);
+        stand_after(l, item.key);
+        const bool is_held = (item.flags & QUO_RECORD_INTENT) != 0;
+        const bool is_live = quo_scan_item_may_be_live(&item, now_ms);
+        const bool is_open = !is_held && !is_certain(l, &shown, is_live);
+        l->is_skipping = !is_live && !l->shows_deleted;
+        open += is_open;
+        differing += shown.holders != shown.there;
+        deleted += !is_live;
+        if (!is_live && !is_open && !is_half_deleted(l, &shown, &item))
+            continue;
+        if (!is_open)
+            note_holders(l, &shown);
+        repair_key(l, &shown, item.key);
+        struct quo_listed_key *key = &l->keys[l->now.count++];
+        *key = (struct quo_listed_key){
+            .changed = item.changed,
+            .value_len = item.value_len,
+            .expires_ms = item.expires_ms,
+            .is_open = is_open,
+            .is_held = is_held,
+            .is_deleted = !is_live && !is_open,
+        };
+        key->key = quo_slice_put(&out, item.key);
+        key->record = quo_slice_put(&out, item.record);
+    }
+    if (l->shows_deleted && l->collection == QUO_COLLECTION_NONE && l->acks == 0)
+        l->is_sparse = differing < QUO_LIST_READS_MAX && deleted > differing;
+}
+
+bool quo_sorted_merge(struct quo_sorted_list *l)
+{
+    size_t size = 0;
+
+    for (uint32_t i = 0; i < l->job.map->node_count; i++)
+        size += l->pages[i].is_there ? l->pages[i].items.len : 0;
+    uint8_t *block = quo_job_alloc(&l->job, size);
+    if (block == NULL)
+        return false;
+    l->before = l->now;
+    merge_pages(l, block);
+    return true;
+}

@@ -1,0 +1,124 @@
+/* Asks the nodes for their pages of a sorted listing, each with the digest of its own entries. */
+#include <stdlib.h>
+
+#include "proxy/collections/rules/timeline.h"
+#include "proxy/listing/sorted.h"
+#include "proxy/service/nodes/cover.h"
+
+#define DIGEST_SIZE 16u
+#define DIGEST_AT 9u /* In LIST and NAMES, the namespace, its kind and a length come first. */
+
+/* Pages may be filled by deleted keys, so each further round asks for twice as many. */
+static uint16_t count_wanted(const struct quo_sorted_list *l)
+{
+    const uint32_t share = quo_cover_share(l->job.service, l->ns, l->limit - l->now.count);
+
+    return (uint16_t)QUO_MIN(share << QUO_MIN(l->rounds, 10u), QUO_SCAN_COUNT_MAX);
+}
+
+/* Writes each node's own part of the `entries` field: its id and a digest of its entries. */
+static void put_digests(const struct quo_sorted_list *l, const uint32_t *nodes, uint32_t count,
+                        uint8_t *out)
+{
+    uint64_t digests[QUO_NODES_MAX];
+
+    quo_cover_digest_entries(l->job.service, l->ns, digests);
+    for (uint32_t i = 0; i < count; i++, out += DIGEST_SIZE) {
+        quo_put_u64(out, l->job.map->nodes[nodes[i]].replica);
+        quo_put_u64(out + 8, digests[nodes[i]]);
+    }
+}
+
+/* Encodes a LIST request, which the caller must free. Returns NULL when out of memory. */
+static uint8_t *ask_for_keys(const struct quo_sorted_list *l, struct quo_slice entries,
+                             size_t *ret_len)
+{
+    const struct quo_msg_list message = {
+        .ns = l->ns->id,
+        .kind = (uint8_t)l->ns->kind,
+        .entries = entries,
+        .value_max = l->value_max,
+        .count_max = count_wanted(l),
+        .prefix = quo_slice(l->prefix, l->prefix_len),
+        .after = quo_slice(l->now.after, l->now.after_len),
+    };
+    uint8_t *body = malloc(quo_msg_list_size(&message));
+
+    *ret_len = quo_msg_list_size(&message);
+    if (body != NULL)
+        quo_msg_list_encode(&message, body);
+    return body;
+}
+
+/* Encodes a NAMES request in the same way. */
+static uint8_t *ask_for_names(const struct quo_sorted_list *l, struct quo_slice entries,
+                              size_t *ret_len)
+{
+    const struct quo_msg_names message = {
+        .ns = quo_collection_ns(l->ns->id, l->collection),
+        .kind = (uint8_t)l->ns->kind,
+        .entries = entries,
+        .count_max = count_wanted(l),
+        .mark = l->collection == QUO_COLLECTION_TIMELINE ? QUO_ENTRY_MARK : 0,
+        .prefix = quo_slice(l->prefix, l->prefix_len),
+        .after = quo_slice(l->now.after, l->now.after_len),
+    };
+    uint8_t *body = malloc(quo_msg_names_size(&message));
+
+    *ret_len = quo_msg_names_size(&message);
+    if (body != NULL)
+        quo_msg_names_encode(&message, body);
+    return body;
+}
+
+static bool has_quorum(void *context, const struct quo_survey_answer *answers, uint32_t count)
+{
+    const struct quo_sorted_list *l = context;
+    bool nodes[QUO_NODES_MAX] = {false};
+    struct quo_msg_listed message;
+
+    for (uint32_t i = 0; i < count; i++)
+        nodes[answers[i].node] = answers[i].is_there &&
+                                 quo_msg_listed_decode(answers[i].body, &message) == QUO_OK &&
+                                 message.status == QUO_OK;
+    return quo_cover_count_least(l->job.service, l->ns, l->want.r, nodes) > 0;
+}
+
+enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nodes, uint32_t count,
+                                  uint32_t timeout_ms, quo_survey_fn *on_survey)
+{
+    const bool is_of_keys = l->collection == QUO_COLLECTION_NONE;
+    uint8_t digests[QUO_NODES_MAX * DIGEST_SIZE], field[2 * DIGEST_SIZE + 4] = {0};
+    const struct quo_slice entries =
+        quo_slice(field, sizeof field - (l->shows_deleted ? DIGEST_SIZE : 0));
+    size_t len;
+
+    put_digests(l, nodes, count, digests);
+    /* After the node's own digest comes the time by which it may leave out deleted keys. The
+     * timeout is sent too, so that nodes stop when the proxy no longer waits. */
+    quo_put_u64(field + DIGEST_SIZE + 8, quo_scan_now_ms(l->job.service, &l->want));
+    quo_put_u32(field + entries.len - 4, timeout_ms);
+    uint8_t *body = is_of_keys ? ask_for_keys(l, entries, &len) : ask_for_names(l, entries, &len);
+
+    if (body == NULL)
+        return QUO_NO_MEMORY;
+    const struct quo_survey_question question = {
+        .type = is_of_keys ? QUO_MESSAGE_LIST : QUO_MESSAGE_NAMES,
+        .answer_type = QUO_MESSAGE_LISTED,
+        .body = quo_slice(body, len),
+        .node_count = count,
+        .nodes = nodes,
+        .own = digests,
+        .own_size = DIGEST_SIZE,
+        .own_from_end = len - DIGEST_AT,
+        .timeout_ms = timeout_ms,
+        /* A snapshot needs all its nodes, and a deletion wants to see what each one lacks. */
+        .can_spare = quo_sorted_is_snapshot(l) || l->acks > 0 ? NULL : has_quorum,
+    };
+    const enum quo_status status =
+        quo_sorted_is_snapshot(l)
+            ? quo_snapshot_survey(l->job.service, l->want.snapshot, &question, on_survey, l, NULL)
+            : quo_service_survey(l->job.service, &question, on_survey, l, NULL);
+    free(body);
+    return status;
+}
