@@ -5,46 +5,15 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "proxy/cluster/inquiry.h"
-#include "proxy/cluster/rules/releases.h"
 #include "proxy/cluster/rules/removal.h"
+#include "proxy/http/cluster/plan_work.h"
 #include "proxy/http/common/read_json.h"
-#include "proxy/http/server/exchange.h"
 #include "quorate/greeting.h"
 
 #define PATH "/v1/cluster/plans/"
 #define GAUGES_MS 1000u
 
-/* The work for one request. It lives until its last step has ended, even if the request is gone. */
-struct plan_work {
-    struct quo_http *http;
-    struct quo_http_exchange *exchange; /* NULL once nobody waits for the answer. */
-    enum quo_route route;
-    uint32_t number; /* The number of a plan that has begun; 0 if `spec` is a proposal. */
-    char name[QUO_PLAN_NAME_MAX];
-    struct quo_plan_spec spec;
-    uint32_t greeted; /* The changes whose new nodes have been identified. */
-    uint64_t guests[QUO_PLAN_CHANGES_MAX][QUO_GAUGE_COUNT]; /* The gauges of those nodes. */
-    struct quo_inquiry inquiry;
-    struct quo_map *next; /* The map with which the plan begins. */
-    struct quo_plan_size size;
-    struct quo_sample sample;
-    enum quo_plan_fault fault;
-    struct quo_safety safety;
-    uint32_t joined;  /* A running plan that already makes this change; 0 if none. */
-    bool is_alone;    /* The plan begins without the stored state of the cluster. */
-    uint32_t changed; /* The id of the namespace that `next` adds, sets or removes; 0 if none. */
-    /* The map that was announced to the nodes before a namespace is added; epoch 0: none was. */
-    uint32_t announced_epoch, announced_removals;
-    char why[QUO_PROBLEM_DETAIL_MAX];
-};
-
-static bool changes_namespace(const struct plan_work *work)
-{
-    return work->spec.ns.verb != QUO_NAMESPACE_KEEP;
-}
-
-static void free_work(struct plan_work *work)
+static void free_work(struct quo_plan_work *work)
 {
     quo_inquiry_free(&work->inquiry);
     quo_map_free(work->next);
@@ -54,7 +23,7 @@ static void free_work(struct plan_work *work)
 /* Answers */
 
 /* Frees the work. Returns the exchange to answer, or NULL if nobody waits any more. */
-static struct quo_http_exchange *end_work(struct plan_work *work)
+static struct quo_http_exchange *end_work(struct quo_plan_work *work)
 {
     struct quo_http_exchange *exchange = work->exchange;
 
@@ -62,7 +31,7 @@ static struct quo_http_exchange *end_work(struct plan_work *work)
     return exchange != NULL && quo_http_exchange_resume(exchange, NULL) ? exchange : NULL;
 }
 
-static void refuse_work(struct plan_work *work, const struct quo_problem *problem)
+static void refuse_work(struct quo_plan_work *work, const struct quo_problem *problem)
 {
     struct quo_http_exchange *exchange = end_work(work);
 
@@ -71,7 +40,7 @@ static void refuse_work(struct plan_work *work, const struct quo_problem *proble
 }
 
 /* Sends http->text. */
-static void answer_work(struct plan_work *work, int status, const char *name)
+static void answer_work(struct quo_plan_work *work, int status, const char *name)
 {
     struct quo_http *http = work->http;
     char location[sizeof PATH + QUO_PLAN_NAME_MAX];
@@ -89,7 +58,7 @@ static void answer_work(struct plan_work *work, int status, const char *name)
     quo_http_reply(exchange, 0);
 }
 
-static void refuse_plan(struct plan_work *work)
+static void refuse_plan(struct quo_plan_work *work)
 {
     static const enum quo_problem_type types[] = {
         [QUO_PLAN_BUSY] = QUO_PROBLEM_PLAN_UNDER_WAY,
@@ -107,7 +76,7 @@ static void refuse_plan(struct plan_work *work)
     quo_problem_set(&problem, types[work->fault], "%s", work->why);
     if (work->fault == QUO_PLAN_INVALID) {
         problem.title = "The cluster cannot be changed in this way";
-        problem.advice = changes_namespace(work)
+        problem.advice = quo_plan_is_of_namespace(work)
                              ? "Correct what the detail names. quorate namespace list shows what "
                                "there is."
                              : "Correct what the detail names. quorate status lists the nodes.";
@@ -125,8 +94,8 @@ static void refuse_plan(struct plan_work *work)
 /* Beginning and stopping */
 
 /* Sets, for each node of `map`, whether it has confirmed a map of this epoch or a newer one. */
-static void find_informed(const struct plan_work *work, const struct quo_map *map, uint32_t epoch,
-                          bool ret[QUO_NODES_MAX])
+static void find_informed(const struct quo_plan_work *work, const struct quo_map *map,
+                          uint32_t epoch, bool ret[QUO_NODES_MAX])
 {
     const struct quo_updates *updates = work->http->options.updates;
 
@@ -136,7 +105,7 @@ static void find_informed(const struct plan_work *work, const struct quo_map *ma
     }
 }
 
-static void answer_begun(struct plan_work *work, uint32_t id)
+static void answer_begun(struct quo_plan_work *work, uint32_t id)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
     bool informed[QUO_NODES_MAX];
@@ -172,7 +141,7 @@ static void explain_service(struct quo_cluster_state *state, struct quo_problem 
 }
 
 /* Refuses the request because the store of the cluster's state did not confirm the change. */
-static void refuse_unkept(struct plan_work *work, enum quo_update_result result)
+static void refuse_unkept(struct quo_plan_work *work, enum quo_update_result result)
 {
     struct quo_cluster_state *state = work->http->options.updates->state;
     const char *service = state->service;
@@ -199,7 +168,7 @@ static void refuse_unkept(struct plan_work *work, enum quo_update_result result)
 
 /* [C9] Before a namespace is added, checks that enough nodes know of all earlier removals. A node
  * that has confirmed an older map does, unless a namespace was removed since. */
-static enum quo_plan_fault check_removals(struct plan_work *work, const struct quo_map *map)
+static enum quo_plan_fault check_removals(struct quo_plan_work *work, const struct quo_map *map)
 {
     const bool is_announced =
         work->announced_epoch != 0 && work->announced_removals == quo_removal_count(map);
@@ -211,14 +180,14 @@ static enum quo_plan_fault check_removals(struct plan_work *work, const struct q
 
 static bool start_plan(void *context, const struct quo_map *map, struct quo_map *next)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
 
     work->fault = quo_plan_start(map, &work->spec, next, work->why, sizeof work->why);
-    work->joined = changes_namespace(work) ? 0 : map->plan.id;
+    work->joined = quo_plan_is_of_namespace(work) ? 0 : map->plan.id;
     work->changed = 0;
     if (work->fault != QUO_PLAN_FINE || next->epoch <= map->epoch)
         return false;
-    if (!changes_namespace(work))
+    if (!quo_plan_is_of_namespace(work))
         return true;
     const bool adds = work->spec.ns.verb == QUO_NAMESPACE_ADD;
     if (adds && (work->fault = check_removals(work, map)) != QUO_PLAN_FINE) {
@@ -233,13 +202,13 @@ static bool start_plan(void *context, const struct quo_map *map, struct quo_map 
 static void on_started(void *context, enum quo_update_result result, uint32_t epoch);
 
 /* If the cluster's nodes keep its state, that state may itself have lost its quorum. */
-static bool may_start_alone(const struct plan_work *work)
+static bool may_start_alone(const struct quo_plan_work *work)
 {
     return work->spec.accept_loss && work->size.lacking > 0 && !work->is_alone &&
            work->http->options.updates->survivors != NULL;
 }
 
-static void start_alone(struct plan_work *work)
+static void start_alone(struct quo_plan_work *work)
 {
     work->is_alone = true;
     quo_update_begin_alone(work->http->options.updates, start_plan, on_started, work);
@@ -247,14 +216,14 @@ static void start_alone(struct plan_work *work)
 
 static void on_prepared(void *context, enum quo_update_result result, uint32_t epoch)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
 
     (void)result, (void)epoch;
     quo_update_begin(work->http->options.updates, start_plan, on_started, work);
 }
 
 /* A node may seem uninformed only because this loop has not asked which map it has. */
-static void announce_and_retry(struct plan_work *work)
+static void announce_and_retry(struct quo_plan_work *work)
 {
     work->announced_epoch = work->next->epoch;
     work->announced_removals = quo_removal_count(work->next);
@@ -263,7 +232,7 @@ static void announce_and_retry(struct plan_work *work)
 
 static void on_started(void *context, enum quo_update_result result, uint32_t epoch)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
 
     if (result == QUO_UPDATE_AWAY && may_start_alone(work))
         start_alone(work);
@@ -279,10 +248,10 @@ static void on_started(void *context, enum quo_update_result result, uint32_t ep
 
 static bool stop_plan(void *context, const struct quo_map *map, struct quo_map *next)
 {
-    return quo_plan_stop(map, ((struct plan_work *)context)->number, next);
+    return quo_plan_stop(map, ((struct quo_plan_work *)context)->number, next);
 }
 
-static void refuse_number(struct plan_work *work)
+static void refuse_number(struct quo_plan_work *work)
 {
     struct quo_problem problem;
 
@@ -293,7 +262,7 @@ static void refuse_number(struct plan_work *work)
 
 static void on_stopped(void *context, enum quo_update_result result, uint32_t epoch)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
 
     (void)epoch;
     if (result == QUO_UPDATE_DONE)
@@ -306,7 +275,7 @@ static void on_stopped(void *context, enum quo_update_result result, uint32_t ep
 
 /* Reports from the nodes */
 
-static void show_progress(struct plan_work *work)
+static void show_progress(struct quo_plan_work *work)
 {
     const struct quo_http *http = work->http;
     const struct quo_map *map = &(*http->options.snapshot)->map;
@@ -338,7 +307,7 @@ static void show_progress(struct plan_work *work)
 }
 
 /* Returns the name of a reachable node whose release does not know plans, or NULL. */
-static const char *find_old_release(const struct plan_work *work)
+static const char *find_old_release(const struct quo_plan_work *work)
 {
     const struct quo_map *map = work->http->options.map;
 
@@ -349,111 +318,7 @@ static const char *find_old_release(const struct plan_work *work)
     return NULL;
 }
 
-/* A node whose data was wiped still answers, but lacks records that the others have. */
-static bool lacks_records(const struct quo_http *http, uint32_t node)
-{
-    const uint64_t not_voting =
-        quo_node_gauge(&http->options.shared->gauges, node, QUO_GAUGE_NOT_VOTING);
-
-    return not_voting != 0 && not_voting != QUO_GAUGE_UNKNOWN;
-}
-
-/* New nodes count as up, because they answered the greeting a moment ago. */
-static void note_who_answers(const struct plan_work *work, bool up[QUO_NODES_MAX])
-{
-    for (uint32_t i = 0; i < work->next->node_count; i++) {
-        const int own = quo_map_node(work->http->options.map, work->next->nodes[i].replica);
-        up[i] = own < 0 ||
-                (work->inquiry.nodes[own].answers && !lacks_records(work->http, (uint32_t)own));
-    }
-}
-
-/* A new node has reported its gauges in the greeting. Those of the others are in the cache. */
-static uint64_t find_gauge(const struct plan_work *work, uint32_t node, enum quo_gauge gauge)
-{
-    const uint64_t replica = work->next->nodes[node].replica;
-    const int own = quo_map_node(work->http->options.map, replica);
-
-    for (uint32_t i = 0; i < work->spec.count; i++) {
-        if (quo_plan_brings_node(&work->spec.changes[i]) &&
-            work->spec.changes[i].node.replica == replica)
-            return work->guests[i][gauge];
-    }
-    if (own < 0)
-        return QUO_GAUGE_UNKNOWN;
-    return quo_node_gauge(&work->http->options.shared->gauges, (uint32_t)own, gauge);
-}
-
-static void check_releases(struct plan_work *work)
-{
-    uint64_t known[QUO_NODES_MAX];
-
-    for (uint32_t i = 0; i < work->next->node_count; i++)
-        known[i] = quo_release_known(find_gauge(work, i, QUO_GAUGE_OLDEST_PEER),
-                                     find_gauge(work, i, QUO_GAUGE_TAKES_WRITES));
-    const enum quo_plan_fault fault = quo_releases_check(
-        &(*work->http->options.snapshot)->map, work->next, known, work->why, sizeof work->why);
-    if (fault != QUO_PLAN_FINE)
-        work->fault = fault;
-}
-
-static void check_room(struct plan_work *work, struct quo_plan_size *size)
-{
-    struct quo_plan_disk disks[QUO_NODES_MAX];
-
-    for (uint32_t i = 0; i < work->next->node_count; i++)
-        disks[i] = (struct quo_plan_disk){find_gauge(work, i, QUO_GAUGE_DISK_ROOM),
-                                          find_gauge(work, i, QUO_GAUGE_DISK_HELD)};
-    work->fault = quo_plan_check_room(work->next, size, disks, work->why, sizeof work->why);
-}
-
-/* [K4] Returns whether the request is only about nodes that this loop cannot reach. A mover of an
- * earlier release would not notice an amendment, so no node may be connected with one. */
-static bool may_amend(const struct plan_work *work)
-{
-    const struct quo_http_options *options = &work->http->options;
-    const struct quo_service_stats *stats = quo_service_stats(options->service);
-
-    for (uint32_t node = 0; node < options->map->node_count; node++) {
-        if (options->map->nodes[node].port == 0 || quo_counted(&stats->node_up[node]) == 0)
-            continue;
-        if (quo_node_gauge(&options->shared->gauges, node, QUO_GAUGE_OLDEST_PEER) <
-            QUO_PROTOCOL_AMENDMENTS)
-            return false;
-        for (uint32_t i = 0; i < work->spec.count; i++) {
-            if (strcmp(work->spec.changes[i].name, options->map->nodes[node].name) == 0)
-                return false;
-        }
-    }
-    return true;
-}
-
-static void judge_proposal(struct plan_work *work, struct quo_plan_size *ret)
-{
-    const struct quo_map *map = &(*work->http->options.snapshot)->map;
-    bool up[QUO_NODES_MAX];
-
-    work->spec.may_amend = may_amend(work);
-    work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
-    if (work->fault != QUO_PLAN_FINE)
-        return;
-    if (changes_namespace(work)) { /* Such a plan moves nothing. */
-        *ret = (struct quo_plan_size){.fewest = map->replicas, .is_sampled = true};
-        check_releases(work);
-        return;
-    }
-    note_who_answers(work, up);
-    work->fault = quo_plan_measure(work->next, up, ret, work->why, sizeof work->why);
-    if (work->fault == QUO_PLAN_FINE)
-        check_room(work, ret);
-    if (work->fault == QUO_PLAN_FINE)
-        check_releases(work);
-    /* A running plan was checked before it began, unless this request makes more nodes leave. */
-    if (map->plan.id != 0 && quo_map_count_leaving(work->next) == quo_map_count_leaving(map))
-        work->fault = QUO_PLAN_FINE;
-}
-
-static void answer_proposal(struct plan_work *work)
+static void answer_proposal(struct quo_plan_work *work)
 {
     quo_plan_render_proposal(work->name, work->next, &work->size, &work->http->text);
     answer_work(work, work->route == QUO_ROUTE_PLANS ? 201 : 200, work->name);
@@ -461,7 +326,7 @@ static void answer_proposal(struct plan_work *work)
 
 static void on_sampled(void *context)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
 
     quo_sample_estimate(&work->sample, work->next->node_count, &work->size);
     answer_proposal(work);
@@ -469,7 +334,7 @@ static void on_sampled(void *context)
 
 static void on_safety(void *context)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
     struct quo_env *env = work->http->options.updates->env;
 
     quo_safety_describe(&work->safety, quo_wall_ms(env), work->why, sizeof work->why);
@@ -478,7 +343,7 @@ static void on_safety(void *context)
 
 /* The first change of a cluster creates its stored state, which also needs a quorum. If a service
  * keeps the state, the nodes need one too, to name that service (handover.h). */
-static void prepare_state(struct plan_work *work)
+static void prepare_state(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
@@ -493,7 +358,7 @@ static void prepare_state(struct plan_work *work)
 
 static void on_asked(void *context)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
     const struct quo_http_options *options = &work->http->options;
     const char *old = find_old_release(work);
     struct quo_problem problem;
@@ -507,21 +372,21 @@ static void on_asked(void *context)
         refuse_work(work, &problem);
         return;
     }
-    judge_proposal(work, &work->size);
+    quo_plan_judge_proposal(work);
     if (work->fault == QUO_PLAN_NO_QUORUM)
         quo_safety_begin(&work->safety, options->service, options->map, on_safety, work);
     else if (work->fault != QUO_PLAN_FINE)
         refuse_plan(work);
     else if (work->route == QUO_ROUTE_PLAN_APPLY)
         prepare_state(work);
-    else if (changes_namespace(work))
+    else if (quo_plan_is_of_namespace(work))
         answer_proposal(work);
     else
         quo_sample_begin(&work->sample, options->service, options->map, work->next, on_sampled,
                          work);
 }
 
-static void ask_for_moves(struct plan_work *work)
+static void ask_for_moves(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
@@ -530,13 +395,13 @@ static void ask_for_moves(struct plan_work *work)
 
 static void on_gauges(void *context, const struct quo_survey_answer *answers, uint32_t count)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
 
     quo_node_gauges_hear(&work->http->options.shared->gauges, answers, count);
     ask_for_moves(work);
 }
 
-static void ask_nodes(struct plan_work *work)
+static void ask_nodes(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
 
@@ -547,11 +412,11 @@ static void ask_nodes(struct plan_work *work)
 
 /* Identifying new nodes */
 
-static void greet_next(struct plan_work *work);
+static void greet_next(struct quo_plan_work *work);
 
 static void on_greeted(void *context, const struct quo_greeted *greeted)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
     struct quo_node_info *node = &work->spec.changes[work->greeted].node;
     struct quo_problem problem;
 
@@ -574,7 +439,7 @@ static void on_greeted(void *context, const struct quo_greeted *greeted)
 }
 
 /* Repeating a command joins its running plan, even if the new node has died since. */
-static bool comes_already(const struct plan_work *work, struct quo_node_info *node)
+static bool comes_already(const struct quo_plan_work *work, struct quo_node_info *node)
 {
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
@@ -589,7 +454,7 @@ static bool comes_already(const struct plan_work *work, struct quo_node_info *no
     return false;
 }
 
-static void greet_next(struct plan_work *work)
+static void greet_next(struct quo_plan_work *work)
 {
     const struct quo_http_options *options = &work->http->options;
     struct quo_problem problem;
@@ -619,7 +484,7 @@ static void greet_next(struct plan_work *work)
 
 /* Requests */
 
-static bool read_proposal(struct plan_work *work, struct quo_slice body,
+static bool read_proposal(struct quo_plan_work *work, struct quo_slice body,
                           struct quo_problem *problem)
 {
     if (!quo_plan_body_parse(body, &work->spec, problem))
@@ -628,7 +493,8 @@ static bool read_proposal(struct plan_work *work, struct quo_slice body,
     return true;
 }
 
-static bool read_name(struct plan_work *work, struct quo_slice name, struct quo_problem *problem)
+static bool read_name(struct quo_plan_work *work, struct quo_slice name,
+                      struct quo_problem *problem)
 {
     uint8_t body[QUO_PLAN_BODY_ROOM];
     size_t len;
@@ -643,7 +509,7 @@ static bool read_name(struct plan_work *work, struct quo_slice name, struct quo_
 
 static void on_newest_known(void *context, enum quo_update_result result, uint32_t epoch)
 {
-    struct plan_work *work = context;
+    struct quo_plan_work *work = context;
 
     if (result == QUO_UPDATE_NOTHING && epoch < work->number)
         refuse_number(work);
@@ -652,7 +518,7 @@ static void on_newest_known(void *context, enum quo_update_result result, uint32
 }
 
 /* A plan has the number of its first map, which this proxy may not have yet. */
-static void show_plan(struct plan_work *work)
+static void show_plan(struct quo_plan_work *work)
 {
     struct quo_updates *updates = work->http->options.updates;
 
@@ -662,24 +528,13 @@ static void show_plan(struct plan_work *work)
         ask_nodes(work);
 }
 
-/* Returns whether the plan is wrong whatever the new nodes say, so that they need not be asked. */
-static bool is_hopeless(struct plan_work *work)
-{
-    const struct quo_map *map = &(*work->http->options.snapshot)->map;
-
-    work->spec.may_amend = may_amend(work);
-    work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
-    return work->fault != QUO_PLAN_FINE &&
-           (work->fault != QUO_PLAN_INVALID || changes_namespace(work));
-}
-
-static void dispatch_work(struct plan_work *work)
+static void dispatch_work(struct quo_plan_work *work)
 {
     if (work->route == QUO_ROUTE_PLAN_CANCEL && !quo_updates_keep_map(work->http->options.updates))
         refuse_number(work);
     else if (work->route == QUO_ROUTE_PLAN_CANCEL)
         quo_update_begin(work->http->options.updates, stop_plan, on_stopped, work);
-    else if (work->number == 0 && is_hopeless(work))
+    else if (work->number == 0 && quo_plan_is_hopeless(work))
         refuse_plan(work);
     else if (work->number == 0)
         greet_next(work);
@@ -694,7 +549,7 @@ static void dispatch_work(struct plan_work *work)
 static void begin_plan(struct quo_http_exchange *exchange)
 {
     const struct quo_parsed *parsed = &exchange->http->parsed;
-    struct plan_work *work = calloc(1, sizeof *work);
+    struct quo_plan_work *work = calloc(1, sizeof *work);
     struct quo_problem problem;
 
     if (work == NULL || (work->next = quo_map_new()) == NULL) {

@@ -1,4 +1,5 @@
-/* Plans: plan_body.c parses, plans.c checks, begins and stops them, and plan_answer.c answers. */
+/* Plans: plan_body.c parses, plan_checks.c checks, plans.c begins and stops them, and plan_answer.c
+ * answers. */
 #ifndef QUORATE_HTTP_CLUSTER_PLANS_H
 #define QUORATE_HTTP_CLUSTER_PLANS_H
 
