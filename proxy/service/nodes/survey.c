@@ -102,7 +102,7 @@ enum quo_status quo_service_survey(struct quo_service *service,
 {
     struct quo_surveys *surveys = &service->surveys;
     struct quo_survey_question to_all = *question;
-    uint32_t all[QUO_NODES_MAX];
+    uint32_t all[QUO_NODES_MAX] = {0};
 
     if (question->nodes == NULL) {
         for (uint32_t i = 0; i < service->map->node_count; i++) {

@@ -70,7 +70,7 @@ TEST(who_runs_and_does_not_serve_is_not_called_silent)
     assert_says("waits for the new node node-4, which does not answer");
     assert_says("\"silent_seconds\":12");
     assert_says("\"summary\":\"plan 4: 0 of 8 partitions are where they should be; partition ");
-    assert_says("name another (silent for 12 s)\",");
+    assert_says("which amends the plan (silent for 12 s)\",");
     teardown(NULL);
     silences[3].is_starting = true;
     quo_plan_render_progress(next.plan.id, &next, NULL, &trouble, &reports, silences, &text);

@@ -114,11 +114,8 @@ static bool has_the_same_entries(int node, const struct quo_msg_list *asked)
     }
     /* At the end stands how long the proxy waits. */
     assert_int_equal(asked->entries.len % 16, 4);
-    for (size_t at = 0; at + 16 <= asked->entries.len; at += 16) {
-        if (quo_get_u64(asked->entries.data + at) == replica)
-            return quo_get_u64(asked->entries.data + at + 8) == digest;
-    }
-    return false;
+    assert_int_equal(quo_get_u64(asked->entries.data), replica);
+    return quo_get_u64(asked->entries.data + 8) == digest;
 }
 
 static int by_name(const void *a, const void *b)
@@ -157,7 +154,7 @@ static size_t put_item(int number, uint64_t version, uint8_t *out)
 /* Whether deleted keys may be left out. */
 static bool passes_deleted(int node, const struct quo_msg_list *asked)
 {
-    return !is_old[node] && quo_get_u64(asked->entries.data) == 0;
+    return !is_old[node] && asked->entries.len > 32 && quo_get_u64(asked->entries.data + 16) == 0;
 }
 
 /* Leaves out deleted keys, but for the last of a few. */
