@@ -1,7 +1,7 @@
 /* The last phase of some seeds with a follower: a write quorum of nodes goes back in time, to
  * before a write that the follower has seen. If they do that together, its position must end,
- * whether or not they notice, and in whatever order they return. If each catches up before the
- * next one goes back, the position must live on. */
+ * whether or not they notice, and in whatever order they return. Until then, only other partitions
+ * may go on. If each catches up before the next one goes back, the position must live on. */
 #include "followed.h"
 #include "proxy/service/intents/decided.h"
 
@@ -15,6 +15,7 @@ static struct sim_rng rng;
 static struct {
     struct quo_position position;
     bool is_answered, is_done, is_quiet, is_too_old;
+    bool is_of_others; /* The page says that it leaves partitions out, and lacks KEY [Y10]. */
 } client;
 
 static void on_page(void *context, const struct quo_changes_answer *page)
@@ -24,6 +25,9 @@ static void on_page(void *context, const struct quo_changes_answer *page)
     client.is_done = page->verdict == QUO_VERDICT_FOUND;
     client.is_quiet = client.is_done && page->is_complete && page->count == 0;
     client.is_too_old = page->refusal == QUO_TOO_OLD;
+    client.is_of_others = client.is_done && page->lacking > 0 && !page->is_complete;
+    for (uint32_t i = 0; client.is_of_others && i < page->count; i++)
+        client.is_of_others = !quo_slice_equal(page->items[i].name, quo_slice_of(KEY));
     if (client.is_done)
         client.position = *page->position;
 }
@@ -79,7 +83,7 @@ static void follow_for(struct sim *sim, uint64_t us, bool is_lost)
     const uint64_t until = sim->now + us;
     do {
         ask_page(sim, QUO_CHANGES_FOLLOW);
-        if (client.is_done && is_lost)
+        if (client.is_done && is_lost && !client.is_of_others)
             sim_violate(sim, SIM_CONSISTENCY, SIM_KEYS_MAX,
                         "a position goes on although a write quorum has lost what it has seen");
         if (!client.is_done)
