@@ -71,7 +71,7 @@ def _rows_of(definitions):
 
 def _problems(tree):
     types = {}
-    for name, status in re.findall(r'^QUO_PROBLEM\(\w+,\s*"([\w-]+)",\s*(\d+)',
+    for name, status in re.findall(r'^QUO_PROBLEM\(\s*\w+,\s*"([\w-]+)",\s*(\d+)',
                                    tree.text("proxy/http/common/problems.def"), re.MULTILINE):
         types.setdefault(status, []).append(f"`{name}`")
     return "| status | types |\n|---|---|\n" + "".join(
