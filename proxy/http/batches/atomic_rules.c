@@ -28,8 +28,8 @@ static bool check_ask(const struct quo_ask *ask, struct quo_problem *problem)
                                     ask->dw < 0 && !ask->sloppy && ask->fallback == 0))
         return true;
     return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
-                    "The lines of an atomic batch have level strong or all; leave out the level, "
-                    "else and all numbers.");
+                    "The lines of an atomic batch have level strong or all; remove level, else, "
+                    "r, w and dw from the line.");
 }
 
 /* Refuses headers that make no sense for one line of an atomic batch. */

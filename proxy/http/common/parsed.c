@@ -130,8 +130,8 @@ static bool parse_snapshot(const struct quo_query_string *query, struct quo_ask 
             "A snapshot never changes, so there is nothing to wait for: leave out wait.");
     if (!quo_ask_equal(ask, &meant))
         return QUO_FAIL(problem, QUO_PROBLEM_BAD_CONSISTENCY,
-                        "A snapshot is always read from the same replicas: leave out the level, "
-                        "else and all numbers.");
+                        "A snapshot is always read from the same replicas: remove level, else, "
+                        "r, w and dw from the request.");
     meant.has_level = true;
     meant.level = QUO_LEVEL_QUORUM;
     *ask = meant;
