@@ -72,8 +72,9 @@ enum quo_status quo_tree_answers_admit(struct quo_server *server, uint32_t parti
     if (!server->serving)
         return QUO_BUSY;
     struct quo_fence_verdict fence = quo_epochs_fence(server, partition, carried);
-    if (fence.adopt)
-        quo_epochs_adopt(server, (uint16_t)partition, carried);
+    /* Without the entry, this replica could go on taking writes that the comparison misses. */
+    if (fence.adopt && quo_epochs_adopt(server, (uint16_t)partition, carried) != QUO_OK)
+        return QUO_BUSY;
     bool adopting = server->partitions[partition].adopting != NULL;
     /* Nobody is shown an entry that is not on disk. */
     if (fence.status != QUO_OK)

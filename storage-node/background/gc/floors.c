@@ -160,8 +160,8 @@ static enum quo_status admit(struct quo_server *server, const struct quo_data_re
 {
     const struct quo_partition *ours = &server->partitions[request->partition];
     struct quo_fence_verdict fence = quo_epochs_fence(server, request->partition, &request->entry);
-    if (fence.adopt)
-        quo_epochs_adopt(server, request->partition, &request->entry);
+    if (fence.adopt && quo_epochs_adopt(server, request->partition, &request->entry) != QUO_OK)
+        return QUO_BUSY;
     if (fence.status != QUO_OK)
         return fence.status;
     bool settled = ours->entry.state == QUO_ENTRY_NORMAL && ours->adopting == NULL &&

@@ -75,6 +75,26 @@ TEST(test_a_full_disk_only_delays_it)
     cluster_stop(&c);
 }
 
+/* It would go on taking writes under the old entry, after the new replica has found it equal. */
+TEST(test_a_replica_that_cannot_store_the_entry_is_not_compared)
+{
+    struct cluster c;
+    cluster_start(&c, 3);
+    struct quo_store_faults *faults = quo_store_memory_faults(c.nodes[0].store);
+    links_set(&c, true);
+    moves_publish(&c, QUO_ENTRY_JOINT);
+    for (int i = 0; i < 2000; i++) {
+        faults->commit_in = 1;
+        faults->commit_status = QUO_DISK_FULL;
+        if (i == 0)
+            moves_tell_all(&c);
+        cluster_run(&c, SECOND_US / 200);
+    }
+    assert_int_equal(moves_report(&c, 0).stage, 0);
+    assert_int_equal(moves_report(&c, COMER).waits, 1);
+    cluster_stop(&c);
+}
+
 TEST(test_all_that_vote_are_compared)
 {
     static const struct {
