@@ -4260,13 +4260,14 @@ components:
             name: {type: string, minLength: 1, maxLength: 63}
         set_namespace:
           description: |
-            The name of a namespace, and what is to change of it. The kind, the replicas, the quorums and
-            `idempotency_retention` cannot change.
+            The name of a namespace, and what is to change of it. The kind, the quorums and
+            `idempotency_retention` cannot be set.
           type: object
           required: [name]
           additionalProperties: false
           properties:
             name: {type: string, minLength: 1, maxLength: 63}
+            n: {type: integer, minimum: 1, maximum: 7, description: 'A higher number begins a plan that copies the namespace to its new replicas. Its quorums must be majorities, and stay so.'}
             read: {type: string, enum: [eventual, session, bounded, quorum, strong, all]}
             write: {type: string, enum: [eventual, session, quorum, strong, all]}
             read_else: {type: string, enum: [eventual, session, bounded, quorum, strong, all], description: 'The level of `read` itself: none but that.'}
@@ -4294,6 +4295,7 @@ components:
           type: string
         partitions: {type: integer, minimum: 1}
         replicas: {type: integer, minimum: 1}
+        namespace: {type: string, description: The namespace to which a proposed plan gives more replicas.}
         fewest_replicas:
           description: For the keys that move, the smallest number of replicas that answer until the plan has ended.
           type: integer

@@ -2,13 +2,21 @@
 
 /* Offsets; the two lists of replicas follow. */
 enum { AT_EPOCH = 0, AT_STATE = 4, AT_N = 5, AT_N_NEXT = 6, AT_REPLICAS = 7 };
+/* These are offsets from the end of the lists. */
+enum { AT_NS = 0, AT_NEEDS_MAP = 4, AT_FROM = 8, AT_TO = 9, GROWTH_SIZE = 10 };
 
-_Static_assert(AT_REPLICAS + 2 * QUO_REPLICAS_MAX * 8 == QUO_ENTRY_SIZE_MAX, "two full lists");
+_Static_assert(AT_REPLICAS + 2 * QUO_REPLICAS_MAX * 8 + GROWTH_SIZE == QUO_ENTRY_SIZE_MAX,
+               "two full lists and a growth");
+
+static bool has_growth(const struct quo_entry *entry)
+{
+    return (entry->growth.ns | entry->growth.needs_map) != 0;
+}
 
 size_t quo_entry_size(const struct quo_entry *entry)
 {
     QUO_REQUIRE(entry->n <= QUO_REPLICAS_MAX && entry->n_next <= QUO_REPLICAS_MAX);
-    return AT_REPLICAS + 8u * entry->n + 8u * entry->n_next;
+    return AT_REPLICAS + 8u * entry->n + 8u * entry->n_next + (has_growth(entry) ? GROWTH_SIZE : 0);
 }
 
 void quo_entry_encode(const struct quo_entry *entry, uint8_t *out)
@@ -22,6 +30,26 @@ void quo_entry_encode(const struct quo_entry *entry, uint8_t *out)
         quo_put_u64(out, entry->replicas[i]);
     for (uint8_t i = 0; i < entry->n_next; i++, out += 8)
         quo_put_u64(out, entry->next[i]);
+    if (!has_growth(entry))
+        return;
+    quo_put_u32(out + AT_NS, entry->growth.ns);
+    quo_put_u32(out + AT_NEEDS_MAP, entry->growth.needs_map);
+    out[AT_FROM] = entry->growth.from;
+    out[AT_TO] = entry->growth.to;
+}
+
+bool quo_entry_is_growth_valid(const struct quo_entry *entry)
+{
+    const struct quo_growth *growth = &entry->growth;
+
+    if (growth->ns == 0)
+        return growth->from == 0 && growth->to == 0;
+    /* No replica is replaced before the growth has ended. */
+    const bool keeps_list =
+        entry->n_next == 0 ||
+        (entry->n_next == entry->n && entry->state == QUO_ENTRY_JOINT &&
+         memcmp(entry->next, entry->replicas, entry->n * sizeof *entry->next) == 0);
+    return growth->from < growth->to && growth->to <= entry->n && (growth->from == 0 || keeps_list);
 }
 
 /* A replica named twice would be counted twice towards one quorum. */
@@ -55,10 +83,18 @@ enum quo_status quo_entry_decode(struct quo_slice bytes, struct quo_entry *ret)
         return QUO_MALFORMED;
     if ((entry.state != QUO_ENTRY_NORMAL) != (entry.n_next > 0) || entry.n_next > QUO_REPLICAS_MAX)
         return QUO_MALFORMED;
+    if (bytes.len == quo_entry_size(&entry) + GROWTH_SIZE) {
+        const uint8_t *in = bytes.data + bytes.len - GROWTH_SIZE;
+        entry.growth = (struct quo_growth){.ns = quo_get_u32(in + AT_NS),
+                                           .needs_map = quo_get_u32(in + AT_NEEDS_MAP),
+                                           .from = in[AT_FROM],
+                                           .to = in[AT_TO]};
+    }
     if (bytes.len != quo_entry_size(&entry))
         return QUO_MALFORMED;
     if (!decode_list(bytes.data + AT_REPLICAS, entry.n, entry.replicas) ||
-        !decode_list(bytes.data + AT_REPLICAS + 8u * entry.n, entry.n_next, entry.next))
+        !decode_list(bytes.data + AT_REPLICAS + 8u * entry.n, entry.n_next, entry.next) ||
+        !quo_entry_is_growth_valid(&entry))
         return QUO_MALFORMED;
     *ret = entry;
     return QUO_OK;
@@ -69,7 +105,9 @@ bool quo_entry_equal(const struct quo_entry *a, const struct quo_entry *b)
     /* List by list: what stands behind the counts means nothing. */
     return a->epoch == b->epoch && a->state == b->state && a->n == b->n && a->n_next == b->n_next &&
            memcmp(a->replicas, b->replicas, a->n * sizeof a->replicas[0]) == 0 &&
-           memcmp(a->next, b->next, a->n_next * sizeof a->next[0]) == 0;
+           memcmp(a->next, b->next, a->n_next * sizeof a->next[0]) == 0 &&
+           a->growth.ns == b->growth.ns && a->growth.needs_map == b->growth.needs_map &&
+           a->growth.from == b->growth.from && a->growth.to == b->growth.to;
 }
 
 bool quo_entry_same_replicas(const struct quo_entry *a, const struct quo_entry *b)
@@ -96,6 +134,14 @@ bool quo_entry_holds(const struct quo_entry *entry, uint64_t replica, uint8_t n)
 {
     return list_has(entry->replicas, QUO_MIN(entry->n, n), replica) ||
            list_has(entry->next, QUO_MIN(entry->n_next, n), replica);
+}
+
+bool quo_entry_gains(const struct quo_entry *entry, uint64_t replica)
+{
+    const struct quo_growth *growth = &entry->growth;
+
+    return growth->from != 0 &&
+           list_has(entry->replicas + growth->from, growth->to - growth->from, replica);
 }
 
 uint8_t quo_entry_members(const struct quo_entry *entry, uint64_t ret[QUO_ENTRY_MEMBERS_MAX])

@@ -42,6 +42,19 @@ static bool read_places(struct quo_slice *text, uint64_t *ret, uint8_t *ret_coun
     return true;
 }
 
+static bool read_growth(struct quo_slice *text, struct quo_growth *ret)
+{
+    uint64_t ns, from, to, needs_map;
+
+    if (!read_number(text, UINT32_MAX, &ns) || !skip(text, ',') ||
+        !read_number(text, QUO_REPLICAS_MAX, &from) || !skip(text, ',') ||
+        !read_number(text, QUO_REPLICAS_MAX, &to) || !skip(text, ',') ||
+        !read_number(text, UINT32_MAX, &needs_map))
+        return false;
+    *ret = (struct quo_growth){(uint32_t)ns, (uint32_t)needs_map, (uint8_t)from, (uint8_t)to};
+    return true;
+}
+
 bool quo_entry_read(struct quo_slice text, struct quo_entry *ret)
 {
     struct quo_entry entry = {.state = QUO_ENTRY_NORMAL};
@@ -57,7 +70,9 @@ bool quo_entry_read(struct quo_slice text, struct quo_entry *ret)
         entry.state = QUO_ENTRY_GONE;
     if (entry.state != QUO_ENTRY_NORMAL && !read_places(&text, entry.next, &entry.n_next))
         return false;
-    if (text.len != 0)
+    if (skip(&text, '+') && !read_growth(&text, &entry.growth))
+        return false;
+    if (text.len != 0 || !quo_entry_is_growth_valid(&entry))
         return false;
     *ret = entry;
     return true;
@@ -100,14 +115,20 @@ void quo_entry_write(const struct quo_entry *entry, const struct quo_map *map,
                      char out[QUO_ENTRY_TEXT_MAX])
 {
     struct quo_sentence text = quo_sentence(out, QUO_ENTRY_TEXT_MAX);
+    const struct quo_growth *growth = &entry->growth;
+    const uint32_t numbers[] = {growth->ns, growth->from, growth->to, growth->needs_map};
 
     quo_sentence_number(&text, entry->epoch);
     quo_sentence_text(&text, ":");
     write_places(&text, entry->replicas, entry->n, map);
-    if (entry->state == QUO_ENTRY_NORMAL)
-        return;
-    quo_sentence_text(&text, entry->state == QUO_ENTRY_JOINT ? ">" : "!");
-    write_places(&text, entry->next, entry->n_next, map);
+    if (entry->state != QUO_ENTRY_NORMAL) {
+        quo_sentence_text(&text, entry->state == QUO_ENTRY_JOINT ? ">" : "!");
+        write_places(&text, entry->next, entry->n_next, map);
+    }
+    for (size_t i = 0; i < QUO_COUNT(numbers) && (growth->ns | growth->needs_map) != 0; i++) {
+        quo_sentence_text(&text, i == 0 ? "+" : ",");
+        quo_sentence_number(&text, numbers[i]);
+    }
 }
 
 bool quo_wanted_write(const struct quo_map *map, uint32_t partition, char out[QUO_ENTRY_TEXT_MAX])

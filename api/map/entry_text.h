@@ -1,13 +1,14 @@
 /* A partition's entry as written in a map file. "7:0,1,2" gives the epoch and the indices of the
  * replicas in the list of nodes. A joint entry continues with ">0,1,3", or with "!0,1,3" if its
- * leaving nodes are gone. Pure. */
+ * leaving nodes are gone. A growth follows as "+ns,from,to,needs_map". Pure. */
 #ifndef QUORATE_API_CLUSTER_ENTRY_TEXT_H
 #define QUORATE_API_CLUSTER_ENTRY_TEXT_H
 
 #include "quorate/cluster.h"
 
-/* The size of the longest text in bytes, including the NUL. */
-#define QUO_ENTRY_TEXT_MAX (11u + 2u * QUO_REPLICAS_MAX * 4u + 1u)
+/* The sizes of the longest texts in bytes; an entry's includes the NUL. */
+#define QUO_GROWTH_TEXT_MAX 26u
+#define QUO_ENTRY_TEXT_MAX (11u + 2u * QUO_REPLICAS_MAX * 4u + QUO_GROWTH_TEXT_MAX + 1u)
 
 /* Parses an entry, and returns false if it is malformed. The result has node indices plus 1 in
  * place of replica ids, until quo_entry_name_replicas is called. */

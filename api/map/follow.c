@@ -56,6 +56,17 @@ static const struct quo_namespace *find_namespace(const struct quo_map *map, uin
     return NULL;
 }
 
+/* Returns whether plans have given the namespace these numbers. They leave a growth in every entry,
+ * which a map that was edited by hand lacks. Only the last growth is named there. */
+static bool has_grown(const struct quo_map *map, const struct quo_map *newer,
+                      const struct quo_namespace *ns, const struct quo_namespace *next)
+{
+    const struct quo_growth *growth = &newer->entries[0].growth;
+    const bool is_named = growth->ns == ns->id && growth->from == 0 && growth->to == next->n;
+
+    return next->n > ns->n && (is_named || growth->needs_map > map->epoch);
+}
+
 /* Returns the name of a setting that must not change but has, or NULL [C3]. Processes adopt a map
  * at different times, so quorums under both maps must intersect. The retention of idempotency keys
  * also determines how long nodes keep deletes. */
@@ -89,7 +100,9 @@ static enum quo_status check_namespaces(const struct quo_map *map, const struct 
             return REFUSE("namespaces: ", next->name,
                           (" was removed, with its data; take the newest map, GET "
                            "/v1/cluster/map, and change that one"));
-        const char *member = find_lasting_change(ns, next);
+        const struct quo_namespace expected =
+            quo_namespace_resized(ns, has_grown(map, newer, ns, next) ? next->n : ns->n);
+        const char *member = find_lasting_change(&expected, next);
         if (member != NULL)
             return REFUSE("namespaces: ", member, " of ", ns->name,
                           (" cannot change while the cluster runs; leave it as it was, or add a "
@@ -279,7 +292,7 @@ void quo_map_defer_moves(struct quo_map *map)
 {
     for (uint32_t i = 0; i < map->partition_count; i++) {
         struct quo_entry *entry = &map->entries[i];
-        if (entry->state != QUO_ENTRY_JOINT || has_known(map, entry))
+        if (entry->state != QUO_ENTRY_JOINT || entry->growth.from != 0 || has_known(map, entry))
             continue;
         entry->state = QUO_ENTRY_NORMAL;
         entry->n_next = 0;

@@ -10,6 +10,16 @@ static bool is_power_of_two(uint32_t v)
     return v != 0 && (v & (v - 1)) == 0;
 }
 
+const struct quo_namespace *quo_map_find_growing(const struct quo_map *map)
+{
+    const struct quo_namespace *named = quo_map_namespace_by_id(map, map->plan.ns);
+    const struct quo_namespace *own = quo_map_cluster_namespace(map);
+
+    if (named != NULL && named->n < map->plan.n)
+        return named;
+    return own != NULL && own->n < map->plan.n ? own : NULL;
+}
+
 uint32_t quo_map_count_leaving(const struct quo_map *map)
 {
     uint32_t count = 0;
@@ -29,6 +39,8 @@ static const char *check_replicas(const struct quo_map *map)
         return "there must be at least as many nodes as replicas";
     if (leaving > map->node_count - map->replicas)
         return "there must be at least as many nodes that do not leave as replicas";
+    if ((map->plan.ns != 0) != (map->plan.n != 0) || map->plan.n > map->replicas)
+        return "a plan must name both a namespace and its n, at most the replicas of the map";
     if (map->plan.replicas == 0)
         return NULL;
     if (map->plan.replicas <= map->replicas || map->plan.replicas > QUO_REPLICAS_MAX)

@@ -28,6 +28,8 @@ static const struct quo_map_member plan_fields[] = {
     {"destroyed", QUO_TAKES_SWITCH, true, AT(quo_map, plan.destroyed), 0, 0},
     {"accept_loss", QUO_TAKES_SWITCH, true, AT(quo_map, plan.accept_loss), 0, 0},
     {"replicas", QUO_TAKES_NUMBER, true, AT(quo_map, plan.replicas), 1, QUO_REPLICAS_MAX},
+    {"namespace", QUO_TAKES_NUMBER, true, AT(quo_map, plan.ns), 1, UINT32_MAX},
+    {"n", QUO_TAKES_NUMBER, true, AT(quo_map, plan.n), 1, QUO_REPLICAS_MAX},
 };
 
 static const struct quo_map_member node_fields[] = {

@@ -104,6 +104,17 @@ _Static_assert(QUO_REPLICAS_MAX == 7 && QUO_NAME_MAX == 63 && QUO_TIMEOUT_MIN_MS
                    QUO_RETENTION_MAX_S == 604800,
                "the sentences above name these limits");
 
+struct quo_namespace quo_namespace_resized(const struct quo_namespace *ns, uint8_t n)
+{
+    struct quo_namespace resized = *ns;
+
+    if (n != ns->n) {
+        resized.n = n;
+        resized.rs = resized.ws = (uint8_t)(n / 2 + 1);
+    }
+    return resized;
+}
+
 void quo_namespace_complete(struct quo_namespace *ns, uint8_t replicas)
 {
     ns->n = ns->n != 0 ? ns->n : replicas;

@@ -10,9 +10,9 @@ import urllib.parse
 from typing import Any, Callable, Dict, Tuple
 
 from client import Client, Failure, Misuse, Refused, add_options, printable
+from plans import PLANS, follow_plan
 from status import duration, size, table
 
-PLANS = "/v1/cluster/plans"
 LEVELS = ("eventual", "session", "bounded", "quorum", "strong", "all")
 SWITCH = {"yes": True, "no": False}
 # After this time every proxy has the map that most nodes have, or knows that its own may be out of
@@ -21,7 +21,7 @@ KNOWN_SECONDS = 2.0
 PATIENCE_SECONDS = 30.0
 # These are the numeric members of a namespace in the map, each with its help text.
 NUMBERS = {
-    "n": "replicas of each key; default: the cluster's number; fixed once set",
+    "n": "replicas of each key; at first, by default, the cluster's number; it can only grow",
     "rs": "replicas that a strong read needs; default: a majority; fixed once set",
     "ws": "replicas that a strong write needs; default: a majority; fixed once set",
     "timeout_ms": "the default timeout",
@@ -33,7 +33,7 @@ NUMBERS = {
     "weight": "its share of the cluster under overload, from 1 (the default) to 1000",
 }
 # `set` still takes these, because the proxy's refusal explains why they cannot change.
-FIXED = ("n", "rs", "ws", "idempotency_retention")
+FIXED = ("rs", "ws", "idempotency_retention")
 BYTES = {"b": 1, **{prefix + ending: base ** power for power, prefix in enumerate("kmgt", 1)
                     for ending, base in (("b", 1000), ("ib", 1024))}}
 SECONDS = {"s": 1, "m": 60, "minutes": 60, "h": 3600, "hours": 3600, "d": 86400, "days": 86400}
@@ -51,8 +51,8 @@ def register(subparsers) -> None:
     every.set_defaults(run=run_list)
     add = commands.add_parser(
         "add", help="add a namespace",
-        description="Adds a namespace. No data moves. Its kind, replicas and quorums can never "
-                    "change. Exit status: 0 if it exists, 1 if it was refused.")
+        description="Adds a namespace. No data moves. Its kind can never change. "
+                    "Exit status: 0 if it exists, 1 if it was refused.")
     add.add_argument("name", metavar="NAME")
     add.add_argument("--kind", required=True, metavar="KIND",
                      help="mixed: every operation; cas: every write through consensus; lww: the "
@@ -60,12 +60,15 @@ def register(subparsers) -> None:
     add.set_defaults(run=run_add)
     change = commands.add_parser(
         "set", help="change a namespace",
-        description="Changes the defaults and limits of a namespace. Exit status: 0 if they are in "
-                    "force, 1 if the change was refused.")
+        description="Changes the defaults and limits of a namespace. More replicas take a plan, "
+                    "which is shown first. Exit status: 0 if the change is in force, 1 if it was "
+                    "refused or stopped.")
     change.add_argument("name", metavar="NAME")
     # The proxy's refusal explains why the kind cannot change.
     change.add_argument("--kind", metavar="KIND", help=argparse.SUPPRESS)
-    change.set_defaults(run=run_set)
+    change.add_argument("--no-wait", action="store_true",
+                        help="do not wait until a plan has finished")
+    change.set_defaults(run=run_set, plan_file=None)
     remove = commands.add_parser(
         "remove", help="remove a namespace, with all its data",
         description="Removes a namespace for good, after asking. The nodes free its space in the "
@@ -98,7 +101,7 @@ def _add_members(parser: argparse.ArgumentParser, hidden: Tuple[str, ...]) -> No
     parser.add_argument("--require-idempotency-key", choices=tuple(SWITCH),
                         help="refuse writes without an Idempotency-Key")
     parser.add_argument("--yes", "-y", action="store_true",
-                        help="has no effect, because this command never asks")
+                        help="do not ask; only a plan for more replicas would")
 
 
 def _with_unit(units: Dict[str, int], examples: str) -> Callable[[str], int]:
@@ -165,7 +168,10 @@ def run_add(client: Client, args: argparse.Namespace) -> int:
 
 
 def run_set(client: Client, args: argparse.Namespace) -> int:
-    done = _carry_out(client, _draft(client, set_namespace=_spec(args)))
+    plan = _draft(client, set_namespace=_spec(args))
+    if plan["moving"] > 0:
+        return follow_plan(client, args, plan, f"namespace {args.name} has {args.n} replicas")
+    done = _carry_out(client, plan)
     print(f"Namespace {args.name} is changed.{_describe_unreached(done)}")
     return 0
 

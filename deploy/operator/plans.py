@@ -43,7 +43,7 @@ def register(subparsers) -> None:
     zones.add_argument("zones", metavar="ZONE=NODE,NODE", nargs="+")
     replicas = _parser(subparsers, "replicas", run_replicas,
                        "set how many replicas a namespace may have",
-                       "Existing namespaces keep their number, and nothing is copied for them.")
+                       "Nothing is copied until quorate namespace set gives one more replicas.")
     replicas.add_argument("number", metavar="NUMBER", help="up to 7, and at most one per node")
     recover = _parser(subparsers, "recover", run_recover,
                       "recover after a majority of nodes was lost for good",
@@ -274,7 +274,9 @@ def _weigh_loss(client: Client, args: argparse.Namespace, spec: Dict[str, Any], 
 
 
 def _describe(plan: Dict[str, Any]) -> str:
-    lines = [f"{plan['moving']} of {plan['partitions']} partitions move:"]
+    action = f"get more replicas of {printable(plan['namespace'])}" if "namespace" in plan \
+        else "move"
+    lines = [f"{plan['moving']} of {plan['partitions']} partitions {action}:"]
     for node in plan["nodes"]:
         parts = [f"{verb} {node[verb]}" for verb in ("gets", "gives") if node[verb]]
         if node["leaves"]:
@@ -282,6 +284,8 @@ def _describe(plan: Dict[str, Any]) -> str:
         lines.append(f"  {node['name']} {', '.join(parts)}")
     if "bytes" in plan:
         lines[0] = lines[0][:-1] + f": {size(plan['bytes'])}, {duration(plan['seconds'])} at best."
+    if "namespace" in plan:
+        return "\n".join([*lines, "That estimate counts all namespaces. Reads and writes go on."])
     fewest, replicas = plan["fewest_replicas"], plan["replicas"]
     lacking = plan.get("partitions_without_quorum", 0)
     lines.append(f"Meanwhile {fewest} of {replicas} replicas hold each of these keys; " +
@@ -325,6 +329,7 @@ def _warn_of_silence(client: Client, plan: Dict[str, Any]) -> None:
     if not any(node["gets"] for node in plan["nodes"]):
         return
     leaving = [node["name"] for node in plan["nodes"] if node["leaves"]]
+    when = "before the plan" if "namespace" in plan else "now or during the plan"
     try:
         nodes = client.get("/v1/cluster")["nodes"]
     except Failure:  # the token may have the right `operate` without the right `watch`
@@ -334,7 +339,7 @@ def _warn_of_silence(client: Client, plan: Dict[str, Any]) -> None:
             name = printable(node["name"])
             print(f"{name} has been silent for {duration(node['silent_seconds'])}: the plan will "
                   "stop at partitions that it holds, and wait for it.\n  What to do: start it. "
-                  "If it is gone for good, let a new node take its place, now or during the plan: "
+                  f"If it is gone for good, let a new node take its place, {when}: "
                   f"quorate replace {name} NEW=HOST:PORT")
 
 
@@ -357,7 +362,11 @@ def _carry_out(client: Client, args: argparse.Namespace, spec: Dict[str, Any], w
     for option in ("destroyed", "accept_loss"):
         if getattr(args, option):
             spec[option] = True
-    plan = client.send("POST", PLANS, spec)
+    return follow_plan(client, args, client.send("POST", PLANS, spec), what)
+
+
+def follow_plan(client: Client, args: argparse.Namespace, plan: Dict[str, Any], what: str) -> int:
+    """Shows a proposed plan, begins it if the user agrees, and waits until it has done `what`."""
     print(_describe(plan))
     _warn_of_silence(client, plan)
     sys.stdout.flush()

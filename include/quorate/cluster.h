@@ -79,6 +79,15 @@ enum quo_entry_state {
     QUO_ENTRY_GONE = 3,
 };
 
+/* The namespace that is getting more replicas in a partition, or was the last to get them. It has
+ * precedence over a process's own map (api/protocol/growing.md). */
+struct quo_growth {
+    uint32_t ns;        /* The namespace's id; 0 if there is none. */
+    uint32_t needs_map; /* Only a map of at least this epoch knows of all earlier growths. */
+    uint8_t from;       /* Its old n, as long as the old quorums count too; afterwards 0. */
+    uint8_t to;         /* Its new n. */
+};
+
 /* Who holds a partition in one epoch. Immutable for a (partition, epoch): every request carries it,
  * so that a replica that missed a change learns it from the request. Replicas are named by the
  * random id in their data directory, so that one that lost its disk is not taken for the one that
@@ -90,12 +99,14 @@ struct quo_entry {
     uint8_t n_next;                      /* 0 if NORMAL */
     uint64_t replicas[QUO_REPLICAS_MAX]; /* in order of preference */
     uint64_t next[QUO_REPLICAS_MAX];
+    struct quo_growth growth;
 };
 
-#define QUO_ENTRY_SIZE_MAX (7u + 2u * QUO_REPLICAS_MAX * 8u)
+#define QUO_ENTRY_SIZE_MAX (7u + 2u * QUO_REPLICAS_MAX * 8u + 10u)
 
 size_t quo_entry_size(const struct quo_entry *entry);
-/* Writes quo_entry_size bytes: be32 epoch, u8 state, u8 n, u8 n_next, be64 each. */
+/* Writes quo_entry_size bytes: be32 epoch, u8 state, u8 n, u8 n_next, be64 each. Once a
+ * namespace has begun to grow, be32 ns, be32 needs_map, u8 from and u8 to follow. */
 void quo_entry_encode(const struct quo_entry *entry, uint8_t *out);
 /* Encodes it, and returns the bytes in `out`. */
 struct quo_slice quo_entry_bytes(const struct quo_entry *entry, uint8_t out[QUO_ENTRY_SIZE_MAX]);
@@ -109,6 +120,26 @@ bool quo_entry_has(const struct quo_entry *entry, uint64_t replica);
 /* Whether it is one of the first `n` of either list: those hold the keys of a namespace of so many
  * replicas. */
 bool quo_entry_holds(const struct quo_entry *entry, uint64_t replica, uint8_t n);
+/* Returns whether the growth fits the entry's state and lists. */
+bool quo_entry_is_growth_valid(const struct quo_entry *entry);
+/* Returns how many replicas hold the namespace's keys under this entry. */
+static inline uint8_t quo_entry_count_holders(const struct quo_entry *entry,
+                                              const struct quo_namespace *ns)
+{
+    return entry->growth.ns == ns->id ? QUO_MAX(ns->n, entry->growth.to) : ns->n;
+}
+/* Returns how many of those may add to its counters: new replicas may once the growth has ended. */
+static inline uint8_t quo_entry_count_adders(const struct quo_entry *entry,
+                                             const struct quo_namespace *ns)
+{
+    return entry->growth.ns == ns->id && entry->growth.from != 0
+               ? entry->growth.from
+               : quo_entry_count_holders(entry, ns);
+}
+/* Returns whether this is one of the new replicas of a growth that has not ended. */
+bool quo_entry_gains(const struct quo_entry *entry, uint64_t replica);
+/* Returns a copy of the namespace with `n` replicas, and with majorities if that is a change. */
+struct quo_namespace quo_namespace_resized(const struct quo_namespace *ns, uint8_t n);
 /* The members of an entry: `replicas`, then those of `next` that are not among them. */
 #define QUO_ENTRY_MEMBERS_MAX (2u * QUO_REPLICAS_MAX)
 /* Writes their ids; returns how many. */
@@ -161,6 +192,8 @@ struct quo_map_plan {
     bool destroyed;   /* the nodes that are gone will never run again */
     bool accept_loss; /* partitions may go on from fewer replicas than hold every completed write */
     uint8_t replicas; /* that each partition is to have, if more than the map says; else 0 */
+    uint8_t n;        /* The number of replicas to which the next namespace grows; else 0. */
+    uint32_t ns;      /* That namespace's id. */
 };
 
 struct quo_map {
@@ -198,6 +231,10 @@ static inline uint8_t quo_map_planned_replicas(const struct quo_map *map)
 {
     return map->plan.replicas != 0 ? map->plan.replicas : map->replicas;
 }
+
+/* Returns the namespace that the plan grows now, or NULL. After the one that the plan names comes
+ * the cluster's own, so that the cluster's state survives as many failures. */
+const struct quo_namespace *quo_map_find_growing(const struct quo_map *map);
 
 uint32_t quo_map_count_leaving(const struct quo_map *map);
 

@@ -463,8 +463,8 @@ static enum quo_status choose_nodes(struct quo_changes_page *page,
             .status =
                 read_set == NULL && map->nodes[i].port != 0 ? QUO_UNAVAILABLE : QUO_NOT_FOUND};
     for (uint32_t p = 0; read_set != NULL && p < map->partition_count; p++) {
-        const enum quo_status status =
-            quo_snapshot_plan(page->job.service, &read_set[p], page->request.ns, &plan);
+        const enum quo_status status = quo_snapshot_plan(page->job.service, (uint16_t)p,
+                                                         &read_set[p], page->request.ns, &plan);
         if (status != QUO_OK)
             return status;
         for (uint8_t i = 0; i < plan.count; i++)

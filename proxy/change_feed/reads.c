@@ -99,7 +99,8 @@ static enum quo_line_verdict judge_line(const struct quo_changes_record *record,
 {
     const uint64_t replica = record->page->job.map->nodes[node].replica;
     const struct quo_entry *entry = find_entry(record);
-    bool is_covered = !quo_entry_holds(entry, replica, record->page->request.ns->n) ||
+    bool is_covered = !quo_entry_holds(entry, replica,
+                                       quo_entry_count_holders(entry, record->page->request.ns)) ||
                       !quo_entry_votes(entry, replica);
 
     for (uint8_t i = 0; i < record->answered_count; i++)

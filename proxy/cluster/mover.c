@@ -78,6 +78,10 @@ static bool take_step(void *context, const struct quo_map *map, struct quo_map *
     report_silence(mover, map);
     switch (quo_move_step(map, &mover->reports, next)) {
     case QUO_MOVE_PUBLISH:
+        /* The next growth would stop proxies that have not heard of this one's end [K10]. */
+        if (map->entries[0].growth.from != 0 && next->entries[0].growth.ns != 0 &&
+            next->entries[0].growth.from == 0)
+            mover->began_us = now(mover);
         return quo_move_is_due(map, next, now(mover) - mover->stepped_us);
     case QUO_MOVE_WAIT:
         return false;

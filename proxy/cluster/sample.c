@@ -63,7 +63,8 @@ static bool is_copied(const struct quo_map *next, uint32_t partition, uint8_t us
     struct quo_entry target;
 
     quo_map_target(next, partition, &target);
-    return memcmp(entry->replicas, target.replicas, used * sizeof *entry->replicas) != 0;
+    return next->plan.ns != 0 ||
+           memcmp(entry->replicas, target.replicas, used * sizeof *entry->replicas) != 0;
 }
 
 void quo_sample_begin(struct quo_sample *sample, struct quo_service *service,

@@ -1,6 +1,8 @@
 #include "proxy/coordinator/consistency.h"
 
 #include "api/map/sentence.h"
+#include "proxy/coordinator/tally.h"
+#include "quorate/testpoints.h"
 
 /* Everything the rules below look at. */
 struct resolver {
@@ -407,4 +409,16 @@ struct quo_consistency quo_strong_consistency(const struct quo_namespace *ns, ui
                                     .w = ns->ws,
                                     .dw = ns->ws,
                                     .timeout_ms = timeout_ms};
+}
+
+struct quo_consistency quo_consistency_fitted(struct quo_consistency want,
+                                              const struct quo_namespace *ns)
+{
+    if (want.n == 0 || want.n >= ns->n || QUO_MUTANT(GROWTH_KEEPS_NUMBERS))
+        return want;
+    want.r = quo_need_widened(want.r, want.n, ns->n);
+    want.w = quo_need_widened(want.w, want.n, ns->n);
+    want.dw = quo_need_widened(want.dw, want.n, ns->n);
+    want.n = ns->n;
+    return want;
 }

@@ -53,6 +53,11 @@ struct quo_consistency {
     struct quo_period period; /* It holds for every record that the request writes. */
 };
 
+/* Returns the same consistency in the namespace's present numbers. A job that outlasts a growth
+ * still submits the numbers that were chosen before it [K6]. */
+struct quo_consistency quo_consistency_fitted(struct quo_consistency want,
+                                              const struct quo_namespace *ns);
+
 /* At level session: what a read must be as new as (api/protocol/tokens.md). All zero:
  * nothing. */
 struct quo_freshness {

@@ -75,7 +75,7 @@ static uint8_t need_replies(const struct quo_get *get)
     uint8_t need = get->options.want.r;
 
     if (get->options.settle && QUO_MUTANT(VOTELESS_IS_AWAITED))
-        need = QUO_MAX(need, quo_members_count(get->plan.sets[0] & get->plan.up));
+        need = QUO_MAX(need, quo_members_count(get->plan.sets.of[0] & get->plan.up));
     if (is_bounded(get) && !get->provable)
         need = QUO_MAX(need, get->plan.rs);
     if (QUO_MUTANT(READ_QUORUM_MINUS_ONE) && get->options.want.strong && need > 1)

@@ -24,6 +24,40 @@ static quo_members add_set(struct quo_plan *plan, const struct quo_entry *entry,
     return set;
 }
 
+/* While a namespace grows, the second set is the same list with the new number of replicas [K5]. A
+ * set that is wider than the plan's n is listed twice, so that it is treated like a move. */
+static void add_sets(struct quo_plan *plan, const struct quo_entry *entry,
+                     const struct quo_namespace *ns)
+{
+    struct quo_sets *sets = &plan->sets;
+    const bool rests = entry->state == QUO_ENTRY_NORMAL;
+    const uint8_t holders = quo_entry_count_holders(entry, ns);
+    const uint8_t adders = quo_entry_count_adders(entry, ns);
+
+    *sets = (struct quo_sets){.n = ns->n, .width = {adders, holders}};
+    if (QUO_MUTANT(GROWTH_OLD_QUORUM_ONLY))
+        sets->width[1] = adders;
+    if (QUO_MUTANT(GROWTH_NEW_QUORUM_ONLY))
+        sets->width[0] = holders;
+    if (QUO_MUTANT(GROWTH_BY_MAP_ONLY) && adders == holders)
+        sets->width[0] = sets->width[1] = ns->n;
+    sets->of[0] = add_set(plan, entry, entry->replicas, QUO_MIN(entry->n, sets->width[0]));
+    if (!rests)
+        sets->of[1] = add_set(plan, entry, entry->next, QUO_MIN(entry->n_next, sets->width[1]));
+    else if (sets->width[1] > ns->n)
+        sets->of[1] = add_set(plan, entry, entry->replicas, sets->width[1]);
+}
+
+void quo_plan_rebase(struct quo_plan *plan, uint8_t n)
+{
+    if (n == 0 || n >= plan->n || QUO_MUTANT(GROWTH_KEEPS_NUMBERS))
+        return;
+    plan->n = plan->sets.n = n;
+    plan->rs = plan->ws = (uint8_t)(n / 2 + 1);
+    if (plan->sets.of[1] == 0)
+        plan->sets.of[1] = plan->sets.of[0];
+}
+
 void quo_plan_init(struct quo_plan *plan, const struct quo_entry *entry,
                    const struct quo_namespace *ns)
 {
@@ -34,10 +68,7 @@ void quo_plan_init(struct quo_plan *plan, const struct quo_entry *entry,
     plan->rs = ns->rs;
     plan->ws = ns->ws;
     plan->count = 0;
-    plan->sets[0] = add_set(plan, entry, entry->replicas, QUO_MIN(entry->n, ns->n));
-    plan->sets[1] = entry->state != QUO_ENTRY_NORMAL
-                        ? add_set(plan, entry, entry->next, QUO_MIN(entry->n_next, ns->n))
-                        : 0;
+    add_sets(plan, entry, ns);
     plan->up = plan->prompt = quo_plan_all(plan);
     plan->behind = plan->near = plan->probed = plan->early = plan->home = 0;
     plan->far_us = 0;

@@ -15,20 +15,20 @@
 struct quo_plan {
     struct quo_entry entry;
     enum quo_kind kind;
-    uint8_t n, rs, ws;   /* of the namespace */
-    uint8_t count;       /* members: the distinct replicas of the entry's sets */
-    quo_members sets[2]; /* of the old replicas that vote; of the next ones, empty if NORMAL */
-    quo_members up;      /* members that could be reached when the plan was made */
-    quo_members prompt;  /* those of them that are not clearly slower than the others: who has them
-                            waits for nobody else */
-    quo_members behind;  /* those that may lack what they missed, unless all others do, too: no
-                            read that one replica answers asks them as long as there is another */
-    quo_members near;    /* those in the proxy's own zone that are asked first */
-    quo_members probed;  /* a slow one that is asked besides, to see whether it still is */
-    quo_members early;   /* The member that may get an early accept, if any (distance.h). */
-    uint32_t far_us;     /* If every quorum is far away, the longest round trip; otherwise 0. */
-    quo_members home;    /* The member that sessions rely on (api/protocol/tokens.md), if any, */
-    uint64_t placement;  /* and the placement under which it is the home; 0 without one. */
+    uint8_t n, rs, ws;    /* of the namespace */
+    uint8_t count;        /* members: the distinct replicas of the entry's sets */
+    struct quo_sets sets; /* of the old replicas that vote, and of the next ones */
+    quo_members up;       /* members that could be reached when the plan was made */
+    quo_members prompt;   /* those of them that are not clearly slower than the others: who has them
+                             waits for nobody else */
+    quo_members behind;   /* those that may lack what they missed, unless all others do, too: no
+                             read that one replica answers asks them as long as there is another */
+    quo_members near;     /* those in the proxy's own zone that are asked first */
+    quo_members probed;   /* a slow one that is asked besides, to see whether it still is */
+    quo_members early;    /* The member that may get an early accept, if any (distance.h). */
+    uint32_t far_us;      /* If every quorum is far away, the longest round trip; otherwise 0. */
+    quo_members home;     /* The member that sessions rely on (api/protocol/tokens.md), if any, */
+    uint64_t placement;   /* and the placement under which it is the home; 0 without one. */
     uint64_t replica[QUO_MEMBERS_MAX]; /* [count] */
     uint8_t order[QUO_MEMBERS_MAX];    /* [count] members in order of contact */
     uint16_t peer[QUO_MEMBERS_MAX];    /* [count] what the driver's transport calls them */
@@ -51,6 +51,9 @@ struct quo_health {
 void quo_plan_init(struct quo_plan *plan, const struct quo_entry *entry,
                    const struct quo_namespace *ns);
 
+/* Makes the plan take needs that were chosen when the namespace had `n` replicas [K6]. */
+void quo_plan_rebase(struct quo_plan *plan, uint8_t n);
+
 /* Sets `up`, `prompt`, `behind`, `near` and the order of contact: near members first, then the
  * others, then the clearly slow ones with the slowest at the end, then those that are behind, then
  * those that cannot be reached; among equals in the entry's order, rotated by `rotation` so that
@@ -60,12 +63,12 @@ void quo_plan_order(struct quo_plan *plan, const struct quo_health *health, uint
 /* All members. */
 static inline quo_members quo_plan_all(const struct quo_plan *plan)
 {
-    return plan->sets[0] | plan->sets[1];
+    return plan->sets.of[0] | plan->sets.of[1];
 }
 
 static inline bool quo_plan_is_moving(const struct quo_plan *plan)
 {
-    return plan->sets[1] != 0;
+    return plan->sets.of[1] != 0;
 }
 
 /* Moves a member to the front of the order of contact. */

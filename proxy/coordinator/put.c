@@ -304,7 +304,7 @@ static bool is_leavers_slot(const struct quo_put *put, const struct quo_plan *ne
     if (put->slot.replica == 0 || QUO_MUTANT(LEAVERS_SLOT_RESENT))
         return false;
     for (uint8_t i = 0; i < newer->count; i++) {
-        if (quo_members_has(newer->sets[0], i) && newer->replica[i] == put->slot.replica)
+        if (quo_members_has(newer->sets.of[0], i) && newer->replica[i] == put->slot.replica)
             return false;
     }
     return true;

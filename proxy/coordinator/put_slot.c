@@ -23,7 +23,7 @@ static uint8_t member_of_key(const struct quo_put *put)
     const uint64_t replica = put->options.slot_of != 0
                                  ? put->options.slot_of
                                  : quo_slot_choose(put->options.key_hash, entry->replicas,
-                                                   QUO_MIN(entry->n, put->plan.n));
+                                                   QUO_MIN(entry->n, put->plan.sets.width[0]));
 
     for (uint8_t i = 0; i < put->plan.count; i++) {
         if (put->plan.replica[i] == replica)
@@ -36,7 +36,7 @@ static uint8_t member_of_key(const struct quo_put *put)
  * if there is no other. */
 static uint8_t choose(const struct quo_put *put)
 {
-    const quo_members fit = put->plan.sets[0] & put->plan.up & (quo_members)~put->slot.tried;
+    const quo_members fit = put->plan.sets.of[0] & put->plan.up & (quo_members)~put->slot.tried;
     const quo_members prompt = fit & put->plan.prompt;
 
     if (is_keyed(put) || put->options.slot_of != 0) {

@@ -20,12 +20,14 @@ static void ask(struct quo_query *query, uint8_t member, struct quo_effects *eff
 }
 
 /* Whether those asked so far could not fill this set's quorum even if all of them replied. */
-static bool is_short(const struct quo_query *query, quo_members set)
+static bool is_short(const struct quo_query *query, int set)
 {
+    const struct quo_sets sets = query->replies.sets;
     quo_members gone = query->replies.unreachable | query->replies.refused;
     quo_members hopeful = query->asked & (quo_members)~gone;
 
-    return quo_members_count(set & hopeful) < query->options.need;
+    return quo_members_count(sets.of[set] & hopeful) <
+           quo_sets_need(sets, set, query->options.need);
 }
 
 static void ask_as_needed(struct quo_query *query, const struct quo_plan *plan,
@@ -35,8 +37,8 @@ static void ask_as_needed(struct quo_query *query, const struct quo_plan *plan,
         uint8_t member = plan->order[i];
         if (quo_members_has(query->asked, member))
             continue;
-        if ((quo_members_has(plan->sets[0], member) && is_short(query, plan->sets[0])) ||
-            (quo_members_has(plan->sets[1], member) && is_short(query, plan->sets[1])))
+        if ((quo_members_has(plan->sets.of[0], member) && is_short(query, 0)) ||
+            (quo_members_has(plan->sets.of[1], member) && is_short(query, 1)))
             ask(query, member, effects);
     }
 }

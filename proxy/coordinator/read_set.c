@@ -14,10 +14,17 @@ static uint8_t count_voters(const struct quo_read_set_row *row, const uint64_t *
     return voters;
 }
 
+static quo_quorums majority_of(uint8_t n)
+{
+    return n == 0 ? 0 : UINT64_C(1) << (n * 8 + n / 2 + 1);
+}
+
 bool quo_read_set_has(const struct quo_read_set_row *row, quo_quorums quorums)
 {
     const struct quo_entry *entry = &row->entry;
 
+    /* A proxy's own map may have only one of the two quorums of a growth. */
+    quorums |= majority_of(entry->growth.from) | majority_of(entry->growth.to);
     for (; quorums != 0; quorums &= quorums - 1) {
         const int pair = __builtin_ctzll(quorums);
         const uint8_t n = (uint8_t)(pair / 8);
@@ -35,7 +42,9 @@ bool quo_read_set_has(const struct quo_read_set_row *row, quo_quorums quorums)
 static bool is_same_entry(const struct quo_entry *a, const struct quo_entry *b)
 {
     return quo_entry_equal(a, b) ||
-           (a->n_next == 0 && b->n_next == 0 && quo_entry_same_replicas(a, b));
+           (a->n_next == 0 && b->n_next == 0 && quo_entry_same_replicas(a, b) &&
+            a->growth.ns == b->growth.ns && a->growth.from == b->growth.from &&
+            a->growth.to == b->growth.to);
 }
 
 void quo_read_set_add(struct quo_read_set_row *row, const struct quo_read_set_row *own,

@@ -2,9 +2,9 @@
 
 #include "quorate/testpoints.h"
 
-void quo_tally_init(struct quo_tally *tally, const quo_members sets[2], uint8_t need)
+void quo_tally_init(struct quo_tally *tally, struct quo_sets sets, uint8_t need)
 {
-    *tally = (struct quo_tally){.sets = {sets[0], sets[1]}, .need = need};
+    *tally = (struct quo_tally){.sets = sets, .need = need};
 }
 
 quo_members quo_tally_voted(const struct quo_tally *tally)
@@ -14,12 +14,12 @@ quo_members quo_tally_voted(const struct quo_tally *tally)
 
 quo_members quo_tally_lacking(const struct quo_tally *tally)
 {
-    return (quo_members)((tally->sets[0] | tally->sets[1]) & ~tally->yes);
+    return (quo_members)((tally->sets.of[0] | tally->sets.of[1]) & ~tally->yes);
 }
 
 static bool cast(struct quo_tally *tally, quo_members *votes, uint8_t member)
 {
-    QUO_REQUIRE(quo_members_has(tally->sets[0] | tally->sets[1], member));
+    QUO_REQUIRE(quo_members_has(tally->sets.of[0] | tally->sets.of[1], member));
     if (quo_members_has(quo_tally_voted(tally), member))
         return false;
     *votes |= QUO_MEMBER(member);
@@ -53,13 +53,13 @@ static enum quo_vote vote_in(quo_members set, quo_members yes, quo_members no, u
     return quo_members_count(set & (quo_members)~no) < need ? QUO_VOTE_LOST : QUO_VOTE_OPEN;
 }
 
-static enum quo_vote vote(const quo_members sets[2], quo_members yes, quo_members no, uint8_t need)
+static enum quo_vote vote(struct quo_sets sets, quo_members yes, quo_members no, uint8_t need)
 {
-    enum quo_vote first = vote_in(sets[0], yes, no, need);
+    enum quo_vote first = vote_in(sets.of[0], yes, no, quo_sets_need(sets, 0, need));
 
-    if (sets[1] == 0 || first == QUO_VOTE_LOST || QUO_MUTANT(JOINT_OLD_SET_ONLY))
+    if (sets.of[1] == 0 || first == QUO_VOTE_LOST || QUO_MUTANT(JOINT_OLD_SET_ONLY))
         return first;
-    enum quo_vote second = vote_in(sets[1], yes, no, need);
+    enum quo_vote second = vote_in(sets.of[1], yes, no, quo_sets_need(sets, 1, need));
     return second == QUO_VOTE_WON ? first : second;
 }
 
@@ -76,7 +76,7 @@ enum quo_verdict quo_tally_blame(const struct quo_tally *tally)
     return out_of_reach || tally->refused == 0 ? QUO_VERDICT_UNAVAILABLE : QUO_VERDICT_REFUSED;
 }
 
-enum quo_vote quo_tally_would_win(const quo_members sets[2], quo_members yes, uint8_t need)
+enum quo_vote quo_tally_would_win(struct quo_sets sets, quo_members yes, uint8_t need)
 {
     return vote(sets, yes, 0, need) == QUO_VOTE_WON ? QUO_VOTE_WON : QUO_VOTE_OPEN;
 }

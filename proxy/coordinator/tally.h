@@ -42,8 +42,29 @@ static inline uint8_t quo_members_at(quo_members members, uint64_t n)
 
 enum quo_vote { QUO_VOTE_OPEN, QUO_VOTE_WON, QUO_VOTE_LOST };
 
+/* The sets of members in each of which a vote needs a quorum. */
+struct quo_sets {
+    quo_members of[2]; /* The second is empty unless the partition moves or the namespace grows. */
+    /* Needs are given for `n` replicas. They are raised for a set that is wider than that. */
+    uint8_t n, width[2];
+};
+
+/* Returns how many of `width` replicas stand for `need` of `n`: a majority for a majority, and all
+ * for all [K6]. */
+static inline uint8_t quo_need_widened(uint8_t need, uint8_t n, uint8_t width)
+{
+    if (width <= n || need <= n / 2)
+        return need;
+    return need >= n ? width : (uint8_t)(need + width / 2 - n / 2);
+}
+
+static inline uint8_t quo_sets_need(struct quo_sets sets, int set, uint8_t need)
+{
+    return quo_need_widened(need, sets.n, sets.width[set]);
+}
+
 struct quo_tally {
-    quo_members sets[2];     /* the second is empty unless the entry is joint */
+    struct quo_sets sets;
     uint8_t need;            /* of each set */
     enum quo_status refusal; /* the first; QUO_OK while nobody refused */
     quo_members yes;
@@ -51,7 +72,7 @@ struct quo_tally {
     quo_members unreachable; /* no answer will come */
 };
 
-void quo_tally_init(struct quo_tally *tally, const quo_members sets[2], uint8_t need);
+void quo_tally_init(struct quo_tally *tally, struct quo_sets sets, uint8_t need);
 
 /* Each returns whether the vote counted: false if this member has voted. */
 bool quo_tally_yes(struct quo_tally *tally, uint8_t member);
@@ -73,6 +94,6 @@ enum quo_verdict quo_tally_blame(const struct quo_tally *tally);
 bool quo_tally_is_proof(enum quo_status refusal);
 
 /* The vote of `yes` alone, with nobody against: QUO_VOTE_WON or QUO_VOTE_OPEN. */
-enum quo_vote quo_tally_would_win(const quo_members sets[2], quo_members yes, uint8_t need);
+enum quo_vote quo_tally_would_win(struct quo_sets sets, quo_members yes, uint8_t need);
 
 #endif

@@ -580,7 +580,8 @@ static void raise_slots(struct deletion *d)
 
     d->pending++;
     for (int is_up = 0; is_up <= 1; is_up++) {
-        for (uint8_t i = 0; i < QUO_MIN(entry.n, d->request.ns->n) && !has_failed(d); i++) {
+        for (uint8_t i = 0; i < quo_entry_count_adders(&entry, d->request.ns) && !has_failed(d);
+             i++) {
             const int node = quo_liveness_find(d->job.liveness, entry.replicas[i]);
             if ((node >= 0 && d->job.liveness->peers[node].up) == is_up)
                 raise_slot(d, prefix, entry.replicas[i]);

@@ -65,7 +65,8 @@ static void fail_listing(struct quo_sorted_list *l, const bool *nodes, bool have
         .epoch = l->now.receipt.epoch,
     };
 
-    quo_cover_note_shortage(l->job.service, l->ns, l->want.r, nodes, have_answered, &failed);
+    quo_cover_note_shortage(l->job.service, l->ns, quo_sorted_count_needed(l), nodes, have_answered,
+                            &failed);
     if (l->now.has_moved)
         quo_receipt_miss(&l->now.receipt, &failed);
     else
@@ -133,7 +134,7 @@ static enum quo_status choose_counted(struct quo_sorted_list *l, bool *nodes)
 
     for (uint32_t p = 0; p < l->job.map->partition_count; p++) {
         const enum quo_status status =
-            quo_snapshot_plan(l->job.service, &l->read_set[p], l->ns, &plan);
+            quo_snapshot_plan(l->job.service, (uint16_t)p, &l->read_set[p], l->ns, &plan);
         if (status != QUO_OK)
             return status;
         for (uint8_t i = 0; i < plan.count; i++)
@@ -160,9 +161,11 @@ static enum quo_status begin_round(struct quo_sorted_list *l)
             finish_listing(l, QUO_VERDICT_REFUSED, status);
             return QUO_OK;
         }
-    } else if (!quo_cover_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked) &&
+    } else if (!quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_count_needed(l),
+                                       l->is_wide, is_asked) &&
                (!lower_level(l) ||
-                !quo_cover_choose_nodes(l->job.service, l->ns, l->want.r, l->is_wide, is_asked))) {
+                !quo_cover_choose_nodes(l->job.service, l->ns, quo_sorted_count_needed(l),
+                                        l->is_wide, is_asked))) {
         fail_listing(l, is_asked, false);
         return QUO_OK;
     }
@@ -231,10 +234,11 @@ static bool note_round(struct quo_sorted_list *l, const struct quo_survey_answer
 
     for (uint32_t i = 0; i < l->job.map->node_count; i++)
         there += nodes[i] = l->pages[i].is_there;
-    const uint8_t least = !quo_sorted_is_snapshot(l)
-                              ? quo_cover_count_least(l->job.service, l->ns, l->want.r, nodes)
-                          : there == count ? (uint8_t)QUO_MIN(l->want.r, count)
-                                           : 0;
+    const uint8_t least =
+        !quo_sorted_is_snapshot(l)
+            ? quo_cover_count_least(l->job.service, l->ns, quo_sorted_count_needed(l), nodes)
+        : there == count ? (uint8_t)QUO_MIN(l->want.r, count)
+                         : 0;
     quo_receipt_count(&receipt->round_trips, 1);
     if (least > 0)
         receipt->replies = least;

@@ -69,6 +69,12 @@ static inline bool quo_sorted_is_snapshot(const struct quo_sorted_list *l)
     return !quo_version_is_none(l->want.snapshot);
 }
 
+/* Returns how many replicas of each partition must answer; the namespace may have grown. */
+static inline uint8_t quo_sorted_count_needed(const struct quo_sorted_list *l)
+{
+    return quo_consistency_fitted(l->want, l->ns).r;
+}
+
 /* Asks these nodes for their next pages. Fails as quo_service_survey does. */
 enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nodes, uint32_t count,
                                   uint32_t timeout_ms, quo_survey_fn *on_survey);

@@ -101,7 +101,8 @@ static void pass_key(struct quo_sorted_list *l, const struct quo_scan_item *item
 
     ret->partition = partition_of(l, item->key);
     if (l->read_set == NULL ||
-        quo_snapshot_plan(service, &l->read_set[ret->partition], l->ns, &ret->plan) != QUO_OK)
+        quo_snapshot_plan(service, ret->partition, &l->read_set[ret->partition], l->ns,
+                          &ret->plan) != QUO_OK)
         quo_plan_init(&ret->plan, quo_service_replicas(service, ret->partition), l->ns);
     ret->there = ret->showing = ret->holders = 0;
     for (uint8_t i = 0; i < ret->plan.count; i++) {

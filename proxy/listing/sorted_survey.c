@@ -81,7 +81,7 @@ static bool has_quorum(void *context, const struct quo_survey_answer *answers, u
         nodes[answers[i].node] = answers[i].is_there &&
                                  quo_msg_listed_decode(answers[i].body, &message) == QUO_OK &&
                                  message.status == QUO_OK;
-    return quo_cover_count_least(l->job.service, l->ns, l->want.r, nodes) > 0;
+    return quo_cover_count_least(l->job.service, l->ns, quo_sorted_count_needed(l), nodes) > 0;
 }
 
 enum quo_status quo_sorted_survey(struct quo_sorted_list *l, const uint32_t *nodes, uint32_t count,

@@ -228,7 +228,8 @@ void quo_deliver(struct quo_service *service, struct quo_op *op, const struct qu
     if (is_failure(outcome->verdict) && op->is_started)
         quo_liveness_note_missing(&service->liveness, quo_coordinator_plan(&op->coordinator),
                                   &response.receipt);
-    if (op->is_consensus && service->liveness.placement != 0)
+    if (op->is_consensus && service->liveness.placement != 0 &&
+        response.receipt.n == quo_map_namespace_by_id(service->map, op->ns)->n)
         quo_liveness_note_home(&service->liveness, op->partition,
                                quo_routes_entry(&service->routes, op->partition),
                                &response.receipt);

@@ -92,6 +92,7 @@ void quo_drive_judge_distance(struct quo_service *service, struct quo_plan *plan
 void quo_drive_plan_of(struct quo_service *service, const struct quo_op *op, struct quo_plan *ret)
 {
     quo_drive_plan(service, op->partition, quo_map_namespace_by_id(service->map, op->ns), ret);
+    quo_plan_rebase(ret, op->want.n);
     ret->kind = quo_collection_kind(op->ns, ret->kind);
     quo_drive_judge_distance(service, ret);
 }

@@ -2,6 +2,8 @@
 
 #include <stdlib.h>
 
+#include "quorate/testpoints.h"
+
 enum quo_status quo_routes_init(struct quo_routes *routes, const struct quo_map *map)
 {
     *routes = (struct quo_routes){.map = map};
@@ -49,6 +51,8 @@ void quo_routes_learn(struct quo_routes *routes, const struct quo_liveness *live
 
     if (quo_entry_decode(bytes, &entry) != QUO_OK ||
         entry.epoch <= quo_routes_entry(routes, partition)->epoch)
+        return;
+    if (entry.growth.needs_map > routes->map->epoch && !QUO_MUTANT(GROWTH_WITHOUT_MAP))
         return;
     if (!all_known(liveness, entry.replicas, entry.n) ||
         !all_known(liveness, entry.next, entry.n_next))

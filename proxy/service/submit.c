@@ -27,7 +27,7 @@ static void check_request(const struct quo_request *request)
     QUO_REQUIRE(want->fallback == 0 || !quo_request_is_consensus(request) ||
                 (is_plain && request->ns->kind == QUO_KIND_MIXED && !request->write.has_opid &&
                  request->write.condition == QUO_CONDITION_NONE));
-    QUO_REQUIRE(want->r <= want->n && want->w <= want->n && want->dw <= want->w);
+    QUO_REQUIRE(want->r <= request->ns->n && want->w <= request->ns->n && want->dw <= want->w);
     QUO_REQUIRE(is_read || want->strong ? want->r >= 1 : want->w >= 1);
     QUO_REQUIRE(want->timeout_ms >= QUO_TIMEOUT_MIN_MS && want->timeout_ms <= QUO_TIMEOUT_MAX_MS);
 }
@@ -156,7 +156,7 @@ static enum quo_status make_change(struct quo_service *service, struct quo_op *o
 /* What goes through consensus is strong, whatever less was asked for. */
 static struct quo_consistency consensus_want(const struct quo_request *request)
 {
-    struct quo_consistency want = request->consistency;
+    struct quo_consistency want = quo_consistency_fitted(request->consistency, request->ns);
 
     want.strong = true;
     want.level = QUO_MAX(want.level, QUO_LEVEL_STRONG);
@@ -187,7 +187,8 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     op->ns = quo_collection_ns(request->ns->id, request->collection);
     op->partition = quo_map_partition(service->map, op->ns, request->key);
     op->started_us = quo_mono_us(service->env);
-    op->want = op->is_consensus ? consensus_want(request) : request->consistency;
+    op->want = op->is_consensus ? consensus_want(request)
+                                : quo_consistency_fitted(request->consistency, request->ns);
     op->fresh = request->fresh;
     op->above = request->above;
     if (!quo_op_is_read(op) && !QUO_MUTANT(EARLY_WRITE_STORED))

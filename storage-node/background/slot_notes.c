@@ -177,17 +177,18 @@ static bool find_sides(struct quo_server *server, const struct quo_data_request 
 {
     const struct quo_entry *entry = &request->entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX], since_us;
+    const uint8_t holders = quo_entry_count_holders(entry, request->ns);
     uint8_t count = 1, all = 1;
     replicas[0] = server->replica;
     for (uint8_t i = quo_entry_members(entry, members); i-- > 0;) {
         if (members[i] == server->replica || !quo_entry_votes(entry, members[i]) ||
-            !quo_entry_holds(entry, members[i], request->ns->n))
+            !quo_entry_holds(entry, members[i], holders))
             continue;
         all++;
         if (server->mesh != NULL && quo_exchanges_is_up(server, members[i], &since_us))
             replicas[count++] = members[i];
     }
-    const bool needs_all = entry->state != QUO_ENTRY_NORMAL ||
+    const bool needs_all = entry->state != QUO_ENTRY_NORMAL || holders != request->ns->n ||
                            quo_keyed_has_moved(server, request->partition, request->ns);
     *ret_count = count;
     *ret_need = needs_all ? all : request->ns->ws;

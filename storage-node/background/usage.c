@@ -304,9 +304,24 @@ static void count_partitions(const struct quo_server *server, uint32_t held[QUO_
         bool is_replica = false;
         for (uint8_t n = 1; n <= QUO_REPLICAS_MAX; n++) {
             is_replica |= n <= entry->n && entry->replicas[n - 1] == server->replica;
-            held[n] += is_replica || forest->trees[n - 1] != NULL;
+            held[n] +=
+                is_replica || forest->trees[n - 1] != NULL || server->partitions[i].has_strays;
         }
     }
+}
+
+/* Counts the partitions in which this node is a new replica of a growing namespace. Their bytes
+ * would otherwise be taken for the namespace's own, and fill its quota. */
+static uint32_t count_gained(const struct quo_server *server, const struct quo_namespace *ns)
+{
+    uint32_t count = 0;
+
+    for (uint32_t i = 0; i < server->partition_count; i++) {
+        const struct quo_entry *entry = &server->partitions[i].entry;
+        count += entry->growth.ns == ns->id && !quo_entry_holds(entry, server->replica, ns->n) &&
+                 quo_entry_holds(entry, server->replica, entry->growth.to);
+    }
+    return count;
 }
 
 /* Each item says how many partitions the bytes are from, so that a proxy can estimate the whole
@@ -333,7 +348,7 @@ static void handle_usage(struct quo_server *server, uint64_t peer, uint64_t id,
         for (uint32_t at = 0; at < usage->count; at++)
             bytes += usage->of[at].ns == ns->id ? usage->of[at].bytes : 0;
         quo_put_u32(items + len, ns->id);
-        quo_put_u32(items + len + 4, held[ns->n]);
+        quo_put_u32(items + len + 4, held[ns->n] + (bytes > 0 ? count_gained(server, ns) : 0));
         quo_put_u64(items + len + 8, (uint64_t)QUO_MAX(bytes, 0));
     }
     quo_send_used(server->transport, peer, id, &(struct quo_msg_used){quo_slice(items, len)});

@@ -86,5 +86,6 @@ bool quo_floors_cover(struct quo_version floor, struct quo_slice record)
 bool quo_floors_outlive(const struct quo_entry *previous, const struct quo_entry *next)
 {
     return previous->state == QUO_ENTRY_NORMAL && next->state == QUO_ENTRY_NORMAL &&
-           quo_entry_same_replicas(previous, next);
+           quo_entry_same_replicas(previous, next) && previous->growth.ns == next->growth.ns &&
+           previous->growth.to == next->growth.to;
 }

@@ -30,3 +30,22 @@ bool quo_replica_arrives(const struct quo_entry *previous, const struct quo_entr
     return quo_replica_comes(next, self) && !goes_on(previous, next) &&
            !QUO_MUTANT(JOINS_WITH_LEFTOVERS);
 }
+
+bool quo_replica_fills(const struct quo_entry *entry, uint64_t self)
+{
+    return quo_replica_comes(entry, self) ||
+           (entry->state == QUO_ENTRY_JOINT && quo_entry_gains(entry, self));
+}
+
+bool quo_replica_leaves_strays(const struct quo_entry *previous, const struct quo_entry *next,
+                               uint64_t self)
+{
+    return quo_entry_gains(previous, self) && next->growth.ns != previous->growth.ns &&
+           !QUO_MUTANT(STRAYS_STAY);
+}
+
+uint8_t quo_replica_count_sources(const struct quo_entry *entry)
+{
+    return entry->state == QUO_ENTRY_JOINT && entry->growth.from != 0 ? entry->growth.from
+                                                                      : entry->n;
+}

@@ -54,6 +54,13 @@ bool quo_replica_comes(const struct quo_entry *entry, uint64_t self);
  * none): what it holds is from an earlier membership, or from a move that was taken back. */
 bool quo_replica_arrives(const struct quo_entry *previous, const struct quo_entry *next,
                          uint64_t self);
+/* Returns whether this replica must copy the others' records, in a move or in a growth. */
+bool quo_replica_fills(const struct quo_entry *entry, uint64_t self);
+/* Returns whether `next` takes back a growth for which this replica has copied records [K9]. */
+bool quo_replica_leaves_strays(const struct quo_entry *previous, const struct quo_entry *next,
+                               uint64_t self);
+/* Returns how many replicas, from the start of the list, have the records that new ones copy. */
+uint8_t quo_replica_count_sources(const struct quo_entry *entry);
 
 /* What a kind of namespace allows (kind.c): [E4]. */
 enum quo_replica_op {

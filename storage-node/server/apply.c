@@ -280,6 +280,10 @@ static struct quo_held show_bounds(const struct quo_server *server,
     quo_horizon_show(server, request, view);
     if (server->partitions[request->partition].has_forgotten)
         *view = quo_replica_unbound(view);
+    /* The gate would keep a new replica from copying the namespace's older records [K7]. */
+    if (request->op == QUO_OP_ACC && quo_partition_fills(server, request) &&
+        quo_request_is_from_node(server, request->peer))
+        view->floor = QUO_VERSION_NONE;
     /* Of a removed namespace everything may go. */
     if (request->op == QUO_OP_DROP && quo_namespace_is_removed(request->ns))
         view->sealed = view->cleared = (struct quo_version){UINT64_MAX, UINT64_MAX};

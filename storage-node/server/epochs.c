@@ -18,6 +18,8 @@ struct quo_fence_verdict quo_epochs_fence(const struct quo_server *server, uint3
 {
     const struct quo_entry *mine = &server->partitions[partition].entry;
     struct quo_fence_verdict verdict = quo_replica_fence(mine, carried, server->replica);
+    if (carried->growth.needs_map > server->followed.epoch)
+        verdict = (struct quo_fence_verdict){.status = QUO_BUSY};
     if (verdict.adopt && server->fixed_replicas && quo_replica_unmoved(mine, carried))
         verdict = (struct quo_fence_verdict){.status = QUO_WRONG_CLUSTER};
     return verdict;
@@ -69,6 +71,7 @@ enum quo_status quo_epochs_adopt(struct quo_server *server, uint16_t partition,
         .partition = partition,
         .previous = ours->entry,
         .has_leftovers = ours->has_leftovers,
+        .has_strays = ours->has_strays,
     };
     group->adoptions = adoption;
     ours->former = ours->adopting == NULL ? &adoption->previous : NULL;
@@ -112,6 +115,7 @@ void quo_epochs_revert(struct quo_group *group)
         if (at->previous.epoch < ours->entry.epoch) {
             ours->entry = at->previous;
             ours->has_leftovers = at->has_leftovers;
+            ours->has_strays = at->has_strays;
         }
     }
 }

@@ -138,6 +138,7 @@ static bool take_from_map(struct epochs_load *opening, uint32_t partition,
     if (server->replaced != NULL)
         server->replaced[partition] = ours->entry;
     ours->has_leftovers = quo_replica_arrives(&ours->entry, from_map, server->replica);
+    ours->has_strays = quo_replica_leaves_strays(&ours->entry, from_map, server->replica);
     ours->entry = *from_map;
     ours->unstored = true;
     return true;

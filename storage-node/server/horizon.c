@@ -57,6 +57,8 @@ void quo_horizon_show(const struct quo_server *server, const struct quo_data_req
     if (!quo_replica_kind_promises(request->ns->kind))
         return;
     quo_view_add_promise(view, quo_promises_find(&server->horizon.promises, request->key));
+    if (quo_partition_fills(server, request))
+        return;
     /* The horizon is not a promise stored for this key, so it only raises `promised`. */
     view->promised = quo_version_max(
         view->promised, horizon_version(server->partitions[request->partition].horizon));
@@ -84,7 +86,7 @@ static bool may_promise(const struct quo_server *server, uint32_t partition,
                         struct quo_version ballot)
 {
     return server->pause == QUO_OK && !server->failed && !server->horizon.is_left &&
-           !quo_replica_comes(&server->partitions[partition].entry, server->replica) &&
+           !quo_replica_fills(&server->partitions[partition].entry, server->replica) &&
            quo_version_ms(ballot) <= quo_wall_ms(server->env) + QUO_HORIZON_AHEAD_MS;
 }
 

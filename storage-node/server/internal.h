@@ -109,6 +109,7 @@ struct quo_adoption {
     uint16_t partition;
     struct quo_entry previous; /* what was in force */
     bool has_leftovers;        /* likewise */
+    bool has_strays;           /* likewise */
 };
 
 /* One group commit. */
@@ -183,6 +184,7 @@ struct quo_partition {
     bool has_forgotten; /* the store may have forgotten something: proxies get no answers */
     bool has_leftovers; /* it is new here, and what is held of it from earlier is deleted first:
                            nobody gets answers */
+    bool has_strays;    /* It may hold records that it copied for a growth that was taken back. */
 };
 
 /* Each of these reasons suspends the whole server's vote, although its partitions have theirs. */
@@ -317,6 +319,8 @@ static inline uint32_t quo_intent_protocol(uint8_t flags)
 
 /* Returns NULL when there is none. */
 const struct quo_namespace *quo_request_namespace(const struct quo_server *server, uint32_t id);
+/* Returns how many replicas hold the record with this storage key; 0 for an unknown namespace. */
+uint8_t quo_request_count_holders(const struct quo_server *server, struct quo_slice key);
 /* Completes what all data requests share: decodes the entry that the request carries, and makes the
  * storage key of the user's key in `out`, of QUO_STORAGE_KEY_MAX bytes. QUO_OK or QUO_MALFORMED. */
 enum quo_status quo_request_init(const struct quo_server *server, struct quo_data_request *request,
@@ -343,6 +347,24 @@ void quo_request_resume(struct quo_server *server, const struct quo_data_request
 
 /* partitions.c: what tasks have found out of a partition, as answers show it. */
 
+/* Returns whether old records must be deleted before this replica answers anybody. Strays do harm
+ * only when their namespace grows again [K9]. */
+static inline bool quo_partition_has_leftovers(const struct quo_server *server, uint32_t partition)
+{
+    const struct quo_partition *ours = &server->partitions[partition];
+
+    return ours->has_leftovers ||
+           (ours->has_strays && quo_entry_gains(&ours->entry, server->replica));
+}
+/* Returns whether the request's namespace is being copied to this replica. */
+static inline bool quo_partition_fills(const struct quo_server *server,
+                                       const struct quo_data_request *request)
+{
+    const struct quo_entry *entry = &server->partitions[request->partition].entry;
+
+    return entry->growth.ns == request->ns->id && entry->state == QUO_ENTRY_JOINT &&
+           quo_entry_gains(entry, server->replica);
+}
 /* Whether the request may be answered as any: the partition votes, or the request is of a node or
  * our own and no leftovers are in the way. */
 bool quo_partition_votes(const struct quo_server *server, const struct quo_data_request *request);

@@ -39,8 +39,17 @@ static void reply(struct quo_server *server, uint64_t peer, uint64_t id,
         quo_count(&server->stats.dropped, 1);
 }
 
+static bool is_held(const struct quo_server *server, uint32_t partition,
+                    const struct quo_namespace *ns)
+{
+    const struct quo_entry *entry = &server->partitions[partition].entry;
+
+    return quo_entry_holds(entry, server->replica, quo_entry_count_holders(entry, ns));
+}
+
 /* Refuses with WRONG_EPOCH and this node's entries, so that the proxy can update its own. */
-static void reply_entries(struct quo_server *server, const struct quo_key_list *list, uint8_t n)
+static void reply_entries(struct quo_server *server, const struct quo_key_list *list,
+                          const struct quo_namespace *ns)
 {
     uint8_t *entries = malloc(QUO_LIST_ENTRIES_MAX);
     size_t len = 0;
@@ -48,7 +57,7 @@ static void reply_entries(struct quo_server *server, const struct quo_key_list *
     for (uint32_t i = 0; entries != NULL && i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
         const size_t size = PARTITION_SIZE + quo_entry_size(entry);
-        if (!quo_entry_holds(entry, server->replica, n) || 1 + size > QUO_LIST_ENTRIES_MAX - len)
+        if (!is_held(server, i, ns) || 1 + size > QUO_LIST_ENTRIES_MAX - len)
             continue;
         entries[len] = (uint8_t)size;
         quo_put_u16(entries + len + 1, (uint16_t)i);
@@ -82,7 +91,7 @@ static enum quo_status judge(const struct quo_server *server, const struct quo_k
         return QUO_CORRUPT;
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
-        if (!quo_entry_holds(entry, server->replica, ns->n))
+        if (!is_held(server, i, ns))
             continue;
         if (!votes_in(server, list->peer, i))
             return QUO_BUSY;
@@ -111,7 +120,7 @@ static bool admit(struct quo_server *server, struct quo_key_list *list)
     if (status == QUO_OK)
         list->judged_at = server->adoptions;
     else if (status == QUO_WRONG_EPOCH)
-        reply_entries(server, list, ns->n);
+        reply_entries(server, list, ns);
     else
         reply(server, list->peer, list->id, &(struct quo_msg_listed){.status = (uint8_t)status});
     return status == QUO_OK;
@@ -195,15 +204,16 @@ static uint32_t make_heads(const struct quo_key_list *list, uint8_t **ret)
 {
     const struct quo_server *server = list->server;
     const uint32_t ns_id = list->ns;
-    const uint8_t n = quo_request_namespace(server, ns_id)->n;
+    const struct quo_namespace *ns = quo_request_namespace(server, ns_id);
     uint32_t count = 0;
 
     *ret = malloc((size_t)server->partition_count * QUO_STORAGE_KEY_PREFIX);
     for (uint32_t i = 0; *ret != NULL && i < server->partition_count; i++) {
         uint8_t *head = *ret + (size_t)count * QUO_STORAGE_KEY_PREFIX;
         if (list->snapshot != NULL
-                ? !quo_snapshot_shows(list->snapshot, i, n)
-                : !quo_entry_holds(&server->partitions[i].entry, server->replica, n))
+                ? !quo_snapshot_shows(list->snapshot, i,
+                                      quo_entry_count_holders(&server->partitions[i].entry, ns))
+                : !is_held(server, i, ns))
             continue;
         quo_put_u16(head, (uint16_t)i);
         quo_put_u32(head + 2, ns_id);

@@ -5,7 +5,7 @@ bool quo_partition_votes(const struct quo_server *server, const struct quo_data_
 {
     const struct quo_partition *partition = &server->partitions[request->partition];
     const struct quo_doubts *doubts = &server->doubts;
-    if (partition->has_leftovers)
+    if (quo_partition_has_leftovers(server, request->partition))
         return false;
     /* An addition to an outdated slot would overwrite its newer copies on other replicas. */
     const bool knows_slot = request->op != QUO_OP_SLOT || !doubts->has_unheard;

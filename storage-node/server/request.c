@@ -26,6 +26,16 @@ const struct quo_namespace *quo_request_namespace(const struct quo_server *serve
                : *found;
 }
 
+uint8_t quo_request_count_holders(const struct quo_server *server, struct quo_slice key)
+{
+    const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key.data + 2));
+    const uint16_t partition = quo_get_u16(key.data);
+
+    return ns != NULL && partition < server->partition_count
+               ? quo_entry_count_holders(&server->partitions[partition].entry, ns)
+               : 0;
+}
+
 enum quo_status quo_request_init(const struct quo_server *server, struct quo_data_request *request,
                                  struct quo_slice entry, struct quo_slice key, uint8_t *out)
 {

@@ -298,7 +298,10 @@ static void scan_snapshot(struct quo_server *server, const struct quo_data_reque
 
     if (status == QUO_OK && (snapshot == NULL || !quo_snapshot_has_namespace(server, snapshot, ns)))
         status = QUO_GONE;
-    if (status == QUO_OK && !quo_snapshot_shows(snapshot, request->partition, ns->n))
+    if (status == QUO_OK &&
+        !quo_snapshot_shows(
+            snapshot, request->partition,
+            quo_entry_count_holders(&server->partitions[request->partition].entry, ns)))
         status = QUO_NOT_REPLICA;
     if (status == QUO_OK) {
         enter_scan(server, request, snapshot);

@@ -257,7 +257,8 @@ void quo_slot_apply(struct quo_server *server, const struct quo_data_request *re
     uint8_t ring[QUO_RING_BYTES_MAX];
     struct quo_record record = {.flags = 0};
     struct quo_slice bytes = bytes_of(held);
-    if (!quo_replica_may_add(&request->entry, request->ns->n, server->replica)) {
+    if (!quo_replica_may_add(&request->entry, quo_entry_count_adders(&request->entry, request->ns),
+                             server->replica)) {
         quo_reply_refusal(server, request, QUO_NOT_REPLICA);
         return;
     }

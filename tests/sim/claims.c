@@ -10,9 +10,14 @@ struct claim {
     struct quo_version version; /* that the receipt is about */
 };
 
+static const struct quo_namespace *namespace_of(const struct claim *c)
+{
+    return sim_map_namespace_at(c->sim, c->entry.epoch);
+}
+
 static uint8_t limit_n(const struct claim *c, uint8_t n)
 {
-    return QUO_MIN(n, c->sim->swarm.n);
+    return QUO_MIN(n, namespace_of(c)->n);
 }
 
 static bool at_least(const struct claim *c, uint64_t replica, bool durable)
@@ -35,7 +40,7 @@ static bool at_least(const struct claim *c, uint64_t replica, bool durable)
 static uint32_t holders(const struct claim *c, const uint64_t *replicas, uint8_t n, bool durable)
 {
     uint32_t count = 0;
-    for (uint8_t i = 0; i < limit_n(c, n); i++)
+    for (uint8_t i = 0; i < n; i++)
         count += quo_entry_votes(&c->entry, replicas[i]) && at_least(c, replicas[i], durable);
     return count;
 }
@@ -44,10 +49,14 @@ static uint32_t holders(const struct claim *c, const uint64_t *replicas, uint8_t
  */
 static bool on_quorum(const struct claim *c, uint32_t need)
 {
-    if (holders(c, c->entry.replicas, c->entry.n, true) < need)
+    const struct quo_growth *growth = &c->entry.growth;
+    if (holders(c, c->entry.replicas, limit_n(c, c->entry.n), true) < need)
+        return false;
+    if (growth->ns == namespace_of(c)->id &&
+        2 * holders(c, c->entry.replicas, growth->to, true) <= growth->to)
         return false;
     return c->entry.state == QUO_ENTRY_NORMAL ||
-           holders(c, c->entry.next, c->entry.n_next, true) >= need;
+           holders(c, c->entry.next, limit_n(c, c->entry.n_next), true) >= need;
 }
 
 __attribute__((format(printf, 2, 3))) static void overclaims(const struct claim *c,
@@ -118,7 +127,7 @@ static void judge_acks(const struct claim *c)
         overclaims(c, "%u acks, but %u replicas ever claimed the version", r->acks, any);
     if (r->disk > disk)
         overclaims(c, "%u acks on disk, but %u disks hold the version", r->disk, disk);
-    if (r->stable && !on_quorum(c, c->sim->swarm.ws))
+    if (r->stable && !on_quorum(c, namespace_of(c)->ws))
         overclaims(c, "stable, but the version is on no write quorum");
     if (r->placement != 0 && !at_least(c, home_of(c), true))
         overclaims(c, "at home, but the home's disk lacks the version");
@@ -137,7 +146,7 @@ static void judge_write(const struct claim *c)
     if (r->acks < asked->w || r->disk < asked->dw)
         overclaims(c, "%u acks and %u on disk where w=%u and dw=%u were asked", r->acks, r->disk,
                    asked->w, asked->dw);
-    if (asked->strong && !on_quorum(c, QUO_MAX(asked->w, c->sim->swarm.ws)))
+    if (asked->strong && !on_quorum(c, QUO_MAX(asked->w, namespace_of(c)->ws)))
         overclaims(c, "a strong write that is on too few disks");
 }
 
@@ -154,7 +163,7 @@ static void judge_success(const struct claim *c)
     }
     if (r->replies < asked->r)
         overclaims(c, "%u replies where r=%u was asked", r->replies, asked->r);
-    if (asked->strong && !quo_version_is_none(c->version) && !on_quorum(c, c->sim->swarm.ws))
+    if (asked->strong && !quo_version_is_none(c->version) && !on_quorum(c, namespace_of(c)->ws))
         overclaims(c, "a strong read of a version that is on too few disks");
 }
 

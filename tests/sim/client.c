@@ -128,10 +128,21 @@ static void lift(struct quo_consistency *c, const struct quo_namespace *ns)
     c->dw = c->w;
 }
 
+/* An operation's numbers are those of the proxy that is furthest behind. To the others, it looks
+ * like a step of a job that began before a growth. */
+static const struct quo_map *find_oldest_map(struct sim *sim)
+{
+    uint32_t epoch = sim->map_count;
+    for (uint32_t i = 0; i < sim->swarm.proxies; i++)
+        if (sim_proxy(sim, i)->alive)
+            epoch = QUO_MIN(epoch, sim_proxy(sim, i)->map->epoch);
+    return sim->swarm.grows ? &sim->maps[epoch - 1]->map : sim->all;
+}
+
 void sim_op_ask(struct sim *sim, struct sim_op *op, const struct quo_ask *ask)
 {
     const struct quo_namespace *ns =
-        quo_map_namespace_by_id(sim->all, sim_key_namespace(op->seen.key));
+        quo_map_namespace_by_id(find_oldest_map(sim), sim_key_namespace(op->seen.key));
     bool is_write = op->type != QUO_REQUEST_GET && op->type != QUO_REQUEST_SETTLE;
     char why[256];
     enum quo_status status =
@@ -257,7 +268,7 @@ static void judge_asked(struct sim_process *p, const struct sim_op *op,
     bool has_current = false, asks_behind = false;
     if (op->type != QUO_REQUEST_GET || op->wait_ms > 0 || op->consistency.r != 1 ||
         op->consistency.level != QUO_LEVEL_EVENTUAL || entry->state != QUO_ENTRY_NORMAL ||
-        p->is_held_up)
+        quo_entry_count_holders(entry, request->ns) != op->consistency.n || p->is_held_up)
         return;
     for (uint32_t i = 0; i < p->map->node_count; i++) {
         const uint64_t replica = p->map->nodes[i].replica;
@@ -285,9 +296,12 @@ void sim_op_submit(struct sim_process *p, struct sim_op *op)
     sim_listing_perhaps(p, op);
     p->queried = 0;
     p->is_held_up = false;
-    enum quo_status status =
-        op->wait_ms > 0 ? sim_wait_submit(p, op, &request, answered)
-                        : quo_service_submit(p->service, &request, answered, op, &op->ticket);
+    /* A proxy that has restarted with an older map would not have chosen these numbers. */
+    enum quo_status status = QUO_BUSY;
+    if (op->consistency.n <= request.ns->n)
+        status = op->wait_ms > 0
+                     ? sim_wait_submit(p, op, &request, answered)
+                     : quo_service_submit(p->service, &request, answered, op, &op->ticket);
     judge_asked(p, op, &request);
     if (status == QUO_OK)
         return;

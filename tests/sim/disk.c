@@ -940,8 +940,12 @@ bool sim_disk_may_empty(const struct sim_disk *disk, uint32_t partition)
     struct quo_entry entry;
     if (!sim_world->swarm.move || !read_entry(disk, partition, &entry))
         return false;
+    /* The new replicas of a growth may delete their strays until they are filled. */
+    const struct quo_namespace *ns = sim_map_namespace_at(sim_world, entry.epoch);
+    const uint8_t n = entry.n_next > 0 ? ns->n : quo_entry_count_holders(&entry, ns);
     entry.n_next = 0;
-    return !quo_entry_has(&entry, sim_world->all->nodes[disk->node].replica);
+    return !quo_entry_holds(&entry, sim_world->all->nodes[disk->node].replica,
+                            sim_world->swarm.grows ? n : entry.n);
 }
 
 bool sim_disk_is_horizon(const struct sim_cell *cell)

@@ -44,15 +44,22 @@ static struct quo_slice user_key_of(const struct record *record)
 
 /* ---- what the disks hold ---- */
 
-static bool is_on_quorum(const struct sim *sim, const struct record *record,
-                         const uint64_t *replicas, uint8_t count, struct quo_version version)
+static uint32_t count_holders(const struct sim *sim, const struct record *record,
+                              const uint64_t *replicas, uint8_t count, struct quo_version version)
 {
     uint32_t holders = 0;
-    for (uint8_t i = 0; i < count && i < sim->swarm.n; i++) {
+    for (uint8_t i = 0; i < count; i++) {
         const int node = sim_node_of(sim, replicas[i]);
         holders += node >= 0 && quo_version_compare(record->held[node], version) >= 0;
     }
-    return holders >= sim->swarm.ws;
+    return holders;
+}
+
+static bool is_on_quorum(const struct sim *sim, const struct record *record,
+                         const uint64_t *replicas, uint8_t count, struct quo_version version)
+{
+    return count_holders(sim, record, replicas, QUO_MIN(count, sim->swarm.n), version) >=
+           sim->swarm.ws;
 }
 
 static uint64_t find_latest_clock(struct sim *sim)
@@ -71,6 +78,10 @@ static void find_completed(struct sim *sim, struct record *record)
         if (quo_version_compare(version, record->completed) <= 0 ||
             !is_on_quorum(sim, record, entry->replicas, entry->n, version) ||
             (entry->n_next > 0 && !is_on_quorum(sim, record, entry->next, entry->n_next, version)))
+            continue;
+        if (entry->growth.from != 0 && entry->growth.ns == sim->all->namespaces[0].id &&
+            2 * count_holders(sim, record, entry->replicas, entry->growth.to, version) <=
+                entry->growth.to)
             continue;
         record->completed = version;
         record->is_late |=

@@ -50,6 +50,7 @@ enum {
     KEY_UNSAFE,
     KEY_RARE,
     KEY_FOLLOWERS,
+    KEY_GROWTH,
     KEY_ACCOUNTS,
     KEY_OLDER,
     KEY_HASHES,
@@ -63,7 +64,7 @@ enum {
 struct options {
     uint64_t seed, seeds, seconds;
     enum quo_kind kind; /* or KIND_OF_SEED */
-    bool trace, rare, hashes, clients_only, followers_only, accounts_only, audit_only;
+    bool trace, rare, hashes, clients_only, followers_only, growth_only, accounts_only, audit_only;
     bool unsafe_disk, unsafe_amnesia;
     const char *history; /* a file */
     char replay[128];    /* arguments that a replay needs as well, each after a space */
@@ -208,6 +209,9 @@ static error_t parse(int key, char *arg, struct argp_state *state)
     case KEY_FOLLOWERS:
         options.followers_only = true;
         return 0;
+    case KEY_GROWTH:
+        options.growth_only = true;
+        return 0;
     case KEY_HASHES:
         options.hashes = true;
         return 0;
@@ -241,6 +245,7 @@ static const struct argp_option known[] = {
     {"accounts", KEY_ACCOUNTS, NULL, 0, "skip the seeds in which nobody moves money", 0},
     {"older", KEY_OLDER, NULL, 0, "move it as releases without convoys do", 0},
     {"followers", KEY_FOLLOWERS, NULL, 0, "skip the seeds in which nobody follows changes", 0},
+    {"growth", KEY_GROWTH, NULL, 0, "skip the seeds in which no namespace grows", 0},
     {"hashes", KEY_HASHES, NULL, 0, "print the hash of every seed", 0},
     {"trace", KEY_TRACE, NULL, 0, "print what happens", 0},
     {"list-mutants", KEY_MUTANTS, NULL, 0, "the rules that can be switched off", 0},
@@ -263,6 +268,8 @@ static void run_seeds(void)
         if (options.accounts_only && sim_swarm_draw(options.seed + i, options.kind).accounts == 0)
             continue;
         if (options.followers_only && sim_swarm_draw(options.seed + i, options.kind).follow_us == 0)
+            continue;
+        if (options.growth_only && !sim_swarm_draw(options.seed + i, options.kind).grows)
             continue;
         sim_run(world, options.seed + i, options.kind);
         totals.seeds++;

@@ -46,7 +46,7 @@ void sim_maps_make(struct sim *sim)
     if (s->n < s->nodes - s->spares && sim_chance(&sim->rng, 150))
         all->replicas++;
     if (s->resizes) { /* so that there are some to give up */
-        const uint64_t replicas = s->n + sim_below(&sim->rng, 3);
+        const uint64_t replicas = s->n + (s->grows ? 2 : sim_below(&sim->rng, 3));
         all->replicas = (uint8_t)QUO_MIN(replicas, s->nodes - s->spares);
     }
     all->partition_count = s->partitions;
@@ -122,6 +122,9 @@ void sim_map_publish(struct sim *sim, struct quo_map_snapshot *next)
 {
     QUO_REQUIRE(next->map.epoch == sim->map_count + 1 && sim->map_count < SIM_MAPS_MAX);
     sim->maps[sim->map_count++] = next;
+    sim->swarm.n = next->map.namespaces[0].n;
+    sim->swarm.rs = next->map.namespaces[0].rs;
+    sim->swarm.ws = next->map.namespaces[0].ws;
     sim_note(sim, "map %u is published%s", sim->map_count,
              next->map.plan.id != 0 ? ", with a plan" : "");
 }
@@ -141,6 +144,11 @@ int sim_node_of(const struct sim *sim, uint64_t replica)
         if (sim->all->nodes[n].replica == replica)
             return (int)n;
     return -1;
+}
+
+const struct quo_namespace *sim_map_namespace_at(const struct sim *sim, uint32_t epoch)
+{
+    return &sim->maps[QUO_MIN(epoch, sim->map_count) - 1]->map.namespaces[0];
 }
 
 const struct quo_entry *sim_map_entry(const struct sim *sim, uint32_t partition)

@@ -1,4 +1,5 @@
 /* The operator, who makes and cancels plans for the movers of state.c. */
+#include "proxy/cluster/rules/growth.h"
 #include "sim.h"
 
 #define END_US (600 * SIM_S)
@@ -76,6 +77,7 @@ static void publish_plan(struct sim *sim, struct quo_map *map)
 {
     char why[256];
     map->epoch++;
+    quo_growth_cancel(map);
     map->entries_digest = quo_map_digest_entries(map);
     if (quo_map_check(map, why, sizeof why) != QUO_OK) {
         sim_note(sim, "the operator wants what cannot be: %s", why);
@@ -87,6 +89,22 @@ static void publish_plan(struct sim *sim, struct quo_map *map)
     sim_map_write(sim, map);
     sim_share_hurry(sim);
     sim_state_announce(sim_proxy(sim, SIM_MOVER));
+}
+
+/* The second namespace follows the first, so that entries name one growth after another. */
+static bool begin_growth(struct sim *sim, struct quo_map *map)
+{
+    const struct quo_namespace *first = &map->namespaces[0], *second = &map->namespaces[1];
+    if (second->n < first->n)
+        map->plan = (struct quo_map_plan){.ns = second->id, .n = first->n};
+    else if (first->n < map->replicas)
+        map->plan = (struct quo_map_plan){
+            .ns = first->id, .n = (uint8_t)sim_between(&sim->rng, first->n + 1u, map->replicas)};
+    else
+        return false;
+    map->plan.id = map->epoch + 1;
+    publish_plan(sim, map);
+    return true;
 }
 
 void sim_operator_replaces(struct sim *sim, uint32_t leaves, uint32_t comes)
@@ -114,6 +132,8 @@ void sim_operator_acts(struct sim *sim)
         publish_plan(sim, map);
         return;
     }
+    if (sim->swarm.grows && sim_chance(&sim->rng, 700) && begin_growth(sim, map))
+        return;
     uint32_t comes = choose_node(sim, map, false), leaves = choose_node(sim, map, true);
     uint64_t seat = 0;
     if (sim_chance(&sim->rng, 100))

@@ -136,6 +136,8 @@ SPECIAL = {
     "REMOVED_IS_SERVED": (CAS, 3000, 3000),
     "NAME_REUSED_EARLY": (CAS, 1000, 1000),
     "ZONES_NOT_SPREAD": (LWW, 5000, 0),
+    "GROWTH_UNFILLED": (["--growth"], 10000, 0),
+    "GROWTH_OLD_QUORUM_ONLY": (["--growth"], 10000, 0),
     "LAST_MOVES_UP": (LWW, 20000, 20000),
     "TAIL_OF_ANY_QUORUM": (LWW, 30000, 30000),
     "POSITION_IS_TIME": (LWW, 30000, 30000),
@@ -160,6 +162,8 @@ SPECIAL = {
 # crash at the same moment; what nodes do among themselves they may do at any time.
 HIDDEN_FROM_CLIENTS = {
     "BEHIND_IS_NEAR",
+    "GROWTH_UNFILLED",
+    "GROWTH_OLD_QUORUM_ONLY",
     "ANSWER_BEFORE_ADOPTED",
     "RETAG_AFTER_EPOCH",
     "NO_SKEW_GUARD",

@@ -241,7 +241,12 @@ static bool spare(struct sim *sim)
     for (uint32_t n = 0; n < sim->swarm.nodes; n++)
         if (sim->disks[n].wiped)
             return false;
-    return QUO_MAX(sim->swarm.rs, sim->swarm.ws) < sim->swarm.n;
+    /* Nobody could take the place of a replica of a namespace that is on all nodes. */
+    if (sim->swarm.grows && QUO_MAX(sim->swarm.n, sim_map_newest(sim)->plan.n) == sim->swarm.nodes)
+        return false;
+    /* The second namespace is the last to grow. */
+    const struct quo_namespace *ns = &sim_map_newest(sim)->namespaces[1];
+    return QUO_MAX(ns->rs, ns->ws) < ns->n;
 }
 
 static void fault_wipe(struct sim *sim)

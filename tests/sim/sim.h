@@ -27,6 +27,7 @@
  *   move.c     an operator, who makes plans
  *   namespaces.c  removes a namespace and adds it again, while clients use it
  *   zones.c    judges how they spread replicas over zones
+ *   growth.c   and that they fill the new replicas of a namespace
  *   transfers.c clients of accounts, whose books must add up
  *   statements.c  what the answers to their transfers may say
  *   views.c    clients who read several keys, from snapshots or strongly
@@ -564,10 +565,11 @@ struct sim_swarm {
     uint32_t spares;           /* nodes that are not in the cluster at first */
     uint32_t plan_us, move_us; /* between plans; about as long until a mover acts */
     uint32_t cancel_permille, mover_dies_permille;
-    uint32_t zones;       /* that nodes are in, by their number; 0: there are none */
-    bool is_told_zones;   /* by some plan; else they are there from the beginning */
-    bool reuses_name;     /* at the end a namespace is removed and added again */
-    bool resizes;         /* plans change the number of replicas */
+    uint32_t zones;     /* that nodes are in, by their number; 0: there are none */
+    bool is_told_zones; /* by some plan; else they are there from the beginning */
+    bool reuses_name;   /* at the end a namespace is removed and added again */
+    bool resizes;       /* plans change the number of replicas */
+    bool grows; /* Plans give namespaces more replicas. `n`, `rs` and `ws` follow the newest map. */
     uint32_t fixed_zones; /* Nodes are in so many zones in a seed without plans; 0: in none. */
     uint32_t home_zones;  /* Proxies are in so many zones, so keys have homes; 0: in none. */
     uint32_t sessions;    /* of the clients, so many have one */
@@ -1117,6 +1119,8 @@ static inline const struct quo_map *sim_map_newest(const struct sim *sim)
 /* The newest entry of a partition, and that of an epoch or NULL. */
 const struct quo_entry *sim_map_entry(const struct sim *sim, uint32_t partition);
 const struct quo_entry *sim_map_entry_of(const struct sim *sim, uint32_t partition, uint32_t epoch);
+/* Returns the clients' namespace as the map of this epoch has it. */
+const struct quo_namespace *sim_map_namespace_at(const struct sim *sim, uint32_t epoch);
 
 /* share.c */
 /* Requires that the process's service or server is there. */
@@ -1160,6 +1164,8 @@ void sim_zone_name(const struct sim *sim, uint32_t node, bool has_zones,
 /* A step from one map to the next: who leaves first leaves no zone with more replicas than it must.
  */
 void sim_zone_judge_step(struct sim *sim, const struct quo_map *map, const struct quo_map *next);
+/* growth.c judges the same step, where it fills a partition. */
+void sim_growth_judge_step(struct sim *sim, const struct quo_map *map, const struct quo_map *next);
 /* When the last plan has ended. */
 void sim_zone_judge_end(struct sim *sim);
 /* Whether strong operations must go on without any one zone: there are as many as replicas, or

@@ -28,6 +28,7 @@ static void publish_step(struct sim *sim, struct quo_map_snapshot *next)
 {
     static const char *const states[] = {"?", "rests", "moves", "moves without who is gone"};
     sim_zone_judge_step(sim, sim_map_newest(sim), &next->map);
+    sim_growth_judge_step(sim, sim_map_newest(sim), &next->map);
     sim_map_publish(sim, next);
     sim_share_hurry(sim);
     for (uint32_t i = 0; i < sim->swarm.partitions; i++) {

@@ -341,6 +341,10 @@ static void draw_resizes(uint64_t seed, struct sim_swarm *s)
     struct sim_rng rng;
     sim_rng_seed(&rng, seed ^ 0x7265706c);
     s->resizes = s->move && s->n < s->nodes && sim_chance(&rng, 500);
+    s->grows = s->resizes && s->rs == s->n / 2 + 1 && s->ws == s->rs && sim_chance(&rng, 700);
+    /* A growth needs every node, and takes several steps. */
+    if (s->grows)
+        s->spares = QUO_MIN(s->spares, s->nodes - s->n - 1);
 }
 
 /* This has a random stream of its own, and comes last in a run, so it changes nothing else. */
@@ -640,6 +644,6 @@ void sim_swarm_print(FILE *out, const struct sim_swarm *s)
         fprintf(out, ", %" PRIu32 ", %" PRIu32 " and %" PRIu32 " us apart", s->trips_us[0],
                 s->trips_us[1], s->trips_us[2]);
     if (s->resizes)
-        fprintf(out, ", plans for more or fewer replicas");
+        fprintf(out, ", plans for more or fewer replicas%s", s->grows ? ", and for growths" : "");
     fprintf(out, "\n");
 }

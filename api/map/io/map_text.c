@@ -68,6 +68,8 @@ static void write_plan(const struct quo_map_plan *plan, struct quo_text *text)
     /* Older releases refuse this member too. */
     if (plan->replicas != 0)
         quo_text_add(text, ", \"replicas\": %u", (unsigned)plan->replicas);
+    if (plan->ns != 0)
+        quo_text_add(text, ", \"namespace\": %" PRIu32 ", \"n\": %u", plan->ns, (unsigned)plan->n);
     quo_text_add(text, "}");
 }
 

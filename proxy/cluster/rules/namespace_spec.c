@@ -17,6 +17,7 @@ static const char *explain_lasting(const struct quo_map_member *member)
         return ", since what is stored was written by its rules. Add another namespace, and copy "
                "the keys";
     case offsetof(struct quo_namespace, n):
+        return " to a smaller number. Add another namespace, and copy the keys";
     case offsetof(struct quo_namespace, rs):
     case offsetof(struct quo_namespace, ws):
         /* Proxies and nodes learn of a change one after the other. */

@@ -1,5 +1,6 @@
 #include "proxy/cluster/rules/partition.h"
 
+#include "proxy/cluster/rules/growth.h"
 #include "quorate/moving.h"
 #include "quorate/testpoints.h"
 
@@ -19,7 +20,8 @@ struct quo_move_quorums quo_move_quorums_of(const struct quo_map *map)
 /* An amendment keeps the plan's id, but always makes another node leave [K4]. */
 void quo_move_follow_target(const struct quo_map *map, struct quo_move_reports *reports)
 {
-    uint64_t target = map->plan.id;
+    const struct quo_namespace *growing = quo_map_find_growing(map);
+    uint64_t target = (uint64_t)map->plan.id << 32 | (growing != NULL ? growing->id : 0);
 
     for (uint32_t i = 0; i < map->node_count; i++)
         target = target * 1000003 + (map->nodes[i].leaving ? map->nodes[i].replica : 0);
@@ -44,7 +46,8 @@ bool quo_move_is_settled(const struct quo_map *map, struct quo_move_reports *rep
     if (map->plan.id == 0 || quo_move_was_settled(reports, partition))
         return true;
     quo_map_target(map, partition, &target);
-    if (!quo_entry_same_replicas(entry, &target))
+    if (!quo_entry_same_replicas(entry, &target) ||
+        (entry->growth.from == 0 && quo_map_find_growing(map) != NULL))
         return false;
     reports->settled[partition / 8] |= (uint8_t)(1u << partition % 8);
     return true;
@@ -133,10 +136,12 @@ static bool can_begin(const struct quo_map *map, const struct quo_move_reports *
     for (uint8_t i = 0; i < next->n_next; i++) {
         const struct quo_move_node node = node_of(map, reports, next->next[i]);
         const bool comes = quo_move_comes(next, i);
+        /* No member may miss the end of one growth, or its withdrawal, before the next begins. */
+        const bool must_know = comes || next->growth.from != 0;
         if (!node.answers)
             return wait_for(wait, comes ? QUO_MOVE_FOR_COMING : QUO_MOVE_FOR_STAYING, next->next[i],
                             0);
-        if (comes && node.epoch < map->entries[partition].epoch)
+        if (must_know && node.epoch < map->entries[partition].epoch)
             return wait_for(wait, QUO_MOVE_FOR_ADOPTION, next->next[i], 0);
     }
     return true;
@@ -218,6 +223,10 @@ static bool begin(const struct quo_map *map, const struct quo_move_reports *repo
     ret->state = QUO_ENTRY_JOINT;
     ret->n_next = ret->n;
     memcpy(ret->next, ret->replicas, sizeof ret->next);
+    if (quo_entry_same_replicas(ret, &target)) {
+        ret->growth = quo_growth_begin(map, &map->entries[partition]);
+        return can_begin(map, reports, partition, ret, wait);
+    }
     if (target.n < ret->n) {
         resize(&target, ret);
         return true;
@@ -247,6 +256,8 @@ static bool is_wanted(const struct quo_map *map, uint32_t partition)
 
     if (map->plan.id == 0)
         return false;
+    if (entry->growth.from != 0)
+        return true;
     quo_map_target(map, partition, &target);
     if (entry->n_next != entry->n && entry->n_next != target.n)
         return false;
@@ -315,7 +326,9 @@ static bool is_ready(const struct quo_map *map, const struct quo_move_reports *r
 {
     if (item->epoch != entry->epoch || item->stage < QUO_MOVING_FILLING)
         return false;
-    return item->stage == QUO_MOVING_READY || is_lax(map, reports, entry, item);
+    return item->stage == QUO_MOVING_READY ||
+           (entry->growth.from != 0 && QUO_MUTANT(GROWTH_UNFILLED)) ||
+           is_lax(map, reports, entry, item);
 }
 
 /* Returns whether all voting replicas have this entry on disk [K2], and the new ones are ready
@@ -354,6 +367,8 @@ static void rest(struct quo_entry *entry, bool moved)
     if (moved) {
         entry->n = entry->n_next;
         memcpy(entry->replicas, entry->next, sizeof entry->replicas);
+    } else {
+        quo_growth_take_back(entry);
     }
     memset(entry->next, 0, sizeof entry->next);
     entry->n_next = 0;

@@ -36,7 +36,8 @@ bool quo_move_may_leave(const struct quo_map *map, const struct quo_move_reports
 /* Returns whether this position of the next list has a new replica. Requires place < n_next. */
 static inline bool quo_move_comes(const struct quo_entry *entry, uint8_t place)
 {
-    return place >= entry->n || entry->next[place] != entry->replicas[place];
+    return place >= entry->n || entry->next[place] != entry->replicas[place] ||
+           (entry->growth.from != 0 && place >= entry->growth.from && place < entry->growth.to);
 }
 
 /* Returns the reports about the partition, or NULL if there are none. */

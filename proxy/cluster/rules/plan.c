@@ -4,6 +4,7 @@
 #include <time.h>
 
 #include "api/map/entry_text.h"
+#include "proxy/cluster/rules/growth.h"
 #include "quorate/own_namespace.h"
 
 #define WEIGHT_DEFAULT 100u
@@ -223,10 +224,7 @@ static enum quo_plan_fault make_change(struct draft *draft, const struct quo_pla
     QUO_UNREACHABLE();
 }
 
-/*
- * Returns the cluster's original number of replicas. The namespace for the cluster's own state
- * keeps that number from the first plan on.
- */
+/* Returns the number of replicas of the cluster's own state, which never shrinks. */
 static uint8_t count_first_replicas(const struct quo_map *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
@@ -242,8 +240,8 @@ static enum quo_plan_fault change_replicas(struct draft *draft, uint8_t replicas
 
     if (replicas < first)
         return REFUSE(draft, QUO_PLAN_INVALID,
-                      "A cluster cannot have fewer replicas than it began with, here %u: it keeps "
-                      "its own state in them.",
+                      "A cluster cannot have fewer replicas than it began with, or than a "
+                      "namespace has grown to, here %u: it keeps its own state in them.",
                       (unsigned)first);
     for (uint32_t i = 0; i < map->namespace_count; i++) {
         const struct quo_namespace *ns = &map->namespaces[i];
@@ -330,7 +328,7 @@ static bool fits_map_file(const struct quo_map *map)
 
     for (uint32_t i = 0; i < map->partition_count; i++) {
         quo_entry_write(&map->entries[i], map, text);
-        size += strlen(text) + strlen("\"\", ");
+        size += strlen(text) + strlen("\"\", ") + (map->plan.n != 0 ? QUO_GROWTH_TEXT_MAX : 0);
         if (quo_wanted_write(map, i, text))
             size += strlen(text) + strlen("\"\", ");
     }
@@ -357,6 +355,22 @@ static enum quo_plan_fault change_namespace(struct draft *draft, const struct qu
     }
 }
 
+/* Other settings in the same request change at once. A repeated request joins its plan. */
+static enum quo_plan_fault grow_namespace(struct draft *draft, const struct quo_map *map,
+                                          const struct quo_namespace_spec *spec)
+{
+    const uint32_t id = quo_map_namespace(map, quo_slice_of(spec->ns.name))->id;
+    struct quo_namespace_spec rest;
+
+    if (map->plan.id != 0 && (map->plan.ns != id || map->plan.n != spec->ns.n))
+        return REFUSE(draft, QUO_PLAN_BUSY, "Plan %u is under way.", (unsigned)map->plan.id);
+    if (quo_growth_check(map, spec, &rest, draft->why, draft->why_size) != QUO_OK)
+        return QUO_PLAN_INVALID;
+    draft->map->plan.ns = id;
+    draft->map->plan.n = spec->ns.n;
+    return change_namespace(draft, map, &rest);
+}
+
 /* [K4] Returns whether the request amends the running plan. One that accepts a loss must keep its
  * leaving nodes, because they determine which node decides its maps [G2]. */
 static bool amends_plan(struct quo_map *map, const struct quo_plan_spec *spec)
@@ -369,7 +383,7 @@ static bool amends_plan(struct quo_map *map, const struct quo_plan_spec *spec)
             return false;
     }
     return spec->may_amend && spec->count > 0 && spec->replicas == 0 && !spec->accept_loss &&
-           map->plan.id != 0 && !map->plan.accept_loss;
+           map->plan.id != 0 && !map->plan.accept_loss && map->plan.ns == 0;
 }
 
 /* Returns whether the running plan moves more than the leaving nodes' partitions. `copy` begins as
@@ -396,8 +410,13 @@ enum quo_plan_fault quo_plan_start(const struct quo_map *map, const struct quo_p
     char trouble[256];
 
     quo_map_copy(next, map);
-    if (spec->ns.verb != QUO_NAMESPACE_KEEP)
+    if (quo_growth_is_asked(map, &spec->ns)) {
+        fault = grow_namespace(&draft, map, &spec->ns);
+        if (fault != QUO_PLAN_FINE || map->plan.id != 0)
+            return fault;
+    } else if (spec->ns.verb != QUO_NAMESPACE_KEEP) {
         return change_namespace(&draft, map, &spec->ns);
+    }
     const bool amends = amends_plan(next, spec);
     if (map->plan.id != 0 && !amends)
         return join_plan(&draft, spec);
@@ -511,6 +530,7 @@ bool quo_plan_stop(const struct quo_map *map, uint32_t id, struct quo_map *next)
     next->plan = (struct quo_map_plan){0};
     next->cancelled = id;
     next->epoch = map->epoch + 1;
+    quo_growth_cancel(next);
     next->entries_digest = quo_map_digest_entries(next);
     return true;
 }

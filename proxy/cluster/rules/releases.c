@@ -47,8 +47,13 @@ static bool changes_replicas(const struct quo_map *map)
     return map->plan.replicas != 0;
 }
 
-/* Returns whether a plan has ever changed the number of replicas. The namespace for the cluster's
- * own state keeps the original number. */
+static bool has_growth(const struct quo_map *map)
+{
+    return map->plan.ns != 0 || (map->entries[0].growth.ns | map->entries[0].growth.needs_map) != 0;
+}
+
+/* Returns whether a plan has ever changed the number of replicas. Until a growth, the namespace for
+ * the cluster's own state keeps the original number. */
 static bool has_changed_replicas(const struct quo_map *map)
 {
     const struct quo_namespace *own = quo_map_cluster_namespace(map);
@@ -64,6 +69,7 @@ static const struct news {
     bool (*is_in)(const struct quo_map *map);
     bool (*is_known)(const struct quo_map *map); /* Every process with this map knows it. */
 } news[] = {
+    {"plans that give a namespace more replicas", QUO_PROTOCOL_GROWTH, has_growth, has_growth},
     {"weight, bytes_max and ttl of namespaces", QUO_PROTOCOL_QUOTAS, has_quotas, has_quotas},
     {"removed namespaces", QUO_PROTOCOL_DELETIONS, has_removed, has_removed},
     {"zones", QUO_PROTOCOL_ZONES, quo_map_has_zones, quo_map_has_zones},
@@ -73,13 +79,13 @@ static const struct news {
 };
 
 /* Returns whether all nodes have confirmed earlier that they support the feature, so that an
- * unreachable one need not do so now. Removing a namespace needed that confirmation, which covers
- * all older features too. Zones and fallbacks may come from a map file that no node was asked
- * about, so they prove it only once a plan has begun, or in the first map, without which no node
- * has run. */
+ * unreachable one need not do so now. Growing or removing a namespace needed that confirmation,
+ * which covers all older features too. Zones and fallbacks may come from a map file that no node
+ * was asked about, so they prove it only once a plan has begun, or in the first map, without which
+ * no node has run. */
 static bool was_confirmed(const struct news *one, const struct quo_map *map)
 {
-    if (has_removed(map) && one->protocol <= QUO_PROTOCOL_DELETIONS)
+    if (has_growth(map) || (has_removed(map) && one->protocol <= QUO_PROTOCOL_DELETIONS))
         return true;
     return one->is_known(map) && (quo_map_has_entries(map) || map->epoch == 1);
 }

@@ -66,6 +66,7 @@ static int node_at(const struct quo_map *map, const struct quo_entry *entry, uin
 static void measure_partition(struct measure *m, uint32_t partition, struct quo_plan_size *ret)
 {
     const struct quo_entry *entry = &m->map->entries[partition];
+    const struct quo_namespace *growing = quo_map_find_growing(m->map);
     struct quo_entry target;
     uint8_t answer = 0;
     bool moves = false;
@@ -76,21 +77,24 @@ static void measure_partition(struct measure *m, uint32_t partition, struct quo_
         answer += from >= 0 && m->up[from] && i < m->map->replicas;
         if (to >= 0)
             ret->holds[to]++;
-        if (from == to)
+        const bool gains = growing != NULL && i >= growing->n && i < m->map->plan.n;
+        if (from == to && !gains)
             continue;
         moves = true;
-        if (from >= 0)
+        if (from >= 0 && from != to)
             ret->gives[from]++;
         if (to >= 0) {
             ret->gets[to]++;
-            ret->copies[to] += i < m->used;
+            ret->copies[to] += i < m->used || gains;
         }
     }
     if (!moves)
         return;
     ret->moving++;
     ret->fewest = QUO_MIN(ret->fewest, answer);
-    measure_quorums(m, entry);
+    /* A growth gives up no replica, so it can lose nothing. */
+    if (!quo_entry_same_replicas(entry, &target))
+        measure_quorums(m, entry);
 }
 
 enum quo_plan_fault quo_plan_measure(const struct quo_map *next, const bool *up,

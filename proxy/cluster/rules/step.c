@@ -1,3 +1,4 @@
+#include "proxy/cluster/rules/growth.h"
 #include "proxy/cluster/rules/partition.h"
 
 /* The most partitions that one step examines. With many nodes each takes microseconds, while the
@@ -127,6 +128,11 @@ static enum quo_move_step end_plan(struct move_round *round)
     uint32_t count = 0, leaving = 0;
 
     quo_map_copy(next, map);
+    if (quo_map_find_growing(map) != NULL) {
+        next->epoch++;
+        quo_growth_end(next);
+        return QUO_MOVE_PUBLISH;
+    }
     for (uint32_t i = 0; i < map->node_count; i++) {
         if (quo_move_may_leave(map, round->reports, i))
             continue;

@@ -22,7 +22,8 @@ static void put_zone_loss(struct quo_json_writer *w, const char *name,
 /* Writes the effect of losing a zone before and after the plan, if there are zones. */
 static void put_zone_losses(struct quo_json_writer *w, const struct quo_map *next)
 {
-    if (next->plan.id == 0 || !quo_map_has_zones(next)) /* Plan 0 changes only a namespace. */
+    /* Plan 0 changes only a namespace, and a growth changes no partition's list. */
+    if (next->plan.id == 0 || next->plan.ns != 0 || !quo_map_has_zones(next))
         return;
     const struct quo_zone_loss before = quo_map_weigh_zones(next, false, NULL);
     const struct quo_zone_loss after = quo_map_weigh_zones(next, true, NULL);
@@ -36,6 +37,7 @@ static void put_zone_losses(struct quo_json_writer *w, const struct quo_map *nex
 void quo_plan_render_proposal(const char *name, const struct quo_map *next,
                               const struct quo_plan_size *size, struct quo_text *text)
 {
+    const struct quo_namespace *grown = quo_map_namespace_by_id(next, next->plan.ns);
     struct quo_json_writer writer, *w = &writer;
 
     quo_json_begin(w, text);
@@ -44,6 +46,8 @@ void quo_plan_render_proposal(const char *name, const struct quo_map *next,
     quo_json_number(w, "partitions", next->partition_count);
     quo_json_number(w, "moving", size->moving);
     quo_json_number(w, "replicas", next->replicas);
+    if (grown != NULL && size->moving > 0)
+        quo_json_string(w, "namespace", grown->name);
     quo_json_number(w, "fewest_replicas", size->fewest);
     quo_json_number(w, "partitions_without_quorum", size->lacking);
     if (size->is_sampled) {
@@ -91,6 +95,8 @@ static const char *const causes[] = {
     [QUO_MOVE_FOR_HINTS] = "waits for %s to deliver its hints",
 };
 
+static const char growing[] = "waits for %s, which does not answer; start it, or if it is gone for "
+                              "good, cancel the plan, replace the node, and begin again";
 static const char starting[] = "waits for %s, which runs and does not serve; its log says why";
 static const char catching_up[] = "waits for %s, which may have forgotten writes and first catches "
                                   "up with the others; its /readyz says how far it is";
@@ -114,13 +120,23 @@ static bool is_for_silent(const struct quo_map *map, const struct quo_move_repor
            !silences[node].catches_up;
 }
 
+/* A plan that grows a namespace cannot be amended. */
+static const char *find_cause(const struct quo_map *map, enum quo_move_cause cause)
+{
+    const bool is_silent = cause == QUO_MOVE_FOR_STAYING || cause == QUO_MOVE_FOR_COMING;
+
+    return is_silent && map->plan.ns != 0 ? growing : causes[cause];
+}
+
 static void describe_wait(const struct quo_map *map, const struct quo_plan_silence *silences,
                           const struct quo_move_wait *wait, char text[WHY_MAX])
 {
     const int node = quo_map_node(map, wait->replica);
     const bool is_starting = node >= 0 && silences[node].is_starting;
     const bool catches_up = node >= 0 && silences[node].catches_up;
-    const char *form = is_starting ? starting : catches_up ? catching_up : causes[wait->cause];
+    const char *form = is_starting  ? starting
+                       : catches_up ? catching_up
+                                    : find_cause(map, wait->cause);
     const char *first = strstr(form, "%s");
     const char *second = first != NULL ? strstr(first + 2, "%s") : NULL;
     size_t len = 0;
@@ -207,11 +223,15 @@ static void put_summary(struct quo_json_writer *w, const struct progress_text *o
     const struct quo_move_wait *wait =
         choose_wait(of->map, reports, silences, of->waits, of->wait_count);
     const bool is_silent = wait != NULL && is_for_silent(of->map, reports, silences, wait);
+    const struct quo_namespace *ns = quo_map_find_growing(of->map);
     char why[WHY_MAX], amount[QUO_AMOUNT_TEXT_MAX];
     struct quo_text text = {0};
 
     quo_text_add(&text, "plan %u: %u of %u partitions are where they should be", (unsigned)of->id,
                  (unsigned)(of->map->partition_count - of->left), of->map->partition_count);
+    if (ns != NULL)
+        quo_text_add(&text, ", with %u replicas of %s", (unsigned)of->map->plan.n,
+                     quo_namespace_is_hidden(ns) ? "the cluster's own state" : ns->name);
     if (of->trouble->us > 0) { /* The whole plan waits for that service. */
         describe_trouble(of->service, of->trouble, why);
         quo_text_add(&text, "; it %s", why);

@@ -1,5 +1,6 @@
 /* Checks a proposed plan against what the nodes have reported: who answers, how much room they
  * have, and which releases they run. */
+#include "proxy/cluster/rules/growth.h"
 #include "proxy/cluster/rules/releases.h"
 #include "proxy/http/cluster/plan_work.h"
 
@@ -88,6 +89,7 @@ void quo_plan_judge_proposal(struct quo_plan_work *work)
     bool up[QUO_NODES_MAX];
 
     work->spec.may_amend = may_amend(work);
+    work->grows = quo_growth_is_asked(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     if (work->fault != QUO_PLAN_FINE)
         return;
@@ -112,7 +114,8 @@ bool quo_plan_is_hopeless(struct quo_plan_work *work)
     const struct quo_map *map = &(*work->http->options.snapshot)->map;
 
     work->spec.may_amend = may_amend(work);
+    work->grows = quo_growth_is_asked(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, work->next, work->why, sizeof work->why);
     return work->fault != QUO_PLAN_FINE &&
-           (work->fault != QUO_PLAN_INVALID || quo_plan_is_of_namespace(work));
+           (work->fault != QUO_PLAN_INVALID || work->spec.ns.verb != QUO_NAMESPACE_KEEP);
 }

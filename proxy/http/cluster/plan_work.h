@@ -23,6 +23,7 @@ struct quo_plan_work {
     enum quo_plan_fault fault;
     struct quo_safety safety;
     uint32_t joined;  /* A running plan that already makes this change; 0 if none. */
+    bool grows;       /* The change of a namespace gives it more replicas, which takes a plan. */
     bool is_alone;    /* The plan begins without the stored state of the cluster. */
     uint32_t changed; /* The id of the namespace that `next` adds, sets or removes; 0 if none. */
     /* The map that was announced to the nodes before a namespace is added; epoch 0: none was. */
@@ -32,7 +33,7 @@ struct quo_plan_work {
 
 static inline bool quo_plan_is_of_namespace(const struct quo_plan_work *work)
 {
-    return work->spec.ns.verb != QUO_NAMESPACE_KEEP;
+    return work->spec.ns.verb != QUO_NAMESPACE_KEEP && !work->grows;
 }
 
 /* Returns whether the plan is wrong whatever the new nodes say, so that they need not be asked.

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "proxy/cluster/rules/growth.h"
 #include "proxy/cluster/rules/removal.h"
 #include "proxy/http/cluster/plan_work.h"
 #include "proxy/http/common/read_json.h"
@@ -76,7 +77,7 @@ static void refuse_plan(struct quo_plan_work *work)
     quo_problem_set(&problem, types[work->fault], "%s", work->why);
     if (work->fault == QUO_PLAN_INVALID) {
         problem.title = "The cluster cannot be changed in this way";
-        problem.advice = quo_plan_is_of_namespace(work)
+        problem.advice = work->spec.ns.verb != QUO_NAMESPACE_KEEP
                              ? "Correct what the detail names. quorate namespace list shows what "
                                "there is."
                              : "Correct what the detail names. quorate status lists the nodes.";
@@ -182,6 +183,7 @@ static bool start_plan(void *context, const struct quo_map *map, struct quo_map 
 {
     struct quo_plan_work *work = context;
 
+    work->grows = quo_growth_is_asked(map, &work->spec.ns);
     work->fault = quo_plan_start(map, &work->spec, next, work->why, sizeof work->why);
     work->joined = quo_plan_is_of_namespace(work) ? 0 : map->plan.id;
     work->changed = 0;

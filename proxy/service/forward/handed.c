@@ -84,6 +84,9 @@ static bool is_late(struct quo_service *service, const struct quo_msg_forward *m
 static struct quo_request request_of(const struct quo_msg_forward *m,
                                      const struct quo_namespace *ns)
 {
+    /* The sender may not know yet that the namespace has grown. */
+    const uint8_t w = m->level == QUO_LEVEL_ALL ? ns->n : QUO_MAX(m->w, ns->ws);
+
     return (struct quo_request){
         .type = (enum quo_request_type)m->type,
         .ns = ns,
@@ -92,8 +95,8 @@ static struct quo_request request_of(const struct quo_msg_forward *m,
                         .strong = true,
                         .n = ns->n,
                         .r = ns->rs,
-                        .w = QUO_MAX(m->w, ns->ws),
-                        .dw = QUO_MAX(m->w, ns->ws),
+                        .w = w,
+                        .dw = w,
                         .timeout_ms = m->timeout_ms},
         .write = quo_forward_read_write(m),
     };

@@ -66,8 +66,8 @@ bool quo_cover_has_write_quorum(const struct quo_service *service, const struct 
     for (uint32_t p = 0; p < service->map->partition_count; p++) {
         quo_plan_init(&plan, quo_routes_entry(&service->routes, (uint16_t)p), ns);
         const quo_members members = members_among(service, &plan, nodes);
-        if (QUO_MAX(quo_members_count(members & plan.sets[0]),
-                    quo_members_count(members & plan.sets[1])) >= ns->ws)
+        if (QUO_MAX(quo_members_count(members & plan.sets.of[0]),
+                    quo_members_count(members & plan.sets.of[1])) >= ns->ws)
             return true;
     }
     return false;
@@ -193,7 +193,7 @@ void quo_cover_digest_entries(const struct quo_service *service, const struct qu
         const struct quo_entry *entry = quo_routes_entry(&service->routes, (uint16_t)p);
         for (uint8_t i = quo_entry_members(entry, members); i-- > 0;) {
             const int node = quo_liveness_find(&service->liveness, members[i]);
-            if (node >= 0 && quo_entry_holds(entry, members[i], ns->n))
+            if (node >= 0 && quo_entry_holds(entry, members[i], quo_entry_count_holders(entry, ns)))
                 ret[node] = quo_entry_digest(ret[node], (uint16_t)p, entry);
         }
     }

@@ -216,8 +216,10 @@ static void start_round(struct quo_service *service, struct quo_scanning *scanni
 
     scanning->round++;
     scanning->leaves_out = may_leave_out(scanning);
-    if (is_of_now)
+    if (is_of_now) {
         quo_drive_plan(service, scanning->partition, scanning->ns, &plan);
+        quo_plan_rebase(&plan, scanning->want.n);
+    }
     ask(service, scanning,
         quo_scan_begin(&scanning->scan, &plan, is_of_now ? scanning->want.r : plan.count,
                        quo_mono_us(service->env), patience_us));
@@ -434,8 +436,8 @@ static void check_request(const struct quo_service *service, const struct quo_sc
     QUO_REQUIRE(after.len == 0 || prefix.len == 0 ||
                 (after.len >= prefix.len && memcmp(after.data, prefix.data, prefix.len) == 0));
     QUO_REQUIRE(request->limit >= 1 && request->limit <= QUO_SCAN_COUNT_MAX);
-    QUO_REQUIRE(request->acks <= want->n);
-    QUO_REQUIRE(!want->strong && want->r >= 1 && want->r <= want->n);
+    QUO_REQUIRE(request->acks <= request->ns->n);
+    QUO_REQUIRE(!want->strong && want->r >= 1 && want->r <= request->ns->n);
     QUO_REQUIRE(want->timeout_ms >= QUO_TIMEOUT_MIN_MS && want->timeout_ms <= QUO_TIMEOUT_MAX_MS);
 }
 
@@ -449,7 +451,7 @@ static void fill(struct quo_scanning *scanning, const struct quo_scan_request *r
     scanning->value_max = request->value_max;
     scanning->acks = request->acks;
     scanning->is_long = request->is_long;
-    scanning->want = request->consistency;
+    scanning->want = quo_consistency_fitted(request->consistency, request->ns);
     scanning->started_us = now_us;
     scanning->deadline_us = now_us + request->consistency.timeout_ms * UINT64_C(1000);
     scanning->prefix_len = quo_slice_copy(scanning->prefix, request->prefix).len;
@@ -465,8 +467,9 @@ static void begin_in_snapshot(struct quo_scanning *scanning, enum quo_status sta
 
     if (status == QUO_OK)
         status = quo_snapshot_plan(
-            service, &quo_snapshot_find(service, scanning->want.snapshot)[scanning->partition],
-            scanning->ns, &scanning->scan.plan);
+            service, scanning->partition,
+            &quo_snapshot_find(service, scanning->want.snapshot)[scanning->partition], scanning->ns,
+            &scanning->scan.plan);
     if (status != QUO_OK) {
         fail(service, scanning, quo_snapshot_verdict(status),
              status == QUO_UNAVAILABLE ? QUO_OK : status);

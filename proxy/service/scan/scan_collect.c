@@ -246,7 +246,7 @@ static bool is_collected(const struct quo_scanning *scanning, const struct round
 static bool is_shown(const struct quo_scanning *scanning, const struct quo_scan_item *item,
                      quo_members holders)
 {
-    const quo_members *sets = scanning->scan.plan.sets;
+    const struct quo_sets sets = scanning->scan.plan.sets;
 
     return quo_scan_item_may_be_live(item, scanning->now_ms) ||
            (scanning->acks > 0 &&

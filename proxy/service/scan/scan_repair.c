@@ -22,11 +22,11 @@ void quo_scan_count_repair(struct quo_service *service, bool begins)
 /* Replies of everybody who can be reached, or as many as may be asked for. */
 static uint8_t replies_of(const struct quo_plan *plan)
 {
-    uint8_t replies = quo_members_count(plan->sets[0] & plan->up);
+    uint8_t replies = plan->n;
 
-    if (quo_plan_is_moving(plan))
-        replies = QUO_MIN(replies, quo_members_count(plan->sets[1] & plan->up));
-    return QUO_MIN(QUO_MAX(replies, 1), plan->n);
+    while (replies > 1 && quo_tally_would_win(plan->sets, plan->up, replies) != QUO_VOTE_WON)
+        replies--;
+    return replies;
 }
 
 /* A read of the key by itself passes on what it finds, by whatever rule the record needs, and keeps

@@ -59,7 +59,9 @@ static void on_replies(void *context, const struct quo_survey_answer *answers, u
     receipt->need = (uint8_t)count;
     receipt->epoch = fetch->plan.entry.epoch;
     receipt->disk = receipt->acks;
-    receipt->stable = fetch->plan.entry.n_next == 0 && receipt->disk >= fetch->plan.ws;
+    receipt->stable = fetch->plan.entry.n_next == 0 &&
+                      fetch->plan.entry.growth.to <= fetch->plan.n &&
+                      receipt->disk >= fetch->plan.ws;
     if (receipt->replies == count) {
         const bool is_there = receipt->acks > 0 && !(response.record.flags & QUO_RECORD_TOMBSTONE);
         response.verdict = is_there ? QUO_VERDICT_FOUND : QUO_VERDICT_ABSENT;
@@ -84,7 +86,7 @@ static enum quo_status ask_replicas(struct quo_snapshot_fetch *fetch,
     uint8_t entry[QUO_ENTRY_SIZE_MAX], body[QUO_KEY_MAX + QUO_ENTRY_SIZE_MAX + 32];
     uint32_t nodes[QUO_MEMBERS_MAX];
     const enum quo_status status =
-        quo_snapshot_plan(service, &rows[partition], request->ns, &fetch->plan);
+        quo_snapshot_plan(service, partition, &rows[partition], request->ns, &fetch->plan);
 
     if (status != QUO_OK)
         return status;

@@ -154,7 +154,17 @@ static struct quo_read_set_row choose_any_quorum(struct quo_service *service,
     return quo_read_set_has(&fewer, quorums) ? fewer : row;
 }
 
-enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_read_set_row *row,
+/* Returns whether a growth has ended between two entries. The map no longer has the quorums by
+ * which an earlier snapshot was taken [K11]. */
+static bool has_grown_since(const struct quo_growth *then, const struct quo_growth *now)
+{
+    return now->needs_map > then->needs_map ||
+           (now->ns != 0 && now->from == 0 &&
+            (then->from != 0 || then->ns != now->ns || then->to != now->to));
+}
+
+enum quo_status quo_snapshot_plan(struct quo_service *service, uint16_t partition,
+                                  const struct quo_read_set_row *row,
                                   const struct quo_namespace *ns, struct quo_plan *ret)
 {
     const struct quo_read_set_row read = QUO_MUTANT(SNAPSHOT_OF_ANY_QUORUM)
@@ -165,21 +175,28 @@ enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
     const uint8_t count = quo_entry_members(&row->entry, members);
 
-    if (!quo_read_set_has(row, quo_quorums_of(ns)))
+    if (row->entry.growth.needs_map > service->map->epoch)
+        return QUO_UNAVAILABLE;
+    if (has_grown_since(&row->entry.growth, &service->map->entries[partition].growth) &&
+        row->entry.epoch < service->map->entries[partition].epoch)
+        return QUO_GONE;
+    const struct quo_namespace held =
+        quo_namespace_resized(ns, quo_entry_count_holders(&row->entry, ns));
+    if (!quo_read_set_has(row, quo_quorums_of(&held)))
         return QUO_NOT_FOUND;
     for (uint8_t i = 0; i < count; i++) {
-        if (!quo_read_set_counts(&read, members[i], ns->n))
+        if (!quo_read_set_counts(&read, members[i], held.n))
             continue;
         const int node = quo_liveness_find(&service->liveness, members[i]);
         if (node < 0 || service->map->nodes[node].port == 0)
             return QUO_GONE;
-        plan.sets[0] |= QUO_MEMBER(plan.count);
+        plan.sets.of[0] |= QUO_MEMBER(plan.count);
         plan.replica[plan.count] = members[i];
         plan.peer[plan.count] = (uint16_t)node;
         plan.order[plan.count] = plan.count;
         plan.count++;
     }
-    plan.up = plan.prompt = plan.sets[0];
+    plan.up = plan.prompt = plan.sets.of[0];
     *ret = plan;
     return QUO_OK;
 }

@@ -35,8 +35,10 @@ static inline enum quo_verdict quo_snapshot_verdict(enum quo_status status)
 }
 
 /* Makes a plan of the counted replicas, all of which must answer [I4]. Returns QUO_OK, QUO_GONE if
- * one has left the cluster, or QUO_NOT_FOUND if they are not a read quorum of this namespace. */
-enum quo_status quo_snapshot_plan(struct quo_service *service, const struct quo_read_set_row *row,
+ * one has left the cluster or a growth has ended since, QUO_UNAVAILABLE if this proxy's map is too
+ * old, or QUO_NOT_FOUND if they are not a read quorum of this namespace. */
+enum quo_status quo_snapshot_plan(struct quo_service *service, uint16_t partition,
+                                  const struct quo_read_set_row *row,
                                   const struct quo_namespace *ns, struct quo_plan *ret);
 
 /* Sends a step to these nodes of the map, or with NULL to all, as quo_service_survey does. */

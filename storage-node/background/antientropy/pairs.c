@@ -25,7 +25,8 @@ bool quo_pairs_may(const struct quo_server *server, uint32_t partition)
     const bool is_harmless =
         !ours->has_forgotten || (ours->entry.state == QUO_ENTRY_JOINT &&
                                  server->background->voting->loss == QUO_LOSS_EMPTIED);
-    return !ours->has_leftovers && !quo_arrivals_fill(server, partition) &&
+    return !quo_partition_has_leftovers(server, partition) &&
+           !quo_arrivals_fill(server, partition) &&
            (ours->entry.state == QUO_ENTRY_NORMAL || is_harmless);
 }
 
@@ -162,17 +163,18 @@ uint64_t quo_pairs_fresh_us(const struct quo_server *server, uint32_t partition,
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t latest[QUO_REPLICAS_MAX];
-    uint32_t count = 0, need = ns->rs - 1u;
+    const struct quo_namespace held = quo_namespace_resized(ns, quo_entry_count_holders(entry, ns));
+    uint32_t count = 0, need = held.rs - 1u;
     int place = quo_pairs_place(entry, server->replica);
     if (server->background->exchanges == NULL || entry->state != QUO_ENTRY_NORMAL || place < 0 ||
-        place >= ns->n)
+        place >= held.n || (entry->growth.ns == ns->id && entry->growth.from != 0))
         return 0;
     /* We alone are a read quorum. */
     if (need == 0)
         return quo_mono_us(server->env);
     if (QUO_MUTANT(FRESH_BY_ONE_PEER))
         need = 1;
-    for (int i = 0; i < ns->n && i < entry->n; i++) {
+    for (int i = 0; i < held.n && i < entry->n; i++) {
         const struct quo_pair *pair = quo_pairs_find(server, partition, entry->replicas[i]);
         bool counts = pair != NULL && pair->mono_us != 0;
         if (counts && (pair->epoch == entry->epoch || QUO_MUTANT(FRESH_ACROSS_EPOCHS)))

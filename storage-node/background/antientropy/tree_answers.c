@@ -56,10 +56,8 @@ bool quo_listed_parse(const struct quo_server *server, const struct quo_range_en
     uint32_t leaf = quo_tree_leaf(entry->key);
     if ((leaves[leaf / QUO_TREE_LEAVES] >> leaf % QUO_TREE_LEAVES & 1) == 0)
         return false;
-    const struct quo_namespace *ns =
-        quo_request_namespace(server, quo_get_u32(entry->key.data + 2));
     ret->key = entry->key;
-    return ns != NULL && ns->n >= replicas &&
+    return quo_request_count_holders(server, entry->key) >= QUO_MAX(replicas, 1) &&
            quo_record_peek(entry->value, &ret->version, &ret->flags) == QUO_OK;
 }
 

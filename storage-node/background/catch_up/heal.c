@@ -33,16 +33,18 @@ static bool holds_namespace(const struct quo_copy *copy, uint64_t replica,
                             const struct quo_namespace *ns)
 {
     const int place = quo_pairs_place(&copy->entry, replica);
-    return place >= 0 && place < ns->n;
+    return place >= 0 && place < quo_entry_count_holders(&copy->entry, ns);
 }
 
 /* Whether enough others have told which keys of the namespace they hold. */
 static bool is_heard(const struct quo_copy *copy, const struct quo_namespace *ns)
 {
+    const struct quo_namespace held =
+        quo_namespace_resized(ns, quo_entry_count_holders(&copy->entry, ns));
     uint8_t heard = 0;
     for (uint32_t i = 0; i < copy->side_count; i++)
         heard += copy->sides[i].keys != NULL && holds_namespace(copy, copy->sides[i].replica, ns);
-    return heard >= quo_heal_quorum(ns);
+    return heard >= quo_heal_quorum(&held);
 }
 
 /* The entry must be unchanged and not moving, or replicas that were not asked may hold the keys. */
@@ -88,7 +90,9 @@ static void judge_key(struct quo_copy *copy, struct quo_slice key,
         votes.newest = listed.version;
         peer = (uint32_t)side->peer;
     }
-    const enum quo_heal what = quo_heal_judge(ns, &votes);
+    const struct quo_namespace held =
+        quo_namespace_resized(ns, quo_entry_count_holders(&copy->entry, ns));
+    const enum quo_heal what = quo_heal_judge(&held, &votes);
     if (!quo_copy_note(copy, key, what, peer, what == QUO_HEAL_DROP ? votes.held : votes.newest))
         h->incomplete = true;
 }

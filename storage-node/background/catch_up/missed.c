@@ -28,8 +28,8 @@ static bool is_held_steadily(const struct quo_server *server, uint32_t partition
 static bool takes_records(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    const bool fills =
-        quo_arrivals_fill(server, partition) && ours->adopting == NULL && !ours->has_leftovers;
+    const bool fills = quo_arrivals_fill(server, partition) && ours->adopting == NULL &&
+                       !quo_partition_has_leftovers(server, partition);
     return (fills || is_held_steadily(server, partition)) && quo_trees_ready(server, partition);
 }
 
@@ -45,7 +45,7 @@ static bool can_be_fetched(const struct quo_server *server, uint32_t partition)
     const struct quo_entry *entry = &server->partitions[partition].entry;
     if (!takes_records(server, partition))
         return false;
-    for (uint8_t i = 0; i < entry->n; i++)
+    for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++)
         if (is_source(server, entry, entry->replicas[i]))
             return true;
     return false;
@@ -292,7 +292,8 @@ static void end_lane(struct quo_server *server, struct quo_missed_lane *lane)
  * replicas are asked, their roots usually equal ours. */
 static void turn_to_next(struct quo_server *server, struct quo_missed_lane *lane)
 {
-    const uint32_t n = lane->entry.n, others = is_filling(lane) ? n : n - 1;
+    const uint32_t n = quo_replica_count_sources(&lane->entry),
+                   others = is_filling(lane) ? n : n - 1;
     const uint32_t rounds = is_filling(lane) && !lane->is_served ? FILL_ROUNDS : 1;
     const uint32_t place = (uint32_t)quo_pairs_place(&lane->entry, server->replica);
     drop_page(server, lane);

@@ -76,9 +76,8 @@ static bool list_recent(const struct quo_server *server, const struct quo_msg_mi
     for (size_t at = 0; quo_missed_next(recent, &at, &item);) {
         const uint32_t leaf = quo_tree_leaf(item.key), branch = leaf / QUO_TREE_LEAVES;
         const uint64_t bit = UINT64_C(1) << leaf % QUO_TREE_LEAVES;
-        const struct quo_namespace *ns =
-            quo_request_namespace(server, quo_get_u32(item.key.data + 2));
-        if ((leaves[branch] & bit) == 0 || ns == NULL || ns->n < asked->replicas ||
+        if ((leaves[branch] & bit) == 0 ||
+            quo_request_count_holders(server, item.key) < QUO_MAX(asked->replicas, 1) ||
             ((met[branch] & bit) != 0 && has_key(quo_slice(out, len), item.key)))
             continue;
         met[branch] |= bit;

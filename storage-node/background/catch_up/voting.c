@@ -434,7 +434,7 @@ const struct quo_node_task quo_voting_task = {
 bool quo_server_votes(const struct quo_server *server, uint16_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    return !ours->has_forgotten && !ours->has_leftovers;
+    return !ours->has_forgotten && !quo_partition_has_leftovers(server, partition);
 }
 
 void quo_server_voting(const struct quo_server *server, struct quo_server_voting *ret)

@@ -205,13 +205,17 @@ static void follow_entry(struct quo_group *group, uint32_t partition,
                          const struct quo_entry *previous, const struct quo_entry *next)
 {
     (void)partition;
-    if (quo_replica_arrives(previous, next, group->server->replica))
+    const uint64_t self = group->server->replica;
+    if (quo_replica_arrives(previous, next, self) ||
+        (quo_entry_gains(next, self) && !quo_entry_gains(previous, self)))
         quo_changes_interrupt(group->server, QUO_LINE_JOINED);
 }
 
 static void start_entry(struct quo_group *group, uint32_t partition)
 {
-    if (group->server->fresh || group->server->partitions[partition].has_leftovers)
+    const struct quo_partition *ours = &group->server->partitions[partition];
+    if (group->server->fresh || ours->has_leftovers ||
+        quo_entry_gains(&ours->entry, group->server->replica))
         quo_changes_interrupt(group->server, QUO_LINE_JOINED);
 }
 

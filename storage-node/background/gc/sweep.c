@@ -17,7 +17,7 @@ static bool is_ours(const struct quo_server *server, uint32_t partition,
                     const struct quo_namespace *ns)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
-    for (uint8_t i = 0; i < entry->n && i < ns->n; i++)
+    for (uint8_t i = 0; i < entry->n && i < quo_entry_count_holders(entry, ns); i++)
         if (entry->replicas[i] == server->replica)
             return true;
     return false;

@@ -100,6 +100,13 @@ static void drop(struct quo_server *server, struct quo_hint_lane *lane,
     remove_hint(server, lane, entry->key, entry->key.len + entry->value_len);
 }
 
+static bool is_holder(const struct quo_entry *entry, uint64_t replica,
+                      const struct quo_namespace *ns)
+{
+    return quo_entry_votes(entry, replica) &&
+           quo_entry_holds(entry, replica, quo_entry_count_holders(entry, ns));
+}
+
 /* What was kept for one that has left goes to a replica of now, ourselves if need be: what only the
  * hint has would be lost with it. Each next hint goes to another one. Returns its replica id; 0:
  * none can be reached. */
@@ -111,7 +118,7 @@ static uint64_t find_heir(const struct quo_server *server, const struct quo_hint
     const uint8_t count = quo_entry_members(entry, members);
     for (uint8_t i = 0; i < count; i++) {
         const uint64_t replica = members[(hint->version.hlc + i) % count];
-        if (quo_entry_votes(entry, replica) && quo_entry_holds(entry, replica, ns->n) &&
+        if (is_holder(entry, replica, ns) &&
             (replica == server->replica || quo_exchanges_is_up(server, replica, &up_us)))
             return replica;
     }
@@ -157,7 +164,7 @@ static bool go_through(struct quo_server *server, struct quo_hint_lane *lane,
         drop(server, lane, entry, &lane->target->useless);
     } else if (partition->adopting != NULL) {
         lane->kept = true;
-    } else if (!quo_entry_votes(&partition->entry, lane->target->replica)) {
+    } else if (!is_holder(&partition->entry, lane->target->replica, ns)) {
         if (QUO_MUTANT(LEAVERS_HINT_DROPPED))
             drop(server, lane, entry, &lane->target->useless);
         else if (!hand_on(server, lane, entry, &hint, ns))

@@ -9,7 +9,7 @@
 bool quo_arrivals_is(const struct quo_server *server, uint32_t partition)
 {
     return server->background->moves.arrivals != NULL &&
-           quo_replica_comes(&server->partitions[partition].entry, server->replica);
+           quo_replica_fills(&server->partitions[partition].entry, server->replica);
 }
 
 bool quo_arrivals_fill(const struct quo_server *server, uint32_t partition)
@@ -49,7 +49,7 @@ static void take_gate(struct quo_server *server, uint32_t partition, struct quo_
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     struct quo_version gate = QUO_VERSION_NONE;
-    for (uint8_t i = 0; i < entry->n; i++)
+    for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++)
         gate = quo_version_max(gate, quo_told_floors(server, partition, entry->replicas[i]).gate);
     if (arrival->sequence == 0 && !quo_version_is_none(gate) && !QUO_MUTANT(GATE_LEFT_BEHIND))
         arrival->sequence = quo_floors_take_gate(server, partition, gate);
@@ -86,7 +86,7 @@ static bool look_at_all(struct quo_server *server, uint32_t partition)
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint32_t equal = 0, known = 0, count = 0;
     uint64_t up_us;
-    for (uint8_t i = 0; i < entry->n; i++) {
+    for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++) {
         const uint64_t replica = entry->replicas[i];
         if (!quo_entry_votes(entry, replica))
             continue;
@@ -121,7 +121,8 @@ static bool has_old_voter(const struct quo_entry *entry)
 static bool advance_arrival(struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    if (!quo_arrivals_is(server, partition) || ours->adopting != NULL || ours->has_leftovers)
+    if (!quo_arrivals_is(server, partition) || ours->adopting != NULL ||
+        quo_partition_has_leftovers(server, partition))
         return false;
     struct quo_arrival *arrival = arrival_of(server, partition);
     if (arrival->ready)

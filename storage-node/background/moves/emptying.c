@@ -1,10 +1,27 @@
 /* Deletes all data of a partition, page by page. It uses ordinary writes, so that caches of records
  * are updated. Nobody reads or writes the partition meanwhile: this node either is a new replica
- * that serves nothing yet [J1], or has left it [J4]. */
+ * that serves nothing yet [J1], or has left it [J4]. A replica that stays deletes only its strays,
+ * and serves its other namespaces meanwhile [K9]. */
 #include "storage-node/background/internal.h"
 
 /* The families whose keys begin with the partition number. */
 static const enum quo_family families[] = {QUO_FAMILY_DATA, QUO_FAMILY_PROMISE};
+
+static bool stays(const struct quo_server *server, uint32_t partition)
+{
+    const struct quo_partition *ours = &server->partitions[partition];
+    return !ours->has_leftovers && quo_entry_has(&ours->entry, server->replica);
+}
+
+/* The map's n decides, not the entry's: the strays' namespace may be growing again. */
+static bool is_kept(const struct quo_server *server, const uint8_t *key)
+{
+    const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key + 2));
+    const uint16_t partition = quo_get_u16(key);
+    return stays(server, partition) &&
+           (ns == NULL ||
+            quo_entry_holds(&server->partitions[partition].entry, server->replica, ns->n));
+}
 
 static void begin_family(struct quo_emptying *emptying)
 {
@@ -37,8 +54,7 @@ void quo_emptying_start(struct quo_server *server, uint32_t partition)
 static bool is_wanted(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    return ours->adopting == NULL &&
-           (ours->has_leftovers || !quo_entry_has(&ours->entry, server->replica));
+    return ours->adopting == NULL && (ours->has_strays || !stays(server, partition));
 }
 
 /* Returns false if the deletion cannot be written now. */
@@ -62,6 +78,13 @@ static void delete_page(struct quo_server *server)
     struct quo_range_entry entry;
     size_t at = 0;
     while (quo_range_next(&emptying->range, &at, &entry)) {
+        if (is_kept(server, entry.key.data)) {
+            quo_put_u32(emptying->lo + 2, quo_get_u32(entry.key.data + 2) + 1);
+            emptying->lo_len = QUO_STORAGE_KEY_PREFIX;
+            return;
+        }
+        if (stays(server, emptying->partition))
+            QUO_PROBE(STRAY_DELETED);
         if (!delete_key(server, families[emptying->family], entry.key)) {
             emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
             return;
@@ -116,12 +139,18 @@ static void read_page(struct quo_server *server)
 /* Called when the partition is empty on disk too. */
 static void finish(struct quo_server *server, uint32_t partition)
 {
-    server->partitions[partition].has_leftovers = false;
+    const bool had_only_strays = stays(server, partition);
+    server->partitions[partition].has_leftovers = server->partitions[partition].has_strays = false;
     server->background->moves.leave_us[partition] = server->background->moves.look_us = 0;
+    quo_arrivals_emptied(server, partition);
+    if (had_only_strays) {
+        if (server->background->trees != NULL)
+            quo_trees_forget(server, partition);
+        return;
+    }
     quo_horizon_forget(server, partition);
     quo_returning_forget(server, partition);
     quo_holes_forget(server, partition);
-    quo_arrivals_emptied(server, partition);
     if (server->background->trees != NULL)
         quo_trees_empty(server, partition);
 }
@@ -139,7 +168,8 @@ static void end(struct quo_server *server)
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
         return;
     }
-    quo_floors_forget(group, emptying->partition);
+    if (!stays(server, emptying->partition))
+        quo_floors_forget(group, emptying->partition);
     quo_moves_unmark(group, emptying->partition);
     moves->emptied[moves->emptied_count++] =
         (struct quo_emptied){.partition = emptying->partition, .sequence = group->sequence};
@@ -199,7 +229,7 @@ static void give_up(struct quo_server *server)
 static bool is_being_read(const struct quo_server *server, uint32_t partition)
 {
     for (const struct quo_reading *at = server->readings; at != NULL; at = at->next)
-        if (quo_get_u16(at->key) == partition)
+        if (quo_get_u16(at->key) == partition && !is_kept(server, at->key))
             return true;
     return false;
 }
@@ -212,7 +242,8 @@ static void empty_next_page(struct quo_server *server)
         read_page(server);
     else if (is_being_read(server, emptying->partition))
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
-    else if (emptying->found || ours->has_leftovers || !quo_version_is_none(ours->floors.gate))
+    else if (emptying->found || ours->has_leftovers || ours->has_strays ||
+             !quo_version_is_none(ours->floors.gate))
         end(server);
     else {
         emptying->active = false;

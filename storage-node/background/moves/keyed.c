@@ -78,17 +78,31 @@ static bool same_adders(const struct quo_entry *a, const struct quo_entry *b)
     return memcmp(a->replicas, b->replicas, QUO_MIN(a->n, b->n) * sizeof *a->replicas) == 0;
 }
 
+/* Returns whether a namespace with counters has new replicas that add from now on. */
+static bool has_grown(const struct quo_server *server, const struct quo_growth *previous,
+                      const struct quo_growth *next)
+{
+    const struct quo_namespace *ns = quo_request_namespace(server, next->ns);
+    const bool ends = next->ns != 0 && next->from == 0 &&
+                      (previous->from != 0 || previous->ns != next->ns || previous->to != next->to);
+    /* This replica has missed the end of an earlier growth, whose namespace it no longer knows. */
+    const bool has_missed = previous->from != 0 && next->needs_map > previous->needs_map;
+    return has_missed || (ends && (ns == NULL || ns->kind == QUO_KIND_CRDT));
+}
+
 void quo_keyed_follow(struct quo_server *server, uint32_t partition,
                       const struct quo_entry *previous, const struct quo_entry *next)
 {
-    if (previous->epoch == 0 || same_adders(previous, next))
+    const bool grows = has_grown(server, &previous->growth, &next->growth);
+    if (previous->epoch == 0 || (same_adders(previous, next) && !grows))
         return;
     struct quo_former *former = &server->background->moves.formers[partition];
     const uint64_t now_ms = quo_wall_ms(server->env);
     /* After two changes within the longest retention, a key's former owner is unknown. */
     const bool again =
         former->since_ms != 0 && now_ms < former->since_ms + QUO_RETENTION_MAX_S * UINT64_C(1000);
-    *former = (struct quo_former){.since_ms = QUO_MAX(now_ms, 1u), .n = again ? 0 : previous->n};
+    const uint8_t n = grows ? previous->growth.from : previous->n;
+    *former = (struct quo_former){.since_ms = QUO_MAX(now_ms, 1u), .n = again ? 0 : n};
     memcpy(former->replicas, previous->replicas, former->n * sizeof *former->replicas);
 }
 
@@ -117,17 +131,18 @@ static bool is_complete(struct quo_server *server, const struct quo_data_request
 {
     const struct quo_entry *entry = &server->partitions[request->partition].entry;
     const struct quo_former *former = &server->background->moves.formers[request->partition];
-    const uint8_t n = QUO_MIN(request->ns->n, former->n);
+    const uint8_t adders = quo_entry_count_adders(entry, request->ns);
+    const uint8_t n = QUO_MIN(adders, former->n);
     bool complete = true;
     if (server->background->exchanges == NULL || QUO_MUTANT(KEYED_BEFORE_EQUAL))
         return true;
     if (n > 0) {
         const uint64_t owner =
             quo_slot_choose(quo_get_u64(request->addition.opid.bytes), former->replicas, n);
-        if (quo_replica_may_add(entry, request->ns->n, owner))
+        if (quo_replica_may_add(entry, adders, owner))
             return has_come(server, request->partition, owner);
     }
-    for (int i = 0; i < QUO_MIN(entry->n, request->ns->n); i++)
+    for (int i = 0; i < QUO_MIN(entry->n, adders); i++)
         if (quo_entry_votes(entry, entry->replicas[i]))
             complete = has_come(server, request->partition, entry->replicas[i]) && complete;
     return complete;

@@ -7,7 +7,8 @@
 #include "storage-node/background/internal.h"
 
 /* Under META: "arrive", be16 partition -> nothing. It marks a partition that may hold leftovers,
- * and serves nothing until they are deleted. */
+ * and serves nothing until they are deleted. With the value STRAYS, it holds only strays. */
+#define STRAYS "strays"
 #define PREFIX "arrive"
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 2)
@@ -21,8 +22,11 @@ static struct quo_slice key_of(uint32_t partition, uint8_t out[KEY_LEN])
 
 static void put_mark(struct quo_group *group, uint32_t partition)
 {
+    const struct quo_partition *ours = &group->server->partitions[partition];
     uint8_t key[KEY_LEN];
-    quo_group_put(group, QUO_FAMILY_META, key_of(partition, key), quo_slice(NULL, 0));
+    if (ours->has_leftovers || ours->has_strays)
+        quo_group_put(group, QUO_FAMILY_META, key_of(partition, key),
+                      quo_slice_of(ours->has_leftovers ? "" : STRAYS));
 }
 
 void quo_moves_unmark(struct quo_group *group, uint32_t partition)
@@ -36,9 +40,11 @@ void quo_moves_unmark(struct quo_group *group, uint32_t partition)
 static bool visit(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct quo_server *server = context;
-    (void)value;
-    if (key.len == KEY_LEN && quo_get_u16(key.data + PREFIX_LEN) < server->partition_count)
-        server->partitions[quo_get_u16(key.data + PREFIX_LEN)].has_leftovers = true;
+    if (key.len != KEY_LEN || quo_get_u16(key.data + PREFIX_LEN) >= server->partition_count)
+        return true;
+    struct quo_partition *ours = &server->partitions[quo_get_u16(key.data + PREFIX_LEN)];
+    ours->has_leftovers |= value.len == 0;
+    ours->has_strays |= value.len != 0;
     return true;
 }
 
@@ -100,8 +106,7 @@ static void free_moves(struct quo_server *server)
 static void start_entry(struct quo_group *group, uint32_t partition)
 {
     quo_keyed_put(group, partition);
-    if (group->server->partitions[partition].has_leftovers)
-        put_mark(group, partition);
+    put_mark(group, partition);
 }
 
 static void follow_entry(struct quo_group *group, uint32_t partition,
@@ -112,10 +117,12 @@ static void follow_entry(struct quo_group *group, uint32_t partition,
     quo_keyed_follow(server, partition, previous, next);
     quo_keyed_put(group, partition);
     const bool leaves = server->followed.digest != 0 && !quo_entry_has(next, server->replica);
-    if (quo_replica_arrives(previous, next, server->replica)) {
-        server->partitions[partition].has_leftovers = true;
-        put_mark(group, partition);
-    }
+    struct quo_partition *ours = &server->partitions[partition];
+    ours->has_leftovers |= quo_replica_arrives(previous, next, server->replica);
+    ours->has_strays |= quo_replica_leaves_strays(previous, next, server->replica);
+    put_mark(group, partition);
+    if (next->growth.from != 0)
+        quo_arrivals_emptied(server, partition);
     if (!leaves)
         moves->leave_us[partition] = 0;
     else if (moves->leave_us[partition] == 0)
@@ -153,7 +160,7 @@ static bool may_empty(const struct quo_server *server, uint32_t partition, uint6
     const uint64_t leave_us = server->background->moves.leave_us[partition];
     if (ours->adopting != NULL)
         return false;
-    if (ours->has_leftovers || (leave_us != 0 && now_us >= leave_us))
+    if (ours->has_leftovers || ours->has_strays || (leave_us != 0 && now_us >= leave_us))
         return !quo_emptying_is_over(server, partition);
     if (leave_us != 0)
         *ret_us = QUO_MIN(*ret_us, leave_us);

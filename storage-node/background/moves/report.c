@@ -21,9 +21,9 @@ static uint16_t find_unequal(const struct quo_server *server, uint32_t partition
 static uint8_t stage_of(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    if (!quo_replica_comes(&ours->entry, server->replica))
+    if (!quo_replica_fills(&ours->entry, server->replica))
         return QUO_MOVING_ADOPTED;
-    if (ours->has_leftovers)
+    if (quo_partition_has_leftovers(server, partition))
         return QUO_MOVING_EMPTYING;
     const struct quo_arrival *arrivals = server->background->moves.arrivals;
     const bool ready = arrivals != NULL && arrivals[partition].ready &&

@@ -219,6 +219,7 @@ static bool start(struct quo_server *server)
         uint32_t partition = (rebuild->partition + i) % server->partition_count;
         if (trees->partitions[partition].state != QUO_FOREST_UNKNOWN ||
             server->partitions[partition].has_leftovers ||
+            server->partitions[partition].has_strays ||
             !quo_entry_has(&server->partitions[partition].entry, server->replica) ||
             quo_holes_in_partition(server, partition))
             continue;

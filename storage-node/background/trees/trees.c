@@ -23,6 +23,14 @@ void quo_trees_clear(struct quo_trees *trees, struct quo_forest *forest)
     forest->gone_ms = UINT64_MAX;
 }
 
+/* A growth moves its namespace's records to another tree, and so does taking it back. */
+static void follow_growth(struct quo_server *server, uint32_t partition,
+                          const struct quo_entry *previous, const struct quo_entry *next)
+{
+    if (previous->growth.ns != next->growth.ns || previous->growth.to != next->growth.to)
+        quo_trees_forget(server, partition);
+}
+
 static enum quo_status open_trees(struct quo_server *server,
                                   const struct quo_server_options *options, char *why,
                                   size_t why_size)
@@ -52,7 +60,13 @@ static enum quo_status open_trees(struct quo_server *server,
             .state = fresh ? QUO_FOREST_READY : QUO_FOREST_UNKNOWN,
             .gone_ms = UINT64_MAX,
         };
-    return fresh ? QUO_OK : quo_saved_read(server);
+    if (fresh)
+        return QUO_OK;
+    status = quo_saved_read(server);
+    for (uint32_t i = 0; i < server->partition_count && status == QUO_OK; i++)
+        if (server->partitions[i].unstored)
+            follow_growth(server, i, &server->replaced[i], &server->partitions[i].entry);
+    return status;
 }
 
 static void free_trees(struct quo_server *server)
@@ -139,11 +153,13 @@ bool quo_trees_find_step(const struct quo_server *server, struct quo_slice key,
     /* Records of unknown namespaces are never compared. */
     if (ns == NULL || before.hash == after.hash)
         return false;
-    QUO_INVARIANT(ns->n >= 1 && ns->n <= QUO_REPLICAS_MAX);
+    const uint8_t holders =
+        quo_entry_count_holders(&server->partitions[quo_get_u16(key.data)].entry, ns);
+    QUO_INVARIANT(holders >= 1 && holders <= QUO_REPLICAS_MAX);
     *ret = (struct quo_tree_step){
         .partition = quo_get_u16(key.data),
         .leaf = (uint16_t)quo_tree_leaf(key),
-        .replicas = ns->n,
+        .replicas = holders,
         .was_gone = is_gone(before),
         .was_merging = ns->kind == QUO_KIND_CRDT && before.hash != 0,
         .is_merging = ns->kind == QUO_KIND_CRDT && after.hash != 0,
@@ -212,11 +228,27 @@ static void lose_all(struct quo_server *server)
         quo_trees_lose(server, i);
 }
 
-/* After a permanent failure the contents of the disk are unknown, so all trees are dropped. */
+/* The end of a growth changes the map's numbers, which the mark of the saved trees covers. */
+static void follow_entry(struct quo_group *group, uint32_t partition,
+                         const struct quo_entry *previous, const struct quo_entry *next)
+{
+    struct quo_trees *trees = group->server->background->trees;
+    if (trees == NULL)
+        return;
+    follow_growth(group->server, partition, previous, next);
+    if (previous->growth.from != next->growth.from)
+        trees->saved.is_marked = false;
+}
+
+/* After a permanent failure the contents of the disk are unknown, so all trees are dropped. A lost
+ * entry may have had a growth. */
 static void lose_after_failure(struct quo_group *group)
 {
     if (group->server->background->trees != NULL)
         quo_saved_revert(group->server);
+    for (const struct quo_adoption *at = group->adoptions; at != NULL; at = at->next)
+        if (group->server->background->trees != NULL && group->server->followed.digest != 0)
+            quo_trees_forget(group->server, at->partition);
     if (group->server->failed)
         lose_all(group->server);
 }
@@ -264,6 +296,7 @@ const struct quo_node_task quo_trees_task = {
     .open = open_trees,
     .free = free_trees,
     .follow_map = follow_map,
+    .follow_entry = follow_entry,
     .commit = quo_saved_commit,
     .on_disk = take_group,
     .lost = lose_after_failure,

@@ -23,8 +23,8 @@ TEST(members_are_the_first_n)
 
     quo_plan_init(&plan, &normal, &three);
     assert_int_equal(plan.count, 3);
-    assert_int_equal(plan.sets[0], 7);
-    assert_int_equal(plan.sets[1], 0);
+    assert_int_equal(plan.sets.of[0], 7);
+    assert_int_equal(plan.sets.of[1], 0);
     assert_int_equal(plan.replica[2], 13);
     assert_int_equal(plan.entry.epoch, 4);
     check_order(&plan, (uint8_t[]){0, 1, 2});
@@ -36,8 +36,8 @@ TEST(a_joint_entry_has_two_sets_of_the_union)
 
     quo_plan_init(&plan, &joint, &three);
     assert_int_equal(plan.count, 4);
-    assert_int_equal(plan.sets[0], 0x7);
-    assert_int_equal(plan.sets[1], 0xd);
+    assert_int_equal(plan.sets.of[0], 0x7);
+    assert_int_equal(plan.sets.of[1], 0xd);
     assert_int_equal(plan.replica[3], 21);
     assert_int_equal(quo_plan_all(&plan), 0xf);
 }

@@ -242,8 +242,8 @@ TEST(needs_both_sets_during_a_move)
     make_plan(0xff, true);
     /* Members 3 and 4 are of both. */
     quo_members asked = quo_scan_begin(&scan, &plan, 3, 0, 100);
-    assert_true(quo_members_count(asked & plan.sets[0]) >= 3);
-    assert_true(quo_members_count(asked & plan.sets[1]) >= 3);
+    assert_true(quo_members_count(asked & plan.sets.of[0]) >= 3);
+    assert_true(quo_members_count(asked & plan.sets.of[1]) >= 3);
     for (uint8_t i = 0; i < 3; i++)
         quo_scan_answered(&scan, i);
     assert_int_equal(quo_tally_vote(&scan.replies), QUO_VOTE_OPEN);

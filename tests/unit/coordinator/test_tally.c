@@ -13,13 +13,13 @@ static int count(unsigned set, unsigned votes)
 
 static bool quorum(const quo_members sets[2], unsigned yes, int need)
 {
-    return count(sets[0], yes) >= need && (sets[1] == 0 || count(sets[1], yes) >= need);
+    return count(sets.of[0], yes) >= need && (sets.of[1] == 0 || count(sets.of[1], yes) >= need);
 }
 
 /* Won if it is a quorum as it stands; lost if not even all open votes make it one. */
 static enum quo_vote twin(const quo_members sets[2], unsigned yes, unsigned no, int need)
 {
-    unsigned members = sets[0] | sets[1];
+    unsigned members = sets.of[0] | sets.of[1];
 
     if (quorum(sets, yes, need))
         return QUO_VOTE_WON;
@@ -59,7 +59,7 @@ TEST(one_set_agrees_with_the_twin)
     for (unsigned n = 1; n <= 5; n++) {
         quo_members sets[2] = {(quo_members)((1u << n) - 1), 0};
         for (uint8_t need = 1; need <= n + 1; need++)
-            check_all_votes(sets, sets[0], need);
+            check_all_votes(sets, sets.of[0], need);
     }
 }
 

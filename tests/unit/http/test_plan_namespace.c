@@ -1,4 +1,5 @@
 /* Namespaces that a plan adds or changes: with the next map, or not at all. */
+#include "proxy/cluster/rules/growth.h"
 #include "proxy/http/cluster/plans.h"
 #include "tests/support/small_map.h"
 #include "tests/support/test.h"
@@ -153,6 +154,33 @@ TEST(only_its_settings_can_change_during_a_plan)
                      QUO_PLAN_FINE);
     assert_int_equal(next.plan.id, 3);
     assert_int_equal(start_plan("{\"remove_namespace\":{\"name\":\"default\"}}"), QUO_PLAN_BUSY);
+}
+
+#define THREE_REPLICAS "{\"set_namespace\":{\"name\":\"few\",\"n\":3,\"timeout_ms\":9}}"
+
+/* Nobody may follow a map whose n was raised by hand, but everybody follows the plan's last map. */
+TEST(more_replicas_take_a_plan)
+{
+    small_map_add_namespace(&map, 2, "few", 1);
+    assert_int_equal(start_plan(THREE_REPLICAS), QUO_PLAN_FINE);
+    assert_int_equal(next.plan.id, 4);
+    assert_int_equal(next.namespaces[1].timeout_ms, 9);
+    assert_ptr_equal(quo_map_find_growing(&next), &next.namespaces[1]);
+    map = next;
+    assert_int_equal(start_plan(THREE_REPLICAS), QUO_PLAN_FINE);
+    assert_int_equal(next.epoch, 4);
+    assert_int_equal(start_plan("{\"set_namespace\":{\"name\":\"few\",\"n\":2}}"), QUO_PLAN_BUSY);
+
+    next.epoch++;
+    next.namespaces[1] = quo_namespace_resized(&map.namespaces[1], 3);
+    assert_int_equal(quo_map_may_follow(&map, &next, true, why, sizeof why), QUO_INVALID);
+    next.namespaces[1] = map.namespaces[1];
+    for (uint32_t i = 0; i < map.partition_count; i++)
+        next.entries[i].growth = quo_growth_begin(&map, &map.entries[i]);
+    quo_growth_end(&next);
+    assert_int_equal(next.namespaces[1].ws, 2);
+    assert_null(quo_map_find_growing(&next));
+    assert_int_equal(quo_map_may_follow(&map, &next, true, why, sizeof why), QUO_OK);
 }
 
 /* Nothing moves, so there is nothing to say of zones. */

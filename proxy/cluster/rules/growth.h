@@ -1,0 +1,26 @@
+/* The rules by which a plan gives a namespace more replicas (api/protocol/growing.md). Pure. */
+#ifndef QUORATE_CLUSTER_RULES_GROWTH_H
+#define QUORATE_CLUSTER_RULES_GROWTH_H
+
+#include "proxy/cluster/rules/namespace_spec.h"
+
+/* Returns whether the request asks for a growth, or repeats the request for the one under way. */
+bool quo_growth_is_asked(const struct quo_map *map, const struct quo_namespace_spec *spec);
+
+/* Checks such a request. Returns QUO_OK and, in *ret_rest, the request without its n, rs and ws; or
+ * QUO_INVALID with a message in `why`. */
+enum quo_status quo_growth_check(const struct quo_map *map, const struct quo_namespace_spec *spec,
+                                 struct quo_namespace_spec *ret_rest, char *why, size_t why_size);
+
+/* Returns the growth for the joint entry that follows `entry`. Requires a growing namespace. */
+struct quo_growth quo_growth_begin(const struct quo_map *map, const struct quo_entry *entry);
+
+/* Removes a growth that has not ended from the entry, and returns whether there was one. */
+bool quo_growth_take_back(struct quo_entry *entry);
+
+/* These end or cancel the growth in all entries, which get the epoch of `next` [K8]. The first
+ * requires that every partition is filled. */
+void quo_growth_end(struct quo_map *next);
+void quo_growth_cancel(struct quo_map *next);
+
+#endif

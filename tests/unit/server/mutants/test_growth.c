@@ -1,0 +1,103 @@
+/* A fourth replica takes over the records of a namespace that has had three. */
+#include "quorate/testpoints.h"
+#include "storage-node/background/internal.h"
+#include "tests/unit/server/moves.h"
+
+static void set_growth(struct cluster *c, enum quo_entry_state state, struct quo_growth growth)
+{
+    struct quo_entry *entry = &c->map->entries[MOVED];
+
+    c->map->epoch++;
+    *entry = (struct quo_entry){.epoch = c->map->epoch,
+                                .state = (uint8_t)state,
+                                .n = NODES,
+                                .replicas = {SELF, SECOND, THIRD, STRANGER},
+                                .growth = growth};
+    entry->n_next = state == QUO_ENTRY_JOINT ? NODES : 0;
+    memcpy(entry->next, entry->replicas, entry->n_next * sizeof *entry->next);
+    c->map->entries_digest = quo_map_digest_entries(c->map);
+}
+
+static void begin_growth(struct cluster *c, uint32_t ns)
+{
+    set_growth(c, QUO_ENTRY_JOINT, (struct quo_growth){.ns = ns, .from = 3, .to = NODES});
+    moves_tell_all(c);
+}
+
+/* The namespace of kind mixed is on all four nodes from the start. */
+static void start_cluster(struct cluster *c, uint64_t seed)
+{
+    cluster_prepare(c, seed);
+    for (uint32_t i = 0; i < c->map->namespace_count; i++)
+        c->map->namespaces[i].n += c->map->namespaces[i].id == NS_MIXED;
+    cluster_open(c);
+    c->map->epoch++;
+    set_growth(c, QUO_ENTRY_NORMAL, (struct quo_growth){0});
+    moves_tell_all(c);
+}
+
+static void restart_comer(struct cluster *c)
+{
+    quo_server_free(c->nodes[COMER].server);
+    node_open(&c->nodes[COMER]);
+}
+
+/* Otherwise a proxy would have to rewrite every old key. */
+TEST(records_below_the_gate_and_the_horizon_are_copied)
+{
+    struct cluster c;
+
+    start_cluster(&c, 1);
+    for (uint32_t node = 0; node < COMER; node++)
+        client_acc(&c, node, MOVED, NS_CAS, "old", 1, quo_slice_of("v"));
+    client_prep(&c, COMER, MOVED, NS_MIXED, "promised", 2);
+    cluster_run(&c, SECOND_US / 100);
+    quo_floors_take_gate(c.nodes[COMER].server, MOVED, version_of(9));
+    quo_server_end_turn(c.nodes[COMER].server);
+    cluster_run(&c, SECOND_US / 100);
+    restart_comer(&c);
+    begin_growth(&c, NS_CAS);
+    assert_int_equal(moves_report(&c, COMER).stage, QUO_MOVING_FILLING);
+    links_set(&c, true);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    assert_int_equal(contents_of(&c.nodes[COMER]).records, 1);
+    assert_int_equal(c.mends + c.refusals, 0);
+    client_acc(&c, COMER, MOVED, NS_CAS, "late", 5, quo_slice_of("v"));
+    cluster_run(&c, SECOND_US / 100);
+    assert_int_equal(c.refusals, 1);
+    cluster_stop(&c);
+}
+
+/* The stray stands for a key whose delete the others have collected between the two attempts. If
+ * `is_down`, the new replica learns of the cancel from its map at a start. */
+static uint32_t count_records_after_two_attempts(bool is_down)
+{
+    struct cluster c;
+
+    start_cluster(&c, 2);
+    begin_growth(&c, NS_LWW);
+    client_put(&c, COMER, MOVED, NS_LWW, "stray", 1, quo_slice_of("v"));
+    client_put(&c, COMER, MOVED, NS_MIXED, "of another namespace", 1, quo_slice_of("v"));
+    cluster_run(&c, SECOND_US / 100);
+    set_growth(&c, QUO_ENTRY_NORMAL, (struct quo_growth){0});
+    if (is_down)
+        restart_comer(&c);
+    for (uint32_t node = 0; node < NODES; node++)
+        moves_follow(&c, node);
+    begin_growth(&c, NS_LWW);
+    links_set(&c, true);
+    assert_true(moves_reach(&c, QUO_MOVING_READY));
+    cluster_run(&c, MINUTE_US);
+    const uint32_t count = (uint32_t)contents_of(&c.nodes[0]).records;
+    cluster_stop(&c);
+    return count;
+}
+
+TEST(only_the_strays_are_deleted)
+{
+    assert_int_equal(count_records_after_two_attempts(false), 1);
+    assert_int_equal(count_records_after_two_attempts(true), 1);
+    quo_mutant_planted = QUO_MUTANT_STRAYS_STAY;
+    assert_int_equal(count_records_after_two_attempts(false), 2);
+    quo_mutant_planted = QUO_MUTANT_NONE;
+}
