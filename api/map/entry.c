@@ -94,7 +94,7 @@ enum quo_status quo_entry_decode(struct quo_slice bytes, struct quo_entry *ret)
         return QUO_MALFORMED;
     if (!decode_list(bytes.data + AT_REPLICAS, entry.n, entry.replicas) ||
         !decode_list(bytes.data + AT_REPLICAS + 8u * entry.n, entry.n_next, entry.next) ||
-        !quo_entry_is_growth_valid(&entry))
+        (has_growth(&entry) && !quo_entry_is_growth_valid(&entry)))
         return QUO_MALFORMED;
     *ret = entry;
     return QUO_OK;

@@ -43,6 +43,7 @@ struct quo_acceptor {
     struct quo_link_gate gate, plain_gate;
     uint64_t accepted;
     uint32_t slot_count, free_count;
+    uint32_t slot_end;    /* No slot from here on has ever been used, so searches stop there. */
     uint64_t slack_us;    /* for links from nodes */
     uint32_t proxy_count; /* of the connections that are up */
     uint16_t free_slots[SLOTS_MAX];
@@ -121,7 +122,7 @@ static void log_older(const struct connection *connection)
 static void doubt_older_links(const struct connection *connection)
 {
     const struct quo_acceptor *acceptor = connection->acceptor;
-    for (uint32_t i = 0; connection->replica != 0 && i < acceptor->slot_count; i++) {
+    for (uint32_t i = 0; connection->replica != 0 && i < acceptor->slot_end; i++) {
         struct connection *other = acceptor->slots[i];
         if (other != NULL && other != connection && other->replica == connection->replica)
             quo_link_await(&other->link);
@@ -206,6 +207,7 @@ static bool add_connection(struct quo_acceptor *acceptor, h2o_socket_t *socket)
         return false;
     const uint16_t slot = acceptor->free_slots[--acceptor->free_count];
     acceptor->slots[slot] = connection;
+    acceptor->slot_end = QUO_MAX(acceptor->slot_end, slot + 1u);
     connection->acceptor = acceptor;
     connection->peer = ++acceptor->accepted << SLOT_BITS | slot;
     connection->link.ops = &link_ops;
@@ -305,7 +307,7 @@ static void expire(struct quo_timed *timed, uint64_t mono_us)
     if (mono_us < acceptor->tick_us)
         return;
     acceptor->tick_us = mono_us + QUO_LINK_TICK_US;
-    for (uint32_t i = 0; i < acceptor->slot_count; i++) {
+    for (uint32_t i = 0; i < acceptor->slot_end; i++) {
         struct connection *connection = acceptor->slots[i];
         if (connection == NULL)
             continue;
@@ -343,8 +345,8 @@ static void seal(struct quo_transport *transport, uint64_t peer, uint8_t type, u
 
 static bool find_proxy(struct quo_acceptor *acceptor, uint32_t protocol, uint64_t *ret_peer)
 {
-    for (uint32_t i = 1; i <= acceptor->slot_count; i++) {
-        uint32_t slot = (acceptor->last_proxy + i) % acceptor->slot_count;
+    for (uint32_t i = 1; i <= acceptor->slot_end; i++) {
+        uint32_t slot = (acceptor->last_proxy + i) % acceptor->slot_end;
         const struct connection *connection = acceptor->slots[slot];
         if (connection == NULL || !connection->is_up || connection->replica != 0 ||
             connection->newest < protocol)
