@@ -108,7 +108,8 @@ info:
 
     An addition with an `Idempotency-Key` always goes to the same replica, which remembers the key for the
     namespace's retention at least, also if the counter is deleted meanwhile. While that replica does not answer,
-    the answer is 503 (nothing was added) or 504 (`outcome-unknown`: send it again with the same key).
+    a quorum of the others keeps the addition. If they cannot, the answer is 503 (nothing was added) or 504
+    (`outcome-unknown`: send it again with the same key).
     Without a key, a 504 stays unknown, because there is no operation to ask for. A replica that has lost
     its disk returns as a new one, and does not remember the keys of the old one.
 

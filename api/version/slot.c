@@ -75,6 +75,13 @@ struct quo_version quo_slot_noted(const struct quo_slot *slot)
     return has_placeholder ? quo_ring_at(slot->ring, 0).at : QUO_VERSION_NONE;
 }
 
+struct quo_version quo_slot_last(const struct quo_slot *slot)
+{
+    const size_t count = quo_ring_count(slot->ring);
+
+    return count > 0 ? quo_ring_at(slot->ring, count - 1).at : slot->keyed_from;
+}
+
 bool quo_slot_shorten(struct quo_slot *slot, struct quo_version noted, uint8_t *ring)
 {
     for (size_t i = 0; i < quo_ring_count(slot->ring); i++) {

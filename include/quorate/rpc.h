@@ -41,6 +41,7 @@
 #define QUO_PROTOCOL_CONVOYS 7u    /* From here on, all know QUO_RECORD_CONVOY and FORWARD_BATCH. */
 #define QUO_PROTOCOL_AMENDMENTS 7u /* From here on, movers notice that a plan was amended. */
 #define QUO_PROTOCOL_GROWTH 7u     /* From here on, all know entries with a growth. */
+#define QUO_PROTOCOL_DEFERRED 7u   /* From here on, all know deferred additions (deferred.h). */
 #define QUO_PROTOCOL_NEWEST QUO_PROTOCOL_PERIODS
 
 #define QUO_PROTOCOL_TRAFFIC 6u /* From here on, nodes keep the proxies' traffic reports. */

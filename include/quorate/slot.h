@@ -12,7 +12,8 @@
  * be a placeholder, whose id has all bits set: it and those before it are notes (note.h).
  *
  * A mark says how much of a slot is deleted. Its value is a slot without a ring, and its key has
- * be64 0 before the replica's id, so that marks come before all slots.
+ * be64 0 before the replica's id, so that marks come before all slots. Its keyed_from is the last
+ * moment of the slot that it covers.
  *
  * Pure.
  */
@@ -48,6 +49,8 @@ enum quo_status quo_slot_of_record(struct quo_slice record, struct quo_slot *ret
 
 /* Up to which moment additions have left the ring as notes; none: there are no such. */
 struct quo_version quo_slot_noted(const struct quo_slot *slot);
+/* Returns the moment of the last addition with a key, or none. */
+struct quo_version quo_slot_last(const struct quo_slot *slot);
 /* Puts the placeholder where the entry of that moment is, and leaves out those before it. `ring`
  * has room for the slot's, which borrows from it then. Returns false if there is no such entry. */
 bool quo_slot_shorten(struct quo_slot *slot, struct quo_version noted, uint8_t *ring);

@@ -449,6 +449,14 @@ static uint64_t patience_us(const struct quo_put *put)
                               : UINT64_MAX;
 }
 
+/* Returns when the write times out in its present phase. */
+static uint64_t end_us(const struct quo_put *put)
+{
+    return put->options.is_impatient && put->phase == QUO_PUT_SLOT
+               ? put->deadline_us - put->options.want.timeout_ms * UINT64_C(500)
+               : put->deadline_us;
+}
+
 static void on_timer(struct quo_put *put, const struct quo_event *event,
                      struct quo_effects *effects)
 {
@@ -460,7 +468,7 @@ static void on_timer(struct quo_put *put, const struct quo_event *event,
         hurry(put, effects);
         return;
     }
-    if (event->now_us >= put->deadline_us) {
+    if (event->now_us >= end_us(put)) {
         quo_put_time_out(put, effects);
         put->over = true;
         return;
@@ -548,7 +556,7 @@ uint64_t quo_put_deadline(const struct quo_put *put)
         return UINT64_MAX;
     if (put->answered)
         return put->deadline_us;
-    const uint64_t deadline_us = QUO_MIN(put->deadline_us, patience_us(put));
+    const uint64_t deadline_us = QUO_MIN(end_us(put), patience_us(put));
     if (awaits_home(put))
         return QUO_MIN(deadline_us, put->options.home_until_us);
     if (put->phase == QUO_PUT_STORE)

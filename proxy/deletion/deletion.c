@@ -3,16 +3,17 @@
  *   timeline   [pages, up to the last entry to keep ──▶] scan ──▶ [close its claim ──▶] a tombstone
  *   set        scan ──▶ a tombstone each
  *   counter    [raise all slots ──▶] scan ──▶ for each slot a strong read ──▶ its mark
+ *                                          and for each deferred addition a void ──▶ a tombstone
  *   keys       sorted listing ──▶ a DELETE each
  */
 #include "proxy/deletion/deletion.h"
 
+#include "api/version/deferred.h"
 #include "proxy/collections/claim.h"
 #include "proxy/collections/set.h"
 #include "proxy/collections/timeline.h"
 #include "proxy/listing/list.h"
 #include "proxy/service/nodes/survey.h"
-#include "quorate/slot.h"
 #include "quorate/testpoints.h"
 
 #define WINDOW 128u /* So many deletes run at once, and share syncs of the disk. */
@@ -26,7 +27,9 @@ struct doomed_record {
     struct quo_version version; /* The version of its tombstone or mark; none to use the clock. */
     bool counts;
     bool has_mark;
-    struct quo_slot mark;             /* A slot's deleted totals: as read, then as written. */
+    struct quo_slot mark; /* A slot's deleted totals: as read, then as written. */
+    bool is_deferred;
+    struct quo_deferred_value deferred;
     struct quo_claim_closing closing; /* Used only for a keyed entry. */
 };
 
@@ -155,7 +158,7 @@ static void write_target(struct doomed_record *target)
         .above = d->request.above,
     };
 
-    if (d->request.collection == QUO_COLLECTION_COUNTER) {
+    if (d->request.collection == QUO_COLLECTION_COUNTER && !target->is_deferred) {
         const size_t len = quo_collection_prefix(d->request.name, key);
         quo_put_u64(key + len, 0);
         memcpy(key + len + 8, target->key.data + len, QUO_SLOT_KEY_SUFFIX);
@@ -186,11 +189,12 @@ static void on_slot(void *context, const struct quo_response *response)
         if (target->counts) {
             const struct quo_version seen =
                 quo_version_max(target->version, response->record.version);
-            target->mark = (struct quo_slot){.added = slot.added, .taken = slot.taken};
+            target->mark = (struct quo_slot){
+                .added = slot.added, .taken = slot.taken, .keyed_from = quo_slot_last(&slot)};
             target->version = quo_dot_removal(seen, d->started_ms);
             /* Marks with the same version must have the same content, so the version depends on
              * it. */
-            target->version.node = slot.added + slot.taken;
+            target->version.node = slot.added + slot.taken + target->mark.keyed_from.hlc;
             /* A slot that was made only to be raised is no sign that the counter existed. */
             target->counts =
                 (slot.added | slot.taken) != 0 || d->request.consistency.period.not_before_ms == 0;
@@ -201,7 +205,8 @@ static void on_slot(void *context, const struct quo_response *response)
     end_target(d);
 }
 
-static void on_claim_closed(void *context, const struct quo_response *response)
+/* The step that has to precede the tombstone has ended. */
+static void on_prepared(void *context, const struct quo_response *response)
 {
     struct doomed_record *target = context;
     struct deletion *d = target->deletion;
@@ -242,10 +247,25 @@ static void on_claim(void *context, const struct quo_response *response)
         .want = &d->request.consistency,
         .opid = id.opid,
         .claim = claim,
-        .answer = on_claim_closed,
+        .answer = on_prepared,
         .context = target,
     };
     quo_claim_close(&target->closing);
+}
+
+/* [Q6] A tombstone alone would not do, because the silent replica may have the addition too. */
+static void write_void(struct doomed_record *target)
+{
+    const struct quo_opid opid = quo_deferred_opid(target->key);
+    uint8_t key[QUO_DEFERRED_KEY_MAX], value[QUO_DEFERRED_VALUE_SIZE];
+    struct quo_request request = {
+        .type = QUO_REQUEST_PUT,
+        .key = quo_deferred_key(target->deletion->request.name, &opid, QUO_DEFERRED_VOID, key),
+        .write.value = quo_deferred_encode(&target->deferred, value),
+        .is_for_delete = true,
+    };
+
+    submit_step(target, &request, on_prepared);
 }
 
 static void begin_target(struct doomed_record *target)
@@ -255,7 +275,9 @@ static void begin_target(struct doomed_record *target)
     uint8_t key[QUO_TIMELINE_KEY_MAX];
     struct quo_entry_id id;
 
-    if (of->collection == QUO_COLLECTION_COUNTER) {
+    if (target->is_deferred) {
+        write_void(target);
+    } else if (of->collection == QUO_COLLECTION_COUNTER && target->counts) {
         submit_step(target, &read, on_slot);
     } else if (of->collection == QUO_COLLECTION_TIMELINE && quo_entry_key_parse(target->key, &id) &&
                id.is_keyed) {
@@ -325,7 +347,7 @@ static struct doomed_record *add_target(struct deletion *d, struct quo_slice key
 static void end_page(struct deletion *d, bool more, struct quo_slice upto)
 {
     d->more = more;
-    if (!more || d->targets != NULL || has_failed(d) || is_half_time(d)) {
+    if (!more || d->count > 0 || has_failed(d) || is_half_time(d)) {
         begin_targets(d);
         return;
     }
@@ -354,6 +376,33 @@ static void take_records(struct deletion *d, const struct quo_scan_answer *page)
     }
 }
 
+/* Makes a target of each deferred addition. Returns the key of the page's last deferred record, or
+ * an empty one. */
+static struct quo_slice take_deferred(struct deletion *d, const struct quo_scan_answer *page)
+{
+    const uint32_t id = quo_collection_ns(d->request.ns->id, QUO_COLLECTION_COUNTER);
+    struct quo_slice last = {NULL, 0};
+    struct quo_deferred_value deferred;
+    struct quo_record record;
+
+    for (const struct quo_scan_item *item = page->items; item < page->items + page->count; item++) {
+        const enum quo_deferred_type type = quo_deferred_type_of(id, item->key);
+        last = type != QUO_DEFERRED_NONE ? item->key : last;
+        if (type != QUO_DEFERRED_ADDITION || quo_record_decode(item->record, &record) != QUO_OK ||
+            quo_deferred_decode(record.value, &deferred) != QUO_OK ||
+            QUO_MUTANT(DEFERRED_NOT_DELETED))
+            continue;
+        /* An empty mark for replica 0 tells readers of the deletion, even if there is no slot. */
+        if (d->count == 0)
+            add_target(d, quo_slice(item->key.data, 2 + d->request.name.len + QUO_SLOT_KEY_SUFFIX))
+                ->counts = false;
+        struct doomed_record *target = add_target(d, item->key);
+        target->is_deferred = true;
+        target->deferred = deferred;
+    }
+    return last;
+}
+
 /* Makes a target of each slot of a counter, unless a mark on enough replicas already deletes it. A
  * mark that too few replicas show is written again unchanged. */
 static void take_slots(struct deletion *d, const struct quo_scan_answer *page)
@@ -368,8 +417,9 @@ static void take_slots(struct deletion *d, const struct quo_scan_answer *page)
             continue;
         struct doomed_record *target = add_target(d, item->key);
         for (const struct quo_scan_item *mark = page->items; mark->key.len > len; mark++) {
-            if (quo_get_u64(mark->key.data + mark->key.len - QUO_SLOT_KEY_SUFFIX) !=
-                quo_get_u64(item->key.data + len - QUO_SLOT_KEY_SUFFIX))
+            if (mark->key.len != len + 8 ||
+                quo_get_u64(mark->key.data + mark->key.len - QUO_SLOT_KEY_SUFFIX) !=
+                    quo_get_u64(item->key.data + len - QUO_SLOT_KEY_SUFFIX))
                 continue;
             target->has_mark = quo_slot_of_record(mark->record, &target->mark) == QUO_OK;
             target->mark.ring = quo_slice(NULL, 0);
@@ -384,15 +434,23 @@ static void take_slots(struct deletion *d, const struct quo_scan_answer *page)
 static void on_scan(void *context, const struct quo_scan_answer *page)
 {
     struct deletion *d = context;
-    size_t bytes = 0;
+    const bool is_counter = d->request.collection == QUO_COLLECTION_COUNTER;
+    const bool has_spare = is_counter && page->count > 0; /* for the mark of replica 0 */
+    struct quo_slice last = {NULL, 0};
 
     if (!take_step(d, page->verdict, page->refusal, &page->receipt))
         return;
+    size_t bytes = has_spare ? page->items->key.len : 0;
     for (uint32_t i = 0; i < page->count; i++)
         bytes += page->items[i].key.len;
-    if (make_targets(d, page->count, bytes))
-        (d->request.collection == QUO_COLLECTION_COUNTER ? take_slots : take_records)(d, page);
-    end_page(d, page->more, page->upto);
+    if (make_targets(d, page->count + has_spare, bytes)) {
+        if (is_counter)
+            last = take_deferred(d, page);
+        /* Slots are left to the next page unless this one has them all, with their marks. */
+        if (last.len == 0 || !page->more)
+            (is_counter ? take_slots : take_records)(d, page);
+    }
+    end_page(d, page->more, last.len > 0 ? last : page->upto);
 }
 
 static void on_keys(void *context, const struct quo_list_answer *list)

@@ -3,8 +3,8 @@
  *
  * Nodes return one record for each name. If all that were asked return the same one, neither
  * deleted nor expired, a read of the collection would find it too. Otherwise the collection is
- * read. It is also read if the record is a slot's mark, or an entry that counts only with a
- * claim. */
+ * read. It is also read if the record is a slot's mark, a deferred addition, or an entry that
+ * counts only with a claim. */
 #include "proxy/listing/names.h"
 
 #include <stdlib.h>
@@ -109,7 +109,7 @@ static bool judge_value(const struct quo_listed_key *key, bool *ret_is_open)
 static bool may_not_count(const struct names *n, const struct quo_listed_key *key)
 {
     if (n->request.collection == QUO_COLLECTION_COUNTER)
-        return key->value_len == QUO_MARK_KEY_SUFFIX;
+        return key->value_len >= QUO_MARK_KEY_SUFFIX;
     return n->request.collection == QUO_COLLECTION_TIMELINE && key->value_len > QUO_ENTRY_TAIL;
 }
 

@@ -1,4 +1,5 @@
 #include "proxy/program/workers.h"
+#include "proxy/collections/deferred.h"
 
 #include <pthread.h>
 
@@ -283,6 +284,7 @@ static bool build_service(struct worker *worker, uint32_t index)
         .node_clocks = &common->node_clocks,
         .zone = settings->zone,
         .asks_behind = true,
+        .fold = quo_service_fold,
         .seats = {.loops = common->sources.loops, .loop = index, .proxy = common->own},
         .audit = {.report = quo_audit_log, .context = &worker->audit_log},
     };

@@ -51,6 +51,10 @@ static void count_answer(struct quo_service *service, const struct quo_op *op,
         quo_count(&stats->write_backs, 1);
     if (response->receipt.is_bounded && response->receipt.bound_ms > 0)
         quo_count(&stats->bounded_alone, 1);
+    /* The client's answer is that of the steps that follow, which are counted themselves. */
+    if (op->may_be_deferred && quo_version_is_none(response->receipt.version) &&
+        response->verdict != QUO_VERDICT_REFUSED)
+        return;
     if (response->outcome == QUO_UNKNOWN)
         quo_count(&stats->unknown_outcomes, 1);
     if (response->change.replayed)

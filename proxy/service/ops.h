@@ -62,6 +62,7 @@ struct quo_op {
     enum quo_naming naming;
     struct quo_version version; /* with QUO_NAMED_SO */
     uint64_t raises_slot;       /* as the request has it */
+    bool may_be_deferred;       /* likewise */
     bool is_consensus;
     bool is_started;      /* its coordinator is; until then it waits for its turn */
     bool is_answered;     /* likewise; also of one that never started */

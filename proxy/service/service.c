@@ -36,6 +36,7 @@ struct quo_service *quo_service_new(const struct quo_service_options *options)
     service->transport = options->transport;
     service->oldest_node = options->oldest_node;
     service->node_knows = options->node_knows;
+    service->fold = options->fold;
     service->map = options->map;
     service->node_clocks = options->node_clocks;
     service->keyed_max = options->keyed_max != 0 ? options->keyed_max : QUO_RING_KEYED_WANTED;

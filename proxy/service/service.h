@@ -68,6 +68,17 @@ struct quo_audit_options {
     void *context;
 };
 
+struct quo_response;
+
+/* Called exactly once per accepted and not abandoned request, from a transport event or
+ * quo_service_expire, or from within quo_service_submit when the answer is known at once. */
+typedef void quo_answer_fn(void *context, const struct quo_response *response);
+
+/* Folds the deferred record with this key, which has a type (deferred.h), into its slot.
+ * Returns false if it cannot begin, and then does not call `answer`. */
+typedef bool quo_fold_fn(struct quo_service *service, const struct quo_namespace *ns,
+                         struct quo_slice key, quo_answer_fn *answer, void *context);
+
 struct quo_service_options {
     struct quo_env *env;
     struct quo_transport *transport; /* the service sets its events */
@@ -81,8 +92,9 @@ struct quo_service_options {
     uint32_t hedge_percent;              /* extra reads allowed, per hundred reads; 0: no hedging */
     uint64_t hedge_min_us;               /* never hedge sooner; 0: 1000 */
     struct quo_node_clocks *node_clocks; /* told of the nodes' clocks, likewise; NULL: nobody is */
-    const char *zone; /* of the map, in which the proxy runs, likewise; NULL: none */
-    bool asks_behind; /* nodes that come back are asked whether they have caught up: behind.h */
+    const char *zone;  /* of the map, in which the proxy runs, likewise; NULL: none */
+    bool asks_behind;  /* nodes that come back are asked whether they have caught up: behind.h */
+    quo_fold_fn *fold; /* Without it, nodes ask in vain for that. */
     struct quo_seats seats;
     struct quo_audit_options audit;
 };
@@ -135,6 +147,7 @@ struct quo_request {
     bool is_for_delete; /* This PUT is a step of a delete, so full disks accept it. */
     /* If it is not 0, this ADD adds nothing, and only raises the version of that replica's slot. */
     uint64_t raises_slot;
+    bool may_be_deferred; /* This ADD waits for its replica for only half of its time. */
 };
 
 /* [C8] Whether it is for a removed namespace, and nodes are to serve it all the same. */
@@ -174,10 +187,6 @@ struct quo_response {
     uint64_t room_ms; /* with RING_FULL: until the record can remember one more; 0: not known */
     uint64_t elapsed_us;
 };
-
-/* Called exactly once per accepted and not abandoned request, from a transport event or
- * quo_service_expire, or from within quo_service_submit when the answer is known at once. */
-typedef void quo_answer_fn(void *context, const struct quo_response *response);
 
 /* Names a request until it is answered. 0 is none. */
 typedef uint64_t quo_ticket;

@@ -77,6 +77,7 @@ static void init_put(struct quo_service *service, struct quo_op *op, const struc
         .adds = op->type == QUO_REQUEST_ADD,
         .key_hash = quo_addition_key_hash(op),
         .slot_of = op->raises_slot,
+        .is_impatient = op->may_be_deferred,
         .refusal = find_refusal(service, op),
         .is_new = op->naming != QUO_NAMED_BY_KEY,
         .version = op->version,

@@ -31,6 +31,7 @@ struct quo_service {
     struct quo_env *env;
     struct quo_transport *transport;
     /* These two are as in the options. */
+    quo_fold_fn *fold;
     uint32_t (*oldest_node)(struct quo_transport *transport);
     bool (*node_knows)(struct quo_transport *transport, uint64_t node, uint32_t version);
     const struct quo_map *map;

@@ -194,6 +194,7 @@ static void fill(struct quo_service *service, struct quo_op *op, const struct qu
     if (!quo_op_is_read(op) && !QUO_MUTANT(EARLY_WRITE_STORED))
         op->above = QUO_MAX(op->above, quo_period_hlc_before(op->want.period));
     op->raises_slot = request->raises_slot;
+    op->may_be_deferred = request->may_be_deferred;
     op->shows_intent = request->shows_intent;
     op->settles_removed = quo_request_settles_removed(request);
     op->uses_reserve = request->is_for_delete ||

@@ -38,9 +38,10 @@ struct quo_background {
     struct quo_changes changes;
     struct quo_intents intents;
     struct quo_slot_noting *notings; /* slots whose older keys are being moved to notes */
-    struct quo_dropping *dropping;   /* NULL: no namespace was removed */
-    struct quo_usage *usage;         /* NULL: there is no mesh */
-    struct quo_listing *listings;    /* listings in progress */
+    struct quo_deferrals *deferrals;
+    struct quo_dropping *dropping; /* NULL: no namespace was removed */
+    struct quo_usage *usage;       /* NULL: there is no mesh */
+    struct quo_listing *listings;  /* listings in progress */
     uint32_t listing_count;
     struct quo_digesting *digesting; /* NULL: none is under way */
     uint64_t namespaces_digest;      /* a digest of the namespaces' ids and numbers of replicas */
@@ -73,6 +74,14 @@ extern const struct quo_node_task quo_usage_task;
 /* Adds a record of DATA to its namespace's bytes, or with a `sign` of -1 subtracts it. That is done
  * for all writes of requests anyway. The entry needs QUO_RECORD_EXPIRY_HEAD bytes of its value. */
 void quo_usage_add(struct quo_server *server, const struct quo_range_entry *entry, int64_t sign);
+
+/* deferred.c */
+extern const struct quo_node_task quo_deferred_task;
+/* Returns the time of the partition's oldest pending deferred record; UINT64_MAX if it has none. */
+uint64_t quo_deferred_oldest_ms(const struct quo_server *server, uint32_t partition);
+/* [Q8] Returns the moment after which a comparison that finds the partition equal allows keys to be
+ * forgotten; UINT64_MAX while it has pending deferred records. Requires a mesh. */
+uint64_t quo_deferred_over_us(const struct quo_server *server, uint32_t partition);
 
 /* debt.c, slot_notes.c, gc/removed.c */
 extern const struct quo_node_task quo_debt_task, quo_slot_notes_task, quo_removed_task;

@@ -14,11 +14,8 @@ bool quo_replica_may_add(const struct quo_entry *entry, uint8_t n, uint64_t self
  * those who asked have. None: there is no later moment. */
 static struct quo_version time_of(const struct quo_slot *slot, uint64_t self, uint64_t now_ms)
 {
-    const size_t count = quo_ring_count(slot->ring);
-    struct quo_version last = slot->keyed_from;
+    const struct quo_version last = quo_slot_last(slot);
 
-    if (count > 0)
-        last = quo_ring_at(slot->ring, count - 1).at;
     if (last.hlc == UINT64_MAX)
         return QUO_VERSION_NONE;
     return (struct quo_version){QUO_MAX(now_ms << 16, last.hlc + 1), self};
@@ -70,7 +67,8 @@ static enum quo_status name(const struct quo_replica_addition *addition, uint64_
         return QUO_HISTORY_LOST;
     if (addition->only_replays)
         return QUO_OUT_OF_BOUNDS;
-    if (quo_ring_append(&past, &entry, addition->retention_s, ring, &past) != QUO_OK)
+    if (quo_ring_append(&past, &entry, addition->retention_s + addition->kept_s, ring, &past) !=
+        QUO_OK)
         return QUO_RING_FULL;
     slot->ring = past.ring;
     slot->keyed_from = past.keyed_from;

@@ -19,6 +19,7 @@ struct quo_replica_addition {
     uint64_t since;  /* hlc of the submission: the record's version is at or above it */
     uint64_t now_ms; /* our wall clock, by which operations grow old */
     uint32_t retention_s;
+    uint32_t kept_s;   /* Keys stay so much longer, because deferred additions may have them. */
     bool only_replays; /* It is refused as out of bounds unless its key is found. */
     bool has_moved;    /* another slot may have noted the key */
     /* What was looked up in the notes, while the slot's went up to `noted`. */

@@ -1,5 +1,6 @@
 /* What a write changes: it is judged by the newest that was accepted for its key, on disk or not,
  * and joins the group that gathers. */
+#include "api/version/deferred.h"
 #include "quorate/collection.h"
 #include "quorate/own_namespace.h"
 #include "storage-node/server/internal.h"
@@ -159,6 +160,9 @@ struct quo_unsynced *quo_apply_append(struct quo_server *server,
     note_hashes(server, request, held, unsynced);
     group->unsynced = unsynced;
     put(group, request, verdict);
+    if (quo_collection_of(request->ns_id) == QUO_COLLECTION_COUNTER && verdict->write &&
+        quo_deferred_is_pending(request->ns_id, quo_user_key(request->key), request->record))
+        QUO_TASKS_CALL(server, on_deferred, group, request);
     if (verdict->drop || (verdict->write && has_flag(request->record, QUO_RECORD_TOMBSTONE)))
         quo_store_outdate(server->store, request->key, held->view->record_size);
     quo_group_account(group, bytes + kept + sizeof *unsynced);

@@ -273,6 +273,8 @@ void quo_slot_apply(struct quo_server *server, const struct quo_data_request *re
     struct quo_replica_addition addition = request->addition;
     addition.now_ms = quo_wall_ms(server->env);
     addition.retention_s = request->ns->retention_s;
+    if (quo_opid_is_keyed(&addition.opid))
+        QUO_TASKS_CALL(server, keep_keys, server, request, &addition.kept_s);
     struct quo_replica_slot_verdict verdict =
         quo_replica_slot(held->view, record.value, server->replica, &addition, ring);
     const bool is_long = quo_ring_count(verdict.slot.ring) > server->keyed_max &&

@@ -1,5 +1,5 @@
 /* STORE: keeps a blind record if nothing newer is there. */
-#include "quorate/collection.h"
+#include "api/version/deferred.h"
 #include "storage-node/server/internal.h"
 
 #define STORE_FLAGS (unsigned)(QUO_STORE_SYNC | QUO_STORE_WRITEBACK)
@@ -15,8 +15,8 @@ static bool is_unwanted_note(const struct quo_server *server,
            quo_server_oldest_peer(server) < QUO_PROTOCOL_NOTES;
 }
 
-/* Whether an older proxy would misread the record: the mark of a slot, or a restored entry with an
- * operation, whose key has another version (api/protocol/collections.md). */
+/* Whether an older proxy would misread the record: a deferred addition, the mark of a slot, or a
+ * restored entry with an operation, whose key has another version (api/protocol/collections.md). */
 static bool is_too_new(const struct quo_server *server, const struct quo_msg_store *message,
                        const struct quo_record *record)
 {
@@ -24,6 +24,8 @@ static bool is_too_new(const struct quo_server *server, const struct quo_msg_sto
     if (collection == QUO_COLLECTION_NONE || (message->flags & QUO_STORE_WRITEBACK) != 0 ||
         (record->flags & QUO_RECORD_TOMBSTONE) != 0)
         return false;
+    if (quo_deferred_type_of(message->ns, message->key) != QUO_DEFERRED_NONE)
+        return quo_server_oldest_peer(server) < QUO_PROTOCOL_DEFERRED;
     const size_t at = 2 + quo_collection_name(message->key).len;
     const bool is_mark =
         collection == QUO_COLLECTION_COUNTER && message->key.len == at + QUO_MARK_KEY_SUFFIX;
@@ -32,6 +34,22 @@ static bool is_too_new(const struct quo_server *server, const struct quo_msg_sto
         message->key.len == at + 1 + QUO_VERSION_SIZE + sizeof(struct quo_opid) &&
         ~quo_get_u64(message->key.data + at + 1) != record->version.hlc;
     return (is_mark || is_restored) && quo_server_oldest_peer(server) < QUO_PROTOCOL_DELETIONS;
+}
+
+/* Returns false if it has refused a new deferred addition. */
+static bool admit_deferred(struct quo_server *server, struct quo_data_request *request,
+                           struct quo_slice key, const struct quo_record *record)
+{
+    bool is_allowed = false;
+    if (quo_deferred_type_of(request->ns_id, key) != QUO_DEFERRED_ADDITION || request->copy ||
+        (record->flags & QUO_RECORD_TOMBSTONE) != 0)
+        return true;
+    if (!quo_request_admit(server, request))
+        return false;
+    QUO_TASKS_CALL(server, allow_deferring, server, request, &is_allowed);
+    if (!is_allowed)
+        quo_reply_refusal(server, request, QUO_BUSY);
+    return is_allowed;
 }
 
 void quo_handle_store(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
@@ -61,8 +79,8 @@ void quo_handle_store(struct quo_server *server, uint64_t peer, uint64_t id, str
         return;
     }
     uint8_t key[QUO_STORAGE_KEY_MAX];
-    if (quo_request_init(server, &request, message.entry, message.key, key) == QUO_OK)
-        quo_write_start(server, &request, record.value.len);
-    else
+    if (quo_request_init(server, &request, message.entry, message.key, key) != QUO_OK)
         quo_reply_status(server, peer, id, QUO_MALFORMED);
+    else if (admit_deferred(server, &request, message.key, &record))
+        quo_write_start(server, &request, record.value.len);
 }

@@ -78,6 +78,14 @@ struct quo_node_task {
     /* Called when the request's slot holds many keys. Returns whether the task is making room. The
      * task must not write before its next turn. */
     bool (*shorten_slot)(struct quo_server *server, const struct quo_data_request *request);
+    /* For deferred additions. `allow_deferring` sets *ret if this STORE may bring a new one.
+     * `on_deferred` is called when a pending record joins the group. `keep_keys` sets for how long
+     * beyond the retention the slot of this SLOT has to keep its keys. */
+    void (*allow_deferring)(const struct quo_server *server, const struct quo_data_request *request,
+                            bool *ret);
+    void (*on_deferred)(struct quo_group *group, const struct quo_data_request *request);
+    void (*keep_keys)(const struct quo_server *server, const struct quo_data_request *request,
+                      uint32_t *ret_s);
 };
 
 struct quo_node_tasks {

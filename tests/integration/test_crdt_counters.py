@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 # labels: integration
 """Counters of kind crdt: each replica adds to its own part, and nothing is added twice."""
+import re
 import time
 import unittest
 
@@ -188,38 +189,53 @@ class Racing(CounterTest):
 class AwayTest(CounterTest):
     """A replica goes away and comes back while additions with keys are tried again and again."""
 
-    def test_one_part_alone(self):
-        """Of additions with keys a third is refused while its replica is away, and none of the
-        others'."""
+    def test_additions_are_deferred_and_folded(self):
+        def add_all(is_repeated):
+            for key in keys:
+                answer = self.client.add(self.prefix, 1, "level=quorum&timeout=5s", headers=key)
+                self.assert_added(answer)
+                self.assertEqual("Idempotent-Replayed" in answer.headers, is_repeated, answer)
+
+        keys, gone = [new_key() for _ in range(300)], self.prefix + "gone"
         self.cluster.nodes[2].kill()
         try:
-            keys = [new_key() for _ in range(60)]
-            done = self.count_added(keys)
-            self.assertTrue(20 <= done < 60, done)
-            self.assert_value(self.prefix, done)
-            # Nobody else takes it.
-            self.assertEqual(self.count_added(keys), done)
-            self.assert_value(self.prefix, done)
+            add_all(False)
+            add_all(True)
+            for key in keys[:30]:
+                self.assertEqual(self.client.add(self.prefix, 2, headers=key).status, 422)
+                self.assert_added(self.client.add(gone, 1, headers=key))
+            self.assert_value(self.prefix, 300)
+            self.assertEqual(self.client.request("DELETE", f"/v1/counters/social/{gone}").json,
+                             {"deleted": 1, "more": False})
             # Without a key any replica will do.
             for _ in range(20):
                 self.assert_added(self.client.add(self.prefix, 1, "level=quorum&timeout=5s"))
-            self.assert_value(self.prefix, done + 20)
+            snapshot = self.client.request("POST", "/v1/snapshots").json["id"]
+            self.assert_value(self.prefix, 320, f"snapshot={snapshot}")
         finally:
             self.cluster.nodes[2].start()
-        wait_until(lambda: self.count_added(keys) == 60, 30, "the replica takes its own")
-        # Additions at eventual may be on one replica yet.
-        self.assert_value(self.prefix, 80, "level=all&timeout=10s")
+        wait_until(lambda: self.assert_value(self.prefix, 320) and self.folds(2) > 70, 30,
+                   "the replica has folded its additions")
+        add_all(True)
+        self.assert_value(self.prefix, 320, "level=all&timeout=10s")
+        for key in keys[:30]:
+            self.assert_added(self.client.add(gone, 1, headers=key))
+        self.assertEqual(self.read(gone).status, 404)
+        names = self.client.request("GET", f"/v1/counters/social?prefix={self.prefix}").json
+        self.assertEqual(names["counters"], [{"name": self.prefix}])
 
-    def count_added(self, keys):
-        done = 0
-        for key in keys:
-            answer = self.client.add(self.prefix, 1, "level=eventual&timeout=5s", headers=key)
-            if answer.status == 204:
-                done += 1
-            else:
-                self.assertEqual(answer.status, 503, answer)
-                self.assertEqual(answer.problem["outcome"], "not-applied")
-        return done
+    def folds(self, node):
+        page = self.cluster.nodes[node].get("/metrics")[2]
+        return int(re.search(rb"^quorate_node_mends_asked_total (\d+)$", page, re.M)[1])
+
+    def test_a_replica_that_stands_still_counts_nothing_twice(self):
+        keys = [new_key() for _ in range(12)]
+        with self.cluster.paused(self.cluster.nodes[:1]):
+            in_threads(lambda number: self.assert_added(
+                self.cluster.client(namespace=self.namespace).add(
+                    self.prefix, 1, "level=quorum&timeout=2s", headers=keys[number])), len(keys))
+            self.assert_value(self.prefix, 12, "level=quorum&timeout=10s")
+        self.assert_value(self.prefix, 12, "level=all&timeout=10s")
 
     def test_retries_through_all_proxies(self):
         """Whatever is killed, each addition counts once in the end."""

@@ -1,5 +1,6 @@
 /* Clients of a timeline, a set and a counter that merges: what they do, and what they are shown.
  * Many of their reads wait for a change. collections_verdict.c judges them. */
+#include "proxy/collections/deferred.h"
 #include "proxy/collections/set.h"
 #include "proxy/collections/sum.h"
 #include "proxy/collections/timeline.h"
@@ -248,10 +249,9 @@ static enum quo_status change(struct quo_service *service, const struct quo_name
     return quo_service_set_change(service, &request, on_changed, op, &job);
 }
 
-static enum quo_status count(struct quo_service *service, const struct quo_namespace *ns,
-                             struct sim_collection_op *op)
+static struct quo_request addition_of(const struct quo_namespace *ns,
+                                      const struct sim_collection_op *op)
 {
-    quo_ticket ticket;
     struct quo_request request = {
         .type = QUO_REQUEST_ADD,
         .ns = ns,
@@ -266,7 +266,28 @@ static enum quo_status count(struct quo_service *service, const struct quo_names
     };
     request.consistency.strong = false;
     request.consistency.r = 0;
-    return quo_service_submit(service, &request, on_added, op, &ticket);
+    request.may_be_deferred = quo_request_can_be_deferred(&request);
+    return request;
+}
+
+static void on_first_attempt(void *context, const struct quo_response *response)
+{
+    struct sim_collection_op *op = context;
+    const struct sim_process *proxy = sim_proxy(sim_world, op->proxy);
+    const struct quo_request request =
+        addition_of(quo_map_namespace_by_id(proxy->map, NAMESPACE), op);
+    struct quo_job *job;
+    if (!request.may_be_deferred ||
+        !quo_service_defer(proxy->service, &request, response, on_added, op, &job))
+        on_added(op, response);
+}
+
+static enum quo_status count(struct quo_service *service, const struct quo_namespace *ns,
+                             struct sim_collection_op *op)
+{
+    const struct quo_request request = addition_of(ns, op);
+    quo_ticket ticket;
+    return quo_service_submit(service, &request, on_first_attempt, op, &ticket);
 }
 
 static enum quo_status read_timeline(struct quo_service *service, const struct quo_namespace *ns,

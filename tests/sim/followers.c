@@ -420,8 +420,9 @@ static enum quo_status read_snapshot(struct quo_service *service, struct client 
             service, &(struct quo_list_request){.ns = ns, .limit = 100, .consistency = want},
             4 * SIM_VALUE_LEN_MAX, on_keys, client, &job);
     if (client->step == STEP_COUNTER)
-        return quo_service_sum(service, &(struct quo_sum_request){ns, name, want}, on_counter,
-                               client, &job);
+        return quo_service_sum(
+            service, &(struct quo_sum_request){.ns = ns, .name = name, .consistency = want},
+            on_counter, client, &job);
     if (client->step == STEP_SET)
         return quo_service_set_list(
             service,

@@ -143,8 +143,9 @@ static enum quo_status submit_read(struct sim_process *proxy, enum thing thing,
     if (thing == SET)
         return quo_service_set_list(proxy->service, &list, on_elements, request, &job);
     if (thing == COUNTER)
-        return quo_service_sum(proxy->service, &(struct quo_sum_request){ns, name, all}, on_sum,
-                               request, &job);
+        return quo_service_sum(
+            proxy->service, &(struct quo_sum_request){.ns = ns, .name = name, .consistency = all},
+            on_sum, request, &job);
     return quo_service_submit(proxy->service, &get, on_value, request, &ticket);
 }
 

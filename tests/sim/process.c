@@ -1,5 +1,6 @@
 #include <stdlib.h>
 
+#include "proxy/collections/deferred.h"
 #include "sim.h"
 #include "storage-node/engine/cache/store_cached.h"
 
@@ -204,6 +205,7 @@ static void start_proxy(struct sim_process *p)
                                           .hedge_percent = sim->swarm.hedge_percent,
                                           .zone = sim_zone_of_proxy(sim, p->number),
                                           .asks_behind = sim->swarm.asks_behind,
+                                          .fold = quo_service_fold,
                                           .seats = sim_seats_of(p),
                                           .audit = {.every = 1,
                                                     /* As with real ones, deletes last longer. */

@@ -36,6 +36,7 @@
  *   followed.c   judges what the follower is told
  *   losses.c   takes a write quorum back in time under a follower
  *   periods.c  holds up writes that were given up, while later ones are made
+ *   deferred.c  silences a replica of a counter, which must go on taking keyed additions
  *   finish.c   heal, then demand progress
  *   idle.c     of keys that nobody touches, too
  *   progress.c of a busy key while a proxy is cut off or a node is silent
@@ -1090,9 +1091,10 @@ void sim_finish(struct sim *sim);
 /* Waits until every node that has forgotten something votes again. All must be healed. */
 void sim_demand_votes(struct sim *sim);
 
-/* periods.c and losses.c: both require that all is healed and judged. */
+/* periods.c, losses.c and deferred.c: all require that all is healed and judged. */
 void sim_periods_play(struct sim *sim);
 void sim_losses_play(struct sim *sim);
+void sim_deferred_play(struct sim *sim);
 
 /* idle.c */
 /* Leaves keys as proposers do who die half-way, and takes a replica's vote. All must be healed. */

@@ -78,7 +78,7 @@ export class Feed {
         const ids = [];
         for await (const { id } of this.q.entries(this.ns, `posts/${user}`, { level: 'quorum' }))
             ids.push(id);
-        await this.#batch(ids.slice(keep).map((id) => ({ op: 'delete-counter', key: `likes/${id}` })));
+        await this.#delete(ids.slice(keep).map((id) => ({ op: 'delete-counter', key: `likes/${id}` })));
         return ids;
     }
 
@@ -91,9 +91,13 @@ export class Feed {
             ...following.map((other) => unlink(`followers/${other}`)),
             ...followers.map((other) => unlink(`following/${other}`))]);
         // Last, because these sets say where the user still has to be removed.
-        let left = [{ op: 'delete-timeline', key: `posts/${user}` },
+        await this.#delete([{ op: 'delete-timeline', key: `posts/${user}` },
             { op: 'delete-set', key: `following/${user}` },
-            { op: 'delete-set', key: `followers/${user}` }];
+            { op: 'delete-set', key: `followers/${user}` }]);
+    }
+
+    /* Repeats each deletion until nothing is left of it. */
+    async #delete(left) {
         while (left.length > 0) {
             const pieces = await this.#batch(left);
             left = left.filter((_, i) => pieces[i].more);

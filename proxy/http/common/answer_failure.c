@@ -105,7 +105,8 @@ static void set_keeper_away(struct quo_problem *problem, const char *down)
 {
     quo_problem_set(problem, QUO_PROBLEM_QUORUM_UNAVAILABLE,
                     "An addition with this Idempotency-Key belongs to one replica, which is among "
-                    "those that this proxy cannot reach: %s.",
+                    "those that this proxy cannot reach: %s. The others cannot keep it for that "
+                    "replica either.",
                     down);
     problem->need = 1;
     problem->got = 0;

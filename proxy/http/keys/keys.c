@@ -1,6 +1,7 @@
 /* Serves keys, counters, and the operations of keys. */
 #include "proxy/http/keys/keys.h"
 
+#include "proxy/collections/deferred.h"
 #include "proxy/collections/sum.h"
 #include "proxy/http/common/session.h"
 #include "proxy/http/server/exchange.h"
@@ -87,6 +88,20 @@ static void on_answer(void *context, const struct quo_response *response)
         answer_key(exchange, response);
 }
 
+static void on_addition(void *context, const struct quo_response *response)
+{
+    struct quo_http_exchange *exchange = context;
+    struct quo_begun begun = {0};
+
+    /* If the request is gone, so is `kept`, which was in its pool. */
+    if (exchange->request == NULL ||
+        !quo_service_defer(exchange->http->options.service, exchange->kept, response, on_answer,
+                           exchange, &begun.job))
+        answer_key(exchange, response);
+    else if (begun.job != NULL)
+        quo_http_exchange_begun(exchange, QUO_OK, &begun);
+}
+
 static bool is_news(void *context, const struct quo_response *response)
 {
     const struct quo_http_exchange *exchange = context;
@@ -104,6 +119,13 @@ static enum quo_status submit_key(struct quo_http_exchange *exchange,
     if (exchange->in_session) {
         quo_session_ask(&exchange->token, exchange->session_key, &request);
         exchange->operation.consistency = request.consistency;
+    }
+    if (quo_request_can_be_deferred(&request)) {
+        struct quo_request *kept = exchange->kept = quo_http_exchange_alloc(exchange, sizeof *kept);
+        request.may_be_deferred = true;
+        *kept = request;
+        kept->key = quo_http_exchange_keep(exchange, request.key);
+        return quo_service_submit(service, &request, on_addition, exchange, &ret->ticket);
     }
     if (parsed->wait_ms == 0)
         return quo_service_submit(service, &request, on_answer, exchange, &ret->ticket);

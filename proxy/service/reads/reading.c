@@ -82,7 +82,7 @@ static void finish_reading(struct reading *r, const struct quo_response *last)
 
     if (!is_read(&response))
         response.record = (struct quo_record){.flags = 0};
-    else if (is_of_snapshot(r))
+    else if (is_of_snapshot(r) && r->request.collection != QUO_COLLECTION_NOTES)
         judge_as_of(r->request.consistency.snapshot, &response);
     response.receipt.round_trips = r->round_trips;
     response.receipt.took_us = response.elapsed_us = quo_job_elapsed_us(&r->job);

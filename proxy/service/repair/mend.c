@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "api/list.h"
+#include "api/version/deferred.h"
 #include "proxy/change/intent.h"
 #include "proxy/service/intents/decided.h"
 #include "proxy/service/name.h"
@@ -125,6 +126,22 @@ static void ended(void *context, const struct quo_response *response)
     end(mend, has_succeeded(response) ? QUO_OK : QUO_UNAVAILABLE);
 }
 
+static void on_folded(void *context, const struct quo_response *response)
+{
+    end(context, response->verdict == QUO_VERDICT_WRITTEN ? QUO_OK : QUO_UNAVAILABLE);
+}
+
+static void fold(struct quo_mend_request *mend)
+{
+    struct quo_service *service = mend->service;
+    const struct quo_namespace *ns =
+        quo_map_namespace_by_id(service->map, quo_collection_base(mend->ns));
+
+    if (ns == NULL || ns->kind != QUO_KIND_CRDT || service->fold == NULL ||
+        !service->fold(service, ns, quo_slice(mend->key, mend->key_len), on_folded, mend))
+        end(mend, QUO_BUSY);
+}
+
 static void start_waiting(struct quo_service *service)
 {
     struct quo_mends *mends = &service->mends;
@@ -141,7 +158,10 @@ static void start_waiting(struct quo_service *service)
         mend->service = service;
         QUO_LIST_PUSH(mends->first, mend);
         mends->under_way++;
-        submit_read(mend, QUO_REQUEST_SETTLE, ended);
+        if (quo_collection_of(mend->ns) == QUO_COLLECTION_COUNTER)
+            fold(mend);
+        else
+            submit_read(mend, QUO_REQUEST_SETTLE, ended);
     }
     mends->is_starting = false;
 }
@@ -170,7 +190,9 @@ void quo_mend_take(struct quo_service *service, uint64_t peer, const struct quo_
 
     if (quo_msg_mend_decode(frame->body, &message) != QUO_OK || message.key.len == 0)
         return;
-    if (find_namespace(service, message.ns) != NULL && admit(service, message.ns, message.key))
+    if ((find_namespace(service, message.ns) != NULL ||
+         quo_deferred_type_of(message.ns, message.key) != QUO_DEFERRED_NONE) &&
+        admit(service, message.ns, message.key))
         mend = malloc(sizeof *mend + message.key.len);
     if (mend == NULL) {
         answer_node(service, peer, frame->id, QUO_BUSY);

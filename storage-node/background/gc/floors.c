@@ -183,6 +183,12 @@ static bool is_equal(struct quo_server *server, uint32_t partition, uint64_t rep
     return false;
 }
 
+/* [Q8] Notes below a seal are dropped, and deferred additions need them. */
+static uint64_t unheld_us(const struct quo_server *server, uint32_t partition)
+{
+    return QUO_MUTANT(DEFERRED_NOTE_DROPPED) ? 0 : quo_deferred_over_us(server, partition);
+}
+
 /* What a replica missed while it was away can only be brought to it in full while there is no gate
  * above it: what a read-modify-write made does not pass one. So no collection begins before that
  * has been looked after. */
@@ -210,13 +216,13 @@ static enum quo_status confirm(struct quo_server *server, uint32_t partition,
         *confirming = (struct quo_confirming){
             .floor = floor, .epoch = epoch, .since_us = quo_mono_us(server->env)};
     const struct quo_entry *entry = &server->partitions[partition].entry;
+    const uint64_t from_us = QUO_MAX(confirming->since_us + 1, unheld_us(server, partition));
     bool equal = true;
     if (QUO_MUTANT(EQUAL_TO_ONE) && entry->replicas[0] != server->replica)
         return QUO_OK;
     for (uint8_t i = 0; i < entry->n; i++)
         if (entry->replicas[i] > server->replica)
-            equal =
-                is_equal(server, partition, entry->replicas[i], confirming->since_us + 1) && equal;
+            equal = is_equal(server, partition, entry->replicas[i], from_us) && equal;
     return equal || QUO_MUTANT(SEAL_WITHOUT_EQUAL) ? QUO_OK : QUO_BUSY;
 }
 
@@ -265,6 +271,9 @@ void quo_floors_ask(struct quo_server *server, struct quo_data_request *request,
     }
     if (status == QUO_OK)
         status = quo_floors_take(&floors, stage, asked->floor);
+    if (status == QUO_OK && (stage == QUO_FLOOR_READY || stage == QUO_FLOOR_CONFIRM) &&
+        unheld_us(server, request->partition) > quo_mono_us(server->env))
+        status = QUO_BUSY;
     if (status == QUO_OK && stage == QUO_FLOOR_READY)
         status = ready(server, request->partition);
     if (status == QUO_OK && stage == QUO_FLOOR_CONFIRM)

@@ -161,6 +161,7 @@ static bool go_through(struct quo_server *server, struct quo_hint_lane *lane,
                                quo_wall_ms(server->env))) {
         drop(server, lane, entry, &lane->target->expired);
     } else if (partition == NULL || ns == NULL || quo_keyed_has_left(&partition->entry, hint.key)) {
+        /* Hints of deferred additions, whose keys name no replica, end here too [Q8]. */
         drop(server, lane, entry, &lane->target->useless);
     } else if (partition->adopting != NULL) {
         lane->kept = true;

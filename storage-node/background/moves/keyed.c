@@ -24,7 +24,7 @@ struct quo_slot_search {
     struct quo_parked *parked;
     bool equal; /* this replica lacked nothing when the search began */
     struct quo_range range;
-    uint8_t hi[QUO_STORAGE_KEY_MAX];
+    uint8_t lo[QUO_STORAGE_KEY_MAX], hi[QUO_STORAGE_KEY_MAX];
 };
 
 /* Former replicas */
@@ -227,14 +227,17 @@ static void search(struct quo_server *server, const struct quo_data_request *req
         return;
     }
     const struct quo_slice key = search->parked->request.key;
-    const struct quo_slice lo = quo_slice(key.data, key.len - QUO_SLOT_KEY_SUFFIX);
-    memcpy(search->hi, key.data, lo.len);
-    memset(search->hi + lo.len, 0xff, QUO_SLOT_KEY_SUFFIX);
+    const size_t len = key.len - QUO_SLOT_KEY_SUFFIX;
+    /* Marks and deferred additions are where a replica with the id 0 would have its slot. */
+    memcpy(search->lo, key.data, len);
+    quo_put_u64(search->lo + len, 1);
+    memcpy(search->hi, key.data, len);
+    memset(search->hi + len, 0xff, QUO_SLOT_KEY_SUFFIX);
     search->server = server;
     search->equal = is_complete(server, request);
     search->range = (struct quo_range){
         .load = {.family = QUO_FAMILY_DATA, .done = was_read, .context = search},
-        .lo = lo,
+        .lo = quo_slice(search->lo, key.len),
         .hi = quo_slice(search->hi, key.len),
         .count_max = SLOTS_MAX,
         .bytes_max = SLOTS_BYTES_MAX,
@@ -250,8 +253,10 @@ bool quo_keyed_has_moved(const struct quo_server *server, uint32_t partition,
                          const struct quo_namespace *ns)
 {
     const uint64_t since_ms = server->background->moves.formers[partition].since_ms;
+    /* A deferred addition is a repetition that can come after the retention. */
     return since_ms != 0 &&
-           quo_wall_ms(server->env) < since_ms + quo_ring_keyed_ms(ns->retention_s);
+           QUO_MIN(quo_wall_ms(server->env), quo_deferred_oldest_ms(server, partition)) <
+               since_ms + quo_ring_keyed_ms(ns->retention_s);
 }
 
 bool quo_keyed_take(struct quo_server *server, struct quo_data_request *request)

@@ -1,0 +1,324 @@
+/* Two jobs on one operation of a counter:
+ *
+ *   defer   seek it ──▶ store the deferred addition; if either fails, ask the key's replica again
+ *   fold    read the record ──▶ add ──▶ [of a void: seek it ──▶ store a correction ──▶] delete
+ */
+#include "proxy/collections/deferred.h"
+
+#include "proxy/collections/sum.h"
+#include "proxy/service/nodes/survey.h"
+#include "quorate/rpc.h"
+#include "quorate/testpoints.h"
+
+/* All the deferred additions of a counter together are then far from overflowing a slot. */
+#define AMOUNT_MAX (INT64_C(1) << 40)
+
+struct deferring {
+    struct quo_job job;
+    quo_answer_fn *answer;
+    void *context;
+    struct quo_request addition; /* Its key is the counter's prefix, at the start of `key`. */
+    struct quo_deferred_value value;
+    enum quo_deferred_type type; /* of the record that is being folded */
+    bool may_have_effect, is_replayed;
+    uint8_t ws;        /* for the addition's n, because the namespace may have grown since */
+    uint64_t first_us; /* what the first attempt took */
+    uint8_t key[QUO_DEFERRED_KEY_MAX];
+};
+
+static void end_deferring(void *context, const struct quo_response *last)
+{
+    struct deferring *d = context;
+    struct quo_response response = *last;
+
+    if (d->may_have_effect && response.outcome != QUO_APPLIED && response.refusal != QUO_KEY_REUSED)
+        quo_job_fail(&response, response.verdict, QUO_UNKNOWN, response.refusal);
+    /* What the replica has found may be this very request. */
+    response.change.replayed = response.verdict == QUO_VERDICT_WRITTEN &&
+                               (d->is_replayed || (last->change.replayed && !d->may_have_effect));
+    response.elapsed_us = d->first_us + quo_job_elapsed_us(&d->job);
+    if (quo_job_answers(&d->job))
+        d->answer(d->context, &response);
+    quo_job_end(&d->job);
+}
+
+static struct quo_response make_refusal(enum quo_status why)
+{
+    return (struct quo_response){
+        .verdict = QUO_VERDICT_REFUSED, .outcome = QUO_NOT_APPLIED, .refusal = why};
+}
+
+static void submit_step(struct deferring *d, struct quo_request request, quo_answer_fn *answer)
+{
+    quo_ticket ticket;
+
+    request.consistency.timeout_ms = quo_job_left_ms(&d->job);
+    const struct quo_response refusal =
+        make_refusal(quo_service_submit(d->job.service, &request, answer, d, &ticket));
+    if (refusal.refusal != QUO_OK)
+        answer(d, &refusal);
+}
+
+/* Reads, writes or deletes one of the operation's deferred records. */
+static void submit_record(struct deferring *d, enum quo_request_type type,
+                          enum quo_deferred_type of, quo_answer_fn *answer)
+{
+    uint8_t key[QUO_DEFERRED_KEY_MAX], value[QUO_DEFERRED_VALUE_SIZE];
+    struct quo_request request = d->addition;
+    struct quo_consistency *want = &request.consistency;
+
+    request.type = type;
+    request.key = quo_deferred_key(quo_collection_name(request.key), &request.write.opid, of, key);
+    request.write = (struct quo_write){.value = quo_deferred_encode(&d->value, value)};
+    want->w = want->dw = QUO_MAX(want->w, d->ws);
+    want->sloppy = false;
+    want->fallback = 0;
+    submit_step(d, request, answer);
+}
+
+/* Returns the replica that the key belongs to, and notes it in the value. */
+static uint64_t find_owner(struct deferring *d)
+{
+    const struct quo_request *of = &d->addition;
+    const uint32_t id = quo_collection_ns(of->ns->id, QUO_COLLECTION_COUNTER);
+    const struct quo_entry *entry =
+        quo_service_replicas(d->job.service, quo_map_partition(d->job.map, id, of->key));
+
+    d->value.epoch = entry->epoch;
+    d->value.at.node = quo_slot_choose(quo_get_u64(of->write.opid.bytes), entry->replicas,
+                                       QUO_MIN(entry->n, quo_entry_count_adders(entry, of->ns)));
+    return d->value.at.node;
+}
+
+static void seek_operation(struct deferring *d, quo_sum_fn *answer)
+{
+    const struct quo_namespace *ns = d->addition.ns;
+    const struct quo_sum_request request = {
+        .ns = ns,
+        .name = quo_collection_name(d->addition.key),
+        .consistency = {.level = QUO_LEVEL_QUORUM,
+                        .n = ns->n,
+                        .r = ns->rs,
+                        .timeout_ms = quo_job_left_ms(&d->job)},
+        .owner = find_owner(d),
+        .opid = d->addition.write.opid,
+    };
+    struct quo_job *job;
+    const struct quo_response refusal =
+        make_refusal(quo_service_sum(d->job.service, &request, answer, d, &job));
+
+    if (refusal.refusal != QUO_OK)
+        answer(d, &(struct quo_sum_answer){.response = &refusal});
+}
+
+static bool is_read(const struct quo_response *response)
+{
+    return response->verdict == QUO_VERDICT_FOUND || response->verdict == QUO_VERDICT_ABSENT;
+}
+
+/* Returns NULL at a limit. */
+static struct deferring *make_deferring(struct quo_service *service,
+                                        const struct quo_request *addition, uint32_t timeout_ms,
+                                        quo_answer_fn *answer, void *context)
+{
+    const uint8_t n = addition->consistency.n;
+    struct quo_job *job = NULL;
+
+    if (quo_job_new(service, sizeof(struct deferring), 0, timeout_ms, &job) != QUO_OK)
+        return NULL;
+    struct deferring *d = QUO_CONTAINER_OF(job, struct deferring, job);
+    d->answer = answer;
+    d->context = context;
+    d->addition = *addition;
+    d->addition.key = quo_slice_copy(d->key, addition->key);
+    d->addition.may_be_deferred = false;
+    d->ws = n == addition->ns->n ? addition->ns->ws : (uint8_t)(n / 2 + 1);
+    return d;
+}
+
+/* Deferring [Q4] */
+
+static void on_stored(void *context, const struct quo_response *response)
+{
+    struct deferring *d = context;
+
+    d->may_have_effect |= response->outcome != QUO_NOT_APPLIED;
+    if (response->verdict == QUO_VERDICT_WRITTEN)
+        end_deferring(d, response);
+    else
+        submit_step(d, d->addition, end_deferring);
+}
+
+/* Returns whether the key's replica would take a new addition, and there is room for it to wait. */
+static bool is_welcome(const struct deferring *d, const struct quo_sought *sought)
+{
+    const struct quo_version forgotten = quo_version_max(
+        sought->slot.keyed_from,
+        quo_version_compare(sought->gate, sought->noted) < 0 ? sought->gate : sought->noted);
+    struct quo_slot sum;
+
+    return sought->neighbours < QUO_DEFERRED_NEIGHBOURS_MAX &&
+           quo_slot_add(&sought->slot, d->value.by, &sum) &&
+           quo_ring_complete_keyed(forgotten, quo_service_now_ms(d->job.service),
+                                   d->addition.ns->retention_s);
+}
+
+/* A replica of an older release would neither fold the record nor keep its keys for it. */
+static bool is_owner_older(const struct deferring *d)
+{
+    const int node = quo_liveness_find(d->job.liveness, d->value.at.node);
+
+    return node >= 0 &&
+           quo_service_node_knows(d->job.service, (uint32_t)node, QUO_PROTOCOL_VERSION) &&
+           !quo_service_node_knows(d->job.service, (uint32_t)node, QUO_PROTOCOL_DEFERRED);
+}
+
+/* A repetition is stored too, because what it has found may be on too few replicas. */
+static void on_sought(void *context, const struct quo_sum_answer *found)
+{
+    struct deferring *d = context;
+    const struct quo_sought *sought = found->sought;
+
+    if (!is_read(found->response) || is_owner_older(d)) {
+        submit_step(d, d->addition, end_deferring);
+        return;
+    }
+    const bool is_in_slot = !quo_version_is_none(sought->entry.at);
+    const uint64_t began_ms =
+        quo_wall_ms(d->job.env) - (d->first_us + quo_job_elapsed_us(&d->job)) / 1000;
+    if (!is_in_slot && !sought->is_deferred && !is_welcome(d, sought)) {
+        submit_step(d, d->addition, end_deferring);
+    } else if ((is_in_slot || sought->is_deferred) &&
+               (is_in_slot ? sought->entry.digest : sought->digest) != d->value.digest) {
+        struct quo_response refusal = make_refusal(QUO_KEY_REUSED);
+        refusal.receipt = found->response->receipt;
+        end_deferring(d, &refusal);
+    } else {
+        d->is_replayed =
+            sought->is_deferred ||
+            (is_in_slot && (!d->may_have_effect || quo_version_ms(sought->entry.at) < began_ms));
+        d->value.at.hlc = sought->noted.hlc;
+        d->value.epoch = is_in_slot ? 0 : d->value.epoch;
+        d->addition.above = QUO_MAX(d->addition.above, found->newest);
+        submit_record(d, QUO_REQUEST_PUT, QUO_DEFERRED_ADDITION, on_stored);
+    }
+}
+
+bool quo_request_can_be_deferred(const struct quo_request *request)
+{
+    const struct quo_write *write = &request->write;
+
+    return request->collection == QUO_COLLECTION_COUNTER && request->type == QUO_REQUEST_ADD &&
+           write->has_opid && !write->only_replays && write->by >= -AMOUNT_MAX &&
+           write->by <= AMOUNT_MAX && !quo_period_is_given(request->consistency.period) &&
+           QUO_MAX(request->consistency.w, QUO_MAX(request->ns->rs, request->ns->ws)) <
+               request->ns->n &&
+           !QUO_MUTANT(NEVER_DEFERRED);
+}
+
+bool quo_service_defer(struct quo_service *service, const struct quo_request *request,
+                       const struct quo_response *first, quo_answer_fn *answer, void *context,
+                       struct quo_job **ret_job)
+{
+    const uint64_t spent_ms = first->elapsed_us / 1000 + QUO_TIMEOUT_MIN_MS;
+    const uint32_t timeout_ms = request->consistency.timeout_ms;
+
+    /* The receipt has a version once the replica has answered with its slot. */
+    if (!quo_version_is_none(first->receipt.version) || spent_ms >= timeout_ms ||
+        (first->verdict == QUO_VERDICT_REFUSED && first->refusal != QUO_BUSY))
+        return false;
+    struct deferring *d =
+        make_deferring(service, request, timeout_ms - (uint32_t)spent_ms, answer, context);
+    if (d == NULL)
+        return false;
+    d->value =
+        (struct quo_deferred_value){.by = request->write.by, .digest = request->write.digest};
+    d->may_have_effect = first->outcome != QUO_NOT_APPLIED;
+    d->first_us = first->elapsed_us;
+    quo_job_begin(&d->job, ret_job);
+    seek_operation(d, on_sought);
+    return quo_job_begun(ret_job, QUO_OK) == QUO_OK;
+}
+
+/* Folding [Q7] */
+
+static void delete_folded(void *context, const struct quo_response *response)
+{
+    struct deferring *d = context;
+
+    if (response->verdict == QUO_VERDICT_WRITTEN || response->refusal == QUO_KEY_REUSED ||
+        is_read(response))
+        submit_record(d, QUO_REQUEST_DELETE, d->type, end_deferring);
+    else
+        end_deferring(d, response);
+}
+
+static void on_void_sought(void *context, const struct quo_sum_answer *found)
+{
+    struct deferring *d = context;
+
+    if (!is_read(found->response) || quo_version_is_none(found->sought->entry.at)) {
+        end_deferring(d, found->response);
+    } else if (found->sought->entry.result == 0 || QUO_MUTANT(VOID_NOT_CORRECTED)) {
+        delete_folded(d, found->response);
+    } else {
+        QUO_PROBE(VOID_CORRECTED);
+        d->value.by = found->sought->entry.result;
+        d->value.at = found->sought->entry.at;
+        d->addition.above = QUO_MAX(d->addition.above, found->newest);
+        submit_record(d, QUO_REQUEST_PUT, QUO_DEFERRED_CORRECTION, delete_folded);
+    }
+}
+
+static void on_void_added(void *context, const struct quo_response *response)
+{
+    if (response->verdict == QUO_VERDICT_WRITTEN || response->refusal == QUO_KEY_REUSED)
+        seek_operation(context, on_void_sought);
+    else
+        end_deferring(context, response);
+}
+
+static void on_record(void *context, const struct quo_response *response)
+{
+    struct deferring *d = context;
+    struct quo_request addition = d->addition;
+
+    if (response->verdict != QUO_VERDICT_FOUND ||
+        quo_deferred_decode(response->record.value, &d->value) != QUO_OK) {
+        end_deferring(d, response);
+        return;
+    }
+    d->addition.above = response->record.version.hlc;
+    addition.write.digest = d->value.digest;
+    /* Of a void the slot takes only the key, so that a repetition does not count. */
+    if (d->type == QUO_DEFERRED_VOID)
+        addition.raises_slot = find_owner(d);
+    else
+        addition.write.by = d->value.by;
+    submit_step(d, addition, d->type == QUO_DEFERRED_VOID ? on_void_added : delete_folded);
+}
+
+bool quo_service_fold(struct quo_service *service, const struct quo_namespace *ns,
+                      struct quo_slice key, quo_answer_fn *answer, void *context)
+{
+    const struct quo_request addition = {
+        .type = QUO_REQUEST_ADD,
+        .ns = ns,
+        .collection = QUO_COLLECTION_COUNTER,
+        .key = quo_slice(key.data, key.len - QUO_DEFERRED_KEY_SUFFIX),
+        .consistency = {.level = QUO_LEVEL_ALL, .n = ns->n, .r = ns->n, .w = ns->n, .dw = ns->n},
+        .write = {.has_opid = true, .opid = quo_deferred_opid(key)},
+    };
+    const enum quo_deferred_type type = (enum quo_deferred_type)key.data[key.len - 1];
+
+    if (key.len > QUO_DEFERRED_KEY_MAX || quo_get_u16(key.data) == 0 ||
+        !quo_opid_is_keyed(&addition.write.opid) || type == QUO_DEFERRED_CORRECTION)
+        return false;
+    struct deferring *d =
+        make_deferring(service, &addition, QUO_EXCHANGE_TIMEOUT_MS, answer, context);
+    if (d == NULL)
+        return false;
+    d->type = type;
+    submit_record(d, QUO_REQUEST_GET, type, on_record);
+    return true;
+}

@@ -1,0 +1,300 @@
+/* Has deferred additions folded into their slots, and until then keeps slots and notes from
+ * forgetting keys (api/protocol/collections.md, "Deferred additions").
+ *
+ * A partition is flagged with the first such record. While all its replicas are up, its counters
+ * are read page by page, and a proxy is asked to fold each record whose key belongs to this node.
+ * The flag goes when a whole pass has found none. */
+#include <stdio.h>
+#include <stdlib.h>
+
+#include "api/version/deferred.h"
+#include "quorate/own_namespace.h"
+#include "storage-node/background/internal.h"
+
+/* Under META: "deferred", be16 partition -> be64 oldest_ms. */
+#define PREFIX "deferred"
+#define PREFIX_LEN (sizeof PREFIX - 1)
+#define KEY_LEN (PREFIX_LEN + 2)
+#define ROUND_PAUSE_US 500000u /* after all partitions have had their turn */
+
+struct deferred_flag {
+    uint64_t oldest_ms;  /* the oldest version since it was raised; 0 if it is down */
+    uint64_t sequence;   /* of the last group that brought such a record */
+    uint64_t lowered_us; /* when it last went down; 0 if it never did */
+};
+
+struct quo_deferrals {
+    uint32_t raised, partition; /* how many flags are up, and whose turn it is */
+    bool is_passing, is_reading, has_found;
+    uint64_t sequence; /* what was on disk when the pass began */
+    uint64_t wake_us;
+    struct quo_question questions[QUO_MENDS_MAX];
+    struct quo_range range; /* The pass has ended if `lo` is empty. */
+    uint8_t lo[QUO_STORAGE_KEY_MAX + 1], hi[3];
+    struct deferred_flag flags[];
+};
+
+/* Flags */
+
+static struct quo_slice key_of(uint32_t partition, uint8_t out[KEY_LEN])
+{
+    memcpy(out, PREFIX, PREFIX_LEN);
+    quo_put_u16(out + PREFIX_LEN, (uint16_t)partition);
+    return quo_slice(out, KEY_LEN);
+}
+
+static struct deferred_flag *raise_flag(struct quo_deferrals *d, uint32_t partition, uint64_t ms)
+{
+    struct deferred_flag *flag = &d->flags[partition];
+    d->raised += flag->oldest_ms == 0;
+    if (flag->oldest_ms == 0 || ms < flag->oldest_ms)
+        flag->oldest_ms = QUO_MAX(ms, 1u);
+    return flag;
+}
+
+static void note_deferred(struct quo_group *group, const struct quo_data_request *request)
+{
+    struct deferred_flag *flag = raise_flag(group->server->background->deferrals,
+                                            request->partition, quo_version_ms(request->version));
+    uint8_t key[KEY_LEN], value[8];
+    flag->sequence = group->sequence;
+    quo_put_u64(value, flag->oldest_ms);
+    quo_group_put(group, QUO_FAMILY_META, key_of(request->partition, key),
+                  quo_slice(value, sizeof value));
+}
+
+static void lower_flag(struct quo_server *server, struct quo_deferrals *d)
+{
+    struct quo_group *group = NULL;
+    uint8_t key[KEY_LEN];
+    if (quo_request_may_write(server, KEY_LEN) == QUO_OK)
+        group = quo_group_gather(server, KEY_LEN);
+    if (group == NULL)
+        return;
+    quo_group_delete(group, QUO_FAMILY_META, key_of(d->partition, key));
+    d->flags[d->partition] = (struct deferred_flag){.lowered_us = quo_mono_us(server->env)};
+    d->raised--;
+}
+
+static bool visit_flag(void *context, struct quo_slice key, struct quo_slice value)
+{
+    struct quo_server *server = context;
+    if (key.len == KEY_LEN && value.len == 8 &&
+        quo_get_u16(key.data + PREFIX_LEN) < server->partition_count)
+        raise_flag(server->background->deferrals, quo_get_u16(key.data + PREFIX_LEN),
+                   quo_get_u64(value.data));
+    return true;
+}
+
+/* What the flags hold up */
+
+uint64_t quo_deferred_oldest_ms(const struct quo_server *server, uint32_t partition)
+{
+    const uint64_t ms = server->background->deferrals->flags[partition].oldest_ms;
+    return ms != 0 ? ms : UINT64_MAX;
+}
+
+/* A read that has met the last record may go on until its deadline. */
+uint64_t quo_deferred_over_us(const struct quo_server *server, uint32_t partition)
+{
+    const struct deferred_flag *flag = &server->background->deferrals->flags[partition];
+    const uint64_t grace_ms = server->background->collector->grace_ms;
+    if (flag->oldest_ms != 0)
+        return UINT64_MAX;
+    return flag->lowered_us == 0 ? 0
+                                 : flag->lowered_us + QUO_MIN(grace_ms, QUO_TIMEOUT_MAX_MS) * 1000;
+}
+
+/* [Q8] The retention runs only up to the moment at which no replica had a deferred record. */
+static void keep_keys(const struct quo_server *server, const struct quo_data_request *request,
+                      uint32_t *ret_s)
+{
+    const struct quo_entry *entry = &request->entry;
+    if (server->mesh == NULL || QUO_MUTANT(DEFERRED_KEY_AGES))
+        return;
+    const uint64_t now_us = quo_mono_us(server->env);
+    uint64_t equal_us = now_us;
+    for (uint8_t i = 0; i < QUO_MIN(entry->n, quo_entry_count_holders(entry, request->ns)); i++)
+        if (entry->replicas[i] != server->replica)
+            equal_us = QUO_MIN(
+                equal_us, quo_exchanges_equal_us(server, request->partition, entry->replicas[i]));
+    const bool is_known = equal_us > quo_deferred_over_us(server, request->partition);
+    *ret_s = is_known ? (uint32_t)((now_us - equal_us) / 1000000) : UINT32_MAX / 2;
+}
+
+/* [Q4] After a move, readers could not tell whose notes may have the key. */
+static void allow_deferring(const struct quo_server *server, const struct quo_data_request *request,
+                            bool *ret)
+{
+    *ret = server->mesh != NULL && !quo_keyed_has_moved(server, request->partition, request->ns);
+}
+
+/* Passes */
+
+/* A record that was not folded is found again by the next pass. */
+static void on_folded(struct quo_server *server, struct quo_question *question,
+                      const struct quo_peer_answer *answer)
+{
+    (void)server, (void)question, (void)answer;
+}
+
+/* Returns whether it has asked a proxy, with this question. */
+static bool take_record(struct quo_server *server, const struct quo_range_entry *record,
+                        struct quo_question *question)
+{
+    struct quo_deferrals *d = server->background->deferrals;
+    const struct quo_entry *entry = &server->partitions[d->partition].entry;
+    const uint32_t id = quo_get_u32(record->key.data + 2);
+    const struct quo_namespace *ns = quo_request_namespace(server, id);
+    const struct quo_slice key = quo_user_key(record->key);
+    if (!quo_deferred_is_pending(id, key, record->value) || ns == NULL ||
+        quo_namespace_is_removed(ns) ||
+        !quo_entry_holds(entry, server->replica, quo_entry_count_holders(entry, ns)))
+        return false;
+    d->has_found = true;
+    const struct quo_opid opid = quo_deferred_opid(key);
+    const uint8_t adders = QUO_MIN(entry->n, quo_entry_count_adders(entry, ns));
+    return quo_slot_choose(quo_get_u64(opid.bytes), entry->replicas, adders) == server->replica &&
+           !QUO_MUTANT(DEFERRED_NOT_FOLDED) &&
+           quo_mend_await_proxy(server, question, on_folded, id, key);
+}
+
+static void take_page(struct quo_load *load)
+{
+    struct quo_server *server = load->context;
+    struct quo_deferrals *d = server->background->deferrals;
+    struct quo_range_entry record = {.key = {.len = 0}};
+    const bool is_read = load->status == QUO_OK && !quo_tasks_rest(server);
+    size_t at = 0, asked = 0;
+    while (is_read && asked < QUO_MENDS_MAX && quo_range_next(&d->range, &at, &record))
+        if (record.key.len > QUO_STORAGE_KEY_PREFIX && record.key.len <= QUO_STORAGE_KEY_MAX)
+            asked += take_record(server, &record, &d->questions[asked]);
+    d->has_found |= !is_read;
+    d->range.lo.len = 0;
+    if (is_read && (d->range.more || at < d->range.len) && record.key.len < sizeof d->lo) {
+        quo_slice_copy(d->lo, record.key);
+        d->lo[record.key.len] = 0;
+        d->range.lo.len = record.key.len + 1;
+    }
+    server->store->ops->range_release(server->store, &d->range);
+    d->is_reading = false;
+    d->wake_us = quo_mono_us(server->env) + QUO_SWEEP_PAUSE_US;
+}
+
+static void read_page(struct quo_server *server, struct quo_deferrals *d, size_t lo_len)
+{
+    d->range = (struct quo_range){
+        .load = {.family = QUO_FAMILY_DATA, .done = take_page, .context = server},
+        .lo = quo_slice(d->lo, lo_len),
+        .hi = quo_slice(d->hi, sizeof d->hi),
+        .count_max = QUO_SWEEP_ENTRIES_MAX,
+        .bytes_max = QUO_SWEEP_BYTES_MAX,
+        .value_max = QUO_RECORD_EXPIRY_HEAD,
+    };
+    d->is_reading = true;
+    server->store->ops->range(server->store, &d->range);
+}
+
+static bool may_fold(const struct quo_server *server, uint32_t partition)
+{
+    const struct quo_entry *entry = &server->partitions[partition].entry;
+    uint64_t up_us;
+    for (uint8_t i = 0; i < entry->n; i++)
+        if (entry->replicas[i] != server->replica &&
+            !quo_exchanges_is_up(server, entry->replicas[i], &up_us))
+            return false;
+    return true;
+}
+
+static void begin_pass(struct quo_server *server, struct quo_deferrals *d)
+{
+    while (d->partition < server->partition_count &&
+           (d->flags[d->partition].oldest_ms == 0 || !may_fold(server, d->partition)))
+        d->partition++;
+    if (d->partition == server->partition_count) {
+        d->partition = 0;
+        d->wake_us = quo_mono_us(server->env) + ROUND_PAUSE_US;
+        return;
+    }
+    d->is_passing = true;
+    d->has_found = false;
+    d->sequence = server->stored_sequence;
+    quo_put_u16(d->lo, (uint16_t)d->partition);
+    quo_put_u16(d->hi, (uint16_t)d->partition);
+    d->lo[2] = QUO_COLLECTION_COUNTER;
+    d->hi[2] = QUO_COLLECTION_COUNTER + 1;
+    read_page(server, d, sizeof d->hi);
+}
+
+/* The task */
+
+static uint64_t next_deadline(const struct quo_server *server)
+{
+    const struct quo_deferrals *d = server->background->deferrals;
+    if (d->raised == 0 || d->is_reading || server->mesh == NULL || quo_tasks_rest(server))
+        return UINT64_MAX;
+    for (size_t i = 0; i < QUO_MENDS_MAX; i++)
+        if (d->questions[i].waits > 0)
+            return UINT64_MAX;
+    return d->wake_us;
+}
+
+static void end_turn(struct quo_server *server)
+{
+    struct quo_deferrals *d = server->background->deferrals;
+    if (d->raised == 0 || quo_mono_us(server->env) < next_deadline(server))
+        return;
+    if (!d->is_passing) {
+        begin_pass(server, d);
+    } else if (d->range.lo.len > 0) {
+        read_page(server, d, d->range.lo.len);
+    } else {
+        if (!d->has_found && d->flags[d->partition].sequence <= d->sequence)
+            lower_flag(server, d);
+        d->is_passing = false;
+        d->partition++;
+    }
+}
+
+static enum quo_status open_deferrals(struct quo_server *server,
+                                      const struct quo_server_options *options, char *why,
+                                      size_t why_size)
+{
+    (void)options;
+    server->background->deferrals = calloc(
+        1, sizeof(struct quo_deferrals) + server->partition_count * sizeof(struct deferred_flag));
+    if (server->background->deferrals == NULL)
+        return QUO_NO_MEMORY;
+    const enum quo_status status = quo_tasks_read(server, PREFIX, visit_flag, server);
+    if (status != QUO_OK)
+        snprintf(why, why_size, "which partitions have deferred additions cannot be read: %s",
+                 quo_status_text(status));
+    return status;
+}
+
+static void free_deferrals(struct quo_server *server)
+{
+    struct quo_deferrals *d = server->background->deferrals;
+    if (d == NULL)
+        return;
+    for (size_t i = 0; i < QUO_MENDS_MAX; i++)
+        quo_ask_end(server, &d->questions[i]);
+    server->store->ops->range_release(server->store, &d->range);
+    free(d);
+}
+
+static bool is_idle(const struct quo_server *server)
+{
+    return !server->background->deferrals->is_reading;
+}
+
+const struct quo_node_task quo_deferred_task = {
+    .open = open_deferrals,
+    .free = free_deferrals,
+    .turn = end_turn,
+    .deadline = next_deadline,
+    .idle = is_idle,
+    .allow_deferring = allow_deferring,
+    .on_deferred = note_deferred,
+    .keep_keys = keep_keys,
+};
