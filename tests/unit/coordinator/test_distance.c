@@ -5,7 +5,7 @@
 /* Member 0 is in the proxy's zone. */
 static struct quo_plan plan_for(const struct quo_distance distances[3], quo_members up)
 {
-    struct quo_plan plan = {.count = 3, .rs = 2, .ws = 2, .sets = {7}, .up = up};
+    struct quo_plan plan = {.count = 3, .rs = 2, .ws = 2, .sets = {.of = {7}}, .up = up};
 
     quo_distance_plan(&plan, distances, up & 1);
     return plan;

@@ -11,13 +11,13 @@ static int count(unsigned set, unsigned votes)
     return n;
 }
 
-static bool quorum(const quo_members sets[2], unsigned yes, int need)
+static bool quorum(struct quo_sets sets, unsigned yes, int need)
 {
     return count(sets.of[0], yes) >= need && (sets.of[1] == 0 || count(sets.of[1], yes) >= need);
 }
 
 /* Won if it is a quorum as it stands; lost if not even all open votes make it one. */
-static enum quo_vote twin(const quo_members sets[2], unsigned yes, unsigned no, int need)
+static enum quo_vote twin(struct quo_sets sets, unsigned yes, unsigned no, int need)
 {
     unsigned members = sets.of[0] | sets.of[1];
 
@@ -30,7 +30,7 @@ static enum quo_vote twin(const quo_members sets[2], unsigned yes, unsigned no, 
     return QUO_VOTE_LOST;
 }
 
-static void check_all_votes(const quo_members sets[2], unsigned members, uint8_t need)
+static void check_all_votes(struct quo_sets sets, unsigned members, uint8_t need)
 {
     for (unsigned yes = 0; yes <= members; yes++) {
         for (unsigned no = 0; no <= members; no++) {
@@ -57,7 +57,7 @@ static void check_all_votes(const quo_members sets[2], unsigned members, uint8_t
 TEST(one_set_agrees_with_the_twin)
 {
     for (unsigned n = 1; n <= 5; n++) {
-        quo_members sets[2] = {(quo_members)((1u << n) - 1), 0};
+        struct quo_sets sets = {.of = {(quo_members)((1u << n) - 1), 0}};
         for (uint8_t need = 1; need <= n + 1; need++)
             check_all_votes(sets, sets.of[0], need);
     }
@@ -69,14 +69,15 @@ TEST(two_sets_agree_with_the_twin)
 
     for (size_t i = 0; i < QUO_COUNT(pairs); i++) {
         for (uint8_t need = 1; need <= 3; need++)
-            check_all_votes(pairs[i], pairs[i][0] | pairs[i][1], need);
+            check_all_votes((struct quo_sets){.of = {pairs[i][0], pairs[i][1]}},
+                            pairs[i][0] | pairs[i][1], need);
     }
 }
 
 TEST(a_vote_counts_once)
 {
     struct quo_tally tally;
-    const quo_members sets[2] = {7, 0};
+    const struct quo_sets sets = {.of = {7, 0}};
 
     quo_tally_init(&tally, sets, 2);
     assert_true(quo_tally_yes(&tally, 0));
@@ -94,7 +95,7 @@ TEST(a_vote_counts_once)
 TEST(blame_names_what_lost_the_vote)
 {
     struct quo_tally tally;
-    const quo_members sets[2] = {7, 0};
+    const struct quo_sets sets = {.of = {7, 0}};
 
     quo_tally_init(&tally, sets, 2);
     quo_tally_unreachable(&tally, 0);
