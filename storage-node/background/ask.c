@@ -83,7 +83,7 @@ void quo_ask_on_reply(struct quo_server *server, uint64_t id, const struct quo_m
                       &(struct quo_peer_answer){.type = QUO_MESSAGE_REPLY, .reply = reply});
 }
 
-static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
+static void on_peer_frame(void *receiver, uint64_t peer, const struct quo_frame *frame)
 {
     struct quo_peer_answer answer = {.type = frame->type, .body = frame->body};
     struct quo_msg_reply reply;
@@ -94,26 +94,26 @@ static void on_frame(void *receiver, uint64_t peer, const struct quo_frame *fram
     quo_ask_on_answer(receiver, frame->id, &answer);
 }
 
-static void on_up(void *receiver, uint64_t peer)
+static void on_peer_connected(void *receiver, uint64_t peer)
 {
     QUO_TASKS_CALL((struct quo_server *)receiver, on_up, receiver, (uint32_t)peer);
 }
 
-static void on_down(void *receiver, uint64_t peer)
+static void on_peer_disconnected(void *receiver, uint64_t peer)
 {
     QUO_TASKS_CALL((struct quo_server *)receiver, on_down, receiver, (uint32_t)peer);
 }
 
 const struct quo_transport_events quo_mesh_events = {
-    .on_frame = on_frame,
-    .on_up = on_up,
-    .on_down = on_down,
+    .on_frame = on_peer_frame,
+    .on_up = on_peer_connected,
+    .on_down = on_peer_disconnected,
 };
 
 /* Time */
 
 /* A callback may end other questions and ask new ones, so the walk restarts after each. */
-static void end_expired(struct quo_server *server)
+static void time_out_questions(struct quo_server *server)
 {
     const uint64_t now_us = quo_mono_us(server->env);
     struct quo_question *question = server->background->questions;
@@ -128,7 +128,7 @@ static void end_expired(struct quo_server *server)
     }
 }
 
-static uint64_t first_expiry(const struct quo_server *server)
+static uint64_t next_question_timeout_us(const struct quo_server *server)
 {
     uint64_t deadline = UINT64_MAX;
     for (const struct quo_question *at = server->background->questions; at != NULL; at = at->next)
@@ -138,11 +138,11 @@ static uint64_t first_expiry(const struct quo_server *server)
 
 /* This must run before any task is freed: ending a question writes to its neighbours in the list,
  * which belong to other tasks. */
-static void end_questions(struct quo_server *server)
+static void cancel_all_questions(struct quo_server *server)
 {
     while (server->background->questions != NULL)
         quo_ask_end(server, server->background->questions);
 }
 
 const struct quo_node_task quo_ask_task = {
-    .free = end_questions, .turn = end_expired, .deadline = first_expiry};
+    .free = cancel_all_questions, .turn = time_out_questions, .deadline = next_question_timeout_us};

@@ -32,7 +32,7 @@ void quo_copy_begin(struct quo_copy *copy, struct quo_slice lo, struct quo_slice
     copy->step = QUO_COPY_ASK;
 }
 
-static void forget_lists(struct quo_copy *copy)
+static void free_peer_key_lists(struct quo_copy *copy)
 {
     for (uint32_t i = 0; i < copy->side_count; i++) {
         quo_ask_end(copy->server, &copy->sides[i].question);
@@ -44,7 +44,7 @@ static void forget_lists(struct quo_copy *copy)
 
 void quo_copy_stop(struct quo_copy *copy)
 {
-    forget_lists(copy);
+    free_peer_key_lists(copy);
     copy->side_count = copy->window = 0;
     for (size_t i = 0; i < QUO_EXCHANGE_WINDOW; i++)
         if (copy->copying[i].key != NULL)
@@ -64,8 +64,8 @@ bool quo_copy_holds(const struct quo_copy_side *side, struct quo_slice key, stru
 
 /* Finds the next key that any replica holds, including this node. Returns false at the page's
  * end. */
-static bool find_next(const struct quo_copy *copy, const struct quo_range_entry *ours,
-                      struct quo_slice *ret)
+static bool find_lowest_next_key(const struct quo_copy *copy, const struct quo_range_entry *ours,
+                                 struct quo_slice *ret)
 {
     struct quo_listed listed;
     struct quo_slice next = ours != NULL ? ours->key : quo_copy_hi(copy);
@@ -80,7 +80,7 @@ static bool find_next(const struct quo_copy *copy, const struct quo_range_entry 
 }
 
 /* Moves the lists past all keys before this one, and past itself if `also`. */
-static void pass_keys(struct quo_copy *copy, struct quo_slice key, bool also)
+static void advance_peer_lists_to(struct quo_copy *copy, struct quo_slice key, bool also)
 {
     struct quo_listed listed;
     for (uint32_t i = 0; i < copy->side_count; i++) {
@@ -92,17 +92,17 @@ static void pass_keys(struct quo_copy *copy, struct quo_slice key, bool also)
     }
 }
 
-static void judge_page(struct quo_copy *copy)
+static void compare_keys_of_page(struct quo_copy *copy)
 {
     struct quo_range_entry entry;
     struct quo_slice key;
     size_t at = 0;
     bool more = quo_range_next(&copy->range, &at, &entry);
-    pass_keys(copy, quo_copy_lo(copy), false);
-    while (find_next(copy, more ? &entry : NULL, &key)) {
+    advance_peer_lists_to(copy, quo_copy_lo(copy), false);
+    while (find_lowest_next_key(copy, more ? &entry : NULL, &key)) {
         const bool is_held = more && quo_slice_equal(key, entry.key);
         copy->rules->judge(copy, key, is_held ? &entry : NULL);
-        pass_keys(copy, key, true);
+        advance_peer_lists_to(copy, key, true);
         if (is_held)
             more = quo_range_next(&copy->range, &at, &entry);
     }
@@ -124,14 +124,14 @@ bool quo_copy_note(struct quo_copy *copy, struct quo_slice key, int what, uint32
 /* A page */
 
 /* Ends the page after this key, because a replica's list or our own read stops there. */
-static void end_page_with(struct quo_copy *copy, struct quo_slice last)
+static void truncate_page_after(struct quo_copy *copy, struct quo_slice last)
 {
     memcpy(copy->hi, last.data, last.len);
     copy->hi[last.len] = 0;
     copy->hi_len = last.len + 1;
 }
 
-static void was_read(struct quo_load *load)
+static void on_local_keys_read(struct quo_load *load)
 {
     struct quo_copy *copy = load->context;
     const bool is_wanted = copy->step == QUO_COPY_READ, is_read = load->status == QUO_OK;
@@ -142,10 +142,10 @@ static void was_read(struct quo_load *load)
     if (is_wanted && is_read) {
         for (size_t at = 0; copy->range.more && quo_range_next(&copy->range, &at, &entry);)
             if (at == copy->range.len)
-                end_page_with(copy, entry.key);
+                truncate_page_after(copy, entry.key);
         copy->step = QUO_COPY_KEYS;
-        judge_page(copy);
-        forget_lists(copy);
+        compare_keys_of_page(copy);
+        free_peer_key_lists(copy);
     }
     copy->server->store->ops->range_release(copy->server->store, &copy->range);
     if (is_wanted && !is_read)
@@ -153,7 +153,7 @@ static void was_read(struct quo_load *load)
 }
 
 /* Reads our own keys once no replica's answer is outstanding. */
-static void end_waiting(struct quo_copy *copy)
+static void read_own_keys_if_all_answered(struct quo_copy *copy)
 {
     struct quo_store *store = copy->server->store;
     for (uint32_t i = 0; i < copy->side_count; i++)
@@ -164,7 +164,7 @@ static void end_waiting(struct quo_copy *copy)
         return;
     }
     copy->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = was_read, .context = copy},
+        .load = {.family = QUO_FAMILY_DATA, .done = on_local_keys_read, .context = copy},
         .lo = quo_copy_lo(copy),
         .hi = quo_copy_hi(copy),
         .count_max = QUO_LEAF_SCAN_MAX,
@@ -177,7 +177,7 @@ static void end_waiting(struct quo_copy *copy)
 }
 
 /* Checks that all keys belong to this partition, and that the page makes progress. */
-static bool is_proper(const struct quo_copy *copy, const struct quo_msg_leaf_keys *page)
+static bool is_valid_key_page(const struct quo_copy *copy, const struct quo_msg_leaf_keys *page)
 {
     struct quo_listed listed;
     size_t at = 0;
@@ -188,34 +188,34 @@ static bool is_proper(const struct quo_copy *copy, const struct quo_msg_leaf_key
            (page->upto.len == 0 || quo_storage_key_compare(page->upto, quo_copy_lo(copy)) >= 0);
 }
 
-static void take_list(struct quo_copy_side *side, const struct quo_msg_leaf_keys *page)
+static void store_peer_key_list(struct quo_copy_side *side, const struct quo_msg_leaf_keys *page)
 {
     struct quo_copy *copy = side->copy;
     if (page->status == QUO_WRONG_EPOCH)
         quo_ask_learn(copy->server, copy->partition, page->entry);
-    if (page->status != QUO_OK || !is_proper(copy, page) ||
+    if (page->status != QUO_OK || !is_valid_key_page(copy, page) ||
         (side->keys = malloc(page->keys.len + 1)) == NULL)
         return;
     side->len = quo_slice_copy(side->keys, page->keys).len;
     side->at = 0;
     if (page->upto.len > 0 && quo_storage_key_compare(page->upto, quo_copy_hi(copy)) < 0)
-        end_page_with(copy, page->upto);
+        truncate_page_after(copy, page->upto);
 }
 
-static void on_list(struct quo_server *server, struct quo_question *question,
-                    const struct quo_peer_answer *answer)
+static void on_peer_key_list(struct quo_server *server, struct quo_question *question,
+                             const struct quo_peer_answer *answer)
 {
     struct quo_copy_side *side = QUO_CONTAINER_OF(question, struct quo_copy_side, question);
     struct quo_msg_leaf_keys page;
     (void)server;
     if (answer->type == QUO_MESSAGE_LEAF_KEYS &&
         quo_msg_leaf_keys_decode(answer->body, &page) == QUO_OK)
-        take_list(side, &page);
-    end_waiting(side->copy);
+        store_peer_key_list(side, &page);
+    read_own_keys_if_all_answered(side->copy);
 }
 
 /* Writes the highest possible key below `lo`, or an empty key at the start of the partition. */
-static struct quo_slice key_below(struct quo_slice lo, uint8_t out[QUO_STORAGE_KEY_MAX])
+static struct quo_slice highest_key_below(struct quo_slice lo, uint8_t out[QUO_STORAGE_KEY_MAX])
 {
     size_t len = QUO_MIN(lo.len, (size_t)QUO_STORAGE_KEY_MAX);
     if (lo.len <= QUO_STORAGE_KEY_PREFIX)
@@ -228,7 +228,7 @@ static struct quo_slice key_below(struct quo_slice lo, uint8_t out[QUO_STORAGE_K
     return quo_slice(out, QUO_STORAGE_KEY_MAX);
 }
 
-static void ask_sides(struct quo_copy *copy)
+static void ask_peers_for_key_lists(struct quo_copy *copy)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX], leaves[QUO_LEAF_BITS_MAX], after[QUO_STORAGE_KEY_MAX];
     const struct quo_msg_leaf message = {
@@ -236,20 +236,20 @@ static void ask_sides(struct quo_copy *copy)
         .entry = quo_entry_bytes(&copy->entry, entry),
         .replicas = copy->replicas,
         .leaves = quo_slice(leaves, sizeof leaves),
-        .after = key_below(quo_copy_lo(copy), after),
+        .after = highest_key_below(quo_copy_lo(copy), after),
     };
     for (size_t i = 0; i < QUO_TREE_BRANCHES; i++)
         quo_put_u64(leaves + 8 * i, copy->leaves != NULL ? copy->leaves[i] : UINT64_MAX);
     copy->step = QUO_COPY_WAIT;
     for (uint32_t i = 0; i < copy->side_count; i++) {
         struct quo_copy_side *side = &copy->sides[i];
-        const uint64_t id =
-            quo_ask_begin(copy->server, &side->question, copy->rules->part, on_list, ANSWER_US);
+        const uint64_t id = quo_ask_begin(copy->server, &side->question, copy->rules->part,
+                                          on_peer_key_list, ANSWER_US);
         if (side->peer < 0 ||
             !QUO_EXCHANGES_SEND(copy->server, (uint64_t)side->peer, id, leaf, &message))
             quo_ask_end(copy->server, &side->question);
     }
-    end_waiting(copy);
+    read_own_keys_if_all_answered(copy);
 }
 
 /* Keys */
@@ -299,7 +299,7 @@ void quo_copy_end_key(struct quo_copying *copying)
     copying->copy->copying_count--;
 }
 
-static void start_next_key(struct quo_copy *copy)
+static void start_copying_next_key(struct quo_copy *copy)
 {
     struct quo_copying *copying = copy->copying;
     while (copying->key != NULL)
@@ -312,7 +312,7 @@ static void start_next_key(struct quo_copy *copy)
 }
 
 /* Whether something could be sent, if the rate allows it. */
-static bool may_send(const struct quo_copy *copy)
+static bool has_request_to_send(const struct quo_copy *copy)
 {
     return copy->step == QUO_COPY_ASK || (copy->step == QUO_COPY_KEYS && copy->keys != NULL &&
                                           copy->copying_count < copy->window);
@@ -321,14 +321,15 @@ static bool may_send(const struct quo_copy *copy)
 void quo_copy_go_on(struct quo_copy *copy)
 {
     if (copy->step == QUO_COPY_ASK && quo_exchanges_may_work(copy->server))
-        ask_sides(copy);
-    while (copy->step == QUO_COPY_KEYS && may_send(copy) && quo_exchanges_may_work(copy->server))
-        start_next_key(copy);
+        ask_peers_for_key_lists(copy);
+    while (copy->step == QUO_COPY_KEYS && has_request_to_send(copy) &&
+           quo_exchanges_may_work(copy->server))
+        start_copying_next_key(copy);
     if (copy->step == QUO_COPY_KEYS && copy->keys == NULL && copy->copying_count == 0)
         copy->rules->end_page(copy);
 }
 
 uint64_t quo_copy_deadline(const struct quo_copy *copy)
 {
-    return may_send(copy) ? copy->server->background->exchanges->rest_us : UINT64_MAX;
+    return has_request_to_send(copy) ? copy->server->background->exchanges->rest_us : UINT64_MAX;
 }

@@ -6,7 +6,7 @@
 /* A link that is down for less than this may just be waiting for its next attempt. */
 #define UNREACHED_US 5000000u
 
-static uint32_t trees_not_ready(const struct quo_server *server)
+static uint32_t count_unbuilt_trees(const struct quo_server *server)
 {
     uint32_t count = 0;
     for (uint32_t i = 0; i < server->partition_count; i++) {
@@ -16,7 +16,7 @@ static uint32_t trees_not_ready(const struct quo_server *server)
     return count;
 }
 
-static uint64_t hints_kept(const struct quo_server *server)
+static uint64_t count_stored_hints(const struct quo_server *server)
 {
     const struct quo_handoff *handoff = &server->background->hints->handoff;
     uint64_t count = 0;
@@ -27,7 +27,7 @@ static uint64_t hints_kept(const struct quo_server *server)
 
 /* Samples the remaining work about once a second, or less often with many partitions. It never
  * wakes the loop for this. */
-static void note_progress(struct quo_server *server)
+static void sample_remaining_work(struct quo_server *server)
 {
     struct quo_background *background = server->background;
     const uint64_t now_us = quo_mono_us(server->env);
@@ -36,25 +36,25 @@ static void note_progress(struct quo_server *server)
     background->progress_us =
         now_us + QUO_MAX(server->partition_count, QUO_PARTITIONS_DEFAULT) * UINT64_C(1000);
     quo_progress_note(&background->pairs_left,
-                      (uint64_t)quo_server_differing(server) + trees_not_ready(server), now_us);
-    quo_progress_note(&background->hints_left, hints_kept(server), now_us);
+                      (uint64_t)quo_server_differing(server) + count_unbuilt_trees(server), now_us);
+    quo_progress_note(&background->hints_left, count_stored_hints(server), now_us);
 }
 
 /* Returns the estimate for `round_ms` in DEBTS, or 0 if there is none. */
-static uint32_t estimate_ms(const struct quo_server *server, uint64_t pairs_left)
+static uint32_t estimate_repair_ms(const struct quo_server *server, uint64_t pairs_left)
 {
     const struct quo_background *background = server->background;
     const uint64_t now_us = quo_mono_us(server->env);
     const uint64_t ms =
         QUO_MAX(quo_progress_ms(&background->pairs_left, pairs_left, now_us),
-                quo_progress_ms(&background->hints_left, hints_kept(server), now_us));
+                quo_progress_ms(&background->hints_left, count_stored_hints(server), now_us));
     return ms <= UINT32_MAX ? (uint32_t)ms : 0;
 }
 
 #define TARGET_SIZE 32u
 
 /* Encodes the totals of each node for which hints are currently stored. */
-static struct quo_slice targets(const struct quo_server *server, uint8_t out[])
+static struct quo_slice encode_hint_totals(const struct quo_server *server, uint8_t out[])
 {
     struct quo_server_hints hints[QUO_NODES_MAX];
     size_t len = 0, count = quo_server_hints(server, hints);
@@ -71,23 +71,24 @@ static struct quo_slice targets(const struct quo_server *server, uint8_t out[])
 }
 
 /* `hints` must have room for QUO_NODES_MAX * TARGET_SIZE bytes. */
-static void fill(const struct quo_server *server, uint8_t hints[], struct quo_msg_debts *ret)
+static void fill_debt_reply(const struct quo_server *server, uint8_t hints[],
+                            struct quo_msg_debts *ret)
 {
     struct quo_pairs_sum sum = quo_pairs_sum(server);
-    ret->hints = targets(server, hints);
+    ret->hints = encode_hint_totals(server, hints);
     ret->drained = quo_server_hints_drained(server);
     ret->unequal_ms = sum.unequal_us / 1000;
     ret->pairs = sum.pairs;
     ret->differing = sum.differing;
     if (server->background->exchanges == NULL)
         return;
-    ret->trees = trees_not_ready(server);
-    ret->round_ms = estimate_ms(server, (uint64_t)ret->differing + ret->trees);
+    ret->trees = count_unbuilt_trees(server);
+    ret->round_ms = estimate_repair_ms(server, (uint64_t)ret->differing + ret->trees);
     ret->tombstones = quo_server_tombstones(server);
 }
 
-static void handle_debt(struct quo_server *server, uint64_t peer, uint64_t id,
-                        struct quo_slice body)
+static void handle_debt_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                struct quo_slice body)
 {
     struct quo_msg_debts answer = {.now_ms = quo_wall_ms(server->env)};
     struct quo_msg_debt asked;
@@ -99,12 +100,12 @@ static void handle_debt(struct quo_server *server, uint64_t peer, uint64_t id,
     } else {
         answer.status = QUO_OK;
         answer.ahead_ms = answer.now_ms - asked.now_ms;
-        fill(server, hints, &answer);
+        fill_debt_reply(server, hints, &answer);
     }
     quo_send_debts(server->transport, peer, id, &answer);
 }
 
-static bool shares_partition(const struct quo_server *server, uint64_t replica)
+static bool shares_partition_with(const struct quo_server *server, uint64_t replica)
 {
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
@@ -114,7 +115,7 @@ static bool shares_partition(const struct quo_server *server, uint64_t replica)
     return false;
 }
 
-static void measure_links(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUNT])
+static void count_unreachable_peers(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUNT])
 {
     const struct quo_exchanges *exchanges = server->background->exchanges;
     const uint64_t now_us = quo_mono_us(server->env);
@@ -125,14 +126,14 @@ static void measure_links(const struct quo_server *server, uint64_t ret[QUO_GAUG
     for (uint32_t i = exchanges != NULL ? exchanges->peer_count : 0; i-- > 0;) {
         const struct quo_exchange_peer *peer = &exchanges->peers[i];
         if (peer->up || peer->replica == server->replica || now_us < peer->down_us + UNREACHED_US ||
-            !shares_partition(server, peer->replica))
+            !shares_partition_with(server, peer->replica))
             continue;
         ret[QUO_GAUGE_UNREACHED]++;
         ret[QUO_GAUGE_UNREACHED_FIRST] = peer->replica;
     }
 }
 
-static void measure(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUNT])
+static void collect_gauges(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUNT])
 {
     const struct quo_store_ops *store = server->store->ops;
     struct quo_server_voting voting;
@@ -158,15 +159,15 @@ static void measure(const struct quo_server *server, uint64_t ret[QUO_GAUGE_COUN
     for (const struct quo_lost *hole = server->holes; hole != NULL; hole = hole->next)
         ret[QUO_GAUGE_DAMAGED]++;
     ret[QUO_GAUGE_STUCK] = quo_intents_count_stuck(server);
-    measure_links(server, ret);
+    count_unreachable_peers(server, ret);
     if (server->build != NULL)
         memcpy(build, server->build, QUO_MIN(strlen(server->build), sizeof build));
     for (size_t i = 0; i < sizeof build / 8; i++)
         ret[QUO_GAUGE_BUILD + i] = quo_get_u64(build + 8 * i);
 }
 
-static void handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id,
-                         struct quo_slice body)
+static void handle_gauge_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                 struct quo_slice body)
 {
     uint64_t gauges[QUO_GAUGE_COUNT];
     uint8_t values[QUO_GAUGE_COUNT * 8];
@@ -176,7 +177,7 @@ static void handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id,
     if (quo_msg_gauge_decode(body, &asked) != QUO_OK) {
         answer.status = QUO_MALFORMED;
     } else {
-        measure(server, gauges);
+        collect_gauges(server, gauges);
         for (uint32_t i = 0; i < QUO_GAUGE_COUNT; i++)
             quo_put_u64(values + i * 8, gauges[i]);
         answer.values = quo_slice(values, QUO_MIN(asked.count_max, QUO_GAUGE_COUNT) * 8);
@@ -185,8 +186,8 @@ static void handle_gauge(struct quo_server *server, uint64_t peer, uint64_t id,
 }
 
 static const struct quo_message_handler messages[] = {
-    {QUO_MESSAGE_DEBT, handle_debt},
-    {QUO_MESSAGE_GAUGE, handle_gauge},
+    {QUO_MESSAGE_DEBT, handle_debt_request},
+    {QUO_MESSAGE_GAUGE, handle_gauge_request},
     {QUO_MESSAGE_TRAFFIC, quo_traffic_reports_exchange},
     {0, NULL},
 };
@@ -195,5 +196,5 @@ const struct quo_node_task quo_debt_task = {
     .messages = messages,
     .free = quo_traffic_reports_free,
     .on_disk = quo_slow_disk_note_commit,
-    .turn = note_progress,
+    .turn = sample_remaining_work,
 };

@@ -36,8 +36,8 @@ struct quo_slot_noting {
     uint8_t record_bytes[QUO_SLOT_RECORD_MAX];
 };
 
-static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_peer_answer *answer)
+static void record_step_reply(struct quo_server *server, struct quo_question *question,
+                              const struct quo_peer_answer *answer)
 {
     struct side *side = QUO_CONTAINER_OF(question, struct side, question);
     struct quo_slot_noting *noting = side->noting;
@@ -54,8 +54,8 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
 
 /* Steps */
 
-static void begin_step(struct quo_server *server, struct quo_slot_noting *noting,
-                       enum noting_step step)
+static void reset_replies_for_step(struct quo_server *server, struct quo_slot_noting *noting,
+                                   enum noting_step step)
 {
     noting->step = step;
     for (uint8_t i = 0; i < noting->side_count; i++) {
@@ -64,11 +64,11 @@ static void begin_step(struct quo_server *server, struct quo_slot_noting *noting
     }
 }
 
-static void ask_for_slot(struct quo_server *server, struct quo_slot_noting *noting)
+static void request_local_slot(struct quo_server *server, struct quo_slot_noting *noting)
 {
-    begin_step(server, noting, ASK);
-    const uint64_t id =
-        quo_ask_begin(server, &noting->sides[0].question, QUO_MESH_NOTES, on_answer, ANSWER_US);
+    reset_replies_for_step(server, noting, ASK);
+    const uint64_t id = quo_ask_begin(server, &noting->sides[0].question, QUO_MESH_NOTES,
+                                      record_step_reply, ANSWER_US);
     struct quo_data_request request =
         quo_write_own(server, id, QUO_OP_SLOT, &noting->entry, noting->key);
     request.addition = (struct quo_replica_addition){.is_upkeep = true, .noted = noting->noted};
@@ -76,8 +76,8 @@ static void ask_for_slot(struct quo_server *server, struct quo_slot_noting *noti
 }
 
 /* Stores the record on the side's replica, and makes its question wait for one more reply. */
-static void store_record(struct quo_server *server, struct side *side, struct quo_slice key,
-                         struct quo_slice record)
+static void store_on_replica(struct quo_server *server, struct side *side, struct quo_slice key,
+                             struct quo_slice record)
 {
     uint8_t entry[QUO_ENTRY_SIZE_MAX], flags;
     struct quo_data_request request =
@@ -103,18 +103,18 @@ static void store_record(struct quo_server *server, struct side *side, struct qu
         side->has_failed = true;
 }
 
-static void copy_slot(struct quo_server *server, struct quo_slot_noting *noting)
+static void copy_slot_to_peers(struct quo_server *server, struct quo_slot_noting *noting)
 {
-    begin_step(server, noting, COPY);
+    reset_replies_for_step(server, noting, COPY);
     for (struct side *side = noting->sides + 1; side < noting->sides + noting->side_count; side++) {
-        quo_ask_begin(server, &side->question, QUO_MESH_NOTES, on_answer, ANSWER_US);
-        store_record(server, side, noting->key, noting->record);
+        quo_ask_begin(server, &side->question, QUO_MESH_NOTES, record_step_reply, ANSWER_US);
+        store_on_replica(server, side, noting->key, noting->record);
         quo_ask_count_down(server, &side->question);
     }
 }
 
 /* Stores the slot's older keys as notes [Q2]. Returns false if the slot is already short enough. */
-static bool store_notes(struct quo_server *server, struct quo_slot_noting *noting)
+static bool store_older_keys_as_notes(struct quo_server *server, struct quo_slot_noting *noting)
 {
     uint8_t key[QUO_SLOT_NOTE_KEY_SIZE], note[QUO_NOTE_RECORD_SIZE];
     struct quo_ring_entry entry;
@@ -123,7 +123,7 @@ static bool store_notes(struct quo_server *server, struct quo_slot_noting *notin
     noting->noted = quo_ring_to_note(slot.ring, server->keyed_max);
     if (quo_version_is_none(noting->noted))
         return false;
-    begin_step(server, noting, NOTE);
+    reset_replies_for_step(server, noting, NOTE);
     /* Notes have versions from our clock. If it is ahead, the other replicas would refuse them, and
      * would differ from this one until their clocks catch up. */
     noting->sides[0].has_failed = quo_replica_skew(noting->noted, noting->asked_ms) != QUO_OK;
@@ -131,13 +131,13 @@ static bool store_notes(struct quo_server *server, struct quo_slot_noting *notin
         return true;
     const uint8_t count = QUO_MUTANT(SLOT_NOTED_ALONE) ? 1 : noting->side_count;
     for (struct side *side = noting->sides; side < noting->sides + count; side++) {
-        quo_ask_begin(server, &side->question, QUO_MESH_NOTES, on_answer, ANSWER_US);
+        quo_ask_begin(server, &side->question, QUO_MESH_NOTES, record_step_reply, ANSWER_US);
         for (size_t at = 0;
              !side->has_failed &&
              quo_ring_next_note(slot.ring, noting->noted, QUO_VERSION_NONE, 0, &at, &entry);) {
             quo_note_encode(&entry, note);
-            store_record(server, side, quo_slot_note_key(noting->key, &entry.opid, key),
-                         quo_slice(note, sizeof note));
+            store_on_replica(server, side, quo_slot_note_key(noting->key, &entry.opid, key),
+                             quo_slice(note, sizeof note));
         }
         quo_ask_count_down(server, &side->question);
     }
@@ -145,7 +145,7 @@ static bool store_notes(struct quo_server *server, struct quo_slot_noting *notin
 }
 
 /* Advances through the steps whose replies have arrived. Returns false when the work is over. */
-static bool take_steps(struct quo_server *server, struct quo_slot_noting *noting)
+static bool advance_shortening(struct quo_server *server, struct quo_slot_noting *noting)
 {
     while (noting->step != PAUSE) {
         uint8_t done = 0, failed = 0;
@@ -154,15 +154,15 @@ static bool take_steps(struct quo_server *server, struct quo_slot_noting *noting
             done += !noting->sides[i].has_failed && noting->sides[i].question.waits == 0;
         }
         if (noting->sides[0].has_failed || noting->side_count - failed < noting->need) {
-            begin_step(server, noting, PAUSE);
+            reset_replies_for_step(server, noting, PAUSE);
             noting->pause_us = quo_mono_us(server->env) + ANSWER_US;
         } else if (noting->sides[0].question.waits > 0 || done < noting->need) {
             return true;
         } else if (noting->step == ASK) {
-            copy_slot(server, noting);
+            copy_slot_to_peers(server, noting);
         } else if (noting->step != COPY) {
-            ask_for_slot(server, noting);
-        } else if (!store_notes(server, noting)) {
+            request_local_slot(server, noting);
+        } else if (!store_older_keys_as_notes(server, noting)) {
             return false;
         }
     }
@@ -172,8 +172,9 @@ static bool take_steps(struct quo_server *server, struct quo_slot_noting *noting
 /* The task */
 
 /* Writes the replicas that can be reached, this node first. Returns false if they are too few. */
-static bool find_sides(struct quo_server *server, const struct quo_data_request *request,
-                       uint64_t *replicas, uint8_t *ret_count, uint8_t *ret_need)
+static bool find_reachable_replicas(struct quo_server *server,
+                                    const struct quo_data_request *request, uint64_t *replicas,
+                                    uint8_t *ret_count, uint8_t *ret_need)
 {
     const struct quo_entry *entry = &request->entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX], since_us;
@@ -195,7 +196,8 @@ static bool find_sides(struct quo_server *server, const struct quo_data_request 
     return count >= *ret_need;
 }
 
-static bool shorten_slot(struct quo_server *server, const struct quo_data_request *request)
+static bool schedule_slot_shortening(struct quo_server *server,
+                                     const struct quo_data_request *request)
 {
     uint64_t replicas[QUO_ENTRY_MEMBERS_MAX];
     struct quo_slot_noting *noting;
@@ -205,7 +207,7 @@ static bool shorten_slot(struct quo_server *server, const struct quo_data_reques
         if (quo_slice_equal(noting->key, request->key))
             return noting->step != PAUSE || quo_mono_us(server->env) >= noting->pause_us;
     if (quo_server_oldest_peer(server) < QUO_PROTOCOL_DELETIONS ||
-        !find_sides(server, request, replicas, &count, &need))
+        !find_reachable_replicas(server, request, replicas, &count, &need))
         return false;
     /* If there is no room, the next addition tries again. */
     if (under_way == NOTINGS_MAX || (noting = calloc(1, sizeof *noting)) == NULL)
@@ -223,31 +225,32 @@ static bool shorten_slot(struct quo_server *server, const struct quo_data_reques
     return true;
 }
 
-static void end_notings(struct quo_server *server, bool all)
+static void advance_or_cancel_jobs(struct quo_server *server, bool all)
 {
     for (struct quo_slot_noting **at = &server->background->notings; *at != NULL;) {
         struct quo_slot_noting *noting = *at;
-        if (!all && take_steps(server, noting)) {
+        if (!all && advance_shortening(server, noting)) {
             at = &noting->next;
             continue;
         }
-        begin_step(server, noting, PAUSE);
+        reset_replies_for_step(server, noting, PAUSE);
         *at = noting->next;
         free(noting);
     }
 }
 
-static void end_turn(struct quo_server *server)
+static void advance_shortening_jobs(struct quo_server *server)
 {
-    end_notings(server, quo_tasks_rest(server));
+    advance_or_cancel_jobs(server, quo_tasks_rest(server));
 }
 
-static void free_notings(struct quo_server *server)
+static void free_shortening_jobs(struct quo_server *server)
 {
-    end_notings(server, true);
+    advance_or_cancel_jobs(server, true);
 }
 
 /* The task needs no deadline: each reply causes a turn, and so does the next addition after a
  * pause. */
-const struct quo_node_task quo_slot_notes_task = {
-    .free = free_notings, .turn = end_turn, .shorten_slot = shorten_slot};
+const struct quo_node_task quo_slot_notes_task = {.free = free_shortening_jobs,
+                                                  .turn = advance_shortening_jobs,
+                                                  .shorten_slot = schedule_slot_shortening};

@@ -9,17 +9,17 @@
 #define DEBT_MAX_US UINT64_C(7500000)
 #define REPAID_ONE_IN 8u
 
-static void repay_debt(struct quo_slow_disk *disk, uint64_t until_us)
+static void decay_slow_time(struct quo_slow_disk *disk, uint64_t until_us)
 {
     disk->debt_us -= QUO_MIN(disk->debt_us, (until_us - disk->ended_us) / REPAID_ONE_IN);
     disk->ended_us = until_us;
 }
 
-static void add_commit(struct quo_slow_disk *disk, uint64_t started_us, uint64_t now_us)
+static void count_slow_commit(struct quo_slow_disk *disk, uint64_t started_us, uint64_t now_us)
 {
     if (now_us - started_us < SLOW_COMMIT_US)
         return;
-    repay_debt(disk, started_us);
+    decay_slow_time(disk, started_us);
     disk->took_us = now_us - started_us;
     disk->debt_us = QUO_MIN(disk->debt_us + disk->took_us, DEBT_MAX_US);
     disk->ended_us = now_us;
@@ -29,7 +29,7 @@ void quo_slow_disk_note_commit(struct quo_group *group)
 {
     struct quo_server *server = group->server;
 
-    add_commit(&server->background->slow_disk, group->started_us, quo_mono_us(server->env));
+    count_slow_commit(&server->background->slow_disk, group->started_us, quo_mono_us(server->env));
 }
 
 uint64_t quo_server_slow_commit_ms(const struct quo_server *server)
@@ -39,7 +39,7 @@ uint64_t quo_server_slow_commit_ms(const struct quo_server *server)
 
     /* The commit under way counts too, because it may never end. */
     if (server->committing)
-        add_commit(&disk, server->groups->started_us, now_us);
-    repay_debt(&disk, now_us);
+        count_slow_commit(&disk, server->groups->started_us, now_us);
+    decay_slow_time(&disk, now_us);
     return disk.debt_us >= DEBT_SLOW_US ? QUO_MAX(disk.took_us, last_us) / 1000 : 0;
 }

@@ -7,8 +7,8 @@
 #define KEEP_US UINT64_C(5000000)
 
 /* A report replaces the proxy's earlier one, or else the oldest. */
-static void keep_report(struct quo_traffic_reports *traffic, const struct quo_msg_traffic *message,
-                        uint64_t now_us)
+static void store_proxy_report(struct quo_traffic_reports *traffic,
+                               const struct quo_msg_traffic *message, uint64_t now_us)
 {
     struct quo_posted_report *place = traffic->reports;
     uint8_t *bytes = malloc(message->report.len);
@@ -28,7 +28,8 @@ static void keep_report(struct quo_traffic_reports *traffic, const struct quo_ms
 }
 
 /* Returns the size of the current reports, and copies them if `out` is not NULL. */
-static size_t copy_reports(const struct quo_traffic_reports *traffic, uint64_t now_us, uint8_t *out)
+static size_t copy_unexpired_reports(const struct quo_traffic_reports *traffic, uint64_t now_us,
+                                     uint8_t *out)
 {
     size_t len = 0;
 
@@ -58,11 +59,11 @@ void quo_traffic_reports_exchange(struct quo_server *server, uint64_t peer, uint
         return;
     }
     if (message.report.len > 0)
-        keep_report(traffic, &message, now_us);
+        store_proxy_report(traffic, &message, now_us);
     else
-        all = malloc(copy_reports(traffic, now_us, NULL) + 1);
+        all = malloc(copy_unexpired_reports(traffic, now_us, NULL) + 1);
     if (all != NULL)
-        answer.reports = quo_slice(all, copy_reports(traffic, now_us, all));
+        answer.reports = quo_slice(all, copy_unexpired_reports(traffic, now_us, all));
     quo_send_reports(server->transport, peer, id, &answer);
     free(all);
 }

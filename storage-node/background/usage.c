@@ -47,7 +47,7 @@ struct quo_usage {
     uint8_t lo[QUO_STORAGE_KEY_MAX + 1];
 };
 
-static uint32_t find_count(const struct quo_usage *usage, uint32_t ns, uint64_t free_ms)
+static uint32_t find_count_position(const struct quo_usage *usage, uint32_t ns, uint64_t free_ms)
 {
     uint32_t low = 0, high = usage->count;
 
@@ -63,9 +63,9 @@ static uint32_t find_count(const struct quo_usage *usage, uint32_t ns, uint64_t 
 }
 
 /* Notes do not count, because clients cannot delete them. */
-static void add_bytes(struct quo_usage *usage, uint32_t id, uint64_t free_ms, int64_t bytes)
+static void add_usage_bytes(struct quo_usage *usage, uint32_t id, uint64_t free_ms, int64_t bytes)
 {
-    const uint32_t ns = quo_collection_base(id), at = find_count(usage, ns, free_ms);
+    const uint32_t ns = quo_collection_base(id), at = find_count_position(usage, ns, free_ms);
     struct count *one = &usage->of[at];
 
     if (bytes == 0 || free_ms <= usage->passed_ms || quo_collection_of(id) == QUO_COLLECTION_NOTES)
@@ -80,10 +80,10 @@ static void add_bytes(struct quo_usage *usage, uint32_t id, uint64_t free_ms, in
     usage->unsaved += (uint64_t)(bytes < 0 ? -bytes : bytes);
 }
 
-static void drop_expired(struct quo_usage *usage, uint64_t now_ms)
+static void drop_expired_counts(struct quo_usage *usage, uint64_t now_ms)
 {
     usage->passed_ms = QUO_MAX(usage->passed_ms, now_ms);
-    const uint32_t gone = find_count(usage, 0, usage->passed_ms + 1);
+    const uint32_t gone = find_count_position(usage, 0, usage->passed_ms + 1);
     usage->count -= gone;
     memmove(usage->of, usage->of + gone, usage->count * sizeof *usage->of);
 }
@@ -94,11 +94,11 @@ void quo_usage_add(struct quo_server *server, const struct quo_range_entry *entr
         return;
     const struct quo_share share = quo_share_of(entry->key, entry->value);
     if (share.bytes > 0)
-        add_bytes(server->background->usage, quo_get_u32(entry->key.data + 2), share.free_ms,
-                  sign * (int64_t)(entry->key.len + entry->value_len));
+        add_usage_bytes(server->background->usage, quo_get_u32(entry->key.data + 2), share.free_ms,
+                        sign * (int64_t)(entry->key.len + entry->value_len));
 }
 
-static void add_group(const struct quo_group *group, int64_t sign)
+static void count_group_bytes(const struct quo_group *group, int64_t sign)
 {
     struct quo_usage *usage = group->server->background->usage;
 
@@ -108,8 +108,8 @@ static void add_group(const struct quo_group *group, int64_t sign)
         if (at->before.free_ms == at->after.free_ms)
             gained -= at->before.bytes;
         else
-            add_bytes(usage, id, at->before.free_ms, -sign * at->before.bytes);
-        add_bytes(usage, id, at->after.free_ms, sign * gained);
+            add_usage_bytes(usage, id, at->before.free_ms, -sign * at->before.bytes);
+        add_usage_bytes(usage, id, at->after.free_ms, sign * gained);
     }
 }
 
@@ -120,7 +120,7 @@ static void save_counts(struct quo_group *group)
     struct quo_usage *usage = group->server->background->usage;
     uint8_t *out = usage->saved + SAVED_HEAD_SIZE;
 
-    drop_expired(usage, quo_wall_ms(group->server->env));
+    drop_expired_counts(usage, quo_wall_ms(group->server->env));
     usage->saved[0] = SAVED_FORMAT;
     quo_put_u64(usage->saved + 1, usage->passed_ms);
     for (const struct count *one = usage->of; one < usage->of + usage->count; one++) {
@@ -136,35 +136,35 @@ static void save_counts(struct quo_group *group)
     usage->unsaved = 0;
 }
 
-static void commit_group(struct quo_group *group)
+static void count_group_and_maybe_save(struct quo_group *group)
 {
     struct quo_usage *usage = group->server->background->usage;
 
     if (usage == NULL)
         return;
-    add_group(group, 1);
+    count_group_bytes(group, 1);
     usage->sequence = group->sequence;
     const uint64_t due = QUO_MAX(UNSAVED_BYTES_MAX, 16 * SAVED_ITEM_SIZE * usage->count);
     if (usage->is_known && usage->unsaved >= (group->server->draining ? 1 : due))
         save_counts(group);
 }
 
-static bool is_emptying(const struct quo_server *server)
+static bool is_emptying_partition(const struct quo_server *server)
 {
     return server->background->moves.emptying.active || server->background->moves.emptied_count > 0;
 }
 
 /* The records of a partition that is given away were subtracted before their group was lost, and
  * nobody remembers them, so the store has to be counted again. */
-static void lose_group(struct quo_group *group)
+static void uncount_failed_group(struct quo_group *group)
 {
     struct quo_usage *usage = group->server->background->usage;
 
     if (usage == NULL || usage->sequence != group->sequence)
         return;
-    add_group(group, -1);
+    count_group_bytes(group, -1);
     usage->unsaved = UNSAVED_MUCH;
-    usage->is_known &= !is_emptying(group->server);
+    usage->is_known &= !is_emptying_partition(group->server);
 }
 
 static bool load_counts(void *context, struct quo_slice key, struct quo_slice value)
@@ -177,7 +177,7 @@ static bool load_counts(void *context, struct quo_slice key, struct quo_slice va
     usage->passed_ms = quo_get_u64(value.data + 1);
     for (const uint8_t *at = value.data + SAVED_HEAD_SIZE; at < value.data + value.len;
          at += SAVED_ITEM_SIZE)
-        add_bytes(usage, quo_get_u32(at + 8), quo_get_u64(at), (int64_t)quo_get_u64(at + 12));
+        add_usage_bytes(usage, quo_get_u32(at + 8), quo_get_u64(at), (int64_t)quo_get_u64(at + 12));
     usage->is_known = true;
     usage->unsaved = 0;
     return false;
@@ -185,7 +185,7 @@ static bool load_counts(void *context, struct quo_slice key, struct quo_slice va
 
 /* Counting a store */
 
-static void take_page(struct quo_load *load)
+static void count_scanned_page(struct quo_load *load)
 {
     struct quo_server *server = load->context;
     struct quo_usage *usage = server->background->usage;
@@ -210,21 +210,21 @@ static void take_page(struct quo_load *load)
     }
 }
 
-static void read_page(struct quo_server *server, struct quo_usage *usage)
+static void start_recount_page_read(struct quo_server *server, struct quo_usage *usage)
 {
     static const uint8_t end[] = {UINT8_MAX, UINT8_MAX, UINT8_MAX};
 
     if (usage->snapshot == NULL) {
         usage->snapshot = server->store->ops->snapshot_new(server->store);
         usage->count = 0;
-        drop_expired(usage, quo_wall_ms(server->env));
+        drop_expired_counts(usage, quo_wall_ms(server->env));
         usage->lo_len = 0;
     }
     usage->wake_us = quo_mono_us(server->env) + QUO_REBUILD_RETRY_US;
     if (usage->snapshot == NULL)
         return;
     usage->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = take_page, .context = server},
+        .load = {.family = QUO_FAMILY_DATA, .done = count_scanned_page, .context = server},
         .snapshot = usage->snapshot,
         .lo = quo_slice(usage->lo, usage->lo_len),
         .hi = quo_slice(end, sizeof end),
@@ -238,37 +238,37 @@ static void read_page(struct quo_server *server, struct quo_usage *usage)
 
 /* The task */
 
-static uint64_t next_deadline(const struct quo_server *server)
+static uint64_t next_recount_us(const struct quo_server *server)
 {
     const struct quo_usage *usage = server->background->usage;
 
     if (usage == NULL || usage->is_known || usage->is_reading || quo_tasks_rest(server) ||
-        (usage->snapshot == NULL && (server->committing || is_emptying(server))))
+        (usage->snapshot == NULL && (server->committing || is_emptying_partition(server))))
         return UINT64_MAX;
     return usage->wake_us;
 }
 
-static void end_turn(struct quo_server *server)
+static void recount_or_save_if_due(struct quo_server *server)
 {
     struct quo_usage *usage = server->background->usage;
 
     if (usage == NULL || (usage->is_known && !server->draining))
         return;
-    if (next_deadline(server) <= quo_mono_us(server->env))
-        read_page(server, usage);
+    if (next_recount_us(server) <= quo_mono_us(server->env))
+        start_recount_page_read(server, usage);
     if (usage->is_known && usage->unsaved > 0 && server->groups == NULL && server->serving &&
         !server->failed && server->pause == QUO_OK && quo_group_gather(server, 0) != NULL)
         save_counts(server->groups);
 }
 
-static bool is_idle(const struct quo_server *server)
+static bool has_no_read_running(const struct quo_server *server)
 {
     return server->background->usage == NULL || !server->background->usage->is_reading;
 }
 
-static enum quo_status open_usage(struct quo_server *server,
-                                  const struct quo_server_options *options, char *why,
-                                  size_t why_size)
+static enum quo_status load_usage_state(struct quo_server *server,
+                                        const struct quo_server_options *options, char *why,
+                                        size_t why_size)
 {
     (void)options;
     (void)why;
@@ -296,7 +296,8 @@ static void free_usage(struct quo_server *server)
 
 /* Counts, for each number of replicas, the partitions of such a namespace that this node holds. It
  * also has records of partitions that are moving to it, or that it gave away within the hour. */
-static void count_partitions(const struct quo_server *server, uint32_t held[QUO_REPLICAS_MAX + 1])
+static void count_held_partitions(const struct quo_server *server,
+                                  uint32_t held[QUO_REPLICAS_MAX + 1])
 {
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
@@ -312,7 +313,8 @@ static void count_partitions(const struct quo_server *server, uint32_t held[QUO_
 
 /* Counts the partitions in which this node is a new replica of a growing namespace. Their bytes
  * would otherwise be taken for the namespace's own, and fill its quota. */
-static uint32_t count_gained(const struct quo_server *server, const struct quo_namespace *ns)
+static uint32_t count_gained_partitions(const struct quo_server *server,
+                                        const struct quo_namespace *ns)
 {
     uint32_t count = 0;
 
@@ -326,8 +328,8 @@ static uint32_t count_gained(const struct quo_server *server, const struct quo_n
 
 /* Each item says how many partitions the bytes are from, so that a proxy can estimate the whole
  * although some nodes do not answer. */
-static void handle_usage(struct quo_server *server, uint64_t peer, uint64_t id,
-                         struct quo_slice body)
+static void handle_usage_request(struct quo_server *server, uint64_t peer, uint64_t id,
+                                 struct quo_slice body)
 {
     struct quo_usage *usage = server->background->usage;
     uint32_t held[QUO_REPLICAS_MAX + 1] = {0}; /* By a namespace's number of replicas. */
@@ -337,10 +339,10 @@ static void handle_usage(struct quo_server *server, uint64_t peer, uint64_t id,
 
     if (usage != NULL && usage->is_known) {
         (void)quo_msg_usage_decode(body, &asked);
-        drop_expired(usage, quo_wall_ms(server->env));
+        drop_expired_counts(usage, quo_wall_ms(server->env));
     }
     if (asked.count_max > 0)
-        count_partitions(server, held);
+        count_held_partitions(server, held);
     for (uint32_t i = 0; usage != NULL && i < QUO_MIN(asked.count_max, server->namespace_count);
          i++, len += QUO_USED_ITEM_SIZE) {
         const struct quo_namespace *ns = server->namespaces[i];
@@ -348,24 +350,25 @@ static void handle_usage(struct quo_server *server, uint64_t peer, uint64_t id,
         for (uint32_t at = 0; at < usage->count; at++)
             bytes += usage->of[at].ns == ns->id ? usage->of[at].bytes : 0;
         quo_put_u32(items + len, ns->id);
-        quo_put_u32(items + len + 4, held[ns->n] + (bytes > 0 ? count_gained(server, ns) : 0));
+        quo_put_u32(items + len + 4,
+                    held[ns->n] + (bytes > 0 ? count_gained_partitions(server, ns) : 0));
         quo_put_u64(items + len + 8, (uint64_t)QUO_MAX(bytes, 0));
     }
     quo_send_used(server->transport, peer, id, &(struct quo_msg_used){quo_slice(items, len)});
 }
 
 static const struct quo_message_handler messages[] = {
-    {QUO_MESSAGE_USAGE, handle_usage},
+    {QUO_MESSAGE_USAGE, handle_usage_request},
     {0, NULL},
 };
 
 const struct quo_node_task quo_usage_task = {
     .messages = messages,
-    .open = open_usage,
+    .open = load_usage_state,
     .free = free_usage,
-    .commit = commit_group,
-    .lost = lose_group,
-    .turn = end_turn,
-    .deadline = next_deadline,
-    .idle = is_idle,
+    .commit = count_group_and_maybe_save,
+    .lost = uncount_failed_group,
+    .turn = recount_or_save_if_due,
+    .deadline = next_recount_us,
+    .idle = has_no_read_running,
 };

@@ -14,7 +14,7 @@ uint64_t *quo_absence_new(const struct quo_server *server)
 }
 
 /* Only the replicas from before a move count, because a joining one has no data to offer yet. */
-static bool is_cut_off(const struct quo_server *server, const struct quo_entry *entry)
+static bool is_in_minority(const struct quo_server *server, const struct quo_entry *entry)
 {
     uint32_t reached = 0;
     uint64_t up_us;
@@ -30,7 +30,7 @@ void quo_absence_on_down(struct quo_server *server, uint64_t replica)
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
         if (quo_entry_has(entry, replica) && quo_entry_has(entry, server->replica) &&
-            is_cut_off(server, entry)) {
+            is_in_minority(server, entry)) {
             server->background->exchanges->behind_us[i] = now_us;
             quo_missed_want(server, i);
         }
@@ -38,7 +38,8 @@ void quo_absence_on_down(struct quo_server *server, uint64_t replica)
 }
 
 /* Only comparisons that began after `since_us` count, because they cover all that was missed. */
-static bool has_caught_up(const struct quo_server *server, uint32_t partition, uint64_t since_us)
+static bool has_partition_caught_up(const struct quo_server *server, uint32_t partition,
+                                    uint64_t since_us)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t up_us;
@@ -49,7 +50,7 @@ static bool has_caught_up(const struct quo_server *server, uint32_t partition, u
             quo_exchanges_equal_us(server, partition, replica) < since_us)
             return false;
     }
-    return !is_cut_off(server, entry);
+    return !is_in_minority(server, entry);
 }
 
 uint32_t quo_server_behind(const struct quo_server *server)
@@ -59,7 +60,7 @@ uint32_t quo_server_behind(const struct quo_server *server)
     for (uint32_t i = 0; x != NULL && i < server->partition_count; i++) {
         if (x->behind_us[i] != 0 &&
             (!quo_entry_has(&server->partitions[i].entry, server->replica) ||
-             has_caught_up(server, i, x->behind_us[i])))
+             has_partition_caught_up(server, i, x->behind_us[i])))
             x->behind_us[i] = 0;
         count += x->behind_us[i] != 0;
     }

@@ -1,7 +1,7 @@
 /* Goes through the keys of the leaves that differ, and decides which side has the newer record. */
 #include "storage-node/background/internal.h"
 
-static bool may_judge(struct quo_copy *copy)
+static bool may_compare_keys(struct quo_copy *copy)
 {
     return copy->sides[0].keys != NULL &&
            quo_exchanges_still_fit(copy->server, copy->server->background->exchanges->keys_of);
@@ -9,7 +9,8 @@ static bool may_judge(struct quo_copy *copy)
 
 /* Judges a record that the peer lacks: either the peer has not received it yet, or all other
  * replicas have dropped it. In the second case a tombstone stays until it is collected. */
-static enum quo_mend mend_alone(const struct quo_copy *copy, const struct quo_listed *ours)
+static enum quo_mend choose_mend_if_peer_lacks(const struct quo_copy *copy,
+                                               const struct quo_listed *ours)
 {
     if (!quo_returning_was_dropped(copy->server, copy->partition, copy->sides[0].replica,
                                    ours->version))
@@ -17,8 +18,8 @@ static enum quo_mend mend_alone(const struct quo_copy *copy, const struct quo_li
     return (ours->flags & QUO_RECORD_TOMBSTONE) != 0 ? QUO_MEND_NOTHING : QUO_MEND_DROP;
 }
 
-static void judge_key(struct quo_copy *copy, struct quo_slice key,
-                      const struct quo_range_entry *entry)
+static void queue_mend_if_key_differs(struct quo_copy *copy, struct quo_slice key,
+                                      const struct quo_range_entry *entry)
 {
     struct quo_comparison *of = copy->server->background->exchanges->keys_of;
     struct quo_listed ours, theirs;
@@ -27,7 +28,8 @@ static void judge_key(struct quo_copy *copy, struct quo_slice key,
     const bool is_there = quo_copy_holds(&copy->sides[0], key, &theirs);
     enum quo_mend mend = is_there ? QUO_MEND_PULL : QUO_MEND_NOTHING;
     if (is_here)
-        mend = is_there ? quo_exchange_mend(ours.version, theirs.version) : mend_alone(copy, &ours);
+        mend = is_there ? quo_exchange_mend(ours.version, theirs.version)
+                        : choose_mend_if_peer_lacks(copy, &ours);
     if (mend == QUO_MEND_NOTHING)
         return;
     if (quo_copy_note(copy, key, mend, of->peer, QUO_VERSION_NONE)) {
@@ -38,7 +40,7 @@ static void judge_key(struct quo_copy *copy, struct quo_slice key,
     of->missing += mend == QUO_MEND_PULL;
 }
 
-static void end_page(struct quo_copy *copy)
+static void start_next_page_or_finish(struct quo_copy *copy)
 {
     uint8_t end[QUO_STORAGE_KEY_MAX + 1];
     if (quo_slice_equal(quo_copy_hi(copy), quo_slice(end, quo_partition_end(copy->partition, end))))
@@ -47,18 +49,18 @@ static void end_page(struct quo_copy *copy)
         quo_copy_begin(copy, quo_copy_hi(copy), quo_slice(NULL, 0));
 }
 
-static void end_comparison(struct quo_copy *copy)
+static void abort_comparison(struct quo_copy *copy)
 {
     quo_exchanges_give_up(copy->server, copy->server->background->exchanges->keys_of);
 }
 
 static const struct quo_copy_rules rules = {
     .part = QUO_MESH_EXCHANGES,
-    .may_judge = may_judge,
-    .judge = judge_key,
+    .may_judge = may_compare_keys,
+    .judge = queue_mend_if_key_differs,
     .start_key = quo_mend_start,
-    .end_page = end_page,
-    .give_up = end_comparison,
+    .end_page = start_next_page_or_finish,
+    .give_up = abort_comparison,
 };
 
 void quo_keys_start(struct quo_server *server, struct quo_comparison *comparison)

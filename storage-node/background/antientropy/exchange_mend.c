@@ -4,25 +4,25 @@
  * promise blocks the record, a proxy is asked for a read-modify-write. */
 #include "storage-node/background/internal.h"
 
-static struct quo_comparison *comparison_of(const struct quo_copying *copying)
+static struct quo_comparison *current_comparison(const struct quo_copying *copying)
 {
     return copying->copy->server->background->exchanges->keys_of;
 }
 
-static void fail_key(struct quo_copying *copying)
+static void end_mend_as_failed(struct quo_copying *copying)
 {
-    comparison_of(copying)->failed++;
-    comparison_of(copying)->missing += copying->key->what != QUO_MEND_PUSH;
+    current_comparison(copying)->failed++;
+    current_comparison(copying)->missing += copying->key->what != QUO_MEND_PUSH;
     quo_count(&copying->copy->server->stats.mends_failed, 1);
     quo_copy_end_key(copying);
 }
 
-static void succeed_with_key(struct quo_copying *copying)
+static void end_mend_as_succeeded(struct quo_copying *copying)
 {
     struct quo_server_stats *stats = &copying->copy->server->stats;
     const bool pushed = copying->key->what == QUO_MEND_PUSH;
-    comparison_of(copying)->mended++;
-    comparison_of(copying)->settled += copying->key->is_settled;
+    current_comparison(copying)->mended++;
+    current_comparison(copying)->settled += copying->key->is_settled;
     quo_count(pushed ? &stats->mends_pushed : &stats->mends_pulled, 1);
     quo_copy_end_key(copying);
 }
@@ -72,40 +72,40 @@ void quo_handle_mended(struct quo_server *server, uint64_t peer, uint64_t id, st
 
 /* The proxy's quorum may have left out either replica, so the key is mended once more. Only that
  * shows that both have its record, which a replica that is catching up needs before it votes. */
-static void on_settled(struct quo_server *server, struct quo_question *question,
-                       const struct quo_peer_answer *answer)
+static void on_proxy_settled_key(struct quo_server *server, struct quo_question *question,
+                                 const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     struct quo_msg_mended mended;
     (void)server;
     if (answer->type != QUO_MESSAGE_MENDED ||
         quo_msg_mended_decode(answer->body, &mended) != QUO_OK || mended.status != QUO_OK) {
-        fail_key(copying);
+        end_mend_as_failed(copying);
         return;
     }
     copying->key->is_settled = true;
     quo_mend_start(copying);
 }
 
-static void ask_proxy(struct quo_copying *copying)
+static void ask_proxy_to_settle(struct quo_copying *copying)
 {
     if (copying->key->is_settled ||
-        !quo_mend_await_proxy(copying->copy->server, &copying->question, on_settled,
+        !quo_mend_await_proxy(copying->copy->server, &copying->question, on_proxy_settled_key,
                               quo_copy_ns(copying), quo_copy_user_key(copying)))
-        fail_key(copying);
+        end_mend_as_failed(copying);
 }
 
 /* An ACC below a newer record gets the same refusal as one below a promise; this tells them
  * apart. */
-static bool is_outdone(const struct quo_copying *copying, const struct quo_msg_reply *reply)
+static bool peer_has_newer(const struct quo_copying *copying, const struct quo_msg_reply *reply)
 {
     return quo_version_compare(reply->version, copying->version) > 0;
 }
 
 /* Notes the record that is about to be sent. If it is a delete below the seal, a replica that
  * refuses it has already dropped it, as this one will. */
-static void note_record(struct quo_copying *copying, struct quo_version version,
-                        struct quo_slice record)
+static void note_record_in_flight(struct quo_copying *copying, struct quo_version version,
+                                  struct quo_slice record)
 {
     struct quo_copy *copy = copying->copy;
     quo_copy_fit_window(copy, record.len);
@@ -115,7 +115,8 @@ static void note_record(struct quo_copying *copying, struct quo_version version,
 }
 
 /* Returns whether the peer knows a newer entry of the partition: that ends the comparison. */
-static bool is_outdated(const struct quo_copying *copying, const struct quo_peer_answer *answer)
+static bool abort_if_wrong_epoch(const struct quo_copying *copying,
+                                 const struct quo_peer_answer *answer)
 {
     struct quo_copy *copy = copying->copy;
     if (answer->body.len == 0 || answer->reply == NULL || answer->reply->status != QUO_WRONG_EPOCH)
@@ -126,23 +127,23 @@ static bool is_outdated(const struct quo_copying *copying, const struct quo_peer
 }
 
 /* Handles the peer's reply to a record that was sent, or this node's reply to its own write. */
-static void on_status(struct quo_server *server, struct quo_question *question,
-                      const struct quo_peer_answer *answer)
+static void on_write_reply(struct quo_server *server, struct quo_question *question,
+                           const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     const struct quo_msg_reply *reply = answer->reply;
     const enum quo_status status = reply != NULL ? (enum quo_status)reply->status : QUO_UNAVAILABLE;
     (void)server;
-    if (is_outdated(copying, answer))
+    if (abort_if_wrong_epoch(copying, answer))
         return;
-    comparison_of(copying)->met_full_disk |= status == QUO_DISK_FULL;
+    current_comparison(copying)->met_full_disk |= status == QUO_DISK_FULL;
     if (status == QUO_OK || status == QUO_SUPERSEDED ||
-        (status == QUO_NACK && (copying->dropped || is_outdone(copying, reply))))
-        succeed_with_key(copying);
+        (status == QUO_NACK && (copying->dropped || peer_has_newer(copying, reply))))
+        end_mend_as_succeeded(copying);
     else if (status == QUO_NACK)
-        ask_proxy(copying);
+        ask_proxy_to_settle(copying);
     else
-        fail_key(copying);
+        end_mend_as_failed(copying);
 }
 
 /* Sending */
@@ -184,7 +185,7 @@ static bool send_acc(struct quo_copying *copying, const struct quo_namespace *ns
 }
 
 /* Returns whether the other node may run a release that does not know such a record. */
-static bool may_be_unknown(const struct quo_server *server, struct quo_slice record)
+static bool may_peer_not_know_format(const struct quo_server *server, struct quo_slice record)
 {
     struct quo_version version;
     uint8_t flags;
@@ -193,23 +194,23 @@ static bool may_be_unknown(const struct quo_server *server, struct quo_slice rec
            quo_server_oldest_peer(server) < quo_intent_protocol(flags);
 }
 
-static void push_found(struct quo_copying *copying, const struct quo_found *found)
+static void send_record_to_peer(struct quo_copying *copying, const struct quo_found *found)
 {
     const struct quo_namespace *ns =
         quo_request_namespace(copying->copy->server, quo_copy_ns(copying));
     const struct quo_slice record = found->record.bytes;
-    if (may_be_unknown(copying->copy->server, record)) {
-        ask_proxy(copying);
+    if (may_peer_not_know_format(copying->copy->server, record)) {
+        ask_proxy_to_settle(copying);
         return;
     }
-    note_record(copying, found->view.version, record);
+    note_record_in_flight(copying, found->view.version, record);
     if (ns == NULL || record.len == 0 ||
         !(found->view.blind ? send_store(copying, ns, record) : send_acc(copying, ns, record)))
-        fail_key(copying);
+        end_mend_as_failed(copying);
 }
 
 /* Drops a record that came back with an older copy of the store and is gone everywhere else. */
-static void drop_found(struct quo_copying *copying, const struct quo_found *found)
+static void drop_stale_record(struct quo_copying *copying, const struct quo_found *found)
 {
     const struct quo_copy *copy = copying->copy;
     struct quo_data_request request = quo_write_own(copy->server, copying->question.id, QUO_OP_DROP,
@@ -219,48 +220,49 @@ static void drop_found(struct quo_copying *copying, const struct quo_found *foun
                                   request.version))
         quo_write_start(copy->server, &request, 0);
     else
-        fail_key(copying);
+        end_mend_as_failed(copying);
 }
 
-static void take_found(struct quo_copying *copying, enum quo_status status,
-                       const struct quo_found *found)
+static void push_or_drop(struct quo_copying *copying, enum quo_status status,
+                         const struct quo_found *found)
 {
     if (status != QUO_OK)
-        fail_key(copying);
+        end_mend_as_failed(copying);
     else if (copying->key->what == QUO_MEND_DROP)
-        drop_found(copying, found);
+        drop_stale_record(copying, found);
     else
-        push_found(copying, found);
+        send_record_to_peer(copying, found);
 }
 
-static void was_loaded(struct quo_reading *reading, enum quo_status status, struct quo_found *found)
+static void on_local_record_read(struct quo_reading *reading, enum quo_status status,
+                                 struct quo_found *found)
 {
     struct quo_server *server = reading->server;
     struct quo_question *question = quo_ask_find(server, reading->request.id);
     quo_reading_recycle(reading);
     if (question != NULL)
-        take_found(QUO_CONTAINER_OF(question, struct quo_copying, question), status, found);
+        push_or_drop(QUO_CONTAINER_OF(question, struct quo_copying, question), status, found);
     if (status == QUO_OK)
         quo_found_release(server, found);
 }
 
 /* Reads our record, and sends or drops it. */
-static void push_record(struct quo_copying *copying)
+static void read_record_to_push_or_drop(struct quo_copying *copying)
 {
     struct quo_server *server = copying->copy->server;
     struct quo_reading *reading = NULL;
     struct quo_found found;
-    const uint64_t id = quo_copy_ask(copying, on_status);
+    const uint64_t id = quo_copy_ask(copying, on_write_reply);
     const enum quo_status status = quo_read_now(server, quo_copy_key(copying), false, &found);
     if (status == QUO_WOULD_BLOCK)
         reading = quo_reading_new(server, quo_copy_key(copying), false);
     if (reading != NULL) {
         reading->request.id = id;
-        reading->done = was_loaded;
+        reading->done = on_local_record_read;
         quo_reading_start(reading);
         return;
     }
-    take_found(copying, status, &found);
+    push_or_drop(copying, status, &found);
     if (status == QUO_OK)
         quo_found_release(server, &found);
 }
@@ -268,29 +270,29 @@ static void push_record(struct quo_copying *copying)
 /* Fetching */
 
 /* Applies the peer's record to this node, under the ordinary rules. */
-static void on_record(struct quo_server *server, struct quo_question *question,
-                      const struct quo_peer_answer *answer)
+static void on_peer_record_fetched(struct quo_server *server, struct quo_question *question,
+                                   const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     const struct quo_msg_reply *reply = answer->reply;
     struct quo_record record;
-    if (is_outdated(copying, answer))
+    if (abort_if_wrong_epoch(copying, answer))
         return;
     if (reply == NULL || reply->status != QUO_OK || (reply->flags & QUO_REPLY_VALUE) == 0 ||
         quo_record_decode(reply->record, &record) != QUO_OK) {
-        fail_key(copying);
+        end_mend_as_failed(copying);
         return;
     }
-    note_record(copying, record.version, reply->record);
-    if (!quo_write_copy(server, quo_copy_ask(copying, on_status), &copying->copy->entry,
+    note_record_in_flight(copying, record.version, reply->record);
+    if (!quo_write_copy(server, quo_copy_ask(copying, on_write_reply), &copying->copy->entry,
                         quo_copy_key(copying), reply->record))
-        fail_key(copying);
+        end_mend_as_failed(copying);
 }
 
 void quo_mend_start(struct quo_copying *copying)
 {
     if (copying->key->what != QUO_MEND_PULL)
-        push_record(copying);
-    else if (!quo_copy_fetch(copying, on_record))
-        fail_key(copying);
+        read_record_to_push_or_drop(copying);
+    else if (!quo_copy_fetch(copying, on_peer_record_fetched))
+        end_mend_as_failed(copying);
 }

@@ -21,7 +21,7 @@ struct sums {
     uint32_t shared; /* the number of partitions that both nodes hold */
 };
 
-static bool is_comparable(const struct quo_server *server, uint32_t partition)
+static bool is_partition_comparable(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return ours->entry.state == QUO_ENTRY_NORMAL && ours->adopting == NULL &&
@@ -29,23 +29,23 @@ static bool is_comparable(const struct quo_server *server, uint32_t partition)
            quo_trees_ready(server, partition);
 }
 
-static bool is_shared(const struct quo_server *server, uint32_t partition, uint64_t replica)
+static bool both_vote_in(const struct quo_server *server, uint32_t partition, uint64_t replica)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     return quo_entry_votes(entry, server->replica) && quo_entry_votes(entry, replica);
 }
 
-static struct sums add_up(const struct quo_server *server, uint64_t replica)
+static struct sums sum_shared_trees(const struct quo_server *server, uint64_t replica)
 {
     struct sums sums = {.known = UINT64_MAX};
     for (uint32_t i = 0; i < server->partition_count; i++) {
         const struct quo_entry *entry = &server->partitions[i].entry;
         uint64_t *sum = &sums.of[i % 64];
-        if (!is_shared(server, i, replica))
+        if (!both_vote_in(server, i, replica))
             continue;
         sums.shared++;
         sums.entries = quo_entry_digest(sums.entries, (uint16_t)i, entry);
-        if (!is_comparable(server, i)) {
+        if (!is_partition_comparable(server, i)) {
             sums.known &= ~(UINT64_C(1) << i % 64);
             continue;
         }
@@ -56,31 +56,33 @@ static struct sums add_up(const struct quo_server *server, uint64_t replica)
 }
 
 /* Notes that all partitions of these sums were equal at that moment of our clock. */
-static void note_equal(struct quo_server *server, uint64_t replica, uint64_t which,
-                       uint64_t mono_us)
+static void mark_partitions_equal(struct quo_server *server, uint64_t replica, uint64_t which,
+                                  uint64_t mono_us)
 {
     for (uint32_t i = 0; i < server->partition_count; i++)
-        if ((which >> i % 64 & 1) != 0 && is_shared(server, i, replica) && is_comparable(server, i))
+        if ((which >> i % 64 & 1) != 0 && both_vote_in(server, i, replica) &&
+            is_partition_comparable(server, i))
             quo_pairs_equal(server, i, &server->partitions[i].entry, replica, mono_us);
 }
 
 /* Asking */
 
-static bool wants_sums(const struct quo_server *server, const struct quo_exchange_peer *peer)
+static bool should_ask_peer(const struct quo_server *server, const struct quo_exchange_peer *peer)
 {
     return peer->up && peer->replica > server->replica;
 }
 
-static void on_sums(struct quo_server *server, struct quo_question *question,
-                    const struct quo_peer_answer *answer);
+static void compare_peer_sums(struct quo_server *server, struct quo_question *question,
+                              const struct quo_peer_answer *answer);
 
-static void ask(struct quo_server *server, uint32_t number, uint64_t now_us)
+static void ask_peer_for_sums(struct quo_server *server, uint32_t number, uint64_t now_us)
 {
     struct quo_exchange_peer *peer = &server->background->exchanges->peers[number];
     const struct quo_msg_sums message = {.replica = server->replica};
     peer->sums_due_us = now_us + server->background->exchanges->every_us / SUMS_IN_A_ROUND;
     peer->sums_us = now_us;
-    const uint64_t id = quo_ask_begin(server, &peer->sums, QUO_MESH_EXCHANGES, on_sums, UINT64_MAX);
+    const uint64_t id =
+        quo_ask_begin(server, &peer->sums, QUO_MESH_EXCHANGES, compare_peer_sums, UINT64_MAX);
     if (!QUO_EXCHANGES_SEND(server, number, id, sums, &message))
         quo_ask_end(server, &peer->sums);
 }
@@ -89,8 +91,8 @@ void quo_sums_end_turn(struct quo_server *server, uint64_t now_us)
 {
     const struct quo_exchanges *x = server->background->exchanges;
     for (uint32_t i = 0; i < x->peer_count; i++)
-        if (wants_sums(server, &x->peers[i]) && now_us >= x->peers[i].sums_due_us)
-            ask(server, i, now_us);
+        if (should_ask_peer(server, &x->peers[i]) && now_us >= x->peers[i].sums_due_us)
+            ask_peer_for_sums(server, i, now_us);
 }
 
 void quo_sums_follow_entries(struct quo_server *server, uint64_t now_us)
@@ -106,20 +108,20 @@ uint64_t quo_sums_deadline(const struct quo_server *server)
     const struct quo_exchanges *x = server->background->exchanges;
     uint64_t deadline = UINT64_MAX;
     for (uint32_t i = 0; i < x->peer_count; i++)
-        if (wants_sums(server, &x->peers[i]))
+        if (should_ask_peer(server, &x->peers[i]))
             deadline = QUO_MIN(deadline, x->peers[i].sums_due_us);
     return deadline;
 }
 
-static void on_sums(struct quo_server *server, struct quo_question *question,
-                    const struct quo_peer_answer *answer)
+static void compare_peer_sums(struct quo_server *server, struct quo_question *question,
+                              const struct quo_peer_answer *answer)
 {
     struct quo_exchange_peer *peer = QUO_CONTAINER_OF(question, struct quo_exchange_peer, sums);
     struct quo_msg_summed theirs;
     if (answer->type != QUO_MESSAGE_SUMMED || !server->serving ||
         quo_msg_summed_decode(answer->body, &theirs) != QUO_OK || theirs.sums.len != QUO_SUMS_SIZE)
         return;
-    const struct sums ours = add_up(server, peer->replica);
+    const struct sums ours = sum_shared_trees(server, peer->replica);
     uint64_t equal = ours.known & theirs.known;
     if (ours.shared < SHARED_MIN)
         peer->sums_due_us += MUCH_LATER * server->background->exchanges->every_us / SUMS_IN_A_ROUND;
@@ -128,7 +130,7 @@ static void on_sums(struct quo_server *server, struct quo_question *question,
             equal &= ~(UINT64_C(1) << i);
     if (equal == 0)
         return;
-    note_equal(server, peer->replica, equal, peer->sums_us);
+    mark_partitions_equal(server, peer->replica, equal, peer->sums_us);
     /* Only this node has compared the sums, so it tells the peer which were equal. */
     const struct quo_msg_alike message = {.replica = server->replica,
                                           .entries = ours.entries,
@@ -143,7 +145,7 @@ bool quo_sums_spare(const struct quo_server *server, uint32_t partition, uint32_
     const struct quo_exchanges *x = server->background->exchanges;
     const struct quo_exchange_peer *peer = &x->peers[number];
     const struct quo_pair *pair = quo_pairs_find(server, partition, peer->replica);
-    return is_comparable(server, partition) && pair != NULL && !pair->differs &&
+    return is_partition_comparable(server, partition) && pair != NULL && !pair->differs &&
            pair->epoch == server->partitions[partition].entry.epoch &&
            pair->mono_us >= peer->up_us &&
            quo_mono_us(server->env) - pair->mono_us < x->every_us / ROUND_PART;
@@ -159,7 +161,7 @@ void quo_handle_sums(struct quo_server *server, uint64_t peer, uint64_t id, stru
         quo_msg_sums_decode(body, &asked) != QUO_OK)
         return; /* the asker does not wait for an answer */
     const uint64_t now_us = quo_mono_us(server->env);
-    const struct sums sums = add_up(server, asked.replica);
+    const struct sums sums = sum_shared_trees(server, asked.replica);
     for (uint32_t i = 0; i < 64; i++)
         quo_put_u64(bytes + 8 * i, sums.of[i]);
     const struct quo_msg_summed answer = {
@@ -177,6 +179,6 @@ void quo_handle_alike(struct quo_server *server, uint64_t peer, uint64_t id, str
         quo_exchanges_peer(server, told.replica) < 0 || told.since_us > quo_mono_us(server->env))
         return;
     /* The result counts only if no partition's entry has changed since the sums were taken. */
-    if (add_up(server, told.replica).entries == told.entries)
-        note_equal(server, told.replica, told.equal, told.since_us);
+    if (sum_shared_trees(server, told.replica).entries == told.entries)
+        mark_partitions_equal(server, told.replica, told.equal, told.since_us);
 }

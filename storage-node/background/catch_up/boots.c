@@ -6,19 +6,19 @@
 #define AGAIN_US (500u * MS) /* the pause before asking again after an inconclusive answer */
 #define ANSWER_US (5000u * MS)
 
-static bool is_self(const struct quo_server *server, uint32_t peer)
+static bool is_own_node(const struct quo_server *server, uint32_t peer)
 {
     return server->background->voting->peers[peer].replica == server->replica;
 }
 
-static void note_doubts(struct quo_server *server)
+static void update_voting_doubts(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
     struct quo_doubts *doubts = &server->doubts;
     v->all_heard = true;
     doubts->has_twin = doubts->has_unheard = false;
     for (uint32_t i = 0; i < v->peer_count; i++) {
-        bool heard = v->peers[i].heard || is_self(server, i);
+        bool heard = v->peers[i].heard || is_own_node(server, i);
         v->all_heard = v->all_heard && heard;
         doubts->has_unheard = doubts->has_unheard || (v->peers[i].up && !heard);
         doubts->has_twin = doubts->has_twin || v->peers[i].met_twin;
@@ -32,8 +32,8 @@ static void note_doubts(struct quo_server *server)
 /* Asking */
 
 /* Records the boot that the peer remembers of us. It is stored before the peer may forget it. */
-static void learn_boot(struct quo_server *server, struct quo_acquaintance *peer,
-                       struct quo_boot boot)
+static void learn_own_boot_from_peer(struct quo_server *server, struct quo_acquaintance *peer,
+                                     struct quo_boot boot)
 {
     struct quo_voting *v = server->background->voting;
     peer->knows = boot;
@@ -48,8 +48,8 @@ static void learn_boot(struct quo_server *server, struct quo_acquaintance *peer,
         quo_voting_stop(server, QUO_LOSS_REMEMBERED);
 }
 
-static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_peer_answer *answer)
+static void on_boot_reply(struct quo_server *server, struct quo_question *question,
+                          const struct quo_peer_answer *answer)
 {
     struct quo_acquaintance *peer = QUO_CONTAINER_OF(question, struct quo_acquaintance, question);
     const struct quo_msg_reply *reply = answer->reply;
@@ -61,7 +61,8 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     peer->met_twin = reply->status == QUO_BUSY;
     peer->ask_us = now_us + AGAIN_US;
     if (reply->status == QUO_NACK) {
-        learn_boot(server, peer, (struct quo_boot){reply->version.hlc, reply->version.node});
+        learn_own_boot_from_peer(server, peer,
+                                 (struct quo_boot){reply->version.hlc, reply->version.node});
         peer->ask_us = now_us;
     } else if (!peer->met_twin) {
         peer->heard = true;
@@ -81,10 +82,10 @@ static void on_answer(struct quo_server *server, struct quo_question *question,
     /* The peer runs an older release, which does not number its boots. */
     if (reply->status == QUO_MALFORMED && quo_boot_is_none(peer->boot))
         quo_voting_remember(server, peer, QUO_BOOT_UNNUMBERED);
-    note_doubts(server);
+    update_voting_doubts(server);
 }
 
-static void ask(struct quo_server *server, uint32_t index, uint64_t now_us)
+static void announce_boot_to_peer(struct quo_server *server, uint32_t index, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
     struct quo_acquaintance *peer = &v->peers[index];
@@ -96,7 +97,7 @@ static void ask(struct quo_server *server, uint32_t index, uint64_t now_us)
         .known_random = peer->knows.random,
     };
     const uint64_t id =
-        quo_ask_begin(server, &peer->question, QUO_MESH_BOOTS, on_answer, UINT64_MAX);
+        quo_ask_begin(server, &peer->question, QUO_MESH_BOOTS, on_boot_reply, UINT64_MAX);
     const bool is_sent = quo_send_boot(server->mesh, index, id, &message) == QUO_OK;
     peer->is_asked_lost = quo_voting_has_lost(server);
     peer->ask_us = now_us + (is_sent ? ANSWER_US : AGAIN_US);
@@ -109,7 +110,7 @@ void quo_boots_on_up(struct quo_server *server, uint32_t index)
     server->background->voting->peers[index].up = true;
     quo_ask_end(server, &server->background->voting->peers[index].question);
     server->background->voting->peers[index].ask_us = 0;
-    note_doubts(server);
+    update_voting_doubts(server);
 }
 
 /* The peer's earlier answer stays valid, so `heard` is kept. */
@@ -119,7 +120,7 @@ void quo_boots_on_down(struct quo_server *server, uint32_t index)
         return;
     server->background->voting->peers[index].up = false;
     server->background->voting->peers[index].met_twin = false;
-    note_doubts(server);
+    update_voting_doubts(server);
 }
 
 /* A boot is announced only once it is on disk, so that a crash cannot make the store forget it. */
@@ -129,7 +130,7 @@ void quo_boots_end_turn(struct quo_server *server)
     uint64_t now_us = quo_mono_us(server->env);
     for (uint32_t i = 0; v->is_stored && i < v->peer_count; i++)
         if (v->peers[i].up && now_us >= v->peers[i].ask_us)
-            ask(server, i, now_us);
+            announce_boot_to_peer(server, i, now_us);
 }
 
 uint64_t quo_boots_deadline(const struct quo_server *server)
@@ -144,7 +145,7 @@ uint64_t quo_boots_deadline(const struct quo_server *server)
 
 /* Answering */
 
-static struct quo_acquaintance *find(struct quo_voting *v, uint64_t replica)
+static struct quo_acquaintance *find_peer(struct quo_voting *v, uint64_t replica)
 {
     for (uint32_t i = 0; v != NULL && i < v->peer_count; i++)
         if (v->peers[i].replica == replica)
@@ -160,8 +161,8 @@ void quo_boots_on_closed(struct quo_server *server, uint64_t conn)
             v->peers[i].conn = 0;
 }
 
-static void answer(struct quo_server *server, uint64_t conn, uint64_t id, enum quo_status status,
-                   struct quo_boot boot, struct quo_group *until)
+static void send_boot_reply(struct quo_server *server, uint64_t conn, uint64_t id,
+                            enum quo_status status, struct quo_boot boot, struct quo_group *until)
 {
     const struct quo_waiter waiter = {
         .peer = conn,
@@ -176,8 +177,8 @@ static void answer(struct quo_server *server, uint64_t conn, uint64_t id, enum q
         quo_count(&server->stats.dropped, 1);
 }
 
-static void refuse_twin(struct quo_server *server, struct quo_acquaintance *first, uint64_t conn,
-                        uint64_t id)
+static void refuse_duplicate_identity(struct quo_server *server, struct quo_acquaintance *first,
+                                      uint64_t conn, uint64_t id)
 {
     const uint64_t now_us = quo_mono_us(server->env);
     if (first->refused_conn != conn) {
@@ -188,7 +189,7 @@ static void refuse_twin(struct quo_server *server, struct quo_acquaintance *firs
         server->background->voting->twins++;
         server->background->voting->last_twin = first->replica;
     }
-    answer(server, conn, id, QUO_BUSY, first->boot, NULL);
+    send_boot_reply(server, conn, id, QUO_BUSY, first->boot, NULL);
 }
 
 void quo_handle_boot(struct quo_server *server, uint64_t conn, uint64_t id, struct quo_slice body)
@@ -199,7 +200,7 @@ void quo_handle_boot(struct quo_server *server, uint64_t conn, uint64_t id, stru
         quo_reply_status(server, conn, id, QUO_MALFORMED);
         return;
     }
-    struct quo_acquaintance *from = find(server->background->voting, told.replica);
+    struct quo_acquaintance *from = find_peer(server->background->voting, told.replica);
     const struct quo_boot boot = {told.number, told.random};
     const struct quo_boot known = {told.known_number, told.known_random};
     struct quo_group *group = NULL;
@@ -210,12 +211,12 @@ void quo_handle_boot(struct quo_server *server, uint64_t conn, uint64_t id, stru
     const bool is_new = !quo_boot_equal(from->boot, boot);
     const bool is_other = is_new && !quo_boot_goes_on(from->boot, boot);
     if (from->conn != 0 && from->conn != conn && is_other) {
-        refuse_twin(server, from, conn, id);
+        refuse_duplicate_identity(server, from, conn, id);
         return;
     }
     /* The sender's previous boot is kept until the sender shows that it knows of it. */
     if (is_other && !quo_boot_is_none(from->boot) && !quo_boot_equal(from->boot, known)) {
-        answer(server, conn, id, QUO_NACK, from->boot, NULL);
+        send_boot_reply(server, conn, id, QUO_NACK, from->boot, NULL);
         return;
     }
     if ((is_new || from->unsure) && (group = quo_voting_remember(server, from, boot)) == NULL) {
@@ -223,5 +224,5 @@ void quo_handle_boot(struct quo_server *server, uint64_t conn, uint64_t id, stru
         return;
     }
     from->conn = conn;
-    answer(server, conn, id, QUO_OK, boot, group);
+    send_boot_reply(server, conn, id, QUO_OK, boot, group);
 }

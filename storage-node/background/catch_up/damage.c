@@ -24,8 +24,8 @@ bool quo_holes_concern(uint32_t partition, struct quo_slice lo, struct quo_slice
 }
 
 /* Data that no other replica has cannot be restored, so a move must not wait for it. */
-static bool may_heal(const struct quo_server *server, const struct quo_lost *lost,
-                     uint32_t partition)
+static bool can_peers_heal_hole(const struct quo_server *server, const struct quo_lost *lost,
+                                uint32_t partition)
 {
     bool any = false;
     for (uint32_t i = 0; i < server->namespace_count; i++) {
@@ -46,7 +46,7 @@ bool quo_holes_hold_up_moves(const struct quo_server *server)
         uint32_t i = at->lo_len >= 2 ? quo_get_u16(at->lo) : 0;
         for (; i <= last && i < server->partition_count; i++)
             if (quo_entry_has(&server->partitions[i].entry, server->replica) &&
-                may_heal(server, at, i))
+                can_peers_heal_hole(server, at, i))
                 return true;
     }
     return false;
@@ -54,7 +54,7 @@ bool quo_holes_hold_up_moves(const struct quo_server *server)
 
 /* The trees still include the lost records. They are rebuilt when the partition has no hole
  * left. */
-static void lose_trees(struct quo_server *server, const struct quo_lost *lost)
+static void invalidate_trees_in_hole(struct quo_server *server, const struct quo_lost *lost)
 {
     uint32_t last = lost->hi_len >= 2 ? quo_get_u16(lost->hi) : UINT16_MAX;
     uint32_t first = lost->lo_len >= 2 ? quo_get_u16(lost->lo) : 0;
@@ -64,7 +64,7 @@ static void lose_trees(struct quo_server *server, const struct quo_lost *lost)
 }
 
 /* Bounds that are longer than any storage key are shortened in a way that widens the hole. */
-static void copy_bounds(struct quo_lost *lost, const struct quo_hole *hole)
+static void copy_hole_bounds(struct quo_lost *lost, const struct quo_hole *hole)
 {
     lost->lo_len = QUO_MIN(hole->lo.len, sizeof lost->lo);
     if (lost->lo_len > 0)
@@ -76,32 +76,33 @@ static void copy_bounds(struct quo_lost *lost, const struct quo_hole *hole)
 }
 
 /* No version or promise is further ahead of our clock than the skew that is allowed. */
-static struct quo_version above_all(struct quo_server *server)
+static struct quo_version highest_possible_version(struct quo_server *server)
 {
     uint64_t ms = quo_wall_ms(server->env) + QUO_SKEW_MAX_MS;
     return (struct quo_version){.hlc = ms << 16 | UINT16_MAX, .node = UINT64_MAX};
 }
 
-static void on_hole(struct quo_hole_watcher *watcher, uint64_t id, const struct quo_hole *hole)
+static void register_new_hole(struct quo_hole_watcher *watcher, uint64_t id,
+                              const struct quo_hole *hole)
 {
     struct quo_server *server = QUO_CONTAINER_OF(watcher, struct quo_healing, watcher)->server;
     struct quo_lost *lost = calloc(1, sizeof *lost);
     /* If the node continued without recording the hole, it would vote on keys that it has lost. */
     QUO_INVARIANT(lost != NULL);
     lost->id = id;
-    lost->below = above_all(server);
+    lost->below = highest_possible_version(server);
     lost->heal_us = quo_mono_us(server->env) + server->background->healing.after_us;
-    copy_bounds(lost, hole);
+    copy_hole_bounds(lost, hole);
     lost->next = server->holes;
     server->holes = lost;
-    lose_trees(server, lost);
+    invalidate_trees_in_hole(server, lost);
     quo_count(&server->stats.holes, 1);
 }
 
 void quo_holes_watch(struct quo_server *server)
 {
     struct quo_store *store = server->store;
-    server->background->healing.watcher.on_hole = on_hole;
+    server->background->healing.watcher.on_hole = register_new_hole;
     if (store->ops->watch_holes != NULL)
         store->ops->watch_holes(store, &server->background->healing.watcher);
 }

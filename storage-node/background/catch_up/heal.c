@@ -7,15 +7,15 @@
 #include "api/list.h"
 #include "storage-node/background/internal.h"
 
-static struct quo_healing *healing_of(struct quo_copy *copy)
+static struct quo_healing *healing_state_of(struct quo_copy *copy)
 {
     return QUO_CONTAINER_OF(copy, struct quo_healing, copy);
 }
 
 /* Stops healing the hole, and tries again after a pause. */
-static void put_hole_off(struct quo_copy *copy)
+static void postpone_healing(struct quo_copy *copy)
 {
-    struct quo_healing *h = healing_of(copy);
+    struct quo_healing *h = healing_state_of(copy);
     quo_copy_stop(copy);
     h->of->heal_us = quo_mono_us(h->server->env) + QUO_HEAL_PAUSE_US;
     h->of = NULL;
@@ -24,7 +24,7 @@ static void put_hole_off(struct quo_copy *copy)
 void quo_heal_put_off(struct quo_server *server, const struct quo_lost *lost)
 {
     if (server->background->healing.of == lost)
-        put_hole_off(&server->background->healing.copy);
+        postpone_healing(&server->background->healing.copy);
 }
 
 /* Judging */
@@ -37,7 +37,7 @@ static bool holds_namespace(const struct quo_copy *copy, uint64_t replica,
 }
 
 /* Whether enough others have told which keys of the namespace they hold. */
-static bool is_heard(const struct quo_copy *copy, const struct quo_namespace *ns)
+static bool have_enough_listed_keys(const struct quo_copy *copy, const struct quo_namespace *ns)
 {
     const struct quo_namespace held =
         quo_namespace_resized(ns, quo_entry_count_holders(&copy->entry, ns));
@@ -48,7 +48,7 @@ static bool is_heard(const struct quo_copy *copy, const struct quo_namespace *ns
 }
 
 /* The entry must be unchanged and not moving, or replicas that were not asked may hold the keys. */
-static bool may_judge(struct quo_copy *copy)
+static bool may_compare_key_lists(struct quo_copy *copy)
 {
     const struct quo_server *server = copy->server;
     const struct quo_partition *partition = &server->partitions[copy->partition];
@@ -56,17 +56,17 @@ static bool may_judge(struct quo_copy *copy)
         const struct quo_namespace *ns = server->namespaces[i];
         if (holds_namespace(copy, server->replica, ns) &&
             quo_holes_concern(copy->partition, quo_copy_lo(copy), quo_copy_hi(copy), ns) &&
-            !is_heard(copy, ns))
+            !have_enough_listed_keys(copy, ns))
             return false;
     }
     return partition->adopting == NULL && copy->entry.state == QUO_ENTRY_NORMAL &&
            quo_entry_equal(&partition->entry, &copy->entry);
 }
 
-static void judge_key(struct quo_copy *copy, struct quo_slice key,
-                      const struct quo_range_entry *ours)
+static void choose_heal_for_key(struct quo_copy *copy, struct quo_slice key,
+                                const struct quo_range_entry *ours)
 {
-    struct quo_healing *h = healing_of(copy);
+    struct quo_healing *h = healing_state_of(copy);
     const struct quo_namespace *ns =
         key.len >= QUO_STORAGE_KEY_PREFIX
             ? quo_request_namespace(copy->server, quo_get_u32(key.data + 2))
@@ -99,41 +99,41 @@ static void judge_key(struct quo_copy *copy, struct quo_slice key,
 
 /* Key by key */
 
-static void end_key(struct quo_copying *copying, bool is_done)
+static void finish_healing_key(struct quo_copying *copying, bool is_done)
 {
-    healing_of(copying->copy)->incomplete |= !is_done;
+    healing_state_of(copying->copy)->incomplete |= !is_done;
     quo_copy_end_key(copying);
 }
 
-static void on_written(struct quo_server *server, struct quo_question *question,
-                       const struct quo_peer_answer *answer)
+static void on_healed_key_written(struct quo_server *server, struct quo_question *question,
+                                  const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     const struct quo_msg_reply *reply = answer->reply;
     const bool is_done =
         reply != NULL && (reply->status == QUO_OK || reply->status == QUO_SUPERSEDED);
     quo_count(&server->stats.healed, is_done && copying->key->what == QUO_HEAL_TAKE);
-    end_key(copying, is_done);
+    finish_healing_key(copying, is_done);
 }
 
 /* Replaces what is left of the key here. Only the promise can be too far ahead, if the clock was
  * wrong when the hole was found. */
-static void write_key(struct quo_copying *copying, struct quo_slice record,
-                      struct quo_version version)
+static void write_healed_key(struct quo_copying *copying, struct quo_slice record,
+                             struct quo_version version)
 {
     struct quo_copy *copy = copying->copy;
     struct quo_data_request request =
-        quo_write_own(copy->server, quo_copy_ask(copying, on_written), QUO_OP_HEAL, &copy->entry,
-                      quo_copy_key(copying));
+        quo_write_own(copy->server, quo_copy_ask(copying, on_healed_key_written), QUO_OP_HEAL,
+                      &copy->entry, quo_copy_key(copying));
     request.version = version;
     request.record = record;
     if (quo_replica_kind_promises((enum quo_kind)request.kind))
-        request.next = healing_of(copy)->of->below;
+        request.next = healing_state_of(copy)->of->below;
     quo_write_start(copy->server, &request, 0);
 }
 
-static void on_record(struct quo_server *server, struct quo_question *question,
-                      const struct quo_peer_answer *answer)
+static void on_peer_record_fetched(struct quo_server *server, struct quo_question *question,
+                                   const struct quo_peer_answer *answer)
 {
     struct quo_copying *copying = QUO_CONTAINER_OF(question, struct quo_copying, question);
     const struct quo_msg_reply *reply = answer->reply;
@@ -142,27 +142,27 @@ static void on_record(struct quo_server *server, struct quo_question *question,
     if (reply != NULL && reply->status == QUO_OK && (reply->flags & QUO_REPLY_VALUE) != 0 &&
         quo_record_decode(reply->record, &record) == QUO_OK &&
         quo_version_equal(record.version, copying->key->version))
-        write_key(copying, reply->record, record.version);
+        write_healed_key(copying, reply->record, record.version);
     else
-        end_key(copying, false);
+        finish_healing_key(copying, false);
 }
 
-static void start_key(struct quo_copying *copying)
+static void start_healing_key(struct quo_copying *copying)
 {
     switch ((enum quo_heal)copying->key->what) {
     case QUO_HEAL_KEEP:
-        write_key(copying, quo_slice(NULL, 0), QUO_VERSION_NONE);
+        write_healed_key(copying, quo_slice(NULL, 0), QUO_VERSION_NONE);
         break;
     case QUO_HEAL_DROP:
-        write_key(copying, quo_slice(NULL, 0), copying->key->version);
+        write_healed_key(copying, quo_slice(NULL, 0), copying->key->version);
         break;
     case QUO_HEAL_TAKE:
-        if (!quo_copy_fetch(copying, on_record))
-            end_key(copying, false);
+        if (!quo_copy_fetch(copying, on_peer_record_fetched))
+            finish_healing_key(copying, false);
         break;
     case QUO_HEAL_SETTLE:
         quo_mend_ask_proxy(copying->copy->server, quo_copy_ns(copying), quo_copy_user_key(copying));
-        end_key(copying, false);
+        finish_healing_key(copying, false);
         break;
     }
 }
@@ -170,12 +170,12 @@ static void start_key(struct quo_copying *copying)
 /* Pages */
 
 /* Once all keys of the page are healed, the hole shrinks to begin after them. */
-static void end_page(struct quo_copy *copy)
+static void shrink_hole_after_page(struct quo_copy *copy)
 {
-    struct quo_healing *h = healing_of(copy);
+    struct quo_healing *h = healing_state_of(copy);
     struct quo_lost *lost = h->of;
     if (h->incomplete) {
-        put_hole_off(copy);
+        postpone_healing(copy);
         return;
     }
     memcpy(lost->lo, copy->hi, copy->hi_len);
@@ -188,15 +188,15 @@ static void end_page(struct quo_copy *copy)
 
 static const struct quo_copy_rules rules = {
     .part = QUO_MESH_HEAL,
-    .may_judge = may_judge,
-    .judge = judge_key,
-    .start_key = start_key,
-    .end_page = end_page,
-    .give_up = put_hole_off,
+    .may_judge = may_compare_key_lists,
+    .judge = choose_heal_for_key,
+    .start_key = start_healing_key,
+    .end_page = shrink_hole_after_page,
+    .give_up = postpone_healing,
 };
 
 /* A page covers one partition. If this node does not hold it, nobody reads it, so it is skipped. */
-static void begin(struct quo_server *server, struct quo_lost *lost)
+static void start_healing_hole(struct quo_server *server, struct quo_lost *lost)
 {
     struct quo_healing *h = &server->background->healing;
     const uint32_t partition = lost->lo_len >= 2 ? quo_get_u16(lost->lo) : 0;
@@ -208,7 +208,7 @@ static void begin(struct quo_server *server, struct quo_lost *lost)
     h->copy.partition = partition;
     quo_copy_begin(&h->copy, quo_lost_lo(lost), quo_lost_hi(lost));
     if (!is_held) {
-        end_page(&h->copy);
+        shrink_hole_after_page(&h->copy);
         return;
     }
     h->copy.entry = *entry;
@@ -219,17 +219,17 @@ static void begin(struct quo_server *server, struct quo_lost *lost)
 
 /* Healing waits until the stale saved trees are deleted, because until then only the hole tells a
  * restart that they are invalid. */
-static bool may_work(const struct quo_server *server)
+static bool may_heal_now(const struct quo_server *server)
 {
     return server->holes != NULL && server->background->exchanges != NULL &&
            server->background->trees->saved.stale_for == 0 && !quo_tasks_rest(server);
 }
 
-static uint64_t next_deadline(const struct quo_server *server)
+static uint64_t next_healing_us(const struct quo_server *server)
 {
     const struct quo_healing *h = &server->background->healing;
     uint64_t deadline = UINT64_MAX;
-    if (!may_work(server) || h->copy.ranging)
+    if (!may_heal_now(server) || h->copy.ranging)
         return UINT64_MAX;
     if (h->of != NULL)
         return quo_copy_deadline(&h->copy);
@@ -238,28 +238,28 @@ static uint64_t next_deadline(const struct quo_server *server)
     return deadline;
 }
 
-static void end_turn(struct quo_server *server)
+static void advance_healing(struct quo_server *server)
 {
     struct quo_healing *h = &server->background->healing;
     const uint64_t now_us = quo_mono_us(server->env);
-    if (!may_work(server))
+    if (!may_heal_now(server))
         return;
     for (struct quo_lost *at = server->holes; at != NULL && h->of == NULL; at = at->next)
         if (now_us >= at->heal_us && !h->copy.ranging) {
-            begin(server, at);
+            start_healing_hole(server, at);
             break;
         }
     quo_copy_go_on(&h->copy);
 }
 
-static bool is_idle(const struct quo_server *server)
+static bool has_no_read_running(const struct quo_server *server)
 {
     return !server->background->healing.copy.ranging;
 }
 
 /* Starting and stopping */
 
-static enum quo_status open_healing(struct quo_server *server,
+static enum quo_status init_healing(struct quo_server *server,
                                     const struct quo_server_options *options, char *why,
                                     size_t why_size)
 {
@@ -284,9 +284,9 @@ static void free_healing(struct quo_server *server)
 }
 
 const struct quo_node_task quo_heal_task = {
-    .open = open_healing,
+    .open = init_healing,
     .free = free_healing,
-    .turn = end_turn,
-    .deadline = next_deadline,
-    .idle = is_idle,
+    .turn = advance_healing,
+    .deadline = next_healing_us,
+    .idle = has_no_read_running,
 };

@@ -17,7 +17,7 @@
 
 /* Partitions */
 
-static bool is_held_steadily(const struct quo_server *server, uint32_t partition)
+static bool is_held_not_moving(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return ours->entry.state == QUO_ENTRY_NORMAL && ours->adopting == NULL &&
@@ -25,33 +25,33 @@ static bool is_held_steadily(const struct quo_server *server, uint32_t partition
 }
 
 /* During a move only the new replica fetches, and only once its leftovers are deleted [J1]. */
-static bool takes_records(const struct quo_server *server, uint32_t partition)
+static bool may_fetch_into_partition(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     const bool fills = quo_arrivals_fill(server, partition) && ours->adopting == NULL &&
                        !quo_partition_has_leftovers(server, partition);
-    return (fills || is_held_steadily(server, partition)) && quo_trees_ready(server, partition);
+    return (fills || is_held_not_moving(server, partition)) && quo_trees_ready(server, partition);
 }
 
-static bool is_source(const struct quo_server *server, const struct quo_entry *entry,
-                      uint64_t replica)
+static bool is_reachable_voter(const struct quo_server *server, const struct quo_entry *entry,
+                               uint64_t replica)
 {
     uint64_t up_us;
     return quo_entry_votes(entry, replica) && quo_exchanges_is_up(server, replica, &up_us);
 }
 
-static bool can_be_fetched(const struct quo_server *server, uint32_t partition)
+static bool can_fetch_partition(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
-    if (!takes_records(server, partition))
+    if (!may_fetch_into_partition(server, partition))
         return false;
     for (uint8_t i = 0; i < quo_replica_count_sources(entry); i++)
-        if (is_source(server, entry, entry->replicas[i]))
+        if (is_reachable_voter(server, entry, entry->replicas[i]))
             return true;
     return false;
 }
 
-static bool has_lane(const struct quo_missed *missed, uint32_t partition)
+static bool is_fetching_partition(const struct quo_missed *missed, uint32_t partition)
 {
     for (size_t i = 0; i < QUO_MISSED_LANES; i++)
         if (missed->lanes[i].active && missed->lanes[i].partition == partition)
@@ -62,8 +62,9 @@ static bool has_lane(const struct quo_missed *missed, uint32_t partition)
 bool quo_missed_is_due(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_missed *missed = &server->background->missed;
-    return has_lane(missed, partition) || (partition >= missed->next && missed->wanted[partition] &&
-                                           can_be_fetched(server, partition));
+    return is_fetching_partition(missed, partition) ||
+           (partition >= missed->next && missed->wanted[partition] &&
+            can_fetch_partition(server, partition));
 }
 
 void quo_missed_want(struct quo_server *server, uint32_t partition)
@@ -79,12 +80,12 @@ void quo_missed_wake(struct quo_server *server)
 
 /* Records */
 
-static bool is_filling(const struct quo_missed_lane *lane)
+static bool is_new_replica(const struct quo_missed_lane *lane)
 {
     return lane->entry.state != QUO_ENTRY_NORMAL;
 }
 
-static void free_slot(struct quo_server *server, struct quo_missed_slot *slot)
+static void end_record_fetch(struct quo_server *server, struct quo_missed_slot *slot)
 {
     quo_ask_end(server, &slot->question);
     slot->lane->slot_count--;
@@ -93,7 +94,7 @@ static void free_slot(struct quo_server *server, struct quo_missed_slot *slot)
 }
 
 /* The rest of what this replica has is left to the next one, or to comparisons. */
-static void skip_rest(struct quo_missed_lane *lane)
+static void skip_rest_from_peer(struct quo_missed_lane *lane)
 {
     lane->at = lane->len;
     lane->more = lane->is_served = false;
@@ -101,8 +102,8 @@ static void skip_rest(struct quo_missed_lane *lane)
 
 /* Every write that this node lacked at a crash is below its horizon, and only a proxy can settle
  * it. A comparison would read the whole partition to find that out. */
-static bool is_below_horizon(const struct quo_server *server, const struct quo_missed_slot *slot,
-                             const struct quo_msg_reply *reply)
+static bool blocked_by_horizon(const struct quo_server *server, const struct quo_missed_slot *slot,
+                               const struct quo_msg_reply *reply)
 {
     const struct quo_partition *ours = &server->partitions[slot->lane->partition];
     return slot->version.hlc <= ours->horizon &&
@@ -111,62 +112,62 @@ static bool is_below_horizon(const struct quo_server *server, const struct quo_m
 }
 
 /* If the proxy has failed, the comparison that follows finds the key again. */
-static void on_settled(struct quo_server *server, struct quo_question *question,
-                       const struct quo_peer_answer *answer)
+static void on_proxy_settled_key(struct quo_server *server, struct quo_question *question,
+                                 const struct quo_peer_answer *answer)
 {
     struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
     if (answer->type != QUO_MESSAGE_MENDED)
-        skip_rest(slot->lane);
-    free_slot(server, slot);
+        skip_rest_from_peer(slot->lane);
+    end_record_fetch(server, slot);
 }
 
-static void on_written(struct quo_server *server, struct quo_question *question,
-                       const struct quo_peer_answer *answer)
+static void on_fetched_record_written(struct quo_server *server, struct quo_question *question,
+                                      const struct quo_peer_answer *answer)
 {
     struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
     const struct quo_msg_reply *reply = answer->reply;
     const struct quo_slice key = slot->item.key;
     if (reply == NULL || quo_hint_fate((enum quo_status)reply->status) == QUO_HINT_STOPPED) {
-        skip_rest(slot->lane);
-    } else if (reply->status == QUO_OK && is_filling(slot->lane)) {
+        skip_rest_from_peer(slot->lane);
+    } else if (reply->status == QUO_OK && is_new_replica(slot->lane)) {
         server->background->moves.arrivals[slot->lane->partition].records++;
     } else if (reply->status == QUO_OK) {
         quo_count(&server->stats.differences, 1);
         quo_count(&server->stats.mends_pulled, 1);
-    } else if (reply->status == QUO_NACK && is_below_horizon(server, slot, reply)) {
+    } else if (reply->status == QUO_NACK && blocked_by_horizon(server, slot, reply)) {
         quo_count(&server->stats.differences, 1);
-        if (quo_mend_await_proxy(server, question, on_settled, quo_get_u32(key.data + 2),
+        if (quo_mend_await_proxy(server, question, on_proxy_settled_key, quo_get_u32(key.data + 2),
                                  quo_user_key(key)))
             return;
     }
-    free_slot(server, slot);
+    end_record_fetch(server, slot);
 }
 
-static void write_record(struct quo_server *server, struct quo_missed_slot *slot,
-                         struct quo_slice record)
+static void write_fetched_record(struct quo_server *server, struct quo_missed_slot *slot,
+                                 struct quo_slice record)
 {
-    const uint64_t id =
-        quo_ask_begin(server, &slot->question, QUO_MESH_MISSED, on_written, ANSWER_US);
+    const uint64_t id = quo_ask_begin(server, &slot->question, QUO_MESH_MISSED,
+                                      on_fetched_record_written, ANSWER_US);
     uint8_t flags;
     if (quo_record_peek(record, &slot->version, &flags) != QUO_OK ||
         !quo_write_copy(server, id, &slot->lane->entry, slot->item.key, record))
-        free_slot(server, slot);
+        end_record_fetch(server, slot);
 }
 
-static void on_record(struct quo_server *server, struct quo_question *question,
-                      const struct quo_peer_answer *answer)
+static void on_peer_record_fetched(struct quo_server *server, struct quo_question *question,
+                                   const struct quo_peer_answer *answer)
 {
     struct quo_missed_slot *slot = QUO_CONTAINER_OF(question, struct quo_missed_slot, question);
     if (answer->reply != NULL && answer->reply->status == QUO_OK) {
-        write_record(server, slot, answer->reply->record);
+        write_fetched_record(server, slot, answer->reply->record);
         return;
     }
-    skip_rest(slot->lane);
-    free_slot(server, slot);
+    skip_rest_from_peer(slot->lane);
+    end_record_fetch(server, slot);
 }
 
-static void take_item(struct quo_server *server, struct quo_missed_lane *lane,
-                      const struct quo_missed_item *item)
+static void store_or_fetch_record(struct quo_server *server, struct quo_missed_lane *lane,
+                                  const struct quo_missed_item *item)
 {
     struct quo_missed_slot *slot = lane->slots;
     while (slot->lane != NULL)
@@ -177,28 +178,28 @@ static void take_item(struct quo_server *server, struct quo_missed_lane *lane,
     lane->slot_bytes += item->size;
     quo_exchanges_spend(server, item->key.len + item->size);
     if (item->record.len > 0)
-        write_record(server, slot, item->record);
-    else if (!quo_copy_query(
-                 server, lane->peer,
-                 quo_ask_begin(server, &slot->question, QUO_MESH_MISSED, on_record, ANSWER_US),
-                 &lane->entry, item->key))
-        free_slot(server, slot);
+        write_fetched_record(server, slot, item->record);
+    else if (!quo_copy_query(server, lane->peer,
+                             quo_ask_begin(server, &slot->question, QUO_MESH_MISSED,
+                                           on_peer_record_fetched, ANSWER_US),
+                             &lane->entry, item->key))
+        end_record_fetch(server, slot);
 }
 
 /* Pages */
 
-static void drop_page(struct quo_server *server, struct quo_missed_lane *lane)
+static void discard_fetched_page(struct quo_server *server, struct quo_missed_lane *lane)
 {
     for (size_t i = 0; i < QUO_MISSED_WINDOW; i++)
         if (lane->slots[i].lane != NULL)
-            free_slot(server, &lane->slots[i]);
+            end_record_fetch(server, &lane->slots[i]);
     quo_ask_end(server, &lane->question);
     free(lane->page);
     lane->page = NULL;
     lane->len = lane->at = 0;
 }
 
-static bool is_proper_page(const struct quo_missed_lane *lane, const struct quo_msg_missing *page)
+static bool is_valid_page(const struct quo_missed_lane *lane, const struct quo_msg_missing *page)
 {
     struct quo_missed_item item;
     size_t at = 0;
@@ -209,15 +210,15 @@ static bool is_proper_page(const struct quo_missed_lane *lane, const struct quo_
            quo_key_is_cursor(lane->partition, page->upto);
 }
 
-static void on_page(struct quo_server *server, struct quo_question *question,
-                    const struct quo_peer_answer *answer)
+static void on_page_received(struct quo_server *server, struct quo_question *question,
+                             const struct quo_peer_answer *answer)
 {
     struct quo_missed_lane *lane = QUO_CONTAINER_OF(question, struct quo_missed_lane, question);
     struct quo_msg_missing page;
     if (answer->reply != NULL)
         server->background->exchanges->peers[lane->peer].is_older = true;
     if (answer->type != QUO_MESSAGE_MISSING ||
-        quo_msg_missing_decode(answer->body, &page) != QUO_OK || !is_proper_page(lane, &page))
+        quo_msg_missing_decode(answer->body, &page) != QUO_OK || !is_valid_page(lane, &page))
         return;
     if (page.items.len > 0) {
         if ((lane->page = malloc(page.items.len)) == NULL)
@@ -232,8 +233,8 @@ static void on_page(struct quo_server *server, struct quo_question *question,
     lane->wake_us = quo_mono_us(server->env) + QUO_MIN(page.wait_ms * MS, ANSWER_US);
 }
 
-static struct quo_slice put_leaves(const struct quo_server *server, uint32_t partition,
-                                   uint8_t replicas, uint8_t out[QUO_MISSED_LEAVES_SIZE])
+static struct quo_slice encode_leaf_hashes(const struct quo_server *server, uint32_t partition,
+                                           uint8_t replicas, uint8_t out[QUO_MISSED_LEAVES_SIZE])
 {
     uint8_t *at = out;
     for (uint32_t branch = 0; branch < QUO_TREE_BRANCHES; branch++) {
@@ -245,7 +246,7 @@ static struct quo_slice put_leaves(const struct quo_server *server, uint32_t par
     return quo_slice(out, QUO_MISSED_LEAVES_SIZE);
 }
 
-static void ask_page(struct quo_server *server, struct quo_missed_lane *lane)
+static void request_next_page(struct quo_server *server, struct quo_missed_lane *lane)
 {
     const uint64_t theirs = server->background->exchanges->peers[lane->peer].replica;
     const uint8_t replicas = quo_pairs_replicas(&lane->entry, server->replica, theirs);
@@ -261,24 +262,25 @@ static void ask_page(struct quo_server *server, struct quo_missed_lane *lane)
         .after = quo_slice(lane->after, lane->after_len),
     };
     if (lane->differs)
-        message.leaves = put_leaves(server, lane->partition, replicas, leaves);
+        message.leaves = encode_leaf_hashes(server, lane->partition, replicas, leaves);
     /* A new replica lacks nearly everything, so it wants pages, not a list of recent keys to fetch
      * one by one. It gets them by naming a cursor, which sorts before all keys. */
-    if (is_filling(lane) && !lane->is_served && lane->after_len == 0) {
+    if (is_new_replica(lane) && !lane->is_served && lane->after_len == 0) {
         quo_put_u16(start, (uint16_t)lane->partition);
         message.after = quo_slice(start, sizeof start);
     }
     lane->more = false;
-    const uint64_t id = quo_ask_begin(server, &lane->question, QUO_MESH_MISSED, on_page, ANSWER_US);
+    const uint64_t id =
+        quo_ask_begin(server, &lane->question, QUO_MESH_MISSED, on_page_received, ANSWER_US);
     if (!QUO_EXCHANGES_SEND(server, lane->peer, id, missed, &message))
         quo_ask_end(server, &lane->question);
 }
 
 /* Lanes */
 
-static void end_lane(struct quo_server *server, struct quo_missed_lane *lane)
+static void end_partition_fetch(struct quo_server *server, struct quo_missed_lane *lane)
 {
-    drop_page(server, lane);
+    discard_fetched_page(server, lane);
     lane->active = false;
     /* The partition was requested again while this lane ran, and was skipped then. */
     if (server->background->missed.wanted[lane->partition])
@@ -290,18 +292,18 @@ static void end_lane(struct quo_server *server, struct quo_missed_lane *lane)
 
 /* Each partition starts with a different replica, to spread the work. By the time the later
  * replicas are asked, their roots usually equal ours. */
-static void turn_to_next(struct quo_server *server, struct quo_missed_lane *lane)
+static void switch_to_next_replica(struct quo_server *server, struct quo_missed_lane *lane)
 {
     const uint32_t n = quo_replica_count_sources(&lane->entry),
-                   others = is_filling(lane) ? n : n - 1;
-    const uint32_t rounds = is_filling(lane) && !lane->is_served ? FILL_ROUNDS : 1;
+                   others = is_new_replica(lane) ? n : n - 1;
+    const uint32_t rounds = is_new_replica(lane) && !lane->is_served ? FILL_ROUNDS : 1;
     const uint32_t place = (uint32_t)quo_pairs_place(&lane->entry, server->replica);
-    drop_page(server, lane);
+    discard_fetched_page(server, lane);
     while (lane->asked < rounds * others) {
         const uint32_t step = 1 + (lane->partition + lane->asked++) % others;
         const uint64_t replica = lane->entry.replicas[(place + step) % n];
         const int peer = quo_exchanges_peer(server, replica);
-        if (!is_source(server, &lane->entry, replica) ||
+        if (!is_reachable_voter(server, &lane->entry, replica) ||
             server->background->exchanges->peers[peer].is_older)
             continue;
         lane->peer = (uint32_t)peer;
@@ -312,22 +314,23 @@ static void turn_to_next(struct quo_server *server, struct quo_missed_lane *lane
         return;
     }
     /* A new replica that has been cut off starts again when it reaches an old one. */
-    if (is_filling(lane) && can_be_fetched(server, lane->partition))
+    if (is_new_replica(lane) && can_fetch_partition(server, lane->partition))
         quo_arrivals_filled(server, lane->partition);
-    end_lane(server, lane);
+    end_partition_fetch(server, lane);
 }
 
-static void begin_lane(struct quo_server *server, struct quo_missed_lane *lane, uint32_t partition)
+static void start_partition_fetch(struct quo_server *server, struct quo_missed_lane *lane,
+                                  uint32_t partition)
 {
     lane->active = true;
     lane->partition = partition;
     lane->entry = server->partitions[partition].entry;
     lane->asked = 0;
     lane->is_served = false;
-    turn_to_next(server, lane);
+    switch_to_next_replica(server, lane);
 }
 
-static bool may_take_item(const struct quo_missed_lane *lane)
+static bool may_fetch_next_record(const struct quo_missed_lane *lane)
 {
     return lane->at < lane->len && lane->slot_count < QUO_MISSED_WINDOW &&
            lane->slot_bytes < QUO_MISSED_WINDOW_BYTES;
@@ -338,46 +341,46 @@ static bool is_page_done(const struct quo_missed_lane *lane)
     return lane->at == lane->len && lane->slot_count == 0 && lane->question.waits == 0;
 }
 
-static void advance_lane(struct quo_server *server, struct quo_missed_lane *lane)
+static void advance_partition_fetch(struct quo_server *server, struct quo_missed_lane *lane)
 {
     struct quo_missed_item item;
-    if (quo_tasks_rest(server) || !takes_records(server, lane->partition) ||
+    if (quo_tasks_rest(server) || !may_fetch_into_partition(server, lane->partition) ||
         !quo_entry_equal(&server->partitions[lane->partition].entry, &lane->entry)) {
-        end_lane(server, lane);
+        end_partition_fetch(server, lane);
         return;
     }
-    while (may_take_item(lane) && quo_exchanges_may_work(server) &&
+    while (may_fetch_next_record(lane) && quo_exchanges_may_work(server) &&
            quo_missed_next(quo_slice(lane->page, lane->len), &lane->at, &item))
-        take_item(server, lane, &item);
+        store_or_fetch_record(server, lane, &item);
     if (!server->background->exchanges->peers[lane->peer].up || (is_page_done(lane) && !lane->more))
-        turn_to_next(server, lane);
+        switch_to_next_replica(server, lane);
     if (lane->active && is_page_done(lane) && quo_mono_us(server->env) >= lane->wake_us &&
         quo_exchanges_may_work(server)) {
-        drop_page(server, lane);
-        ask_page(server, lane);
+        discard_fetched_page(server, lane);
+        request_next_page(server, lane);
     }
 }
 
 /* Each lane queues comparisons when it ends, so the queue must have room for them. */
-static bool may_start_lane(const struct quo_server *server)
+static bool may_start_another_fetch(const struct quo_server *server)
 {
     return server->background->missed.next < server->partition_count && !quo_tasks_rest(server) &&
            server->background->exchanges->recheck_count + QUO_MISSED_LANES * QUO_REPLICAS_MAX <=
                QUO_RECHECKS_MAX;
 }
 
-static void start_lane(struct quo_server *server, struct quo_missed_lane *lane)
+static void fetch_next_wanted_partition(struct quo_server *server, struct quo_missed_lane *lane)
 {
     struct quo_missed *missed = &server->background->missed;
-    while (!lane->active && may_start_lane(server)) {
+    while (!lane->active && may_start_another_fetch(server)) {
         const uint32_t partition = missed->next++;
-        if (!is_held_steadily(server, partition))
+        if (!is_held_not_moving(server, partition))
             missed->wanted[partition] = false;
-        if (!missed->wanted[partition] || !can_be_fetched(server, partition) ||
-            has_lane(missed, partition))
+        if (!missed->wanted[partition] || !can_fetch_partition(server, partition) ||
+            is_fetching_partition(missed, partition))
             continue;
         missed->wanted[partition] = false;
-        begin_lane(server, lane, partition);
+        start_partition_fetch(server, lane, partition);
     }
 }
 
@@ -389,36 +392,36 @@ void quo_missed_fill(struct quo_server *server, uint32_t partition)
     while (i < QUO_MISSED_LANES && missed->lanes[i].active)
         i++;
     if (i == QUO_MISSED_LANES || missed->next < server->partition_count ||
-        has_lane(missed, partition) || !can_be_fetched(server, partition))
+        is_fetching_partition(missed, partition) || !can_fetch_partition(server, partition))
         return;
-    begin_lane(server, &missed->lanes[i], partition);
+    start_partition_fetch(server, &missed->lanes[i], partition);
     missed->fill_us = QUO_MAX(missed->fill_us + FILL_SPACING_US, quo_mono_us(server->env));
     missed->lanes[i].wake_us = missed->fill_us;
 }
 
 /* The task */
 
-static void end_turn(struct quo_server *server)
+static void advance_all_fetches(struct quo_server *server)
 {
     struct quo_missed *missed = &server->background->missed;
     for (size_t i = 0; missed->wanted != NULL && i < QUO_MISSED_LANES; i++) {
         if (!missed->lanes[i].active)
-            start_lane(server, &missed->lanes[i]);
+            fetch_next_wanted_partition(server, &missed->lanes[i]);
         if (missed->lanes[i].active)
-            advance_lane(server, &missed->lanes[i]);
+            advance_partition_fetch(server, &missed->lanes[i]);
     }
 }
 
-static uint64_t next_deadline(const struct quo_server *server)
+static uint64_t next_fetch_us(const struct quo_server *server)
 {
     const struct quo_missed *missed = &server->background->missed;
     uint64_t deadline = UINT64_MAX;
     for (size_t i = 0; missed->wanted != NULL && i < QUO_MISSED_LANES; i++) {
         const struct quo_missed_lane *lane = &missed->lanes[i];
         const uint64_t rest_us = server->background->exchanges->rest_us;
-        if (!lane->active && may_start_lane(server))
+        if (!lane->active && may_start_another_fetch(server))
             deadline = 0;
-        else if (lane->active && may_take_item(lane))
+        else if (lane->active && may_fetch_next_record(lane))
             deadline = QUO_MIN(deadline, rest_us);
         else if (lane->active && is_page_done(lane))
             deadline = QUO_MIN(deadline, QUO_MAX(lane->wake_us, rest_us));
@@ -426,9 +429,9 @@ static uint64_t next_deadline(const struct quo_server *server)
     return deadline;
 }
 
-static enum quo_status open_missed(struct quo_server *server,
-                                   const struct quo_server_options *options, char *why,
-                                   size_t why_size)
+static enum quo_status init_missed_task(struct quo_server *server,
+                                        const struct quo_server_options *options, char *why,
+                                        size_t why_size)
 {
     struct quo_missed *missed = &server->background->missed;
     (void)why;
@@ -444,7 +447,7 @@ static enum quo_status open_missed(struct quo_server *server,
     return QUO_OK;
 }
 
-static void free_missed(struct quo_server *server)
+static void free_missed_task(struct quo_server *server)
 {
     struct quo_missed *missed = &server->background->missed;
     quo_missed_answers_free(server);
@@ -455,7 +458,7 @@ static void free_missed(struct quo_server *server)
     free(missed->recent_lens);
 }
 
-static bool is_idle(const struct quo_server *server)
+static bool has_no_pending_answers(const struct quo_server *server)
 {
     return server->background->missed.answers == NULL;
 }
@@ -465,7 +468,7 @@ static const struct quo_message_handler messages[] = {
     {0, NULL},
 };
 
-static void note_peer_up(struct quo_server *server, uint32_t peer)
+static void on_peer_connected(struct quo_server *server, uint32_t peer)
 {
     (void)peer;
     quo_missed_wake(server);
@@ -473,11 +476,11 @@ static void note_peer_up(struct quo_server *server, uint32_t peer)
 
 const struct quo_node_task quo_missed_task = {
     .messages = messages,
-    .open = open_missed,
-    .free = free_missed,
+    .open = init_missed_task,
+    .free = free_missed_task,
     .on_disk = quo_recent_note,
-    .turn = end_turn,
-    .deadline = next_deadline,
-    .idle = is_idle,
-    .on_up = note_peer_up,
+    .turn = advance_all_fetches,
+    .deadline = next_fetch_us,
+    .idle = has_no_pending_answers,
+    .on_up = on_peer_connected,
 };

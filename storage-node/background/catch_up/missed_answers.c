@@ -29,8 +29,8 @@ struct quo_missed_answer {
 
 /* A partition that has forgotten data does not answer. As an older copy it may hold records that
  * all others have dropped, and an emptied store that asks has no seal to refuse them. */
-static enum quo_status admit_question(struct quo_server *server, uint32_t partition,
-                                      const struct quo_entry *carried)
+static enum quo_status check_partition_may_answer(struct quo_server *server, uint32_t partition,
+                                                  const struct quo_entry *carried)
 {
     const enum quo_status status = quo_tree_answers_admit(server, partition, carried);
     const bool is_sound = quo_trees_ready(server, partition) && !server->draining &&
@@ -41,8 +41,8 @@ static enum quo_status admit_question(struct quo_server *server, uint32_t partit
 /* Leaves */
 
 /* Finds the leaves that are not empty here and differ from the asker's. */
-static void find_differing(const struct quo_server *server, const struct quo_msg_missed *asked,
-                           uint64_t out[QUO_TREE_BRANCHES])
+static void diff_tree_leaves(const struct quo_server *server, const struct quo_msg_missed *asked,
+                             uint64_t out[QUO_TREE_BRANCHES])
 {
     const uint8_t *theirs = asked->leaves.data;
     for (uint32_t branch = 0; branch < QUO_TREE_BRANCHES; branch++) {
@@ -55,7 +55,7 @@ static void find_differing(const struct quo_server *server, const struct quo_msg
     }
 }
 
-static bool has_key(struct quo_slice items, struct quo_slice key)
+static bool items_contain_key(struct quo_slice items, struct quo_slice key)
 {
     struct quo_missed_item item;
     for (size_t at = 0; quo_missed_next(items, &at, &item);)
@@ -65,9 +65,9 @@ static bool has_key(struct quo_slice items, struct quo_slice key)
 }
 
 /* Writes the recent keys of these leaves, each once. Returns false if some leaf has none. */
-static bool list_recent(const struct quo_server *server, const struct quo_msg_missed *asked,
-                        const uint64_t leaves[QUO_TREE_BRANCHES],
-                        uint8_t out[QUO_RECENT_PARTITION_BYTES], size_t *ret_len)
+static bool list_recent_keys(const struct quo_server *server, const struct quo_msg_missed *asked,
+                             const uint64_t leaves[QUO_TREE_BRANCHES],
+                             uint8_t out[QUO_RECENT_PARTITION_BYTES], size_t *ret_len)
 {
     const struct quo_slice recent = quo_recent_keys(server, asked->partition);
     uint64_t met[QUO_TREE_BRANCHES] = {0};
@@ -78,7 +78,7 @@ static bool list_recent(const struct quo_server *server, const struct quo_msg_mi
         const uint64_t bit = UINT64_C(1) << leaf % QUO_TREE_LEAVES;
         if ((leaves[branch] & bit) == 0 ||
             quo_request_count_holders(server, item.key) < QUO_MAX(asked->replicas, 1) ||
-            ((met[branch] & bit) != 0 && has_key(quo_slice(out, len), item.key)))
+            ((met[branch] & bit) != 0 && items_contain_key(quo_slice(out, len), item.key)))
             continue;
         met[branch] |= bit;
         len += quo_missed_put(&item, out + len);
@@ -91,7 +91,8 @@ static bool list_recent(const struct quo_server *server, const struct quo_msg_mi
 
 /* The asker has everything that was here when the two were last found equal. The margin allows for
  * a version that is somewhat older than its record's arrival. */
-static uint64_t equal_since_ms(const struct quo_server *server, const struct quo_msg_missed *asked)
+static uint64_t last_equal_with_asker_ms(const struct quo_server *server,
+                                         const struct quo_msg_missed *asked)
 {
     const uint64_t equal_us = quo_exchanges_equal_us(server, asked->partition, asked->replica);
     const uint64_t age_ms = (quo_mono_us(server->env) - equal_us) / 1000 + QUO_SKEW_MAX_MS;
@@ -99,8 +100,8 @@ static uint64_t equal_since_ms(const struct quo_server *server, const struct quo
     return equal_us == 0 || asked->has_forgotten != 0 ? 0 : now_ms - QUO_MIN(age_ms, now_ms);
 }
 
-static void fill_page(const struct quo_missed_answer *answer, uint8_t *items,
-                      struct quo_msg_missing *page)
+static void encode_missed_records(const struct quo_missed_answer *answer, uint8_t *items,
+                                  struct quo_msg_missing *page)
 {
     struct quo_range_entry entry;
     struct quo_listed listed;
@@ -120,7 +121,7 @@ static void fill_page(const struct quo_missed_answer *answer, uint8_t *items,
     page->items = quo_slice(items, len);
 }
 
-static void end_answer(struct quo_missed_answer *answer)
+static void free_answer(struct quo_missed_answer *answer)
 {
     struct quo_server *server = answer->server;
     QUO_CHAIN_REMOVE(server->background->missed.answers, answer);
@@ -129,7 +130,7 @@ static void end_answer(struct quo_missed_answer *answer)
     free(answer);
 }
 
-static void send_page(struct quo_load *load)
+static void send_page_after_read(struct quo_load *load)
 {
     struct quo_missed_answer *answer = load->context;
     struct quo_server *server = answer->server;
@@ -138,24 +139,24 @@ static void send_page(struct quo_load *load)
     if (load->status == QUO_IO_ERROR)
         quo_count(&server->stats.io_errors, 1);
     if (load->status == QUO_OK &&
-        admit_question(server, answer->partition, &answer->entry) == QUO_OK &&
+        check_partition_may_answer(server, answer->partition, &answer->entry) == QUO_OK &&
         (items = malloc(answer->range.len + 1)) != NULL) {
         page.status = QUO_OK;
-        fill_page(answer, items, &page);
+        encode_missed_records(answer, items, &page);
         quo_pace_spend(&server->background->exchanges->pace,
                        page.items.len + answer->range.len / READ_SHARE);
     }
     quo_send_missing(server->transport, answer->peer, answer->id, &page);
     free(items);
-    end_answer(answer);
+    free_answer(answer);
 }
 
-static void read_page(struct quo_missed_answer *answer, struct quo_slice after)
+static void start_page_read(struct quo_missed_answer *answer, struct quo_slice after)
 {
     struct quo_server *server = answer->server;
     struct quo_missed *missed = &server->background->missed;
     answer->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = send_page, .context = answer},
+        .load = {.family = QUO_FAMILY_DATA, .done = send_page_after_read, .context = answer},
         .lo = quo_slice(answer->lo, quo_key_after(answer->partition, after, answer->lo)),
         .hi = quo_slice(answer->hi, quo_partition_end(answer->partition, answer->hi)),
         .count_max = QUO_LEAF_SCAN_MAX,
@@ -173,22 +174,22 @@ void quo_missed_answers_free(struct quo_server *server)
     struct quo_missed_answer *answer = server->background->missed.answers;
     while (answer != NULL) {
         struct quo_missed_answer *next = answer->next;
-        end_answer(answer);
+        free_answer(answer);
         answer = next;
     }
 }
 
 /* Questions */
 
-static void answer_leaves(struct quo_server *server, uint64_t peer, uint64_t id,
-                          const struct quo_msg_missed *asked)
+static void answer_differing_leaves(struct quo_server *server, uint64_t peer, uint64_t id,
+                                    const struct quo_msg_missed *asked)
 {
     uint64_t leaves[QUO_TREE_BRANCHES];
     uint8_t keys[QUO_RECENT_PARTITION_BYTES];
     struct quo_missed_answer *answer = NULL;
     size_t len;
-    find_differing(server, asked, leaves);
-    if (asked->after.len == 0 && list_recent(server, asked, leaves, keys, &len)) {
+    diff_tree_leaves(server, asked, leaves);
+    if (asked->after.len == 0 && list_recent_keys(server, asked, leaves, keys, &len)) {
         quo_send_missing(server->transport, peer, id,
                          &(struct quo_msg_missing){.items = quo_slice(keys, len)});
         return;
@@ -211,10 +212,10 @@ static void answer_leaves(struct quo_server *server, uint64_t peer, uint64_t id,
         .partition = asked->partition,
         .replicas = asked->replicas,
         .entry = server->partitions[asked->partition].entry,
-        .since_ms = equal_since_ms(server, asked),
+        .since_ms = last_equal_with_asker_ms(server, asked),
     };
     memcpy(answer->leaves, leaves, sizeof leaves);
-    read_page(answer, asked->after);
+    start_page_read(answer, asked->after);
 }
 
 void quo_handle_missed(struct quo_server *server, uint64_t peer, uint64_t id, struct quo_slice body)
@@ -226,11 +227,11 @@ void quo_handle_missed(struct quo_server *server, uint64_t peer, uint64_t id, st
         (asked.leaves.len == 0 || asked.leaves.len == QUO_MISSED_LEAVES_SIZE) &&
         quo_key_is_cursor(asked.partition, asked.after) &&
         quo_tree_answers_decode(server, asked.partition, asked.replicas, asked.entry, &carried))
-        answer.status = (uint8_t)admit_question(server, asked.partition, &carried);
+        answer.status = (uint8_t)check_partition_may_answer(server, asked.partition, &carried);
     if (answer.status == QUO_OK)
         answer.more = asked.root != quo_trees_root(server, asked.partition, asked.replicas);
     if (answer.more != 0 && asked.leaves.len > 0)
-        answer_leaves(server, peer, id, &asked);
+        answer_differing_leaves(server, peer, id, &asked);
     else
         quo_send_missing(server->transport, peer, id, &answer);
 }

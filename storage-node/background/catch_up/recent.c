@@ -49,7 +49,7 @@ struct quo_slice quo_recent_keys(const struct quo_server *server, uint32_t parti
                      missed->recent_lens[partition]);
 }
 
-static void note_key(struct quo_missed *missed, const struct quo_missed_item *item)
+static void remember_written_key(struct quo_missed *missed, const struct quo_missed_item *item)
 {
     const uint32_t partition = quo_get_u16(item->key.data), room = missed->recent_room;
     const size_t size = QUO_MISSED_ITEM_OVERHEAD + item->key.len;
@@ -78,6 +78,6 @@ void quo_recent_note(struct quo_group *group)
         return;
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
         if (at->brings_record && at->after.hash != 0)
-            note_key(missed,
-                     &(struct quo_missed_item){.key = at->entry.key, .size = at->view.record_size});
+            remember_written_key(missed, &(struct quo_missed_item){.key = at->entry.key,
+                                                                   .size = at->view.record_size});
 }

@@ -26,7 +26,7 @@ bool quo_returning_was_dropped(struct quo_server *server, uint32_t partition, ui
  * what all have sealed is cleared. The first replica does not clear: the others clear only when it
  * tells them to, and only its own floor shows that it has yet to do so. Returns false if the floors
  * cannot be written now. */
-static bool take_floors(struct quo_server *server, uint32_t partition)
+static bool adopt_peer_floors(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     struct quo_floors theirs = {.cleared = {UINT64_MAX, UINT64_MAX}};
@@ -61,11 +61,11 @@ void quo_returning_forget(struct quo_server *server, uint32_t partition)
 }
 
 /* Lets the partition vote again if it has caught up with all other replicas. */
-static void vote(struct quo_server *server, uint32_t partition)
+static void resume_voting_if_caught_up(struct quo_server *server, uint32_t partition)
 {
     if (!quo_return_is_over(&server->background->voting->returning[partition].caught,
                             &server->partitions[partition].entry, server->replica) ||
-        !take_floors(server, partition))
+        !adopt_peer_floors(server, partition))
         return;
     quo_returning_forget(server, partition);
 }
@@ -87,14 +87,14 @@ void quo_returning_caught_up(struct quo_server *server, uint32_t partition,
         lacks |= entry->replicas[i] != server->replica &&
                  quo_return_needs(&r->caught, entry, entry->replicas[i]);
     r->is_due |= !lacks && entry->state != QUO_ENTRY_NORMAL;
-    vote(server, partition);
+    resume_voting_if_caught_up(server, partition);
 }
 
 /* Looking for what is missing */
 
 /* Requests the comparisons and floors that the partition still needs. Returns whether it made any
  * request. */
-static bool compare_with_all(struct quo_server *server, uint32_t partition)
+static bool request_needed_comparisons(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     const struct quo_return *caught = &server->background->voting->returning[partition].caught;
@@ -115,7 +115,7 @@ static bool compare_with_all(struct quo_server *server, uint32_t partition)
     return any;
 }
 
-static bool has_room(const struct quo_server *server)
+static bool can_queue_more_requests(const struct quo_server *server)
 {
     return server->background->exchanges->recheck_count + QUO_REPLICAS_MAX <= QUO_RECHECKS_MAX &&
            quo_told_floors_may_ask(server);
@@ -129,13 +129,13 @@ void quo_returning_end_turn(struct quo_server *server)
     if (v->count == 0 || now_us < QUO_MAX(v->since_us, v->look_us) || server->draining ||
         !server->serving)
         return;
-    for (uint32_t i = 0; i < server->partition_count && has_room(server); i++) {
+    for (uint32_t i = 0; i < server->partition_count && can_queue_more_requests(server); i++) {
         uint32_t partition = v->next;
         v->next = (v->next + 1) % server->partition_count;
         if (server->partitions[partition].has_forgotten)
-            vote(server, partition);
+            resume_voting_if_caught_up(server, partition);
         if (server->partitions[partition].has_forgotten)
-            any = compare_with_all(server, partition) || any;
+            any = request_needed_comparisons(server, partition) || any;
     }
     v->look_us = now_us + (any ? LOOK_US : IDLE_US);
 }

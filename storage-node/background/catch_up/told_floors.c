@@ -21,7 +21,7 @@ void quo_told_floors_forget(struct quo_server *server)
             x->pairs_known[i][at].told = (struct quo_told_floors){.epoch = 0};
 }
 
-static struct quo_floor_question *find_free(const struct quo_server *server)
+static struct quo_floor_question *find_unused_question(const struct quo_server *server)
 {
     struct quo_floor_question *all = server->background->floor_questions;
     for (uint32_t i = 0; i < QUO_FLOOR_QUESTIONS_MAX; i++)
@@ -32,10 +32,11 @@ static struct quo_floor_question *find_free(const struct quo_server *server)
 
 bool quo_told_floors_may_ask(const struct quo_server *server)
 {
-    return find_free(server) != NULL;
+    return find_unused_question(server) != NULL;
 }
 
-static bool is_asked(const struct quo_server *server, uint32_t partition, uint64_t replica)
+static bool is_question_pending(const struct quo_server *server, uint32_t partition,
+                                uint64_t replica)
 {
     const struct quo_floor_question *all = server->background->floor_questions;
     for (uint32_t i = 0; i < QUO_FLOOR_QUESTIONS_MAX; i++)
@@ -47,8 +48,8 @@ static bool is_asked(const struct quo_server *server, uint32_t partition, uint64
 /* Any scanned page shows the partition's seal, and any reply shows its gate. A replica whose first
  * keys are damaged reports no gate. A partition that has forgotten data does without it; a new
  * replica waits, because no partition moves before those keys are healed. */
-static void on_answer(struct quo_server *server, struct quo_question *question,
-                      const struct quo_peer_answer *answer)
+static void record_peer_floor(struct quo_server *server, struct quo_question *question,
+                              const struct quo_peer_answer *answer)
 {
     const struct quo_floor_question *asked =
         QUO_CONTAINER_OF(question, struct quo_floor_question, question);
@@ -81,9 +82,10 @@ void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     const uint64_t peer = (uint64_t)quo_exchanges_peer(server, replica);
-    struct quo_floor_question *asked = find_free(server);
+    struct quo_floor_question *asked = find_unused_question(server);
     uint8_t carried[QUO_ENTRY_SIZE_MAX];
-    if (asked == NULL || server->namespace_count == 0 || is_asked(server, partition, replica))
+    if (asked == NULL || server->namespace_count == 0 ||
+        is_question_pending(server, partition, replica))
         return;
     const struct quo_msg_scan scan = {
         .partition = (uint16_t)partition,
@@ -95,7 +97,7 @@ void quo_told_floors_ask(struct quo_server *server, uint32_t partition, uint64_t
     const struct quo_msg_query query = {
         .partition = scan.partition, .ns = scan.ns, .kind = scan.kind, .entry = scan.entry};
     const uint64_t id =
-        quo_ask_begin(server, &asked->question, QUO_MESH_FLOORS, on_answer, ANSWER_US);
+        quo_ask_begin(server, &asked->question, QUO_MESH_FLOORS, record_peer_floor, ANSWER_US);
     asked->partition = partition;
     asked->epoch = entry->epoch;
     asked->replica = replica;

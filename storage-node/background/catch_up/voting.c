@@ -15,7 +15,7 @@
 #define STORE_PAUSE_US (1000u * MS) /* between two writes of the partitions' progress */
 
 /* A partition's only replica has nobody to recover data from. */
-static bool may_return(const struct quo_server *server, uint32_t partition)
+static bool has_peers_to_catch_up_from(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     return quo_entry_has(entry, server->replica) &&
@@ -29,7 +29,7 @@ struct voting_load {
     enum quo_status status;
 };
 
-static bool visit_boots(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_own_boots(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct voting_load *opening = context;
     (void)key;
@@ -37,7 +37,7 @@ static bool visit_boots(void *context, struct quo_slice key, struct quo_slice va
     return false;
 }
 
-static bool visit_returns(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_nonvoting_partitions(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct voting_load *opening = context;
     struct quo_server *server = opening->server;
@@ -50,13 +50,13 @@ static bool visit_returns(void *context, struct quo_slice key, struct quo_slice 
     v->loss = (enum quo_loss)value.data[0];
     for (uint32_t i = 0; i < server->partition_count; i++) {
         server->partitions[i].has_forgotten =
-            (value.data[1 + i / 8] >> i % 8 & 1) != 0 && may_return(server, i);
+            (value.data[1 + i / 8] >> i % 8 & 1) != 0 && has_peers_to_catch_up_from(server, i);
         v->count += server->partitions[i].has_forgotten;
     }
     return false;
 }
 
-static bool visit_peer(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_peer_boot(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct voting_load *opening = context;
     const struct quo_voting *v = opening->server->background->voting;
@@ -73,7 +73,7 @@ static bool visit_peer(void *context, struct quo_slice key, struct quo_slice val
 
 /* Writing */
 
-static void put_returns(const struct quo_server *server, struct quo_group *group)
+static void save_nonvoting_partitions(const struct quo_server *server, struct quo_group *group)
 {
     uint8_t value[RETURNS_MAX] = {(uint8_t)server->background->voting->loss};
     if (server->background->voting->count == 0) {
@@ -86,7 +86,7 @@ static void put_returns(const struct quo_server *server, struct quo_group *group
                   quo_slice(value, 1 + (server->partition_count + 7) / 8));
 }
 
-static void add_boots(struct quo_group *group)
+static void save_voting_state(struct quo_group *group)
 {
     struct quo_voting *v = group->server->background->voting;
     uint8_t boots[QUO_BOOTS_MAX * QUO_BOOT_SIZE];
@@ -94,18 +94,18 @@ static void add_boots(struct quo_group *group)
         return;
     quo_group_put(group, QUO_FAMILY_META, quo_slice_of(BOOTS),
                   quo_slice(boots, quo_boots_encode(&v->boots, boots)));
-    put_returns(group->server, group);
+    save_nonvoting_partitions(group->server, group);
     group->boots = true;
     v->unstored = false;
 }
 
-static void note_stored(struct quo_group *group)
+static void on_group_stored(struct quo_group *group)
 {
     if (group->boots)
         group->server->background->voting->is_stored = !group->server->background->voting->unstored;
 }
 
-static void note_lost(struct quo_group *group)
+static void on_commit_failed(struct quo_group *group)
 {
     struct quo_voting *v = group->server->background->voting;
     if (group->boots)
@@ -136,7 +136,7 @@ struct quo_group *quo_voting_remember(struct quo_server *server, struct quo_acqu
 
 /* Whether it votes */
 
-static bool loses_data(enum quo_loss loss)
+static bool is_data_loss(enum quo_loss loss)
 {
     return loss != QUO_LOSS_MAP && loss != QUO_LOSS_CLOCK;
 }
@@ -144,10 +144,10 @@ static bool loses_data(enum quo_loss loss)
 bool quo_voting_has_lost(const struct quo_server *server)
 {
     const struct quo_voting *v = server->background->voting;
-    return v != NULL && v->count > 0 && loses_data(v->loss);
+    return v != NULL && v->count > 0 && is_data_loss(v->loss);
 }
 
-static bool has_lost_too(const struct quo_server *server, uint64_t replica)
+static bool has_replica_lost_data(const struct quo_server *server, uint64_t replica)
 {
     const struct quo_voting *v = server->background->voting;
     for (uint32_t i = 0; i < v->peer_count; i++)
@@ -164,7 +164,7 @@ void quo_voting_count_losses(struct quo_server *server)
         if (!quo_entry_has(entry, server->replica))
             continue;
         for (uint8_t i = 0; i < entry->n; i++)
-            lost[i + 1] = (uint8_t)(lost[i] + has_lost_too(server, entry->replicas[i]));
+            lost[i + 1] = (uint8_t)(lost[i] + has_replica_lost_data(server, entry->replicas[i]));
         quo_changes_note_losses(server, lost);
     }
 }
@@ -177,13 +177,13 @@ void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
     quo_changes_note_vote(server);
     quo_changes_interrupt(server, QUO_LINE_FORGOT);
     for (uint32_t i = 0; i < server->partition_count; i++) {
-        if (server->partitions[i].has_forgotten || !may_return(server, i))
+        if (server->partitions[i].has_forgotten || !has_peers_to_catch_up_from(server, i))
             continue;
         server->partitions[i].has_forgotten = true;
         stopped++;
     }
     v->count += stopped;
-    if (!had_lost && (loses_data(loss) || stopped > 0))
+    if (!had_lost && (is_data_loss(loss) || stopped > 0))
         v->loss = loss;
     if (!had_lost && quo_voting_has_lost(server)) {
         for (uint32_t i = 0; i < v->peer_count; i++) {
@@ -204,7 +204,7 @@ void quo_voting_stop(struct quo_server *server, enum quo_loss loss)
 
 /* Beginning */
 
-static struct quo_boot next_boot(const struct quo_server *server, const struct quo_mark *mark)
+static struct quo_boot make_next_boot(const struct quo_server *server, const struct quo_mark *mark)
 {
     const struct quo_voting *v = server->background->voting;
     struct quo_boot boot = {.number = mark->boot.number};
@@ -216,7 +216,8 @@ static struct quo_boot next_boot(const struct quo_server *server, const struct q
     return boot;
 }
 
-static void begin(struct quo_server *server, const struct quo_server_options *options)
+static void start_boot_and_check_loss(struct quo_server *server,
+                                      const struct quo_server_options *options)
 {
     struct quo_voting *v = server->background->voting;
     const bool has_epochs = !server->fresh, has_served = has_epochs || v->boots.count > 0;
@@ -224,7 +225,7 @@ static void begin(struct quo_server *server, const struct quo_server_options *op
     uint64_t now_us = quo_mono_us(server->env);
     if (has_epochs && v->boots.count == 0)
         quo_boots_add(&v->boots, QUO_BOOT_UNNUMBERED);
-    v->boot = next_boot(server, options->mark);
+    v->boot = make_next_boot(server, options->mark);
     quo_boots_add(&v->boots, v->boot);
     v->began = v->boot.number;
     v->renew_us = now_us + QUO_BOOT_RENEW_MS * MS;
@@ -253,7 +254,7 @@ static void begin(struct quo_server *server, const struct quo_server_options *op
 }
 
 /* Adds the map's new nodes. */
-static void add_peers(struct quo_server *server, const struct quo_map *map)
+static void add_peers_from_map(struct quo_server *server, const struct quo_map *map)
 {
     struct quo_voting *v = server->background->voting;
     for (uint32_t i = 0; v != NULL && i < map->node_count; i++) {
@@ -265,14 +266,14 @@ static void add_peers(struct quo_server *server, const struct quo_map *map)
     }
 }
 
-static void follow_map(struct quo_server *server, const struct quo_map_change *change)
+static void on_new_map(struct quo_server *server, const struct quo_map_change *change)
 {
-    add_peers(server, change->map);
+    add_peers_from_map(server, change->map);
 }
 
-static enum quo_status open_voting(struct quo_server *server,
-                                   const struct quo_server_options *options, char *why,
-                                   size_t why_size)
+static enum quo_status load_voting_state(struct quo_server *server,
+                                         const struct quo_server_options *options, char *why,
+                                         size_t why_size)
 {
     if (options->mark == NULL || options->mesh == NULL)
         return QUO_OK;
@@ -283,17 +284,17 @@ static enum quo_status open_voting(struct quo_server *server,
     v->returning = calloc(server->partition_count, sizeof *v->returning);
     if (v->peers == NULL || v->returning == NULL)
         return QUO_NO_MEMORY;
-    add_peers(server, options->map);
+    add_peers_from_map(server, options->map);
     struct voting_load opening = {.server = server, .status = QUO_OK};
-    enum quo_status status = quo_tasks_read(server, BOOTS, visit_boots, &opening);
+    enum quo_status status = quo_tasks_read(server, BOOTS, load_own_boots, &opening);
     if (status == QUO_OK && opening.status == QUO_OK)
-        status = quo_tasks_read(server, RETURNS, visit_returns, &opening);
+        status = quo_tasks_read(server, RETURNS, load_nonvoting_partitions, &opening);
     if (status == QUO_OK && opening.status == QUO_OK)
-        status = quo_tasks_read(server, PEER, visit_peer, &opening);
+        status = quo_tasks_read(server, PEER, load_peer_boot, &opening);
     if (status == QUO_OK)
         status = opening.status;
     if (status == QUO_OK)
-        begin(server, options);
+        start_boot_and_check_loss(server, options);
     else
         snprintf(why, why_size, "the stored boots cannot be read: %s", quo_status_text(status));
     return status;
@@ -312,7 +313,7 @@ static void free_voting(struct quo_server *server)
 /* Time */
 
 /* Changes are written along with other writes. If there are none, they get a group of their own. */
-static bool wants_group(const struct quo_server *server)
+static bool needs_own_commit(const struct quo_server *server)
 {
     return server->background->voting->unstored && server->groups == NULL && !server->draining &&
            !server->failed;
@@ -320,7 +321,7 @@ static bool wants_group(const struct quo_server *server)
 
 /* Once a minute the boot's number rises and is announced, so that a rollback of the store within
  * one boot is detected too. */
-static void renew(struct quo_server *server, uint64_t now_us)
+static void renew_boot_number(struct quo_server *server, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
     v->renew_us = now_us + QUO_BOOT_RENEW_MS * MS;
@@ -334,7 +335,7 @@ static void renew(struct quo_server *server, uint64_t now_us)
 /* Earlier boots are settled once all other nodes have said which boot they remember, and all
  * partitions have caught up. A node that names an earlier boot after that has itself been rolled
  * back. */
-static void settle_past(struct quo_server *server)
+static void collapse_earlier_boots(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
     if (v->began == 0 || !v->all_heard || v->count > 0)
@@ -350,7 +351,7 @@ static void settle_past(struct quo_server *server)
  * that time. (A clock that is merely behind at the start is soon corrected.) By now, promises from
  * before the crash no longer count anywhere. So the node acts as if it had forgotten them: it
  * catches up, and votes again. */
-static void judge_clock(struct quo_server *server, uint64_t now_us)
+static void stop_voting_if_horizon_far(struct quo_server *server, uint64_t now_us)
 {
     struct quo_voting *v = server->background->voting;
     if (v->clock_us == 0 || now_us < v->clock_us || server->draining)
@@ -360,18 +361,18 @@ static void judge_clock(struct quo_server *server, uint64_t now_us)
         quo_voting_stop(server, QUO_LOSS_CLOCK);
 }
 
-static uint64_t renewal_us(const struct quo_server *server)
+static uint64_t next_boot_renewal_us(const struct quo_server *server)
 {
     return quo_tasks_rest(server) ? UINT64_MAX : server->background->voting->renew_us;
 }
 
-static uint64_t group_us(const struct quo_server *server)
+static uint64_t next_state_save_us(const struct quo_server *server)
 {
     return QUO_MAX(server->background->voting->store_us,
                    server->pause != QUO_OK ? server->probe_at_us : 0);
 }
 
-static void end_turn(struct quo_server *server)
+static void run_due_voting_work(struct quo_server *server)
 {
     struct quo_voting *v = server->background->voting;
     if (v == NULL)
@@ -381,32 +382,32 @@ static void end_turn(struct quo_server *server)
         v->sure_us = 0;
         server->doubts.asks = false;
     }
-    judge_clock(server, now_us);
-    if (now_us >= renewal_us(server))
-        renew(server, now_us);
+    stop_voting_if_horizon_far(server, now_us);
+    if (now_us >= next_boot_renewal_us(server))
+        renew_boot_number(server, now_us);
     quo_boots_end_turn(server);
     quo_returning_end_turn(server);
-    settle_past(server);
-    if (!wants_group(server) || now_us < group_us(server))
+    collapse_earlier_boots(server);
+    if (!needs_own_commit(server) || now_us < next_state_save_us(server))
         return;
     struct quo_group *group = quo_group_gather(server, 0);
     if (group != NULL)
-        add_boots(group);
+        save_voting_state(group);
     v->store_us = now_us + STORE_PAUSE_US;
 }
 
-static uint64_t next_deadline(const struct quo_server *server)
+static uint64_t next_voting_work_us(const struct quo_server *server)
 {
     const struct quo_voting *v = server->background->voting;
     if (v == NULL)
         return UINT64_MAX;
     uint64_t deadline = QUO_MIN(quo_boots_deadline(server), quo_returning_deadline(server));
-    deadline = QUO_MIN(deadline, renewal_us(server));
+    deadline = QUO_MIN(deadline, next_boot_renewal_us(server));
     if (v->sure_us != 0)
         deadline = QUO_MIN(deadline, v->sure_us);
     if (v->clock_us != 0 && !server->draining)
         deadline = QUO_MIN(deadline, v->clock_us);
-    return wants_group(server) ? QUO_MIN(deadline, group_us(server)) : deadline;
+    return needs_own_commit(server) ? QUO_MIN(deadline, next_state_save_us(server)) : deadline;
 }
 
 static const struct quo_message_handler messages[] = {
@@ -416,14 +417,14 @@ static const struct quo_message_handler messages[] = {
 
 const struct quo_node_task quo_voting_task = {
     .messages = messages,
-    .open = open_voting,
+    .open = load_voting_state,
     .free = free_voting,
-    .follow_map = follow_map,
-    .commit = add_boots,
-    .on_disk = note_stored,
-    .lost = note_lost,
-    .turn = end_turn,
-    .deadline = next_deadline,
+    .follow_map = on_new_map,
+    .commit = save_voting_state,
+    .on_disk = on_group_stored,
+    .lost = on_commit_failed,
+    .turn = run_due_voting_work,
+    .deadline = next_voting_work_us,
     .closed = quo_boots_on_closed,
     .on_up = quo_boots_on_up,
     .on_down = quo_boots_on_down,

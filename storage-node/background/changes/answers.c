@@ -25,7 +25,7 @@ struct quo_changes_read {
     uint8_t prefix[];
 };
 
-static size_t put_line(uint8_t *out, struct quo_line_cursor cursor, const struct quo_line *line)
+static size_t encode_line(uint8_t *out, struct quo_line_cursor cursor, const struct quo_line *line)
 {
     quo_line_cursor_put(out, cursor);
     return QUO_CURSOR_SIZE + quo_line_encode(line, out + QUO_CURSOR_SIZE);
@@ -40,18 +40,18 @@ static void send_lines(struct quo_server *server, uint64_t peer, uint64_t id,
         quo_count(&server->stats.dropped, 1);
 }
 
-static void send_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
-                        struct quo_line_cursor cursor, bool more)
+static void reply_with_cursor_only(struct quo_server *server, uint64_t peer, uint64_t id,
+                                   struct quo_line_cursor cursor, bool more)
 {
     uint8_t out[SENT_HEAD];
-    send_lines(server, peer, id, quo_slice(out, put_line(out, cursor, &(struct quo_line){0})), more,
-               quo_wall_ms(server->env));
+    send_lines(server, peer, id, quo_slice(out, encode_line(out, cursor, &(struct quo_line){0})),
+               more, quo_wall_ms(server->env));
 }
 
 /* Sends the position back to the beginning of the list. If its cursor is void although this node
  * has not caught up since the last complete page, the store went back unnoticed [Y9]. */
-static void send_beginning(struct quo_server *server, uint64_t peer, uint64_t id,
-                           const struct quo_msg_changes *asked, bool is_void)
+static void reply_with_rewound_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
+                                      const struct quo_msg_changes *asked, bool is_void)
 {
     const bool is_unexplained =
         is_void && server->background->changes.forgot_ms <= asked->complete_ms;
@@ -59,13 +59,14 @@ static void send_beginning(struct quo_server *server, uint64_t peer, uint64_t id
     uint8_t out[SENT_HEAD];
     if (is_void)
         QUO_PROBE(CURSOR_VOID);
-    send_lines(server, peer, id, quo_slice(out, put_line(out, (struct quo_line_cursor){0}, &line)),
-               true, quo_wall_ms(server->env));
+    send_lines(server, peer, id,
+               quo_slice(out, encode_line(out, (struct quo_line_cursor){0}, &line)), true,
+               quo_wall_ms(server->env));
 }
 
 /* ---- reading entries ---- */
 
-static void free_read(struct quo_changes_read *read)
+static void free_list_read(struct quo_changes_read *read)
 {
     struct quo_server *server = read->server;
     QUO_CHAIN_REMOVE(server->background->changes.reads, read);
@@ -80,12 +81,12 @@ void quo_changes_free_reads(struct quo_server *server)
     for (struct quo_changes_read *at = server->background->changes.reads, *next; at != NULL;
          at = next) {
         next = at->next;
-        free_read(at);
+        free_list_read(at);
     }
 }
 
 /* Returns NULL at the limit, or when out of memory. */
-static struct quo_changes_read *make_read(struct quo_server *server, size_t prefix_len)
+static struct quo_changes_read *allocate_list_read(struct quo_server *server, size_t prefix_len)
 {
     struct quo_changes *changes = &server->background->changes;
     struct quo_changes_read *read =
@@ -100,8 +101,8 @@ static struct quo_changes_read *make_read(struct quo_server *server, size_t pref
 }
 
 /* Reads the entries from the one that holds the line `read->at` on. */
-static void start_read(struct quo_changes_read *read, uint32_t count_max,
-                       void (*done)(struct quo_load *load))
+static void start_list_read(struct quo_changes_read *read, uint32_t count_max,
+                            void (*done)(struct quo_load *load))
 {
     struct quo_server *server = read->server;
     quo_put_u64(read->lo, read->at.number);
@@ -119,8 +120,8 @@ static void start_read(struct quo_changes_read *read, uint32_t count_max,
 
 /* Returns the next entry's lines, and in *ret_before the number of the line before its first one,
  * with the entry's boot. Returns false at the end. */
-static bool next_entry(const struct quo_range *range, size_t *at, struct quo_slice *ret,
-                       struct quo_line_cursor *ret_before)
+static bool parse_next_entry(const struct quo_range *range, size_t *at, struct quo_slice *ret,
+                             struct quo_line_cursor *ret_before)
 {
     struct quo_range_entry entry;
     if (!quo_range_next(range, at, &entry) || entry.key.len != 8 ||
@@ -135,27 +136,27 @@ static bool next_entry(const struct quo_range *range, size_t *at, struct quo_sli
 
 /* ---- how far the list reaches back ---- */
 
-static void on_oldest(struct quo_load *load)
+static void on_oldest_entry_read(struct quo_load *load)
 {
     struct quo_changes_read *read = load->context;
     struct quo_line_cursor before;
     struct quo_slice entry;
     size_t at = 0;
-    if (load->status == QUO_OK && next_entry(&read->range, &at, &entry, &before)) {
+    if (load->status == QUO_OK && parse_next_entry(&read->range, &at, &entry, &before)) {
         read->server->background->changes.oldest_ms = quo_get_u32(entry.data + 4) * UINT64_C(1000);
         atomic_store_explicit(&read->server->stats.changes_trimmed, before.number,
                               memory_order_relaxed);
     }
-    free_read(read);
+    free_list_read(read);
 }
 
 void quo_changes_look_back(struct quo_server *server)
 {
-    struct quo_changes_read *read = quo_tasks_rest(server) ? NULL : make_read(server, 0);
+    struct quo_changes_read *read = quo_tasks_rest(server) ? NULL : allocate_list_read(server, 0);
     if (read == NULL)
         return;
     server->background->changes.look_us = quo_mono_us(server->env) + LOOK_EVERY_US;
-    start_read(read, 1, on_oldest);
+    start_list_read(read, 1, on_oldest_entry_read);
 }
 
 uint64_t quo_server_changes_reach_ms(const struct quo_server *server)
@@ -167,15 +168,15 @@ uint64_t quo_server_changes_reach_ms(const struct quo_server *server)
 /* ---- the lines after a cursor ---- */
 
 /* [Y8] Returns whether so many replicas have lost data that completed writes may be gone. */
-static bool is_quorum_lost(const struct quo_server *server, uint32_t ns_id, uint64_t losses)
+static bool has_quorum_lost_data(const struct quo_server *server, uint32_t ns_id, uint64_t losses)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, ns_id);
     return losses != 0 && ns != NULL && quo_line_count_lost(losses, ns->n) >= ns->ws;
 }
 
 /* Takes the entry's lines after `read->at`. Returns QUO_MORE if the next entry is wanted too. */
-static enum quo_status take_entry(struct quo_changes_read *read, struct quo_slice entry,
-                                  struct quo_line_cursor cursor)
+static enum quo_status collect_entry_lines(struct quo_changes_read *read, struct quo_slice entry,
+                                           struct quo_line_cursor cursor)
 {
     struct quo_msg_changes *asked = &read->asked;
     struct quo_line line;
@@ -189,14 +190,14 @@ static enum quo_status take_entry(struct quo_changes_read *read, struct quo_slic
             return QUO_OK;
         if ((line.flags & read->refused) != 0 ||
             ((line.flags & QUO_LINE_FORGOT) != 0 &&
-             is_quorum_lost(read->server, asked->ns, line.version.hlc)))
+             has_quorum_lost_data(read->server, asked->ns, line.version.hlc)))
             return QUO_TOO_OLD;
         read->at = cursor;
         if (!quo_changes_cover(asked->ns, asked->prefix, line.ns, line.key) ||
             (QUO_MUTANT(POSITION_IS_TIME) &&
              quo_version_ms(line.version) + 100 < asked->complete_ms))
             continue;
-        read->len += put_line(read->out + read->len, cursor, &line);
+        read->len += encode_line(read->out + read->len, cursor, &line);
         asked->count_max--;
     }
     return QUO_MORE;
@@ -205,38 +206,38 @@ static enum quo_status take_entry(struct quo_changes_read *read, struct quo_slic
 enum cursor_state { CURSOR_VALID, CURSOR_TRIMMED, CURSOR_OF_OTHER_BOOT };
 
 /* A line of another boot was lost with an earlier state of the store. */
-static enum cursor_state judge_cursor(const struct quo_changes_read *read)
+static enum cursor_state classify_cursor(const struct quo_changes_read *read)
 {
     struct quo_line_cursor before;
     struct quo_slice entry;
     size_t at = 0;
     if (read->at.number == 0)
         return CURSOR_VALID;
-    if (!next_entry(&read->range, &at, &entry, &before) || before.number >= read->at.number)
+    if (!parse_next_entry(&read->range, &at, &entry, &before) || before.number >= read->at.number)
         return CURSOR_TRIMMED;
     return before.boot == read->at.boot || QUO_MUTANT(CURSOR_WITHOUT_BOOT) ? CURSOR_VALID
                                                                            : CURSOR_OF_OTHER_BOOT;
 }
 
-static void answer_lines(struct quo_changes_read *read)
+static void reply_with_read_lines(struct quo_changes_read *read)
 {
     enum quo_status status = QUO_MORE;
     struct quo_line_cursor before;
     struct quo_slice entry;
-    for (size_t at = 0; status == QUO_MORE && next_entry(&read->range, &at, &entry, &before);)
-        status = take_entry(read, entry, before);
+    for (size_t at = 0; status == QUO_MORE && parse_next_entry(&read->range, &at, &entry, &before);)
+        status = collect_entry_lines(read, entry, before);
     const bool more = read->at.number < read->end;
     if (status == QUO_TOO_OLD || (status == QUO_MORE && more && !read->range.more)) {
         QUO_PROBE(POSITION_TOO_OLD);
         quo_list_refuse(read->server, read->peer, read->id, QUO_TOO_OLD);
         return;
     }
-    read->len += put_line(read->out + read->len, read->at, &(struct quo_line){0});
+    read->len += encode_line(read->out + read->len, read->at, &(struct quo_line){0});
     send_lines(read->server, read->peer, read->id, quo_slice(read->out, read->len), more,
                read->asked_ms);
 }
 
-static void on_entries(struct quo_load *load)
+static void on_list_entries_read(struct quo_load *load)
 {
     struct quo_changes_read *read = load->context;
     /* If the end of the list is damaged, the next start has to notice that lines are missing. */
@@ -245,18 +246,19 @@ static void on_entries(struct quo_load *load)
         read->out = malloc(ANSWER_MAX);
     if (read->out == NULL) {
         quo_list_refuse(read->server, read->peer, read->id, QUO_BUSY);
-    } else if (judge_cursor(read) == CURSOR_VALID && read->at.number <= read->end) {
-        answer_lines(read);
+    } else if (classify_cursor(read) == CURSOR_VALID && read->at.number <= read->end) {
+        reply_with_read_lines(read);
     } else {
-        send_beginning(read->server, read->peer, read->id, &read->asked,
-                       judge_cursor(read) == CURSOR_OF_OTHER_BOOT);
+        reply_with_rewound_cursor(read->server, read->peer, read->id, &read->asked,
+                                  classify_cursor(read) == CURSOR_OF_OTHER_BOOT);
     }
-    free_read(read);
+    free_list_read(read);
 }
 
 /* [Y6] Deletes that were collected before a gap are missing from the list. If the namespace has
  * only one replica, what that one forgot is lost. */
-static uint8_t find_refused(const struct quo_server *server, const struct quo_msg_changes *asked)
+static uint8_t impassable_line_flags(const struct quo_server *server,
+                                     const struct quo_msg_changes *asked)
 {
     const struct quo_collector *collector = server->background->collector;
     const uint64_t grace_ms = collector != NULL ? collector->grace_ms : QUO_DELETE_GRACE_MS;
@@ -267,21 +269,21 @@ static uint8_t find_refused(const struct quo_server *server, const struct quo_ms
            (quo_request_namespace(server, asked->ns)->n == 1 ? QUO_LINE_FORGOT : 0);
 }
 
-static void follow_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
-                          const struct quo_msg_changes *asked, struct quo_line_cursor cursor,
-                          uint64_t end)
+static void answer_from_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
+                               const struct quo_msg_changes *asked, struct quo_line_cursor cursor,
+                               uint64_t end)
 {
     const struct quo_line_cursor last = server->background->changes.stored;
     if ((cursor.number == end && end == last.number && cursor.boot == last.boot) ||
         (QUO_MUTANT(UNKNOWN_LIST_SKIPPED) && cursor.number == 0)) {
-        send_cursor(server, peer, id, last, false);
+        reply_with_cursor_only(server, peer, id, last, false);
         return;
     }
     if (cursor.number > last.number) {
-        send_beginning(server, peer, id, asked, true);
+        reply_with_rewound_cursor(server, peer, id, asked, true);
         return;
     }
-    struct quo_changes_read *read = make_read(server, asked->prefix.len);
+    struct quo_changes_read *read = allocate_list_read(server, asked->prefix.len);
     if (read == NULL) {
         quo_list_refuse(server, peer, id, QUO_BUSY);
         return;
@@ -290,18 +292,19 @@ static void follow_cursor(struct quo_server *server, uint64_t peer, uint64_t id,
     read->id = id;
     read->asked = *asked;
     read->asked.prefix = quo_slice_copy(read->prefix, asked->prefix);
-    read->refused = find_refused(server, asked);
+    read->refused = impassable_line_flags(server, asked);
     read->at = cursor;
     read->end = end;
     read->asked_ms = quo_wall_ms(server->env);
-    start_read(read, READ_ENTRIES_MAX, on_entries);
+    start_list_read(read, READ_ENTRIES_MAX, on_list_entries_read);
 }
 
 /* ---- settling ---- */
 
 /* Returns whether all other replicas were found equal since then. Those that were not are compared
  * soon. */
-static bool is_equal_since(struct quo_server *server, uint32_t partition, uint64_t since_us)
+static bool check_replicas_equal_since(struct quo_server *server, uint32_t partition,
+                                       uint64_t since_us)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
@@ -323,7 +326,7 @@ static bool is_equal_since(struct quo_server *server, uint32_t partition, uint64
 
 /* Returns whether each record up to this line, or a newer one, is on all its replicas and has no
  * intent. All who ask share one check, which each question takes a little further. */
-static bool is_settled(struct quo_server *server, uint64_t line)
+static bool check_replicated_up_to(struct quo_server *server, uint64_t line)
 {
     struct quo_changes *changes = &server->background->changes;
     uint32_t open = 0;
@@ -336,7 +339,7 @@ static bool is_settled(struct quo_server *server, uint64_t line)
     }
     for (uint32_t i = changes->check_partition;
          i < server->partition_count && open < QUO_RECHECKS_MAX; i++) {
-        open += !is_equal_since(server, i, changes->check_us);
+        open += !check_replicas_equal_since(server, i, changes->check_us);
         changes->check_partition += open == 0;
     }
     if (open == 0 && !quo_intents_any_before(server, changes->check_us))
@@ -347,7 +350,7 @@ static bool is_settled(struct quo_server *server, uint64_t line)
 /* ---- CHANGES ---- */
 
 /* Returns this node's digest and cursor, or NULL if the proxy sent none. */
-static const uint8_t *find_own(const struct quo_server *server, struct quo_slice nodes)
+static const uint8_t *find_own_cursor(const struct quo_server *server, struct quo_slice nodes)
 {
     for (size_t at = 0; at + QUO_CHANGES_NODE_SIZE <= nodes.len; at += QUO_CHANGES_NODE_SIZE)
         if (quo_get_u64(nodes.data + at) == server->replica)
@@ -355,9 +358,9 @@ static const uint8_t *find_own(const struct quo_server *server, struct quo_slice
     return NULL;
 }
 
-static void answer_mode(struct quo_server *server, uint64_t peer, uint64_t id,
-                        const struct quo_msg_changes *asked, struct quo_line_cursor cursor,
-                        uint64_t end)
+static void answer_by_mode(struct quo_server *server, uint64_t peer, uint64_t id,
+                           const struct quo_msg_changes *asked, struct quo_line_cursor cursor,
+                           uint64_t end)
 {
     const struct quo_changes *changes = &server->background->changes;
     const struct quo_line_cursor at = asked->mode == QUO_CHANGES_SETTLE ? cursor : changes->stored;
@@ -366,28 +369,30 @@ static void answer_mode(struct quo_server *server, uint64_t peer, uint64_t id,
     else if ((changes->due | changes->committing) != 0)
         quo_list_refuse(server, peer, id, QUO_BUSY);
     else if (asked->mode == QUO_CHANGES_FOLLOW)
-        follow_cursor(server, peer, id, asked, cursor, end);
+        answer_from_cursor(server, peer, id, asked, cursor, end);
     else
-        send_cursor(server, peer, id, at,
-                    asked->mode != QUO_CHANGES_NOW && !is_settled(server, at.number));
+        reply_with_cursor_only(server, peer, id, at,
+                               asked->mode != QUO_CHANGES_NOW &&
+                                   !check_replicated_up_to(server, at.number));
 }
 
 /* [Y8] A node without a vote shows no lines. But it can tell that a cursor from before its start
  * will not pass its gap, which spares the client waiting for nodes that are down. */
-static bool is_from_before_loss(const struct quo_server *server,
-                                const struct quo_msg_changes *asked, struct quo_line_cursor cursor)
+static bool cursor_predates_loss(const struct quo_server *server,
+                                 const struct quo_msg_changes *asked, struct quo_line_cursor cursor)
 {
     const struct quo_changes *changes = &server->background->changes;
     return cursor.number != 0 && cursor.boot != changes->boot && quo_voting_has_lost(server) &&
-           is_quorum_lost(server, asked->ns, changes->losses);
+           has_quorum_lost_data(server, asked->ns, changes->losses);
 }
 
 void quo_handle_changes(struct quo_server *server, uint64_t peer, uint64_t id,
                         struct quo_slice body)
 {
     struct quo_msg_changes asked;
-    const uint8_t *own =
-        quo_msg_changes_decode(body, &asked) == QUO_OK ? find_own(server, asked.nodes) : NULL;
+    const uint8_t *own = quo_msg_changes_decode(body, &asked) == QUO_OK
+                             ? find_own_cursor(server, asked.nodes)
+                             : NULL;
     quo_count(&server->stats.changes, 1);
     if (own == NULL || asked.count_max == 0 || asked.mode < QUO_CHANGES_FOLLOW ||
         asked.mode > QUO_CHANGES_SETTLE) {
@@ -397,10 +402,10 @@ void quo_handle_changes(struct quo_server *server, uint64_t peer, uint64_t id,
     struct quo_snapshot *snapshot = quo_snapshot_acquire(server, asked.snapshot);
     if (snapshot == NULL && !quo_version_is_none(asked.snapshot))
         quo_list_refuse(server, peer, id, QUO_GONE);
-    else if (is_from_before_loss(server, &asked, quo_line_cursor_get(own + 8)))
+    else if (cursor_predates_loss(server, &asked, quo_line_cursor_get(own + 8)))
         quo_list_refuse(server, peer, id, QUO_TOO_OLD);
     else if (quo_list_admit(server, peer, id, &asked, quo_get_u64(own), snapshot))
-        answer_mode(server, peer, id, &asked, quo_line_cursor_get(own + 8),
-                    snapshot != NULL ? snapshot->last_line : server->last_line);
+        answer_by_mode(server, peer, id, &asked, quo_line_cursor_get(own + 8),
+                       snapshot != NULL ? snapshot->last_line : server->last_line);
     quo_snapshot_release(server, snapshot);
 }

@@ -16,7 +16,7 @@
 #define CLAIM_MARK 2u
 
 /* A pending gap counts as the next line, because a snapshot's tail has to include it. */
-static void publish_end(struct quo_server *server)
+static void publish_last_line_number(struct quo_server *server)
 {
     const struct quo_changes *changes = &server->background->changes;
     server->last_line = changes->stored.number + (changes->due != 0);
@@ -26,7 +26,7 @@ void quo_changes_interrupt(struct quo_server *server, enum quo_line_flag flag)
 {
     server->background->changes.due |= (uint8_t)flag;
     server->background->changes.must_note = true;
-    publish_end(server);
+    publish_last_line_number(server);
 }
 
 void quo_changes_note_losses(struct quo_server *server, const uint8_t lost[QUO_REPLICAS_MAX + 1])
@@ -61,7 +61,7 @@ struct line_writer {
     uint16_t count;
 };
 
-static void put_entry(struct line_writer *w)
+static void flush_lines_to_group(struct line_writer *w)
 {
     uint8_t key[8], *entry = w->changes->entry;
     if (w->count == 0)
@@ -77,15 +77,15 @@ static void put_entry(struct line_writer *w)
     w->count = 0;
 }
 
-static void add_line(struct line_writer *w, const struct quo_line *line)
+static void append_line(struct line_writer *w, const struct quo_line *line)
 {
     if (w->len + QUO_LINE_HEAD + line->key.len > ENTRY_MAX)
-        put_entry(w);
+        flush_lines_to_group(w);
     w->len += quo_line_encode(line, w->changes->entry + w->len);
     w->count++;
 }
 
-static bool is_claim(const struct quo_line *line)
+static bool is_timeline_claim(const struct quo_line *line)
 {
     return quo_collection_of(line->ns) == QUO_COLLECTION_TIMELINE &&
            line->key.len == 2 + quo_collection_name(line->key).len + CLAIM_TAIL &&
@@ -94,7 +94,7 @@ static bool is_claim(const struct quo_line *line)
 
 /* When a claim replaces another, the entry that the old one named vanishes without a write. So the
  * old claim gets a line too. */
-static void add_record(struct line_writer *w, const struct quo_unsynced *record)
+static void append_lines_for_record(struct line_writer *w, const struct quo_unsynced *record)
 {
     const struct quo_slice key = record->entry.key;
     const bool is_dropped = quo_version_is_none(record->view.version);
@@ -104,12 +104,12 @@ static void add_record(struct line_writer *w, const struct quo_unsynced *record)
         .version = is_dropped ? record->replaced : record->view.version,
         .key = quo_user_key(key),
     };
-    add_line(w, &line);
-    if (is_dropped || !is_claim(&line) || quo_version_is_none(record->replaced) ||
+    append_line(w, &line);
+    if (is_dropped || !is_timeline_claim(&line) || quo_version_is_none(record->replaced) ||
         QUO_MUTANT(REPLACED_CLAIM_UNLISTED))
         return;
     line.version = record->replaced;
-    add_line(w, &line);
+    append_line(w, &line);
 }
 
 static uint64_t hash_boot(struct quo_boot boot)
@@ -117,7 +117,7 @@ static uint64_t hash_boot(struct quo_boot boot)
     return boot.random + boot.number;
 }
 
-static void put_note(struct quo_group *group)
+static void save_list_checkpoint(struct quo_group *group)
 {
     struct quo_background *background = group->server->background;
     uint8_t value[16];
@@ -133,7 +133,7 @@ static void put_note(struct quo_group *group)
 }
 
 /* A time from a clock that was ahead would explain losses that are still to come [Y9]. */
-static void correct_forgot(struct quo_server *server)
+static void clamp_loss_time_to_now(struct quo_server *server)
 {
     struct quo_changes *changes = &server->background->changes;
     if (changes->forgot_ms == 0 || changes->forgot_ms <= quo_wall_ms(server->env))
@@ -142,7 +142,7 @@ static void correct_forgot(struct quo_server *server)
     changes->must_note = true;
 }
 
-static void commit_lines(struct quo_group *group)
+static void add_change_lines_to_group(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
     const struct quo_voting *voting = group->server->background->voting;
@@ -150,21 +150,21 @@ static void commit_lines(struct quo_group *group)
     if (changes->entry == NULL)
         return;
     if (changes->due != 0)
-        add_line(&w, &(struct quo_line){.flags = changes->due, .version.hlc = changes->losses});
+        append_line(&w, &(struct quo_line){.flags = changes->due, .version.hlc = changes->losses});
     changes->committing = changes->due;
     changes->due = 0;
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
         if (at->is_change)
-            add_record(&w, at);
-    put_entry(&w);
-    correct_forgot(group->server);
+            append_lines_for_record(&w, at);
+    flush_lines_to_group(&w);
+    clamp_loss_time_to_now(group->server);
     const bool has_boots = group->boots || (voting != NULL && voting->unstored);
     if (changes->must_note || has_boots || changes->committed >= changes->noted + NOTE_EVERY)
-        put_note(group);
+        save_list_checkpoint(group);
     changes->must_note = false;
 }
 
-static void note_stored(struct quo_group *group)
+static void on_group_stored(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
     if (changes->entry == NULL)
@@ -172,23 +172,23 @@ static void note_stored(struct quo_group *group)
     if (changes->committed != changes->stored.number)
         changes->stored = (struct quo_line_cursor){changes->committed, changes->boot};
     changes->committing = 0;
-    publish_end(group->server);
+    publish_last_line_number(group->server);
     if (group->started_us >= changes->look_us)
         quo_changes_look_back(group->server);
 }
 
-static void revert_lost(struct quo_group *group)
+static void revert_failed_commit(struct quo_group *group)
 {
     struct quo_changes *changes = &group->server->background->changes;
     changes->committed = changes->stored.number;
     changes->due |= changes->committing;
     changes->committing = 0;
     changes->must_note = true;
-    publish_end(group->server);
+    publish_last_line_number(group->server);
 }
 
 /* Proxies get no answer until a gap is on disk, so it does not wait for other writes. */
-static void start_group(struct quo_server *server)
+static void start_commit_for_gap(struct quo_server *server)
 {
     const struct quo_changes *changes = &server->background->changes;
     if (changes->due == 0 || changes->entry == NULL || server->groups != NULL ||
@@ -196,13 +196,13 @@ static void start_group(struct quo_server *server)
         return;
     struct quo_group *group = quo_group_gather(server, 0);
     if (group != NULL)
-        put_note(group);
+        save_list_checkpoint(group);
 }
 
 /* ---- gaps and breaks ---- */
 
-static void follow_entry(struct quo_group *group, uint32_t partition,
-                         const struct quo_entry *previous, const struct quo_entry *next)
+static void add_gap_if_joining(struct quo_group *group, uint32_t partition,
+                               const struct quo_entry *previous, const struct quo_entry *next)
 {
     (void)partition;
     const uint64_t self = group->server->replica;
@@ -211,7 +211,7 @@ static void follow_entry(struct quo_group *group, uint32_t partition,
         quo_changes_interrupt(group->server, QUO_LINE_JOINED);
 }
 
-static void start_entry(struct quo_group *group, uint32_t partition)
+static void add_gap_if_joining_at_start(struct quo_group *group, uint32_t partition)
 {
     const struct quo_partition *ours = &group->server->partitions[partition];
     if (group->server->fresh || ours->has_leftovers ||
@@ -219,7 +219,7 @@ static void start_entry(struct quo_group *group, uint32_t partition)
         quo_changes_interrupt(group->server, QUO_LINE_JOINED);
 }
 
-static void follow_plan(struct quo_server *server, const struct quo_map_plan *plan)
+static void add_break_if_plan_lossy(struct quo_server *server, const struct quo_map_plan *plan)
 {
     if (!plan->accept_loss || plan->id == server->background->changes.lossy_plan)
         return;
@@ -227,9 +227,9 @@ static void follow_plan(struct quo_server *server, const struct quo_map_plan *pl
     quo_changes_interrupt(server, QUO_LINE_BREAK);
 }
 
-static void follow_map(struct quo_server *server, const struct quo_map_change *change)
+static void on_new_map(struct quo_server *server, const struct quo_map_change *change)
 {
-    follow_plan(server, &change->map->plan);
+    add_break_if_plan_lossy(server, &change->map->plan);
 }
 
 /* ---- opening ---- */
@@ -238,7 +238,7 @@ struct note {
     uint64_t boot, line;
 };
 
-static bool visit_note(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_list_checkpoint(void *context, struct quo_slice key, struct quo_slice value)
 {
     (void)key;
     if (value.len == 16)
@@ -247,7 +247,7 @@ static bool visit_note(void *context, struct quo_slice key, struct quo_slice val
     return false;
 }
 
-static bool visit_forgot(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_loss_time(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct quo_changes *changes = context;
     (void)key;
@@ -256,7 +256,7 @@ static bool visit_forgot(void *context, struct quo_slice key, struct quo_slice v
     return false;
 }
 
-static bool visit_entry(void *context, struct quo_slice key, struct quo_slice value)
+static bool track_last_line(void *context, struct quo_slice key, struct quo_slice value)
 {
     if (key.len == 8 && value.len >= QUO_CHANGES_ENTRY_HEAD)
         *(struct quo_line_cursor *)context =
@@ -265,13 +265,13 @@ static bool visit_entry(void *context, struct quo_slice key, struct quo_slice va
 }
 
 /* Finds the last line. Returns false if it is lost; then the numbers go on after a gap. */
-static bool find_end(struct quo_server *server, uint64_t noted)
+static bool find_last_stored_line(struct quo_server *server, uint64_t noted)
 {
     struct quo_line_cursor *end = &server->background->changes.stored;
     uint8_t lo[8];
     quo_put_u64(lo, noted);
     if (server->store->ops->scan(server->store, QUO_FAMILY_CHANGES, quo_slice(lo, sizeof lo),
-                                 quo_slice_of("\xff"), visit_entry, end) == QUO_OK &&
+                                 quo_slice_of("\xff"), track_last_line, end) == QUO_OK &&
         end->number >= noted)
         return true;
     *end = (struct quo_line_cursor){.number = noted + LOST_MAX};
@@ -280,7 +280,7 @@ static bool find_end(struct quo_server *server, uint64_t noted)
 
 /* Returns whether the list was kept until this start. An older release, or a node with the list
  * switched off, adds its boot to the store without renewing the note. */
-static bool was_kept(const struct quo_server *server, const struct note *note)
+static bool was_list_kept_last_boot(const struct quo_server *server, const struct note *note)
 {
     const struct quo_voting *voting = server->background->voting;
     if (voting == NULL || voting->boots.count < 2)
@@ -288,9 +288,9 @@ static bool was_kept(const struct quo_server *server, const struct note *note)
     return hash_boot(voting->boots.at[voting->boots.count - 2]) == note->boot;
 }
 
-static enum quo_status open_changes(struct quo_server *server,
-                                    const struct quo_server_options *options, char *why,
-                                    size_t why_size)
+static enum quo_status open_change_list(struct quo_server *server,
+                                        const struct quo_server_options *options, char *why,
+                                        size_t why_size)
 {
     struct quo_changes *changes = &server->background->changes;
     struct note note = {0};
@@ -304,13 +304,14 @@ static enum quo_status open_changes(struct quo_server *server,
     changes->boot = (uint32_t)quo_random(server->env);
     changes->must_note = true;
     /* If META cannot be read, the list gets a break. */
-    (void)quo_tasks_read(server, NOTE, visit_note, &note);
-    (void)quo_tasks_read(server, FORGOT, visit_forgot, changes);
-    if (!find_end(server, note.line) || !was_kept(server, &note) || options->accepts_loss)
+    (void)quo_tasks_read(server, NOTE, load_list_checkpoint, &note);
+    (void)quo_tasks_read(server, FORGOT, load_loss_time, changes);
+    if (!find_last_stored_line(server, note.line) || !was_list_kept_last_boot(server, &note) ||
+        options->accepts_loss)
         quo_changes_interrupt(server, QUO_LINE_BREAK);
     changes->committed = changes->stored.number;
-    follow_plan(server, &options->map->plan);
-    publish_end(server);
+    add_break_if_plan_lossy(server, &options->map->plan);
+    publish_last_line_number(server);
     return QUO_OK;
 }
 
@@ -320,7 +321,7 @@ static void free_changes(struct quo_server *server)
     free(server->background->changes.entry);
 }
 
-static bool is_idle(const struct quo_server *server)
+static bool has_no_read_running(const struct quo_server *server)
 {
     return server->background->changes.reads == NULL;
 }
@@ -332,14 +333,14 @@ static const struct quo_message_handler messages[] = {
 
 const struct quo_node_task quo_changes_task = {
     .messages = messages,
-    .open = open_changes,
+    .open = open_change_list,
     .free = free_changes,
-    .follow_map = follow_map,
-    .follow_entry = follow_entry,
-    .start_entry = start_entry,
-    .commit = commit_lines,
-    .on_disk = note_stored,
-    .lost = revert_lost,
-    .turn = start_group,
-    .idle = is_idle,
+    .follow_map = on_new_map,
+    .follow_entry = add_gap_if_joining,
+    .start_entry = add_gap_if_joining_at_start,
+    .commit = add_change_lines_to_group,
+    .on_disk = on_group_stored,
+    .lost = revert_failed_commit,
+    .turn = start_commit_for_gap,
+    .idle = has_no_read_running,
 };

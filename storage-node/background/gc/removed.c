@@ -34,7 +34,7 @@ static void ignore_answer(struct quo_server *server, struct quo_question *questi
     (void)answer;
 }
 
-static void drop_page(struct quo_server *server, struct quo_dropping *d)
+static void drop_records_of_page(struct quo_server *server, struct quo_dropping *d)
 {
     struct quo_range_entry entry;
     uint8_t flags;
@@ -55,14 +55,14 @@ static void drop_page(struct quo_server *server, struct quo_dropping *d)
     quo_ask_count_down(server, &d->drops);
 }
 
-static void page_read(struct quo_load *load)
+static void on_page_read(struct quo_load *load)
 {
     struct quo_server *server = load->context;
     struct quo_dropping *d = server->background->dropping;
     d->is_ranging = false;
     d->wake_us = quo_mono_us(server->env) + QUO_SWEEP_PAUSE_US;
     if (load->status == QUO_OK)
-        drop_page(server, d);
+        drop_records_of_page(server, d);
     if (load->status != QUO_OK || !d->range.more) {
         d->next++;
         d->lo_len = 0;
@@ -70,14 +70,14 @@ static void page_read(struct quo_load *load)
     server->store->ops->range_release(server->store, &d->range);
 }
 
-static void read_page(struct quo_server *server, struct quo_dropping *d, uint32_t id)
+static void start_page_read(struct quo_server *server, struct quo_dropping *d, uint32_t id)
 {
     for (uint32_t i = 0; i < server->partition_count; i++) {
         quo_put_u16(d->heads + (size_t)i * QUO_STORAGE_KEY_PREFIX, (uint16_t)i);
         quo_put_u32(d->heads + (size_t)i * QUO_STORAGE_KEY_PREFIX + 2, id);
     }
     d->range = (struct quo_range){
-        .load = {.family = QUO_FAMILY_DATA, .done = page_read, .context = server},
+        .load = {.family = QUO_FAMILY_DATA, .done = on_page_read, .context = server},
         .lo = quo_slice(d->lo, d->lo_len),
         .hi = quo_slice(d->lo, 0),
         .heads = d->heads,
@@ -91,17 +91,17 @@ static void read_page(struct quo_server *server, struct quo_dropping *d, uint32_
     server->store->ops->range(server->store, &d->range);
 }
 
-static uint64_t next_deadline(const struct quo_server *server)
+static uint64_t next_drop_us(const struct quo_server *server)
 {
     const struct quo_dropping *d = server->background->dropping;
     return d == NULL || d->is_ranging || d->drops.waits > 0 || quo_tasks_rest(server) ? UINT64_MAX
                                                                                       : d->wake_us;
 }
 
-static void end_turn(struct quo_server *server)
+static void advance_namespace_drop(struct quo_server *server)
 {
     struct quo_dropping *d = server->background->dropping;
-    if (d == NULL || quo_mono_us(server->env) < next_deadline(server))
+    if (d == NULL || quo_mono_us(server->env) < next_drop_us(server))
         return;
     const uint64_t now_us = quo_mono_us(server->env);
     d->wake_us = now_us + QUO_EXCHANGE_REST_US;
@@ -112,7 +112,7 @@ static void end_turn(struct quo_server *server)
         const uint32_t id = quo_collection_ns(ns->id, d->next % QUO_COLLECTIONS);
         if (quo_namespace_is_removed(ns) && quo_collection_fits(id, ns->kind) &&
             (ns->kind != QUO_KIND_CAS || now_us >= d->settled_us)) {
-            read_page(server, d, id);
+            start_page_read(server, d, id);
             return;
         }
     }
@@ -122,7 +122,7 @@ static void end_turn(struct quo_server *server)
 }
 
 /* If memory runs out, the records stay until the next map or restart. */
-static void find_removed(struct quo_server *server)
+static void schedule_drop_if_removed(struct quo_server *server)
 {
     struct quo_dropping *d = server->background->dropping;
     uint32_t removed = 0;
@@ -139,29 +139,29 @@ static void find_removed(struct quo_server *server)
     d->settled_us = quo_mono_us(server->env) + QUO_FORGOTTEN_MS * UINT64_C(1000);
 }
 
-static enum quo_status open_dropping(struct quo_server *server,
-                                     const struct quo_server_options *options, char *why,
-                                     size_t why_size)
+static enum quo_status schedule_drop_at_start(struct quo_server *server,
+                                              const struct quo_server_options *options, char *why,
+                                              size_t why_size)
 {
     (void)options;
     (void)why;
     (void)why_size;
-    find_removed(server);
+    schedule_drop_if_removed(server);
     return QUO_OK;
 }
 
-static void follow_map(struct quo_server *server, const struct quo_map_change *change)
+static void schedule_drop_on_new_map(struct quo_server *server, const struct quo_map_change *change)
 {
     (void)change;
-    find_removed(server);
+    schedule_drop_if_removed(server);
 }
 
-static bool is_idle(const struct quo_server *server)
+static bool has_no_read_running(const struct quo_server *server)
 {
     return server->background->dropping == NULL || !server->background->dropping->is_ranging;
 }
 
-static void free_dropping(struct quo_server *server)
+static void free_drop_state(struct quo_server *server)
 {
     struct quo_dropping *d = server->background->dropping;
     if (d != NULL && d->is_ranging)
@@ -170,10 +170,10 @@ static void free_dropping(struct quo_server *server)
 }
 
 const struct quo_node_task quo_removed_task = {
-    .open = open_dropping,
-    .free = free_dropping,
-    .follow_map = follow_map,
-    .turn = end_turn,
-    .deadline = next_deadline,
-    .idle = is_idle,
+    .open = schedule_drop_at_start,
+    .free = free_drop_state,
+    .follow_map = schedule_drop_on_new_map,
+    .turn = advance_namespace_drop,
+    .deadline = next_drop_us,
+    .idle = has_no_read_running,
 };

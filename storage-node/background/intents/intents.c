@@ -23,7 +23,8 @@ struct quo_intent_note {
     uint8_t bytes[];
 };
 
-static struct quo_intent_note *find_note(const struct quo_intents *intents, struct quo_slice key)
+static struct quo_intent_note *find_tracked_key(const struct quo_intents *intents,
+                                                struct quo_slice key)
 {
     struct quo_overlay_entry *entry = quo_overlay_find(&intents->table, key);
     return entry != NULL ? QUO_CONTAINER_OF(entry, struct quo_intent_note, entry) : NULL;
@@ -31,21 +32,22 @@ static struct quo_intent_note *find_note(const struct quo_intents *intents, stru
 
 /* ---- the table ---- */
 
-static void add_newest(struct quo_intents *intents, struct quo_intent_note *note, uint64_t ask_us)
+static void queue_for_settling(struct quo_intents *intents, struct quo_intent_note *note,
+                               uint64_t ask_us)
 {
     note->ask_us = ask_us;
     QUO_QUEUE_APPEND(intents->oldest, intents->newest, note);
 }
 
 /* If there is no room, the key is left to other replicas, or to a proxy that needs it. */
-static void remember_key(struct quo_server *server, struct quo_slice key)
+static void track_held_key(struct quo_server *server, struct quo_slice key)
 {
     struct quo_intents *intents = &server->background->intents;
     const uint64_t ask_us = quo_mono_us(server->env) + ASK_AFTER_US;
-    struct quo_intent_note *note = find_note(intents, key);
+    struct quo_intent_note *note = find_tracked_key(intents, key);
     if (note != NULL) {
         QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
-        add_newest(intents, note, ask_us);
+        queue_for_settling(intents, note, ask_us);
         return;
     }
     if (intents->table.count >= QUO_NODE_INTENTS_MAX)
@@ -58,10 +60,10 @@ static void remember_key(struct quo_server *server, struct quo_slice key)
     note->asks = 0;
     note->entry = (struct quo_overlay_entry){.key = quo_slice(note->bytes, key.len)};
     quo_overlay_insert(&intents->table, &note->entry);
-    add_newest(intents, note, ask_us);
+    queue_for_settling(intents, note, ask_us);
 }
 
-static void forget_note(struct quo_server *server, struct quo_intent_note *note)
+static void untrack_key(struct quo_server *server, struct quo_intent_note *note)
 {
     struct quo_intents *intents = &server->background->intents;
     quo_overlay_remove(&intents->table, &note->entry);
@@ -71,7 +73,8 @@ static void forget_note(struct quo_server *server, struct quo_intent_note *note)
 
 /* ---- the store ---- */
 
-static struct quo_slice name_of(struct quo_slice key, uint8_t out[PREFIX_LEN + QUO_STORAGE_KEY_MAX])
+static struct quo_slice intent_meta_key(struct quo_slice key,
+                                        uint8_t out[PREFIX_LEN + QUO_STORAGE_KEY_MAX])
 {
     memcpy(out, PREFIX, PREFIX_LEN);
     memcpy(out + PREFIX_LEN, key.data, key.len);
@@ -79,7 +82,7 @@ static struct quo_slice name_of(struct quo_slice key, uint8_t out[PREFIX_LEN + Q
 }
 
 /* Records in the same group which of its keys gain or lose an intent. */
-static void commit_notes(struct quo_group *group)
+static void save_intent_markers(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     uint8_t name[PREFIX_LEN + QUO_STORAGE_KEY_MAX];
@@ -88,28 +91,29 @@ static void commit_notes(struct quo_group *group)
         if (!at->brings_record || !at->newest)
             continue;
         if (at->has_intent) {
-            remember_key(server, at->entry.key);
-            quo_group_put(group, QUO_FAMILY_META, name_of(at->entry.key, name), quo_slice(NULL, 0));
-        } else if (find_note(&server->background->intents, at->entry.key) != NULL) {
-            quo_group_delete(group, QUO_FAMILY_META, name_of(at->entry.key, name));
+            track_held_key(server, at->entry.key);
+            quo_group_put(group, QUO_FAMILY_META, intent_meta_key(at->entry.key, name),
+                          quo_slice(NULL, 0));
+        } else if (find_tracked_key(&server->background->intents, at->entry.key) != NULL) {
+            quo_group_delete(group, QUO_FAMILY_META, intent_meta_key(at->entry.key, name));
         }
     }
 }
 
 /* Keys are forgotten only once the group is on disk: if it fails, they still have their intents. */
-static void forget_released(struct quo_group *group)
+static void untrack_released_keys(struct quo_group *group)
 {
     const struct quo_intents *intents = &group->server->background->intents;
     for (struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group) {
-        struct quo_intent_note *note = find_note(intents, at->entry.key);
+        struct quo_intent_note *note = find_tracked_key(intents, at->entry.key);
         if (note != NULL && at->has_intent)
             note->stored_us = quo_mono_us(group->server->env);
         else if (note != NULL && at->brings_record && at->newest)
-            forget_note(group->server, note);
+            untrack_key(group->server, note);
     }
 }
 
-static bool is_ours(const struct quo_server *server, const struct quo_intent_note *note)
+static bool votes_on_key(const struct quo_server *server, const struct quo_intent_note *note)
 {
     const uint16_t partition = quo_get_u16(note->bytes);
 
@@ -121,7 +125,7 @@ bool quo_intents_any_before(const struct quo_server *server, uint64_t mono_us)
 {
     const struct quo_intents *intents = &server->background->intents;
     for (const struct quo_intent_note *note = intents->oldest; note != NULL; note = note->next) {
-        if (note->stored_us <= mono_us && is_ours(server, note))
+        if (note->stored_us <= mono_us && votes_on_key(server, note))
             return true;
     }
     return intents->table.count >= QUO_NODE_INTENTS_MAX;
@@ -133,7 +137,7 @@ uint64_t quo_intents_count_stuck(const struct quo_server *server)
     uint64_t count = 0;
 
     for (; note != NULL; note = note->next)
-        count += note->asks >= STUCK_ASKS && is_ours(server, note);
+        count += note->asks >= STUCK_ASKS && votes_on_key(server, note);
     return count;
 }
 
@@ -142,7 +146,7 @@ struct intents_load {
     enum quo_status status;
 };
 
-static bool visit_name(void *context, struct quo_slice name, struct quo_slice value)
+static bool load_intent_marker(void *context, struct quo_slice name, struct quo_slice value)
 {
     struct intents_load *opening = context;
     (void)value;
@@ -150,20 +154,20 @@ static bool visit_name(void *context, struct quo_slice name, struct quo_slice va
     if (name.len < PREFIX_LEN + QUO_STORAGE_KEY_PREFIX ||
         name.len > PREFIX_LEN + QUO_STORAGE_KEY_MAX)
         return false;
-    remember_key(opening->server, quo_slice(name.data + PREFIX_LEN, name.len - PREFIX_LEN));
+    track_held_key(opening->server, quo_slice(name.data + PREFIX_LEN, name.len - PREFIX_LEN));
     opening->status = QUO_OK;
     return true;
 }
 
-static enum quo_status open_intents(struct quo_server *server,
-                                    const struct quo_server_options *options, char *why,
-                                    size_t why_size)
+static enum quo_status load_held_keys(struct quo_server *server,
+                                      const struct quo_server_options *options, char *why,
+                                      size_t why_size)
 {
     struct intents_load opening = {.server = server, .status = QUO_OK};
     (void)options;
     if (quo_overlay_init(&server->background->intents.table) != QUO_OK)
         return QUO_NO_MEMORY;
-    enum quo_status status = quo_tasks_read(server, PREFIX, visit_name, &opening);
+    enum quo_status status = quo_tasks_read(server, PREFIX, load_intent_marker, &opening);
     if (status == QUO_OK)
         status = opening.status;
     if (status != QUO_OK)
@@ -183,7 +187,7 @@ static void free_intents(struct quo_server *server)
 /* ---- asking ---- */
 
 /* Returns whether the intent is gone, because the partition was emptied or a commit failed. */
-static bool is_over(struct quo_server *server, const struct quo_intent_note *note)
+static bool is_intent_gone(struct quo_server *server, const struct quo_intent_note *note)
 {
     struct quo_version version;
     struct quo_found found;
@@ -198,18 +202,18 @@ static bool is_over(struct quo_server *server, const struct quo_intent_note *not
 }
 
 /* Returns false when out of memory. */
-static bool delete_note(struct quo_server *server, struct quo_intent_note *note)
+static bool delete_intent_marker(struct quo_server *server, struct quo_intent_note *note)
 {
     uint8_t name[PREFIX_LEN + QUO_STORAGE_KEY_MAX];
     struct quo_group *group = quo_group_gather(server, PREFIX_LEN + note->entry.key.len);
     if (group == NULL)
         return false;
-    quo_group_delete(group, QUO_FAMILY_META, name_of(note->entry.key, name));
-    forget_note(server, note);
+    quo_group_delete(group, QUO_FAMILY_META, intent_meta_key(note->entry.key, name));
+    untrack_key(server, note);
     return true;
 }
 
-static void ask_proxy(struct quo_server *server, const struct quo_intent_note *note)
+static void ask_proxy_to_settle(struct quo_server *server, const struct quo_intent_note *note)
 {
     const struct quo_slice key = note->entry.key;
     if (QUO_MUTANT(INTENT_LEFT))
@@ -217,7 +221,7 @@ static void ask_proxy(struct quo_server *server, const struct quo_intent_note *n
     quo_mend_ask_proxy(server, quo_get_u32(key.data + 2), quo_user_key(key));
 }
 
-static void ask_in_turn(struct quo_server *server)
+static void ask_to_settle_overdue_keys(struct quo_server *server)
 {
     struct quo_intents *intents = &server->background->intents;
     const uint64_t now_us = quo_mono_us(server->env);
@@ -226,28 +230,29 @@ static void ask_in_turn(struct quo_server *server)
         if (note == NULL || note->ask_us > now_us)
             return;
         QUO_INVARIANT(note->previous == NULL);
-        const bool has_ended = is_over(server, note);
-        if (has_ended && quo_request_may_write(server, 0) == QUO_OK && delete_note(server, note))
+        const bool has_ended = is_intent_gone(server, note);
+        if (has_ended && quo_request_may_write(server, 0) == QUO_OK &&
+            delete_intent_marker(server, note))
             return; /* the next turn comes at once */
         QUO_QUEUE_REMOVE(intents->oldest, intents->newest, note);
-        add_newest(intents, note, now_us + ASK_AFTER_US);
+        queue_for_settling(intents, note, now_us + ASK_AFTER_US);
         note->asks = has_ended ? 0 : note->asks + 1;
         if (!has_ended)
-            ask_proxy(server, note);
+            ask_proxy_to_settle(server, note);
     }
 }
 
-static uint64_t next_ask_us(const struct quo_server *server)
+static uint64_t next_settle_request_us(const struct quo_server *server)
 {
     const struct quo_intent_note *oldest = server->background->intents.oldest;
     return oldest != NULL ? oldest->ask_us : UINT64_MAX;
 }
 
 const struct quo_node_task quo_intents_task = {
-    .open = open_intents,
+    .open = load_held_keys,
     .free = free_intents,
-    .commit = commit_notes,
-    .on_disk = forget_released,
-    .turn = ask_in_turn,
-    .deadline = next_ask_us,
+    .commit = save_intent_markers,
+    .on_disk = untrack_released_keys,
+    .turn = ask_to_settle_overdue_keys,
+    .deadline = next_settle_request_us,
 };

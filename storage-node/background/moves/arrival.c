@@ -32,7 +32,7 @@ void quo_arrivals_emptied(struct quo_server *server, uint32_t partition)
 }
 
 /* Resets the results from an earlier entry, under which other replicas may have voted. */
-static struct quo_arrival *arrival_of(struct quo_server *server, uint32_t partition)
+static struct quo_arrival *current_arrival_state(struct quo_server *server, uint32_t partition)
 {
     struct quo_arrival *arrival = &server->background->moves.arrivals[partition];
     const uint32_t epoch = server->partitions[partition].entry.epoch;
@@ -45,7 +45,8 @@ static struct quo_arrival *arrival_of(struct quo_server *server, uint32_t partit
 /* Adopts the old replicas' highest gate, so that this replica refuses what they refuse [J3]. With
  * the gate it could not have copied their older records, so this comes last. Gates do not rise
  * under a joint entry. */
-static void take_gate(struct quo_server *server, uint32_t partition, struct quo_arrival *arrival)
+static void adopt_highest_gate(struct quo_server *server, uint32_t partition,
+                               struct quo_arrival *arrival)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     struct quo_version gate = QUO_VERSION_NONE;
@@ -67,10 +68,10 @@ void quo_arrivals_cover(struct quo_server *server, uint32_t partition,
         return;
     for (uint8_t i = 0; i < entry->n; i++)
         if (entry->replicas[i] == replica)
-            arrival_of(server, partition)->covered |= (uint16_t)(1u << i);
+            current_arrival_state(server, partition)->covered |= (uint16_t)(1u << i);
 }
 
-static bool is_equal(const struct quo_server *server, uint32_t partition, uint64_t replica)
+static bool was_found_equal(const struct quo_server *server, uint32_t partition, uint64_t replica)
 {
     if (QUO_MUTANT(FILLED_ACROSS_EPOCHS)) {
         const struct quo_pair *pair = quo_pairs_find(server, partition, replica);
@@ -81,7 +82,7 @@ static bool is_equal(const struct quo_server *server, uint32_t partition, uint64
 
 /* Returns whether all voting old replicas are equal to this one and have reported their gates. Asks
  * those for which either is missing. */
-static bool look_at_all(struct quo_server *server, uint32_t partition)
+static bool check_equal_with_old_replicas(struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint32_t equal = 0, known = 0, count = 0;
@@ -91,8 +92,8 @@ static bool look_at_all(struct quo_server *server, uint32_t partition)
         if (!quo_entry_votes(entry, replica))
             continue;
         const bool up = quo_exchanges_is_up(server, replica, &up_us);
-        const bool is_same = is_equal(server, partition, replica) ||
-                             (arrival_of(server, partition)->covered >> i & 1) != 0;
+        const bool is_same = was_found_equal(server, partition, replica) ||
+                             (current_arrival_state(server, partition)->covered >> i & 1) != 0;
         const bool gate =
             quo_told_floors(server, partition, replica).has_gate || server->namespace_count == 0;
         count++;
@@ -109,7 +110,7 @@ static bool look_at_all(struct quo_server *server, uint32_t partition)
 }
 
 /* After the loss of all old replicas there is nothing to copy. */
-static bool has_old_voter(const struct quo_entry *entry)
+static bool has_voting_old_replica(const struct quo_entry *entry)
 {
     for (uint8_t i = 0; i < entry->n; i++)
         if (quo_entry_votes(entry, entry->replicas[i]))
@@ -118,26 +119,26 @@ static bool has_old_voter(const struct quo_entry *entry)
 }
 
 /* Returns whether the partition must be checked again. */
-static bool advance_arrival(struct quo_server *server, uint32_t partition)
+static bool advance_partition_filling(struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     if (!quo_arrivals_is(server, partition) || ours->adopting != NULL ||
         quo_partition_has_leftovers(server, partition))
         return false;
-    struct quo_arrival *arrival = arrival_of(server, partition);
+    struct quo_arrival *arrival = current_arrival_state(server, partition);
     if (arrival->ready)
         return false;
-    arrival->filled = arrival->filled || !has_old_voter(&ours->entry);
+    arrival->filled = arrival->filled || !has_voting_old_replica(&ours->entry);
     if (!arrival->filled)
         quo_missed_fill(server, partition);
-    else if (look_at_all(server, partition))
-        take_gate(server, partition, arrival);
+    else if (check_equal_with_old_replicas(server, partition))
+        adopt_highest_gate(server, partition, arrival);
     return !arrival->ready;
 }
 
 /* Time */
 
-static bool has_room(const struct quo_server *server)
+static bool can_queue_comparisons(const struct quo_server *server)
 {
     return server->background->exchanges->recheck_count + QUO_REPLICAS_MAX <= QUO_RECHECKS_MAX;
 }
@@ -150,13 +151,13 @@ void quo_arrivals_end_turn(struct quo_server *server)
     if (moves->arrivals == NULL || now_us < moves->arrive_us)
         return;
     for (uint32_t i = 0; i < server->partition_count; i++) {
-        if (!has_room(server)) {
+        if (!can_queue_comparisons(server)) {
             any = true;
             break;
         }
         const uint32_t partition = moves->next;
         moves->next = (moves->next + 1) % server->partition_count;
-        any = advance_arrival(server, partition) || any;
+        any = advance_partition_filling(server, partition) || any;
     }
     moves->arrive_us = any ? now_us + LOOK_US : UINT64_MAX;
 }

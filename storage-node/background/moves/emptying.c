@@ -7,29 +7,29 @@
 /* The families whose keys begin with the partition number. */
 static const enum quo_family families[] = {QUO_FAMILY_DATA, QUO_FAMILY_PROMISE};
 
-static bool stays(const struct quo_server *server, uint32_t partition)
+static bool keeps_partition(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     return !ours->has_leftovers && quo_entry_has(&ours->entry, server->replica);
 }
 
 /* The map's n decides, not the entry's: the strays' namespace may be growing again. */
-static bool is_kept(const struct quo_server *server, const uint8_t *key)
+static bool should_keep_key(const struct quo_server *server, const uint8_t *key)
 {
     const struct quo_namespace *ns = quo_request_namespace(server, quo_get_u32(key + 2));
     const uint16_t partition = quo_get_u16(key);
-    return stays(server, partition) &&
+    return keeps_partition(server, partition) &&
            (ns == NULL ||
             quo_entry_holds(&server->partitions[partition].entry, server->replica, ns->n));
 }
 
-static void begin_family(struct quo_emptying *emptying)
+static void rewind_to_partition_start(struct quo_emptying *emptying)
 {
     quo_put_u16(emptying->lo, (uint16_t)emptying->partition);
     emptying->lo_len = 2;
 }
 
-static void begin(struct quo_server *server, uint32_t partition)
+static void begin_emptying(struct quo_server *server, uint32_t partition)
 {
     struct quo_emptying *emptying = &server->background->moves.emptying;
     emptying->active = true;
@@ -38,7 +38,7 @@ static void begin(struct quo_server *server, uint32_t partition)
     emptying->family = 0;
     emptying->wake_us = 0;
     emptying->hi_len = quo_partition_end(partition, emptying->hi);
-    begin_family(emptying);
+    rewind_to_partition_start(emptying);
     if (server->background->trees != NULL)
         quo_trees_forget(server, partition);
 }
@@ -47,14 +47,14 @@ void quo_emptying_start(struct quo_server *server, uint32_t partition)
 {
     QUO_REQUIRE(!server->background->moves.emptying.active &&
                 !server->background->moves.emptying.ranging);
-    begin(server, partition);
+    begin_emptying(server, partition);
 }
 
 /* Returns whether the data should still be deleted, which a new entry may have changed. */
-static bool is_wanted(const struct quo_server *server, uint32_t partition)
+static bool should_still_empty(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
-    return ours->adopting == NULL && (ours->has_strays || !stays(server, partition));
+    return ours->adopting == NULL && (ours->has_strays || !keeps_partition(server, partition));
 }
 
 /* Returns false if the deletion cannot be written now. */
@@ -72,18 +72,18 @@ static bool delete_key(struct quo_server *server, enum quo_family family, struct
 }
 
 /* The next page begins after the last key that was deleted. */
-static void delete_page(struct quo_server *server)
+static void delete_keys_of_page(struct quo_server *server)
 {
     struct quo_emptying *emptying = &server->background->moves.emptying;
     struct quo_range_entry entry;
     size_t at = 0;
     while (quo_range_next(&emptying->range, &at, &entry)) {
-        if (is_kept(server, entry.key.data)) {
+        if (should_keep_key(server, entry.key.data)) {
             quo_put_u32(emptying->lo + 2, quo_get_u32(entry.key.data + 2) + 1);
             emptying->lo_len = QUO_STORAGE_KEY_PREFIX;
             return;
         }
-        if (stays(server, emptying->partition))
+        if (keeps_partition(server, emptying->partition))
             QUO_PROBE(STRAY_DELETED);
         if (!delete_key(server, families[emptying->family], entry.key)) {
             emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
@@ -101,10 +101,10 @@ static void delete_page(struct quo_server *server)
     if (emptying->range.more)
         return;
     emptying->family++;
-    begin_family(emptying);
+    rewind_to_partition_start(emptying);
 }
 
-static void page_read(struct quo_load *load)
+static void on_page_read(struct quo_load *load)
 {
     struct quo_server *server = load->context;
     struct quo_emptying *emptying = &server->background->moves.emptying;
@@ -113,19 +113,20 @@ static void page_read(struct quo_load *load)
         quo_count(&server->stats.io_errors, 1);
     if (load->status != QUO_OK)
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
-    else if (!emptying->again && !server->draining && is_wanted(server, emptying->partition)) {
+    else if (!emptying->again && !server->draining &&
+             should_still_empty(server, emptying->partition)) {
         if (emptying->range.count > 0)
             emptying->wake_us = quo_mono_us(server->env) + QUO_EMPTYING_PAUSE_US;
-        delete_page(server);
+        delete_keys_of_page(server);
     }
     server->store->ops->range_release(server->store, &emptying->range);
 }
 
-static void read_page(struct quo_server *server)
+static void start_page_read(struct quo_server *server)
 {
     struct quo_emptying *emptying = &server->background->moves.emptying;
     emptying->range = (struct quo_range){
-        .load = {.family = families[emptying->family], .done = page_read, .context = server},
+        .load = {.family = families[emptying->family], .done = on_page_read, .context = server},
         .lo = quo_slice(emptying->lo, emptying->lo_len),
         .hi = quo_slice(emptying->hi, emptying->hi_len),
         .count_max = QUO_EMPTYING_ENTRIES_MAX,
@@ -137,9 +138,9 @@ static void read_page(struct quo_server *server)
 }
 
 /* Called when the partition is empty on disk too. */
-static void finish(struct quo_server *server, uint32_t partition)
+static void reset_emptied_partition(struct quo_server *server, uint32_t partition)
 {
-    const bool had_only_strays = stays(server, partition);
+    const bool had_only_strays = keeps_partition(server, partition);
     server->partitions[partition].has_leftovers = server->partitions[partition].has_strays = false;
     server->background->moves.leave_us[partition] = server->background->moves.look_us = 0;
     quo_arrivals_emptied(server, partition);
@@ -157,7 +158,7 @@ static void finish(struct quo_server *server, uint32_t partition)
 
 /* Deletes the floors and the "arrive" mark, no earlier than the last of the data. A new replica
  * serves nothing until that is on disk; meanwhile other partitions are emptied. */
-static void end(struct quo_server *server)
+static void queue_final_deletes(struct quo_server *server)
 {
     struct quo_moves *moves = &server->background->moves;
     struct quo_emptying *emptying = &moves->emptying;
@@ -168,7 +169,7 @@ static void end(struct quo_server *server)
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
         return;
     }
-    if (!stays(server, emptying->partition))
+    if (!keeps_partition(server, emptying->partition))
         quo_floors_forget(group, emptying->partition);
     quo_moves_unmark(group, emptying->partition);
     moves->emptied[moves->emptied_count++] =
@@ -177,20 +178,20 @@ static void end(struct quo_server *server)
     moves->look_us = 0;
 }
 
-static void drop_emptied(struct quo_moves *moves, uint32_t at)
+static void unlist_emptied_partition(struct quo_moves *moves, uint32_t at)
 {
     moves->emptied[at] = moves->emptied[--moves->emptied_count];
 }
 
-static void finish_stored(struct quo_server *server)
+static void finish_committed_emptyings(struct quo_server *server)
 {
     struct quo_moves *moves = &server->background->moves;
     for (uint32_t i = moves->emptied_count; i-- > 0;) {
         const struct quo_emptied emptied = moves->emptied[i];
         if (emptied.sequence > server->stored_sequence)
             continue;
-        drop_emptied(moves, i);
-        finish(server, emptied.partition);
+        unlist_emptied_partition(moves, i);
+        reset_emptied_partition(server, emptied.partition);
     }
 }
 
@@ -209,7 +210,7 @@ void quo_emptying_again(struct quo_server *server, uint32_t partition)
         moves->emptying.again = true;
     for (uint32_t i = moves->emptied_count; i-- > 0;)
         if (moves->emptied[i].partition == partition)
-            drop_emptied(moves, i);
+            unlist_emptied_partition(moves, i);
 }
 
 void quo_emptying_revert(struct quo_server *server)
@@ -219,52 +220,52 @@ void quo_emptying_revert(struct quo_server *server)
 }
 
 /* Stops emptying, because a new entry has made this an ordinary partition again. */
-static void give_up(struct quo_server *server)
+static void cancel_emptying(struct quo_server *server)
 {
     server->background->moves.emptying.active = false;
     server->background->moves.look_us = 0;
 }
 
 /* An earlier read may still return a record that is now deleted, and a later write could use it. */
-static bool is_being_read(const struct quo_server *server, uint32_t partition)
+static bool has_reads_of_deleted_keys(const struct quo_server *server, uint32_t partition)
 {
     for (const struct quo_reading *at = server->readings; at != NULL; at = at->next)
-        if (quo_get_u16(at->key) == partition && !is_kept(server, at->key))
+        if (quo_get_u16(at->key) == partition && !should_keep_key(server, at->key))
             return true;
     return false;
 }
 
-static void empty_next_page(struct quo_server *server)
+static void read_next_page_or_finish(struct quo_server *server)
 {
     struct quo_emptying *emptying = &server->background->moves.emptying;
     const struct quo_partition *ours = &server->partitions[emptying->partition];
     if (emptying->family < QUO_COUNT(families))
-        read_page(server);
-    else if (is_being_read(server, emptying->partition))
+        start_page_read(server);
+    else if (has_reads_of_deleted_keys(server, emptying->partition))
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else if (emptying->found || ours->has_leftovers || ours->has_strays ||
              !quo_version_is_none(ours->floors.gate))
-        end(server);
+        queue_final_deletes(server);
     else {
         emptying->active = false;
-        finish(server, emptying->partition);
+        reset_emptied_partition(server, emptying->partition);
     }
 }
 
 void quo_emptying_go_on(struct quo_server *server)
 {
     struct quo_emptying *emptying = &server->background->moves.emptying;
-    finish_stored(server);
+    finish_committed_emptyings(server);
     if (!emptying->active || quo_mono_us(server->env) < quo_emptying_deadline(server))
         return;
-    if (!is_wanted(server, emptying->partition))
-        give_up(server);
+    if (!should_still_empty(server, emptying->partition))
+        cancel_emptying(server);
     else if (emptying->again)
-        begin(server, emptying->partition);
+        begin_emptying(server, emptying->partition);
     else if (quo_tasks_yield(server))
         emptying->wake_us = quo_mono_us(server->env) + QUO_MOVES_REST_US;
     else
-        empty_next_page(server);
+        read_next_page_or_finish(server);
 }
 
 uint64_t quo_emptying_deadline(const struct quo_server *server)

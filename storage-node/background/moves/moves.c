@@ -13,31 +13,31 @@
 #define PREFIX_LEN (sizeof PREFIX - 1)
 #define KEY_LEN (PREFIX_LEN + 2)
 
-static struct quo_slice key_of(uint32_t partition, uint8_t out[KEY_LEN])
+static struct quo_slice leftovers_mark_key(uint32_t partition, uint8_t out[KEY_LEN])
 {
     memcpy(out, PREFIX, PREFIX_LEN);
     quo_put_u16(out + PREFIX_LEN, (uint16_t)partition);
     return quo_slice(out, KEY_LEN);
 }
 
-static void put_mark(struct quo_group *group, uint32_t partition)
+static void save_leftovers_mark(struct quo_group *group, uint32_t partition)
 {
     const struct quo_partition *ours = &group->server->partitions[partition];
     uint8_t key[KEY_LEN];
     if (ours->has_leftovers || ours->has_strays)
-        quo_group_put(group, QUO_FAMILY_META, key_of(partition, key),
+        quo_group_put(group, QUO_FAMILY_META, leftovers_mark_key(partition, key),
                       quo_slice_of(ours->has_leftovers ? "" : STRAYS));
 }
 
 void quo_moves_unmark(struct quo_group *group, uint32_t partition)
 {
     uint8_t key[KEY_LEN];
-    quo_group_delete(group, QUO_FAMILY_META, key_of(partition, key));
+    quo_group_delete(group, QUO_FAMILY_META, leftovers_mark_key(partition, key));
 }
 
 /* Making and freeing */
 
-static bool visit(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_leftovers_mark(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct quo_server *server = context;
     if (key.len != KEY_LEN || quo_get_u16(key.data + PREFIX_LEN) >= server->partition_count)
@@ -51,7 +51,7 @@ static bool visit(void *context, struct quo_slice key, struct quo_slice value)
 /* Schedules the deletion of partitions that this node has left [J4]. The delay counts from now,
  * because the time of leaving is unknown at a start, or if a request brought the entry before the
  * map did. */
-static void map_followed(struct quo_server *server)
+static void schedule_emptying_after_leave(struct quo_server *server)
 {
     const uint64_t leave_us = quo_mono_us(server->env) + server->background->moves.keep_us;
     for (uint32_t i = 0; i < server->partition_count && server->followed.digest != 0; i++)
@@ -61,17 +61,17 @@ static void map_followed(struct quo_server *server)
     server->background->moves.look_us = 0;
 }
 
-/* Handles the entries that the map replaced at start-up, for which follow_entry() is not called. */
-static void follow_replaced(struct quo_server *server)
+/* Handles the entries that the map replaced at start-up, which on_entry_changed() never sees. */
+static void apply_startup_entry_changes(struct quo_server *server)
 {
     for (uint32_t i = 0; i < server->partition_count; i++)
         if (server->partitions[i].unstored)
             quo_keyed_follow(server, i, &server->replaced[i], &server->partitions[i].entry);
 }
 
-static enum quo_status open_moves(struct quo_server *server,
-                                  const struct quo_server_options *options, char *why,
-                                  size_t why_size)
+static enum quo_status load_moves_state(struct quo_server *server,
+                                        const struct quo_server_options *options, char *why,
+                                        size_t why_size)
 {
     struct quo_moves *moves = &server->background->moves;
     moves->keep_us = options->leave_keep_us != 0 ? options->leave_keep_us : QUO_LEAVE_KEEP_US;
@@ -82,11 +82,11 @@ static enum quo_status open_moves(struct quo_server *server,
     if (moves->leave_us == NULL || moves->formers == NULL ||
         (server->mesh != NULL && moves->arrivals == NULL))
         return QUO_NO_MEMORY;
-    map_followed(server);
-    follow_replaced(server);
+    schedule_emptying_after_leave(server);
+    apply_startup_entry_changes(server);
     enum quo_status status = quo_keyed_open(server);
     if (status == QUO_OK)
-        status = quo_tasks_read(server, PREFIX, visit, server);
+        status = quo_tasks_read(server, PREFIX, load_leftovers_mark, server);
     if (status != QUO_OK)
         snprintf(why, why_size, "which partitions have come cannot be read: %s",
                  quo_status_text(status));
@@ -103,14 +103,14 @@ static void free_moves(struct quo_server *server)
 
 /* Entries */
 
-static void start_entry(struct quo_group *group, uint32_t partition)
+static void save_move_state_at_start(struct quo_group *group, uint32_t partition)
 {
     quo_keyed_put(group, partition);
-    put_mark(group, partition);
+    save_leftovers_mark(group, partition);
 }
 
-static void follow_entry(struct quo_group *group, uint32_t partition,
-                         const struct quo_entry *previous, const struct quo_entry *next)
+static void on_entry_changed(struct quo_group *group, uint32_t partition,
+                             const struct quo_entry *previous, const struct quo_entry *next)
 {
     struct quo_server *server = group->server;
     struct quo_moves *moves = &server->background->moves;
@@ -120,7 +120,7 @@ static void follow_entry(struct quo_group *group, uint32_t partition,
     struct quo_partition *ours = &server->partitions[partition];
     ours->has_leftovers |= quo_replica_arrives(previous, next, server->replica);
     ours->has_strays |= quo_replica_leaves_strays(previous, next, server->replica);
-    put_mark(group, partition);
+    save_leftovers_mark(group, partition);
     if (next->growth.from != 0)
         quo_arrivals_emptied(server, partition);
     if (!leaves)
@@ -131,13 +131,13 @@ static void follow_entry(struct quo_group *group, uint32_t partition,
 }
 
 /* A newly stored entry may have added or removed a partition, so check them again. */
-static void look_at_stored(struct quo_group *group)
+static void recheck_if_entries_stored(struct quo_group *group)
 {
     if (group->adoptions != NULL || group->starts)
         group->server->background->moves.look_us = group->server->background->moves.arrive_us = 0;
 }
 
-static void forget_lost(struct quo_group *group)
+static void revert_failed_commit(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     quo_emptying_revert(server);
@@ -153,8 +153,8 @@ static void forget_lost(struct quo_group *group)
 
 /* Returns whether the partition's data can be deleted now. If it can be later, lowers *ret_us to
  * that time. */
-static bool may_empty(const struct quo_server *server, uint32_t partition, uint64_t now_us,
-                      uint64_t *ret_us)
+static bool may_empty_partition(const struct quo_server *server, uint32_t partition,
+                                uint64_t now_us, uint64_t *ret_us)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     const uint64_t leave_us = server->background->moves.leave_us[partition];
@@ -167,13 +167,13 @@ static bool may_empty(const struct quo_server *server, uint32_t partition, uint6
     return false;
 }
 
-static void look_for_leftovers(struct quo_server *server, uint64_t now_us)
+static void start_next_emptying(struct quo_server *server, uint64_t now_us)
 {
     struct quo_moves *moves = &server->background->moves;
     uint32_t found = server->partition_count;
     uint64_t next_us = UINT64_MAX;
     for (uint32_t i = 0; i < server->partition_count; i++) {
-        if (!may_empty(server, i, now_us, &next_us))
+        if (!may_empty_partition(server, i, now_us, &next_us))
             continue;
         if (found == server->partition_count || server->partitions[i].has_leftovers)
             found = i;
@@ -185,18 +185,18 @@ static void look_for_leftovers(struct quo_server *server, uint64_t now_us)
     moves->look_us = next_us;
 }
 
-static void end_turn(struct quo_server *server)
+static void advance_emptying_and_filling(struct quo_server *server)
 {
     uint64_t now_us = quo_mono_us(server->env);
     if (quo_tasks_rest(server))
         return;
     if (!server->background->moves.emptying.active && now_us >= server->background->moves.look_us)
-        look_for_leftovers(server, now_us);
+        start_next_emptying(server, now_us);
     quo_emptying_go_on(server);
     quo_arrivals_end_turn(server);
 }
 
-static uint64_t next_deadline(const struct quo_server *server)
+static uint64_t next_move_work_us(const struct quo_server *server)
 {
     if (quo_tasks_rest(server))
         return UINT64_MAX;
@@ -206,7 +206,7 @@ static uint64_t next_deadline(const struct quo_server *server)
     return QUO_MIN(deadline, quo_arrivals_deadline(server));
 }
 
-static bool is_idle(const struct quo_server *server)
+static bool has_no_read_running(const struct quo_server *server)
 {
     return !server->background->moves.emptying.ranging &&
            server->background->moves.searches == NULL;
@@ -219,15 +219,15 @@ static const struct quo_message_handler messages[] = {
 
 const struct quo_node_task quo_moves_task = {
     .messages = messages,
-    .open = open_moves,
+    .open = load_moves_state,
     .free = free_moves,
-    .map_followed = map_followed,
-    .follow_entry = follow_entry,
-    .start_entry = start_entry,
-    .on_disk = look_at_stored,
-    .lost = forget_lost,
-    .turn = end_turn,
-    .deadline = next_deadline,
-    .idle = is_idle,
+    .map_followed = schedule_emptying_after_leave,
+    .follow_entry = on_entry_changed,
+    .start_entry = save_move_state_at_start,
+    .on_disk = recheck_if_entries_stored,
+    .lost = revert_failed_commit,
+    .turn = advance_emptying_and_filling,
+    .deadline = next_move_work_us,
+    .idle = has_no_read_running,
     .take_addition = quo_keyed_take,
 };

@@ -4,7 +4,7 @@
 #include "storage-node/background/internal.h"
 
 /* Returns a bit for each voting replica not yet found equal with this one under the entry. */
-static uint16_t find_unequal(const struct quo_server *server, uint32_t partition)
+static uint16_t unequal_replicas_mask(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_entry *entry = &server->partitions[partition].entry;
     uint64_t members[QUO_ENTRY_MEMBERS_MAX];
@@ -18,7 +18,7 @@ static uint16_t find_unequal(const struct quo_server *server, uint32_t partition
     return waits;
 }
 
-static uint8_t stage_of(const struct quo_server *server, uint32_t partition)
+static uint8_t partition_move_stage(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     if (!quo_replica_fills(&ours->entry, server->replica))
@@ -31,7 +31,7 @@ static uint8_t stage_of(const struct quo_server *server, uint32_t partition)
     return ready ? QUO_MOVING_READY : QUO_MOVING_FILLING;
 }
 
-static bool tells_of(const struct quo_server *server, uint32_t partition)
+static bool should_report_partition(const struct quo_server *server, uint32_t partition)
 {
     const struct quo_partition *ours = &server->partitions[partition];
     /* Nobody is told of an entry that is not on disk. */
@@ -42,7 +42,7 @@ static bool tells_of(const struct quo_server *server, uint32_t partition)
  * it is compared with others, and so recovers what it lost, only while nothing moves. An emptied
  * store is compared during a move too, if all replicas are reachable; but once it lacks nothing,
  * the move may be waiting for its vote. */
-static bool holds_up_moves(const struct quo_server *server)
+static bool must_catch_up_before_moves(const struct quo_server *server)
 {
     struct quo_server_voting voting;
     if (quo_holes_hold_up_moves(server))
@@ -67,12 +67,12 @@ void quo_server_moving(const struct quo_server *server, uint32_t from, uint8_t *
     *ret = (struct quo_msg_moving){.status = QUO_BUSY};
     if (!server->serving)
         return;
-    if (!holds_up_moves(server))
+    if (!must_catch_up_before_moves(server))
         ret->status = QUO_OK;
     ret->epoch = server->stored.epoch;
     ret->digest = server->stored.digest;
     for (uint32_t i = from; i < server->partition_count; i++) {
-        if (!tells_of(server, i))
+        if (!should_report_partition(server, i))
             continue;
         if (len + QUO_MOVING_SIZE > QUO_MOVING_BYTES_MAX) {
             ret->next = i;
@@ -81,8 +81,8 @@ void quo_server_moving(const struct quo_server *server, uint32_t from, uint8_t *
         const struct quo_moving item = {
             .partition = (uint16_t)i,
             .epoch = server->partitions[i].entry.epoch,
-            .stage = stage_of(server, i),
-            .waits = find_unequal(server, i),
+            .stage = partition_move_stage(server, i),
+            .waits = unequal_replicas_mask(server, i),
             .records = server->background->moves.arrivals != NULL
                            ? server->background->moves.arrivals[i].records
                            : 0,

@@ -18,7 +18,7 @@ enum flag { GONE_BEFORE = 1, GONE_AFTER = 2, MERGING_BEFORE = 4, MERGING_AFTER =
 
 _Static_assert((QUO_BATCH_COUNT_MAX * STEP_LEN_MAX) <= QUO_TREES_SCRATCH, "an entry fits");
 
-static struct quo_slice key_of(uint64_t number, uint8_t out[KEY_LEN])
+static struct quo_slice journal_entry_key(uint64_t number, uint8_t out[KEY_LEN])
 {
     memcpy(out, PREFIX, PREFIX_LEN);
     quo_put_u64(out + PREFIX_LEN, number);
@@ -26,7 +26,7 @@ static struct quo_slice key_of(uint64_t number, uint8_t out[KEY_LEN])
 }
 
 /* Records that the partition needs the journal from this entry on, until it is saved again. */
-static void note_changed(struct quo_server *server, uint32_t partition, uint64_t number)
+static void mark_partition_dirty(struct quo_server *server, uint32_t partition, uint64_t number)
 {
     struct quo_saved *saved = &server->background->trees->saved;
     struct quo_forest *forest = &server->background->trees->partitions[partition];
@@ -40,7 +40,7 @@ static void note_changed(struct quo_server *server, uint32_t partition, uint64_t
 
 /* Writing */
 
-static size_t encode_step(const struct quo_tree_step *step, uint8_t *out)
+static size_t encode_tree_change(const struct quo_tree_step *step, uint8_t *out)
 {
     quo_put_u16(out, step->partition);
     quo_put_u16(out + 2, step->leaf);
@@ -67,12 +67,12 @@ size_t quo_journal_add(struct quo_group *group)
             !quo_trees_find_step(server, at->entry.key, at->before, at->after, &step))
             continue;
         QUO_INVARIANT(len + STEP_LEN_MAX <= QUO_TREES_SCRATCH);
-        len += encode_step(&step, saved->scratch + len);
-        note_changed(server, step.partition, saved->coming.next);
+        len += encode_tree_change(&step, saved->scratch + len);
+        mark_partition_dirty(server, step.partition, saved->coming.next);
     }
     if (len == 0 || QUO_MUTANT(TREES_WITHOUT_JOURNAL))
         return 0;
-    quo_group_put(group, QUO_FAMILY_META, key_of(saved->coming.next++, key),
+    quo_group_put(group, QUO_FAMILY_META, journal_entry_key(saved->coming.next++, key),
                   quo_slice(saved->scratch, len));
     return KEY_LEN + len;
 }
@@ -86,7 +86,7 @@ void quo_journal_trim(struct quo_group *group)
                                 : saved->coming.next;
     uint8_t key[KEY_LEN];
     for (uint32_t i = 0; i < DELETES_MAX && saved->coming.first < needed; i++)
-        quo_group_delete(group, QUO_FAMILY_META, key_of(saved->coming.first++, key));
+        quo_group_delete(group, QUO_FAMILY_META, journal_entry_key(saved->coming.first++, key));
 }
 
 /* Reading */
@@ -97,8 +97,8 @@ struct replay {
 };
 
 /* Returns false at the end of the entry, or if the bytes are malformed. */
-static bool decode_step(const struct quo_server *server, struct quo_slice entry, size_t *at,
-                        struct quo_tree_step *ret)
+static bool decode_tree_change(const struct quo_server *server, struct quo_slice entry, size_t *at,
+                               struct quo_tree_step *ret)
 {
     const uint8_t *bytes = entry.data + *at;
     if (entry.len - *at < STEP_LEN)
@@ -134,11 +134,11 @@ static bool replay_entry(void *context, struct quo_slice key, struct quo_slice e
     const uint64_t number = quo_get_u64(key.data + PREFIX_LEN);
     if (!replay->has_entries)
         span->first = span->next = number;
-    while (decode_step(replay->server, entry, &at, &step)) {
+    while (decode_tree_change(replay->server, entry, &at, &step)) {
         const struct quo_forest *forest = &trees->partitions[step.partition];
         if (!forest->is_saved || number < forest->since)
             continue;
-        note_changed(replay->server, step.partition, number);
+        mark_partition_dirty(replay->server, step.partition, number);
         quo_trees_take_step(replay->server, &step);
     }
     replay->has_entries = true;

@@ -35,7 +35,7 @@
 _Static_assert(HEAD_LEN + QUO_REPLICAS_MAX * TREE_LEN_MAX <= QUO_TREES_SCRATCH, "all trees fit");
 
 /* The digest covers each namespace's id and number of replicas, which decide a record's tree. */
-static uint64_t digest_of(const struct quo_server *server, uint8_t format)
+static uint64_t namespaces_digest(const struct quo_server *server, uint8_t format)
 {
     uint8_t bytes[1 + QUO_NAMESPACES_MAX * 5];
     size_t len = 0;
@@ -48,7 +48,7 @@ static uint64_t digest_of(const struct quo_server *server, uint8_t format)
     return quo_overlay_digest(quo_slice(bytes, len));
 }
 
-static struct quo_slice key_of(uint32_t partition, uint8_t out[KEY_LEN])
+static struct quo_slice saved_trees_key(uint32_t partition, uint8_t out[KEY_LEN])
 {
     memcpy(out, PREFIX, PREFIX_LEN);
     quo_put_u16(out + PREFIX_LEN, (uint16_t)partition);
@@ -74,7 +74,7 @@ static size_t encode_tree(const struct quo_tree *tree, uint8_t replicas, uint8_t
 }
 
 /* Saves the partition's trees as they are before this group. Returns their size in bytes. */
-static size_t save_partition(struct quo_group *group, uint32_t partition)
+static size_t save_partition_trees(struct quo_group *group, uint32_t partition)
 {
     struct quo_trees *trees = group->server->background->trees;
     struct quo_forest *forest = &trees->partitions[partition];
@@ -88,17 +88,17 @@ static size_t save_partition(struct quo_group *group, uint32_t partition)
     for (uint8_t i = 0; i < QUO_REPLICAS_MAX; i++)
         if (forest->trees[i] != NULL)
             len += encode_tree(forest->trees[i], i + 1, scratch + len);
-    quo_group_put(group, QUO_FAMILY_META, key_of(partition, key), quo_slice(scratch, len));
+    quo_group_put(group, QUO_FAMILY_META, saved_trees_key(partition, key), quo_slice(scratch, len));
     forest->is_saved = true;
     return len;
 }
 
-static void put_mark(struct quo_group *group)
+static void save_validity_mark(struct quo_group *group)
 {
     struct quo_saved *saved = &group->server->background->trees->saved;
     uint8_t value[MARK_VALUE_LEN];
     quo_put_u64(value, saved->life);
-    quo_put_u64(value + 8, digest_of(group->server, FORMAT));
+    quo_put_u64(value + 8, namespaces_digest(group->server, FORMAT));
     quo_group_put(group, QUO_FAMILY_META, quo_slice(MARK, MARK_LEN),
                   quo_slice(value, sizeof value));
     saved->is_marked = true;
@@ -106,7 +106,7 @@ static void put_mark(struct quo_group *group)
 
 /* Deletes all stale trees from the store, and saves some of the unsaved ones. It saves none while
  * the disk is full, because they would compete with clients' writes. */
-static void catch_up_store(struct quo_group *group)
+static void drop_stale_and_save_unsaved(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     struct quo_trees *trees = server->background->trees;
@@ -116,18 +116,18 @@ static void catch_up_store(struct quo_group *group)
     for (uint32_t i = 0; i < server->partition_count; i++) {
         struct quo_forest *forest = &trees->partitions[i];
         if (forest->is_stale && !QUO_MUTANT(LOST_TREES_STAY))
-            quo_group_delete(group, QUO_FAMILY_META, key_of(i, key));
+            quo_group_delete(group, QUO_FAMILY_META, saved_trees_key(i, key));
         forest->is_stale = false;
         if (forest->is_saved || forest->state != QUO_FOREST_READY)
             continue;
         if (bytes < UNSAVED_BYTES_MAX)
-            bytes += save_partition(group, i);
+            bytes += save_partition_trees(group, i);
         else
             trees->saved.lags = true;
     }
 }
 
-static void save_oldest(struct quo_group *group)
+static void save_oldest_dirty_trees(struct quo_group *group)
 {
     struct quo_trees *trees = group->server->background->trees;
     struct quo_saved *saved = &trees->saved;
@@ -137,7 +137,7 @@ static void save_oldest(struct quo_group *group)
         saved->changed_count--;
         trees->partitions[partition].is_changed = false;
         if (trees->partitions[partition].is_saved)
-            saved->credit -= (int64_t)save_partition(group, partition);
+            saved->credit -= (int64_t)save_partition_trees(group, partition);
     }
     saved->credit = QUO_MIN(saved->credit, 0);
 }
@@ -152,10 +152,10 @@ void quo_saved_commit(struct quo_group *group)
     }
     struct quo_saved *saved = &background->trees->saved;
     if (!saved->is_marked)
-        put_mark(group);
+        save_validity_mark(group);
     if (saved->lags)
-        catch_up_store(group);
-    save_oldest(group);
+        drop_stale_and_save_unsaved(group);
+    save_oldest_dirty_trees(group);
     saved->credit += JOURNAL_SHARE * (int64_t)quo_journal_add(group);
     quo_journal_trim(group);
 }
@@ -213,7 +213,7 @@ void quo_saved_end_turn(struct quo_server *server)
         quo_mono_us(server->env) >= quo_saved_deadline(server))
         group = quo_group_gather(server, MARK_LEN + MARK_VALUE_LEN);
     if (group != NULL)
-        put_mark(group);
+        save_validity_mark(group);
 }
 
 /* Loading */
@@ -226,7 +226,7 @@ struct finding {
     enum quo_status status;
 };
 
-static bool visit_mark(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_validity_mark(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct finding *finding = context;
     finding->marked = key.len == MARK_LEN && value.len == MARK_VALUE_LEN;
@@ -265,7 +265,7 @@ static size_t decode_tree(struct quo_trees *trees, struct quo_forest *forest,
     return len;
 }
 
-static bool visit(void *context, struct quo_slice key, struct quo_slice value)
+static bool load_partition_trees(void *context, struct quo_slice key, struct quo_slice value)
 {
     struct finding *finding = context;
     struct quo_trees *trees = finding->server->background->trees;
@@ -303,12 +303,13 @@ enum quo_status quo_saved_read(struct quo_server *server)
 {
     struct quo_trees *trees = server->background->trees;
     struct finding finding = {.server = server, .status = QUO_OK};
-    enum quo_status status = quo_tasks_read(server, MARK, visit_mark, &finding);
-    const bool is_ours = finding.marked && finding.digest == digest_of(server, FORMAT);
-    const bool is_earlier = finding.marked && finding.digest == digest_of(server, EARLIER_FORMAT);
+    enum quo_status status = quo_tasks_read(server, MARK, load_validity_mark, &finding);
+    const bool is_ours = finding.marked && finding.digest == namespaces_digest(server, FORMAT);
+    const bool is_earlier =
+        finding.marked && finding.digest == namespaces_digest(server, EARLIER_FORMAT);
     finding.head_len = is_ours ? HEAD_LEN : EARLIER_HEAD_LEN;
     if (status == QUO_OK && (is_ours || is_earlier))
-        status = quo_tasks_read(server, PREFIX, visit, &finding);
+        status = quo_tasks_read(server, PREFIX, load_partition_trees, &finding);
     if (status == QUO_OK)
         status = finding.status;
     if (is_ours)

@@ -24,16 +24,16 @@ void quo_trees_clear(struct quo_trees *trees, struct quo_forest *forest)
 }
 
 /* A growth moves its namespace's records to another tree, and so does taking it back. */
-static void follow_growth(struct quo_server *server, uint32_t partition,
-                          const struct quo_entry *previous, const struct quo_entry *next)
+static void invalidate_on_growth(struct quo_server *server, uint32_t partition,
+                                 const struct quo_entry *previous, const struct quo_entry *next)
 {
     if (previous->growth.ns != next->growth.ns || previous->growth.to != next->growth.to)
         quo_trees_forget(server, partition);
 }
 
-static enum quo_status open_trees(struct quo_server *server,
-                                  const struct quo_server_options *options, char *why,
-                                  size_t why_size)
+static enum quo_status create_or_load_trees(struct quo_server *server,
+                                            const struct quo_server_options *options, char *why,
+                                            size_t why_size)
 {
     const bool fresh = server->fresh; /* the store never held a record */
     (void)options;
@@ -65,7 +65,7 @@ static enum quo_status open_trees(struct quo_server *server,
     status = quo_saved_read(server);
     for (uint32_t i = 0; i < server->partition_count && status == QUO_OK; i++)
         if (server->partitions[i].unstored)
-            follow_growth(server, i, &server->replaced[i], &server->partitions[i].entry);
+            invalidate_on_growth(server, i, &server->replaced[i], &server->partitions[i].entry);
     return status;
 }
 
@@ -125,7 +125,7 @@ void quo_trees_empty(struct quo_server *server, uint32_t partition)
 }
 
 /* Returns NULL when out of memory. */
-static struct quo_tree *grow(struct quo_trees *trees, struct quo_tree **at, uint32_t leaf)
+static struct quo_tree *allocate_leaf(struct quo_trees *trees, struct quo_tree **at, uint32_t leaf)
 {
     if (*at == NULL)
         *at = calloc(1, sizeof **at);
@@ -141,7 +141,7 @@ static struct quo_tree *grow(struct quo_trees *trees, struct quo_tree **at, uint
     return *at;
 }
 
-static bool is_gone(struct quo_share share)
+static bool is_tombstone_or_expiring(struct quo_share share)
 {
     return share.hash != 0 && share.gone_ms != UINT64_MAX;
 }
@@ -160,11 +160,11 @@ bool quo_trees_find_step(const struct quo_server *server, struct quo_slice key,
         .partition = quo_get_u16(key.data),
         .leaf = (uint16_t)quo_tree_leaf(key),
         .replicas = holders,
-        .was_gone = is_gone(before),
+        .was_gone = is_tombstone_or_expiring(before),
         .was_merging = ns->kind == QUO_KIND_CRDT && before.hash != 0,
         .is_merging = ns->kind == QUO_KIND_CRDT && after.hash != 0,
         .difference = before.hash ^ after.hash,
-        .gone_ms = is_gone(after) ? after.gone_ms : UINT64_MAX,
+        .gone_ms = is_tombstone_or_expiring(after) ? after.gone_ms : UINT64_MAX,
     };
     return true;
 }
@@ -176,7 +176,7 @@ void quo_trees_take_step(struct quo_server *server, const struct quo_tree_step *
     forest->gone += (uint64_t)(step->gone_ms != UINT64_MAX) - (uint64_t)step->was_gone;
     forest->merging += (uint64_t)step->is_merging - (uint64_t)step->was_merging;
     forest->gone_ms = QUO_MIN(forest->gone_ms, step->gone_ms);
-    struct quo_tree *tree = grow(trees, &forest->trees[step->replicas - 1], step->leaf);
+    struct quo_tree *tree = allocate_leaf(trees, &forest->trees[step->replicas - 1], step->leaf);
     if (tree == NULL)
         quo_trees_lose(server, step->partition);
     else
@@ -191,8 +191,8 @@ void quo_trees_change(struct quo_server *server, struct quo_slice key, struct qu
         quo_trees_take_step(server, &step);
 }
 
-static void take(struct quo_server *server, const struct quo_group *group,
-                 const struct quo_unsynced *unsynced)
+static void apply_write_to_trees(struct quo_server *server, const struct quo_group *group,
+                                 const struct quo_unsynced *unsynced)
 {
     struct quo_slice key = unsynced->entry.key;
     switch (server->background->trees->partitions[quo_get_u16(key.data)].state) {
@@ -207,7 +207,7 @@ static void take(struct quo_server *server, const struct quo_group *group,
     }
 }
 
-static void take_group(struct quo_group *group)
+static void apply_stored_group_to_trees(struct quo_group *group)
 {
     struct quo_server *server = group->server;
     server->background->marked = false;
@@ -219,30 +219,30 @@ static void take_group(struct quo_group *group)
         server->background->trees->wanted = true;
     for (const struct quo_unsynced *at = group->unsynced; at != NULL; at = at->next_in_group)
         if (at->brings_record)
-            take(server, group, at);
+            apply_write_to_trees(server, group, at);
 }
 
-static void lose_all(struct quo_server *server)
+static void invalidate_all_trees(struct quo_server *server)
 {
     for (uint32_t i = 0; server->background->trees != NULL && i < server->partition_count; i++)
         quo_trees_lose(server, i);
 }
 
 /* The end of a growth changes the map's numbers, which the mark of the saved trees covers. */
-static void follow_entry(struct quo_group *group, uint32_t partition,
-                         const struct quo_entry *previous, const struct quo_entry *next)
+static void on_entry_changed(struct quo_group *group, uint32_t partition,
+                             const struct quo_entry *previous, const struct quo_entry *next)
 {
     struct quo_trees *trees = group->server->background->trees;
     if (trees == NULL)
         return;
-    follow_growth(group->server, partition, previous, next);
+    invalidate_on_growth(group->server, partition, previous, next);
     if (previous->growth.from != next->growth.from)
         trees->saved.is_marked = false;
 }
 
 /* After a permanent failure the contents of the disk are unknown, so all trees are dropped. A lost
  * entry may have had a growth. */
-static void lose_after_failure(struct quo_group *group)
+static void invalidate_on_failed_commit(struct quo_group *group)
 {
     if (group->server->background->trees != NULL)
         quo_saved_revert(group->server);
@@ -250,24 +250,25 @@ static void lose_after_failure(struct quo_group *group)
         if (group->server->background->trees != NULL && group->server->followed.digest != 0)
             quo_trees_forget(group->server, at->partition);
     if (group->server->failed)
-        lose_all(group->server);
+        invalidate_all_trees(group->server);
 }
 
 /* If an earlier map had a new namespace, the store may hold its records, and these are in no tree.
  * So the trees are rebuilt, unless the store was fresh when this server started. */
-static void follow_map(struct quo_server *server, const struct quo_map_change *change)
+static void invalidate_on_new_namespaces(struct quo_server *server,
+                                         const struct quo_map_change *change)
 {
     if (!change->has_new_namespaces || server->background->trees == NULL)
         return;
     server->background->trees->saved.is_marked = false;
     server->background->trees->saved.lags = true;
     if (!server->fresh)
-        lose_all(server);
+        invalidate_all_trees(server);
 }
 
 /* Work */
 
-static void end_turn(struct quo_server *server)
+static void advance_rebuild_and_save(struct quo_server *server)
 {
     struct quo_trees *trees = server->background->trees;
     if (trees == NULL)
@@ -277,13 +278,13 @@ static void end_turn(struct quo_server *server)
     quo_saved_end_turn(server);
 }
 
-static bool is_idle(const struct quo_server *server)
+static bool has_no_read_or_save_pending(const struct quo_server *server)
 {
     const struct quo_trees *trees = server->background->trees;
     return trees == NULL || (!trees->rebuild.reading && quo_saved_deadline(server) > 0);
 }
 
-static uint64_t next_deadline(const struct quo_server *server)
+static uint64_t next_rebuild_or_save_us(const struct quo_server *server)
 {
     const struct quo_trees *trees = server->background->trees;
     if (trees == NULL)
@@ -293,16 +294,16 @@ static uint64_t next_deadline(const struct quo_server *server)
 }
 
 const struct quo_node_task quo_trees_task = {
-    .open = open_trees,
+    .open = create_or_load_trees,
     .free = free_trees,
-    .follow_map = follow_map,
-    .follow_entry = follow_entry,
+    .follow_map = invalidate_on_new_namespaces,
+    .follow_entry = on_entry_changed,
     .commit = quo_saved_commit,
-    .on_disk = take_group,
-    .lost = lose_after_failure,
-    .turn = end_turn,
-    .deadline = next_deadline,
-    .idle = is_idle,
+    .on_disk = apply_stored_group_to_trees,
+    .lost = invalidate_on_failed_commit,
+    .turn = advance_rebuild_and_save,
+    .deadline = next_rebuild_or_save_us,
+    .idle = has_no_read_or_save_pending,
 };
 
 /* Reading */
@@ -322,8 +323,8 @@ bool quo_trees_ready(const struct quo_server *server, uint32_t partition)
            server->background->trees->partitions[partition].state == QUO_FOREST_READY;
 }
 
-static const struct quo_tree *tree_at(const struct quo_server *server, uint32_t partition,
-                                      uint8_t replicas)
+static const struct quo_tree *tree_for_replica_count(const struct quo_server *server,
+                                                     uint32_t partition, uint8_t replicas)
 {
     return server->background->trees->partitions[partition].trees[replicas - 1];
 }
@@ -332,8 +333,8 @@ uint64_t quo_trees_root(const struct quo_server *server, uint32_t partition, uin
 {
     uint64_t root = 0;
     for (uint8_t n = replicas; n <= QUO_REPLICAS_MAX; n++)
-        if (tree_at(server, partition, n) != NULL)
-            root ^= tree_at(server, partition, n)->root;
+        if (tree_for_replica_count(server, partition, n) != NULL)
+            root ^= tree_for_replica_count(server, partition, n)->root;
     return root;
 }
 
@@ -341,14 +342,14 @@ void quo_trees_branches(const struct quo_server *server, uint32_t partition, uin
                         uint64_t out[QUO_TREE_BRANCHES])
 {
     for (uint8_t n = replicas; n <= QUO_REPLICAS_MAX; n++)
-        if (tree_at(server, partition, n) != NULL)
-            quo_tree_add_branches(tree_at(server, partition, n), out);
+        if (tree_for_replica_count(server, partition, n) != NULL)
+            quo_tree_add_branches(tree_for_replica_count(server, partition, n), out);
 }
 
 void quo_trees_leaves(const struct quo_server *server, uint32_t partition, uint8_t replicas,
                       uint32_t branch, uint64_t out[QUO_TREE_LEAVES])
 {
     for (uint8_t n = replicas; n <= QUO_REPLICAS_MAX; n++)
-        if (tree_at(server, partition, n) != NULL)
-            quo_tree_add_leaves(tree_at(server, partition, n), branch, out);
+        if (tree_for_replica_count(server, partition, n) != NULL)
+            quo_tree_add_leaves(tree_for_replica_count(server, partition, n), branch, out);
 }
